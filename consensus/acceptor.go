@@ -69,8 +69,9 @@ func (e *Engine) acceptSuggestion(inst *instance, m *Message) {
 	}
 }
 
-// answerDecided answers a Suggest for an instance that is already decided. The owner does not know that its
-// instances were revoked, so the answer includes the decisions of its next ones.
+// answerDecided answers a Suggest for an instance that is already decided. If that is the no-op, the owner does not know that its
+// instances were revoked, so the answer includes the decisions of its next ones. Otherwise the Suggest may be one of thousands that
+// have waited while we stood still, and its answer must be short.
 func (e *Engine) answerDecided(inst *instance, owner string) {
 	answer := coalescer{engine: e, to: owner}
 	for next := range e.window.owned(Range{inst.number, e.window.end()}, owner) {
@@ -78,6 +79,9 @@ func (e *Engine) answerDecided(inst *instance, owner string) {
 			break
 		}
 		answer.add(next, Message{Kind: Decided, Batch: next.learner.batch})
+		if !inst.learner.batch.Noop() {
+			break
+		}
 	}
 	answer.flush()
 }

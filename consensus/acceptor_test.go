@@ -26,3 +26,17 @@ func TestNoPromiseForAppliedInstance(t *testing.T) {
 	assert.Equal(t, Promise, out[1].Kind)
 	assert.Equal(t, one(4), out[1].Range)
 }
+
+// An engine that was stopped gets the log from one voter, and then thousands of old suggestions of another one. If it answered each with
+// all later decisions, it would do nothing else for half a second.
+func TestLateSuggestionGetsOnlyItsDecision(t *testing.T) {
+	e := newEngine(t)
+	ofB := func(i uint64) Batch { return Batch{Proposer: "b", Seq: i, Mutations: [][]byte{{1}}} }
+	for _, i := range []uint64{1, 4, 7} {
+		e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "b", Range: one(i), Batch: ofB(i)})
+	}
+	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(1), Batch: ofB(1)})
+	answers := sent(e, Decided)
+	assert.Equal(t, 1, len(answers))
+	assert.Equal(t, one(1), answers[0].Range)
+}
