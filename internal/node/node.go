@@ -23,7 +23,10 @@ type Node struct {
 	events chan event  // of links
 	onLoop chan func() // functions to run on the loop
 
-	busy int // only for the loop: see takeMore
+	// Only the loop uses these.
+	busy       int // see takeMore
+	group      groupCommit
+	groupDelay time.Duration // for which proposals stay in the queue, as of this turn
 
 	closeOnce sync.Once
 	closing   chan struct{}
@@ -185,17 +188,37 @@ func (n *Node) loop() {
 		}
 		n.takeMore()
 		n.flush()
-		next.Reset(n.stage.nextTick())
+		next.Reset(n.nextTick())
 	}
+}
+
+// nextTick returns when the next turn is due, if nothing happens before.
+func (n *Node) nextTick() time.Duration {
+	if n.groupDelay > 0 {
+		return min(n.groupDelay, n.stage.nextTick())
+	}
+	return n.stage.nextTick()
 }
 
 // tick begins a turn.
 func (n *Node) tick() { n.driver.tick(time.Since(n.start)) }
 
-// takeProposals takes the waiting proposals and returns their number.
+// takeProposals takes the waiting proposals and returns their number. It takes none while they wait for more: see groupCommit.
 func (n *Node) takeProposals() int {
+	if n.groupDelay = n.group.delay(n.now, n.queue.length()); n.groupDelay > 0 {
+		return 0
+	}
 	taken := n.queue.take()
+	if len(taken) > 0 {
+		n.group = groupCommit{}
+	}
 	for _, p := range taken {
+		if done := p.done; p.waits {
+			p.done = func(e store.Event, err error) {
+				n.group.answered(n.now)
+				done(e, err)
+			}
+		}
 		n.stage.propose(p)
 	}
 	clear(taken)
@@ -226,6 +249,9 @@ func (n *Node) takeMore() {
 	case <-n.queue.ready:
 		more += n.takeProposals()
 	default:
+		if n.groupDelay > 0 {
+			more += n.takeProposals()
+		}
 	}
 	if more > 0 {
 		n.busy = busyTurns

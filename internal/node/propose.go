@@ -229,10 +229,11 @@ type queue struct {
 	count *semaphore.Weighted
 	bytes *semaphore.Weighted
 
-	mu      sync.Mutex
-	closed  bool
-	waiting []proposal
-	spare   []proposal // memory of the slice taken before, to be reused
+	mu       sync.Mutex
+	closed   bool
+	waiting  []proposal
+	forDisks int        // how many of them will wait for the disks
+	spare    []proposal // memory of the slice taken before, to be reused
 }
 
 func newQueue() *queue {
@@ -278,7 +279,19 @@ func (q *queue) append(p proposal) error {
 		return ErrClosed
 	}
 	q.waiting = append(q.waiting, p)
+	if p.waits {
+		q.forDisks++
+	}
 	return nil
+}
+
+// A queueLength counts the proposals in a queue: all of them, and those whose answers wait for the disks.
+type queueLength struct{ all, forDisks int }
+
+func (q *queue) length() queueLength {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return queueLength{len(q.waiting), q.forDisks}
 }
 
 // release frees the room of answered proposals.
@@ -293,7 +306,7 @@ func (q *queue) take() []proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	taken := q.waiting
-	q.waiting, q.spare = q.spare[:0], taken
+	q.waiting, q.spare, q.forDisks = q.spare[:0], taken, 0
 	return taken
 }
 
