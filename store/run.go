@@ -4,6 +4,8 @@ package store
 // copy the path from the root to the file each: the first one does, and the others change the new nodes in place. Only the last
 // version has a tree. Hardly anybody reads the others, and then their trees are made again.
 //
+// A transaction is a run of its own. If it fails, it has changed only nodes that it has made.
+//
 // With 64 clients that write to three nodes, this saves a quarter of the memory that a write allocates. In runs of 16 and more, a
 // mutation takes half the processor time.
 
@@ -14,9 +16,15 @@ const maxRun = 64
 // one event asks for the next one then.
 func (s *Store) runLimit() int { return min(maxRun, max(1, s.History()/4)) }
 
+// nextRun begins a run.
+func (s *Store) nextRun() turn {
+	s.lastRun++
+	return turn{s.lastRun, s.changed}
+}
+
 // applyRun applies mutations, none of which is a transaction.
 func (s *Store) applyRun(mutations [][]byte) {
-	s.lastRun++
+	now := s.nextRun()
 	versions := s.versions[:0]
 	// The last version has an allocation of its own. If it were in the block, it would keep the first one in memory, which keeps
 	// the run before, and so on.
@@ -27,7 +35,7 @@ func (s *Store) applyRun(mutations [][]byte) {
 		if i < len(block) {
 			v = &block[i]
 		}
-		*v = before.snapshot.next(turn{s.lastRun, s.changed}, m)
+		*v = before.snapshot.next(now, m)
 		v.before = before
 		versions = append(versions, v)
 		before = v

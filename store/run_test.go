@@ -82,6 +82,27 @@ func TestApplyAllIsTheSameAsApply(t *testing.T) {
 	}
 }
 
+// A transaction changes its own nodes in place. That must not reach the trees of earlier revs, and a failed one must leave nothing.
+func TestTransactionsKeepEarlierTrees(t *testing.T) {
+	s := New(100)
+	setAll := func(body string) (all Transaction) {
+		for k := range 3 * fanout {
+			all = append(all, Change{Op: Set, Path: fmt.Sprint("/dir/", k), Guard: Clobber, Body: []byte(body)})
+		}
+		return all
+	}
+	s.Apply(setAll("first").Append(nil))
+	first := s.Snapshot()
+	want := files(first)
+	failed := s.Apply(append(setAll("never"), Change{Op: Check, Path: "/missing", Guard: 1, Exact: true}).Append(nil))
+	assert.NotEqual(t, nil, failed.Err)
+	dir := MustParseGlob("/dir/*")
+	assert.Equal(t, slices.Collect(first.All(dir)), slices.Collect(s.Snapshot().All(dir)))
+	assert.Equal(t, nil, s.Apply(setAll("second").Append(nil)).Err)
+	assert.Equal(t, want, files(first))
+	assert.Equal(t, nil, s.Check())
+}
+
 // Readers may ask for any rev while the writer goes on.
 func TestReadersDuringRuns(t *testing.T) {
 	s := New(200)

@@ -76,7 +76,7 @@ func (s *Store) ApplyAll(mutations [][]byte) []Event {
 			n++
 		}
 		if n == 0 {
-			s.events = append(s.events, s.addAll(s.Snapshot().nextAll(turn{changed: s.changed}, mutations[0])))
+			s.events = append(s.events, s.addAll(s.Snapshot().nextAll(s.nextRun(), mutations[0])))
 			n = 1
 		} else {
 			s.applyRun(mutations[:n])

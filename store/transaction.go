@@ -150,9 +150,16 @@ const (
 	sessionBit = 0x40 // there is a session
 )
 
+// usualOverhead is enough bytes for the operation, the guard and the lengths of most changes.
+const usualOverhead = 12
+
 // Append appends the encoding of t to dst.
 func (t Transaction) Append(dst []byte) []byte {
-	dst = append(dst, transactionVersion)
+	size := 1
+	for _, c := range t {
+		size += usualOverhead + len(c.Path) + len(c.Session) + len(c.Body)
+	}
+	dst = append(slices.Grow(dst, size), transactionVersion)
 	for _, c := range t {
 		op := byte(c.Op)
 		if c.Exact {
@@ -182,7 +189,7 @@ func DecodeTransaction(b []byte) (Transaction, error) {
 	if version := d.byte(); version != transactionVersion {
 		return nil, fmt.Errorf("%w: version %d", ErrBadMutation, version)
 	}
-	var t Transaction
+	t := make(Transaction, 0, 2) // most have one or two changes
 	for len(d.rest) > 0 && !d.broken && len(t) <= MaxChanges {
 		op := d.byte()
 		c := Change{Op: Op(op &^ (exactBit | sessionBit)), Exact: op&exactBit != 0, Guard: d.varint()}
@@ -225,7 +232,7 @@ func LevelOf(mutation []byte) int {
 // transact returns the versions after s if all changes happen, one for each set and delete. If one fails, the error is
 // a ChangeError.
 func (s *Snapshot) transact(now turn, t Transaction) (versions []*version, err error) {
-	root, rev := s.root, s.rev
+	root, rev, versions := s.root, s.rev, make([]*version, 0, len(t))
 	for i, c := range t {
 		m := Mutation{Op: c.Op, Path: c.Path, Guard: c.Guard, Body: c.Body, Session: c.Session}
 		d := edit{Mutation: m, exact: c.Exact, endsSession: true, rev: rev + 1, turn: now}
