@@ -28,6 +28,12 @@ func (s *service) checkTxn(r *pb.TxnRequest) error {
 	return nil
 }
 
+// checkPut is checkTxn for a single put. The limits of its key and its value are below that of a request.
+func (s *service) checkPut(r *pb.PutRequest) error {
+	c := txnChecker{maxValue: s.config.MaxValue}
+	return c.put(r)
+}
+
 // A txnChecker counts what all operations of a request need together.
 type txnChecker struct{ operations, values, maxValue int }
 

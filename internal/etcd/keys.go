@@ -72,9 +72,9 @@ func find(tree *store.Snapshot, key []byte) *file {
 	var found *file
 	first := etcdfile.Name(key)
 	for _, name := range []string{first, first + etcdfile.OtherName} {
-		value, rev, err := tree.Get(etcdfile.Dir + name)
-		if err == nil && rev > 0 && (found == nil || rev > found.rev) {
-			found = &file{tree, key, name, rev, value, tree.SessionOf(etcdfile.Dir + name)}
+		e, err := tree.File(etcdfile.Dir + name)
+		if err == nil && e.Rev > 0 && (found == nil || e.Rev > found.rev) {
+			found = &file{tree, key, name, e.Rev, e.Body, e.Session}
 		}
 	}
 	return found
@@ -117,7 +117,7 @@ type description struct {
 }
 
 func (d description) text() []byte {
-	b := strconv.AppendInt(nil, d.created, 10)
+	b := strconv.AppendInt(make([]byte, 0, 32), d.created, 10)
 	b = strconv.AppendInt(append(b, ' '), d.version, 10)
 	return strconv.AppendInt(append(b, ' '), d.behind, 10)
 }

@@ -131,7 +131,7 @@ func (p *plan) write(w write) {
 }
 
 func (p *plan) put(r *pb.PutRequest) (*pb.PutResponse, error) {
-	old := p.find(r.Key)
+	old := find(p.tree, r.Key) // the guard of the write is its check
 	w := write{key: r.Key, old: old, put: r, session: sessionOf(r.Lease)}
 	if (r.IgnoreValue || r.IgnoreLease) && old == nil {
 		return nil, rpctypes.ErrGRPCKeyNotFound
@@ -198,7 +198,7 @@ func (p *plan) transaction() store.Transaction {
 }
 
 func (p *plan) build(writes []write) store.Transaction {
-	b := builder{tree: p.tree}
+	b := builder{tree: p.tree, changes: make(store.Transaction, 0, 2*len(writes))}
 	for key := range p.read {
 		if !p.written[key] {
 			b.check([]byte(key))
@@ -215,17 +215,16 @@ func (p *plan) build(writes []write) store.Transaction {
 		d.behind = int64(len(b.changes) - d.index - 2)
 		b.changes[d.index].Body = d.text()
 	}
-	t := append(b.checks, b.changes...)
+	t := slices.Insert(b.changes, 0, b.checks...)
 	// A key that did not exist could have come and got its other name since, where no guard looks.
-	_, rev, _ := b.tree.Get(movedPath)
-	switch {
-	case b.moved:
-		c := guarded(store.Set, movedPath, rev)
-		return append(store.Transaction{c}, t...)
-	case b.absent:
-		return append(store.Transaction{guarded(store.Check, movedPath, rev)}, t...)
+	if !b.moved && !b.absent {
+		return t
 	}
-	return t
+	op := store.Check
+	if b.moved {
+		op = store.Set
+	}
+	return slices.Insert(t, 0, guarded(op, movedPath, b.revOf(movedPath)))
 }
 
 // guarded returns a change that fails unless the file has exactly this rev, or does not exist if rev is 0.
@@ -233,20 +232,16 @@ func guarded(op store.Op, path string, rev int64) store.Change {
 	return store.Change{Op: op, Path: path, Guard: rev, Exact: rev > 0}
 }
 
-// revs returns the revs of both files of a key, 0 for one that does not exist.
-func (b *builder) revs(first string) (revs [2]int64) {
-	for i, name := range [2]string{first, first + etcdfile.OtherName} {
-		if _, rev, err := b.tree.Get(etcdfile.Dir + name); err == nil {
-			revs[i] = rev
-		}
-	}
-	return revs
+// revOf returns the rev of a file, or 0 if there is none.
+func (b *builder) revOf(path string) int64 {
+	_, rev, _ := b.tree.Get(path)
+	return rev
 }
 
 // check checks that nobody has written the key.
 func (b *builder) check(key []byte) {
 	first := etcdfile.Name(key)
-	revs := b.revs(first)
+	revs := [2]int64{b.revOf(etcdfile.Dir + first), b.revOf(etcdfile.Dir + first + etcdfile.OtherName)}
 	b.checks = append(b.checks, guarded(store.Check, etcdfile.Dir+first, revs[0]))
 	if revs[1] > 0 {
 		b.checks = append(b.checks, guarded(store.Check, etcdfile.Dir+first+etcdfile.OtherName, revs[1]))
@@ -258,12 +253,12 @@ func (b *builder) check(key []byte) {
 func (b *builder) delete(first, kept string) {
 	names := slices.DeleteFunc([]string{first, first + etcdfile.OtherName}, func(name string) bool { return name == kept })
 	for _, name := range names {
-		if _, rev, _ := b.tree.Get(descriptionDir + name); rev > 0 {
+		if b.revOf(descriptionDir+name) > 0 {
 			b.changes = append(b.changes, store.Change{Op: store.Del, Path: descriptionDir + name, Guard: store.Clobber})
 		}
 	}
 	for _, name := range names {
-		switch _, rev, _ := b.tree.Get(etcdfile.Dir + name); {
+		switch rev := b.revOf(etcdfile.Dir + name); {
 		case rev > 0:
 			b.changes = append(b.changes, guarded(store.Del, etcdfile.Dir+name, rev))
 		case name == first:
@@ -274,29 +269,29 @@ func (b *builder) delete(first, kept string) {
 
 func (b *builder) put(w write, last bool) {
 	first := etcdfile.Name(w.key)
-	name := first
+	name, rev, session := first, store.Missing, "" // of the file of the value
 	d := description{version: 1}
 	if w.old != nil {
 		old := w.old.keyValue()
-		name, d.created, d.version = w.old.name, old.CreateRevision, old.Version+1
+		name, rev, session = w.old.name, w.old.rev, w.old.session
+		d.created, d.version = old.CreateRevision, old.Version+1
 	} else {
 		b.absent = true
 	}
-	if w.session == "" && (b.tree.SessionOf(etcdfile.Dir+name) != "" || b.tree.SessionOf(descriptionDir+name) != "") {
+	if w.session == "" && (session != "" || b.tree.SessionOf(descriptionDir+name) != "") {
 		b.moved = true
 		if name == first {
 			name += etcdfile.OtherName
 		} else {
 			name = first
 		}
+		rev = b.revOf(etcdfile.Dir + name)
 	}
 	b.delete(first, name)
-	_, rev, _ := b.tree.Get(descriptionDir + name)
-	if d.version > 1 || !last || rev > 0 {
+	if d.version > 1 || !last || b.revOf(descriptionDir+name) > 0 {
 		b.descriptions = append(b.descriptions, described{d, len(b.changes)})
 		b.changes = append(b.changes, store.Change{Op: store.Set, Path: descriptionDir + name, Guard: store.Clobber, Session: w.session})
 	}
-	_, rev, _ = b.tree.Get(etcdfile.Dir + name)
 	c := guarded(store.Set, etcdfile.Dir+name, rev)
 	c.Body, c.Session = w.put.Value, w.session
 	b.changes = append(b.changes, c)

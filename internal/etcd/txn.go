@@ -102,7 +102,10 @@ func withHeader(r *pb.TxnResponse, h *pb.ResponseHeader) *pb.TxnResponse {
 
 // Put writes a key.
 func (s *service) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
-	resp, err := s.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: r}}}})
+	if err := s.checkPut(r); err != nil {
+		return nil, err
+	}
+	resp, err := s.run(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: r}}}})
 	if err != nil {
 		return nil, err
 	}
