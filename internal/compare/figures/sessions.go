@@ -143,15 +143,15 @@ func measureSessions(r *report.Run) error {
 		if err != nil {
 			return err
 		}
-		most, memory := 0.0, int64(0)
+		used, memory := time.Duration(0), int64(0)
 		for k, n := range c.Running() {
 			u, err := c.Usage(n)
 			if err != nil {
 				return err
 			}
-			most, memory = max(most, 100*(after[k]-before[k]).Seconds()/span.Seconds()), max(memory, u.Resident)
+			used, memory = used+after[k]-before[k], max(memory, u.Resident)
 		}
-		r.Add(report.Plain("processor time of a voter, 10,000 idle sessions at three nodes, of one processor", "%.1f %%", most))
+		r.Add(report.AtMost("processor time of three nodes together, 10,000 idle sessions, of one processor", 5, 100*used.Seconds()/span.Seconds(), "%.1f %%", ""))
 		r.Add(report.Plain("memory of a node, 10,000 idle sessions at three nodes", "%d MB", memory>>20))
 		return idle.lost()
 	})
