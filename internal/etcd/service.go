@@ -89,7 +89,8 @@ func (s *service) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Com
 
 var addrGlob = store.MustParseGlob("/ctl/node/*/addr")
 
-// MemberList lists the members of the cluster. Each serves clients of etcd at the port that this one has.
+// MemberList lists the members of the cluster. Each serves clients of etcd at the port that this one has. This one comes first:
+// clients try the first one first, and any other one may have died.
 func (s *service) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	tree := s.store.Snapshot()
 	resp := &pb.MemberListResponse{Header: s.header(tree.Rev())}
@@ -100,13 +101,11 @@ func (s *service) MemberList(context.Context, *pb.MemberListRequest) (*pb.Member
 		}
 		resp.Members = append(resp.Members, &pb.Member{ID: hash(addr), Name: addr, PeerURLs: []string{s.config.scheme() + addr}, ClientURLs: []string{url}})
 	}
-	self := false
+	add(s.config.Addr)
 	for e := range tree.All(addrGlob) {
-		self = self || string(e.Body) == s.config.Addr
-		add(string(e.Body))
-	}
-	if !self {
-		add(s.config.Addr)
+		if addr := string(e.Body); addr != s.config.Addr {
+			add(addr)
+		}
 	}
 	return resp, nil
 }
