@@ -37,17 +37,17 @@ NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' internal/node/cluster_test.go
 PROGRAMS = ./cmd/doozer ./cmd/doozerd ./internal/compare/... ./internal/e2e/... ./internal/packages ./internal/sim/mutate
 
 test: deps proto-fresh ## install what tests need, then run every check and test
-	@MAKE="$(MAKE)" .ci/side-by-side test-programs test-packages test-concurrency test-nodes lint
+	@MAKE="$(MAKE)" .ci/side-by-side test-programs test-packages test-concurrency test-nodes lint $(if $(ETCD_SUITES),test-etcd-suites)
 
 # The stages of test. The first one mostly waits, the others mostly need processors.
-.PHONY: test-programs test-packages test-concurrency test-nodes
+.PHONY: test-programs test-packages test-concurrency test-nodes test-etcd-suites
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
 lint test-programs test-packages test-concurrency test-nodes race figures histories: export GOWORK = $(CURDIR)/internal/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
-lint proto-fresh test-programs test-packages: export CGO_ENABLED = 0
-lint proto-fresh test-programs test-packages test-concurrency test-nodes: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+lint proto-fresh test-programs test-packages test-etcd-suites: export CGO_ENABLED = 0
+lint proto-fresh test-programs test-packages test-concurrency test-nodes test-etcd-suites: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 test-programs:
 	$(GO) test -p 3 -count=1 -vet=off -timeout $(PATIENCE) $(PROGRAMS)
 
@@ -64,6 +64,9 @@ test-concurrency:
 test-nodes: # with the detector, too. These tests mostly wait
 	$(GO) test -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short -run '^($(NODES))$$' ./internal/node
 	$(GO) test -vet=off -race -run Concurrent ./store # the detector finds nothing in the others
+
+test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
+	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
 
 race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work
