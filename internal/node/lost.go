@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/originfile"
 	"github.com/ha/doozerd/internal/succession"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
 )
 
 // mayStop reports whether this node may stop for good. All of this must hold:
@@ -62,15 +65,31 @@ func (c *Core) isLost() bool {
 	return false
 }
 
-// isComplete reports whether each majority needs this node. That is so if there were one or two voters. Then nothing was decided
-// without it. Other survivors do not count: one that is silent later may have founded a cluster meanwhile.
+// isComplete reports whether each majority needs this node. That is so if there were one or two voters, and they are the last ones. Then
+// nothing was decided without it. Other survivors do not count: one that is silent later may have founded a cluster meanwhile.
 func (c *Core) isComplete() bool {
 	for voters := range c.engine.Deciding() {
 		if !slices.Contains(voters, c.config.ID) || len(voters)-1 > len(voters)/2 {
 			return false
 		}
 	}
-	return true
+	return !c.mayHaveOtherVoters()
+}
+
+// mayHaveOtherVoters reports whether this node has voted for a change of the members that it has not applied. The change may have been
+// decided, and later voters may go on without this node.
+func (c *Core) mayHaveOtherVoters() bool {
+	votes, _ := c.engine.Votes(c.engine.LastApplied())
+	return slices.ContainsFunc(votes, func(m consensus.Message) bool {
+		return changesRoster(m.Batch) || slices.ContainsFunc(m.Votes, func(v consensus.Vote) bool { return changesRoster(v.Batch) })
+	})
+}
+
+func changesRoster(b consensus.Batch) bool {
+	return slices.ContainsFunc(b.Mutations, func(encoded []byte) bool {
+		m, err := store.DecodeMutation(encoded) // no transaction can change these files
+		return err == nil && membership.ConcernsRoster(m.Path)
+	})
 }
 
 // lives reports whether a voter may still vote.
@@ -147,11 +166,7 @@ func (c *Core) foundingHosts() []string {
 	}
 	addrs := c.members.SlotHosts()
 	if len(addrs) == 0 {
-		for _, id := range c.engine.Voters() {
-			if addr := c.addrOf(id); addr != "" {
-				addrs = append(addrs, addr)
-			}
-		}
+		addrs = c.hostsWithoutSlots()
 	}
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
@@ -163,6 +178,24 @@ func (c *Core) foundingHosts() []string {
 		}
 	}
 	slices.Sort(addrs)
+	return addrs
+}
+
+// hostsWithoutSlots returns the hosts of the voters that no slot names any more. If none of these is registered either, it returns those of
+// the members: a process that was started in the place of such a voter cannot know that, and would wait for it.
+func (c *Core) hostsWithoutSlots() (addrs []string) {
+	voters, members := c.engine.Voters(), c.members.Hosts()
+	if len(members) > 0 && !slices.ContainsFunc(members, func(m codec.Voter) bool { return slices.Contains(voters, m.ID) }) {
+		for _, m := range members[:min(len(members), codec.MaxAssembly)] {
+			addrs = append(addrs, m.Addr)
+		}
+		return addrs
+	}
+	for _, id := range voters {
+		if addr := c.addrOf(id); addr != "" {
+			addrs = append(addrs, addr)
+		}
+	}
 	return addrs
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -140,12 +139,13 @@ func TestSurvivorOfTwoIsComplete(t *testing.T) {
 
 // If a vote of the survivor changes the voters, the new ones may have decided something without it.
 func TestSurvivorThatKnowsOldVotersIsNotComplete(t *testing.T) {
-	for path, complete := range map[string]bool{"/x": true, membership.SlotDir + "1": false} {
+	for path, complete := range map[string]bool{"/x": true, "/ctl/cal/1": false, "/ctl/node/A/addr": false} {
 		r := founded(t, 2, 2)
 		r.kill("B")
 		a := r.cores["A"]
 		a.Propose(setting(path, "").Append(nil), func(store.Event, error) {})
 		a.Ready()
+		assert.Equal(t, complete, a.isComplete(), path) // or it waits for no silent host
 		a.stop()
 		data, err := a.survivingData()()
 		assert.Equal(t, nil, err)
@@ -372,6 +372,20 @@ func TestLastVotersFoundNextClusterWithoutSlots(t *testing.T) {
 	a := r.cores["A"]
 	r.until("no slot names a voter", time.Second, func() bool { return len(a.members.SlotHosts()) == 0 })
 	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, a.foundingHosts())
+}
+
+// Voters may evict each other, so that the last one is not registered. If it has ended, the next process on its host cannot know where it was.
+func TestMembersFoundNextClusterWithoutRegisteredVoter(t *testing.T) {
+	const observer = "10.0.0.3:1"
+	r := founded(t, 2, 2)
+	r.observe("C", observer, "A")
+	a := r.cores["A"]
+	r.until("C is registered", time.Second, func() bool { return len(a.members.Hosts()) == 3 })
+	for _, id := range []string{"A", "B"} {
+		a.Propose(store.Mutation{Op: store.Del, Path: "/ctl/node/" + id + "/addr", Guard: store.Clobber}.Append(nil), func(store.Event, error) {})
+	}
+	r.until("no voter is registered", time.Second, func() bool { return len(a.members.Hosts()) == 1 })
+	assert.Equal(t, []string{observer}, a.hostsWithoutSlots())
 }
 
 // Otherwise the others would wait for this member, and this member for another cluster.

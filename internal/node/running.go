@@ -143,13 +143,13 @@ func (s *running) next() (stage, error) {
 
 // leaveLostCluster continues without a cluster, and with the data of the lost one.
 func (s *running) leaveLostCluster() (stage, error) {
+	hosts, others := s.core.foundingHosts(), s.core.otherHosts() // survivingData makes this node the only voter
 	s.former, s.survivingData = s.core, s.core.survivingData()
 	s.setClusterID(codec.Unfounded)
 	s.memberOf.Store(new(string))
 	if s.onLeft != nil {
 		s.holdStop(s.onLeft)
 	}
-	hosts, others := s.core.foundingHosts(), s.core.otherHosts()
 	if !slices.Contains(hosts, s.config.Addr) {
 		return newAttaching(s.environment, others, true), nil
 	}

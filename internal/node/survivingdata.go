@@ -4,12 +4,10 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/originfile"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -22,12 +20,12 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 	}
 	tail := c.closeLog()
 	mutations := tail.mutations()
-	before, slots, complete := c.store.Snapshot(), c.members.Slots(), r.complete && !changesVoters(mutations)
+	before := c.store.Snapshot()
 	written := c.store.Last().Time
 	if written.IsZero() {
 		written = c.joinedAt
 	}
-	j := codec.Journal{Cluster: c.cluster, Time: written.UnixMilli(), Memory: true, Complete: complete, Slots: slots}
+	j := codec.Journal{Cluster: c.cluster, Time: written.UnixMilli(), Memory: true, Complete: r.complete, Slots: c.members.Slots()}
 	contact := c.contactOf(mutations)
 	return func() (*Recovery, error) {
 		now, tree := c.config.Time(), before
@@ -136,10 +134,4 @@ func (t *logTail) indexOf(rev int64) uint64 {
 		}
 	}
 	return math.MaxUint64
-}
-
-// changesVoters reports whether one of the mutations may change the voters. Then the voters that this node knows may not be the
-// last ones.
-func changesVoters(mutations [][]byte) bool {
-	return slices.ContainsFunc(mutations, func(b []byte) bool { return strings.Contains(string(b), membership.SlotDir) })
 }

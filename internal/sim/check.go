@@ -111,9 +111,16 @@ func (c *checker) addEvent(n *node, h *history, e store.Event) {
 	}
 	if c.current == nil {
 		c.current = h
-	} else if h != c.current && h.depth() >= c.current.depth() && byClient {
+	} else if h != c.current && h.depth() >= c.current.depth() && (byClient || c.isSecond(h)) {
 		c.w.fail("%s writes in cluster %s, and there is %s", n.id, h.cluster, c.current.cluster)
 	}
+}
+
+// isSecond reports whether h goes on beside the newest cluster although no operator has made either. Clients prefer the newest one, so
+// only members may write in h. What they had under way when the newest one began does not count.
+func (c *checker) isSecond(h *history) bool {
+	const underWay = 500 * time.Millisecond
+	return c.current.parent != nil && h.survivor == "" && c.current.survivor == "" && c.w.now > c.w.escapedAt+underWay
 }
 
 func sameEvent(a, b store.Event) bool {

@@ -50,7 +50,7 @@ func (p *plan) planAbsences(r *rand.Rand) {
 
 // comesBack reports whether the run is a drill in which hosts end and are started again, and no operator helps.
 func (p *plan) comesBack() bool {
-	return slices.Contains([]string{"comeback", "lost-locks", "rolling-restart", "missed-writes"}, p.drill)
+	return slices.Contains([]string{"comeback", "lost-locks", "rolling-restart", "missed-writes"}, p.drill) || slices.Contains(survivorDrills, p.drill)
 }
 
 // patience is how long a process waits for hosts that do not answer before it founds a cluster without them. In a comeback drill no
@@ -59,6 +59,8 @@ func (p *plan) patience() time.Duration {
 	switch {
 	case p.drill == "rolling-restart":
 		return 0 // the default
+	case slices.Contains(survivorDrills, p.drill):
+		return shortPatience
 	case p.comesBack():
 		return 2 * comebackFaults
 	}
@@ -89,6 +91,7 @@ type comebacks struct {
 // A place is an instance of a cluster.
 type place struct {
 	cluster  string
+	owner    string // a vote for a range is only for the instances of one owner
 	instance uint64
 }
 
@@ -184,7 +187,6 @@ func (d *comebacks) restart(addr string, then func()) {
 	if n.dead || n.leaving {
 		return
 	}
-	d.w.trace("%s is asked to leave", n.id)
 	exit := func() {
 		if !n.dead {
 			d.w.trace("%s exits", n.id)
@@ -193,12 +195,18 @@ func (d *comebacks) restart(addr string, then func()) {
 			d.startAgain(n, then)
 		}
 	}
+	d.askToLeave(n, exit)
+	d.w.after(killAfter, exit)
+}
+
+// askToLeave asks n to end, and calls exit when it may.
+func (d *comebacks) askToLeave(n *node, exit func()) {
+	d.w.trace("%s is asked to leave", n.id)
 	n.turn(func() { // perhaps after a pause
 		n.mayTakeSlot = !n.joined()
 		n.stepper.Leave(func() { d.w.after(0, exit) })
 		d.w.after(0, func() { n.leaving = true }) // this turn may still send what was due before
 	})
-	d.w.after(killAfter, exit)
 }
 
 func (d *comebacks) pause(addr string) {
@@ -273,13 +281,13 @@ func (d *comebacks) noteVote(n *node, m *consensus.Message) {
 	}
 	cluster := n.stepper.FrameCluster()
 	for _, b := range m.Batch.Mutations {
-		p := place{cluster, m.Range.Lo}
+		p := place{cluster, m.Owner, m.Range.Lo}
 		if w, err := store.DecodeMutation(b); err == nil && strings.HasPrefix(w.Path, keyDir) && w.Op == store.Set && !slices.Contains(d.places[markOf(w.Body)], p) {
 			d.places[markOf(w.Body)] = append(d.places[markOf(w.Body)], p)
 		}
 	}
 	for i := m.Range.Lo; i < m.Range.Hi; i++ {
-		p := place{cluster, i}
+		p := place{cluster, m.Owner, i}
 		if d.accepted[p] == nil {
 			d.accepted[p] = map[string]bool{}
 		}

@@ -43,6 +43,11 @@ var drills = map[string]func(*world){
 	"lost-locks":       (*world).killAllButOne,
 	"rolling-restart":  (*world).restartWithoutPauses,
 	"missed-writes":    (*world).killOthersAfterCut,
+
+	"shrunk":         (*world).shrinkUnseen,
+	"unknown-change": (*world).shrinkUndecided,
+	"split-votes":    (*world).splitVotes,
+	"last-copy":      (*world).stopAllForLong,
 }
 
 // memberDrills do something to the members of a cluster without faults. Their order is part of each seed.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -20,6 +21,7 @@ var foundingDrills = map[string]func(*foundingDrill){
 	"cut-before-meeting": (*foundingDrill).cutBeforeMeeting,
 	"flapping":           (*foundingDrill).flap,
 	"other-secret":       (*foundingDrill).restartWithOtherSecret,
+	"late-proposal":      (*foundingDrill).delayProposal,
 }
 
 // foundingShare is how many seeds there are to one that may become such a drill.
@@ -158,6 +160,51 @@ func (d *foundingDrill) silenceProposer() {
 			post()
 		}
 	}
+}
+
+// delayProposal stops the first proposer of five, and the only other process that has its proposal. The other three propose a cluster
+// without them, and get the first proposal just then. One of them hears only from the first proposer what was decided. If it took part
+// in that cluster, both would have a majority.
+func (d *foundingDrill) delayProposal() {
+	w := d.w
+	var stopped []*node
+	var uninformed string
+	delayed := map[string]func(){} // the first proposal, by its addressee
+	d.startAll(d.addrs...)
+	w.interceptNote = func(n *codec.Note, post func()) {
+		switch kind := n.Assemble.Kind; {
+		case kind == codec.AssembleAccept && d.proposer == "":
+			d.proposer, stopped = n.From, []*node{w.byID[n.From], w.byID[n.To]}
+			w.after(tickEvery, func() {
+				for _, p := range stopped {
+					p.pause()
+				}
+			})
+		case kind == codec.AssembleAccept && n.From == d.proposer && uninformed == "":
+			delayed[n.To] = post
+			return
+		case kind == codec.AssembleAccept && uninformed == "":
+			uninformed = n.To
+			d.deliverProposal(delayed, stopped)
+		case kind == codec.AssembleAccepted && uninformed != "":
+			w.after(2*tickEvery, post) // the second proposer gets the first proposal before it learns the decision
+			return
+		case kind == codec.AssembleMember && n.To == uninformed && n.From != d.proposer:
+			return
+		}
+		post()
+	}
+}
+
+// deliverProposal delivers the first proposal right after the second one, and lets the stopped processes go on.
+func (d *foundingDrill) deliverProposal(delayed map[string]func(), stopped []*node) {
+	for _, id := range slices.Sorted(maps.Keys(delayed)) {
+		d.w.after(tickEvery, delayed[id])
+	}
+	for _, p := range stopped {
+		d.w.after(5*tickEvery, p.resume)
+	}
+	d.endFaultsAfter(3 * time.Second)
 }
 
 // cutUninformedFounder lets a bare majority found a cluster, and cuts one of its voters off before that one learns the

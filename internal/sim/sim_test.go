@@ -79,7 +79,9 @@ func TestMain(m *testing.M) {
 //   - Founding: a host that had accepted a cluster whose other voters had ended began without the data of a member outside the list.
 //   - Catching up: a voter had asked another one, which died. It asked the next one only after a fill delay, or after two if that one lacked the instance, too.
 //   - Leaving: a node had asked for the slot of a voter. That one answered again, and the node asked for the slot of another one, too.
-var onceFailed = []uint64{1023430, 1013843, 1004571, 53030, 62569, 401321, 69914, 100461, 100845, 213090, 320313, 352945, 354285, 7200008366, 30033, 501358, 2930000024, 2950000197, 4000000596, 4000000943, 5502, 4000006720, 1422, 1520, 206, 950001728, 2391, 4551, 42028, 1763, 7100025887, 7200006106, 40006260, 50021980, 60006361, 60013918, 60014564, 80040418, 80071358, 90036501, 700015227, 710008730, 723028973, 723036695, 730034411, 730040131, 750029208, 800002437, 800002538, 810005328, 820049000, 820052437, 830011496, 840003291, 840004776, 880000627, 880051106, 890006123, 890011785, 900043695, 900052537, 900066579}
+//   - Regrouping: voters had evicted each other, and the last one had ended. Only its host was to found the next cluster, and did not know that.
+//   - Regrouping: in the same run, no slot named a member. Each survivor took itself for the only voter, and founded a cluster alone.
+var onceFailed = []uint64{1023430, 1013843, 1004571, 53030, 62569, 401321, 69914, 100461, 100845, 213090, 320313, 352945, 354285, 7200008366, 30033, 501358, 2930000024, 2950000197, 4000000596, 4000000943, 5502, 4000006720, 1422, 1520, 206, 950001728, 2391, 4551, 42028, 1763, 7100025887, 7200006106, 40006260, 50021980, 60006361, 60013918, 60014564, 80040418, 80071358, 90036501, 700015227, 710008730, 723028973, 723036695, 730034411, 730040131, 750029208, 800002437, 800002538, 810005328, 820049000, 820052437, 830011496, 840003291, 840004776, 880000627, 880051106, 890006123, 890011785, 900043695, 900052537, 900066579, 757725687, 791}
 
 // All seeds pass. Together they have each kind of fault, and give each checker something to check.
 func TestSeeds(t *testing.T) {

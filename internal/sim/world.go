@@ -137,6 +137,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.plan.planRollingRestart(source(107))
 	w.plan.planMissedWrites(source(109))
 	w.plan.planAbsences(source(110))
+	w.plan.planSurvivors(source(111))
 	w.plan.hostsReturn = source(108).IntN(2) == 0
 	w.syncRand = source(106)
 	w.plan.planSyncs(w.syncRand)
@@ -243,6 +244,13 @@ func (w *world) startLoad() {
 	w.planMemberEvents(w.nodesRand)
 }
 
+// addClient starts one more client, at n.
+func (w *world) addClient(n *node) {
+	c := &client{w: w, number: len(w.clients), server: n}
+	w.clients = append(w.clients, c)
+	w.after(0, c.next)
+}
+
 // planMemberEvents plans when watchers and observers start, and when the membership changes.
 func (w *world) planMemberEvents(r *rand.Rand) {
 	for k := range w.plan.watchers {
@@ -274,11 +282,9 @@ var watched = []*store.Glob{everything, store.MustParseGlob(keyDir + "**"), stor
 
 // awaitRecovery checks that the cluster recovers in time. A new client at each voter must get an answer.
 func (w *world) awaitRecovery() {
-	for k, n := range w.alive() {
+	for _, n := range w.alive() {
 		if n.writable() && n != w.victim {
-			c := &client{w: w, number: len(w.clients) + k, server: n}
-			w.clients = append(w.clients, c)
-			w.after(0, c.next)
+			w.addClient(n)
 		}
 	}
 	recovered := false

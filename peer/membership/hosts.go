@@ -6,9 +6,6 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 )
 
-// SlotDir is the directory of the slots.
-const SlotDir = calDir
-
 // Hosts returns the members and their addresses. While a cluster is being founded, these are its first voters.
 func (c *Controller) Hosts() []codec.Voter {
 	if c.founding != nil {

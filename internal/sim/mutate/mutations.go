@@ -106,17 +106,17 @@ var mutations = []mutation{
 	outage("revs after a power cut are above all that a lost cluster had", in("internal/node", "firstRev", instead(2, "first, err = store.NextLeap(rev)"))),
 	outage("the voters fetch the data before they take part", in("internal/node", "Recover", skip(3))),
 	comeback("a member leaves its cluster only if no majority is left", in("internal/node", "Core.isLost", always(1))),
-	comeback("the members are waited for, and not only the hosts of the list", in("internal/node", "Core.otherHosts", skip(2))),
+	drill("shrunk", "the members are waited for, and not only the hosts of the list", in("internal/node", "Core.otherHosts", skip(2))),
 	comeback("a member that has dialled may be the last voter", in("internal/node", "environment.noteHail", always(1))),
-	comeback("silence does not prove that a voter has ended", in("internal/node", "contact.hasEnded", returns(1, "$ || !k.answers(now)"))),
+	drill("shrunk", "silence does not prove that a voter has ended", in("internal/node", "contact.isVacant", returns(1, "$ || !k.answers(now)"))),
 	comeback("a voter may live while nobody listens at its address for a moment", in("internal/node", "contact.isVacant", returns(1, "k.refusedSince > 0"))),
 	comeback("a process that dials has not ended", in("internal/node", "Core.hailed", never(1))),
-	comeback("the members of a lost cluster wait for each host that may have a say", in("internal/node", "Core.mayStop", returns(4, "present > len(hosts)/2"))),
-	comeback("nobody is waited for only if each majority needs the node", in("internal/node", "Core.isComplete", never(1))),
-	comeback("a member leaves its cluster only if a majority of the founders answers", in("internal/node", "Core.mayStop", returns(4, "r.complete || len(c.silentHosts()) == 0"))),
-	comeback("the votes may have changed the voters", in("internal/node", "changesVoters", returns(1, "false && $"))),
-	comeback("all founders still take part when the next cluster begins", in("peer/bootstrap", "Assembly.learn", never(2))),
-	comeback("a founder takes part in no earlier founding", in("peer/bootstrap", "Assembly.onAccept", never(1, 1))),
+	drill("shrunk", "the members of a lost cluster wait for each host that may have a say", in("internal/node", "Core.mayStop", returns(4, "present > len(hosts)/2"))),
+	drill("shrunk", "nobody is waited for only if each majority needs the node", in("internal/node", "Core.isComplete", never(1))),
+	drill("majority-lost", "a member leaves its cluster only if a majority of the founders answers", in("internal/node", "Core.mayStop", returns(4, "r.complete || len(c.silentHosts()) == 0"))),
+	drill("unknown-change", "the votes may have changed the voters", in("internal/node", "Core.mayHaveOtherVoters", returns(1, "false && $"))),
+	drill("late-proposal", "a founder takes part in no earlier founding", in("peer/bootstrap", "Assembly.onAccept", never(1, 1))),
+	drill("shrunk", "a member leaves its cluster before the next one is founded", in("peer/bootstrap", "Assembly.waitsFor", never(2))),
 	comeback("a founder keeps its data until it has that of the next cluster", in("internal/node", "assembling.next",
 		instead(1, "if s.survivingData != nil { s.survivingData = func() (*Recovery, error) { return nil, nil } }; $"))),
 	{rule: "the revs of the next cluster are above all that the lost one may have used", only: "comeback", changes: []change{
@@ -125,7 +125,7 @@ var mutations = []mutation{
 	comeback("the survivor that has applied most leaves first", in("internal/node", "Core.mayStop", never(6))),
 	comeback("a member whose cluster has a majority elsewhere stays", in("internal/node", "Core.mayStop", never(5))),
 	comeback("a former voter that has ended has an address", in("internal/node", "Core.addrOf", returns(2, `""`))),
-	comeback("votes of other survivors are adopted", in("internal/node", "Core.survivingData", skip(2))),
+	drill("split-votes", "votes of other survivors are adopted", in("internal/node", "Core.survivingData", skip(2))),
 	comeback("a member that has given its votes to another one votes no more", in("internal/node", "Core.answerVotes", never(2))),
 	comeback("the next cluster goes on from the newest data", in("peer/bootstrap", "Assembly.chooseJournal", never(3, 2))),
 	comeback("a journal that is newer than memory is taken", in("internal/succession", "IsNewer", returns(1, "a.Memory && !b.Memory || $"))),
@@ -153,7 +153,7 @@ var mutations = []mutation{
 	rolling("a voter does not rely on a member that lacks its data", in("internal/node", "Core.othersStay", always(2, 2))),
 	rolling("a voter fetches from the next member if one does not answer", in("internal/node", "Core.fetchFrom", always(1, 2))),
 	rolling("a voter that leaves waits for one that is about to vote", in("peer/membership", "Controller.giveSlot", changed(conditionAt(2, nil), "$ && len(v.voters) == 1"))),
-	comeback("the last host that was asked to stop keeps the data", in("peer/membership", "Controller.keepsLastCopy", returns(1, "false && $"))),
+	drill("last-copy", "the last host that was asked to stop keeps the data", in("peer/membership", "Controller.keepsLastCopy", returns(1, "false && $"))),
 	disk("most disks must show data before a cluster goes on", in("peer/bootstrap", "Assembly.chooseDisks", always(3))),
 	disk("an empty disk does not count", in("peer/bootstrap", "Assembly.chooseDisks", always(2, 2))),
 	disk("a disk stores the first rev of a cluster before its process accepts that", in("peer/bootstrap", "Assembly.mayAccept", never(4))),
@@ -172,6 +172,11 @@ var mutations = []mutation{
 }
 
 func one(rule string, c change) mutation { return mutation{rule: rule, changes: []change{c}} }
+
+// drill is one for a rule that only one drill is aimed at.
+func drill(name, rule string, c change) mutation {
+	return mutation{rule: rule, changes: []change{c}, only: name}
+}
 
 // disk is one for a rule of writes that wait for disks.
 func disk(rule string, c change) mutation {

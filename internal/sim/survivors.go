@@ -1,0 +1,204 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/store"
+)
+
+// In these drills, what a survivor knows misleads it. Random faults hardly ever get there: each drill needs several steps in one order. As
+// in a comeback drill, no operator helps, and no acknowledged write may be lost that a living process has.
+
+var survivorDrills = []string{"shrunk", "unknown-change", "split-votes", "last-copy"}
+
+// planSurvivors turns most calm runs into one of these drills, or into a founding drill that needs as many steps.
+func (p *plan) planSurvivors(r *rand.Rand) {
+	if p.drill != "calm" || p.releases || p.wrongSecrets > 0 || r.IntN(4) == 0 {
+		return
+	}
+	p.becomeTargeted(pick(r, append(survivorDrills, "late-proposal")...), r)
+	p.voters, p.clients, p.keys, p.think = 3, 2, 4, 100*time.Millisecond
+	switch p.drill {
+	case "unknown-change":
+		p.voters = 2
+	case "split-votes":
+		p.voters, p.clients, p.keys, p.think = 5, 4, 16, 50*time.Millisecond
+	case "late-proposal":
+		p.voters, p.assembles = 5, true
+	}
+	p.slots, p.window, p.damaged = p.voters, pick(r, 64, 1024), 0
+	p.closesLinks, p.retries, p.faultTime = true, true, comebackFaults
+	p.transactors, p.lockers, p.loseLocks = 0, 0, false
+}
+
+// shortPatience is over long before a silent host of these drills answers again. So only a survivor keeps the others from founding a cluster.
+const shortPatience = 5 * time.Second
+
+// shrinkUnseen cuts a voter off. Meanwhile the cluster shrinks to one voter, which may be outside the list.
+func (w *world) shrinkUnseen() {
+	d := w.comebacks
+	d.withSpare(func(spare *node) {
+		survivor, writer := w.at[w.hostList[0]], w.at[w.hostList[1]]
+		last := pick(d.r, spare, w.at[w.hostList[2]])
+		cut := d.linksOf(survivor)
+		d.cut(cut, 1)
+		w.makeOnlyVoter(last, writer)
+		d.whenOnlyVoter(last, func() {
+			d.cut(cut, -1)
+			d.strand(survivor, last)
+		})
+	})
+}
+
+// shrinkUndecided lets one of two voters propose that a third host is the only voter. That is decided, and the proposer never learns it.
+func (w *world) shrinkUndecided() {
+	d := w.comebacks
+	d.withSpare(func(last *node) {
+		survivor := w.at[w.hostList[0]]
+		d.cut([]link{{survivor.addr, last.addr}}, 1) // so that the observer follows the voter that learns the decision
+		var change uint64                            // its instance
+		w.interceptMessage = func(m *consensus.Message, post func()) {
+			if change == 0 && m.Kind == consensus.Suggest && slices.ContainsFunc(m.Batch.Mutations, changesSlot) {
+				change = m.Range.Lo
+			}
+			if m.To != survivor.id || change == 0 || hideDecision(m, change) {
+				post()
+			}
+		}
+		w.makeOnlyVoter(last, survivor)
+		d.whenOnlyVoter(last, func() {
+			w.interceptMessage = nil
+			d.strand(survivor, last)
+		})
+	})
+}
+
+func changesSlot(mutation []byte) bool {
+	m, err := store.DecodeMutation(mutation)
+	return err == nil && slotGlob.Match(m.Path)
+}
+
+// hideDecision takes out of m what says that instance i was decided. It reports whether something is left.
+func hideDecision(m *consensus.Message, i uint64) bool {
+	switch {
+	case i < m.Range.Lo || i >= m.Range.Hi:
+		return true
+	case m.Kind == consensus.Log:
+		m.Range.Hi, m.Batches = i, m.Batches[:i-m.Range.Lo]
+		return len(m.Batches) > 0
+	}
+	return m.Kind != consensus.Accepted && m.Kind != consensus.Decided
+}
+
+// withSpare starts an observer outside the list, and calls then when all hosts of the list vote and know it.
+func (d *comebacks) withSpare(then func(spare *node)) {
+	w := d.w
+	w.after(comebackFaults, d.end)
+	addr := w.newAddr()
+	w.startListed(addr)
+	spare := w.at[addr]
+	d.whenAllVote(func() {
+		w.when(tickEvery, func() bool {
+			return !slices.ContainsFunc(w.alive(), func(n *node) bool { return !registered(n.tree(), spare.id) })
+		}, func() { then(spare) })
+	})
+}
+
+func (d *comebacks) whenAllVote(then func()) {
+	w := d.w
+	w.when(tickEvery, func() bool {
+		voters := votersOf(w.alive())
+		return len(voters) == len(w.hostList) && !slices.ContainsFunc(voters, func(n *node) bool { return len(n.core.Position().Eras) > 1 })
+	}, then)
+}
+
+// makeOnlyVoter lets the operator give the first slot to n, and close all others. The changes share a batch of the writer.
+func (w *world) makeOnlyVoter(n, writer *node) {
+	changes := []store.Mutation{setting(calDir+"0", n.id)}
+	for e := range writer.tree().All(slotGlob) {
+		if e.Path != changes[0].Path {
+			changes = append(changes, deleting(e.Path))
+		}
+	}
+	writer.turn(func() {
+		for _, m := range changes {
+			w.noteWrite(writer, m)
+			writer.stepper.Propose(m.Append(nil), func(store.Event, error) {})
+		}
+	})
+}
+
+func (d *comebacks) whenOnlyVoter(n *node, then func()) {
+	d.w.when(tickEvery, func() bool {
+		eras := n.core.Position().Eras
+		return len(eras) == 1 && slices.Equal(eras[0].Voters, []string{n.id})
+	}, then)
+}
+
+// strand cuts the last voter off, where a client goes on writing, and restarts the other hosts of the list except the survivor. So most
+// voters that the survivor knows have ended or are silent, and most hosts of its list answer.
+func (d *comebacks) strand(survivor, last *node) {
+	d.w.trace("%s does not know that %s is the only voter", survivor.id, last.id)
+	d.cut(d.linksOf(last), 1)
+	d.w.addClient(last)
+	for _, addr := range d.w.hostList {
+		if addr != survivor.addr && addr != last.addr {
+			d.kill(addr)
+		}
+	}
+}
+
+// linksOf returns the links between the host of n and the others, in both directions.
+func (d *comebacks) linksOf(n *node) (links []link) {
+	for _, other := range d.w.alive() {
+		if other != n {
+			links = append(links, link{n.addr, other.addr}, link{other.addr, n.addr})
+		}
+	}
+	return links
+}
+
+// splitVotes lets two of five voters each hear another writer only. Then the others are killed. Each survivor has voted for acknowledged
+// writes that the other one lacks, and has applied none of them.
+func (w *world) splitVotes() {
+	d := w.comebacks
+	w.after(comebackFaults, d.end)
+	w.after(3*time.Second, func() { // by then, most files exist
+		survivors, others := w.hostList[:2], w.hostList[2:]
+		var cut []link
+		for k, survivor := range survivors {
+			w.addClient(w.at[others[k]])
+			for _, addr := range without(slices.Clone(w.hostList), others[k]) {
+				cut = append(cut, link{addr, survivor})
+			}
+		}
+		d.cut(cut, 1)
+		w.after(between(d.r, 100*time.Millisecond, 600*time.Millisecond), func() {
+			for _, addr := range others {
+				d.kill(addr)
+			}
+			w.after(tickEvery, func() { d.cut(cut, -1) }) // what was under way is lost
+		})
+	})
+}
+
+// stopAllForLong asks all processes to end. The first host is started again only when they have waited for longer than a hand-over may take.
+func (w *world) stopAllForLong() {
+	d := w.comebacks
+	w.after(comebackFaults, d.end)
+	d.whenAllVote(func() {
+		backAt := w.now + between(d.r, killAfter, 2*killAfter)
+		for _, n := range w.alive() {
+			d.askToLeave(n, func() {
+				if len(w.alive()) == 1 && !d.over {
+					w.fail("%s exits, and has the only copy of the data", n.id)
+				}
+				n.crash()
+				w.after(backAt-w.now, func() { w.startListed(n.addr) })
+			})
+		}
+	})
+}
