@@ -21,7 +21,7 @@ type contact struct {
 	elsewhere    bool          // it is a member of another cluster
 	awaitUntil   time.Duration // until then, it may say that its cluster goes on with the data of this one; 0 if it has answered
 	hasLeft      bool          // it has left this cluster for good
-	leftAt       time.Duration // when it has said so first
+	stoppedAt    time.Duration // when it first said so, or asked for votes; 0 if it has done neither
 	isLeaving    bool          // it was asked to stop
 	unregistered bool          // a member is there that the data of this node does not name: it may be a later voter
 }
@@ -75,6 +75,13 @@ func (c *Core) refusedContact(addr string) {
 	k := c.contactAt(addr)
 	if k.refusedSince == 0 {
 		*k = contact{refusedSince: max(c.now, 1), unregistered: k.unregistered}
+	}
+}
+
+// noteStopped records that the process has given up this cluster, and is about to found the next one.
+func (k *contact) noteStopped(now time.Duration) {
+	if k.answeredAt = now; k.stoppedAt == 0 {
+		k.stoppedAt = now
 	}
 }
 
@@ -176,8 +183,9 @@ func (c *Core) onAssembling(n *codec.Note) {
 		return
 	}
 	k := c.metContact(m.Addr, n.From)
-	if k.isLeaving = m.Leaving; m.Left == c.cluster && !k.hasLeft {
-		k.hasLeft, k.leftAt = true, c.now
+	if k.isLeaving = m.Leaving; m.Left == c.cluster {
+		k.hasLeft = true
+		k.noteStopped(c.now)
 	}
 	k.answeredAt, k.hasMajority = c.now, c.saysMajority(m)
 	if j := m.Journal; j != nil && j.Cluster == c.cluster && (j.Memory || m.Kind == codec.AssembleMember) {

@@ -298,7 +298,7 @@ func (c *Core) mayEscape() error {
 		return ErrMajority
 	}
 	for _, k := range c.regroup.contacts {
-		if k.hasLeft && k.answers(c.now) && c.now-k.leftAt < goesOnWithin {
+		if k.stoppedAt > 0 && k.answers(c.now) && c.now-k.stoppedAt < goesOnWithin {
 			return errRegroups
 		}
 	}

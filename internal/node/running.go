@@ -29,7 +29,7 @@ var (
 	// change, which may know decisions that this node does not. The error that wraps ErrFormerVoter names that voter.
 	ErrFormerVoter = errors.New("this node became a voter by a change that is not complete: let a voter from before the change escape")
 
-	// errRegroups: another member has left the lost cluster, and creates the next one with this host and others.
+	// errRegroups: another member has given up the lost cluster, and creates the next one with this host and others.
 	errRegroups = errors.New("the hosts are about to go on by themselves: wait for that")
 )
 

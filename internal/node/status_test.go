@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozerd/internal/manual"
 	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -416,9 +417,9 @@ func TestFormerVoterEscapesBeforeNewOne(t *testing.T) {
 	}
 	assert.Equal(t, nil, a.mayEscape())
 	k := a.metContact("10.0.0.14:1", "D")
-	k.hasLeft, k.leftAt, k.answeredAt = true, a.now, a.now // seed 810005328: D is about to create the next cluster
+	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.cluster}}) // seeds 810005328 and 513461656: D is about to create the next cluster
 	assert.Equal(t, errRegroups, a.mayEscape())
-	k.leftAt -= goesOnWithin // seed 820049000: it misses hosts that are gone for good
+	k.stoppedAt -= goesOnWithin // seed 820049000: it misses hosts that are gone for good
 	assert.Equal(t, nil, a.mayEscape())
 	a.stop() // seed 800002538: it has begun to leave the lost cluster, and others may have its votes
 	assert.Equal(t, ErrReadOnly, a.mayEscape())

@@ -34,7 +34,7 @@ import (
 //	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
 //	endedAfter             2 s         nobody listens at the address of a process: it has ended, unless it dials somebody
 //	contactSilence         2 s         a host that has said nothing for longer is silent
-//	goesOnWithin           10 s        once a member has left a lost cluster, the next one is created within this time, unless hosts are missing
+//	goesOnWithin           10 s        once a member has stopped in a lost cluster, the next one is created within this time, unless hosts are missing
 //	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet
 //	relinkInterval         10 s        links that nobody needs are closed
 //	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it

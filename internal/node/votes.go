@@ -17,6 +17,9 @@ func (c *Core) collectVotes(asks bool) {
 	r := &c.regroup
 	for _, m := range c.members.Hosts() {
 		k := r.contacts[m.Addr]
+		if k != nil && c.now < k.awaitUntil {
+			return // it may have escaped just now
+		}
 		if m.ID == c.config.ID || k == nil || k.id != m.ID || k.elsewhere {
 			continue
 		}
@@ -51,6 +54,11 @@ func (c *Core) onVotes(n *codec.Note) {
 		return
 	}
 	if v.Messages == nil {
+		for _, k := range r.contacts {
+			if k.id == n.From {
+				k.noteStopped(c.now)
+			}
+		}
 		c.answerVotes(n)
 		return
 	}

@@ -138,7 +138,7 @@ func (w *world) loseAllButOne() {
 			}
 		}
 		w.addObserver()
-		w.after(between(w.nodesRand, 0, 4*time.Second), func() { // the survivor may know by then that the others have ended
+		w.after(between(w.nodesRand, 0, 4*time.Second), func() { // by then, the survivor may know that the others have ended
 			w.when(escapeEvery, func() bool { return w.letEscape(survivor) }, func() {
 				w.after(between(w.nodesRand, 0, time.Second), w.addObserver)
 			})

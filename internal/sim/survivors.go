@@ -161,27 +161,52 @@ func (d *comebacks) linksOf(n *node) (links []link) {
 	return links
 }
 
-// splitVotes lets two of five voters each hear another writer only. Then the others are killed. Each survivor has voted for acknowledged
+// splitVotes lets two of five voters each get the suggestions of another writer, and nothing else. Then the others are killed. Each survivor has voted for acknowledged
 // writes that the other one lacks, and has applied none of them.
 func (w *world) splitVotes() {
 	d := w.comebacks
 	w.after(comebackFaults, d.end)
 	w.after(3*time.Second, func() { // by then, most files exist
 		survivors, others := w.hostList[:2], w.hostList[2:]
-		var cut []link
+		writerOf := map[string]string{} // by ids
 		for k, survivor := range survivors {
 			w.addClient(w.at[others[k]])
-			for _, addr := range without(slices.Clone(w.hostList), others[k]) {
-				cut = append(cut, link{addr, survivor})
+			writerOf[w.at[survivor].id] = w.at[others[k]].id
+		}
+		w.interceptMessage = func(m *consensus.Message, post func()) {
+			if writer, survives := writerOf[m.To]; !survives || m.From == writer && m.Kind == consensus.Suggest {
+				post()
 			}
 		}
-		d.cut(cut, 1)
 		w.after(between(d.r, 100*time.Millisecond, 600*time.Millisecond), func() {
+			w.interceptMessage = nil
+			if d.r.IntN(2) == 0 {
+				d.killForLong(others)
+				return
+			}
 			for _, addr := range others {
 				d.kill(addr)
 			}
-			w.after(tickEvery, func() { d.cut(cut, -1) }) // what was under way is lost
 		})
+	})
+}
+
+// killForLong ends a majority of the hosts, which stay away for a while. The survivors cannot found a cluster without them. So they must
+// stay members, where clients can read and an operator can escape.
+func (d *comebacks) killForLong(hosts []string) {
+	w := d.w
+	for _, addr := range hosts {
+		w.at[addr].kill()
+	}
+	w.after(longestAbsence, func() {
+		for _, n := range w.alive() {
+			if !n.joined() {
+				w.fail("%s has left its cluster, and most hosts are away", n.id)
+			}
+		}
+		for _, addr := range hosts {
+			w.startListed(addr)
+		}
 	})
 }
 
