@@ -442,6 +442,12 @@ func (w *world) overrule() {
 	voters := w.shuffled()
 	d := &overruleDrill{w: w, owner: voters[0].id, acceptor: voters[1].id}
 	w.interceptMessage = d.intercept
+	w.after(loadTime, func() { // the drill never ends by itself if it has chosen a repeated suggestion, which others had accepted before
+		if !d.done {
+			w.interceptMessage = func(_ *consensus.Message, post func()) { post() }
+			w.network.mendAll()
+		}
+	})
 }
 
 func (d *overruleDrill) intercept(m *consensus.Message, post func()) {
