@@ -184,7 +184,7 @@ func anyVoter(s *store.Snapshot) bool {
 // long as an eviction takes.
 func (w *world) noReasonToEvict(id string) bool {
 	n := w.byID[id]
-	if n == nil || !w.staysMember(id) || n.paused || n.slow > 0 || n.clockRate != 1 {
+	if n == nil || !w.staysMember(id) || n.paused || n.slow > 0 || n.clockRate != 1 || n.linksToReplaced() {
 		return false
 	}
 	lastFault := max(n.lastFault, w.lastFault)
@@ -195,6 +195,17 @@ func (w *world) noReasonToEvict(id string) bool {
 	}
 	return w.now-n.startedAt > 3*w.plan.timeout && (lastFault == 0 || w.now-lastFault > 3*w.plan.timeout+lateDecision) &&
 		!w.network.anyCut(id) && w.plan.loss <= 0.05 && w.plan.tail == 0 && w.network.surge == 0
+}
+
+// linksToReplaced reports whether n still sends to a process that has ended unnoticed. The next process at that address hears nothing from n
+// until the link times out.
+func (n *node) linksToReplaced() bool {
+	for addr, r := range n.links.routes {
+		if r.to != nil && r.to != n.w.at[addr] {
+			return true
+		}
+	}
+	return false
 }
 
 // staysMember reports whether a process has joined, is not leaving, and was not replaced.
