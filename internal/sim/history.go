@@ -76,6 +76,10 @@ func (h *history) forked(cluster string, rev int64) *history {
 	for _, e := range h.upTo(rev) {
 		f.index(e.Event, e.at)
 	}
+	maps.DeleteFunc(f.addrs, func(id, _ string) bool { // an earlier recovery has dropped its members without events
+		_, registered := f.start[addrFile(id)]
+		return !registered
+	})
 	return f
 }
 
