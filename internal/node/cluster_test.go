@@ -42,7 +42,7 @@ func listen(t *testing.T, size int) (listeners []net.Listener, addrs []string) {
 // startAt starts a node that is reached at l.
 func startAt(t *testing.T, l net.Listener, attach []string, log io.Writer) *Node {
 	t.Helper()
-	n, err := Start(Config{Addr: l.Addr().String(), Attach: attach, Secret: "secret", Logger: slog.New(slog.NewTextHandler(log, nil))})
+	n, err := Start(Config{Addr: l.Addr().String(), Attach: attach, Secret: "secret", Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	assert.Equal(t, nil, err)
 	go acceptPeers(l, n)
 	t.Cleanup(func() {
@@ -143,7 +143,7 @@ func TestAttachingNodeWaitsForClusterToBeFounded(t *testing.T) {
 	log := &lookout{text: "link up", seen: make(chan struct{})}
 	n := startAt(t, listeners[2], addrs[:1], log)
 	select {
-	case <-log.seen: // of a second link: the log omits the first ones
+	case <-log.seen:
 	case <-n.Done():
 		t.Fatal(n.Close())
 	}

@@ -334,7 +334,11 @@ func watch(conn net.Conn) *watcher {
 
 func (o *outgoing) up(other Remote) {
 	clear(o.logged)
-	o.t.config.Logger.Info("link up", "to", o.addr, "id", other.ID, "cluster", other.Cluster)
+	level := slog.LevelInfo
+	if other.Cluster == "" {
+		level = slog.LevelDebug // a process that looks for a member dials such a process again and again
+	}
+	o.t.config.Logger.Log(o.t.ctx, level, "link up", "to", o.addr, "id", other.ID, "cluster", other.Cluster)
 }
 
 // down logs why the link is down, each kind of reason once until the link is up again.
@@ -345,8 +349,8 @@ func (o *outgoing) down(err error) {
 	}
 	o.logged[kind] = true
 	level := slog.LevelInfo
-	if errors.Is(err, errRenamed) {
-		level = slog.LevelDebug // normal for a process that joins a cluster
+	if errors.Is(err, errRenamed) || errors.Is(err, errUnwanted) {
+		level = slog.LevelDebug // this process has closed the link itself
 	}
 	o.t.config.Logger.Log(o.t.ctx, level, "link down", "to", o.addr, "cause", err)
 }
