@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
 
@@ -39,6 +40,35 @@ func TestVotersLeaveOneAfterTheOther(t *testing.T) {
 	r.until("C may go", time.Minute, r.cores["C"].Left)
 	assert.Equal(t, []string{"C"}, r.voters())
 	assert.Equal(t, "1", r.file("C", "/x"))
+}
+
+// A cluster that grew from one host has one slot. Its observers may have ended just before the voter, to be started again.
+func TestOnlyVoterStaysIfItHadOthers(t *testing.T) {
+	r := founded(t, 1, 1)
+	r.join("B", "10.0.0.2:1", "A")
+	r.run(time.Second)
+	r.leave("B", leaveLimit)
+	a := r.cores["A"]
+	a.Leave()
+	r.run(2 * leaveLimit)
+	assert.T(t, !a.Left() && !a.LeaveOverdue(), "it has the only copy of the data")
+	r.join("C", "10.0.0.2:1", "A")
+	r.until("A may go", leaveLimit, a.Left)
+	assert.Equal(t, []string{"C"}, r.cores["C"].engine.Voters())
+}
+
+// The process may be stopped next, before it has all data.
+func TestOnlyVoterStaysIfProcessHasBegunToJoin(t *testing.T) {
+	r := founded(t, 1, 1)
+	a := r.cores["A"]
+	a.onFetch(&codec.Note{Kind: codec.FetchPart, From: "B", To: "A"})
+	a.Leave()
+	r.run(2 * leaveLimit)
+	assert.T(t, !a.Left() && !a.LeaveOverdue())
+}
+
+func TestVoterThatNeverHadOthersEndsAtOnce(t *testing.T) {
+	founded(t, 1, 1).leave("A", 200*time.Millisecond)
 }
 
 // The next cluster goes on from the journal, so nobody need wait for another host.
@@ -306,7 +336,7 @@ func TestOnlyVoterDoesNotHandOverToDeadObserver(t *testing.T) {
 	r.kill("D")
 	r.turn() // deliver its last message
 	r.cores["A"].Leave()
-	r.until("A may go", time.Second, r.cores["A"].Left)
+	r.run(2 * leaveLimit)
 	assert.Equal(t, "A", r.file("A", slotPath(0)))
 }
 

@@ -35,7 +35,13 @@ func (w *world) startAssembly() {
 }
 
 // startListed starts a process with the host list of the run.
-func (w *world) startListed(addr string) { w.startWith(addr, w.hostList, clusterSecret) }
+func (w *world) startListed(addr string) {
+	list := w.hostList
+	if w.plan.listsOthers {
+		list = slices.DeleteFunc(slices.Clone(list), func(a string) bool { return a == addr })
+	}
+	w.startWith(addr, list, clusterSecret)
+}
 
 func (w *world) startWith(addr string, hostList []string, secret int) {
 	n := w.start(w.newID(), addr, hostList, secret, nil)

@@ -148,6 +148,7 @@ func (c *checker) checkSent(n *node, m *consensus.Message) {
 	if m.Kind == consensus.Suggest {
 		c.checkSuggest(n, m)
 	}
+	c.checkNoLaterVote(n, m)
 	c.w.comebacks.noteVote(n, m)
 }
 

@@ -101,11 +101,11 @@ func (w *world) startComebacks() {
 	if d.r.IntN(2) == 0 {
 		w.disks = newDisks(w, d.r)
 	}
-	for range w.plan.voters {
+	for range max(w.plan.voters, w.plan.grownTo) {
 		w.hostList = append(w.hostList, w.newAddr())
 	}
 	for _, addr := range w.hostList {
-		w.after(between(d.r, 0, 500*time.Millisecond), func() { w.startListed(addr) })
+		w.after(between(d.r, 0, 500*time.Millisecond), func() { w.startFirst(addr) })
 		if w.disks != nil && d.r.IntN(4) > 0 {
 			w.disks.keepJournal(addr)
 		}
@@ -196,7 +196,7 @@ func (d *comebacks) restart(addr string, then func()) {
 		}
 	}
 	d.askToLeave(n, exit)
-	d.w.after(killAfter, exit)
+	d.w.after(d.w.plan.gracePeriod(), exit)
 }
 
 // askToLeave asks n to end, and calls exit when it may.

@@ -48,6 +48,7 @@ var drills = map[string]func(*world){
 	"unknown-change": (*world).shrinkUndecided,
 	"split-votes":    (*world).splitVotes,
 	"last-copy":      (*world).stopAllForLong,
+	"unheard":        (*world).loseConsensusMessages,
 }
 
 // memberDrills do something to the members of a cluster without faults. Their order is part of each seed.

@@ -69,6 +69,9 @@ func (n *node) sendNote(f *frame, alone bool) {
 	if f.note.Kind == codec.Forward {
 		n.w.check.checkForward(n, f.note)
 	}
+	if f.note.Kind == codec.VotesOf {
+		n.noteVotesGiven(f.note.Votes)
+	}
 	if n.w.interceptNote != nil && f.note.Kind == codec.Assembling {
 		n.w.interceptNote(f.note, func() { n.post(f, alone) })
 		return

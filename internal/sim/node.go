@@ -48,6 +48,7 @@ type node struct {
 	had         map[*history]int64 // the last rev that it had of each cluster that it has left
 	former      *history           // of the last one
 	lostVoters  []string           // of that one; see [nodes.Stepper.LostVoters]
+	gaveVotes   *nodes.Core        // the core whose votes it has given to another survivor, or nil
 	made        string             // the id of the last cluster that it has proposed
 	nextTag     uint64
 	waiting     map[uint64]func(answer) // by tag

@@ -58,6 +58,8 @@ type plan struct {
 	atOnce            bool // all hosts are restarted at once, and not in turn
 	absences          bool // a host whose process has ended may stay away for a while
 	spares            int  // hosts beside those of the list
+	grownTo           int  // if not 0, one host has founded the cluster with one slot, and it has this many hosts now
+	listsOthers       bool // each process is started with the addresses of the other hosts only
 	killsSources      bool // a process that has the data for the next cluster may end as soon as that begins
 }
 
@@ -175,7 +177,7 @@ func (p *plan) becomeLastingFault(r *rand.Rand) {
 func (p *plan) kind() string { return strings.TrimSpace(p.latency + " " + p.drill) }
 
 // label returns the kind, and "mixed" if the level may rise in a cluster with several releases, "locks" if clients take a
-// lock, and "founding" if the first members know nothing but a host list.
+// lock, "founding" if the first members know nothing but a host list, and "grown" if the cluster began with one host.
 func (p *plan) label() string {
 	label := p.kind()
 	if p.mixed() {
@@ -186,6 +188,9 @@ func (p *plan) label() string {
 	}
 	if p.assembles {
 		label += " founding"
+	}
+	if p.grownTo > 0 {
+		label += " grown"
 	}
 	return label
 }

@@ -40,7 +40,7 @@ func (w *world) restartWithoutPauses() {
 	hosts := slices.Clone(w.hostList)
 	d.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	for range pick(d.r, 0, 1, 2) { // again and again
-		hosts = append(hosts, hosts[:w.plan.voters]...)
+		hosts = append(hosts, hosts[:len(w.hostList)]...)
 	}
 	if d.r.IntN(3) > 0 {
 		w.stutterAll(between(d.r, 50*time.Millisecond, time.Second))

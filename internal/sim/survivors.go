@@ -6,20 +6,21 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
 
 // In these drills, what a survivor knows misleads it. Random faults hardly ever get there: each drill needs several steps in one order. As
 // in a comeback drill, no operator helps, and no acknowledged write may be lost that a living process has.
 
-var survivorDrills = []string{"shrunk", "unknown-change", "split-votes", "last-copy"}
+var survivorDrills = []string{"shrunk", "unknown-change", "split-votes", "last-copy", "unheard"}
 
 // planSurvivors turns most calm runs into one of these drills, or into a founding drill that needs as many steps.
 func (p *plan) planSurvivors(r *rand.Rand) {
 	if p.drill != "calm" || p.releases || p.wrongSecrets > 0 || r.IntN(4) == 0 {
 		return
 	}
-	p.becomeTargeted(pick(r, append(survivorDrills, "late-proposal")...), r)
+	p.becomeTargeted(pick(r, "shrunk", "unknown-change", "split-votes", "last-copy", "late-proposal"), r)
 	p.voters, p.clients, p.keys, p.think = 3, 2, 4, 100*time.Millisecond
 	switch p.drill {
 	case "unknown-change":
@@ -32,6 +33,9 @@ func (p *plan) planSurvivors(r *rand.Rand) {
 	p.slots, p.window, p.damaged = p.voters, pick(r, 64, 1024), 0
 	p.closesLinks, p.retries, p.faultTime = true, true, comebackFaults
 	p.transactors, p.lockers, p.loseLocks = 0, 0, false
+	if p.drill == "last-copy" && r.IntN(2) == 0 { // drawn last, so that the seeds of the other drills stay the same runs
+		p.drill = "unheard"
+	}
 }
 
 // shortPatience is over long before a silent host of these drills answers again. So only a survivor keeps the others from founding a cluster.
@@ -226,4 +230,38 @@ func (w *world) stopAllForLong() {
 			})
 		}
 	})
+}
+
+// loseConsensusMessages loses all messages of consensus for a while. No voter has a majority then, but all answer each other's questions.
+// None has ended, so all must stay in their cluster.
+func (w *world) loseConsensusMessages() {
+	d := w.comebacks
+	w.after(comebackFaults, d.end)
+	d.whenAllVote(func() {
+		w.interceptMessage = func(*consensus.Message, func()) {}
+		w.after(between(d.r, longestSilence, longestAbsence), func() {
+			w.interceptMessage = nil
+			for _, n := range w.alive() {
+				if !n.writable() || n.former != nil {
+					w.fail("%s has left its cluster, and no voter has ended", n.id)
+				}
+			}
+		})
+	})
+}
+
+// noteVotesGiven notes that n, as a voter, has told another survivor how it has voted.
+func (n *node) noteVotesGiven(v *codec.Votes) {
+	if v.Messages != nil && n.core != nil && n.core.Cluster() == v.Cluster && slices.Contains(lastVoters(n.core.Position()), n.id) {
+		n.gaveVotes = n.core
+	}
+}
+
+func lastVoters(s consensus.Snapshot) []string { return s.Eras[len(s.Eras)-1].Voters }
+
+// checkNoLaterVote checks that n takes no part in consensus after it has given its votes. The next cluster would not know of that.
+func (c *checker) checkNoLaterVote(n *node, m *consensus.Message) {
+	if n.gaveVotes != nil && n.gaveVotes == n.stepper.Core() && m.Kind <= consensus.Accepted {
+		c.w.fail("%s has given its votes to another survivor, and sends %v", n.id, m)
+	}
 }

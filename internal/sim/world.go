@@ -138,6 +138,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.plan.planMissedWrites(source(109))
 	w.plan.planAbsences(source(110))
 	w.plan.planSurvivors(source(111))
+	w.plan.planGrown(source(144)) // a topic that changes none of the seeds that have found a bug
 	w.plan.hostsReturn = source(108).IntN(2) == 0
 	w.syncRand = source(106)
 	w.plan.planSyncs(w.syncRand)
@@ -182,7 +183,7 @@ func (w *world) startCluster() {
 	w.foundedAt, w.foundedRev, w.loadEnd = w.now, w.check.current.newest(), w.now+w.plan.load()
 }
 
-// clusterReady reports whether all first voters take writes. After an assembly, one is enough.
+// clusterReady reports whether all first voters take writes. After an assembly, one is enough. A grown cluster must have its observers.
 func (w *world) clusterReady() bool {
 	if w.foundingDrill != nil && !w.foundingDrill.over {
 		return false
@@ -190,11 +191,11 @@ func (w *world) clusterReady() bool {
 	some := false
 	for _, n := range w.alive() {
 		some = some || n.writable()
-		if !n.writable() && !w.plan.assembles {
+		if !n.writable() && !w.plan.assembles && w.plan.grownTo == 0 {
 			return false
 		}
 	}
-	return some
+	return some && (w.plan.grownTo == 0 || w.allHaveJoined())
 }
 
 // startFounded starts voters that have agreed on the cluster already.

@@ -63,6 +63,7 @@ type Controller struct {
 	stale      bool               // an event changed /ctl since roster was read
 	lastChange rosterChange       // the change that led to roster
 	changes    uint64             // counts changes of the roster and of this node's role
+	hadOthers  bool               // a roster has named another member, or a process has begun to join here
 	vacancies  map[string]vacancy // by the path of the slot
 
 	// Requests under way.
@@ -283,6 +284,7 @@ func (c *Controller) read() {
 	before := c.roster
 	c.roster = rosterOf(c.store.Snapshot())
 	c.noteVacancies(before)
+	c.hadOthers = c.hadOthers || slices.ContainsFunc(c.roster.members, func(m member) bool { return m.id != c.config.ID })
 	c.changes++
 	c.nextReconcile = c.now
 }

@@ -45,10 +45,14 @@ func (c *Controller) LeaveOverdue() bool {
 }
 
 // keepsLastCopy reports whether this node waits for another host to fetch the data, because all others may be ending, too. If
-// several remain, the one with the highest id stays. The only voter of a cluster with one slot waits for nobody.
+// several remain, the one with the highest id stays.
 func (c *Controller) keepsLastCopy() bool {
-	return c.engine != nil && (c.Slots() > 1 || !c.engine.Writable()) && c.staysFor(c.lastCopyTime()) && !c.config.OthersStay()
+	return c.engine != nil && !c.isSingleHost() && c.staysFor(c.lastCopyTime()) && !c.config.OthersStay()
 }
+
+// isSingleHost reports whether no other host can be expected: the cluster has one slot, and this node never knew another member. That there
+// is none now says nothing, because observers that are being restarted have no registration.
+func (c *Controller) isSingleHost() bool { return c.Slots() <= 1 && !c.hadOthers }
 
 // lastCopyTime returns how long this node waits for another host. If it has a journal, the next cluster can go on from that.
 func (c *Controller) lastCopyTime() time.Duration {
@@ -72,7 +76,7 @@ func (c *Controller) IsLeaving() bool { return c.leaving.on }
 
 // Joining says that a joining process asked this node for something, so that a leaving node stays a little
 // longer.
-func (c *Controller) Joining() { c.leaving.joiningAt = c.raw }
+func (c *Controller) Joining() { c.leaving.joiningAt, c.hadOthers = c.raw, true }
 
 func (c *Controller) leave(v *view) {
 	l := &c.leaving
@@ -209,9 +213,10 @@ func (c *Controller) logAbandoned(v *view, others int) {
 	switch {
 	case others > 0 || c.config.OthersStay():
 		c.log.Warn("stopping without a majority: the other hosts cannot write until most hosts run again", "voters", v.voters, "heard", c.heardVoters())
-	case len(v.roster.slots) > 1 && c.config.HasJournal():
+	case c.isSingleHost():
+	case c.config.HasJournal():
 		c.log.Info("no other host took over: the hosts go on from their journals when they are started again")
-	case len(v.roster.slots) > 1:
+	default:
 		c.log.Warn("no other host took over: the data is lost when this node stops", "voters", v.voters)
 	}
 }

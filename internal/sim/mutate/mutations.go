@@ -105,7 +105,7 @@ var mutations = []mutation{
 	outage("no cluster is created before the hosts have shown their journals", in("peer/bootstrap", "Assembly.awaitsJournal", always(1))),
 	outage("revs after a power cut are above all that a lost cluster had", in("internal/node", "firstRev", instead(2, "first, err = store.NextLeap(rev)"))),
 	outage("the voters fetch the data before they take part", in("internal/node", "Recover", skip(3))),
-	comeback("a member leaves its cluster only if no majority is left", in("internal/node", "Core.isLost", always(1))),
+	drill("unheard", "a member leaves its cluster only if no majority is left", in("internal/node", "Core.isLost", always(1))),
 	{rule: "a member that hears a majority stays in its cluster", only: "comeback", changes: []change{
 		in("internal/node", "Core.isLost", always(1)), in("internal/node", "Core.tickRegrouping", instead(5, "r.alone = true")),
 	}},
@@ -157,6 +157,7 @@ var mutations = []mutation{
 	rolling("a voter fetches from the next member if one does not answer", in("internal/node", "Core.fetchFrom", always(1, 2))),
 	rolling("a voter that leaves waits for one that is about to vote", in("peer/membership", "Controller.giveSlot", changed(conditionAt(2, nil), "$ && len(v.voters) == 1"))),
 	drill("last-copy", "the last host that was asked to stop keeps the data", in("peer/membership", "Controller.keepsLastCopy", returns(1, "false && $"))),
+	drill("rolling-restart grown", "the only voter keeps the data for observers that are being restarted", in("peer/membership", "Controller.isSingleHost", returns(1, "c.Slots() <= 1 || $"))),
 	disk("most disks must show data before a cluster goes on", in("peer/bootstrap", "Assembly.chooseDisks", always(3))),
 	disk("an empty disk does not count", in("peer/bootstrap", "Assembly.chooseDisks", always(2, 2))),
 	disk("a disk stores the first rev of a cluster before its process accepts that", in("peer/bootstrap", "Assembly.mayAccept", never(4))),
