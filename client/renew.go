@@ -83,11 +83,18 @@ func (s *Session) keepRenewing() {
 	}
 }
 
-// untilRenewal returns the time until the client's sessions with this interval are renewed next. They share that moment, so that their
-// requests share packets. Each client has moments of its own, even if many were started together: when their server dies, the others
-// take over their sessions one after the other.
+// renewalMoments is the number of moments in each interval at which clients renew their sessions.
+const renewalMoments = 8
+
+// untilRenewal returns the time until the client's sessions with this interval are renewed next, at most the interval.
+//
+//   - They share that moment, so that their requests share packets.
+//   - The moments follow the wall clock, so clients on different hosts share them, too. A server wakes less often then, and that is most
+//     of what an idle session costs. A wrong clock only loses this saving.
+//   - Each client draws its moment, even if many were started together: when their server dies, the others do not get all sessions at once.
 func (c *Client) untilRenewal(every time.Duration) time.Duration {
-	return every - (c.now()+time.Duration(c.renewalPhase()*float64(every)))%every
+	moment := time.Duration(c.renewalPhase()*renewalMoments) * (every / renewalMoments)
+	return every - (time.Duration(time.Now().UnixNano()).Abs()+moment)%every
 }
 
 // renew renews the session at a voter. If the client's server does not renew it, but another one does, the client moves there. If no

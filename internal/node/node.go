@@ -23,6 +23,8 @@ type Node struct {
 	events chan event  // of links
 	onLoop chan func() // functions to run on the loop
 
+	sessionRequests chan sessionRequest
+
 	// Only the loop uses these.
 	busy       int // see takeMore
 	group      groupCommit
@@ -49,6 +51,8 @@ func Start(c Config) (*Node, error) {
 		onLoop:  make(chan func()),
 		closing: make(chan struct{}),
 		done:    make(chan struct{}),
+
+		sessionRequests: make(chan sessionRequest, maxSessionRequests),
 	}
 	if err := n.openLinks(); err != nil {
 		return nil, err
@@ -183,6 +187,10 @@ func (n *Node) loop() {
 		case do := <-n.onLoop:
 			n.tick()
 			do()
+		case r := <-n.sessionRequests:
+			n.tick()
+			n.serveSessionRequest(r)
+			n.takeSessionRequests(n.serveSessionRequest)
 		case <-next.C:
 			n.tick()
 		}
@@ -277,6 +285,7 @@ func (n *Node) end() {
 	n.transport.Close()
 	n.queue.close()
 	n.stage.abandon()
+	n.takeSessionRequests(failClosed)
 	for _, p := range n.queue.take() {
 		n.queue.release(p.answer(store.Event{}, ErrClosed))
 	}

@@ -30,16 +30,47 @@ func (n *Node) MarkSession(id string, done func(error)) {
 	n.withSessions(func(k *session.Keeper) { k.Mark(id, done) }, done)
 }
 
-// withSessions makes the loop call use, or fail if the node has not joined a cluster.
+// A sessionRequest waits for the loop. The loop calls use, or fail if the node has not joined a cluster.
+type sessionRequest struct {
+	use  func(*session.Keeper)
+	fail func(error)
+}
+
+// maxSessionRequests is how many of them may wait. When there are more, the clients wait.
+const maxSessionRequests = 1024
+
+// withSessions passes a request to the loop. It does not wait for the loop, so the renewals of one client share a turn.
 func (n *Node) withSessions(use func(*session.Keeper), fail func(error)) {
-	ok := n.runOnLoop(func() {
-		if k := n.stage.sessions(); k != nil {
-			use(k)
-		} else {
-			fail(ErrReadOnly)
-		}
-	})
-	if !ok {
+	select {
+	case n.sessionRequests <- sessionRequest{use, fail}:
+	case <-n.closing:
 		fail(ErrClosed)
+	}
+	select {
+	case <-n.closing: // the loop may have emptied the channel for the last time
+		n.takeSessionRequests(failClosed)
+	default:
+	}
+}
+
+func failClosed(r sessionRequest) { r.fail(ErrClosed) }
+
+// takeSessionRequests passes the requests that wait to take.
+func (n *Node) takeSessionRequests(take func(sessionRequest)) {
+	for range maxSessionRequests {
+		select {
+		case r := <-n.sessionRequests:
+			take(r)
+		default:
+			return
+		}
+	}
+}
+
+func (n *Node) serveSessionRequest(r sessionRequest) {
+	if k := n.stage.sessions(); k != nil {
+		r.use(k)
+	} else {
+		r.fail(ErrReadOnly)
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -44,4 +45,21 @@ func TestSessionRequestsAreAnsweredInLostCluster(t *testing.T) {
 	c.stop()
 	assert.Equal(t, 1, answers)
 	assert.T(t, (&running{core: c}).sessions() == nil) // nobody would answer there
+}
+
+// More requests than may wait for the loop, while the node is closed.
+func TestEachSessionRequestIsAnswered(t *testing.T) {
+	n := start(t, Config{Addr: "127.0.0.1:1"})
+	var answers sync.WaitGroup // a second answer panics, and a missing one hangs
+	for range 4 * maxSessionRequests {
+		answers.Add(1)
+		go n.RenewSession("S", func(_ time.Duration, err error) {
+			if err == nil {
+				t.Error("a session was renewed that nobody has opened")
+			}
+			answers.Done()
+		})
+	}
+	assert.Equal(t, nil, n.Close())
+	answers.Wait()
 }

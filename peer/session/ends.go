@@ -35,7 +35,7 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 		}
 		return
 	}
-	if c.checked && tree.Rev() == k.changedUpTo && !suspended && k.now < c.due {
+	if k.hasAllLeases(c, tree) && !suspended && k.now < c.due {
 		k.nextScan = min(k.nextScan, c.due)
 		return
 	}

@@ -168,31 +168,47 @@ func (k *Keeper) serve(r request) {
 // renew answers r, or lets it wait for a contact that is recent enough.
 func (k *Keeper) renew(c *lessor, r request) {
 	tree := k.config.Store.Snapshot()
-	body, rev, _ := tree.Get(store.SessionDir + r.Session)
-	s := sessionfile.Parse(body)
-	oldest := r.at - s.TTL/contactShare
-	if rev == store.Missing {
-		oldest = r.at // this node may be behind
+	e := k.leaseOf(c, tree, r.Session)
+	oldest := r.at // without a lease, this node may be behind
+	if e != nil {
+		oldest -= e.file.TTL / contactShare
 	}
 	switch {
 	case !c.hasContact || c.contact < oldest:
 		c.waiting = append(c.waiting, r)
 		k.probe(c)
 		return
-	case rev == store.Missing || s.Marked || isSuspended(tree):
+	case e == nil || e.file.Marked || isSuspended(tree):
 		k.reply(c, r, codec.Renewal{Ended: true})
 		return
 	}
-	e := c.session(r.Session, rev, body, k.now)
 	if e.ending > 0 {
 		return // the member asks again
 	}
 	e.renewed = k.now
-	if s.TTL > sessionfile.DefaultTTL && k.IsLimited() {
+	ttl := e.file.TTL
+	if ttl > sessionfile.DefaultTTL && k.IsLimited() {
 		k.LiftLimit()
 		return
 	}
-	k.reply(c, r, codec.Renewal{Left: min(c.contact+s.TTL-r.at, s.TTL)})
+	k.reply(c, r, codec.Renewal{Left: min(c.contact+ttl-r.at, ttl)})
+}
+
+// leaseOf returns the lease of a session, or nil if the tree has no such session.
+func (k *Keeper) leaseOf(c *lessor, tree *store.Snapshot, id string) *lease {
+	if k.hasAllLeases(c, tree) {
+		return c.sessions[id]
+	}
+	body, rev, _ := tree.Get(store.SessionDir + id)
+	if rev == store.Missing {
+		return nil
+	}
+	return c.session(id, rev, body, k.now)
+}
+
+// hasAllLeases reports whether no session has changed since the last scan, so that the leases say what the tree says.
+func (k *Keeper) hasAllLeases(c *lessor, tree *store.Snapshot) bool {
+	return c.checked && tree.Rev() == k.changedUpTo
 }
 
 // session returns the lease of the session with this file.

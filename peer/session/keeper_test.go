@@ -313,6 +313,23 @@ func TestSessionThatCameWithATreeEnds(t *testing.T) {
 	assert.T(t, !c.has(store.SessionDir+"T"))
 }
 
+// The voter in charge renews from its leases, and not from the tree. The tree may have changed since its last scan.
+func TestSessionThatHasJustEndedIsNotRenewed(t *testing.T) {
+	end := store.Mutation{Op: store.Del, Path: store.SessionDir + "S", Guard: store.Clobber}.Append(nil)
+	for name, change := range map[string]func(*cluster){
+		"by a change":              func(c *cluster) { c.apply(end) },
+		"by a tree":                func(c *cluster) { c.store.Apply(end) },
+		"by a tree, then a change": func(c *cluster) { c.store.Apply(end); c.apply(store.Mutation{Op: store.Set, Path: "/x"}.Append(nil)) },
+	} {
+		c := newCluster(t, "A")
+		c.open("A", "S")
+		c.pass(2*time.Second, "A")
+		assert.Equal(t, "10s", c.renew("A", "S"), name)
+		change(c)
+		assert.Equal(t, "no such session", c.renew("A", "S"), name)
+	}
+}
+
 // The session changes after a member has looked at it.
 func TestSessionIsMarkedWhileItChanges(t *testing.T) {
 	c := newCluster(t, "A")
