@@ -71,6 +71,9 @@ func (s *running) beginMarking(least int64, isNew bool) {
 	}
 	result := make(chan markResult, 1)
 	m.result, m.at = result, s.now+markInterval
+	if s.core.needsFirstList() { // the journal is being created
+		m.at = s.now + diskInterval
+	}
 	want := diskfile.Mark{Host: s.config.Addr, Hosts: diskfile.Join(s.config.Hosts), Least: least}
 	s.run(func() { result <- markJournal(s.config.Journal, want, isNew) })
 }

@@ -200,8 +200,9 @@ func (c *Core) tickDisks() {
 		}
 		return c.raw >= a.until
 	})
-	if len(d.waits) > 0 && c.raw >= d.tellAt {
+	if c.raw >= d.tellAt && (len(d.waits) > 0 || c.needsFirstList()) {
 		d.tellAt = c.raw + diskInterval
+		c.wantDisks()
 		c.tellOthers(codec.Note{Kind: codec.Journals, Sync: true})
 	}
 	if c.raw < d.lookAt {
@@ -210,12 +211,7 @@ func (c *Core) tickDisks() {
 	d.lookAt = c.raw + diskInterval
 	if !d.wanted {
 		d.lookAt = c.raw + quietInterval
-		lists, _ := c.diskLists()
-		if c.config.Durable && !lists.Exists() && c.Joined() { // the first write must not wait for the list
-			c.wantDisks()
-			c.tellOthers(codec.Note{Kind: codec.Journals, Sync: true})
-		}
-		if lists.Exists() || c.config.Durable { // a host may have been replaced, and the next one may fail before somebody writes
+		if lists, _ := c.diskLists(); lists.Exists() || c.config.Durable { // a host may have been replaced, and the next one may fail before somebody writes
 			c.keepDiskLists()
 		}
 		return
@@ -225,11 +221,19 @@ func (c *Core) tickDisks() {
 	c.endOverdueSyncs()
 }
 
+// needsFirstList reports whether all writes wait for the disks, and no list of them counts yet. Then this node asks for the reports of the journals
+// as if somebody waited, so that the first write need not wait for the list.
+func (c *Core) needsFirstList() bool {
+	return c.config.Durable && c.Joined() && len(c.disks.lists.Current) == 0
+}
+
 // nextTick returns when tickDisks has something to do.
 func (d *disks) nextTick(now time.Duration) time.Duration {
 	switch {
 	case len(d.waits) > 0:
 		return max(min(d.lookAt, d.tellAt)-now, 0)
+	case d.wanted:
+		return max(d.lookAt-now, 0)
 	case len(d.awaits) > 0:
 		return max(d.awaits[0].until-now, 0)
 	}

@@ -171,3 +171,17 @@ func TestReportsOfJournalsReachThoseWhoWait(t *testing.T) {
 	r.run(diskInterval)
 	assert.Equal(t, nil, *second)
 }
+
+// The first voter writes the list of disks, so it needs the reports of all journals. Its first request for them may get lost, because the
+// links of a new cluster are made again. Without them, the first write waited for the turn of another voter, twice.
+func TestFirstVoterWritesFirstListAtOnce(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.cores["A"].config.Durable = true
+	r.cut["A"] = true
+	r.cores["A"].disks.lookAt = 0
+	r.run(100 * time.Millisecond)
+	r.cut["A"] = false
+	first := r.sync("C", r.rev("C"))
+	r.run(4*diskInterval, r.storing(threeHosts, "A", "B", "C"))
+	assert.Equal(t, nil, *first)
+}
