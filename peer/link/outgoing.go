@@ -335,7 +335,7 @@ func watch(conn net.Conn) *watcher {
 func (o *outgoing) up(other Remote) {
 	clear(o.logged)
 	level := slog.LevelInfo
-	if other.Cluster == "" {
+	if other.Cluster == "" && o.t.config.Cluster() == "" {
 		level = slog.LevelDebug // a process that looks for a member dials such a process again and again
 	}
 	o.t.config.Logger.Log(o.t.ctx, level, "link up", "to", o.addr, "id", other.ID, "cluster", other.Cluster)
