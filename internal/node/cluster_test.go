@@ -151,6 +151,24 @@ func TestAttachingNodeWaitsForClusterToBeFounded(t *testing.T) {
 	awaitJoined(t, n, time.Minute)
 }
 
+// The first host of a cluster is started again as it was at first, without addresses. So it creates a second cluster.
+func TestFirstHostSaysWhichAddressItNeeds(t *testing.T) {
+	listeners, addrs := listen(t, 2)
+	first := startAt(t, listeners[0], nil, io.Discard)
+	awaitJoined(t, startAt(t, listeners[1], addrs[:1], io.Discard), time.Minute)
+	listeners[0].Close()
+	assert.Equal(t, nil, first.Close())
+	again, err := net.Listen("tcp", addrs[0])
+	assert.Equal(t, nil, err)
+	log := &lookout{text: `option="-a ` + addrs[1], seen: make(chan struct{})}
+	startAt(t, again, nil, log)
+	select {
+	case <-log.seen:
+	case <-time.After(time.Minute):
+		t.Fatal("the log does not name the option")
+	}
+}
+
 // dying is a member that ends as soon as somebody asks it for a snapshot.
 type dying struct {
 	*link.Transport

@@ -273,7 +273,13 @@ func (s *running) hailed(from link.Remote) {
 	s.core.hailed(from)
 }
 
-func (s *running) refused(r *link.Refusal) { s.logRefused(r.Other.Addr, r) }
+func (s *running) refused(r *link.Refusal) {
+	s.logRefused(r.Other.Addr, r)
+	// Without addresses, this node has created its cluster without a look at others. Its host may belong to one that has grown from it.
+	if len(s.config.Attach) == 0 && r.Proven && errors.Is(r, link.ErrCluster) && s.refusedLog.Due(s.core.raw, "another cluster") {
+		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+r.Other.Addr)
+	}
+}
 
 // logRefused logs from time to time that a process without a cluster cannot join. The hosts may have been restarted with
 // another secret, for example. Then this node may be the last one that has the data.

@@ -103,3 +103,34 @@ func TestRestartsWithoutAVoter(t *testing.T) {
 		for n in 2 3; do [ "$(ask $n get /kept)" = "from before" ]; done
 		doozer set /kept -1 <<<"afterwards"`)
 }
+
+// The cluster has grown from doozerd -l A, so it has one slot. Each host is started again by the command that it had.
+func TestRestartsOfGrownCluster(t *testing.T) {
+	t.Parallel()
+	needHosts(t) // at a loopback address, a process without -a creates a cluster at once
+	for name, script := range map[string]string{
+		"in turn": "for n in 1 2 3 3 2 1; do restart $n; done",
+		"at once": "restart 1 2 3",
+		"the first host is killed": `
+			kill -9 $(pid 1)
+			ended 1
+			run 1`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
+			c.sh(t, `
+				run 1
+				serving 1
+				doozer set /kept -1 <<<"from before"
+				for n in 2 3; do run $n -a $(addr 1); done
+				serving 2 3`)
+			c.sh(t, script)
+			c.sh(t, `
+				serving 1 2 3
+				doozer set /after -1 <<<"written"
+				has() { [ "$(ask $1 get /kept), $(ask $1 get /after)" = "from before, written" ]; }
+				for n in 1 2 3; do eventually has $n; done`)
+		})
+	}
+}
