@@ -104,6 +104,7 @@ func (w *world) jumpClock() {
 		n.clockRate = wrongRate(w.sessionRand) // sessions allow for no more
 	}
 	w.lastFault = w.now // to n, all others may seem slow
+	n.fastestClock = max(n.fastestClock, n.clockRate)
 	w.trace("%s's clock jumps, rate %v", n.id, n.clockRate)
 }
 

@@ -95,7 +95,7 @@ func (h *history) returnsSlot(id string, now time.Duration) bool {
 func (c *checker) evictedTooSoon(h *history, id string) bool {
 	s, least := h.voters[id], c.w.plan.timeout/2
 	if c.w.someoneLeaves() {
-		least = min(least, dropAfter*c.w.plan.fillDelay)
+		least = min(least, time.Duration(float64(dropAfter*c.w.plan.fillDelay)/c.w.fastestLeavingClock()))
 	}
 	wasVoter := s.lost > 0 && s.taken-s.lost < c.w.plan.timeout
 	isFirst := s.taken > 0 && (s.taken == h.foundedAt() || s.taken == h.events[0].at)
@@ -105,6 +105,17 @@ func (c *checker) evictedTooSoon(h *history, id string) bool {
 // someoneLeaves reports whether a node leaves, or has ended a moment ago: its last proposal may still be decided.
 func (w *world) someoneLeaves() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.leaving && !(n.dead && w.now > n.diedAt+lateDecision) })
+}
+
+// fastestLeavingClock returns the highest rate that the clock of a node that leaves has had, and at least 1.
+func (w *world) fastestLeavingClock() float64 {
+	rate := 1.0
+	for _, n := range w.nodes {
+		if n.leaving {
+			rate = max(rate, n.fastestClock)
+		}
+	}
+	return rate
 }
 
 // dropAfter is how many fill delays a voter is silent before one that leaves may empty its slot.
