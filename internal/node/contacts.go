@@ -233,6 +233,12 @@ func (c *Core) forgetAnswers() {
 	}
 }
 
+// isLeaving reports whether another member has said that it was asked to stop.
+func (c *Core) isLeaving(id string) bool {
+	k := c.regroup.contacts[c.addrOf(id)]
+	return k != nil && k.id == id && k.isLeaving
+}
+
 // othersStay reports whether another member answers that stays longer than this node. If all were asked to stop, the one with the
 // highest id stays longest. A voter relies neither on a member that has given up its slot, because that one ends soon, nor on one that
 // does not have the newest data yet.

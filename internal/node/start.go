@@ -93,6 +93,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		Send:       func(n codec.Note) { c.out.Notes = append(c.out.Notes, n) },
 		HasEnded:   func(id string) bool { return !c.lives(id) },
 		OthersStay: c.othersStay,
+		IsLeaving:  c.isLeaving,
 		HasJournal: c.hasJournal,
 		Fetch:      func(from string) bool { return c.fetchFrom(from, isolatedTries) },
 	}, c.store)

@@ -40,6 +40,9 @@ func (w *world) startListed(addr string) {
 	if w.plan.listsOthers {
 		list = slices.DeleteFunc(slices.Clone(list), func(a string) bool { return a == addr })
 	}
+	if w.plan.listsFirst {
+		list = list[:1]
+	}
 	w.startWith(addr, list, clusterSecret)
 }
 

@@ -10,6 +10,9 @@ import (
 
 // A grown cluster began as doozerd -l A does: with one host and one slot. The other hosts have joined as observers. So its only voter
 // is alone for a moment whenever the observers are restarted.
+//
+// If all list only the first host, that one founds a cluster unless a member dials it soon after its start. It cannot know of silent members, so
+// these runs have no pauses and no unnoticed ends.
 
 // grownShares says how many runs of a drill there are to one with a grown cluster.
 var grownShares = map[string]int{"rolling-restart": 3, "comeback": 8}
@@ -18,6 +21,9 @@ func (p *plan) planGrown(r *rand.Rand) {
 	if share := grownShares[p.drill]; share > 0 && r.IntN(share) == 0 {
 		p.voters, p.slots, p.spares = 1, 1, 0
 		p.grownTo, p.listsOthers = pick(r, 2, 3, 3, 5), p.drill == "rolling-restart" && r.IntN(2) == 0
+		if p.listsFirst = p.drill == "rolling-restart" && !p.listsOthers && r.IntN(2) == 0; p.listsFirst {
+			p.closesLinks = true
+		}
 	}
 }
 

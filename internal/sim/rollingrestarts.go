@@ -42,7 +42,7 @@ func (w *world) restartWithoutPauses() {
 	for range pick(d.r, 0, 1, 2) { // again and again
 		hosts = append(hosts, hosts[:len(w.hostList)]...)
 	}
-	if d.r.IntN(3) > 0 {
+	if d.r.IntN(3) > 0 && !w.plan.listsFirst {
 		w.stutterAll(between(d.r, 50*time.Millisecond, time.Second))
 	}
 	var next func()

@@ -36,6 +36,8 @@ type Config struct {
 	// OthersStay reports whether another member has the data and stays longer than this node, which was asked to stop. nil
 	// means that none does.
 	OthersStay func() bool
+	// IsLeaving reports whether another member has said that it was asked to stop. nil means that none has.
+	IsLeaving func(id string) bool
 
 	// HasJournal reports whether this process keeps a journal that has nearly all data now. nil means no.
 	HasJournal func() bool
@@ -94,6 +96,9 @@ func New(c Config, s *store.Store) *Controller {
 	}
 	if c.HasJournal == nil {
 		c.HasJournal = func() bool { return false }
+	}
+	if c.IsLeaving == nil {
+		c.IsLeaving = func(string) bool { return false }
 	}
 	if c.OthersStay == nil {
 		c.OthersStay = func() bool { return false }

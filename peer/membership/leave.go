@@ -161,8 +161,8 @@ func (c *Controller) forgetTurns(v *view) {
 }
 
 // successor returns the observer that is to get the slot of this node. It must follow this node, be registered
-// (a leaving observer soon is not), and be up to date. The result has no ID if there is no such observer, or if
-// a slot is free, because observers claim free slots by themselves.
+// and be up to date. It must not be leaving: two such nodes would hand the slot back and forth, and neither could end. The
+// result has no ID if there is no such observer, or if a slot is free, because observers claim free slots by themselves.
 func (c *Controller) successor(v *view) (best consensus.Peer) {
 	if len(v.roster.free()) > 0 {
 		return best
@@ -170,7 +170,7 @@ func (c *Controller) successor(v *view) (best consensus.Peer) {
 	applied := c.engine.LastApplied() - min(c.engine.LastApplied(), c.engine.Window())
 	for p := range c.engine.Peers() {
 		_, named := v.roster.slotOf(p.ID)
-		if !p.Voter && !named && p.Silence < idleSilence*c.config.FillDelay && p.Applied >= applied && IsRegistered(v.tree, p.ID) {
+		if !p.Voter && !named && p.Silence < idleSilence*c.config.FillDelay && p.Applied >= applied && IsRegistered(v.tree, p.ID) && !c.config.IsLeaving(p.ID) {
 			best, applied = p, p.Applied
 		}
 	}

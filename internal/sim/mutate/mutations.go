@@ -158,6 +158,7 @@ var mutations = []mutation{
 	rolling("a voter that leaves waits for one that is about to vote", in("peer/membership", "Controller.giveSlot", changed(conditionAt(2, nil), "$ && len(v.voters) == 1"))),
 	drill("last-copy", "the last host that was asked to stop keeps the data", in("peer/membership", "Controller.keepsLastCopy", returns(1, "false && $"))),
 	drill("rolling-restart grown", "the only voter keeps the data for observers that are being restarted", in("peer/membership", "Controller.isSingleHost", returns(1, "c.Slots() <= 1 || $"))),
+	drill("rolling-restart grown", "an observer that is leaving gets no slot", in("internal/node", "Core.isLeaving", returns(1, "false && $"))),
 	disk("most disks must show data before a cluster goes on", in("peer/bootstrap", "Assembly.chooseDisks", always(3))),
 	disk("an empty disk does not count", in("peer/bootstrap", "Assembly.chooseDisks", always(2, 2))),
 	disk("a disk stores the first rev of a cluster before its process accepts that", in("peer/bootstrap", "Assembly.mayAccept", never(4))),
