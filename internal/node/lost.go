@@ -98,8 +98,21 @@ func (c *Core) lives(id string) bool {
 		return true
 	}
 	addr := c.addrOf(id)
+	if addr == "" { // it had lost its registration before this node joined, so only earlier members can look for it
+		return !c.anotherHasLeft()
+	}
 	k := c.regroup.contacts[addr]
 	return addr != c.config.Addr && (k == nil || !k.hasEnded(id, c.now)) // this process has taken the place of one at its own address
+}
+
+// anotherHasLeft reports whether a process that has all the data of this node has found the cluster lost, and has left it.
+func (c *Core) anotherHasLeft() bool {
+	for _, k := range c.regroup.contacts {
+		if k.hasLeft && k.answers(c.now) && k.rev >= c.store.Snapshot().Rev() {
+			return true
+		}
+	}
+	return false
 }
 
 // isSurvivor reports whether another member answers and has not left.

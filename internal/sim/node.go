@@ -68,7 +68,7 @@ type node struct {
 	localTime     time.Duration // its own clock, which never goes back
 	localTimeRead time.Duration // the simulated time when it last read its clock
 	clockRate     float64
-	fastestClock  float64 // the highest rate that a fault has given it
+	fastestClock  float64       // the highest rate that a fault has given it
 	bootRate      float64       // of the clock for sessions
 	lastFault     time.Duration // when a fault last kept it from hearing others or being heard
 
