@@ -15,7 +15,7 @@ import (
 // mayStop reports whether this node may stop for good. All of this must hold:
 //
 //   - So many voters have ended that no majority is left. A voter has ended if another process is at its address, or if nobody
-//     has listened there for endedAfter and no process has dialled from there. Silence proves nothing.
+//     has listened there for endedAfter and no process has dialled from there. Silence proves nothing. For a voter without an address, see lives.
 //   - Every other host that may have a say answers or has ended: see otherHosts. One that is silent may be the last voter of a
 //     cluster that has changed its voters and goes on. It need not be waited for if each majority needs this node, because nothing
 //     can have been decided without it.
