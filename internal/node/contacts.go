@@ -177,7 +177,9 @@ func (c *Core) onAssembling(n *codec.Note) {
 		return
 	}
 	if c.engine == nil {
-		if m.Kind == codec.AssembleGreet && m.Journal != nil && m.Journal.Cluster == c.cluster { // if it cannot send its data, it needs this host to found the next cluster
+		// A member that cannot send its data needs this host to found the next cluster. A process that assembles gets no answer: one
+		// without a list would tell it not to wait for this host, whose journal may be the newest.
+		if m.Kind == codec.AssembleGreet && m.Journal != nil && m.Journal.Cluster == c.cluster && !isAssembling(m) {
 			c.note(codec.Note{Kind: codec.Assembling, To: n.From, Assemble: &codec.Assemble{Kind: codec.AssembleGreeted, Addr: c.config.Addr}})
 		}
 		return
