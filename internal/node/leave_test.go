@@ -67,6 +67,25 @@ func TestOnlyVoterStaysIfProcessHasBegunToJoin(t *testing.T) {
 	assert.T(t, !a.Left() && !a.LeaveOverdue())
 }
 
+// Seed 25247: on a slow network, the observer is still registered when the voter looks for a successor.
+func TestLeavingObserverGetsNoSlot(t *testing.T) {
+	r := founded(t, 1, 1)
+	r.observe("B", "10.0.0.2:1", "A")
+	r.run(time.Second)
+	r.overhear = func(_ string, o Output) {
+		for k := range o.Notes {
+			if o.Notes[k].Kind == codec.Forward {
+				o.Notes[k].To = "nobody"
+			}
+		}
+	}
+	r.cores["B"].Leave()
+	r.run(time.Second)
+	r.cores["A"].Leave()
+	r.run(leaveLimit, func() { assert.Equal(t, "A", r.file("A", slotPath(0))) })
+	assert.T(t, isRegistered(r.cores["A"].Store().Snapshot(), "B"))
+}
+
 func TestVoterThatNeverHadOthersEndsAtOnce(t *testing.T) {
 	founded(t, 1, 1).leave("A", 200*time.Millisecond)
 }
