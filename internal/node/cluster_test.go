@@ -169,6 +169,23 @@ func TestFirstHostSaysWhichAddressItNeeds(t *testing.T) {
 	}
 }
 
+// After an escape, the former members still dial this node. If an operator let it attach to them, it would lose what was written since.
+func TestEscapedNodeNamesNoAddress(t *testing.T) {
+	r := founded(t, 1, 1)
+	c := r.cores["A"]
+	s := &running{environment: &environment{log: c.log}, core: c}
+	dialled := &link.Refusal{Err: link.ErrCluster, Other: link.Remote{Addr: "10.0.0.2:1"}, Member: link.Member, Proven: true}
+	s.refused(dialled)
+	assert.T(t, strings.Contains(r.logs["A"].String(), "expects this host"))
+
+	c.Escape("NEXT")
+	r.run(time.Second)
+	r.logs["A"].Reset()
+	s.refusedLog = bootstrap.Reminder{}
+	s.refused(dialled)
+	assert.Equal(t, "", r.logs["A"].String())
+}
+
 // dying is a member that ends as soon as somebody asks it for a snapshot.
 type dying struct {
 	*link.Transport

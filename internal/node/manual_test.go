@@ -15,6 +15,7 @@ func TestManualTimes(t *testing.T) {
 		"| a node that attaches waits for members that are looking for their cluster | "+attach+" |")
 	manual.Says(t, "backup.md", "If the disks take longer than "+manual.Time(SyncTimeout)+",")
 	manual.Says(t, "reference.md", "[waits for disks](backup.md#writes-that-wait-for-disks) | "+manual.Time(SyncTimeout)+" |")
+	manual.Says(t, "reference.md", "| requests about sessions that a member has not begun | "+manual.Number(maxSessionRequests)+" |")
 	manual.Says(t, "reference.md", "other clients that got their answers together | "+manual.Time(GroupDelay)+" |")
 	manual.Says(t, "repair.md", "They wait for "+silent+", then create the cluster without it", "comes back after those "+silent, "so the others wait for it for "+silent+".")
 }

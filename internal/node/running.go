@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/originfile"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -275,10 +276,16 @@ func (s *running) hailed(from link.Remote) {
 
 func (s *running) refused(r *link.Refusal) {
 	s.logRefused(r.Other.Addr, r)
-	// Without addresses, this node has created its cluster without a look at others. Its host may belong to one that has grown from it.
-	if len(s.config.Attach) == 0 && r.Proven && errors.Is(r, link.ErrCluster) && s.refusedLog.Due(s.core.raw, "another cluster") {
+	if r.Proven && errors.Is(r, link.ErrCluster) && s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
 		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+r.Other.Addr)
 	}
+}
+
+// mayBeSecondCluster reports whether this node has created an empty cluster without a look at other hosts. A cluster with an origin has the
+// data of a former one, whose members may still dial this node: it must not be given up for that.
+func (s *running) mayBeSecondCluster() bool {
+	origin, _ := s.core.store.Snapshot().Stat(originfile.Path)
+	return len(s.config.Attach) == 0 && origin == store.Missing
 }
 
 // logRefused logs from time to time that a process without a cluster cannot join. The hosts may have been restarted with
