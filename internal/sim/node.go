@@ -375,6 +375,17 @@ func assembleString(m *codec.Assemble) string {
 	if m.Kind == codec.AssembleMember {
 		s += " in " + m.Cluster
 	}
+	for _, field := range [][2]string{{"list", m.List}, {"left", m.Left}, {"blocked by", m.BlockedBy}} {
+		if field[1] != "" {
+			s += ", " + field[0] + " " + field[1]
+		}
+	}
+	if j := m.Journal; j.HasData() {
+		s += fmt.Sprintf(", has %v (decided up to %d, complete: %v)", j, j.Known, j.Complete)
+	}
+	if m.NoMajority {
+		s += ", no majority"
+	}
 	return s
 }
 
