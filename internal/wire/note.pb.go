@@ -850,9 +850,9 @@ func (x *PeerFile) GetChanged() uint64 {
 type PeerAssemble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          *PeerAssemble_Kind     `protobuf:"varint,1,opt,name=kind,enum=doozer.peer.PeerAssemble_Kind" json:"kind,omitempty"`
-	Addr          *string                `protobuf:"bytes,2,opt,name=addr" json:"addr,omitempty"` // of the sender
-	List          *string                `protobuf:"bytes,3,opt,name=list" json:"list,omitempty"` // of addresses, as the sender has it
-	Ballot        *uint64                `protobuf:"varint,4,opt,name=ballot" json:"ballot,omitempty"`
+	Addr          *string                `protobuf:"bytes,2,opt,name=addr" json:"addr,omitempty"`          // of the sender
+	List          *string                `protobuf:"bytes,3,opt,name=list" json:"list,omitempty"`          // of addresses, as the sender has it
+	Ballot        *uint64                `protobuf:"varint,4,opt,name=ballot" json:"ballot,omitempty"`     // GREET, GREETED: the sender learns no founding by this ballot or a lower one
 	Accepted      *uint64                `protobuf:"varint,5,opt,name=accepted" json:"accepted,omitempty"` // PROMISE: the ballot of value
 	Value         *PeerFounding          `protobuf:"bytes,6,opt,name=value" json:"value,omitempty"`
 	Cluster       *string                `protobuf:"bytes,7,opt,name=cluster" json:"cluster,omitempty"`                           // MEMBER

@@ -72,8 +72,9 @@ type Assembly struct {
 // An acceptor is what this process has promised and accepted. It lasts as long as the process, also when the assembly
 // is resumed.
 type acceptor struct {
-	promised uint64
-	accepted ballotValue
+	promised     uint64
+	accepted     ballotValue
+	acceptedFrom codec.Voter // the proposer
 }
 
 // A proposer is the ballot that this process has begun. It has a value once a majority has promised.
@@ -138,6 +139,7 @@ type candidate struct {
 	since           time.Duration  // when that began; for a process, also when its cluster or the list has changed last
 	awaitingPromise time.Duration  // since when this process needs a promise from there; 0 if it does not
 	awaitedID       string         // the process that owes the promise; "" if it is not known
+	ballotsOver     uint64         // that process learns nothing by a ballot up to this one, as it says
 	journal         *codec.Journal // of that process; nil if it has not shown one
 	cause           error          // why the address is silent; nil if it is not known
 	left            string         // id of the lost cluster that the process there has left; "" if there is none
@@ -271,7 +273,8 @@ func (a *Assembly) Hailed(addr, id, cluster string) {
 // not at once: the same news may come from the link and in a note, and one question is enough.
 func (a *Assembly) processAt(l *candidate, id string) {
 	if l.id != id {
-		l.id, l.presence, l.since, l.listMatch, l.blockedBy, l.journal, l.left, l.membership = id, occupied, a.now, unknownList, "", nil, "", membership{}
+		l.id, l.presence, l.since, l.listMatch, l.membership = id, occupied, a.now, unknownList, membership{}
+		l.blockedBy, l.journal, l.left, l.ballotsOver = "", nil, "", 0
 		a.greetAt = a.now
 	}
 	if l.awaitedID != id {
@@ -381,7 +384,14 @@ func (a *Assembly) greet() {
 
 func (a *Assembly) send(to string, m codec.Assemble) {
 	m.Addr, m.List, m.BlockedBy, m.Journal, m.Left = a.config.Addr, a.list(), a.blocker(), a.own().journal, a.config.Left
+	if isGreeting(&m) {
+		m.Ballot = a.ballotsOver()
+	}
 	a.out = append(a.out, codec.Note{Kind: codec.Assembling, From: a.config.ID, To: to, Assemble: &m})
+}
+
+func isGreeting(m *codec.Assemble) bool {
+	return m.Kind == codec.AssembleGreet || m.Kind == codec.AssembleGreeted
 }
 
 func (a *Assembly) list() string { return strings.Join(a.Addrs(), " ") }
@@ -422,6 +432,9 @@ func (a *Assembly) Take(n codec.Note) {
 	a.setBlockedBy(l, m.BlockedBy)
 	if l.left = m.Left; m.Journal != nil {
 		l.journal = m.Journal
+	}
+	if isGreeting(m) {
+		l.ballotsOver = max(l.ballotsOver, m.Ballot)
 	}
 	if a.waitsFor(l, m) {
 		return

@@ -106,6 +106,15 @@ func (a *Assembly) prepare() {
 	a.ask()
 }
 
+// ballotsOver returns the highest ballot up to which this process learns no founding any more. It never falls, so a late note that names it
+// misleads nobody.
+func (a *Assembly) ballotsOver() uint64 {
+	if a.ballot > 0 {
+		return a.ballot - 1
+	}
+	return a.promised
+}
+
 func (a *Assembly) resend() {
 	if a.now >= a.resendAt {
 		a.ask()
@@ -204,7 +213,7 @@ func (a *Assembly) propose() {
 		return
 	}
 	a.value = a.chosen
-	a.accepted = ballotValue{a.ballot, a.value}
+	a.accepted, a.acceptedFrom = ballotValue{a.ballot, a.value}, codec.Voter{ID: a.config.ID, Addr: a.config.Addr}
 	a.accepts[a.config.ID] = true
 	a.ask()
 	a.learn()
@@ -331,7 +340,7 @@ func (a *Assembly) onAccept(from string, m *codec.Assemble) {
 		return
 	}
 	a.promiseBallot(m.Ballot)
-	a.accepted = ballotValue{m.Ballot, m.Value}
+	a.accepted, a.acceptedFrom = ballotValue{m.Ballot, m.Value}, codec.Voter{ID: from, Addr: m.Addr}
 	a.send(from, codec.Assemble{Kind: codec.AssembleAccepted, Ballot: m.Ballot})
 }
 

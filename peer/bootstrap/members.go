@@ -130,6 +130,9 @@ func (a *Assembly) takeList(from string, m *codec.Assemble) {
 		return
 	}
 	a.config.Logger.Info("taking over the list of addresses of a process that has the data", "addr", m.Addr, "list", m.List, "before", a.list())
+	if !a.othersMayFound() { // its voters may not be in the new list, so this process could not find that out again
+		a.accepted = ballotValue{}
+	}
 	a.setList(theirs.Hosts)
 	a.listFrom, a.listData, a.listAt = codec.Voter{ID: from, Addr: m.Addr}, m.Journal, a.now
 }
@@ -197,20 +200,13 @@ func (a *Assembly) setList(addrs []string) {
 	}
 }
 
-// othersMayFound reports whether this process has accepted a founding that another one of its voters may have learned. If the process has
-// ended that had the data, only a member can still have it.
+// othersMayFound reports whether this process has accepted a founding that its proposer or another voter may have learned, or may still learn
+// without asking this process again. A process that has ended cannot, nor one that still assembles and has said that the ballot is over.
 func (a *Assembly) othersMayFound() bool {
 	f := a.accepted.value
-	if f == nil {
-		return false
-	}
-	sourceEnded := slices.ContainsFunc(f.Voters, func(v codec.Voter) bool {
+	return f != nil && slices.ContainsFunc(append([]codec.Voter{a.acceptedFrom}, f.Voters...), func(v codec.Voter) bool {
 		l := a.at(v.Addr)
-		return v.ID == f.Source && l != nil && l.hasEnded(v.ID)
-	})
-	return slices.ContainsFunc(f.Voters, func(v codec.Voter) bool {
-		l := a.at(v.Addr)
-		return v.ID != a.config.ID && (l == nil || !l.hasEnded(v.ID) && (l.id == "" || l.cluster != "" || !sourceEnded))
+		return v.ID != a.config.ID && (l == nil || !l.hasEnded(v.ID) && (l.id == "" || l.cluster != "" || l.ballotsOver < a.accepted.ballot))
 	})
 }
 

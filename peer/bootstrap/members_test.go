@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -144,6 +145,50 @@ func TestFormerMembersAgreeOnList(t *testing.T) {
 		}})
 		assert.Equal(t, row.ours, a.list(), row.what)
 	}
+}
+
+// Seed 135433471: this process has accepted a founding when it hears of a better list. It waits for the process with that list, so the
+// founding is never finished.
+func TestFoundingIsGivenUpWhenItsBallotIsOver(t *testing.T) {
+	const own, better, ballot = "a:1 b:1", "a:1 y:1 z:1", 3
+	for _, row := range []struct {
+		what string
+		said codec.Assemble // by the proposer
+		list string
+	}{
+		{"the ballot is under way", codec.Assemble{Kind: codec.AssembleGreeted, Ballot: ballot - 1}, own},
+		{"the proposer asks again", codec.Assemble{Kind: codec.AssemblePrepare, Ballot: ballot}, own},
+		{"the ballot is over", codec.Assemble{Kind: codec.AssembleGreeted, Ballot: ballot}, better},
+	} {
+		a, err := NewAssembly(AssemblyConfig{ID: "A", Addr: "a:1", Addrs: strings.Fields(own), Left: "LOST", Logger: slog.New(slog.DiscardHandler)})
+		assert.Equal(t, nil, err)
+		data := &codec.Journal{Cluster: "LOST", Rev: 7, Memory: true}
+		a.SetJournal(*data)
+		says := func(id, addr, list string, m codec.Assemble) {
+			m.Addr, m.List, m.Left, m.Journal = addr, list, "LOST", data
+			a.Take(codec.Note{Kind: codec.Assembling, From: id, To: "A", Assemble: &m})
+		}
+		f := &codec.Founding{Cluster: "NEXT", Slots: 2, Voters: votersAt("a:1", "b:1"), Source: "B", Journal: data}
+		says("B", "b:1", own, codec.Assemble{Kind: codec.AssembleAccept, Ballot: ballot, Value: f})
+		assert.Equal(t, f, a.accepted.value)
+		says("B", "b:1", own, row.said)
+		says("Z", "z:1", better, codec.Assemble{Kind: codec.AssembleGreet})
+		assert.Equal(t, row.list, a.list(), row.what)
+		assert.T(t, !a.othersMayFound() || row.list == own, row.what)
+	}
+}
+
+func TestGreetingNamesBallotsThatAreOver(t *testing.T) {
+	m := newMeeting(t)
+	over := func() uint64 {
+		m.Ready()
+		m.says("b:1", codec.Assemble{Kind: codec.AssembleGreet})
+		return m.until(codec.AssembleGreeted).Ballot
+	}
+	ballot := m.until(codec.AssemblePrepare).Ballot
+	assert.Equal(t, ballot-1, over())
+	m.says("c:1", codec.Assemble{Kind: codec.AssemblePrepare, Ballot: ballot + 2})
+	assert.Equal(t, ballot+2, over())
 }
 
 // Seed 700015227: two processes have left the same cluster with different lists, and neither host is in the list of the other. Each waited for
