@@ -115,6 +115,18 @@ func (c *Core) hostsToDial() []string {
 	return slices.DeleteFunc(slices.Clone(c.config.Attach), func(addr string) bool { return registered[addr] })
 }
 
+// unregisteredHosts returns any process at the hosts to dial, and the one that was met there last. A link tells its process only once, and
+// outlasts the time for which the router keeps the address of a silent one.
+func (c *Core) unregisteredHosts() (peers []link.Peer) {
+	for _, addr := range c.hostsToDial() {
+		peers = append(peers, link.Peer{Addr: addr})
+		if k := c.regroup.contacts[addr]; k != nil && k.id != "" {
+			peers = append(peers, link.Peer{ID: k.id, Addr: addr})
+		}
+	}
+	return peers
+}
+
 // otherHosts returns the addresses of the other hosts that may have a say: those of the members, those of the list that this
 // process was started with, and those from which a member has dialled that is not registered in the data of this node. If this node
 // was cut off while the voters changed, only that member may know the present ones.

@@ -491,3 +491,17 @@ func TestVotersDialForgottenHostsOfTheirList(t *testing.T) {
 		assert.Equal(t, dials, c.hostsToDial(), id)
 	}
 }
+
+// Seed 135440353: a link had outlasted a long silence, so it did not tell again who was at its other end.
+func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
+	late := link.Remote{ID: "LATE", Addr: "10.0.0.9:1"}
+	r := founded(t, 2, 2)
+	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
+	e.connect(noLinks{})
+	s := &running{environment: e, core: r.cores["A"]}
+	s.core.regroup.alone, late.Cluster = true, s.core.Cluster()
+	s.met(late.Addr, late)
+	s.router.now += 2 * activeFor
+	s.link()
+	assert.Equal(t, late.Addr, s.router.addrs[late.ID])
+}

@@ -374,7 +374,7 @@ func (s *running) escape() error {
 // processes that have sent something and are no members yet.
 func (s *running) link() {
 	s.linkedChanges, s.linkAt = s.core.members.Changes(), s.core.raw+relinkInterval
-	with := s.router.unregistered()
+	with := append(s.core.unregisteredHosts(), s.router.unregistered()...)
 	if s.core.engine == nil {
 		for _, id := range s.core.seeds {
 			with = append(with, link.Peer{ID: id, Addr: s.router.addrs[id]})
@@ -389,9 +389,6 @@ func (s *running) link() {
 	}
 	for _, m := range s.core.Associates() {
 		with = append(with, link.Peer{ID: m.ID, Addr: m.Addr})
-	}
-	for _, addr := range s.core.hostsToDial() {
-		with = append(with, link.Peer{Addr: addr})
 	}
 	s.router.keepOnly(with)
 	s.surroundings.Links.Want(with)
