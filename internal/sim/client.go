@@ -78,7 +78,7 @@ func (c *client) switchServer() { c.server, c.serverRev = c.w.randomServer(), 0 
 
 // connected reports whether the server can answer.
 func (c *client) connected() bool {
-	if c.server == nil || !c.server.joined() {
+	if c.server == nil || !c.server.joined() || c.server.secret == wrongSecret { // that one refuses the client
 		return false
 	}
 	behind := c.w.plan.retries && c.server.tree().Rev() < c.newestRev
