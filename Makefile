@@ -93,6 +93,9 @@ bench-node: ## measure only a node, as ratios
 screenshots: deps ## take the pictures of the WebView in doc/screenshots
 	$(GO) run ./internal/e2e/screenshots -o doc/screenshots
 
+# These run in a network of their own, where Go cannot download the modules of the programs.
+figures soak powercuts comebacks histories: build
+
 # Figures say in a line which server is missing, and do the rest.
 figures: ## measure only clusters, beside etcd and NATS too (20 minutes)
 	@for server in etcd nats; do GO=$(GO) .ci/$$server bin/$$server >/dev/null 2>&1 || true; done
