@@ -49,6 +49,7 @@ var drills = map[string]func(*world){
 	"split-votes":    (*world).splitVotes,
 	"last-copy":      (*world).stopAllForLong,
 	"unheard":        (*world).loseConsensusMessages,
+	"replaced":       (*world).replaceHost,
 }
 
 // memberDrills do something to the members of a cluster without faults. Their order is part of each seed.

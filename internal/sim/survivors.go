@@ -13,7 +13,7 @@ import (
 // In these drills, what a survivor knows misleads it. Random faults hardly ever get there: each drill needs several steps in one order. As
 // in a comeback drill, no operator helps, and no acknowledged write may be lost that a living process has.
 
-var survivorDrills = []string{"shrunk", "unknown-change", "split-votes", "last-copy", "unheard"}
+var survivorDrills = []string{"shrunk", "unknown-change", "split-votes", "last-copy", "unheard", "replaced"}
 
 // planSurvivors turns most calm runs into one of these drills, or into a founding drill that needs as many steps.
 func (p *plan) planSurvivors(r *rand.Rand) {
@@ -34,7 +34,7 @@ func (p *plan) planSurvivors(r *rand.Rand) {
 	p.closesLinks, p.retries, p.faultTime = true, true, comebackFaults
 	p.transactors, p.lockers, p.loseLocks = 0, 0, false
 	if p.drill == "last-copy" && r.IntN(2) == 0 { // drawn last, so that the seeds of the other drills stay the same runs
-		p.drill = "unheard"
+		p.drill = pick(r, "unheard", "replaced")
 	}
 }
 
@@ -246,6 +246,23 @@ func (w *world) loseConsensusMessages() {
 					w.fail("%s has left its cluster, and no voter has ended", n.id)
 				}
 			}
+		})
+	})
+}
+
+// replaceHost gives the slot of a host to a new one, as the manual describes. Another host still has the old list. It is cut off from the
+// two that go on, and is restarted. It must wait for them. With the replaced host, it would be a majority of that list.
+func (w *world) replaceHost() {
+	d := w.comebacks
+	d.withSpare(func(spare *node) {
+		writer, stale, replaced := w.at[w.hostList[0]], w.hostList[1], w.at[w.hostList[2]]
+		d.askToLeave(replaced, replaced.crash)
+		w.when(tickEvery, func() bool { return replaced.dead && spare.writable() && len(writer.core.Position().Eras) == 1 }, func() {
+			for _, here := range []string{writer.addr, spare.addr} {
+				d.cut([]link{{here, stale}, {stale, here}, {here, replaced.addr}, {replaced.addr, here}}, 1)
+			}
+			w.addClient(writer)
+			d.kill(stale)
 		})
 	})
 }
