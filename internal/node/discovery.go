@@ -177,9 +177,10 @@ func (s *attaching) flush() {}
 // one together. The assembly says how.
 type assembling struct {
 	withoutCluster
-	assembly *bootstrap.Assembly
-	dialled  []string           // the list of the assembly when it was last dialled
-	outcome  *bootstrap.Outcome // nil as long as there is none
+	assembly  *bootstrap.Assembly
+	firstList []string           // with which the assembly began
+	dialled   []string           // the list of the assembly when it was last dialled
+	outcome   *bootstrap.Outcome // nil as long as there is none
 
 	recovery *Recovery            // the data of this host; nil if it has none, or before it was read
 	read     <-chan JournalResult // the result of reading it; nil before that begins
@@ -202,7 +203,7 @@ func assemble(e *environment, addrs []string) (stage, error) {
 		return nil, err
 	}
 	e.redial(addrs)
-	return &assembling{withoutCluster: withoutCluster{e}, assembly: a}, nil
+	return &assembling{withoutCluster: withoutCluster{e}, assembly: a, firstList: addrs}, nil
 }
 
 // resume continues after the outcome could not be reached. The assembly remembers what this node has promised and accepted.
@@ -269,9 +270,9 @@ func (s *assembling) found(f codec.Founding) (stage, error) {
 func (s *assembling) tick(now time.Duration) {
 	if addrs := s.assembly.Addrs(); s.router.changed || !slices.Equal(addrs, s.dialled) {
 		with := s.router.unregistered()
-		hosts := addrs
+		hosts := slices.Concat(addrs, s.firstList)
 		if s.former != nil {
-			hosts = slices.Concat(addrs, s.former.otherHosts())
+			hosts = append(hosts, s.former.otherHosts()...)
 		}
 		if s.dialled != nil && !slices.Equal(addrs, s.dialled) { // the processes at new addresses say who they are only when a link is opened
 			s.dial(s.dialled)
@@ -302,12 +303,8 @@ func (s *assembling) statusBetween() *membership.Status {
 			m.Known, m.RoundTrip = false, 0
 		}
 	}
-	missing := s.assembly.Addrs()
-	for _, v := range s.assembly.Present() {
-		missing = slices.DeleteFunc(missing, func(addr string) bool { return addr == v.Addr })
-	}
 	step := "wait a moment"
-	if len(missing) > 0 {
+	if missing := s.assembly.Missing(); len(missing) > 0 {
 		step = fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority",
 			membership.Printable(strings.Join(missing, " and ")), cmp.Or(s.config.Patience, bootstrap.DefaultPatience))
 	}
@@ -416,7 +413,9 @@ func (s *assembling) storeFirst() {
 
 func (s *assembling) met(addr string, other link.Remote) {
 	other.Addr = addr
-	s.router.setAddr(other)
+	if s.router.setAddr(other); !slices.Contains(s.assembly.Addrs(), addr) {
+		s.router.markActive(other) // so that the assembly can ask it
+	}
 	s.assembly.Met(addr, other.ID, other.Cluster)
 }
 

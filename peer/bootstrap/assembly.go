@@ -60,6 +60,7 @@ type Assembly struct {
 	inboundBlocker blocker       // the last blocker that dialled this process
 	offer          offer         // the last one of a process that is not in the list
 	unlisted       []*unlistedMember
+	outsiders      []outsider
 
 	out      []codec.Note
 	result   *Outcome
@@ -199,12 +200,12 @@ func NewAssembly(c AssemblyConfig) (*Assembly, error) {
 	for _, addr := range c.Addrs {
 		l := candidate{addr: addr}
 		if addr == c.Addr {
-			l.id, l.presence, l.listMatch = c.ID, occupied, sameList
+			l.id, l.presence, l.listMatch, l.left = c.ID, occupied, sameList, c.Left
 			if !c.Recover && c.Left == "" {
 				l.journal = &codec.Journal{}
 			}
 		}
-		a.candidates = append(a.candidates, l)
+		a.candidates, a.outsiders = append(a.candidates, l), append(a.outsiders, outsider{addr: addr})
 	}
 	return a, nil
 }
@@ -241,13 +242,13 @@ func (a *Assembly) Ready() []codec.Note {
 // member of that cluster.
 func (a *Assembly) Met(addr, id, cluster string) {
 	l := a.at(addr)
-	switch {
-	case l == nil && cluster != "":
-		a.Hailed(addr, id, cluster)
-	case l == nil && a.config.Left != "" && a.own().journal != nil: // it may be about to found a cluster without the data of this process
-		a.send(id, codec.Assemble{Kind: codec.AssembleGreet})
+	if id == a.config.ID {
+		return
 	}
-	if l == nil || id == a.config.ID {
+	if a.setOutsider(addr, id); l == nil {
+		if a.greetAt = a.now; cluster != "" {
+			a.Hailed(addr, id, cluster)
+		}
 		return
 	}
 	a.processAt(l, id)
@@ -298,6 +299,7 @@ func (a *Assembly) Refused(addr string) {
 		l.nobody(vacant, a.now)
 		l.blocks = false
 	}
+	a.setOutsider(addr, "")
 	a.forgetInbound(addr)
 }
 
@@ -307,6 +309,7 @@ func (a *Assembly) Failed(addr string, cause error) {
 		l.nobody(silent, a.now)
 		l.cause = cause
 	}
+	a.setOutsider(addr, "")
 }
 
 // Present returns the processes that are known to be at the addresses of the list.
@@ -348,6 +351,7 @@ func (a *Assembly) Tick(now time.Duration) {
 		a.raw = now
 	}
 	a.returnToList()
+	a.addOutsider()
 	switch {
 	case a.result != nil:
 	case a.joinsUnlisted():
@@ -375,6 +379,7 @@ func (a *Assembly) greet() {
 	}
 	a.greetAt = a.now + ResendEvery
 	a.greetUnlisted()
+	a.greetOutsiders()
 	for _, l := range a.candidates {
 		if l.id != "" && l.id != a.config.ID && (l.listMatch != sameList || a.isBlocked() || a.accepted.value != nil || l.journal == nil && a.recovers()) {
 			a.send(l.id, codec.Assemble{Kind: codec.AssembleGreet})
@@ -402,6 +407,7 @@ func (a *Assembly) Take(n codec.Note) {
 	if a.result != nil || n.Kind != codec.Assembling || m == nil || n.To != a.config.ID {
 		return
 	}
+	a.noteOutsider(n.From, m)
 	if m.Kind == codec.AssembleMember {
 		switch {
 		case m.Cluster == a.config.Left:
@@ -417,7 +423,7 @@ func (a *Assembly) Take(n codec.Note) {
 	l := a.at(m.Addr)
 	if l == nil {
 		switch hasData := m.Journal != nil && m.Journal.Memory; {
-		case hasData && m.Left != "":
+		case m.Journal.HasData() && m.Left != "":
 			a.takeOffer(n.From, m)
 		case !hasData:
 			a.listMismatch(n.From, m)

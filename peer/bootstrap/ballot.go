@@ -52,13 +52,7 @@ func (a *Assembly) listsDiffer() bool {
 
 // warnFewHosts logs from time to time on which hosts doozerd is missing.
 func (a *Assembly) warnFewHosts() {
-	var missing []string
-	for _, l := range a.candidates {
-		if l.id == "" {
-			missing = append(missing, l.addr)
-		}
-	}
-	if a.now >= warnTime && a.fewHosts.Due(a.now, strings.Join(missing, " ")) {
+	if missing := a.Missing(); a.now >= warnTime && a.fewHosts.Due(a.now, strings.Join(missing, " ")) {
 		a.config.Logger.Warn("nobody listens on most hosts of the list, so no cluster is created yet: start doozerd there. If they are gone for good, start this host with only the addresses that are left",
 			"missing", missing, "needed", a.majority(), "of", len(a.candidates))
 	}
@@ -290,7 +284,7 @@ func (a *Assembly) warnNoPromise(l *candidate) {
 // founding needs them. If one of them still learns f from a late message of the voter that is gone, it will not
 // accept the new founding, which then fails.
 //
-// If f was accepted with another list, no voter need be gone: f is not proposed again.
+// If f was accepted with another list, or leaves out data of a process that has come since, no voter need be gone: f is not proposed again.
 //
 // f is also obsolete if a voter that is present has a journal with data that f leaves out: it will never accept f. A process of
 // a release that knows no journals may have proposed f.
@@ -303,7 +297,7 @@ func (a *Assembly) isObsolete(f *codec.Founding) bool {
 	if a.isRefused(f) {
 		return true
 	}
-	ended := !a.isValid(f)
+	ended := !a.isValid(f) || slices.ContainsFunc(a.candidates, func(l candidate) bool { return l.id != "" && !includes(f, l.journal) })
 	for _, v := range f.Voters {
 		l := a.at(v.Addr)
 		gone := l == nil || l.hasEnded(v.ID)

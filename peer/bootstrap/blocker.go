@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"time"
@@ -102,7 +103,7 @@ func (a *Assembly) blocker() string {
 	if a.inboundBlocker.heardAt > 0 && a.now-a.inboundBlocker.heardAt < a.config.Patience {
 		return a.inboundBlocker.addr
 	}
-	return a.unlistedWithData()
+	return cmp.Or(a.unlistedWithData(), a.awaitedOutsider())
 }
 
 // isBlocked reports whether this process, or another one of the list, knows of a blocker.

@@ -122,7 +122,7 @@ func (a *Assembly) takeList(from string, m *codec.Assemble) {
 	if from == a.listFrom.ID {
 		a.listAt = a.now
 	}
-	if m.Journal == nil || !m.Journal.Memory || m.NoMajority || m.List == "" || m.List == a.list() {
+	if !m.Journal.HasData() || !m.Journal.Memory && m.Left == "" || m.NoMajority || m.List == "" || m.List == a.list() {
 		return
 	}
 	theirs := succession.Claim{Data: m.Journal, Hosts: strings.Fields(m.List)}
@@ -130,19 +130,16 @@ func (a *Assembly) takeList(from string, m *codec.Assemble) {
 		return
 	}
 	a.config.Logger.Info("taking over the list of addresses of a process that has the data", "addr", m.Addr, "list", m.List, "before", a.list())
-	if !a.othersMayFound() { // its voters may not be in the new list, so this process could not find that out again
-		a.accepted = ballotValue{}
-	}
 	a.setList(theirs.Hosts)
 	a.listFrom, a.listData, a.listAt = codec.Voter{ID: from, Addr: m.Addr}, m.Journal, a.now
 }
 
-// claim returns the list, and the newest data in memory, or on disks, too, of the processes that have the same list. The data that the list
+// claim returns the list, and the newest data of the survivors that have the same list, or of all disks, too. The data that the list
 // came from counts also if its process is not in the list.
 func (a *Assembly) claim(disks bool) succession.Claim {
 	c := succession.Claim{Data: a.listData, Hosts: a.Addrs()}
 	for _, l := range a.candidates {
-		if l.id != "" && l.listMatch == sameList && l.journal.HasData() && (l.journal.Memory || disks) && (c.Data == nil || !succession.IsNewer(c.Data, l.journal)) {
+		if l.id != "" && l.listMatch == sameList && l.journal.HasData() && (l.journal.Memory || l.left != "" || disks) && (c.Data == nil || !succession.IsNewer(c.Data, l.journal)) {
 			c.Data = l.journal
 		}
 	}
@@ -181,6 +178,9 @@ func (a *Assembly) returnToList() {
 
 // setList makes addrs the list. What is known of the hosts that were in it before stays.
 func (a *Assembly) setList(addrs []string) {
+	if !a.othersMayFound() { // its voters may not be in the new list, so this process could not find that out again
+		a.accepted = ballotValue{}
+	}
 	var candidates []candidate
 	for _, addr := range slices.Sorted(slices.Values(addrs)) {
 		if l := a.at(addr); l != nil {

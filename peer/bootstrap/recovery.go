@@ -26,9 +26,9 @@ import (
 //     nothing is founded.
 
 // NeedsJournal reports whether this process needs to know its own journal now. It does not as long as it may find a member to
-// join.
+// join, unless a process with another list may wait for the journal.
 func (a *Assembly) NeedsJournal() bool {
-	return a.result == nil && (a.own().journal == nil || a.mayCountLater()) && (a.config.Left != "" || a.present() >= a.majority())
+	return a.result == nil && (a.own().journal == nil || a.mayCountLater()) && (a.config.Left != "" || a.present() >= a.majority() || len(a.mismatches) > 0 || a.offer.id != "")
 }
 
 // SetJournal says what the journal of this process has, and tells it to the others.
@@ -94,7 +94,7 @@ func (a *Assembly) awaitsJournal() bool {
 func (a *Assembly) survivorOf(cluster string) (best *candidate) {
 	for k := range a.candidates {
 		l := &a.candidates[k]
-		if l.id == a.config.ID && a.config.Left == cluster {
+		if l.id == a.config.ID && l.left == cluster {
 			return l
 		}
 		if l.id != "" && l.left == cluster && l.journal.HasData() && (best == nil || succession.IsBetter(l.journal, best.journal)) {

@@ -141,6 +141,7 @@ var mutations = []mutation{
 	comeback("of several members outside the list, the newest is joined", in("peer/bootstrap", "Assembly.bestUnlisted", always(4))),
 	comeback("voters dial hosts of their list that they have forgotten", in("internal/node", "Core.hostsToDial", always(2))),
 	drill("replaced", "an operator does not start a replaced host with its old list", in("internal/sim", "world.replaceHost", instead(8, "$; w.startListed(replaced.addr); d.applyCuts()"))),
+	comeback("a host that was no voter may have the newest journal", in("peer/bootstrap", "Assembly.awaitedOutsider", always(1))),
 	comeback("a process gives up the list of one that has ended", in("peer/bootstrap", "Assembly.returnToList", always(1))),
 	comeback("a member that comes back later joins the next cluster", in("peer/bootstrap", "Assembly.mayJoin", never(2, 3))),
 	lostLock("a long session begins when no founder can rely on the limit", in("peer/session", "Keeper.onceUnlimited", always(1))),
