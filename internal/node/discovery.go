@@ -177,10 +177,10 @@ func (s *attaching) flush() {}
 // one together. The assembly says how.
 type assembling struct {
 	withoutCluster
-	assembly  *bootstrap.Assembly
-	firstList []string           // with which the assembly began
-	dialled   []string           // the list of the assembly when it was last dialled
-	outcome   *bootstrap.Outcome // nil as long as there is none
+	assembly *bootstrap.Assembly
+	hosts    []string           // to dial, whatever the list is later
+	dialled  []string           // the list of the assembly when it was last dialled
+	outcome  *bootstrap.Outcome // nil as long as there is none
 
 	recovery *Recovery            // the data of this host; nil if it has none, or before it was read
 	read     <-chan JournalResult // the result of reading it; nil before that begins
@@ -195,15 +195,26 @@ func assemble(e *environment, addrs []string) (stage, error) {
 	if e.former != nil {
 		left = e.former.Cluster()
 	}
+	var others []string
+	if !slices.Contains(e.config.Attach, e.config.Addr) { // a survivor's own list may be old; the restarted hosts have the present one
+		others = e.config.Attach
+	}
 	a, err := bootstrap.NewAssembly(bootstrap.AssemblyConfig{
-		ID: e.config.ID, Addr: e.config.Addr, Addrs: addrs, Patience: e.config.Patience,
+		ID: e.config.ID, Addr: e.config.Addr, Addrs: addrs, Others: others, Patience: e.config.Patience,
 		Recover: e.surroundings.ReadJournal != nil, Left: left, NewCluster: e.surroundings.NewID, Logger: e.log,
 	})
 	if err != nil {
 		return nil, err
 	}
+	if e.former != nil { // the assembly may be over before their links are open again
+		for _, addr := range e.former.otherHosts() {
+			if k := e.former.regroup.contacts[addr]; k != nil && k.answers(e.former.now) && !slices.Contains(addrs, addr) {
+				a.Met(addr, k.id, "")
+			}
+		}
+	}
 	e.redial(addrs)
-	return &assembling{withoutCluster: withoutCluster{e}, assembly: a, firstList: addrs}, nil
+	return &assembling{withoutCluster: withoutCluster{e}, assembly: a, hosts: slices.Concat(addrs, others)}, nil
 }
 
 // resume continues after the outcome could not be reached. The assembly remembers what this node has promised and accepted.
@@ -270,7 +281,7 @@ func (s *assembling) found(f codec.Founding) (stage, error) {
 func (s *assembling) tick(now time.Duration) {
 	if addrs := s.assembly.Addrs(); s.router.changed || !slices.Equal(addrs, s.dialled) {
 		with := s.router.unregistered()
-		hosts := slices.Concat(addrs, s.firstList)
+		hosts := slices.Concat(addrs, s.hosts)
 		if s.former != nil {
 			hosts = append(hosts, s.former.otherHosts()...)
 		}

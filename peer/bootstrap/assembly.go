@@ -99,6 +99,10 @@ type AssemblyConfig struct {
 	Addr  string   // of this process; one of Addrs
 	Addrs []string // at most codec.MaxAssembly
 
+	// Others are hosts beside Addrs that may have a journal. If Addrs come from a survivor, they are the addresses that this process
+	// was started with.
+	Others []string
+
 	// Patience is how long an address that neither answers nor refuses may belong to a member that has the data
 	// of a running cluster. 0 means DefaultPatience.
 	Patience time.Duration
@@ -205,7 +209,10 @@ func NewAssembly(c AssemblyConfig) (*Assembly, error) {
 				l.journal = &codec.Journal{}
 			}
 		}
-		a.candidates, a.outsiders = append(a.candidates, l), append(a.outsiders, outsider{addr: addr})
+		a.candidates = append(a.candidates, l)
+	}
+	for _, addr := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Addrs, c.Others)))) {
+		a.outsiders = append(a.outsiders, outsider{addr: addr, expected: true})
 	}
 	return a, nil
 }
@@ -428,7 +435,9 @@ func (a *Assembly) Take(n codec.Note) {
 		case !hasData:
 			a.listMismatch(n.From, m)
 		case a.config.Left == "": // it may have dialled this process before the assembly began
-			a.unlistedAnswered(n.From, m)
+			if a.unlistedAnswered(n.From, m); m.Kind == codec.AssembleGreet { // it stays in a lost cluster while this host is silent
+				a.onGreet(n.From, m)
+			}
 		case m.Kind == codec.AssembleGreet:
 			a.Hailed(m.Addr, n.From, m.Journal.Cluster)
 		}

@@ -93,6 +93,7 @@ func (a *Assembly) forgetInbound(addr string) {
 func (a *Assembly) DialledSelf(addr string) {
 	a.logOnce(slog.LevelWarn, addr, "an address of the list is this process itself, by another name: list each host once, spelled as in its -l", "addr", addr)
 	a.Refused(addr)
+	a.outsiders = slices.DeleteFunc(a.outsiders, func(o outsider) bool { return o.addr == addr })
 }
 
 // blocker returns the address of a blocker that this process has met, or "".

@@ -224,6 +224,15 @@ func TestUnlistedMemberThatGreetsIsJoined(t *testing.T) {
 	assert.Equal(t, &Outcome{Cluster: "LOST", Via: "F"}, m.Result())
 }
 
+// The member stays in its lost cluster while a host is silent. This process does not join it, because its journal is newer.
+func TestUnlistedMemberIsAnswered(t *testing.T) {
+	m := newMeeting(t)
+	m.SetJournal(codec.Journal{Cluster: "LOST", Rev: 9})
+	greets := codec.Assemble{Kind: codec.AssembleGreet, Addr: "f:1", List: "f:1", NoMajority: true, Journal: memoryOf("LOST", 7)}
+	m.Take(codec.Note{Kind: codec.Assembling, From: "F", To: "A", Assemble: &greets})
+	assert.T(t, slices.ContainsFunc(m.Ready(), func(n codec.Note) bool { return n.To == "F" }))
+}
+
 // Seed 800002437: the hosts of the list have newer journals than the last voter, which is not in the list. Its votes may have more.
 func TestVotesOfUnlistedMemberAreAwaited(t *testing.T) {
 	for _, row := range []struct {

@@ -12,15 +12,16 @@ import (
 // The list of a survivor names the voters that it knew. A host that is not among them may have a journal with newer data. So while that list
 // counts:
 //
-//   - A process waits for the journal of each outsider that answers, and of each host of the list that it began with.
+//   - A process waits for the journal of each outsider that answers, and of each host that it was started with.
 //   - If such a journal is the newest, the survivor with the newest data adds its host to the list. The others take that list over.
 
 // An outsider is a host that is not in the list, or may not be in a later one.
 type outsider struct {
-	addr    string
-	id      string         // of the process there; "" if none is known
-	since   time.Duration  // when that has changed last
-	journal *codec.Journal // nil if that process has not shown one
+	addr     string
+	expected bool           // it is waited for even if no process answers there
+	id       string         // of the process there; "" if none is known
+	since    time.Duration  // when that has changed last
+	journal  *codec.Journal // nil if that process has not shown one
 }
 
 // maxOutsiders bounds the hosts that this process remembers.
@@ -30,19 +31,25 @@ const maxOutsiders = 4 * codec.MaxAssembly
 func (a *Assembly) setOutsider(addr, id string) *outsider {
 	k := slices.IndexFunc(a.outsiders, func(o outsider) bool { return o.addr == addr })
 	if k < 0 {
-		if id == "" || len(a.outsiders) == maxOutsiders {
+		if id == "" || len(a.outsiders) >= maxOutsiders {
 			return nil
 		}
 		k, a.outsiders = len(a.outsiders), append(a.outsiders, outsider{addr: addr})
 	}
-	if a.outsiders[k].id != id {
-		a.outsiders[k] = outsider{addr: addr, id: id, since: a.now}
+	o := &a.outsiders[k]
+	if o.id != id {
+		o.id, o.since, o.journal = id, a.now, nil
 	}
-	return &a.outsiders[k]
+	return o
 }
 
 // noteOutsider records what a note says of the journal of its sender. A member has none that counts, nor has a process that only attaches.
 func (a *Assembly) noteOutsider(from string, m *codec.Assemble) {
+	for k := range a.outsiders {
+		if o := &a.outsiders[k]; o.id == from && o.addr != m.Addr { // another name of its host
+			o.journal = &codec.Journal{}
+		}
+	}
 	switch o := a.setOutsider(m.Addr, from); {
 	case o == nil:
 	case m.Kind == codec.AssembleMember || m.List == "" || m.Journal != nil && m.Journal.Memory:
@@ -53,7 +60,9 @@ func (a *Assembly) noteOutsider(from string, m *codec.Assemble) {
 }
 
 // hasSurvivorsList reports whether the list comes from a process that has left a lost cluster.
-func (a *Assembly) hasSurvivorsList() bool { return a.config.Left != "" || a.listFrom.ID != "" }
+func (a *Assembly) hasSurvivorsList() bool {
+	return a.config.Left != "" || a.listFrom.ID != "" || len(a.config.Others) > 0
+}
 
 // greetOutsiders asks for their journals. The greeting of a survivor also keeps them from founding a cluster without its data.
 func (a *Assembly) greetOutsiders() {
@@ -70,8 +79,8 @@ func (a *Assembly) awaitedOutsider() string {
 		return ""
 	}
 	for _, o := range a.outsiders {
-		mayShow := o.journal == nil && (o.id != "" || slices.Contains(a.config.Addrs, o.addr)) && a.now-o.since < a.config.Patience
-		if a.at(o.addr) == nil && mayShow && a.recovers() || a.hasNewest(o) {
+		mayShow := o.journal == nil && a.now-o.since < a.config.Patience && (o.id != "" && !a.isComplete() || o.expected && a.recovers())
+		if a.at(o.addr) == nil && mayShow || a.hasNewest(o) {
 			if a.now-o.since >= warnTime {
 				a.logOnce(slog.LevelWarn, "journal "+o.addr, "a host that was not a voter may have the newest journal: no cluster is created yet", "addr", o.addr, "for", a.config.Patience)
 			}

@@ -88,3 +88,46 @@ func TestOutsiderReadsItsJournal(t *testing.T) {
 	(&meeting{Assembly: a}).greets("z:1", "y:1 z:1", "LOST", memoryOf("LOST", 7))
 	assert.T(t, a.NeedsJournal())
 }
+
+// The only voter was on a host outside the list, and a survivor there needs nobody else for a majority.
+func TestLoneSurvivorWaitsForOtherJournals(t *testing.T) {
+	for what, row := range map[string]struct {
+		others []string
+		met    bool
+	}{
+		"a host that it was started with": {others: []string{"b:1"}},
+		"a process that has answered":     {met: true},
+	} {
+		a, err := NewAssembly(AssemblyConfig{ID: "A", Addr: "a:1", Addrs: []string{"a:1"}, Others: row.others, Recover: true, Left: "LOST", Logger: slog.New(slog.DiscardHandler)})
+		assert.Equal(t, nil, err)
+		if a.SetJournal(*memoryOf("LOST", 7)); row.met {
+			a.Met("b:1", "B", "")
+		}
+		m := &meeting{Assembly: a, t: t}
+		for m.now < observeTime {
+			m.Tick(m.raw + turnEvery)
+		}
+		assert.Equal(t, (*Outcome)(nil), m.Result(), what)
+		m.greets("b:1", "b:1 c:1", "", journalOf("LOST", 7))
+		for m.now < 2*observeTime {
+			m.Tick(m.raw + turnEvery)
+		}
+		assert.T(t, m.Result() != nil, what)
+	}
+}
+
+// Addresses to attach to need not be spelled as the hosts spell their own.
+func TestOtherNamesOfHostsAreNotAwaited(t *testing.T) {
+	const voters = "a:1 b:1"
+	a, err := NewAssembly(AssemblyConfig{
+		ID: "A", Addr: "a:1", Addrs: strings.Fields(voters), Others: []string{"a.example:1", "b.example:1"}, Recover: true, Left: "LOST", Logger: slog.New(slog.DiscardHandler),
+	})
+	assert.Equal(t, nil, err)
+	a.SetJournal(*memoryOf("LOST", 7))
+	a.DialledSelf("a.example:1")
+	a.Met("b.example:1", "B", "")
+	assert.T(t, a.isBlocked())
+	(&meeting{Assembly: a}).greets("b:1", voters, "", journalOf("LOST", 9))
+	assert.T(t, !a.isBlocked())
+	assert.Equal(t, voters, a.list())
+}
