@@ -160,7 +160,10 @@ func (w *world) closeRandomLinks() {
 // of, or that a pending write to the slots would make. Voters that are silent now do not count, since they may be
 // evicted.
 func (w *world) canLose(n *node) bool {
-	if n.founding != nil && !n.joined() { // the others may have accepted that it is a voter
+	needs := func(p *node) bool {
+		return p.founding != nil && !p.joined() && (p == n || p.founding.Source == n.id && !n.joined())
+	}
+	if slices.ContainsFunc(w.alive(), needs) { // the others may have accepted that it is a voter, or wait for its data
 		return false
 	}
 	if n.former != nil && !slices.ContainsFunc(w.alive(), func(p *node) bool { return p != n && (p.joined() || p.former != nil) }) {
