@@ -41,12 +41,22 @@ func (p *plan) planComebacks(r *rand.Rand) {
 // planAbsences lets hosts stay away for a while in some comeback drills, and adds observers, which may take the slots of others. These hosts
 // are not in the list. So if all of the list are started again at once, they must hear of an observer that has the data: it is never silent.
 func (p *plan) planAbsences(r *rand.Rand) {
-	if p.drill == "comeback" {
+	switch {
+	case p.drill != "comeback":
+		return
+	case p.harsh:
+		p.absences, p.spares, p.latency = r.IntN(3) > 0, pick(r, 0, 1, 1, 2, 2), pick(r, "wan", "wan", "lan")
+		p.clients, p.think, p.moreStrikes = 1, 300*time.Millisecond, 3
+	default:
 		p.absences, p.spares = r.IntN(3) == 0, pick(r, 0, 0, 1, 2)
-		p.closesLinks = p.closesLinks || p.spares > 0
-		p.killsSources = r.IntN(3) == 0
 	}
+	p.closesLinks = p.closesLinks || p.spares > 0
+	p.killsSources = r.IntN(3) == 0
 }
+
+// harshSeeds is the first seed of a second series. Its comeback drills have more faults, absences and observers, and less load. So they find
+// the bugs of a regrouping many times sooner. Apart from that, seed harshSeeds+n is the run of seed n.
+const harshSeeds = 1e12
 
 // comesBack reports whether the run is a drill in which hosts end and are started again, and no operator helps.
 func (p *plan) comesBack() bool {
@@ -121,7 +131,7 @@ func (w *world) endAnyHosts() {
 		d.hosts = append(d.hosts, addr)
 		w.startListed(addr)
 	}
-	for range 1 + d.r.IntN(6) {
+	for range 1 + w.plan.moreStrikes + d.r.IntN(6) {
 		w.after(between(d.r, 0, comebackFaults-time.Second), d.strike)
 	}
 	w.after(comebackFaults, d.end)

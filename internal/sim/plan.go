@@ -61,6 +61,8 @@ type plan struct {
 	grownTo           int  // if not 0, one host has founded the cluster with one slot, and it has this many hosts now
 	listsOthers       bool // each process is started with the addresses of the other hosts only
 	listsFirst        bool // each process is started with the address of the first host only
+	harsh             bool // see harshSeeds
+	moreStrikes       int  // than a comeback drill usually has
 	killsSources      bool // a process that has the data for the next cluster may end as soon as that begins
 }
 

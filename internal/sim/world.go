@@ -114,9 +114,10 @@ func (w *world) simulate() (result Result) {
 // newWorld plans the run of a seed. Each topic draws from a source of its own. So a change of one topic leaves the
 // others as they are, and seeds that have found a bug stay the same runs.
 func newWorld(seed uint64, out io.Writer) *world {
-	source := func(topic uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, topic)) }
+	source := func(topic uint64) *rand.Rand { return rand.New(rand.NewPCG(seed%harshSeeds, topic)) }
 	w := emptyWorld(source(1), out)
 	w.seed, w.plan = seed, newPlan(w.rand)
+	w.plan.harsh = seed >= harshSeeds
 	w.frames.rand, w.linksRand, w.nodesRand = source(3), source(4), source(5)
 	w.secretsRand, w.releaseRand, w.transactionRand, w.sessionRand, w.powerRand, w.comebackRand = source(48), source(100), source(101), source(102), source(103), source(104)
 	w.plan.planFrames(w.frames.rand)
