@@ -49,7 +49,7 @@ func (w *world) cutPower() {
 func (d *powerCuts) cut() {
 	w := d.w
 	unseen := !slices.ContainsFunc(w.alive(), func(n *node) bool { return n.joined() })
-	if !unseen && !slices.ContainsFunc(slices.Collect(maps.Values(d.journals)), func(j *journal) bool { return j.cluster == w.check.current.cluster }) {
+	if !unseen && !d.hasCurrent("") {
 		w.after(tickEvery, d.cut)
 		return
 	}
@@ -61,7 +61,7 @@ func (d *powerCuts) cut() {
 	for k, addr := range w.hostList {
 		switch d.r.IntN(8) {
 		case 0:
-			if k > 0 { // one disk stays good
+			if k > 0 && (unseen || d.hasCurrent(addr)) { // one disk stays good
 				delete(d.journals, addr)
 			}
 		case 1:
@@ -72,6 +72,16 @@ func (d *powerCuts) cut() {
 	if d.left--; d.left > 0 {
 		w.after(between(d.r, assemblyPatience*2/3, 2*assemblyPatience), d.cut)
 	}
+}
+
+// hasCurrent reports whether the journal of another host than addr has data of the newest cluster.
+func (d *powerCuts) hasCurrent(addr string) bool {
+	for host, j := range d.journals {
+		if host != addr && j.cluster == d.w.check.current.cluster {
+			return true
+		}
+	}
+	return false
 }
 
 // start starts a process, unless one runs since an earlier power cut.
