@@ -33,6 +33,7 @@ type history struct {
 	voters       map[string]slotTimes     // by id
 	addrs        map[string]string        // of registered processes, by id
 	registeredAt map[string]time.Duration // by id
+	returned     map[string]bool          // ids of processes that were registered again after they had lost their registration
 }
 
 // slotTimes says when a process has had slots.
@@ -60,7 +61,7 @@ const keyDir = "/k/"
 func newHistory(cluster string) *history {
 	return &history{
 		cluster: cluster, start: model{}, writes: map[string]int64{}, deletes: map[string][]int64{}, changes: map[string][]int64{},
-		slots: map[string]string{}, voters: map[string]slotTimes{}, addrs: map[string]string{}, registeredAt: map[string]time.Duration{},
+		slots: map[string]string{}, voters: map[string]slotTimes{}, addrs: map[string]string{}, registeredAt: map[string]time.Duration{}, returned: map[string]bool{},
 	}
 }
 
@@ -143,9 +144,13 @@ func (h *history) index(e store.Event, at time.Duration) (before int64) {
 			delete(h.slots, e.Path)
 		}
 	case isAddrFile(e.Path):
-		h.addrs[idIn(e.Path)], h.registeredAt[idIn(e.Path)] = string(e.Body), at
+		id := idIn(e.Path)
+		if _, known := h.registeredAt[id]; known && h.addrs[id] == "" && e.Op == store.Set {
+			h.returned[id] = true
+		}
+		h.addrs[id], h.registeredAt[id] = string(e.Body), at
 		if e.Op == store.Del {
-			delete(h.addrs, idIn(e.Path))
+			delete(h.addrs, id)
 		}
 	}
 	return before

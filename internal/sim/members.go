@@ -62,6 +62,7 @@ func (c *checker) checkSlotChange(h *history, slot, before, after string) {
 	case h.returnsSlot(before, w.now):
 	case before == after || len(h.slots) == 0 || h.survivor != "" && w.now < w.escapedAt+lateDecision:
 	case after == "" && w.plan.closedLinks > 0 && w.someoneLeaves(): // it hardly waits for a voter whose link was closed
+	case after == "" && h.returned[before] && w.now < h.registeredAt[before]+lateDecision: // proposed while the slot named no member
 	case isMember && after == "" && c.evictedTooSoon(h, before):
 		w.fail("%s was evicted from %s before it could be silent there for long enough", before, slot)
 	case isMember && w.noReasonToEvict(before):
