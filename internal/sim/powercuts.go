@@ -121,6 +121,9 @@ func (w *world) goOn(n *node, f *codec.Founding) {
 func (w *world) continued(f *codec.Founding) *history {
 	c, rev := w.check, cmp.Or(f.Journal.Known, f.Journal.Rev) // votes may have more than that
 	before := c.histories[f.Journal.Cluster]
+	if f.Journal.Known > 0 { // the survivors together may know decisions that none of them has applied
+		rev = min(rev, before.newest())
+	}
 	h := c.historyOf(f.Cluster)
 	*h = *before.forked(f.Cluster, rev)
 	h.adoptedRev = h.firstRev
