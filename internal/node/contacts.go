@@ -144,6 +144,16 @@ func (c *Core) otherHosts() []string {
 	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == c.config.Addr || addr == "" })
 }
 
+// answeringHosts returns the processes that answer on the other hosts.
+func (c *Core) answeringHosts() (peers []link.Peer) {
+	for _, addr := range c.otherHosts() {
+		if k := c.regroup.contacts[addr]; k != nil && k.answers(c.now) {
+			peers = append(peers, link.Peer{ID: k.id, Addr: addr})
+		}
+	}
+	return peers
+}
+
 // silentHosts returns the addresses of the other hosts where no process answers, but one may live.
 func (c *Core) silentHosts() (addrs []string) {
 	for _, addr := range c.otherHosts() {

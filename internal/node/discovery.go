@@ -207,9 +207,9 @@ func assemble(e *environment, addrs []string) (stage, error) {
 		return nil, err
 	}
 	if e.former != nil { // the assembly may be over before their links are open again
-		for _, addr := range e.former.otherHosts() {
-			if k := e.former.regroup.contacts[addr]; k != nil && k.answers(e.former.now) && !slices.Contains(addrs, addr) {
-				a.Met(addr, k.id, "")
+		for _, p := range e.former.answeringHosts() {
+			if !slices.Contains(addrs, p.Addr) {
+				a.Met(p.Addr, p.ID, "")
 			}
 		}
 	}
@@ -314,7 +314,7 @@ func (s *assembling) statusBetween() *membership.Status {
 			m.Known, m.RoundTrip = false, 0
 		}
 	}
-	step := "wait a moment"
+	step := "wait a moment; if this lasts, the log of this node says what it waits for"
 	if missing := s.assembly.Missing(); len(missing) > 0 {
 		step = fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority",
 			membership.Printable(strings.Join(missing, " and ")), cmp.Or(s.config.Patience, bootstrap.DefaultPatience))
@@ -424,7 +424,8 @@ func (s *assembling) storeFirst() {
 
 func (s *assembling) met(addr string, other link.Remote) {
 	other.Addr = addr
-	if s.router.setAddr(other); !slices.Contains(s.assembly.Addrs(), addr) {
+	s.router.setAddr(other)
+	if !slices.Contains(s.assembly.Addrs(), addr) {
 		s.router.markActive(other) // so that the assembly can ask it
 	}
 	s.assembly.Met(addr, other.ID, other.Cluster)

@@ -66,6 +66,7 @@ type Assembly struct {
 	result   *Outcome
 	fewHosts Reminder
 	warned   map[string]bool // by the id or address that the log has named
+	absent   map[string]bool // addresses at which no process has answered the last attempt
 
 	mismatches map[string]time.Duration // when a process with another list was first met, by its id
 }
@@ -118,7 +119,7 @@ type AssemblyConfig struct {
 	Logger     *slog.Logger  // nil means slog.Default()
 }
 
-// maxWarned bounds the ids that logOnce remembers.
+// maxWarned bounds the ids and addresses that an assembly remembers for its messages.
 const maxWarned = 64
 
 // ErrAssembly is wrapped by the errors of AssemblyConfig.Validate.
@@ -200,7 +201,7 @@ func NewAssembly(c AssemblyConfig) (*Assembly, error) {
 		c.Logger = slog.Default()
 	}
 	c.Addrs = slices.Compact(slices.Sorted(slices.Values(c.Addrs)))
-	a := &Assembly{config: c, warned: map[string]bool{}, mismatches: map[string]time.Duration{}}
+	a := &Assembly{config: c, warned: map[string]bool{}, absent: map[string]bool{}, mismatches: map[string]time.Duration{}}
 	for _, addr := range c.Addrs {
 		l := candidate{addr: addr}
 		if addr == c.Addr {
@@ -252,8 +253,10 @@ func (a *Assembly) Met(addr, id, cluster string) {
 	if id == a.config.ID {
 		return
 	}
-	if a.setOutsider(addr, id); l == nil {
-		if a.greetAt = a.now; cluster != "" {
+	a.setOutsider(addr, id)
+	if l == nil {
+		a.greetAt = a.now
+		if cluster != "" {
 			a.Hailed(addr, id, cluster)
 		}
 		return
@@ -435,7 +438,8 @@ func (a *Assembly) Take(n codec.Note) {
 		case !hasData:
 			a.listMismatch(n.From, m)
 		case a.config.Left == "": // it may have dialled this process before the assembly began
-			if a.unlistedAnswered(n.From, m); m.Kind == codec.AssembleGreet { // it stays in a lost cluster while this host is silent
+			a.unlistedAnswered(n.From, m)
+			if m.Kind == codec.AssembleGreet { // it stays in a lost cluster while this host is silent
 				a.onGreet(n.From, m)
 			}
 		case m.Kind == codec.AssembleGreet:

@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/peer/codec"
@@ -48,14 +47,6 @@ func (a *Assembly) listsDiffer() bool {
 	return slices.ContainsFunc(a.candidates, func(l candidate) bool {
 		return l.id != "" && (l.listMatch == otherList || l.listMatch == unknownList && a.now-l.since < listTime)
 	})
-}
-
-// warnFewHosts logs from time to time on which hosts doozerd is missing.
-func (a *Assembly) warnFewHosts() {
-	if missing := a.Missing(); a.now >= warnTime && a.fewHosts.Due(a.now, strings.Join(missing, " ")) {
-		a.config.Logger.Warn("nobody listens on most hosts of the list, so no cluster is created yet: start doozerd there. If they are gone for good, start this host with only the addresses that are left",
-			"missing", missing, "needed", a.majority(), "of", len(a.candidates))
-	}
 }
 
 // warnUnreachable logs once that an address keeps the cluster from being founded.

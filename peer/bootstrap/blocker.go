@@ -64,6 +64,7 @@ func (a *Assembly) RefusedBy(addr string, m link.Membership, cause error) {
 	default:
 		a.Failed(addr, cause)
 	}
+	delete(a.absent, addr)
 }
 
 // HailRefused is like RefusedBy, but for a process that dialled this one. Members do that to find members that

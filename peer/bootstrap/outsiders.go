@@ -29,6 +29,11 @@ const maxOutsiders = 4 * codec.MaxAssembly
 
 // setOutsider records that process id is at addr, or that none is if id is "".
 func (a *Assembly) setOutsider(addr, id string) *outsider {
+	if id == "" {
+		a.noteAbsent(addr)
+	} else {
+		delete(a.absent, addr)
+	}
 	k := slices.IndexFunc(a.outsiders, func(o outsider) bool { return o.addr == addr })
 	if k < 0 {
 		if id == "" || len(a.outsiders) >= maxOutsiders {
@@ -105,23 +110,4 @@ func (a *Assembly) addOutsider() {
 	}
 	a.config.Logger.Info("adding a host to the list of addresses: it has the newest journal", "addr", a.outsiders[k].addr, "data", a.outsiders[k].journal)
 	a.setList(append(a.Addrs(), a.outsiders[k].addr))
-}
-
-// Missing returns the addresses at which the assembly waits for a process, and none answers.
-func (a *Assembly) Missing() (addrs []string) {
-	for _, l := range a.candidates {
-		if l.id == "" {
-			addrs = append(addrs, l.addr)
-		} else if l.blockedBy != "" && a.isAbsent(l.blockedBy) {
-			addrs = append(addrs, l.blockedBy)
-		}
-	}
-	if addr := a.awaitedOutsider(); addr != "" && a.isAbsent(addr) {
-		addrs = append(addrs, addr)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(addrs)))
-}
-
-func (a *Assembly) isAbsent(addr string) bool {
-	return a.at(addr) == nil && !slices.ContainsFunc(a.outsiders, func(o outsider) bool { return o.addr == addr && o.id != "" })
 }

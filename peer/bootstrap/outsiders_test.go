@@ -2,12 +2,14 @@ package bootstrap
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
 )
 
 func journalOf(cluster string, rev int64) *codec.Journal {
@@ -71,6 +73,30 @@ func TestHostOfFirstListIsAwaited(t *testing.T) {
 	}
 	assert.T(t, !m.isBlocked())
 	assert.Equal(t, []string(nil), m.Missing())
+}
+
+// The status and the log advised to start a host on which a process ran with another secret.
+func TestOnlyHostsWithoutProcessAreMissing(t *testing.T) {
+	refuses := func(m *meeting, addr string) { m.RefusedBy(addr, link.Member, link.ErrSecret) }
+	for _, row := range []struct {
+		what, addr string
+		dialled    func(m *meeting, addr string)
+		missing    bool
+	}{
+		{"nobody listens", "e:1", (*meeting).Refused, true},
+		{"out of reach", "e:1", func(m *meeting, addr string) { m.Failed(addr, nil) }, true},
+		{"only the other process knows it", "e:1", func(*meeting, string) {}, false},
+		{"another secret", "e:1", refuses, false},
+		{"another secret, in the list", "c:1", refuses, false},
+		{"started since", "e:1", func(m *meeting, addr string) { m.Refused(addr); m.Met(addr, "E", "") }, false},
+	} {
+		m := withList(t, "a:1 b:1 c:1", "", journalOf("LOST", 6))
+		m.Take(codec.Note{Kind: codec.Assembling, From: "B", To: "A", Assemble: &codec.Assemble{
+			Kind: codec.AssembleGreet, Addr: "b:1", List: m.list(), BlockedBy: row.addr,
+		}})
+		row.dialled(m, row.addr)
+		assert.Equal(t, row.missing, slices.Contains(m.Missing(), row.addr), row.what)
+	}
 }
 
 // Its journal may have followed another member. Then it shows that, and not its memory.
