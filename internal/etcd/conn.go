@@ -25,6 +25,7 @@ type clientConn struct {
 
 	receiving *semaphore.Weighted // for requests that arrive
 	watches   *semaphore.Weighted
+	renewals  *semaphore.Weighted
 	elsewhere atomic.Int64 // how often a stream of watches was sent to another member
 
 	mu     sync.Mutex
@@ -34,7 +35,7 @@ type clientConn struct {
 
 func newClientConn(conn net.Conn, count *atomic.Int64) *clientConn {
 	return &clientConn{Conn: &pingJoiner{Conn: conn}, reader: bufio.NewReader(conn), count: count,
-		receiving: semaphore.NewWeighted(MaxReceiving), watches: semaphore.NewWeighted(MaxWatches)}
+		receiving: semaphore.NewWeighted(MaxReceiving), watches: semaphore.NewWeighted(MaxWatches), renewals: semaphore.NewWeighted(maxRenewals)}
 }
 
 // Read reads from the beginning of the connection.

@@ -102,49 +102,6 @@ func (s *service) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*p
 	return &pb.LeaseRevokeResponse{Header: s.headerNow()}, nil
 }
 
-// LeaseKeepAlive renews sessions.
-func (s *service) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	for {
-		r, err := stream.Recv()
-		if err != nil {
-			return nil // the client has ended the stream
-		}
-		ttl, err := s.renew(stream.Context(), r.ID)
-		if err != nil {
-			return err
-		}
-		seconds := int64((ttl + time.Second - 1) / time.Second)
-		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: s.headerNow(), ID: r.ID, TTL: seconds}); err != nil {
-			return err
-		}
-	}
-}
-
-// renew renews a session, and returns 0 if it has ended.
-func (s *service) renew(ctx context.Context, id int64) (ttl time.Duration, err error) {
-	if lease(s.store.Snapshot(), id) == nil { // no voter is in charge of sessions while there are none, so none would answer
-		if err := s.barrier(ctx); err != nil || lease(s.store.Snapshot(), id) == nil {
-			return 0, err
-		}
-	}
-	ttl, err = await(ctx, func(done func(time.Duration, error)) { s.config.Node.RenewSession(sessionOf(id), done) })
-	var missing interface{ NoSession() bool }
-	if errors.As(err, &missing) && missing.NoSession() {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, nodeError(err)
-	}
-	// Any client may revoke a lease, and the voter in charge of sessions may be behind.
-	if err := s.barrier(ctx); err != nil {
-		return 0, err
-	}
-	if lease(s.store.Snapshot(), id) == nil {
-		return 0, nil
-	}
-	return ttl, nil
-}
-
 // LeaseTimeToLive describes a session. The voter in charge alone has the time of the last renewal, so the time that is left is
 // that of a session that was not renewed, or all of it.
 func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {

@@ -12,6 +12,7 @@ const (
 	MaxWatches = 4096
 
 	maxStreams    = 1024     // calls in progress on one connection
+	maxRenewals   = 256      // renewals of leases in progress on one connection
 	workers       = 128      // goroutines that are kept for calls: a new one takes time until its stack is large enough
 	maxHeader     = 16 << 10 // bytes of the header of a request
 	maxOperations = 128      // in each list of a transaction, as in etcd

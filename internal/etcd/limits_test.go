@@ -11,6 +11,7 @@ func TestManualLimits(t *testing.T) {
 		"| connections | "+manual.Number(DefaultMaxConns)+" |",
 		"| calls in progress on one connection | "+manual.Number(maxStreams)+" |",
 		"| requests that arrive at the same time on one connection | "+manual.Number(MaxReceiving)+" |",
+		"| renewals in progress on one connection | "+manual.Number(maxRenewals)+" |",
 		"| the header of a request | "+manual.Number(maxHeader>>10)+" KiB |",
 		"| the values of a request, and the rest of it | the value limit, and "+manual.Number(requestSlack>>10)+" KiB |",
 		"| comparisons or operations in one list of a transaction | "+manual.Number(maxOperations)+" |",

@@ -3,9 +3,12 @@ package etcdclient
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozerd/internal/etcd"
@@ -116,4 +119,39 @@ func TestRenewalWithoutAnySession(t *testing.T) {
 	r := newRig(t, func(c *etcd.Config) { c.Node = unsteadyNode{c.Node.(*etcdtest.Node)} })
 	_, err := r.client.KeepAliveOnce(r.Context(), 7)
 	assert.Equal(t, "etcdserver: requested lease not found", fmt.Sprint(err))
+}
+
+// A collectingNode renews sessions only together, as members do that pass renewals on at intervals.
+type collectingNode struct {
+	*etcdtest.Node
+	arrived *sync.WaitGroup
+}
+
+func (n collectingNode) RenewSession(_ string, done func(time.Duration, error)) {
+	n.arrived.Done()
+	go func() {
+		n.arrived.Wait()
+		done(9*time.Second, nil)
+	}()
+}
+
+// The server renewed the leases of one stream one after the other, 20 in a second. So a client with hundreds of leases lost them.
+func TestLeasesOfOneStreamAreRenewedTogether(t *testing.T) {
+	const count = 20
+	var arrived sync.WaitGroup
+	arrived.Add(count)
+	r := newRig(t, func(c *etcd.Config) { c.Node = collectingNode{c.Node.(*etcdtest.Node), &arrived} })
+	stream, err := pb.NewLeaseClient(r.client.ActiveConnection()).LeaseKeepAlive(r.Context())
+	r.must(err)
+	var leases []int64
+	for k := range count {
+		leases = append(leases, int64(r.lease()))
+		r.must(stream.Send(&pb.LeaseKeepAliveRequest{ID: leases[k]}))
+	}
+	r.must(stream.CloseSend())
+	for _, lease := range leases {
+		answer, err := stream.Recv()
+		r.must(err)
+		assert.Equal(t, []int64{lease, 9}, []int64{answer.ID, answer.TTL})
+	}
 }

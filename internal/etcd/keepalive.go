@@ -1,0 +1,89 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/semaphore"
+)
+
+// A renewal is a request to renew a lease. Its result is valid when done is closed.
+type renewal struct {
+	id   int64
+	done chan struct{}
+	ttl  time.Duration
+	err  error
+}
+
+// LeaseKeepAlive renews sessions, and answers in the order of the requests. A client sends those for all its leases on one stream. Each takes
+// some time, so they are in progress together.
+func (s *service) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	begun := make(chan *renewal, maxRenewals)
+	go s.beginRenewals(ctx, stream, begun)
+	for r := range begun {
+		<-r.done
+		if r.err != nil {
+			return r.err
+		}
+		seconds := int64((r.ttl + time.Second - 1) / time.Second)
+		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: s.headerNow(), ID: r.id, TTL: seconds}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// beginRenewals begins a renewal for each request, until the client ends the stream or ctx ends.
+func (s *service) beginRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAliveServer, begun chan<- *renewal) {
+	defer close(begun)
+	inProgress := semaphore.NewWeighted(maxRenewals)
+	if conn := connOf(ctx); conn != nil {
+		inProgress = conn.renewals
+	}
+	for {
+		request, err := stream.Recv()
+		if err != nil || inProgress.Acquire(ctx, 1) != nil {
+			return
+		}
+		r := &renewal{id: request.ID, done: make(chan struct{})}
+		go func() {
+			defer close(r.done)
+			defer inProgress.Release(1)
+			r.ttl, r.err = s.renew(ctx, r.id)
+		}()
+		select {
+		case begun <- r:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renew renews a session, and returns 0 if it has ended.
+func (s *service) renew(ctx context.Context, id int64) (ttl time.Duration, err error) {
+	if lease(s.store.Snapshot(), id) == nil { // no voter is in charge of sessions while there are none, so none would answer
+		if err := s.barrier(ctx); err != nil || lease(s.store.Snapshot(), id) == nil {
+			return 0, err
+		}
+	}
+	ttl, err = await(ctx, func(done func(time.Duration, error)) { s.config.Node.RenewSession(sessionOf(id), done) })
+	var missing interface{ NoSession() bool }
+	if errors.As(err, &missing) && missing.NoSession() {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, nodeError(err)
+	}
+	// Any client may revoke a lease, and the voter in charge of sessions may be behind.
+	if err := s.barrier(ctx); err != nil {
+		return 0, err
+	}
+	if lease(s.store.Snapshot(), id) == nil {
+		return 0, nil
+	}
+	return ttl, nil
+}
