@@ -15,6 +15,9 @@ const (
 	// this time, until there is a second processor.
 	useInterval = 50 * time.Millisecond
 
+	// noticedWork is the processor time after which a process that was not busy measures again.
+	noticedWork = 10 * time.Millisecond
+
 	// highLoad is how much of one processor is used when it is no longer enough, and lowLoad when it is enough again
 	// for lowLoadFor.
 	highLoad   = 0.8
@@ -28,18 +31,17 @@ func limitProcessors() {
 		return
 	}
 	runtime.GOMAXPROCS(1)
-	use := processorUse{at: time.Now(), time: processorTime()}
-	busy := false
-	for now := range time.Tick(useInterval) {
-		switch isBusy := use.isBusy(now, processorTime()); {
-		case isBusy && !busy:
-			runtime.SetDefaultGOMAXPROCS()
-		case busy && !isBusy:
-			runtime.GOMAXPROCS(1)
-		default:
+	awaitWork := workAlarm(noticedWork)
+	for {
+		awaitWork()
+		use := processorUse{at: time.Now(), time: processorTime()}
+		if !use.isBusyNext() {
 			continue
 		}
-		busy = !busy
+		runtime.SetDefaultGOMAXPROCS()
+		for use.isBusyNext() {
+		}
+		runtime.GOMAXPROCS(1)
 	}
 }
 
@@ -48,6 +50,12 @@ type processorUse struct {
 	at    time.Time     // of the last measurement
 	time  time.Duration // the processor time until then
 	until time.Time     // the process counts as busy until then
+}
+
+// isBusyNext measures the next interval.
+func (u *processorUse) isBusyNext() bool {
+	time.Sleep(useInterval)
+	return u.isBusy(time.Now(), processorTime())
 }
 
 // isBusy takes the next measurement.

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package main
+
+import "time"
+
+// workAlarm returns a function that does not block: on this system, an idle process measures its work, too.
+func workAlarm(time.Duration) (await func()) { return func() {} }
