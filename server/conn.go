@@ -49,7 +49,7 @@ type conn struct {
 
 	// Used only by the reader.
 	in           *wire.Reader
-	message      wire.Request
+	decoder      wire.RequestDecoder
 	request      request
 	walker       *store.Walker // nil before the first WALK
 	disconnect   disconnectWatcher
@@ -156,12 +156,13 @@ func (c *conn) serveRequest(body []byte) error {
 	if len(body) > maxUncheckedChanges {
 		body = wire.LimitChanges(body, store.MaxChanges+1) // one more, so that the transaction is refused
 	}
-	if err := wire.Decode(body, &c.message); err != nil {
+	message, err := c.decoder.Decode(body)
+	if err != nil {
 		return err
 	}
-	c.request = newRequest(&c.message)
-	err := c.handle(&c.request)
-	c.message.Reset() // so that an idle connection holds no memory for its last request
+	c.request = newRequest(message)
+	err = c.handle(&c.request)
+	c.decoder.Reset() // so that an idle connection holds no memory for its last request
 	c.request = request{}
 	return err
 }

@@ -77,6 +77,11 @@ func (e *encoder) head(r *response) {
 		e.buf = wire.AppendTagged(e.buf, r.tag.value, r.tag.present, r.encoded, len(r.value))
 		return
 	}
+	if r.isPlain() {
+		e.buf = wire.AppendPlain(e.buf, r.tag.value, r.tag.present, optional(&e.rev, r.rev, r.fields&hasRev != 0),
+			optional(&e.ttl, int32(r.ttl.Milliseconds()), r.fields&hasTTL != 0))
+		return
+	}
 	e.fill(r)
 	var err error
 	if r.fields&hasValue != 0 {

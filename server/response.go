@@ -56,6 +56,11 @@ type response struct {
 	cost int // bytes that it adds to outbox.size
 }
 
+// isPlain reports whether r has nothing but a tag, a rev and a ttl, like the answer to a write.
+func (r *response) isPlain() bool {
+	return r.fields&^(hasRev|hasTTL) == 0 && r.code == 0 && !r.inChange && r.session == "" && r.time.IsZero() && r.logIndex == 0
+}
+
 func errorResponse(t tag, e responseError) response {
 	return response{tag: t, responseError: e}
 }

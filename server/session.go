@@ -99,17 +99,21 @@ func (c *conn) askKeeper(ask func(SessionNode)) error {
 
 // finishSession answers such a request.
 func (c *conn) finishSession(r response, err error) {
-	var missing interface{ NoSession() bool }
 	switch {
 	case err == nil:
 		c.finishWrite(r)
-	case errors.As(err, &missing) && missing.NoSession():
+	case isNoSession(err):
 		c.finishWrite(errorResponse(r.tag, responseError{code: wire.Response_NOSESSION}))
 	case isStoreError(err):
 		c.finishWrite(errorResponse(r.tag, errorOf(err)))
 	default:
 		c.failWrite(r.tag, err)
 	}
+}
+
+func isNoSession(err error) bool {
+	var missing interface{ NoSession() bool }
+	return errors.As(err, &missing) && missing.NoSession()
 }
 
 // heldFiles returns the files that are bound to a session. While sessions are suspended, the tree may be older than what clients of a

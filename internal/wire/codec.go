@@ -67,8 +67,23 @@ func AppendTagged(dst []byte, tag int32, tagged bool, fields []byte, n int) []by
 	return dst
 }
 
-// valueField is the number of Response.value.
-const valueField = 6
+// AppendPlain appends the frame of a response that has at most a tag, a rev and a ttl, byte for byte as AppendFrame does it.
+func AppendPlain(dst []byte, tag int32, tagged bool, rev *int64, ttl *int32) []byte {
+	fields := make([]byte, 0, 2*(1+binary.MaxVarintLen64))
+	if rev != nil {
+		fields = protowire.AppendVarint(protowire.AppendTag(fields, revField, protowire.VarintType), uint64(*rev))
+	}
+	if ttl != nil {
+		fields = protowire.AppendVarint(protowire.AppendTag(fields, ttlField, protowire.VarintType), uint64(int64(*ttl)))
+	}
+	return AppendTagged(dst, tag, tagged, fields, 0)
+}
+
+// The numbers of Response.value and Response.ttl.
+const (
+	valueField = 6
+	ttlField   = 9
+)
 
 // appendFrame appends the size of m and rest more bytes, and then m.
 func appendFrame(dst []byte, m proto.Message, rest int) ([]byte, error) {
