@@ -121,7 +121,7 @@ func (c Config) withDefaults() Config {
 		c.Rand = rand.Float64
 	}
 	if c.DialFunc == nil {
-		c.DialFunc = new(net.Dialer).DialContext
+		c.DialFunc = dialDirect
 	}
 	return c
 }

@@ -284,3 +284,12 @@ func (cn *conn) awaitRev(ctx context.Context, rev, seen int64) error {
 	}
 	return err
 }
+
+// dialDirect is the default of [Config.DialFunc]. No other code has these connections, so they may be direct.
+func dialDirect(ctx context.Context, network, addr string) (net.Conn, error) {
+	nc, err := new(net.Dialer).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return socket.Direct(nc), nil
+}
