@@ -42,6 +42,7 @@ func (c *Core) sendPulse() {
 	c.submit(proposal{mutation: m.Append(nil), done: func(e store.Event, err error) {
 		if err == nil {
 			c.pulse.contact = at
+			c.sessions.Pulsed(at)
 		}
 		unsure := c.pulse.unsure
 		c.pulse.underway, c.pulse.unsure = false, err != nil && (unsure || errors.Is(err, ErrOutcomeUnknown))

@@ -30,14 +30,13 @@ func (k *Keeper) Renew(id string, done func(time.Duration, error)) {
 		return
 	}
 	k.lastNumber++
-	k.renewals[k.lastNumber] = &renewal{session: id, done: done, began: k.now}
-	k.ask(k.lastNumber)
+	k.ask(k.lastNumber, renewal{session: id, done: done, began: k.now})
 }
 
 // ask sends a request to the voter in charge, which may be this node.
-func (k *Keeper) ask(number uint64) {
-	r := k.renewals[number]
+func (k *Keeper) ask(number uint64, r renewal) {
 	r.sentAt = k.now
+	k.renewals[number] = r
 	question := codec.Renewal{Number: number, Session: r.session}
 	switch id, _ := k.keeper(); id {
 	case "":
@@ -50,9 +49,9 @@ func (k *Keeper) ask(number uint64) {
 
 // answered handles an answer of the voter in charge. An answer that says neither is followed by another request.
 func (k *Keeper) answered(a codec.Renewal) {
-	r := k.renewals[a.Number]
+	r, waits := k.renewals[a.Number]
 	switch {
-	case r == nil:
+	case !waits:
 		return
 	case a.Ended:
 		r.done(0, ErrNoSession)
@@ -87,12 +86,13 @@ func (k *Keeper) askAgain() {
 	}
 	slices.Sort(late)
 	for _, number := range late {
-		if r := k.renewals[number]; k.now-r.began >= renewPatience {
+		r := k.renewals[number]
+		if k.now-r.began >= renewPatience {
 			delete(k.renewals, number)
 			r.done(0, errNotRenewed)
 			continue
 		}
-		k.ask(number)
+		k.ask(number, r)
 	}
 }
 

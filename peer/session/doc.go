@@ -6,8 +6,8 @@
 //
 // Two clients must never believe that they hold one lock. These rules make sure of that:
 //
-//  1. The voter in charge grants time until contact + ttl. Contact is the time at which it proposed the newest of its barriers
-//     that it has applied. So it has seen every decision from before that time.
+//  1. The voter in charge grants time until contact + ttl. Contact is the time at which it proposed the newest of its pulses and
+//     barriers that it has applied. So it has seen every decision from before that time.
 //  2. It reads its clock after the request has arrived. A client counts the time that it was granted from the moment at which
 //     it sent the request. Both clocks go on while the process or the machine is stopped.
 //  3. It ends a session when it was in charge for 1.2 ttl and nobody renewed the session. This clock stands still while the

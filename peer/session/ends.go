@@ -35,7 +35,7 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 		}
 		return
 	}
-	if k.hasAllLeases(c, tree) && !suspended && k.now < c.due {
+	if k.hasAllLeases(c, tree) && !suspended && !c.isDue(k.now) {
 		k.nextScan = min(k.nextScan, c.due)
 		return
 	}
@@ -51,11 +51,7 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 			revs += 1 + len(files)
 			k.end(c, id, e)
 		}
-		if e.ending > 0 {
-			c.due = min(c.due, e.ending+endRetry)
-		} else {
-			c.due = min(c.due, e.renewed+patience(e.file.TTL))
-		}
+		c.due = min(c.due, e.due())
 	}
 	if revs == 0 {
 		k.nextScan = min(k.nextScan, max(c.due, k.now+1))
@@ -70,6 +66,26 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 	if suspended && count == 0 {
 		k.resume(tree)
 	}
+}
+
+// isDue reports whether the end of a session has to be proposed. Most sessions were renewed since c.due was computed, and the leases show
+// that faster than the tree.
+func (c *lessor) isDue(now time.Duration) bool {
+	if now >= c.due {
+		c.due = math.MaxInt64
+		for _, e := range c.sessions {
+			c.due = min(c.due, e.due())
+		}
+	}
+	return now >= c.due
+}
+
+// due returns when the end of the session has to be proposed, or proposed again.
+func (e *lease) due() time.Duration {
+	if e.ending > 0 {
+		return e.ending + endRetry
+	}
+	return e.renewed + patience(e.file.TTL)
 }
 
 // end proposes the end of a session.

@@ -55,7 +55,7 @@ type Keeper struct {
 	now    time.Duration // stands still while the process is stopped
 
 	// Requests of clients of this member.
-	renewals   map[uint64]*renewal // by number
+	renewals   map[uint64]renewal // by number
 	lastNumber uint64
 	requests   []codec.Renewal // to be sent to the voter in charge
 	sendAt     time.Duration   // when
@@ -63,9 +63,16 @@ type Keeper struct {
 	last       keeperActivity
 	limit      limit
 
+	file              keeperFile
 	nextAsk, nextScan time.Duration
 	lessor            *lessor // nil unless this node is in charge
 	changedUpTo       int64   // the last rev that Changed got
+}
+
+// A keeperFile is the file that names the voter in charge. Each renewal needs it, so it is read once for each rev of the tree.
+type keeperFile struct {
+	id        string
+	rev, asOf int64
 }
 
 // keeperActivity is what this node knew of the voter in charge at the last scan.
@@ -113,7 +120,7 @@ const sessionsDir = "/ctl/session"
 var sessionGlob = store.MustParseGlob(store.SessionDir + "*")
 
 // New returns the keeper of a member.
-func New(c Config) *Keeper { return &Keeper{config: c, renewals: map[uint64]*renewal{}} }
+func New(c Config) *Keeper { return &Keeper{config: c, renewals: map[uint64]renewal{}} }
 
 func isSuspended(s *store.Snapshot) bool {
 	rev, _ := s.Stat(store.SuspendedPath)
@@ -122,11 +129,11 @@ func isSuspended(s *store.Snapshot) bool {
 
 // keeper returns the id of the voter in charge and the rev of its file. The id is "" if nobody is.
 func (k *Keeper) keeper() (id string, rev int64) {
-	body, rev, err := k.config.Store.Snapshot().Get(store.KeeperPath)
-	if err != nil {
-		return "", rev
+	if tree := k.config.Store.Snapshot(); tree.Rev() != k.file.asOf {
+		body, rev, _ := tree.Get(store.KeeperPath) // a directory has no body
+		k.file = keeperFile{string(body), rev, tree.Rev()}
 	}
-	return string(body), rev
+	return k.file.id, k.file.rev
 }
 
 // inCharge returns what this node knows as the voter in charge, or nil if it is not.
@@ -247,6 +254,14 @@ func (k *Keeper) probe(c *lessor) {
 			k.renew(c, r)
 		}
 	})
+}
+
+// Pulsed says that a pulse has been applied which this node proposed at that time, by Config.Clock. It proves as much as a barrier, so the voter
+// in charge rarely needs one.
+func (k *Keeper) Pulsed(at time.Duration) {
+	if c := k.lessor; c != nil {
+		c.hasContact, c.contact = true, max(c.contact, at)
+	}
 }
 
 // reply answers r.

@@ -150,6 +150,20 @@ func TestSessionLivesWhileRenewed(t *testing.T) {
 	assert.Equal(t, "no such session", c.renew("B", "S"))
 }
 
+// A recent pulse saves the barrier. The time that is granted counts from when the pulse was proposed.
+func TestPulseIsContact(t *testing.T) {
+	c := newCluster(t, "A", "B")
+	c.open("A", "S")
+	c.pass(5*time.Second, "A", "B")
+	a := c.keepers["A"]
+	a.Pulsed(c.clock - 300*time.Millisecond)
+	assert.Equal(t, "9.7s", c.renew("A", "S"))
+	c.pass(time.Second, "A", "B")
+	a.Renew("S", func(time.Duration, error) { assert.Equal(t, 0, len(c.queue)) })
+	assert.Equal(t, 1, len(c.queue)) // the barrier
+	c.decide()
+}
+
 // Many idle sessions must not cost a message each.
 func TestRenewalsShareNotes(t *testing.T) {
 	c := newCluster(t, "A", "B")

@@ -94,6 +94,7 @@ var mutations = []mutation{
 	one("revs continue beyond all that were lost in an escape", in("store", "NextLeap", returns(3, "rev + 1"))),
 	lock("a session ends later than the time that was granted", in("peer/session", "patience", returns(1, "ttl * 9 / 10"))),
 	lock("a contact is dated by when it was proposed", in("peer/session", "Keeper.probe", instead(7, "c.hasContact, c.contact = true, at+(k.config.Clock()-at)"))),
+	lock("a pulse is dated by when it was proposed", in("peer/session", "Keeper.Pulsed", instead(2, "c.hasContact, c.contact = true, at+(k.config.Clock()-at)"))),
 	lock("a voter that is put in charge gives each session its whole time", in("peer/session", "lessor.session", instead(5, "e.renewed = 0"))),
 	lock("a session whose end was proposed is not renewed", in("peer/session", "Keeper.renew", never(4))),
 	lock("a former voter in charge ends no session", in("peer/session", "Keeper.end",
