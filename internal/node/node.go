@@ -24,10 +24,12 @@ type Node struct {
 	onLoop chan func() // functions to run on the loop
 
 	sessionRequests chan sessionRequest
+	renewals        chan renewal
 
 	// Only the loop uses these.
 	busy       int // see takeMore
 	group      groupCommit
+	pace       renewalPace
 	groupDelay time.Duration // for which proposals stay in the queue, as of this turn
 
 	closeOnce sync.Once
@@ -53,6 +55,7 @@ func Start(c Config) (*Node, error) {
 		done:    make(chan struct{}),
 
 		sessionRequests: make(chan sessionRequest, maxSessionRequests),
+		renewals:        make(chan renewal, maxSessionRequests),
 	}
 	if err := n.openLinks(); err != nil {
 		return nil, err
@@ -191,9 +194,14 @@ func (n *Node) loop() {
 			n.tick()
 			n.serveSessionRequest(r)
 			n.takeSessionRequests(n.serveSessionRequest)
+		case r := <-n.urgentRenewals():
+			n.tick()
+			n.pace.woken(n.now)
+			n.renew(r)
 		case <-next.C:
 			n.tick()
 		}
+		n.takeRenewals()
 		n.takeMore()
 		n.flush()
 		next.Reset(n.nextTick())
@@ -202,10 +210,14 @@ func (n *Node) loop() {
 
 // nextTick returns when the next turn is due, if nothing happens before.
 func (n *Node) nextTick() time.Duration {
+	next := n.stage.nextTick()
 	if n.groupDelay > 0 {
-		return min(n.groupDelay, n.stage.nextTick())
+		next = min(next, n.groupDelay)
 	}
-	return n.stage.nextTick()
+	if pause := n.pace.pause(n.now); pause > 0 {
+		next = min(next, pause)
+	}
+	return next
 }
 
 // tick begins a turn.
@@ -218,10 +230,11 @@ func (n *Node) takeProposals() int {
 	}
 	taken := n.queue.take()
 	if len(taken) > 0 {
-		n.group = groupCommit{}
+		n.group.taken(n.now)
 	}
 	for _, p := range taken {
 		if done := p.done; p.waits {
+			n.group.begun()
 			p.done = func(e store.Event, err error) {
 				n.group.answered(n.now)
 				done(e, err)
@@ -286,6 +299,7 @@ func (n *Node) end() {
 	n.queue.close()
 	n.stage.abandon()
 	n.takeSessionRequests(failClosed)
+	n.failRenewals()
 	for _, p := range n.queue.take() {
 		n.queue.release(p.answer(store.Event{}, ErrClosed))
 	}

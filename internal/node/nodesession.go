@@ -15,11 +15,6 @@ func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, don
 	n.withSessions(func(k *session.Keeper) { k.Open(id, s, done) }, func(err error) { done(0, err) })
 }
 
-// RenewSession renews a session, see [session.Keeper.Renew].
-func (n *Node) RenewSession(id string, done func(ttl time.Duration, err error)) {
-	n.withSessions(func(k *session.Keeper) { k.Renew(id, done) }, func(err error) { done(0, err) })
-}
-
 // EndSession ends a session at once, see [session.Keeper.End].
 func (n *Node) EndSession(id string, done func(error)) {
 	n.withSessions(func(k *session.Keeper) { k.End(id, done) }, done)
@@ -36,10 +31,10 @@ type sessionRequest struct {
 	fail func(error)
 }
 
-// maxSessionRequests is how many of them may wait. When there are more, the clients wait.
+// maxSessionRequests is how many of them may wait, and how many renewals. When there are more, the clients wait.
 const maxSessionRequests = 1024
 
-// withSessions passes a request to the loop. It does not wait for the loop, so the renewals of one client share a turn.
+// withSessions passes a request to the loop. It does not wait for the loop.
 func (n *Node) withSessions(use func(*session.Keeper), fail func(error)) {
 	select {
 	case n.sessionRequests <- sessionRequest{use, fail}:
