@@ -290,7 +290,7 @@ func (c *Core) addDisks(s *membership.Status) {
 		switch m := c.journals.ofHost(c.cluster, host); {
 		case m != nil:
 			d.Stored, d.Sync, d.Problem = m.onDisk, m.took, m.trouble(c.raw)
-		case host == c.config.Addr || c.journals.hasHeardAll(c.raw):
+		case c.journals.hasHeardAll(c.raw):
 			d.Problem = "there is no journal"
 		}
 		if d.Problem != "" {

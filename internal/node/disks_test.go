@@ -60,6 +60,16 @@ func TestSyncNeedsMajorityOfDisks(t *testing.T) {
 	assert.Equal(t, wire.DetailNotStored+"missing is 10.0.0.2:1, 10.0.0.3:1", fmt.Sprint(*third))
 }
 
+// The status of a single node said that writes are in memory only, until its journal had made its first report.
+func TestOwnDiskHasTimeToReport(t *testing.T) {
+	r := founded(t, 1, 1)
+	a := r.cores["A"]
+	assert.Equal(t, nil, r.set("A", diskfile.Path, a.config.Addr+"\n"))
+	assert.Equal(t, 0, len(a.Status().Trouble))
+	r.run(hearJournals + shareInterval)
+	assert.Equal(t, []string{"writes are in memory only, because most disks do not keep up: " + a.config.Addr}, a.Status().Trouble)
+}
+
 // All writes end with an error then, so it is a problem before somebody writes.
 func TestDurableWithoutJournalsIsAProblem(t *testing.T) {
 	r := founded(t, 3, 3)
