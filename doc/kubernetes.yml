@@ -31,16 +31,17 @@ spec:
   replicas: 3
   podManagementPolicy: Parallel # a node is ready when two of three are up, so none can wait for the first
   selector: {matchLabels: {app: doozer}}
+  #disk volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}}]
   template:
     metadata: {labels: {app: doozer}}
     spec:
       terminationGracePeriodSeconds: 90 # a node stays for up to 60 seconds while another one copies the data from it
       affinity:
-        podAntiAffinity: # the data is in memory, and lost if all pods end together
+        podAntiAffinity: # without disks, the data is lost if all pods end together
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: {matchLabels: {app: doozer}}
-      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+      securityContext: {runAsNonRoot: true, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: doozerd
           image: doozerd:1.2.0
@@ -52,6 +53,9 @@ spec:
             - -a=doozer-0.doozer:8046
             - -a=doozer-1.doozer:8046
             - -a=doozer-2.doozer:8046
+            #disk - -journal=/var/lib/doozer/journal
+            #disk - -durable
+          #disk volumeMounts: [{name: data, mountPath: /var/lib/doozer}]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: DOOZER_RWSECRET, valueFrom: {secretKeyRef: {name: doozer, key: rw}}}

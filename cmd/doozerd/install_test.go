@@ -59,13 +59,13 @@ func TestInstallationExamples(t *testing.T) {
 		{"doc/run.md", settings},
 		{"doc/run.md", `(?s) doozerd (-listen .*?)\n\n`},
 		{"internal/packages/root/etc/doozer/doozerd.conf", settings},
-		{"doc/kubernetes.yml", `(?s) args:\n(.*?) env:`},
+		{"doc/kubernetes.yml", `(?s) args:\n(.*?) #disk volumeMounts:`},
 	} {
 		text, err := os.ReadFile("../../" + v.file)
 		assert.Equal(t, nil, err)
 		found := regexp.MustCompile(v.options).FindStringSubmatch(string(text))
 		assert.T(t, found != nil, v.file)
-		options := strings.NewReplacer("$(POD)", "doozer-2", " - ", " ", "\\\n", " ").Replace(found[1])
+		options := strings.NewReplacer("$(POD)", "doozer-2", "#disk - ", "", " - ", " ", "\\\n", " ").Replace(found[1])
 		o := optionsOf(t, strings.Fields(options)...)
 		assert.Equal(t, nil, o.validate())
 		assert.Equal(t, 3, len(o.attach), v.file)

@@ -9,11 +9,13 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN make build
+RUN make build && mkdir /empty
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/bin/ /usr/bin/
+# A new volume gets the owner of the directory on which it is mounted.
+COPY --from=build --chown=65532:65532 /empty /var/lib/doozer
 USER 65532:65532
 EXPOSE 8046 8000
 ENTRYPOINT ["/usr/bin/doozerd"]

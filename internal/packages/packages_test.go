@@ -213,7 +213,7 @@ func checkStart(t *testing.T, d debian) {
 	assert.Equal(t, "doozerd "+version.Version+"\n", d.sh(t, "DOOZER_BOOT_URI='doozer:?ca=B' /usr/lib/doozerd/start -l A:8046 -v"))
 }
 
-// The programs run with nothing else than the files of the image, and as its user.
+// The programs run with nothing else than the files of the image, and as its user. Writes can wait for the disk.
 func TestImage(t *testing.T) {
 	text, err := os.ReadFile("Dockerfile")
 	assert.Equal(t, nil, err)
@@ -229,6 +229,10 @@ func TestImage(t *testing.T) {
 		case strings.HasPrefix(line, "COPY --from=build /src/bin/ "):
 			dir := filepath.Join(root, words[3])
 			run(t, "install", "-D", "-t", dir, programs.Doozerd, programs.Doozer)
+		case strings.HasPrefix(line, "COPY --from=build --chown="):
+			dir := filepath.Join(root, words[4])
+			run(t, "install", "-d", dir)
+			run(t, "chown", strings.TrimPrefix(words[2], "--chown="), dir)
 		case strings.HasPrefix(line, "USER "):
 			user = words[1]
 		case strings.HasPrefix(line, "ENTRYPOINT "):
@@ -237,11 +241,11 @@ func TestImage(t *testing.T) {
 	}
 	assert.Equal(t, 1, len(entry))
 	script := filepath.Join(t.TempDir(), "doozerd")
-	container := fmt.Sprintf("#!/bin/sh\nexec chroot --userspec=%s %s %s \"$@\"\n", user, root, entry[0])
+	container := fmt.Sprintf("#!/bin/sh\nexec chroot --userspec=%s %s %s -journal /var/lib/doozer/journal -durable \"$@\"\n", user, root, entry[0])
 	assert.Equal(t, nil, os.WriteFile(script, []byte(container), 0o755))
 	n, err := e2e.Binaries{Doozerd: script}.Start(e2e.Options{})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { n.Kill() })
-	run(t, "chroot", "--userspec="+user, root, "/usr/bin/doozer", "-a", "doozer:?ca="+n.Addr, "nop")
+	run(t, "chroot", "--userspec="+user, root, "/usr/bin/doozer", "-a", "doozer:?ca="+n.Addr, "put", "/x", "is on the disk")
 	assert.Equal(t, nil, n.Stop())
 }

@@ -112,6 +112,12 @@ func TestReadme(t *testing.T) {
 	}
 	desk("three", "export PATH=\"$PWD/bin:$PATH\"\n"+session(three))
 	compare(t, three, filepath.Join(home, "three"))
+
+	durable := commandsOf(t, "Survive a power cut")
+	look := typed{command: "seen"}
+	durable = []typed{durable[0], look, durable[1], {command: "kill -9 $(jobs -p); wait"}, durable[0], look, {`test "$(doozer get /app/limit)" = 100 && echo kept`, []string{"kept"}}}
+	desk("durable", "export PATH=\"$PWD/bin:$PATH\"\n"+session(durable))
+	compare(t, durable, filepath.Join(home, "durable"))
 }
 
 // runProgram saves the Go program of the README in dir, and returns the command that runs it.
