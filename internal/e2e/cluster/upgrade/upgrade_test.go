@@ -40,29 +40,33 @@ const words = `
 	through() { for n in 1 2 3; do ask $n set /mixed/$n -1 <<<"through host $n"; done; }
 `
 
-// steps take each host from the first release to this one, and back. On the way, hosts of either release die. Host 1 has
+// steps take each host from a former release to this one, and back. On the way, hosts of either release die. Host 1 has
 // the present release for longest: only that one can tell when the next host may die.
 var steps = []struct {
-	host    int
-	how     string
-	program *e2e.Binaries
+	host      int
+	how       string
+	toPresent bool
 }{
-	{1, "move", &present},
-	{3, "die", &released},
-	{2, "move", &present},
-	{2, "die", &present},
-	{3, "move", &present},
-	{2, "move", &released},
-	{3, "die", &present},
-	{3, "move", &released},
-	{2, "die", &released},
-	{1, "move", &released},
+	{1, "move", true},
+	{3, "die", false},
+	{2, "move", true},
+	{2, "die", true},
+	{3, "move", true},
+	{2, "move", false},
+	{3, "die", true},
+	{3, "move", false},
+	{2, "die", false},
+	{1, "move", false},
 }
 
+func TestFromTheFirstReleaseAndBack(t *testing.T)  { upgradeAndBack(t, released) }
+func TestFromTheSecondReleaseAndBack(t *testing.T) { upgradeAndBack(t, second) }
+
 // Nobody misses anything while clients write through all hosts, and each host gets another release as the manual says.
-func TestFromTheFirstReleaseAndBack(t *testing.T) {
+func upgradeAndBack(t *testing.T, former e2e.Binaries) {
+	t.Parallel()
 	// Clients use the released program: it stays in use for longest.
-	bins := e2e.Binaries{Doozerd: present.Doozerd, Doozer: released.Doozer}
+	bins := e2e.Binaries{Doozerd: present.Doozerd, Doozer: former.Doozer}
 	c, err := cluster.New(bins, cluster.Options{Hosts: hosts, Env: []string{"DOOZER_PEERSECRET=of the members"}})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() {
@@ -71,7 +75,7 @@ func TestFromTheFirstReleaseAndBack(t *testing.T) {
 		}
 		c.Close()
 	})
-	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3`, filepath.Dir(released.Doozerd)))
+	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3`, filepath.Dir(former.Doozerd)))
 	fill(t, c)
 	filled := files(t, c, 1)
 	everything := watchEverything(t, c)
@@ -83,7 +87,11 @@ func TestFromTheFirstReleaseAndBack(t *testing.T) {
 		if s.how == "die" {
 			sh(t, c, "eventually ask 1 status")
 		}
-		sh(t, c, fmt.Sprintf("%s %d %s", s.how, s.host, filepath.Dir(s.program.Doozerd))+untilNext(t, c.Addr(s.host))+"through")
+		next := former
+		if s.toPresent {
+			next = present
+		}
+		sh(t, c, fmt.Sprintf("%s %d %s", s.how, s.host, filepath.Dir(next.Doozerd))+untilNext(t, c.Addr(s.host))+"through")
 		assert.Equal(t, nil, w.Progress(10))
 	}
 
