@@ -193,10 +193,10 @@ func (n *node) follow() {
 	}
 	n.core, n.founding, n.history, n.memberSince = core, nil, nil, n.w.now
 	n.observed++
+	n.mayTakeSlot = n.mayTakeSlot || n.mayEnd // it has given up leaving, because a real process would have ended
 	if core == nil {
 		n.w.trace("%s looks for a cluster again", n.id)
 		n.lostVoters = n.stepper.LostVoters()
-		n.mayTakeSlot = n.mayTakeSlot || n.mayEnd // it has given up leaving, because a real process would have ended
 		return
 	}
 	alone := n.foundedAlone(core)
