@@ -123,7 +123,7 @@ func (s *Session) attempt(ctx context.Context, path string, body []byte, wait bo
 		if err := s.c.awaitChange(l.ctx, path, token); err != nil {
 			cause = fmt.Errorf("cannot watch the file of the lock: %w", err) // so its loss would stay unknown
 		}
-		end(cause)
+		end(s.explain(cause)) // the end of the session may not have reached this context yet
 	})
 	return l, nil
 }
