@@ -39,23 +39,33 @@ func (n *Node) passEvent(e event) {
 
 // A receivedFrame is the content of a frame on its way to the loop. It is used again, because there are thousands in a second.
 type receivedFrame struct {
-	from link.Remote
+	from    link.Remote
+	cluster string       // for which it was decoded
+	to      *environment // of the node
 	codec.Received
 	handle event // passes the frame to a stage, and releases it
 }
 
 var receivedFrames = sync.Pool{New: func() any { return new(receivedFrame) }}
 
-func newReceivedFrame(from link.Remote) *receivedFrame {
+func (h *linkHandler) newReceivedFrame(from link.Remote) *receivedFrame {
 	f := receivedFrames.Get().(*receivedFrame)
-	f.from = from
+	f.from, f.to = from, h.environment
 	if f.handle == nil {
 		f.handle = func(s stage) {
-			s.receive(f.from, f.Received)
+			if !f.isStale() {
+				s.receive(f.from, f.Received)
+			}
 			f.release()
 		}
 	}
 	return f
+}
+
+// isStale reports whether the node has left the cluster of f while f waited for the loop. A node that escapes, or founds the next cluster alone,
+// does so in one turn. The messages of the former cluster must not reach the engine after that.
+func (f *receivedFrame) isStale() bool {
+	return f.cluster != codec.Unfounded && f.cluster != *f.to.cluster.Load()
 }
 
 // maxSpareMessages is the largest number of messages for which a receivedFrame keeps memory.
@@ -65,12 +75,12 @@ func (f *receivedFrame) release() {
 	if clear(f.Messages); cap(f.Messages) > maxSpareMessages {
 		f.Messages = nil
 	}
-	f.Notes = nil
+	f.Notes, f.to = nil, nil
 	receivedFrames.Put(f)
 }
 
 func (h *linkHandler) Receive(from link.Remote, body []byte) {
-	f := newReceivedFrame(from)
+	f := h.newReceivedFrame(from)
 	l := codec.Link{Cluster: *h.cluster.Load(), From: from.ID, To: h.config.ID}
 	err := f.Decode(body, l)
 	if errors.Is(err, codec.ErrCluster) { // the sender may have no cluster yet
@@ -84,6 +94,7 @@ func (h *linkHandler) Receive(from link.Remote, body []byte) {
 		f.release()
 		return
 	}
+	f.cluster = l.Cluster
 	h.pass(f.handle)
 }
 
@@ -92,7 +103,8 @@ func (h *linkHandler) ReceiveMessage(from link.Remote, cluster string, levelFrom
 	if cluster != *h.cluster.Load() {
 		return
 	}
-	f := newReceivedFrame(from)
+	f := h.newReceivedFrame(from)
+	f.cluster = cluster
 	f.Received = codec.Received{LevelFrom: levelFrom, Messages: append(f.Messages[:0], m)}
 	h.pass(f.handle)
 }
