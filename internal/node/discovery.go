@@ -425,9 +425,7 @@ func (s *assembling) storeFirst() {
 func (s *assembling) met(addr string, other link.Remote) {
 	other.Addr = addr
 	s.router.setAddr(other)
-	if !slices.Contains(s.assembly.Addrs(), addr) {
-		s.router.markActive(other) // so that the assembly can ask it
-	}
+	s.router.markActive(other) // so that the assembly can ask it, also if it is not in the list, or not in a later one
 	s.assembly.Met(addr, other.ID, other.Cluster)
 }
 
