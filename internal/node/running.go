@@ -276,7 +276,9 @@ func (s *running) hailed(from link.Remote) {
 
 func (s *running) refused(r *link.Refusal) {
 	s.logRefused(r.Other.Addr, r)
-	if r.Proven && errors.Is(r, link.ErrCluster) && s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
+	// A member that still expects the predecessor of this process is refused for that first, and may never dial as a member again.
+	isElsewhere := errors.Is(r, link.ErrCluster) || errors.Is(r, link.ErrOther) && r.Other.Cluster != "" && r.Other.Cluster != s.core.Cluster()
+	if r.Proven && isElsewhere && s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
 		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+r.Other.Addr)
 	}
 }
