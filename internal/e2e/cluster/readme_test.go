@@ -74,7 +74,8 @@ const readerFunctions = `
 	terminal() {
 		local file=$1
 		shift
-		"$@" >"$file" 2>&1 &
+		: >"$file" # the reader may look at it before the program has begun
+		"$@" >>"$file" 2>&1 &
 	}
 	shows() { timeout "$patience" grep -q -m1 -- "$2" <(exec tail -n +1 -f "$1") || { echo "not shown: $2"; cat "$1"; return 1; }; }
 	seen() {
