@@ -3,10 +3,10 @@ package consensus
 import "slices"
 
 // Escape makes this engine a cluster of one, after a majority was lost for good. It closes its window by Paxos with
-// itself as the only voter. Batches that it has accepted are decided, because they may have been acknowledged. All
-// other instances become no-ops. The decisions are in the next Ready, and proposals made here end as usual. Batches
-// that only lost voters had accepted are lost. If this engine was behind, so are the decisions that it had not
-// learned. The caller must have applied all Decisions before.
+// itself as the only voter. Batches that it has accepted are decided, each once, because they may have been
+// acknowledged. All other instances become no-ops. The decisions are in the next Ready, and proposals made here end
+// as usual. Batches that only lost voters had accepted are lost. If this engine was behind, so are the decisions that
+// it had not learned. The caller must have applied all Decisions before.
 //
 // Only the operator can know that the other voters are gone for good. If they are not, there are two clusters. So
 // the caller must ignore all messages of former members from then on, for instance by giving its cluster a new id.
@@ -15,11 +15,16 @@ import "slices"
 func (e *Engine) Escape() {
 	alone := e.newVoterSet(e.window.applied+1, []string{e.id})
 	e.voterSets, e.escaped = []*voterSet{alone}, e.window.end()-1
+	last := e.lastInstances()
 	for i := alone.from; i <= e.escaped; i++ {
 		inst := e.window.at(i)
 		inst.voters = alone
-		if !inst.learner.decided {
-			e.decide(inst, inst.acceptor.adopted())
+		switch batch := inst.acceptor.adopted(); {
+		case inst.learner.decided:
+		case last[batch.id()] > i: // the owner has proposed it again, so the lost voters have decided the no-op here
+			e.decide(inst, Batch{})
+		default:
+			e.decide(inst, batch)
 		}
 	}
 	must(len(e.proposer.inFlight) == 0 && e.decidedUpTo == e.escaped, "Escape left an instance undecided")
@@ -28,6 +33,21 @@ func (e *Engine) Escape() {
 	e.catchUp, e.out.snapshotFrom, e.upstream = catchUp{}, "", ""
 	e.owners, e.observers, e.departed = nil, nil, nil
 	e.updatePeers()
+}
+
+// lastInstances returns for each batch the highest instance of the window in which it is decided or accepted. An owner
+// proposes a batch again only after it has lost its instance, and at a higher one. So only the highest can be chosen.
+func (e *Engine) lastInstances() map[batchID]uint64 {
+	last := map[batchID]uint64{}
+	for i := e.window.applied + 1; i < e.window.end(); i++ {
+		inst := e.window.at(i)
+		batch := inst.acceptor.adopted()
+		if inst.learner.decided {
+			batch = inst.learner.batch
+		}
+		last[batch.id()] = i
+	}
+	return last
 }
 
 // adopted returns the value that a revocation would propose if this acceptor were the only one.

@@ -131,6 +131,30 @@ func TestEscapeReproposesLostBatch(t *testing.T) {
 	assert.Equal(t, map[uint64]string{1: "decided"}, e.ended)
 }
 
+// b has lost instance 6, and has suggested its batch again at 11. We have missed that 6 is a no-op.
+func TestEscapeDecidesBatchOnce(t *testing.T) {
+	batch := Batch{"b", 1, [][]byte{{1}}}
+	again := Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(11), Batch: batch}
+	for name, learn := range map[string]func(*Engine){
+		"accepted": func(e *Engine) { e.Step(again) },
+		"decided": func(e *Engine) {
+			e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "b", Range: one(11), Batch: batch})
+		},
+		"adopted": func(e *Engine) {
+			e.Adopt([]Message{{Kind: Promise, From: "c", Owner: "b", Range: one(11), Votes: []Vote{{11, 0, batch}}}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newEscapeTest(t, "a", "b", "c", "d", "e") // with three, our vote and b's would decide
+			e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(6), Batch: batch})
+			learn(e.Engine)
+			e.escape()
+			assert.Equal(t, Batch{}, e.batches[6])
+			assert.Equal(t, batch, e.batches[11])
+		})
+	}
+}
+
 func TestEscapeDecidesPendingProposals(t *testing.T) {
 	e := newEscapeTest(t)
 	want := map[uint64]string{}

@@ -80,6 +80,14 @@ type Batch struct {
 	Mutations [][]byte // in order; must not be modified once proposed
 }
 
+// batchID identifies a batch.
+type batchID struct {
+	proposer string
+	seq      uint64
+}
+
+func (b *Batch) id() batchID { return batchID{b.Proposer, b.Seq} }
+
 // Noop reports whether b is the no-op.
 func (b *Batch) Noop() bool { return b.Proposer == "" }
 
