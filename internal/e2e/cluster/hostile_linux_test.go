@@ -234,16 +234,22 @@ func (f *forger) send(t *testing.T, all []consensus.Message) {
 	assert.Equal(t, uint64(0), stats.NoLink+stats.NoRoom)
 }
 
-// suggest sends suggestions, and waits until the node has dropped all but those that were decided meanwhile.
+// suggest sends suggestions, and waits until the node has dropped all but those that were decided meanwhile. On a busy
+// machine, all of them may be decided before this test looks. That shows nothing, so it sends new ones.
 func (f *forger) suggest(t *testing.T) {
 	t.Helper()
-	before := standing(t, f.cl)
-	f.send(t, f.suggestions(before))
-	seeDropped(t, f.cl, func(now status) bool {
-		decided := now.Instance - before.Instance
-		assert.T(t, decided < consensus.DefaultWindow, "whatever was suggested is old")
-		return now.Counters.Dropped-before.Counters.Dropped >= consensus.DefaultWindow-decided
-	})
+	for range 5 {
+		before, decided := standing(t, f.cl), uint64(0)
+		f.send(t, f.suggestions(before))
+		seeDropped(t, f.cl, func(now status) bool {
+			decided = now.Instance - before.Instance
+			return now.Counters.Dropped-before.Counters.Dropped+decided >= consensus.DefaultWindow
+		})
+		if decided < consensus.DefaultWindow {
+			return
+		}
+	}
+	t.Fatal("each time, all suggested instances were decided before the node had dropped a suggestion")
 }
 
 // ballot sends messages of ballots, and waits until the node has dropped them all.
