@@ -234,8 +234,8 @@ func (f *forger) send(t *testing.T, all []consensus.Message) {
 	assert.Equal(t, uint64(0), stats.NoLink+stats.NoRoom)
 }
 
-// suggest sends suggestions, and waits until the node has dropped all but those that were decided meanwhile. On a busy
-// machine, all of them may be decided before this test looks. That shows nothing, so it sends new ones.
+// suggest sends a suggestion for each instance of the window, and waits until the node has dropped those of undecided
+// instances. On a busy machine, the cluster may decide the whole window first. That shows nothing, so suggest tries again.
 func (f *forger) suggest(t *testing.T) {
 	t.Helper()
 	for range 5 {
