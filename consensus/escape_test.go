@@ -245,3 +245,18 @@ func TestEscapeOfSingleVoter(t *testing.T) {
 	e.propose(2)
 	assert.Equal(t, map[uint64]string{1: "decided", 2: "decided"}, e.ended)
 }
+
+// A voter that has accepted a batch and missed that it lost its instance decides it if it escapes. So the owner must not
+// report that such a batch will never happen.
+func TestWithdrawDoesNotNameMutationsOfLostBatch(t *testing.T) {
+	e := newEscapeTest(t) // a owns 3, 6, 9, 12, 15
+	assert.Equal(t, nil, e.Propose(1, []byte{1}))
+	assert.Equal(t, nil, e.Barrier(2))
+	e.applyReady()
+	e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "a", Range: one(3)})
+	assert.Equal(t, 1, len(e.proposer.toRepropose))
+	assert.Equal(t, nil, e.Propose(3, []byte{3}))
+	assert.Equal(t, []uint64{3, 2}, e.Withdraw(3))
+	e.escape()
+	assert.Equal(t, map[uint64]string{}, e.ended)
+}

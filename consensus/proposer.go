@@ -222,9 +222,11 @@ func (e *Engine) failPending() {
 	p.toRepropose, p.pending = nil, p.pending[:0]
 }
 
-// Withdraw withdraws the proposals and barriers with tags up to upTo that no other engine can have accepted: those
-// that are in no batch yet, and those whose batch lost its instance. It returns their tags. They will be in no
-// Decision and no Failure. The others with tags up to upTo may still be in one.
+// Withdraw withdraws the proposals and barriers with tags up to upTo that are in no batch yet, or whose batch lost its
+// instance. They will be in no Decision and no Failure. The others with tags up to upTo may still be in one.
+//
+// It returns the tags of those that will never happen. The mutations of a lost batch are not among them: a voter that
+// has accepted the batch, and has missed the decision, decides it if it escapes.
 func (e *Engine) Withdraw(upTo uint64) (tags []uint64) {
 	p := &e.proposer
 	p.pending = slices.DeleteFunc(p.pending, func(w proposal) bool {
@@ -234,11 +236,10 @@ func (e *Engine) Withdraw(upTo uint64) (tags []uint64) {
 		return w.tag <= upTo
 	})
 	p.toRepropose = slices.DeleteFunc(p.toRepropose, func(s *suggestion) bool {
-		all := slices.Concat(s.tags, s.barriers)
-		if slices.Max(all) > upTo {
+		if slices.Max(slices.Concat(s.tags, s.barriers)) > upTo {
 			return false // a batch is decided or withdrawn as a whole
 		}
-		tags = append(tags, all...)
+		tags = append(tags, s.barriers...)
 		return true
 	})
 	return tags

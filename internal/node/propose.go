@@ -199,7 +199,7 @@ func (c *Core) endOverdue() {
 	c.abandonUpTo(tag, errOverdue)
 }
 
-// withdraw takes back the proposals up to tag that no other voter has seen.
+// withdraw takes back the proposals up to tag that no other voter has seen. The caller must abandon the others.
 func (c *Core) withdraw(tag uint64) {
 	for _, t := range c.engine.Withdraw(tag) {
 		c.answer(t, store.Event{}, ErrNoMajority)
