@@ -21,7 +21,8 @@ type renewalPace struct {
 
 // woken is called when a renewal has woken the loop.
 func (p *renewalPace) woken(now time.Duration) {
-	if p.paused = now < p.until; !p.paused {
+	p.paused = now < p.until
+	if !p.paused {
 		p.until = now + renewalInterval
 	}
 }
