@@ -109,6 +109,23 @@ func readStatus(ctx context.Context, cl *client.Client) (s membership.Status, te
 	return s, text, nil
 }
 
+// diskLines writes what the disks have. A rev of 0 means that the server has no report, and not that the disk is empty.
+func diskLines(w io.Writer, s *membership.Status) {
+	for _, d := range s.Disks {
+		state := "no rev reported"
+		if d.Stored > 0 {
+			state = fmt.Sprintf("at rev %d, fsync %v", d.Stored, d.Sync.Round(10*time.Microsecond))
+		}
+		if d.Problem != "" {
+			state += "; " + console.Printable(d.Problem)
+		}
+		fmt.Fprintf(w, "disk of %s: %s\n", console.Printable(d.Host), state)
+	}
+	if s.OnDisks > 0 {
+		fmt.Fprintf(w, "most disks have everything up to rev %d\n", s.OnDisks)
+	}
+}
+
 // statusTable returns the status as text.
 func statusTable(s *membership.Status) []byte {
 	var b bytes.Buffer
@@ -128,16 +145,7 @@ func statusTable(s *membership.Status) []byte {
 		}
 		fmt.Fprintf(&b, "journal %s: %v behind, at rev %d\n", console.Printable(j.Name), j.Behind.Round(time.Second), j.Stored)
 	}
-	for _, d := range s.Disks {
-		fmt.Fprintf(&b, "disk of %s: at rev %d, fsync %v", console.Printable(d.Host), d.Stored, d.Sync.Round(10*time.Microsecond))
-		if d.Problem != "" {
-			fmt.Fprintf(&b, "; %s", console.Printable(d.Problem))
-		}
-		fmt.Fprintln(&b)
-	}
-	if len(s.Disks) > 0 {
-		fmt.Fprintf(&b, "most disks have everything up to rev %d\n", s.OnDisks)
-	}
+	diskLines(&b, s)
 	for _, t := range s.Trouble {
 		fmt.Fprintln(&b, console.Printable(t))
 	}

@@ -38,6 +38,20 @@ func TestStatusIsPlainText(t *testing.T) {
 	assert.T(t, !strings.ContainsAny(lines[1], "\x1b\a\r"), lines[1])
 }
 
+// Just after a recovery, a server has not heard from the journals of the other hosts. Their disks are not empty.
+func TestStatusShowsNoRevForDiskThatHasNotReported(t *testing.T) {
+	s := membership.Status{Disks: []membership.DiskStatus{
+		{Host: "a:1", Stored: 7, Sync: time.Millisecond}, {Host: "b:1"}, {Host: "c:1", Problem: "there is no journal"},
+	}}
+	lines := func() []string { return strings.Split(string(statusTable(&s)), "\n")[1:] }
+	assert.Equal(t, []string{
+		"disk of a:1: at rev 7, fsync 1ms", "disk of b:1: no rev reported", "disk of c:1: no rev reported; there is no journal", "",
+	}, lines())
+
+	s.Disks[1].Stored, s.OnDisks = 6, 6
+	assert.Equal(t, "most disks have everything up to rev 6", lines()[3])
+}
+
 // Somebody in an emergency pastes what status prints.
 func TestCommandsOfStatusReachTheServer(t *testing.T) {
 	o := defaultOptions(env{})
