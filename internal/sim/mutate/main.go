@@ -20,7 +20,7 @@ import (
 )
 
 func main() {
-	seeds := flag.Int("seeds", 10000, "after how many clusters without a failure a mutation counts as not noticed by the simulation")
+	seeds := flag.Int("seeds", 10000, "how many seeds to try for each rule; a rule that belongs to a drill runs only the seeds of that drill")
 	only := flag.String("only", "", "break only rules whose text contains this")
 	parts := flag.Bool("list", false, "print the parts of functions")
 	flag.Parse()
@@ -128,7 +128,7 @@ func (m mutation) try(top, work string, seeds int) (verdict string, by finder, e
 		test.Env = append(os.Environ(), "RAPID_NOFAILFILE=1") // a failure shows a fault of the mutation, not of the source
 		out, _ := test.CombinedOutput()
 		if name := failedTest.FindSubmatch(out); name != nil {
-			return fmt.Sprintf("not by %d clusters, but by %s", seeds, name[1]), byTest, nil
+			return fmt.Sprintf("not by seeds 1 to %d, but by %s", seeds, name[1]), byTest, nil
 		}
 	}
 	return "SURVIVED", byNothing, nil
