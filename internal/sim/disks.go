@@ -16,6 +16,8 @@ type disks struct {
 	r        *rand.Rand
 	journals map[string]*journal // by address
 	stopped  map[string]bool     // hosts whose journal goes on no more
+
+	clocksReset bool // processes that read a journal take the time for that at which the run began
 }
 
 // journal is a file that tells what a cluster had at some time.
@@ -55,7 +57,11 @@ func (d *disks) read(n *node) *nodes.Recovery {
 		return nil
 	}
 	shown := codec.Journal{Cluster: j.cluster, Rev: j.tree.Rev(), Time: j.time.UnixMilli(), LogIndex: j.logIndex}
-	r, err := nodes.NewRecovery(shown, clusterID, beginning.Add(d.w.now), func(yield func(store.Event, error) bool) {
+	now := beginning.Add(d.w.now)
+	if d.clocksReset {
+		now = beginning
+	}
+	r, err := nodes.NewRecovery(shown, clusterID, now, func(yield func(store.Event, error) bool) {
 		for e := range j.tree.Files(0) {
 			if !yield(e, nil) {
 				return

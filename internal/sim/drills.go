@@ -44,6 +44,10 @@ var drills = map[string]func(*world){
 	"rolling-restart":  (*world).restartWithoutPauses,
 	"missed-writes":    (*world).killOthersAfterCut,
 
+	"synced-lost-disk":    (*world).loseDisk,
+	"synced-old-member":   (*world).wakeOldMember,
+	"synced-reset-clocks": (*world).resetClocks,
+
 	"shrunk":         (*world).shrinkUnseen,
 	"unknown-change": (*world).shrinkUndecided,
 	"split-votes":    (*world).splitVotes,

@@ -3,6 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	nodes "github.com/ha/doozerd/internal/node"
@@ -44,7 +45,7 @@ type simMark struct {
 
 // haveDisks gives the hosts their disks, before the first processes start.
 func (w *world) haveDisks() {
-	if w.plan.drill == "synced" {
+	if strings.HasPrefix(w.plan.drill, "synced") {
 		w.disks = newDisks(w, w.syncRand)
 		w.synced = &synced{disks: w.disks, marks: map[string]*simMark{}, until: map[*history]int64{}, left: 1 + w.syncRand.IntN(3)}
 	}
@@ -52,20 +53,25 @@ func (w *world) haveDisks() {
 
 func (w *world) startSyncs() {
 	d := w.synced
-	for _, n := range w.hostsToRestart() {
+	d.begin()
+	w.after(between(d.r, 3*time.Second, 8*time.Second), d.strike)
+}
+
+// begin starts the journals, and the clients that wait for them.
+func (d *synced) begin() {
+	for _, n := range d.w.hostsToRestart() {
 		d.marks[n.addr] = &simMark{}
 		d.keep(n.addr)
 		d.mark(n.addr)
 	}
 	d.sync()
-	w.after(between(d.r, 3*time.Second, 8*time.Second), d.strike)
 }
 
 // mark marks the disk of a host from time to time, as its node does.
 func (d *synced) mark(addr string) {
 	d.w.after(between(d.r, 500*time.Millisecond, 1500*time.Millisecond), func() { d.mark(addr) })
 	n, m := d.w.at[addr], d.marks[addr]
-	if n.dead || n.paused || !n.joined() {
+	if n.dead || n.paused || !n.joined() || d.stopped[addr] {
 		return
 	}
 	if m.host {
@@ -84,22 +90,31 @@ func (d *synced) mark(addr string) {
 	})
 }
 
-// keep brings the journal of a host up to date from time to time, and reports that.
+// keep lets the journal of a host follow a node from time to time.
 func (d *synced) keep(addr string) {
 	d.w.after(between(d.r, 20*time.Millisecond, 300*time.Millisecond), func() { d.keep(addr) })
-	n, m := d.w.at[addr], d.marks[addr]
+	n := d.w.at[addr]
 	if d.r.IntN(4) == 0 {
 		n = pick(d.r, d.w.nodes...)
 	}
-	if n.dead || n.paused || !n.joined() || !m.host || m.holder != nil && !m.holder.dead || n.tree().Rev() < m.least {
+	d.follow(addr, n)
+}
+
+// follow gives the journal of a host all that n has, and reports that to n.
+func (d *synced) follow(addr string, n *node) {
+	m := d.marks[addr]
+	if n.dead || n.paused || !n.joined() || !m.host || m.holder != nil && !m.holder.dead || d.stopped[addr] {
 		return
 	}
 	tree, cluster := n.tree(), n.core.Cluster()
+	if tree.Rev() < m.least {
+		return
+	}
 	if j := d.journals[addr]; j != nil && j.tree.Rev() > tree.Rev() {
 		return
 	}
 	d.journals[addr] = journalOf(n)
-	if tree.Rev()/store.LeapSize != m.least/store.LeapSize {
+	if tree.Rev()/store.LeapSize > m.least/store.LeapSize {
 		return
 	}
 	r := codec.JournalReport{Name: addr, Stored: tree.Rev(), Host: addr, Hosts: d.list(), Cluster: cluster}
@@ -110,21 +125,16 @@ func (d *synced) keep(addr string) {
 	})
 }
 
-func (d *synced) list() string {
-	list := ""
-	for k, addr := range slices.Sorted(slices.Values(d.w.hostList)) {
-		if k > 0 {
-			list += " "
-		}
-		list += addr
-	}
-	return list
-}
+func (d *synced) list() string { return strings.Join(slices.Sorted(slices.Values(d.w.hostList)), " ") }
 
 // sync waits for the disks at a node from time to time.
 func (d *synced) sync() {
 	d.w.after(between(d.r, 10*time.Millisecond, 200*time.Millisecond), d.sync)
-	n := pick(d.r, d.w.nodes...)
+	d.syncAt(pick(d.r, d.w.nodes...))
+}
+
+// syncAt waits until the disks have all that n has.
+func (d *synced) syncAt(n *node) {
 	if n.dead || n.paused || !n.joined() || n.history == nil {
 		return
 	}
@@ -137,6 +147,7 @@ func (d *synced) sync() {
 			if err == nil && rev > d.until[h] {
 				d.until[h] = rev
 				d.w.trace("the disks have rev %d of %s, says %s", rev, h.cluster, n.id)
+				d.check(d.w.check.current)
 			}
 		})
 	})
@@ -150,8 +161,7 @@ func (d *synced) strike() {
 		return
 	}
 	w.lastFault = w.now
-	hosts := slices.Clone(w.hostList)
-	d.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	hosts := d.shuffledHosts()
 	if d.r.IntN(3) > 0 {
 		hosts = hosts[:1+d.r.IntN(len(hosts))]
 	}
@@ -174,6 +184,12 @@ func (d *synced) strike() {
 	}
 }
 
+func (d *synced) shuffledHosts() []string {
+	hosts := slices.Clone(d.w.hostList)
+	d.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	return hosts
+}
+
 // has reports whether the disk of a host has what was called stored in a cluster, and something of it.
 func (d *synced) has(addr string, h *history) bool {
 	j := d.journals[addr]
@@ -187,18 +203,30 @@ func (d *synced) replace() {
 	if d.r.IntN(2) == 0 || slices.ContainsFunc(others, func(other string) bool { return !d.has(other, d.w.check.current) }) {
 		return
 	}
-	d.w.trace("the disk of %s is replaced", addr)
+	d.erase(addr, false)
+}
+
+// erase removes the journal of a host. Its mark stays if somebody has deleted the file, and not if the disk is replaced.
+func (d *synced) erase(addr string, keepsMark bool) {
 	delete(d.journals, addr)
+	if keepsMark {
+		d.w.trace("the journal of %s is deleted", addr)
+		return
+	}
+	d.w.trace("the disk of %s is replaced", addr)
 	d.marks[addr].gone = true
 	d.marks[addr] = &simMark{}
 }
 
-// check checks that a new cluster has everything that was called stored in another one.
+// check checks that the newest cluster has everything that was called stored in another one.
 func (d *synced) check(h *history) {
 	if d == nil {
 		return
 	}
 	for before, rev := range d.until {
+		if before == h {
+			continue
+		}
 		child := h
 		for child.parent != nil && child.parent != before {
 			child = child.parent

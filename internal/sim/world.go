@@ -143,6 +143,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.plan.hostsReturn = source(108).IntN(2) == 0
 	w.syncRand = source(106)
 	w.plan.planSyncs(w.syncRand)
+	w.plan.planDiskDrills(source(112))
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
 	return w
