@@ -41,7 +41,7 @@ var mayImport = map[string]string{
 	"internal/wire":    "",
 	"internal/version": "",
 	"internal/e2e":     "",
-	"internal/sim":     "internal/node consensus peer/codec peer/link peer/session store internal/sessionfile",
+	"internal/sim":     "internal/node consensus peer/codec peer/link peer/session store internal/sessionfile internal/diskfile",
 
 	"internal/boottime":      "",
 	"internal/journal":       "store",
