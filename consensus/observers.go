@@ -160,11 +160,12 @@ func (e *Engine) switchUpstream(p *peer) *peer {
 }
 
 // otherUpstream returns a random current voter. It is not our upstream, unless that is the only one. We are an
-// observer, so it is never ourselves.
+// observer, so it is never ourselves. The first choice also passes over a voter whose link was closed. Later ones must not: an observer
+// hears only its upstream, so it never learns that such a voter lives.
 func (e *Engine) otherUpstream() *peer {
 	current := e.current().ids
 	k := e.cfg.Rand.IntN(len(current))
-	if current[k] == e.upstream {
+	if current[k] == e.upstream || e.upstream == "" && e.peer(current[k]).linkClosed() {
 		k = (k + 1) % len(current)
 	}
 	return e.peer(current[k])

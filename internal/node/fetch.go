@@ -251,8 +251,19 @@ func (c *Core) install(head *codec.Part, b *store.Builder) error {
 	}
 	c.log.Info("took a snapshot", "instance", head.Snapshot.Instance, "before", before, "rev", head.Rev, "files", head.Files)
 	c.members.Installed(head.Snapshot, wasVoter)
+	c.suspectPredecessors()
 	if c.engine.Writable() != wasVoter {
 		c.pulse.at = c.now
 	}
 	return nil
+}
+
+// suspectPredecessors tells the engine that the other members with the address of this process have ended. A process that was restarted
+// would otherwise choose one of them as its upstream, and wait for it.
+func (c *Core) suspectPredecessors() {
+	for _, m := range c.members.Hosts() {
+		if m.Addr == c.config.Addr && m.ID != c.config.ID {
+			c.engine.Suspect(m.ID)
+		}
+	}
 }

@@ -172,3 +172,17 @@ func TestFetchLeavesMemberThatDoesNotAnswer(t *testing.T) {
 	r.cores["C"].fetchFrom("ENDED", fetchTries)
 	r.until("C has all", 2*time.Second, func() bool { return r.file("C", "/f79") != "" })
 }
+
+// The first upstream is chosen at random. A restarted process waited 0.4 s for its own predecessor before it chose another one.
+func TestRestartedProcessDoesNotFollowItsPredecessor(t *testing.T) {
+	ids := []string{"A", "B", "C"}
+	for k, ended := range ids {
+		r := founded(t, 3, 3)
+		addr := r.cores[ended].config.Addr
+		r.kill(ended)
+		r.join("N", addr, ids[(k+1)%len(ids)])
+		n := r.cores["N"]
+		r.until("N follows a voter", time.Second, func() bool { return n.engine != nil && n.engine.Upstream() != "" })
+		assert.NotEqual(t, ended, n.engine.Upstream())
+	}
+}

@@ -268,10 +268,12 @@ func (a *Assembly) Met(addr, id, cluster string) {
 // Hailed says that a member of cluster has dialled this process: the member knows this address as that of
 // another member. id and addr are those of the dialling member.
 //
-// If addr is in the list, this process dials it anyway, and calls Met. If not, it asks the member what that has: see unlisted.go, and
-// [Assembly.mayJoin] for a process that has data in memory.
+// If addr is in the list, this process dials it anyway, and calls Met. It repeats its questions now, because the member had no link for
+// the answer before. If addr is not in the list, it asks the member what that has: see unlisted.go, and [Assembly.mayJoin] for a process
+// that has data in memory.
 func (a *Assembly) Hailed(addr, id, cluster string) {
 	if a.at(addr) != nil {
+		a.greetAt = a.now
 		return
 	}
 	a.send(id, codec.Assemble{Kind: codec.AssembleGreet})

@@ -385,3 +385,17 @@ func TestListIsGivenUpWithoutItsData(t *testing.T) {
 	m.Tick(4 * turnEvery)
 	assert.Equal(t, own, m.list())
 }
+
+// A member cannot answer a restarted process before it has dialled it. The first question of the process often comes earlier.
+func TestMemberIsAskedAgainWhenItHasDialled(t *testing.T) {
+	m := newMeeting(t)
+	asks := func() bool {
+		m.Tick(m.raw + time.Millisecond)
+		return slices.ContainsFunc(m.Ready(), func(n codec.Note) bool { return n.To == "B" && n.Assemble.Kind == codec.AssembleGreet })
+	}
+	m.Met("b:1", "B", "CLUSTER")
+	assert.T(t, asks())
+	assert.T(t, !asks())
+	m.Hailed("b:1", "B", "CLUSTER")
+	assert.T(t, asks())
+}
