@@ -26,6 +26,21 @@ func TestSuccessorSeesThatClusterIsLost(t *testing.T) {
 	assert.T(t, r.cores["C"].isLost())
 }
 
+// The only voter is restarted, and joins an observer. It began to serve clients a moment before it missed the majority, and answered READONLY.
+func TestSuccessorOfTheOnlyVoterServesWhenItKeepsWrites(t *testing.T) {
+	r := founded(t, 1, 1)
+	r.observe("B", "10.0.0.2:1", "A")
+	r.kill("A")
+	r.join("C", "10.0.0.1:1", "B")
+	c := r.cores["C"]
+	r.until("C has the data", 5*time.Second, c.Joined)
+	s := &running{environment: &environment{config: c.config, store: c.store}, core: c}
+	assert.T(t, !s.isCurrent())
+	s.now += 2 * registrationWait
+	r.until("C serves clients", 5*time.Second, s.isCurrent)
+	assert.T(t, c.waitsForMajority())
+}
+
 // Before a process joins, it greets the members like one that has left a lost cluster.
 func TestVoterThatHasJoinedHasNotLeft(t *testing.T) {
 	r := founded(t, 2, 3)

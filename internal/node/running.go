@@ -397,12 +397,17 @@ func (s *running) link() {
 }
 
 // isCurrent reports whether this node has caught up since it joined, so that clients do not see an older tree here than they saw before
-// it was restarted. The members register it after the snapshot that it began with. Without a majority, nobody does.
+// it was restarted. The members register it after the snapshot that it began with. Without a majority, nobody does. In a lost cluster,
+// the node waits until it misses the majority: only then does it keep writes for the next cluster, and does not refuse them.
 func (s *running) isCurrent() bool {
 	if s.joinedAt == 0 {
 		s.joinedAt = max(s.now, 1)
 	}
-	return s.core.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || s.core.regroup.alone || s.now-s.joinedAt > registrationWait
+	c := s.core
+	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.regroup.alone {
+		return true
+	}
+	return s.now-s.joinedAt > registrationWait && (!c.mayRegroup() || !c.isLost())
 }
 
 func (s *running) flush() {

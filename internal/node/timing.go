@@ -35,7 +35,7 @@ import (
 //	endedAfter             2 s         nobody listens at the address of a process: it has ended, unless it dials somebody
 //	contactSilence         2 s         a host that has said nothing for longer is silent
 //	goesOnWithin           10 s        once a member has stopped in a lost cluster, the next one is created within this time, unless hosts are missing
-//	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet
+//	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet, unless its cluster is lost
 //	relinkInterval         10 s        links that nobody needs are closed
 //	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it
 //	activeFor              30 s        a process that is no member is answered for this long after it sent something
