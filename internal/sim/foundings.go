@@ -359,6 +359,9 @@ func (d *foundingDrill) flap() {
 }
 
 func (d *foundingDrill) partitionOrPause() {
+	if len(d.w.alive()) == 0 { // all are being restarted
+		return
+	}
 	r := d.w.nodesRand
 	lasts := between(r, 100*time.Millisecond, pick(r, 2*time.Second, 6*time.Second, assemblyPatience))
 	if n := pick(r, d.w.alive()...); r.IntN(3) == 0 && !n.paused {
