@@ -382,6 +382,9 @@ func (d *foundingDrill) endPartition() {
 
 // restartRandom restarts a process that has not joined, unless a cluster would lose its majority by that.
 func (d *foundingDrill) restartRandom() {
+	if len(d.w.alive()) == 0 { // all are being restarted
+		return
+	}
 	n := pick(d.w.nodesRand, d.w.alive()...)
 	if n.paused || n.joined() || d.essential(n) {
 		return
