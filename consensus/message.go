@@ -80,7 +80,7 @@ type Batch struct {
 	Mutations [][]byte // in order; must not be modified once proposed
 }
 
-// batchID identifies a batch.
+// batchID identifies a batch. It can be the key of a map.
 type batchID struct {
 	proposer string
 	seq      uint64
@@ -92,7 +92,7 @@ func (b *Batch) id() batchID { return batchID{b.Proposer, b.Seq} }
 func (b *Batch) Noop() bool { return b.Proposer == "" }
 
 // Same reports whether b and c are the same proposal.
-func (b *Batch) Same(c *Batch) bool { return b.Proposer == c.Proposer && b.Seq == c.Seq }
+func (b *Batch) Same(c *Batch) bool { return b.id() == c.id() }
 
 // WellFormed reports whether b is either a no-op without contents or has a proposer and a number.
 func (b *Batch) WellFormed() bool {

@@ -222,11 +222,17 @@ func (e *Engine) failPending() {
 	p.toRepropose, p.pending = nil, p.pending[:0]
 }
 
-// Withdraw withdraws the proposals and barriers with tags up to upTo that are in no batch yet, or whose batch lost its
-// instance. They will be in no Decision and no Failure. The others with tags up to upTo may still be in one.
+// Withdraw gives up the proposals and barriers with tags up to upTo, as far as it can. It returns the tags of the requests
+// that can never take effect.
 //
-// It returns the tags of those that will never happen. The mutations of a lost batch are not among them: a voter that
-// has accepted the batch, and has missed the decision, decides it if it escapes.
+//	the request is                                 withdrawn   tag returned
+//	in no batch yet                                yes         yes
+//	a barrier in a batch that lost its instance    yes         yes
+//	a mutation in a batch that lost its instance   yes         no
+//	in a batch that is still open                  no          no
+//
+// The engine reports a withdrawn request in no Decision and no Failure. But a mutation in a lost batch can still take
+// effect: a voter that accepted the batch and missed the decision of its instance decides the batch in an escape.
 func (e *Engine) Withdraw(upTo uint64) (tags []uint64) {
 	p := &e.proposer
 	p.pending = slices.DeleteFunc(p.pending, func(w proposal) bool {

@@ -396,9 +396,13 @@ func (s *running) link() {
 	s.surroundings.Links.Want(with)
 }
 
-// isCurrent reports whether this node has caught up since it joined, so that clients do not see an older tree here than they saw before
-// it was restarted. The members register it after the snapshot that it began with. Without a majority, nobody does. In a lost cluster,
-// the node waits until it misses the majority: only then does it keep writes for the next cluster, and does not refuse them.
+// isCurrent reports whether this node may begin to serve clients. They must not see an older tree here than they saw before the restart.
+// One of these conditions is enough:
+//
+//   - The tree registers this node. The members wrote that after the node's first snapshot, so the node has caught up.
+//   - The node has noticed that it misses the majority. It then keeps writes for the next cluster.
+//   - registrationWait has passed: without a majority, no member can register the node. This does not count if the cluster is lost and
+//     can regroup, because the node would refuse writes until it notices that.
 func (s *running) isCurrent() bool {
 	if s.joinedAt == 0 {
 		s.joinedAt = max(s.now, 1)
