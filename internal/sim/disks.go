@@ -17,7 +17,7 @@ type disks struct {
 	journals map[string]*journal // by address
 	stopped  map[string]bool     // hosts whose journal goes on no more
 
-	clocksReset bool // processes that read a journal take the time for that at which the run began
+	clocksReset bool // the wall clock of a process that reads a journal shows the start of the run
 }
 
 // journal is a file that tells what a cluster had at some time.

@@ -335,9 +335,11 @@ func (d *foundingDrill) suspend(addrs []string) {
 	d.endFaultsAfter(pause + assemblyPatience/2)
 }
 
+// flapTime is how long the faults of flap last.
+const flapTime = 30 * time.Second
+
 // flap loses and delays random notes, and makes random partitions, pauses and restarts.
 func (d *foundingDrill) flap() {
-	const flapTime = 30 * time.Second
 	r := d.w.nodesRand
 	lost, delayed := pick(r, 0.1, 0.3, 0.6), pick(r, 0.1, 0.5)
 	d.startAll(d.addrs...)
@@ -350,18 +352,24 @@ func (d *foundingDrill) flap() {
 		}
 	}
 	for range pick(r, 0, 1, 3, 6) {
-		d.w.after(between(r, time.Second, flapTime/2), d.partitionOrPause)
+		d.strikeLater(d.partitionOrPause)
 	}
 	for range pick(r, 0, 1, 2, 4) {
-		d.w.after(between(r, time.Second, flapTime/2), d.restartRandom)
+		d.strikeLater(d.restartRandom)
 	}
 	d.endFaultsAfter(flapTime)
 }
 
+// strikeLater causes a fault in the first half of flapTime, unless all processes are being restarted just then.
+func (d *foundingDrill) strikeLater(fault func()) {
+	d.w.after(between(d.w.nodesRand, time.Second, flapTime/2), func() {
+		if len(d.w.alive()) > 0 {
+			fault()
+		}
+	})
+}
+
 func (d *foundingDrill) partitionOrPause() {
-	if len(d.w.alive()) == 0 { // all are being restarted
-		return
-	}
 	r := d.w.nodesRand
 	lasts := between(r, 100*time.Millisecond, pick(r, 2*time.Second, 6*time.Second, assemblyPatience))
 	if n := pick(r, d.w.alive()...); r.IntN(3) == 0 && !n.paused {
@@ -382,9 +390,6 @@ func (d *foundingDrill) endPartition() {
 
 // restartRandom restarts a process that has not joined, unless a cluster would lose its majority by that.
 func (d *foundingDrill) restartRandom() {
-	if len(d.w.alive()) == 0 { // all are being restarted
-		return
-	}
 	n := pick(d.w.nodesRand, d.w.alive()...)
 	if n.paused || n.joined() || d.essential(n) {
 		return
