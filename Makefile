@@ -52,8 +52,8 @@ test-programs:
 	$(GO) test -p 3 -count=1 -vet=off -timeout $(PATIENCE) $(PROGRAMS)
 
 test-packages: export SIM_SEEDS = $(SEEDS)
-test-packages: # the detector replaces the system calls that the tests of descriptors are about
-	$(GO) test -vet=off -run Descriptor ./client ./server
+test-packages: # the detector replaces the system calls that these tests are about
+	$(GO) test -vet=off -run 'Descriptor|DirectWrite' ./client ./server
 	$(GO) test -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS))")
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).

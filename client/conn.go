@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -28,6 +29,7 @@ var (
 type conn struct {
 	addr      string
 	nc        net.Conn
+	direct    *socket.TryWriter // nil if nc is not direct. Used under mu, while the writer has nothing to write
 	heartbeat time.Duration
 	wg        sync.WaitGroup
 
@@ -57,6 +59,7 @@ type conn struct {
 	active  int           // calls that are not abandoned
 	queue   []*call       // not yet taken by the writer
 	queued  chan struct{} // wakes the writer
+	writing bool          // the writer has taken frames, and not come back
 
 	// The end of a connection: draining, when it accepts no further call; drained, when none is
 	// active any more; broken, when err says why.
@@ -70,6 +73,7 @@ func newConn(addr string, nc net.Conn, heartbeat time.Duration, noteRev func(rev
 	cn := &conn{
 		addr:      addr,
 		nc:        nc,
+		direct:    socket.NewDirectWriter(nc),
 		heartbeat: heartbeat,
 		created:   time.Now(),
 		noteRev:   noteRev,
@@ -87,7 +91,7 @@ func newConn(addr string, nc net.Conn, heartbeat time.Duration, noteRev func(rev
 // start sends a request and does not wait for the response. With errConnClosed, nothing was sent.
 func (cn *conn) start(r *wire.Request, mayBlock bool) (*call, error) {
 	cl := newCall(cn)
-	cl.mayBlock, cl.isWrite = mayBlock, isWrite(r)
+	cl.mayBlock, cl.isWrite, cl.isRenewal = mayBlock, isWrite(r), r.GetVerb() == wire.Request_RENEW
 	if r.GetVerb() == wire.Request_WATCH {
 		cl.stream = newStream(r.Delay != nil)
 	}
@@ -162,16 +166,20 @@ func (cn *conn) enqueue(calls []*call) error {
 			return errTagTaken
 		}
 	}
-	if len(cn.queue) == 0 {
-		defer cn.wakeWriter()
-	}
+	isAlone := len(calls) == 1 && len(cn.calls) == 0 && len(cn.queue) == 0 && !cn.writing
 	for _, cl := range calls {
 		cn.calls[cl.tag] = cl
-		cn.queue = append(cn.queue, cl)
 		if !cl.abandoned {
 			cn.active++
 		}
 	}
+	if isAlone && cn.writeAtOnce(calls[0]) {
+		return nil
+	}
+	if len(cn.queue) == 0 {
+		cn.wakeWriter()
+	}
+	cn.queue = append(cn.queue, calls...)
 	return nil
 }
 

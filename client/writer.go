@@ -33,6 +33,23 @@ func (cn *conn) write() {
 	}
 }
 
+// writeAtOnce writes the only call of a connection without waking the writer. It does not wait. It returns
+// false if the frame, or the rest of it, is left to the writer. The caller holds cn.mu.
+//
+// Renewals are always left to the writer: those of the other sessions follow, and share the packet.
+func (cn *conn) writeAtOnce(cl *call) bool {
+	if cn.direct == nil || cl.isLarge || cl.isRenewal {
+		return false
+	}
+	n := cn.direct.Write(cl.frame)
+	cl.sent, cl.frame = n > 0, cl.frame[n:]
+	if len(cl.frame) > 0 {
+		return false
+	}
+	cl.frame = nil
+	return true
+}
+
 // flush writes until the queue is empty. Requests queued during one write go out together in the
 // next.
 func (cn *conn) flush() error {
@@ -54,6 +71,7 @@ func (cn *conn) flush() error {
 func (cn *conn) nextBatch(dst []byte) []byte {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
+	cn.writing = len(cn.queue) > 0
 	if len(cn.queue) > 0 && len(cn.queue[0].frame) >= maxBatch || len(cn.queue) == 1 {
 		return cn.pop()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -49,4 +50,39 @@ func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 	<-third.done
 	assert.Equal(t, int64(2), third.resp.GetRev())
 	assert.T(t, !first.abandoned && cn.awaitsResponse())
+}
+
+// A caller writes a single request itself. What the socket does not take at once goes out before the next request.
+func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer l.Close()
+	here, err := net.Dial("tcp", l.Addr().String())
+	assert.Equal(t, nil, err)
+	there, err := l.Accept()
+	assert.Equal(t, nil, err)
+	defer there.Close()
+	assert.Equal(t, nil, here.(*net.TCPConn).SetWriteBuffer(1))
+	cn := newConn("a:1", socket.Direct(here), time.Hour, func(int64) {})
+	defer cn.close(ErrClosed)
+
+	set := requestAt(wire.Request_SET, "/a", Clobber)
+	set.Value = bytes.Repeat([]byte("0123456789"), maxBatch/11)
+	first, err := cn.start(set, false)
+	assert.Equal(t, nil, err)
+	if cn.direct != nil {
+		assert.T(t, cn.abandon(first) && first.sent, "the server has the beginning, so it must get the rest")
+	}
+	second, err := cn.start(bareRequest(wire.Request_NOP), false)
+	assert.Equal(t, nil, err)
+
+	in := wire.NewReader(there, wire.MaxFrame)
+	body, err := in.Next()
+	assert.Equal(t, nil, err)
+	var got wire.Request
+	assert.Equal(t, nil, wire.Decode(body, &got))
+	assert.T(t, bytes.Equal(set.Value, got.Value))
+	(&server{t, there, in}).answer(wire.Request_NOP, 1)
+	<-second.done
+	assert.Equal(t, nil, second.err)
 }

@@ -41,6 +41,14 @@ func NewTryWriter(conn net.Conn) *TryWriter {
 	return w
 }
 
+// NewDirectWriter is NewTryWriter for a connection of [Direct]. It returns nil for any other, which other code may have made block.
+func NewDirectWriter(conn net.Conn) *TryWriter {
+	if _, ok := conn.(directWriter); !ok {
+		return nil
+	}
+	return NewTryWriter(conn)
+}
+
 // Write returns how many bytes the connection has taken. It reports no error: the next ordinary write
 // fails, too.
 func (w *TryWriter) Write(b []byte) int {
