@@ -7,8 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	etcd "go.etcd.io/etcd/client/v3"
@@ -26,10 +24,6 @@ func measureDurable(r *report.Run) error {
 
 // measureSlowDisk compares clusters with a slow disk to those without. With etcd, it is the disk of the leader. doozerd has none.
 func measureSlowDisk(r *report.Run) error {
-	if _, err := exec.LookPath(slowDisk[0]); err != nil {
-		fmt.Println("no slow disk:", err)
-		return nil
-	}
 	return besideEtcd(r, func(dir string, ours, theirs *durable) error { return compareSlowDisk(r, dir, ours, theirs) })
 }
 
@@ -46,7 +40,7 @@ func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error)
 		return err
 	}
 	defer os.RemoveAll(dir)
-	ours, stop, err := startDurable(r, dir, 0)
+	ours, stop, err := startDurable(r, dir, "")
 	defer stop()
 	if err != nil {
 		return err
@@ -97,23 +91,28 @@ func rateInTurns(clients int, all ...*durable) error {
 	return nil
 }
 
-// slowDisk precedes a command whose fsyncs take half a second longer. doozerd begins them by io_submit.
-var slowDisk = strings.Fields("strace -D -f -qq --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync,io_submit -e inject=fsync,fdatasync,io_submit:delay_exit=500000")
+// slowHost is the host with the slow disk.
+const slowHost = 1
 
 func compareSlowDisk(r *report.Run, dir string, ours, theirs *durable) error {
-	const slow = 1
-	oursSlow, stop, err := startDurable(r, filepath.Join(dir, "slow"), slow)
+	slowDir, unmount, err := mountSlowDisk(dir)
+	if err != nil {
+		fmt.Println("no slow disk:", err) // the other parts do not need it
+		return nil
+	}
+	defer unmount()
+	oursSlow, stop, err := startDurable(r, dir, slowDir)
 	defer stop()
 	if err != nil {
 		return err
 	}
-	e, remove, err := startEtcd(r, 3, dir, "", fmt.Sprint("slow=", slow), "slowDisk="+strings.Join(slowDisk, " "))
+	e, remove, err := startEtcd(r, 3, dir, "", fmt.Sprint("slow=", slowHost), "slowDir="+slowDir)
 	if err != nil {
 		return err
 	}
 	defer remove()
 	theirsSlow := &durable{open: openEtcd, addrs: e.EtcdAddrs(3)}
-	if err := makeLeader(theirsSlow.addrs, slow-1); err != nil {
+	if err := makeLeader(theirsSlow.addrs, slowHost-1); err != nil {
 		return err
 	}
 	if err := rateInTurns(manyClients, ours, oursSlow, theirs, theirsSlow); err != nil {
@@ -169,9 +168,9 @@ func rateOf(l *cluster.Load) float64 {
 	return float64(answers) / span.Seconds()
 }
 
-// startDurable starts three nodes whose writes wait for disks. They keep their journals in a directory. It returns when a write is on the disks.
-// The disk of host slow is slow; 0 stands for none.
-func startDurable(r *report.Run, dir string, slow int) (d *durable, stop func(), err error) {
+// startDurable starts three nodes whose writes wait for disks. It returns when a write is on the disks. The nodes keep their journals below
+// a directory. If slowDir is not "", slowHost keeps its journal there.
+func startDurable(r *report.Run, below, slowDir string) (d *durable, stop func(), err error) {
 	c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3})
 	if err != nil {
 		return nil, func() {}, err
@@ -184,19 +183,17 @@ func startDurable(r *report.Run, dir string, slow int) (d *durable, stop func(),
 		}
 		c.Close()
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	dir, err := os.MkdirTemp(below, "journals-")
+	if err != nil {
 		return nil, stop, err
 	}
 	for _, n := range cluster.UpTo(3) {
 		file := filepath.Join(dir, fmt.Sprint("journal", n))
+		if n == slowHost && slowDir != "" {
+			file = filepath.Join(slowDir, "journal")
+		}
 		node := c.DaemonCommand(n, file)
 		node.Args = append(node.Args, "-durable")
-		if n == slow {
-			node.Args = slices.Concat(slowDisk, node.Args)
-			if node.Path, err = exec.LookPath(slowDisk[0]); err != nil {
-				return nil, stop, err
-			}
-		}
 		if err := node.Start(); err != nil {
 			return nil, stop, err
 		}

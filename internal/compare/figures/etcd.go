@@ -13,15 +13,16 @@ import (
 )
 
 // etcdFunctions has a function that starts etcd on some hosts, and returns when all of them serve. It needs the directory $data
-// and the flag $fsync. The host $slow has a slow disk.
+// and the flag $fsync. The host $slow keeps its data in $slowDir instead.
 const etcdFunctions = `
 startEtcd() {
-	local n list=
+	local n below list=
 	for n in 1 2 3; do list=$list,$n=http://$net.$n:2380; done
 	for n; do
 		touch "$dir/log.$n"
 		stat -c %s "$dir/log.$n" >"$dir/from.$n"
-		$(host $n) $([ "$n" != "$slow" ] || echo "$slowDisk") etcd --name $n --data-dir "$data/$n" $fsync \
+		[ "$n" = "${slow-}" ] && below=$slowDir || below=$data
+		$(host $n) etcd --name $n --data-dir "$below/$n" $fsync \
 			--listen-client-urls http://$net.$n:2379 --advertise-client-urls http://$net.$n:2379 \
 			--listen-peer-urls http://$net.$n:2380 --initial-advertise-peer-urls http://$net.$n:2380 \
 			--initial-cluster "${list#,}" >>"$dir/log.$n" 2>&1 </dev/null &
