@@ -1,5 +1,5 @@
 // Package localfile has what all programs need that write files for users: it finds the file behind a link, replaces a file as a
-// whole, keeps an old one under another name, and stores names on the disk.
+// whole, keeps an old one under another name, appends to a file, and stores data and names on the disk.
 package localfile
 
 import (
@@ -18,8 +18,8 @@ var (
 	Rename = os.Rename
 	Sync   = (*os.File).Sync
 
-	// SyncData is Sync for the content of a file alone: the disk may keep an older time.
-	SyncData = syncData
+	// SyncAppended, if it is set, syncs the files of each [Appender].
+	SyncAppended func(*os.File) error
 )
 
 // maxLinks is how many links in a row resolve follows, as Linux does.

@@ -105,7 +105,6 @@ func (f *follower) open() error {
 	if found != nil && f.mayGoOn(found.header.Cluster) && found.isWhole() {
 		f.phase = copied
 		if f.part, err = found.resume(f.File + newSuffix); err != nil {
-			found.close()
 			return err
 		}
 		f.seen, f.index, f.resumedAt = f.part.rev, f.part.logIndex, f.part.rev

@@ -17,11 +17,12 @@ type part struct {
 	name      string
 	cluster   string // id of the cluster whose data it has
 	file      *os.File
-	w         *journal.Writer
-	stateSize int64  // with the state alone
-	rev       int64  // of the last record
-	logIndex  uint64 // of the last record; 0 if it is unknown
-	end       place  // behind the last record that does not end within a transaction
+	out       *localfile.Appender
+	w         *journal.Writer // writes to out
+	stateSize int64           // with the state alone
+	rev       int64           // of the last record
+	logIndex  uint64          // of the last record; 0 if it is unknown
+	end       place           // behind the last record that does not end within a transaction
 
 	stored   atomic.Pointer[place] // up to where the disk has the file; nil before the first sync
 	took     time.Duration         // of the last sync
@@ -29,8 +30,14 @@ type part struct {
 	reserved int64                 // up to here, the file has space for more changes; 0 if it has none
 }
 
-// reserveSize is by how many bytes a part grows at a time while somebody waits for each change.
-const reserveSize = 1 << 20
+const (
+	// reserveSize is by how many bytes a part grows at a time while somebody waits for each change.
+	reserveSize = 1 << 20
+
+	// reservePiece is how many of them are written at a time. Linux caches a file in pieces as large as the writes that have made them, and
+	// each later write and sync goes through all blocks of its piece.
+	reservePiece = 16 << 10
+)
 
 // A place is in a part, between two records and outside of transactions. The records before have everything up to rev.
 type place struct {
@@ -45,12 +52,12 @@ func createPart(name string, header journal.Record) (*part, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := journal.NewWriter(file, header)
-	if err != nil {
-		file.Close()
+	p := &part{name: name, cluster: header.Cluster, file: file, out: localfile.NewAppender(file)}
+	if p.w, err = journal.NewWriter(p.out, header); err != nil {
+		p.close()
 		return nil, err
 	}
-	return &part{name: name, cluster: header.Cluster, file: file, w: w}, nil
+	return p, nil
 }
 
 func createFile(name string) (*os.File, error) {
@@ -109,9 +116,16 @@ func (p *part) sync() error {
 // reserve fills the space behind the part with zeros, unless there is some left. Changes that are written there leave the length of the
 // file and its place on the disk as they are, so an fsync stores nothing else.
 func (p *part) reserve() {
-	if size := p.w.Size(); size > p.reserved {
-		n, _ := p.file.WriteAt(make([]byte, reserveSize), size) // if the disk is full, writing the changes fails, too
-		p.reserved = size + int64(n)
+	size := p.w.Size()
+	if size <= p.reserved {
+		return
+	}
+	zeros := make([]byte, reservePiece)
+	for p.reserved = size; p.reserved < size+reserveSize; {
+		n, err := p.file.WriteAt(zeros[p.reserved%reservePiece:], p.reserved)
+		if p.reserved += int64(n); err != nil { // if the disk is full, writing the changes fails, too
+			return
+		}
 	}
 }
 
@@ -120,16 +134,17 @@ func (p *part) close() {
 	if p.reserved > 0 {
 		_ = p.file.Truncate(p.w.Size())
 	}
+	p.out.Release()
 	p.file.Close()
 }
 
 // syncTo stores the part up to a place. What is behind it may be written meanwhile.
 func (p *part) syncTo(end place) error {
 	begin := time.Now()
-	err := localfile.SyncData(p.file)
+	err := p.out.Sync()
 	p.took = time.Since(begin)
 	if err != nil {
-		p.doubtful = true
+		p.doubtful = p.doubtful || errors.As(err, new(localfile.SyncError))
 		return err
 	}
 	p.stored.Store(&end)
@@ -159,10 +174,8 @@ func (p *part) goOn(at place) error {
 	if err := p.file.Truncate(at.Offset); err != nil {
 		return err
 	}
-	if _, err := p.file.Seek(at.Offset, io.SeekStart); err != nil {
-		return err
-	}
-	p.w, p.rev, p.logIndex, p.end, p.reserved = at.Append(p.file), at.rev, at.logIndex, at, 0
+	p.out.MoveTo(at.Offset)
+	p.w, p.rev, p.logIndex, p.end, p.reserved = at.Append(p.out), at.rev, at.logIndex, at, 0
 	return nil
 }
 
@@ -250,8 +263,12 @@ func (f *foundPart) close() {
 // isWhole reports whether the part can be continued. It may end within a record, as after a crash.
 func (f *foundPart) isWhole() bool { return f.stateSize > 0 && (f.damage == nil || f.damage.Torn) }
 
-// resume returns the copy, to continue it. An incomplete last transaction is cut off.
+// resume returns the copy, to continue it. An incomplete last transaction is cut off. After an error, the copy is closed.
 func (f *foundPart) resume(name string) (*part, error) {
-	p := &part{name: name, cluster: f.header.Cluster, file: f.copy, stateSize: f.stateSize}
-	return p, p.goOn(f.end)
+	p := &part{name: name, cluster: f.header.Cluster, file: f.copy, out: localfile.NewAppender(f.copy), stateSize: f.stateSize}
+	if err := p.goOn(f.end); err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
 }

@@ -18,7 +18,7 @@ func TestPartGoesOnWhereItIsStored(t *testing.T) {
 	file := journalIn(t)
 	p, err := createPart(file, journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
-	defer p.file.Close()
+	defer p.close()
 	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: 5}))
 	set := func(rev int64, more bool) {
 		assert.Equal(t, nil, p.write(journal.Record{Kind: journal.Set, Path: fmt.Sprint("/", rev), Rev: rev, More: more}))
@@ -77,7 +77,7 @@ func TestPartHasSpaceForChanges(t *testing.T) {
 func TestMemoryForAChange(t *testing.T) {
 	p, err := createPart(filepath.Join(t.TempDir(), "journal"), journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
-	defer p.file.Close()
+	defer p.close()
 	f := &follower{part: p, changed: make(chan struct{}, 1)}
 	events := make([]store.Event, 1000)
 	for i := range events {

@@ -257,7 +257,7 @@ func setTendInterval(d time.Duration) (restore func()) {
 
 // replaceDisk replaces what stores files on the disk.
 func replaceDisk(sync func(*os.File) error) (restore func()) {
-	whole, data := localfile.Sync, localfile.SyncData
-	localfile.Sync, localfile.SyncData = sync, sync
-	return func() { localfile.Sync, localfile.SyncData = whole, data }
+	whole, appended := localfile.Sync, localfile.SyncAppended
+	localfile.Sync, localfile.SyncAppended = sync, sync
+	return func() { localfile.Sync, localfile.SyncAppended = whole, appended }
 }
