@@ -169,7 +169,7 @@ func (x *PeerAssemble_Kind) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use PeerAssemble_Kind.Descriptor instead.
 func (PeerAssemble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{7, 0}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // PeerNote is what members say to each other beside consensus. Ids in it stand
@@ -551,75 +551,6 @@ func (x *PeerVotes) GetMutations() [][]byte {
 	return nil
 }
 
-// PeerRenewal is a client's request to renew its session, or the answer of the voter in charge of sessions.
-type PeerRenewal struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        *uint64                `protobuf:"varint,1,opt,name=number" json:"number,omitempty"`  // of the request, for the member that asks
-	Session       *string                `protobuf:"bytes,2,opt,name=session" json:"session,omitempty"` // RENEW
-	Left          *uint64                `protobuf:"varint,3,opt,name=left" json:"left,omitempty"`      // RENEWED: for how many milliseconds the session lives on; 0: it was not renewed
-	Ended         *bool                  `protobuf:"varint,4,opt,name=ended" json:"ended,omitempty"`    // RENEWED: and never will be
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PeerRenewal) Reset() {
-	*x = PeerRenewal{}
-	mi := &file_internal_wire_note_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PeerRenewal) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PeerRenewal) ProtoMessage() {}
-
-func (x *PeerRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PeerRenewal.ProtoReflect.Descriptor instead.
-func (*PeerRenewal) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *PeerRenewal) GetNumber() uint64 {
-	if x != nil && x.Number != nil {
-		return *x.Number
-	}
-	return 0
-}
-
-func (x *PeerRenewal) GetSession() string {
-	if x != nil && x.Session != nil {
-		return *x.Session
-	}
-	return ""
-}
-
-func (x *PeerRenewal) GetLeft() uint64 {
-	if x != nil && x.Left != nil {
-		return *x.Left
-	}
-	return 0
-}
-
-func (x *PeerRenewal) GetEnded() bool {
-	if x != nil && x.Ended != nil {
-		return *x.Ended
-	}
-	return false
-}
-
 // PeerPart is a part of a snapshot: some of its files, and what the whole is.
 type PeerPart struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -638,7 +569,7 @@ type PeerPart struct {
 
 func (x *PeerPart) Reset() {
 	*x = PeerPart{}
-	mi := &file_internal_wire_note_proto_msgTypes[4]
+	mi := &file_internal_wire_note_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +581,7 @@ func (x *PeerPart) String() string {
 func (*PeerPart) ProtoMessage() {}
 
 func (x *PeerPart) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[4]
+	mi := &file_internal_wire_note_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +594,7 @@ func (x *PeerPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPart.ProtoReflect.Descriptor instead.
 func (*PeerPart) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{4}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PeerPart) GetInstance() uint64 {
@@ -726,7 +657,7 @@ type PeerEra struct {
 
 func (x *PeerEra) Reset() {
 	*x = PeerEra{}
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -738,7 +669,7 @@ func (x *PeerEra) String() string {
 func (*PeerEra) ProtoMessage() {}
 
 func (x *PeerEra) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -751,7 +682,7 @@ func (x *PeerEra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEra.ProtoReflect.Descriptor instead.
 func (*PeerEra) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerEra) GetFrom() uint64 {
@@ -783,7 +714,7 @@ type PeerFile struct {
 
 func (x *PeerFile) Reset() {
 	*x = PeerFile{}
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +726,7 @@ func (x *PeerFile) String() string {
 func (*PeerFile) ProtoMessage() {}
 
 func (x *PeerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +739,7 @@ func (x *PeerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFile.ProtoReflect.Descriptor instead.
 func (*PeerFile) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerFile) GetPath() string {
@@ -867,7 +798,7 @@ type PeerAssemble struct {
 
 func (x *PeerAssemble) Reset() {
 	*x = PeerAssemble{}
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +810,7 @@ func (x *PeerAssemble) String() string {
 func (*PeerAssemble) ProtoMessage() {}
 
 func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +823,7 @@ func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAssemble.ProtoReflect.Descriptor instead.
 func (*PeerAssemble) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerAssemble) GetKind() PeerAssemble_Kind {
@@ -1003,7 +934,7 @@ type PeerJournal struct {
 
 func (x *PeerJournal) Reset() {
 	*x = PeerJournal{}
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +946,7 @@ func (x *PeerJournal) String() string {
 func (*PeerJournal) ProtoMessage() {}
 
 func (x *PeerJournal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +959,7 @@ func (x *PeerJournal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJournal.ProtoReflect.Descriptor instead.
 func (*PeerJournal) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerJournal) GetCluster() string {
@@ -1147,7 +1078,7 @@ type PeerFounding struct {
 
 func (x *PeerFounding) Reset() {
 	*x = PeerFounding{}
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1090,7 @@ func (x *PeerFounding) String() string {
 func (*PeerFounding) ProtoMessage() {}
 
 func (x *PeerFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1103,7 @@ func (x *PeerFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFounding.ProtoReflect.Descriptor instead.
 func (*PeerFounding) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerFounding) GetCluster() string {
@@ -1235,7 +1166,7 @@ type PeerVoter struct {
 
 func (x *PeerVoter) Reset() {
 	*x = PeerVoter{}
-	mi := &file_internal_wire_note_proto_msgTypes[10]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1178,7 @@ func (x *PeerVoter) String() string {
 func (*PeerVoter) ProtoMessage() {}
 
 func (x *PeerVoter) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[10]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1191,7 @@ func (x *PeerVoter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerVoter.ProtoReflect.Descriptor instead.
 func (*PeerVoter) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{10}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerVoter) GetId() string {
@@ -1281,7 +1212,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xd9\x04\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\x1a\x1binternal/wire/renewal.proto\"\xd9\x04\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1330,12 +1261,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x01(\fR\bmessages\x12\x10\n" +
 	"\x03rev\x18\x06 \x01(\x04R\x03rev\x12\x1b\n" +
 	"\tlog_index\x18\a \x01(\x04R\blogIndex\x12\x1c\n" +
-	"\tmutations\x18\b \x03(\fR\tmutations\"i\n" +
-	"\vPeerRenewal\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
-	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
-	"\x04left\x18\x03 \x01(\x04R\x04left\x12\x14\n" +
-	"\x05ended\x18\x04 \x01(\bR\x05ended\"\xdb\x01\n" +
+	"\tmutations\x18\b \x03(\fR\tmutations\"\xdb\x01\n" +
 	"\bPeerPart\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12(\n" +
 	"\x04eras\x18\x02 \x03(\v2\x14.doozer.peer.PeerEraR\x04eras\x12\x10\n" +
@@ -1421,36 +1347,36 @@ func file_internal_wire_note_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_wire_note_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_internal_wire_note_proto_goTypes = []any{
 	(PeerNote_Kind)(0),        // 0: doozer.peer.PeerNote.Kind
 	(PeerAssemble_Kind)(0),    // 1: doozer.peer.PeerAssemble.Kind
 	(*PeerNote)(nil),          // 2: doozer.peer.PeerNote
 	(*PeerJournalReport)(nil), // 3: doozer.peer.PeerJournalReport
 	(*PeerVotes)(nil),         // 4: doozer.peer.PeerVotes
-	(*PeerRenewal)(nil),       // 5: doozer.peer.PeerRenewal
-	(*PeerPart)(nil),          // 6: doozer.peer.PeerPart
-	(*PeerEra)(nil),           // 7: doozer.peer.PeerEra
-	(*PeerFile)(nil),          // 8: doozer.peer.PeerFile
-	(*PeerAssemble)(nil),      // 9: doozer.peer.PeerAssemble
-	(*PeerJournal)(nil),       // 10: doozer.peer.PeerJournal
-	(*PeerFounding)(nil),      // 11: doozer.peer.PeerFounding
-	(*PeerVoter)(nil),         // 12: doozer.peer.PeerVoter
+	(*PeerPart)(nil),          // 5: doozer.peer.PeerPart
+	(*PeerEra)(nil),           // 6: doozer.peer.PeerEra
+	(*PeerFile)(nil),          // 7: doozer.peer.PeerFile
+	(*PeerAssemble)(nil),      // 8: doozer.peer.PeerAssemble
+	(*PeerJournal)(nil),       // 9: doozer.peer.PeerJournal
+	(*PeerFounding)(nil),      // 10: doozer.peer.PeerFounding
+	(*PeerVoter)(nil),         // 11: doozer.peer.PeerVoter
+	(*PeerRenewal)(nil),       // 12: doozer.peer.PeerRenewal
 }
 var file_internal_wire_note_proto_depIdxs = []int32{
 	0,  // 0: doozer.peer.PeerNote.kind:type_name -> doozer.peer.PeerNote.Kind
-	6,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
-	9,  // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
-	5,  // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
+	5,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
+	8,  // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
+	12, // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
 	4,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
 	3,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
-	7,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
-	8,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
+	6,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
+	7,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
 	1,  // 8: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
-	11, // 9: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
-	10, // 10: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
-	12, // 11: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
-	10, // 12: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
+	10, // 9: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
+	9,  // 10: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
+	11, // 11: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
+	9,  // 12: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
 	13, // [13:13] is the sub-list for method output_type
 	13, // [13:13] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
@@ -1463,13 +1389,14 @@ func file_internal_wire_note_proto_init() {
 	if File_internal_wire_note_proto != nil {
 		return
 	}
+	file_internal_wire_renewal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_wire_note_proto_rawDesc), len(file_internal_wire_note_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   11,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -163,13 +163,8 @@ func wireNote(n *Note) *wire.PeerNote {
 		Instance:  optional(n.Fetch.Instance),
 		Offset:    optional(uint64(n.Fetch.Offset)),
 		Above:     optional(n.Fetch.Above),
+		Renewals:  wireRenewals(n.Renewals),
 		Sync:      optionalFlag(n.Sync),
-	}
-	for k := range n.Renewals {
-		r := &n.Renewals[k]
-		w.Renewals = append(w.Renewals, &wire.PeerRenewal{
-			Number: &r.Number, Session: optionalText(r.Session), Left: optional(uint64(r.Left.Milliseconds())), Ended: optionalFlag(r.Ended),
-		})
 	}
 	for k := range n.Journals {
 		r := &n.Journals[k]
@@ -211,6 +206,16 @@ func optionalText(s string) *string {
 		return nil
 	}
 	return &s
+}
+
+// wireRenewals allocates all renewals together, because there may be hundreds.
+func wireRenewals(renewals []Renewal) []*wire.PeerRenewal {
+	all, pointers := make([]wire.PeerRenewal, len(renewals)), make([]*wire.PeerRenewal, len(renewals))
+	for k, r := range renewals {
+		all[k] = wire.PeerRenewal{Number: r.Number, Session: r.Session, Left: uint64(r.Left.Milliseconds()), Ended: r.Ended}
+		pointers[k] = &all[k]
+	}
+	return pointers
 }
 
 func wirePart(p *Part) *wire.PeerPart {
@@ -288,6 +293,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync()}
 	ok := w.GetOffset() <= math.MaxInt32
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
+	n.Renewals = slices.Grow(n.Renewals, len(w.Renewals))
 	for _, r := range w.Renewals {
 		ok = ok && r.GetLeft() <= math.MaxInt32
 		n.Renewals = append(n.Renewals, Renewal{r.GetNumber(), r.GetSession(), time.Duration(r.GetLeft()) * time.Millisecond, r.GetEnded()})

@@ -281,7 +281,7 @@ func (k *Keeper) Flush() {
 		if id, _ := k.keeper(); id != "" && id != k.config.ID {
 			k.send(codec.Renew, id, k.requests)
 		}
-		k.requests = nil
+		k.requests = make([]codec.Renewal, 0, len(k.requests)) // the next turn gets about as many
 	}
 	if c := k.lessor; c != nil && len(c.answers) > 0 {
 		for _, to := range sortedKeys(c.answers) {
