@@ -59,7 +59,7 @@ type conn struct {
 	active  int           // calls that are not abandoned
 	queue   []*call       // not yet taken by the writer
 	queued  chan struct{} // wakes the writer
-	writing bool          // the writer has taken frames, and not come back
+	writing bool          // the writer is writing frames that it has taken
 
 	// The end of a connection: draining, when it accepts no further call; drained, when none is
 	// active any more; broken, when err says why.
@@ -191,7 +191,7 @@ func (cn *conn) wakeWriter() {
 }
 
 // abandon gives up a call whose ctx has ended. It returns false if the call is already complete. It
-// cancels a call that the server may hold for long. A call that the writer has not taken is never
+// cancels a call that the server may hold for long. A call of which nothing was written yet is never
 // sent.
 func (cn *conn) abandon(cl *call) bool {
 	cn.mu.Lock()

@@ -86,7 +86,10 @@ func (cn *conn) pop() []byte {
 	cn.queue[0] = nil // else the queue's array would keep the response alive
 	cn.queue = cn.queue[1:]
 	frame := cl.frame
-	cl.sent, cl.frame = true, nil
+	cl.frame = nil
+	if !cl.sent { // otherwise writeAtOnce has sent a part, and a caller that has given up may be reading this field
+		cl.sent = true
+	}
 	return frame
 }
 

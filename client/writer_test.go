@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"net"
+	"syscall"
 	"testing"
 	"time"
 
@@ -54,7 +55,12 @@ func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 
 // A caller writes a single request itself. What the socket does not take at once goes out before the next request.
 func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	smallWindow := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			assert.Equal(t, nil, syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096))
+		})
+	}}
+	l, err := smallWindow.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
 	here, err := net.Dial("tcp", l.Addr().String())
@@ -71,6 +77,9 @@ func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
 	first, err := cn.start(set, false)
 	assert.Equal(t, nil, err)
 	if cn.direct != nil {
+		cn.mu.Lock()
+		assert.T(t, len(cn.queue) > 0 || cn.writing, "the socket has taken everything")
+		cn.mu.Unlock()
 		assert.T(t, cn.abandon(first) && first.sent, "the server has the beginning, so it must get the rest")
 	}
 	second, err := cn.start(bareRequest(wire.Request_NOP), false)
