@@ -23,7 +23,7 @@ const writeSize = 1 << 20
 // castagnoli is made when it is needed: that takes time, and most commands of doozer do without.
 var castagnoli = sync.OnceValue(func() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) })
 
-// A Writer writes one file. It buffers: call Flush before the records must be in the file.
+// A Writer writes one file. It buffers: Flush passes the records on.
 type Writer struct {
 	out  *bufio.Writer
 	sum  uint32 // checksum of the record before. The next one continues it, so no record can vanish between others

@@ -14,15 +14,19 @@ type SyncError struct{ error }
 func (e SyncError) Unwrap() error { return e.error }
 
 // An Appender appends to a file that is synced often. It holds small writes back until Sync, so that the kernel can write and sync in
-// one step: see ring. Its methods are safe for concurrent use. After an error, the end of the file is undefined
-// until MoveTo.
+// one step: see ring. Its methods are safe for concurrent use.
+//
+// After a failed write, Write and Sync fail until MoveTo. So the file never has a gap, and no sync succeeds without the data.
 type Appender struct {
 	file *os.File
 
-	mu     sync.Mutex // guards what follows, also while the disk works: so the file never has a gap
-	ring   *ring      // nil if the system offers none
+	syncing sync.Mutex // guards ring, and is locked before mu
+	ring    *ring      // nil if the system offers none
+
+	mu     sync.Mutex // guards what follows. It is locked while the file is written, but not while it is synced
 	offset int64      // where held belongs
 	held   []byte
+	err    error // of a write
 }
 
 // NewAppender returns an Appender that begins at the start of the file.
@@ -32,7 +36,7 @@ func NewAppender(file *os.File) *Appender { return &Appender{file: file, ring: n
 func (a *Appender) MoveTo(offset int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.offset, a.held = offset, nil
+	a.offset, a.held, a.err = offset, nil, nil
 }
 
 // Write appends b. The file may lack it until Sync.
@@ -41,58 +45,75 @@ func (a *Appender) Write(b []byte) (int, error) {
 	defer a.mu.Unlock()
 	if len(a.held)+len(b) <= maxHeld {
 		a.held = append(a.held, b...)
-		return len(b), nil
+	} else {
+		a.write(a.takeHeld())
+		a.write(b)
 	}
-	if _, err := a.write(a.takeHeld()); err != nil {
-		return 0, err
+	if a.err != nil {
+		return 0, a.err
 	}
-	return a.write(b)
+	return len(b), nil
 }
 
 // Sync returns nil when the disk has everything that was written before the call. The disk may keep an older time of the file. If the
-// data could be written but not stored, the error is a [SyncError].
+// disk has failed to store something that was written, the error is a [SyncError].
 func (a *Appender) Sync() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	rest := a.takeHeld()
-	if a.ring != nil && SyncAppended == nil {
-		written, synced, err := a.ring.writeAndSync(a.file, rest, a.offset)
-		a.offset += int64(written)
-		if synced || err != nil {
+	a.syncing.Lock()
+	defer a.syncing.Unlock()
+	usesRing := a.ring != nil && SyncAppended == nil
+	byRing, writeErr := a.writeHeld(usesRing)
+	if usesRing {
+		if synced, err := a.ring.awaitSync(a.file); err != nil || synced && byRing {
 			return syncError(err)
 		}
-		rest = rest[written:] // the ordinary calls do the rest, or say why that is impossible
 	}
-	if _, err := a.write(rest); err != nil {
-		return err
-	}
-	if SyncAppended != nil {
+	switch {
+	case writeErr != nil:
+		return writeErr
+	case SyncAppended != nil:
 		return syncError(SyncAppended(a.file))
 	}
 	return syncError(syncData(a.file))
 }
 
-// Release frees what the Appender has of the system, and drops what it holds back. The file stays open.
-func (a *Appender) Release() {
+// writeHeld writes what is held back. It reports whether the ring has written all of it.
+func (a *Appender) writeHeld(usesRing bool) (byRing bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.ring != nil {
-		a.ring.close()
+	rest := a.takeHeld()
+	if usesRing && a.err == nil {
+		var n int
+		n, a.err = a.ring.write(a.file, rest, a.offset)
+		a.offset, rest = a.offset+int64(n), rest[n:]
+		byRing = a.err == nil && len(rest) == 0
 	}
-	a.ring, a.held = nil, nil
+	a.write(rest) // after a short write, this finds the reason
+	return byRing, a.err
 }
 
-// takeHeld returns what is held back. That is valid until the next Write.
+// Release frees what the Appender has of the system. The file stays open.
+func (a *Appender) Release() {
+	a.syncing.Lock()
+	defer a.syncing.Unlock()
+	if a.ring != nil {
+		a.ring.close()
+		a.ring = nil
+	}
+}
+
+// takeHeld returns what is held back. That is valid until a.mu is unlocked.
 func (a *Appender) takeHeld() []byte {
 	held := a.held
 	a.held = held[:0]
 	return held
 }
 
-func (a *Appender) write(b []byte) (int, error) {
-	n, err := a.file.WriteAt(b, a.offset)
-	a.offset += int64(n)
-	return n, err
+// write writes b, unless a write has failed.
+func (a *Appender) write(b []byte) {
+	if a.err == nil {
+		_, a.err = a.file.WriteAt(b, a.offset)
+		a.offset += int64(len(b))
+	}
 }
 
 func syncError(err error) error {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -77,17 +78,50 @@ func TestAppenderMoves(t *testing.T) {
 	})
 }
 
-// A failed write is no SyncError: what was stored before is not in doubt.
-func TestAppenderReportsFailedWrite(t *testing.T) {
+// When a write fails, what was held back is lost. So nothing may follow it, and no sync may succeed, even if the disk works again. That is no
+// SyncError: what was stored before is not in doubt.
+func TestAppenderRemembersFailedWrite(t *testing.T) {
 	bothWays(t, func(t *testing.T, open func(string) *Appender) {
-		name := filepath.Join(t.TempDir(), "file")
-		a := open(name)
-		readOnly, err := os.Open(name)
-		assert.Equal(t, nil, err)
-		defer readOnly.Close()
-		a.file = readOnly
-		appendText(t, a, "x")
-		err = a.Sync()
-		assert.T(t, err != nil && !errors.As(err, new(SyncError)), err)
+		for _, fail := range []func(*Appender) error{
+			(*Appender).Sync,
+			func(a *Appender) error { _, err := a.Write(make([]byte, maxHeld)); return err },
+		} {
+			name := filepath.Join(t.TempDir(), "file")
+			a := open(name)
+			appendText(t, a, "stored")
+			assert.Equal(t, nil, a.Sync())
+			readOnly, err := os.Open(name)
+			assert.Equal(t, nil, err)
+			defer readOnly.Close()
+			writable := a.file
+
+			a.file = readOnly
+			appendText(t, a, "lost")
+			failure := fail(a)
+			assert.T(t, failure != nil && !errors.As(failure, new(SyncError)), failure)
+
+			a.file = writable
+			assert.Equal(t, failure, a.Sync())
+			_, err = a.Write(make([]byte, maxHeld+1))
+			assert.Equal(t, failure, err)
+			expectContent(t, name, []byte("stored"))
+		}
 	})
+}
+
+// A sync may take long. The writer must not fall behind meanwhile.
+func TestAppenderWritesDuringSync(t *testing.T) {
+	f, err := os.Create(filepath.Join(t.TempDir(), "file"))
+	assert.Equal(t, nil, err)
+	defer f.Close()
+	a, large := NewAppender(f), strings.Repeat("x", maxHeld+1)
+	defer a.Release()
+	SyncAppended = func(*os.File) error {
+		appendText(t, a, large)
+		return nil
+	}
+	defer func() { SyncAppended = nil }()
+	appendText(t, a, "first")
+	assert.Equal(t, nil, a.Sync())
+	expectContent(t, f.Name(), []byte("first"+large))
 }

@@ -2,9 +2,9 @@ package localfile
 
 import (
 	"os"
-	"runtime"
 	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +21,8 @@ type ring struct {
 	poller syscall.RawConn
 	data   []byte // what the kernel is writing. This reference keeps it off a stack, which could move
 
+	outcomes [ringSize]outcome // of the last steps
+
 	// Memory that the kernel shares.
 	queues, entries []byte
 	submissions     *[ringSize]submission
@@ -30,8 +32,21 @@ type ring struct {
 	taken           *atomic.Uint32 // their head
 }
 
-// ringSize is enough for a write and a sync.
-const ringSize = 2
+// A ring has room for two steps.
+const (
+	writeStep = iota
+	syncStep
+	ringSize
+)
+
+// An outcome is what has become of a step.
+type outcome struct {
+	isPending bool
+	result    int32 // as in a completion
+}
+
+// cancelled is the result of a step that the kernel has not run.
+const cancelled = -int32(syscall.ECANCELED)
 
 // The names in the comments are those of linux/io_uring.h.
 const (
@@ -88,7 +103,7 @@ func newRing() *ring {
 		syscall.Close(int(fd))
 		return nil
 	}
-	r := &ring{fd: fd, file: os.NewFile(fd, "io_uring")}
+	r := &ring{fd: fd, file: os.NewFile(fd, "io_uring"), outcomes: [ringSize]outcome{{result: cancelled}, {result: cancelled}}}
 	if err := r.open(&p); err != nil {
 		r.close()
 		return nil
@@ -98,6 +113,9 @@ func newRing() *ring {
 
 // open maps the memory of the ring. Both queues fit into one page.
 func (r *ring) open(p *ringParams) (err error) {
+	if err := r.file.SetReadDeadline(time.Time{}); err != nil { // the runtime cannot wait for this file
+		return err
+	}
 	const access = syscall.PROT_READ | syscall.PROT_WRITE
 	if r.queues, err = syscall.Mmap(int(r.fd), 0, os.Getpagesize(), access, syscall.MAP_SHARED); err != nil {
 		return err
@@ -122,53 +140,74 @@ func (r *ring) close() {
 	r.file.Close()
 }
 
-// writeAndSync writes b at an offset, and then syncs the data of f. The error is that of the sync. If there is none and synced is false, the
-// kernel has not begun the sync, for example because it could not write everything.
-func (r *ring) writeAndSync(f *os.File, b []byte, offset int64) (written int, synced bool, err error) {
+// write writes b at an offset. It may write less, or nothing, without an error. If it has written everything, the kernel goes on to sync the data
+// of f. Call awaitSync next, whatever the result is.
+func (r *ring) write(f *os.File, b []byte, offset int64) (int, error) {
 	r.data = b
 	fd, address := int32(f.Fd()), uintptr(unsafe.Pointer(unsafe.SliceData(b)))
-	results, err := r.run([ringSize]submission{
-		{op: opWrite, flags: onWorker | beforeNext, fd: fd, offset: uint64(offset), address: uint64(address), length: uint32(len(b))},
-		{op: opSync, flags: onWorker, fd: fd, opFlags: dataOnly},
+	r.submit([ringSize]submission{
+		writeStep: {op: opWrite, flags: onWorker | beforeNext, fd: fd, offset: uint64(offset), address: uint64(address), length: uint32(len(b))},
+		syncStep:  {op: opSync, flags: onWorker, fd: fd, opFlags: dataOnly},
 	})
-	runtime.KeepAlive(f)
-	written = max(int(results[0]), 0)
-	switch errno := syscall.Errno(-results[1]); {
-	case err != nil:
-		return written, false, err
-	case errno == 0:
-		return written, written == len(b), nil
-	case errno == syscall.ECANCELED || errno == syscall.EINTR:
-		return written, false, nil
-	default:
-		return written, false, &os.PathError{Op: "sync", Path: f.Name(), Err: errno}
+	n, _, err := r.await(writeStep)
+	if err != nil {
+		return 0, &os.PathError{Op: "write", Path: f.Name(), Err: err}
 	}
+	return n, nil
 }
 
-// run submits operations and waits for their results. Those that the kernel does not take count as cancelled.
-func (r *ring) run(ops [ringSize]submission) (results [ringSize]int32, err error) {
-	tail, head := r.submitted.Load(), r.taken.Load()
-	for i, op := range ops {
-		op.id = uint64(i)
-		r.submissions[(tail+uint32(i))%ringSize] = op
-		results[i] = -int32(syscall.ECANCELED)
+// awaitSync waits for the sync that write has begun. If there is none, or the kernel has not run it, synced is false and there is no error.
+func (r *ring) awaitSync(f *os.File) (synced bool, err error) {
+	if _, synced, err = r.await(syncStep); err != nil {
+		return false, &os.PathError{Op: "sync", Path: f.Name(), Err: err}
+	}
+	return synced, nil
+}
+
+// submit submits the steps. Those that the kernel does not take count as cancelled.
+func (r *ring) submit(steps [ringSize]submission) {
+	tail := r.submitted.Load()
+	for i, step := range steps {
+		step.id = uint64(i)
+		r.submissions[(tail+uint32(i))%ringSize] = step
 	}
 	r.submitted.Store(tail + ringSize)
-	n, _, errno := syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, r.fd, ringSize, 0, 0, 0, 0)
-	begun := uint32(n)
+	begun, _, errno := syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, r.fd, ringSize, 0, 0, 0, 0)
 	if errno != 0 {
 		begun = 0
 	}
-	r.submitted.Store(tail + begun) // the kernel looks at it only during that call
-	if err := r.poller.Read(func(uintptr) bool { return r.completed.Load()-head == begun }); err != nil {
-		return results, err
+	r.submitted.Store(tail + uint32(begun)) // the kernel looks at it only during that call
+	for i := range r.outcomes {
+		r.outcomes[i] = outcome{isPending: i < int(begun), result: cancelled}
 	}
-	for i := range begun {
-		c := r.completions[(head+i)%(2*ringSize)]
-		results[c.id] = c.result
+}
+
+// await waits for a step, and takes its result. If the kernel has not run the step, ran is false.
+func (r *ring) await(step int) (n int, ran bool, err error) {
+	err = r.poller.Read(func(uintptr) bool {
+		r.takeCompletions()
+		return !r.outcomes[step].isPending
+	})
+	result := r.outcomes[step].result
+	r.outcomes[step].result = cancelled
+	switch errno := syscall.Errno(-result); {
+	case err != nil:
+		return 0, false, err
+	case result >= 0:
+		return int(result), true, nil
+	case errno == syscall.ECANCELED || errno == syscall.EINTR:
+		return 0, false, nil
+	default:
+		return 0, false, errno
 	}
-	r.taken.Store(head + begun)
-	return results, nil
+}
+
+func (r *ring) takeCompletions() {
+	for head := r.taken.Load(); head != r.completed.Load(); head++ {
+		c := r.completions[head%(2*ringSize)]
+		r.outcomes[c.id] = outcome{result: c.result}
+		r.taken.Store(head + 1)
+	}
 }
 
 func syncData(f *os.File) error {

@@ -34,8 +34,10 @@ func TestRingWritesAndSyncs(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer f.Close()
 	for offset, text := range []string{"a", "b", "c", "d", "efg", ""} {
-		written, synced, err := r.writeAndSync(f, []byte(text), int64(offset))
-		assert.Equal(t, []any{len(text), true, nil}, []any{written, synced, err})
+		written, err := r.write(f, []byte(text), int64(offset))
+		assert.Equal(t, []any{len(text), nil}, []any{written, err})
+		synced, err := r.awaitSync(f)
+		assert.Equal(t, []any{true, nil}, []any{synced, err})
 	}
 	expectContent(t, name, []byte("abcdefg"))
 }

@@ -9,9 +9,9 @@ type ring struct{}
 
 func newRing() *ring { return nil }
 
-func (*ring) writeAndSync(*os.File, []byte, int64) (written int, synced bool, err error) {
-	return 0, false, nil
-}
+func (*ring) write(*os.File, []byte, int64) (int, error) { return 0, nil }
+
+func (*ring) awaitSync(*os.File) (synced bool, err error) { return false, nil }
 
 func (*ring) close() {}
 

@@ -34,8 +34,8 @@ const (
 	// reserveSize is by how many bytes a part grows at a time while somebody waits for each change.
 	reserveSize = 1 << 20
 
-	// reservePiece is how many of them are written at a time. Linux caches a file in pieces as large as the writes that have made them, and
-	// each later write and sync goes through all blocks of its piece.
+	// reservePiece is how many of them are written at a time. Linux caches a file in folios as large as the writes that have made them, and
+	// each later write and sync goes through all blocks of its folio.
 	reservePiece = 16 << 10
 )
 
@@ -115,18 +115,20 @@ func (p *part) sync() error {
 
 // reserve fills the space behind the part with zeros, unless there is some left. Changes that are written there leave the length of the
 // file and its place on the disk as they are, so an fsync stores nothing else.
-func (p *part) reserve() {
+func (p *part) reserve() error {
 	size := p.w.Size()
 	if size <= p.reserved {
-		return
+		return nil
 	}
 	zeros := make([]byte, reservePiece)
 	for p.reserved = size; p.reserved < size+reserveSize; {
 		n, err := p.file.WriteAt(zeros[p.reserved%reservePiece:], p.reserved)
-		if p.reserved += int64(n); err != nil { // if the disk is full, writing the changes fails, too
-			return
+		if err != nil { // NFS may report here, and only here, that it has lost an earlier write
+			return err
 		}
+		p.reserved += int64(n)
 	}
+	return nil
 }
 
 // close closes the file. The space that was not needed is given back. A killed process leaves it: readers take the zeros for the end.

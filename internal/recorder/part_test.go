@@ -46,7 +46,7 @@ func TestPartHasSpaceForChanges(t *testing.T) {
 	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: 5}))
 	store := func(p *part, rev int64) {
 		assert.Equal(t, nil, p.write(journal.Record{Kind: journal.Set, Path: fmt.Sprint("/", rev), Rev: rev}))
-		p.reserve()
+		assert.Equal(t, nil, p.reserve())
 		assert.Equal(t, nil, p.sync())
 	}
 	size := func() int64 {

@@ -88,10 +88,10 @@ func (f *follower) store(mark diskfile.Mark) error {
 	p, seen, dirty := f.part, f.seen, f.dirty
 	var err error
 	if dirty {
-		if err = f.writePosition(p); err == nil {
-			if f.wanted.Load() {
-				p.reserve()
-			}
+		if err = f.writePosition(p); err == nil && f.wanted.Load() {
+			err = p.reserve()
+		}
+		if err == nil {
 			err = p.w.Flush()
 		}
 		f.dirty = false
