@@ -13,20 +13,45 @@ import (
 	"github.com/ha/doozerd/internal/wire"
 )
 
-// A caller returns before the socket has taken its request.
-func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+// narrowSockets returns both ends of a TCP connection that keeps only a few kilobytes.
+func narrowSockets(t *testing.T) (here, there net.Conn) {
+	t.Helper()
+	smallWindow := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			assert.Equal(t, nil, syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096))
+		})
+	}}
+	l, err := smallWindow.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	here, err := net.Dial("tcp", l.Addr().String())
+	here, err = net.Dial("tcp", l.Addr().String())
 	assert.Equal(t, nil, err)
-	there, err := l.Accept()
+	there, err = l.Accept()
 	assert.Equal(t, nil, err)
-	defer there.Close()
+	t.Cleanup(func() { there.Close() })
+	assert.Equal(t, nil, here.(*net.TCPConn).SetWriteBuffer(1))
+	return here, there
+}
+
+// expectValue reads a request, which must have this value. It returns a server for the next ones.
+func expectValue(t *testing.T, there net.Conn, value []byte) *server {
+	t.Helper()
+	in := wire.NewReader(there, wire.MaxFrame)
+	body, err := in.Next()
+	assert.Equal(t, nil, err)
+	var got wire.Request
+	assert.Equal(t, nil, wire.Decode(body, &got))
+	assert.T(t, bytes.Equal(value, got.Value))
+	return &server{t, there, in}
+}
+
+// A caller returns before the socket has taken its request.
+func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
+	here, there := narrowSockets(t)
 	cn := newConn("a:1", here, time.Hour, func(int64) {})
 	defer cn.close(ErrClosed)
 
-	value := bytes.Repeat([]byte("0123456789abcdef"), 2<<20) // more than the sockets of both sides keep
+	value := bytes.Repeat([]byte("0123456789abcdef"), 1<<14) // more than the sockets of both sides keep
 	set := requestAt(wire.Request_SET, "/a", Clobber)
 	set.Value = value
 	first, err := cn.start(set, false) // nobody reads yet
@@ -34,13 +59,7 @@ func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 	second, err := cn.start(bareRequest(wire.Request_NOP), false)
 	assert.Equal(t, nil, err)
 
-	in := wire.NewReader(there, wire.MaxFrame)
-	body, err := in.Next()
-	assert.Equal(t, nil, err)
-	var got wire.Request
-	assert.Equal(t, nil, wire.Decode(body, &got))
-	assert.T(t, bytes.Equal(value, got.Value))
-	s := &server{t, there, in}
+	s := expectValue(t, there, value)
 	s.answer(wire.Request_NOP, 1)
 	<-second.done
 	assert.Equal(t, nil, second.err)
@@ -55,20 +74,7 @@ func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 
 // A caller writes a single request itself. What the socket does not take at once goes out before the next request.
 func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
-	smallWindow := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return c.Control(func(fd uintptr) {
-			assert.Equal(t, nil, syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096))
-		})
-	}}
-	l, err := smallWindow.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	defer l.Close()
-	here, err := net.Dial("tcp", l.Addr().String())
-	assert.Equal(t, nil, err)
-	there, err := l.Accept()
-	assert.Equal(t, nil, err)
-	defer there.Close()
-	assert.Equal(t, nil, here.(*net.TCPConn).SetWriteBuffer(1))
+	here, there := narrowSockets(t)
 	cn := newConn("a:1", socket.Direct(here), time.Hour, func(int64) {})
 	defer cn.close(ErrClosed)
 
@@ -85,13 +91,7 @@ func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
 	second, err := cn.start(bareRequest(wire.Request_NOP), false)
 	assert.Equal(t, nil, err)
 
-	in := wire.NewReader(there, wire.MaxFrame)
-	body, err := in.Next()
-	assert.Equal(t, nil, err)
-	var got wire.Request
-	assert.Equal(t, nil, wire.Decode(body, &got))
-	assert.T(t, bytes.Equal(set.Value, got.Value))
-	(&server{t, there, in}).answer(wire.Request_NOP, 1)
+	expectValue(t, there, set.Value).answer(wire.Request_NOP, 1)
 	<-second.done
 	assert.Equal(t, nil, second.err)
 }
