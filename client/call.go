@@ -18,7 +18,6 @@ type call struct {
 	sent      bool // bytes of it may have left this process
 	abandoned bool // nobody waits for the response, but the tag is in use until it comes
 	isWrite   bool // see isWrite; set only for requests of the program
-	isRenewal bool // of a session
 	isLarge   bool // its frame has more than maxBatch bytes
 	isLate    bool // the client has left the server before it has answered
 

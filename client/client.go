@@ -34,8 +34,9 @@ type Client struct {
 	mu        sync.Mutex // guards what follows, up to clusterID
 	closed    bool
 	secrets   []string
-	reconnect *reconnect        // in progress, nil if none is
-	spares    map[string]*spare // by address
+	reconnect *reconnect                  // in progress, nil if none is
+	spares    map[string]*spare           // by address
+	sessions  map[renewalGroup][]*Session // some may have ended
 
 	// What the next server must fit: it belongs to the cluster clusterID, unless that is "" or
 	// anyCluster is set, and has applied seenRev, the newest rev that any server has reported.
@@ -78,7 +79,7 @@ func DialConfig(ctx context.Context, cfg Config) (*Client, error) {
 }
 
 func newClient(cfg Config) *Client {
-	c := &Client{cfg: cfg, addrs: shuffled(cfg.Addrs, cfg.Rand), now: boottime.Now, spares: map[string]*spare{}}
+	c := &Client{cfg: cfg, addrs: shuffled(cfg.Addrs, cfg.Rand), now: boottime.Now, spares: map[string]*spare{}, sessions: map[renewalGroup][]*Session{}}
 	c.renewalPhase = sync.OnceValue(c.random)
 	ctx, stop := context.WithCancelCause(context.Background())
 	c.ctx, c.stop = ctx, func() { stop(ErrClosed) }

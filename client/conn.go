@@ -91,7 +91,7 @@ func newConn(addr string, nc net.Conn, heartbeat time.Duration, noteRev func(rev
 // start sends a request and does not wait for the response. With errConnClosed, nothing was sent.
 func (cn *conn) start(r *wire.Request, mayBlock bool) (*call, error) {
 	cl := newCall(cn)
-	cl.mayBlock, cl.isWrite, cl.isRenewal = mayBlock, isWrite(r), r.GetVerb() == wire.Request_RENEW
+	cl.mayBlock, cl.isWrite = mayBlock, isWrite(r)
 	if r.GetVerb() == wire.Request_WATCH {
 		cl.stream = newStream(r.Delay != nil)
 	}

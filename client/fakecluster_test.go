@@ -31,6 +31,7 @@ type cluster struct {
 	changed  chan struct{} // closed at the next event
 	sessions map[string]*fakeSession
 	seen     []seenRequest
+	isOld    bool // a RENEW renews only one session, as in release 1.2.0
 }
 
 type boundFile struct {
@@ -299,7 +300,16 @@ func (cl *cluster) applyToSession(r *wire.Request) *wire.Response {
 		return errorResponse(wire.Response_NOSESSION, "")
 	case r.GetVerb() == wire.Request_RENEW:
 		s.renewed = time.Now()
-		return &wire.Response{Ttl: s.grant()}
+		a := &wire.Response{Ttl: s.grant()}
+		if more := strings.Fields(r.GetMoreSessions()); len(more) > 0 && !cl.isOld {
+			a.Len = ptr(int32(1 + len(more)))
+			for _, id := range more {
+				if other := cl.applyToSession(&wire.Request{Verb: r.Verb, Session: &id}); other.ErrCode != nil {
+					a = other
+				}
+			}
+		}
+		return a
 	case r.GetVerb() == wire.Request_END:
 		cl.end(id)
 	case r.GetVerb() == wire.Request_MARK:

@@ -65,14 +65,20 @@ type Session struct {
 	cfg  SessionConfig
 	ctx  sessionContext
 	end  context.CancelCauseFunc
-	done chan struct{} // closed when the session is not renewed any more
+	done chan struct{} // closed when the session sends no requests of its own any more
 
-	until   atomic.Int64          // before this time on the client's clock, nobody else can get what the session holds
+	isAlone     atomic.Bool        // it is being renewed by requests of its own
+	hedgeDelays chan time.Duration // from renewAlone to serveRenewals; has room for one
+
+	until   atomic.Int64          // before this time on the client's clock, nobody else can get what the session holds; or givenUp
 	failure atomic.Pointer[error] // of the last attempt to renew, or nil
 
 	mu    sync.Mutex // guards locks
 	locks map[string]*lockFiles
 }
+
+// givenUp is the time of a session that the program has closed. An answer that is under way must not give it more.
+const givenUp = -1
 
 // OpenSession opens a session. ctx applies only to OpenSession. The error is [ErrUnknownVerb] if a server is older than release
 // 1.2.0, and [ErrSuspended] for a while after an escape or a recovery.
@@ -80,13 +86,13 @@ func (c *Client) OpenSession(ctx context.Context, cfg SessionConfig) (*Session, 
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Session{c: c, cfg: cfg.withDefaults(), done: make(chan struct{}), locks: make(map[string]*lockFiles)}
+	s := &Session{c: c, cfg: cfg.withDefaults(), done: make(chan struct{}), hedgeDelays: make(chan time.Duration, 1), locks: make(map[string]*lockFiles)}
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
 	inner, end := context.WithCancelCause(c.ctx)
 	s.ctx, s.end = sessionContext{inner, s}, end
-	if !c.background(s.keepRenewing) {
+	if !c.startRenewing(s) {
 		return nil, ErrClosed
 	}
 	s.watchClock()
@@ -139,7 +145,7 @@ func (s *Session) do(ctx context.Context, r *wire.Request) (*wire.Response, erro
 func (s *Session) Close(ctx context.Context) error {
 	s.end(context.Canceled)
 	<-s.done
-	s.until.Store(0)
+	s.until.Store(givenUp)
 	if err := s.c.EndSession(ctx, s.id); !errors.Is(err, ErrNoSession) {
 		return err
 	}

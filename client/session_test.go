@@ -38,26 +38,6 @@ func TestSessionIsRenewed(t *testing.T) {
 	})
 }
 
-// The renewals of all sessions of a client share packets, however long after each other these were opened.
-func TestSessionsOfOneClientAreRenewedTogether(t *testing.T) {
-	onCluster(t, func(t *testing.T, cl *cluster) {
-		c := cl.connect()
-		const sessions = 5
-		for range sessions {
-			cl.open(c)
-			time.Sleep(700 * time.Millisecond)
-		}
-		cl.forget()
-		time.Sleep(time.Minute)
-		renewals, moments := cl.requests(wire.Request_RENEW), map[time.Time]int{}
-		for _, r := range renewals {
-			moments[r.at]++
-		}
-		assert.T(t, len(moments) > 10)
-		assert.Equal(t, sessions*len(moments), len(renewals))
-	})
-}
-
 // The first attempt may still create its session, or may have created one that has ended since.
 func TestEachAttemptToOpenHasNewID(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {

@@ -35,10 +35,8 @@ func (cn *conn) write() {
 
 // writeAtOnce writes the only call of a connection without waking the writer. It does not wait. It returns
 // false if the frame, or the rest of it, is left to the writer. The caller holds cn.mu.
-//
-// Renewals are always left to the writer: those of the other sessions follow, and share the packet.
 func (cn *conn) writeAtOnce(cl *call) bool {
-	if cn.direct == nil || cl.isLarge || cl.isRenewal {
+	if cn.direct == nil || cl.isLarge {
 		return false
 	}
 	n := cn.direct.Write(cl.frame)

@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/sessionfile"
@@ -39,12 +38,24 @@ func givenTTL(_ *conn, r *request) responseError     { return missingUnless(r.ha
 // maxSessionID is the maximum length of the id of a session, in bytes.
 const maxSessionID = 64
 
+var badSessionID = otherError(fmt.Sprintf("bad id of a session: it must have 1 to %d letters and digits", maxSessionID))
+
 // validSession is the precondition that the session, if there is one, has a good id.
 func validSession(_ *conn, r *request) responseError {
-	if !r.hasSession || r.session != "" && len(r.session) <= maxSessionID && !strings.Contains(r.session, "/") && store.CheckPath(store.SessionDir+r.session) == nil {
-		return responseError{}
+	if r.hasSession && !isSessionID(r.session) {
+		return badSessionID
 	}
-	return otherError(fmt.Sprintf("bad id of a session: it must have 1 to %d letters and digits", maxSessionID))
+	return responseError{}
+}
+
+// isSessionID reports whether id is short enough, and can be the name of a file in /ctl.
+func isSessionID(id string) bool {
+	for _, c := range []byte(id) {
+		if isGood := 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || c == '.' || c == '-'; !isGood {
+			return false
+		}
+	}
+	return id != "" && len(id) <= maxSessionID
 }
 
 func validOpening(_ *conn, r *request) responseError {
@@ -62,15 +73,6 @@ func openSession(c *conn, r *request) error {
 	return c.askKeeper(func(node SessionNode) {
 		node.OpenSession(id, ttl, owner, c.nc.RemoteAddr().String(), func(rev int64, err error) {
 			c.finishSession(response{tag: t, fields: hasRev | hasTTL, rev: rev, ttl: ttl}, err)
-		})
-	})
-}
-
-func renewSession(c *conn, r *request) error {
-	t, id := r.tag, r.session
-	return c.askKeeper(func(node SessionNode) {
-		node.RenewSession(id, func(ttl time.Duration, err error) {
-			c.finishSession(response{tag: t, fields: hasTTL, ttl: ttl}, err)
 		})
 	})
 }

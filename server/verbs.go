@@ -23,17 +23,20 @@ type request struct {
 	hasRev    bool
 	wantsTime bool // of files
 
-	session    string
-	ttl        time.Duration
-	delay      time.Duration
-	indexed    bool
-	hasSession bool
-	hasTTL     bool
+	session      string
+	moreSessions string // their ids, with a space between two
+	ttl          time.Duration
+	delay        time.Duration
+	indexed      bool
+	hasSession   bool
+	hasTTL       bool
 
 	report *wire.JournalReport // only of STORED
 	await  bool
 
 	glob *store.Glob // parsed path, set by validGlob
+
+	sessions []string // session and moreSessions, set by validMoreSessions
 
 	changes     []*wire.Change
 	transaction store.Transaction // the changes, set by validTransaction
@@ -53,12 +56,13 @@ func newRequest(m *wire.Request) request {
 		wantsTime: m.GetTimes(),
 		changes:   m.Changes,
 
-		session:    m.GetSession(),
-		ttl:        time.Duration(m.GetTtl()) * time.Millisecond,
-		delay:      time.Duration(m.GetDelay()) * time.Millisecond,
-		indexed:    m.GetIndexed(),
-		hasSession: m.Session != nil,
-		hasTTL:     m.Ttl != nil,
+		session:      m.GetSession(),
+		moreSessions: m.GetMoreSessions(),
+		ttl:          time.Duration(m.GetTtl()) * time.Millisecond,
+		delay:        time.Duration(m.GetDelay()) * time.Millisecond,
+		indexed:      m.GetIndexed(),
+		hasSession:   m.Session != nil,
+		hasTTL:       m.Ttl != nil,
 	}
 	if m.Verb != nil { // GetVerb returns GET if there is no verb
 		r.verb = *m.Verb
@@ -101,7 +105,7 @@ var handlers = [lastVerb + 1]handler{
 	wire.Request_WATCH:  {[]precondition{readAccess, givenPath, validGlob}, startWatch},
 	wire.Request_TXN:    {[]precondition{transactor, writeAccess, writable, validTransaction}, applyTransaction},
 	wire.Request_OPEN:   {[]precondition{keepsSessions, writeAccess, writable, givenSession, givenTTL, validSession, validOpening}, openSession},
-	wire.Request_RENEW:  {[]precondition{keepsSessions, writeAccess, givenSession, validSession}, renewSession},
+	wire.Request_RENEW:  {[]precondition{keepsSessions, writeAccess, givenSession, validSession, validMoreSessions}, renewSessions},
 	wire.Request_END:    {[]precondition{keepsSessions, writeAccess, writable, givenSession, validSession}, endSession},
 	wire.Request_MARK:   {[]precondition{keepsSessions, writeAccess, writable, givenSession, validSession}, markSession},
 	wire.Request_HELD:   {[]precondition{readAccess, givenSession, validSession}, heldFiles},

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// maxIdleWorkers limits the goroutines that wait for a job.
-const maxIdleWorkers = 16
+// maxIdleWorkers limits the goroutines that wait for a job. The answers to the renewals of many clients need some dozens at one moment.
+const maxIdleWorkers = 64
 
 // A workerPool runs each job on its own goroutine, at once. A goroutine that has finished its job
 // waits for another: its stack has grown already, and growing a new one costs as much as most jobs. With a new goroutine

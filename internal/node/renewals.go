@@ -5,10 +5,16 @@ import "time"
 // renewalInterval is how long renewals of sessions may wait for the loop while they arrive in quick succession.
 const renewalInterval = 50 * time.Millisecond
 
-// A renewal is a request to renew a session, on its way to the loop.
+// A renewal is a request to renew sessions, on its way to the loop.
 type renewal struct {
-	session string
-	done    func(ttl time.Duration, err error)
+	sessions []string
+	done     func(ttl time.Duration, err error) // for each
+}
+
+func (r renewal) fail(err error) {
+	for range r.sessions {
+		r.done(0, err)
+	}
 }
 
 // A renewalPace lets the renewals of many clients share a turn of the loop. Clients renew at common moments, and their requests arrive one by
@@ -37,11 +43,17 @@ func (p *renewalPace) pause(now time.Duration) time.Duration {
 
 // RenewSession renews a session, see [session.Keeper.Renew].
 func (n *Node) RenewSession(id string, done func(ttl time.Duration, err error)) {
+	n.RenewSessions([]string{id}, done)
+}
+
+// RenewSessions is RenewSession for several sessions. It calls done once for each, in any order. The caller must not modify ids afterwards.
+func (n *Node) RenewSessions(ids []string, done func(ttl time.Duration, err error)) {
+	r := renewal{ids, done}
 	select {
-	case n.renewals <- renewal{id, done}:
+	case n.renewals <- r:
 	default:
-		if !n.runOnLoop(func() { n.renew(renewal{id, done}) }) { // that turn also makes room
-			done(0, ErrClosed)
+		if !n.runOnLoop(func() { n.renew(r) }) { // that turn also makes room
+			r.fail(ErrClosed)
 		}
 	}
 	select {
@@ -73,9 +85,9 @@ func (n *Node) takeRenewals() {
 
 func (n *Node) renew(r renewal) {
 	if k := n.stage.sessions(); k != nil {
-		k.Renew(r.session, r.done)
+		k.RenewAll(r.sessions, r.done)
 	} else {
-		r.done(0, ErrReadOnly)
+		r.fail(ErrReadOnly)
 	}
 }
 
@@ -84,7 +96,7 @@ func (n *Node) failRenewals() {
 	for {
 		select {
 		case r := <-n.renewals:
-			r.done(0, ErrClosed)
+			r.fail(ErrClosed)
 		default:
 			return
 		}

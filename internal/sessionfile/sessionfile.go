@@ -20,6 +20,9 @@ const (
 
 	// MaxText is the maximum length of an id, an owner and an address, in bytes.
 	MaxText = 256
+
+	// MaxRenewed is how many sessions one request may renew.
+	MaxRenewed = 128
 )
 
 // A Session is the content of one file.

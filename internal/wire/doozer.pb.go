@@ -295,20 +295,21 @@ func (Response_Err) EnumDescriptor() ([]byte, []int) {
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Echoed in the answer exactly as it came; absent stays absent.
-	Tag      *int32        `protobuf:"varint,1,opt,name=tag" json:"tag,omitempty"`
-	Verb     *Request_Verb `protobuf:"varint,2,opt,name=verb,enum=doozer.Request_Verb" json:"verb,omitempty"`
-	Path     *string       `protobuf:"bytes,4,opt,name=path" json:"path,omitempty"`
-	Value    []byte        `protobuf:"bytes,5,opt,name=value" json:"value,omitempty"`
-	OtherTag *int32        `protobuf:"varint,6,opt,name=other_tag,json=otherTag" json:"other_tag,omitempty"`
-	Offset   *int32        `protobuf:"varint,7,opt,name=offset" json:"offset,omitempty"`
-	Rev      *int64        `protobuf:"varint,9,opt,name=rev" json:"rev,omitempty"`
-	Changes  []*Change     `protobuf:"bytes,20,rep,name=changes" json:"changes,omitempty"`  // TXN
-	Session  *string       `protobuf:"bytes,21,opt,name=session" json:"session,omitempty"`  // SET: bind the file to this session
-	Ttl      *int32        `protobuf:"varint,22,opt,name=ttl" json:"ttl,omitempty"`         // OPEN: milliseconds
-	Problem  *string       `protobuf:"bytes,24,opt,name=problem" json:"problem,omitempty"`  // STORED: why the journal can store nothing more
-	Ended    *bool         `protobuf:"varint,25,opt,name=ended" json:"ended,omitempty"`     // STORED: the journal was asked to end
-	Delay    *int32        `protobuf:"varint,23,opt,name=delay" json:"delay,omitempty"`     // WATCH: for how many milliseconds the server may collect events
-	Indexed  *bool         `protobuf:"varint,32,opt,name=indexed" json:"indexed,omitempty"` // WATCH: the client wants the log index of each event
+	Tag          *int32        `protobuf:"varint,1,opt,name=tag" json:"tag,omitempty"`
+	Verb         *Request_Verb `protobuf:"varint,2,opt,name=verb,enum=doozer.Request_Verb" json:"verb,omitempty"`
+	Path         *string       `protobuf:"bytes,4,opt,name=path" json:"path,omitempty"`
+	Value        []byte        `protobuf:"bytes,5,opt,name=value" json:"value,omitempty"`
+	OtherTag     *int32        `protobuf:"varint,6,opt,name=other_tag,json=otherTag" json:"other_tag,omitempty"`
+	Offset       *int32        `protobuf:"varint,7,opt,name=offset" json:"offset,omitempty"`
+	Rev          *int64        `protobuf:"varint,9,opt,name=rev" json:"rev,omitempty"`
+	Changes      []*Change     `protobuf:"bytes,20,rep,name=changes" json:"changes,omitempty"`                               // TXN
+	Session      *string       `protobuf:"bytes,21,opt,name=session" json:"session,omitempty"`                               // SET: bind the file to this session
+	MoreSessions *string       `protobuf:"bytes,34,opt,name=more_sessions,json=moreSessions" json:"more_sessions,omitempty"` // RENEW: the ids of further sessions, with a space between two
+	Ttl          *int32        `protobuf:"varint,22,opt,name=ttl" json:"ttl,omitempty"`                                      // OPEN: milliseconds
+	Problem      *string       `protobuf:"bytes,24,opt,name=problem" json:"problem,omitempty"`                               // STORED: why the journal can store nothing more
+	Ended        *bool         `protobuf:"varint,25,opt,name=ended" json:"ended,omitempty"`                                  // STORED: the journal was asked to end
+	Delay        *int32        `protobuf:"varint,23,opt,name=delay" json:"delay,omitempty"`                                  // WATCH: for how many milliseconds the server may collect events
+	Indexed      *bool         `protobuf:"varint,32,opt,name=indexed" json:"indexed,omitempty"`                              // WATCH: the client wants the log index of each event
 	// STORED, by the journal of a host whose disk counts: see package diskfile.
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
 	Hosts         *string `protobuf:"bytes,27,opt,name=hosts" json:"hosts,omitempty"`     // the list with which that node was started
@@ -410,6 +411,13 @@ func (x *Request) GetChanges() []*Change {
 func (x *Request) GetSession() string {
 	if x != nil && x.Session != nil {
 		return *x.Session
+	}
+	return ""
+}
+
+func (x *Request) GetMoreSessions() string {
+	if x != nil && x.MoreSessions != nil {
+		return *x.MoreSessions
 	}
 	return ""
 }
@@ -731,7 +739,7 @@ var File_internal_wire_doozer_proto protoreflect.FileDescriptor
 
 const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\n" +
-	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xfe\x05\n" +
+	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xa3\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -741,7 +749,8 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\x06offset\x18\a \x01(\x05R\x06offset\x12\x10\n" +
 	"\x03rev\x18\t \x01(\x03R\x03rev\x12(\n" +
 	"\achanges\x18\x14 \x03(\v2\x0e.doozer.ChangeR\achanges\x12\x18\n" +
-	"\asession\x18\x15 \x01(\tR\asession\x12\x10\n" +
+	"\asession\x18\x15 \x01(\tR\asession\x12#\n" +
+	"\rmore_sessions\x18\" \x01(\tR\fmoreSessions\x12\x10\n" +
 	"\x03ttl\x18\x16 \x01(\x05R\x03ttl\x12\x18\n" +
 	"\aproblem\x18\x18 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05ended\x18\x19 \x01(\bR\x05ended\x12\x14\n" +

@@ -4,11 +4,12 @@ import "google.golang.org/protobuf/encoding/protowire"
 
 // Numbers of the fields that most requests have, besides tagField.
 const (
-	requestVerb    = 2
-	requestPath    = 4
-	requestValue   = 5
-	requestRev     = 9
-	requestSession = 21
+	requestVerb         = 2
+	requestPath         = 4
+	requestValue        = 5
+	requestRev          = 9
+	requestSession      = 21
+	requestMoreSessions = 34
 )
 
 // A RequestDecoder decodes one request after the other. Its zero value is ready for use.
@@ -20,6 +21,7 @@ type RequestDecoder struct {
 	verb          Request_Verb
 	rev           int64
 	path, session string
+	moreSessions  string
 }
 
 // Decode returns the request that body holds, which is valid until the next call or Reset. The result is that of [Decode]. For the most
@@ -35,7 +37,7 @@ func (d *RequestDecoder) Decode(body []byte) (*Request, error) {
 // Reset releases the memory of the last request.
 func (d *RequestDecoder) Reset() {
 	d.request.Reset()
-	d.path, d.session = "", ""
+	d.path, d.session, d.moreSessions = "", "", ""
 }
 
 // decodeFrequent returns false if body has another field, or is malformed.
@@ -85,6 +87,8 @@ func (d *RequestDecoder) setBytes(field protowire.Number, v []byte) (known bool)
 		d.path, d.request.Path = string(v), &d.path
 	case requestSession:
 		d.session, d.request.Session = string(v), &d.session
+	case requestMoreSessions:
+		d.moreSessions, d.request.MoreSessions = string(v), &d.moreSessions
 	case requestValue:
 		d.request.Value = append([]byte{}, v...)
 	default:

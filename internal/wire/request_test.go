@@ -25,7 +25,7 @@ func checkDecodeRequest(t *testing.T, body []byte) {
 func FuzzDecodeRequest(f *testing.F) {
 	addBodies(f, func(body []byte) { f.Add(body) })
 	for _, body := range []string{
-		"", "0801 1002 22022f61 2a026869 4800", "0801 1021 aa010153", "2a00", "2a026869 2a0161 0801 0802", // in any order, and repeated
+		"", "0801 1002 22022f61 2a026869 4800", "0801 1021 aa010153", "1021 aa010153 920203542055", "2a00", "2a026869 2a0161 0801 0802", // in any order, and repeated
 		"08ffffffffffffffffff01 48ffffffffffffffffff01", "2201ff", "1064", // negative numbers, no UTF-8, an unknown verb
 		"0801 3805", "0a0105 0801", "0801 1a0161", // an offset, a wrong type, an unknown field
 		"08", "0801 2a", "2a05 61", "0801 00", "08ffffffffffffffffffff01", // malformed

@@ -3,8 +3,6 @@ package session
 import (
 	"cmp"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/sessionfile"
@@ -14,34 +12,31 @@ import (
 
 // This file handles the requests of clients at any member.
 
-// A renewal is a client's request that waits for an answer.
-type renewal struct {
-	session string
-	done    func(time.Duration, error)
-	began   time.Duration
-	sentAt  time.Duration // to the voter in charge
-}
-
 // Renew renews a session. done gets the time for which nobody else can have what the session holds. The client has to count
 // it from the moment at which it sent the request. The error may be ErrNoSession.
-func (k *Keeper) Renew(id string, done func(time.Duration, error)) {
-	if len(k.renewals) >= MaxRenewals {
-		done(0, errWaiting)
-		return
+func (k *Keeper) Renew(id string, done func(time.Duration, error)) { k.RenewAll([]string{id}, done) }
+
+// RenewAll is Renew for the sessions of one request. It calls done once for each.
+func (k *Keeper) RenewAll(ids []string, done func(time.Duration, error)) {
+	at := k.config.Clock()
+	for _, id := range ids {
+		if k.renewals.count >= MaxRenewals {
+			done(0, errWaiting)
+			continue
+		}
+		k.ask(k.renewals.add(renewal{session: id, done: done, began: k.now}), at)
 	}
-	k.lastNumber++
-	k.ask(k.lastNumber, renewal{session: id, done: done, began: k.now})
 }
 
-// ask sends a request to the voter in charge, which may be this node.
-func (k *Keeper) ask(number uint64, r renewal) {
+// ask sends a waiting request to the voter in charge, which may be this node. The request has arrived before at, by Config.Clock.
+func (k *Keeper) ask(number uint64, at time.Duration) {
+	r := k.renewals.find(number)
 	r.sentAt = k.now
-	k.renewals[number] = r
 	question := codec.Renewal{Number: number, Session: r.session}
 	switch id, _ := k.keeper(); id {
 	case "":
 	case k.config.ID:
-		k.serve(request{k.config.ID, question, k.config.Clock()})
+		k.serve(request{k.config.ID, question, at})
 	default:
 		k.requests = append(k.requests, question)
 	}
@@ -49,18 +44,12 @@ func (k *Keeper) ask(number uint64, r renewal) {
 
 // answered handles an answer of the voter in charge. An answer that says neither is followed by another request.
 func (k *Keeper) answered(a codec.Renewal) {
-	r, waits := k.renewals[a.Number]
 	switch {
-	case !waits:
-		return
 	case a.Ended:
-		r.done(0, ErrNoSession)
+		k.renewals.answer(a.Number, 0, ErrNoSession)
 	case a.Left > 0:
-		r.done(a.Left, nil)
-	default:
-		return
+		k.renewals.answer(a.Number, a.Left, nil)
 	}
-	delete(k.renewals, a.Number)
 }
 
 // Abandon answers all requests that wait with err.
@@ -69,30 +58,21 @@ func (k *Keeper) Abandon(err error) {
 		o.done(0, err)
 	}
 	k.limit.openings = nil
-	for _, number := range slices.Sorted(maps.Keys(k.renewals)) {
-		r := k.renewals[number]
-		delete(k.renewals, number)
-		r.done(0, err)
+	for number := range k.renewals.all() {
+		k.renewals.answer(number, 0, err)
 	}
 }
 
 // askAgain repeats requests that were not answered, in their order, and gives up each one that has waited for too long.
 func (k *Keeper) askAgain() {
-	var late []uint64
-	for number, r := range k.renewals {
-		if k.now-r.sentAt >= retryInterval {
-			late = append(late, number)
+	for number, r := range k.renewals.all() {
+		switch {
+		case k.now-r.sentAt < retryInterval:
+		case k.now-r.began >= renewPatience:
+			k.renewals.answer(number, 0, errNotRenewed)
+		default:
+			k.ask(number, k.config.Clock())
 		}
-	}
-	slices.Sort(late)
-	for _, number := range late {
-		r := k.renewals[number]
-		if k.now-r.began >= renewPatience {
-			delete(k.renewals, number)
-			r.done(0, errNotRenewed)
-			continue
-		}
-		k.ask(number, r)
 	}
 }
 

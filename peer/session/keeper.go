@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/sessionfile"
@@ -55,13 +56,12 @@ type Keeper struct {
 	now    time.Duration // stands still while the process is stopped
 
 	// Requests of clients of this member.
-	renewals   map[uint64]renewal // by number
-	lastNumber uint64
-	requests   []codec.Renewal // to be sent to the voter in charge
-	sendAt     time.Duration   // when
-	taking     bool            // this node has proposed to be in charge
-	last       keeperActivity
-	limit      limit
+	renewals renewalQueue
+	requests []codec.Renewal // to be sent to the voter in charge
+	sendAt   time.Duration   // when
+	taking   bool            // this node has proposed to be in charge
+	last     keeperActivity
+	limit    limit
 
 	file              keeperFile
 	nextAsk, nextScan time.Duration
@@ -120,7 +120,7 @@ const sessionsDir = "/ctl/session"
 var sessionGlob = store.MustParseGlob(store.SessionDir + "*")
 
 // New returns the keeper of a member.
-func New(c Config) *Keeper { return &Keeper{config: c, renewals: map[uint64]renewal{}} }
+func New(c Config) *Keeper { return &Keeper{config: c} }
 
 func isSuspended(s *store.Snapshot) bool {
 	rev, _ := s.Stat(store.SuspendedPath)
@@ -152,6 +152,9 @@ func (k *Keeper) Take(n *codec.Note) bool {
 	switch n.Kind {
 	case codec.Renew:
 		at := k.config.Clock()
+		if c := k.inCharge(); c != nil && len(n.Renewals) > 0 {
+			c.answers[n.From] = slices.Grow(c.answers[n.From], len(n.Renewals))
+		}
 		for _, r := range n.Renewals {
 			k.serve(request{n.From, r, at})
 		}
@@ -223,7 +226,7 @@ func (c *lessor) session(id string, rev int64, body []byte, now time.Duration) *
 	e := c.sessions[id]
 	if e == nil {
 		e = new(lease)
-		c.sessions[id] = e
+		c.sessions[strings.Clone(id)] = e // id may be a part of a large request
 	}
 	if e.rev != rev {
 		file := sessionfile.Parse(body)

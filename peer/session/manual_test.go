@@ -14,6 +14,7 @@ func TestManualLimits(t *testing.T) {
 		"| owner of a session, in its own words | "+manual.Number(sessionfile.MaxText)+" bytes |",
 		"| files that are bound to a session | "+manual.Number(store.MaxSessionFiles)+" |",
 		"| sessions | "+manual.Number(MaxSessions)+" |",
+		"| sessions in one RENEW | "+manual.Number(sessionfile.MaxRenewed)+" |",
 		"| renewals that wait at one member | "+manual.Number(MaxRenewals)+", each for up to "+manual.Time(renewPatience)+" |",
 		"| revs in each half second for sessions that end | "+manual.Number(maxEndRevs)+" |",
 		"| time without sessions after an escape | "+manual.Time(patience(sessionfile.MaxTTL))+" |",

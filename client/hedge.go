@@ -1,0 +1,182 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ha/doozerd/internal/wire"
+)
+
+// A hedgedRequest is for any voter. If one is slow, another gets it, too.
+type hedgedRequest struct {
+	delay      time.Duration        // until the second server gets it
+	pause      time.Duration        // until each further one does
+	request    func() *wire.Request // makes the request for one server
+	check      func(reply) error    // returns what is wrong with a reply, or nil
+	isRepeated bool                 // a server that did not give a good answer is asked again
+	unused     func(reply)          // takes the replies that come after the result is known; nil: nothing waits for them
+}
+
+// lateAnswer is how long the client waits for an answer that is not needed any more.
+const lateAnswer = time.Minute
+
+// A reply is the result of a hedgedRequest at one server.
+type reply struct {
+	req  *wire.Request
+	resp *wire.Response
+	err  error
+	sent time.Duration // the request was sent at this time or later
+	addr string        // of the server, "" if the client's own was asked
+	rev  int64         // of the server, 0 if it is not known
+	left bool          // the request may have left this process; not set if addr is ""
+}
+
+func (a reply) ttl() time.Duration { return time.Duration(a.resp.GetTtl()) * time.Millisecond }
+
+// isFinal reports whether the other servers would answer the same. What they say about the verb and the secrets counts only if the
+// client's own server says it.
+func (a reply) isFinal(fault error) bool {
+	if a.addr != "" {
+		return isGone(fault)
+	}
+	if isGone(fault) {
+		return true
+	}
+	return slices.ContainsFunc([]error{ErrUnknownVerb, ErrPermission, ErrClosed}, func(final error) bool {
+		return errors.Is(fault, final)
+	})
+}
+
+// raceServers asks the client's server. If that gives no good answer within the delay, raceServers also asks the other servers, one after the
+// other, on connections of their own, until one does. It returns the address of that one, or "" for the client's server.
+func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (addr string, err error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	queue := voterQueue{next: append([]string{""}, c.otherAddrs()...), isRepeated: q.isRepeated}
+	answers := make(chan reply)
+	next, pause := time.NewTimer(0), q.delay
+	defer next.Stop()
+	for asked := 0; asked > 0 || len(queue.next) > 0; {
+		select {
+		case <-next.C:
+			if addr, ok := queue.take(); ok {
+				asked++
+				if q.unused == nil {
+					asking.Go(func() { deliver(ctx, c.ask(ctx, addr, q.request()), answers) })
+				} else if !c.background(func() { c.askToTheEnd(ctx, addr, q, answers) }) {
+					return "", ErrClosed
+				}
+				next.Reset(pause)
+				pause = q.pause
+			}
+		case a := <-answers:
+			asked--
+			fault := q.check(a)
+			if fault == nil || a.isFinal(fault) {
+				return a.addr, fault
+			}
+			if err == nil {
+				err = fault
+			}
+			if queue.requeue(a.addr, fault) {
+				next.Reset(0)
+			} else {
+				next.Reset(q.pause)
+			}
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+	return "", err
+}
+
+// deliver sends an answer. It returns false if ctx ends, because nobody waits for the answer any more.
+func deliver(ctx context.Context, a reply, to chan<- reply) bool {
+	select {
+	case to <- a:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// askToTheEnd asks a server, and goes on for lateAnswer when ctx has ended.
+func (c *Client) askToTheEnd(ctx context.Context, addr string, q hedgedRequest, answers chan<- reply) {
+	longer, cancel := context.WithCancel(c.ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(lateAnswer, cancel) })()
+	if a := c.ask(longer, addr, q.request()); !deliver(ctx, a, answers) {
+		q.unused(a)
+	}
+}
+
+// A voterQueue has the addresses of the servers to ask. "" is the client's server.
+type voterQueue struct {
+	next       []string
+	failed     []string // to be asked after all others
+	isRepeated bool
+	hasRefused bool // the client's server
+}
+
+func (q *voterQueue) take() (addr string, ok bool) {
+	if len(q.next) == 0 {
+		return "", false
+	}
+	addr, q.next = q.next[0], q.next[1:]
+	return addr, true
+}
+
+// requeue is called when a server has given no good answer. It reports whether the next server can be asked at once.
+func (q *voterQueue) requeue(addr string, fault error) bool {
+	switch {
+	case !q.isRepeated:
+	case addr == "" && !q.hasRefused && errors.As(fault, new(*Error)):
+		// While the cluster replaces the voter in charge of sessions, the others would refuse as well.
+		q.hasRefused = true
+		q.next = slices.Insert(q.next, 0, "")
+	default:
+		q.failed = append(q.failed, addr)
+	}
+	if len(q.next) > 0 {
+		return true
+	}
+	q.next, q.failed = q.failed, nil
+	return false
+}
+
+// ask sends a request to the server at addr, or to the client's server.
+func (c *Client) ask(ctx context.Context, addr string, r *wire.Request) reply {
+	if addr == "" {
+		a := reply{req: r, sent: c.now()}
+		a.resp, a.err = c.do(ctx, r)
+		return a
+	}
+	return c.askOther(ctx, addr, r)
+}
+
+// otherAddrs returns the addresses of the other servers in random order. If there is only one address, it may lead to several servers.
+func (c *Client) otherAddrs() []string {
+	addrs := shuffled(c.cfg.Addrs, c.random)
+	if cn := c.current.Load(); cn != nil && len(addrs) > 1 {
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == cn.addr })
+	}
+	return addrs
+}
+
+func (c *Client) askOn(ctx context.Context, cn *conn, r *wire.Request) reply {
+	a := reply{req: r, addr: cn.addr, sent: c.now()}
+	cl, err := cn.start(r, false)
+	if err != nil {
+		a.err = err
+		return a
+	}
+	a.resp, a.err = awaitResponse(ctx, cl)
+	a.left = cl.sent
+	return a
+}

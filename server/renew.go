@@ -1,0 +1,81 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/sessionfile"
+)
+
+// A bulkRenewer is a [SessionNode] that takes several renewals at once. It calls done once for each.
+type bulkRenewer interface {
+	RenewSessions(ids []string, done func(ttl time.Duration, err error))
+}
+
+// validMoreSessions also stores the ids of all sessions in r.
+func validMoreSessions(_ *conn, r *request) responseError {
+	if r.moreSessions == "" {
+		r.sessions = []string{r.session}
+		return responseError{}
+	}
+	count := 2 + strings.Count(r.moreSessions, " ")
+	if count > sessionfile.MaxRenewed {
+		return otherError(fmt.Sprintf("too many sessions in one request: the limit is %d", sessionfile.MaxRenewed))
+	}
+	r.sessions = append(make([]string, 0, count), r.session)
+	for id := range strings.SplitSeq(r.moreSessions, " ") {
+		if !isSessionID(id) {
+			return badSessionID
+		}
+		r.sessions = append(r.sessions, id)
+	}
+	return responseError{}
+}
+
+// renewSessions renews each session that a RENEW names. Each counts as a write in progress, so that one connection cannot fill the node's
+// room for renewals.
+func renewSessions(c *conn, r *request) error {
+	count := len(r.sessions)
+	all := &renewal{conn: c, response: response{tag: r.tag, fields: hasTTL, ttl: sessionfile.MaxTTL}, waiting: count}
+	if count > 1 {
+		all.response.fields, all.response.length = hasTTL|hasLen, int32(count)
+	}
+	return c.askKeeper(func(node SessionNode) {
+		c.mu.Lock()
+		c.writes += count - 1
+		c.mu.Unlock()
+		if node, ok := node.(bulkRenewer); ok {
+			node.RenewSessions(r.sessions, all.done)
+			return
+		}
+		for _, id := range r.sessions {
+			node.RenewSession(id, all.done)
+		}
+	})
+}
+
+// A renewal is a RENEW in progress. Its response has the shortest ttl of its sessions, or the first error. conn.mu guards its fields.
+type renewal struct {
+	conn     *conn
+	response response
+	err      error
+	waiting  int // sessions without an answer
+}
+
+// done takes the answer for one session. The node's loop may call it.
+func (r *renewal) done(ttl time.Duration, err error) {
+	c := r.conn
+	c.mu.Lock()
+	r.response.ttl, r.err = min(r.response.ttl, ttl), cmp.Or(r.err, err)
+	r.waiting--
+	isLast := r.waiting == 0
+	if !isLast {
+		c.releaseWrite()
+	}
+	c.mu.Unlock()
+	if isLast {
+		c.finishSession(r.response, r.err)
+	}
+}
