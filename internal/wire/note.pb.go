@@ -184,11 +184,11 @@ type PeerNote struct {
 	Offset        *uint64                `protobuf:"varint,6,opt,name=offset" json:"offset,omitempty"`
 	Part          *PeerPart              `protobuf:"bytes,7,opt,name=part" json:"part,omitempty"`
 	Assemble      *PeerAssemble          `protobuf:"bytes,8,opt,name=assemble" json:"assemble,omitempty"`
-	Above         *uint64                `protobuf:"varint,9,opt,name=above" json:"above,omitempty"`       // FETCH
-	Renewals      []*PeerRenewal         `protobuf:"bytes,10,rep,name=renewals" json:"renewals,omitempty"` // RENEW, RENEWED
-	Votes         *PeerVotes             `protobuf:"bytes,11,opt,name=votes" json:"votes,omitempty"`       // VOTES
-	Reports       []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`   // JOURNALS
-	Sync          *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`        // JOURNALS: somebody waits for the disks
+	Above         *uint64                `protobuf:"varint,9,opt,name=above" json:"above,omitempty"`                     // FETCH
+	Votes         *PeerVotes             `protobuf:"bytes,11,opt,name=votes" json:"votes,omitempty"`                     // VOTES
+	Reports       []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                 // JOURNALS
+	Sync          *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                      // JOURNALS: somebody waits for the disks
+	SyncRev       *uint64                `protobuf:"varint,14,opt,name=sync_rev,json=syncRev" json:"sync_rev,omitempty"` // JOURNALS: for revs up to this one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,13 +286,6 @@ func (x *PeerNote) GetAbove() uint64 {
 	return 0
 }
 
-func (x *PeerNote) GetRenewals() []*PeerRenewal {
-	if x != nil {
-		return x.Renewals
-	}
-	return nil
-}
-
 func (x *PeerNote) GetVotes() *PeerVotes {
 	if x != nil {
 		return x.Votes
@@ -312,6 +305,13 @@ func (x *PeerNote) GetSync() bool {
 		return *x.Sync
 	}
 	return false
+}
+
+func (x *PeerNote) GetSyncRev() uint64 {
+	if x != nil && x.SyncRev != nil {
+		return *x.SyncRev
+	}
+	return 0
 }
 
 // PeerJournalReport is the last report of a journal to a member. Times are in milliseconds.
@@ -1212,7 +1212,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\x1a\x1binternal/wire/renewal.proto\"\xd9\x04\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xc4\x04\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1222,12 +1222,11 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06offset\x18\x06 \x01(\x04R\x06offset\x12)\n" +
 	"\x04part\x18\a \x01(\v2\x15.doozer.peer.PeerPartR\x04part\x125\n" +
 	"\bassemble\x18\b \x01(\v2\x19.doozer.peer.PeerAssembleR\bassemble\x12\x14\n" +
-	"\x05above\x18\t \x01(\x04R\x05above\x124\n" +
-	"\brenewals\x18\n" +
-	" \x03(\v2\x18.doozer.peer.PeerRenewalR\brenewals\x12,\n" +
+	"\x05above\x18\t \x01(\x04R\x05above\x12,\n" +
 	"\x05votes\x18\v \x01(\v2\x16.doozer.peer.PeerVotesR\x05votes\x128\n" +
 	"\areports\x18\f \x03(\v2\x1e.doozer.peer.PeerJournalReportR\areports\x12\x12\n" +
-	"\x04sync\x18\r \x01(\bR\x04sync\"s\n" +
+	"\x04sync\x18\r \x01(\bR\x04sync\x12\x19\n" +
+	"\bsync_rev\x18\x0e \x01(\x04R\asyncRev\"s\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +
@@ -1238,7 +1237,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05RENEW\x10\x06\x12\v\n" +
 	"\aRENEWED\x10\a\x12\t\n" +
 	"\x05VOTES\x10\b\x12\f\n" +
-	"\bJOURNALS\x10\t\"\xa1\x02\n" +
+	"\bJOURNALS\x10\tJ\x04\b\n" +
+	"\x10\v\"\xa1\x02\n" +
 	"\x11PeerJournalReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x16\n" +
@@ -1361,27 +1361,25 @@ var file_internal_wire_note_proto_goTypes = []any{
 	(*PeerJournal)(nil),       // 9: doozer.peer.PeerJournal
 	(*PeerFounding)(nil),      // 10: doozer.peer.PeerFounding
 	(*PeerVoter)(nil),         // 11: doozer.peer.PeerVoter
-	(*PeerRenewal)(nil),       // 12: doozer.peer.PeerRenewal
 }
 var file_internal_wire_note_proto_depIdxs = []int32{
 	0,  // 0: doozer.peer.PeerNote.kind:type_name -> doozer.peer.PeerNote.Kind
 	5,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
 	8,  // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
-	12, // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
-	4,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
-	3,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
-	6,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
-	7,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
-	1,  // 8: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
-	10, // 9: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
-	9,  // 10: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
-	11, // 11: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
-	9,  // 12: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	4,  // 3: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
+	3,  // 4: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
+	6,  // 5: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
+	7,  // 6: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
+	1,  // 7: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
+	10, // 8: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
+	9,  // 9: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
+	11, // 10: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
+	9,  // 11: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_note_proto_init() }
@@ -1389,7 +1387,6 @@ func file_internal_wire_note_proto_init() {
 	if File_internal_wire_note_proto != nil {
 		return
 	}
-	file_internal_wire_renewal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -165,8 +165,10 @@ func (r *Received) Decode(body []byte, link Link) error {
 	for _, m := range f.Messages {
 		r.take(m, ids)
 	}
-	for _, n := range f.Notes {
-		r.takeNote(n, link)
+	if len(f.Notes) > 0 {
+		for k, encoded := range wire.EncodedNotes(body) {
+			r.takeNote(f.Notes[k], encoded, link)
+		}
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ type Note struct {
 
 	Journals []JournalReport // Journals
 	Sync     bool            // Journals: somebody waits for the disks
+	SyncRev  int64           // Journals: for revs up to this one
 }
 
 // NoteKind is the kind of a note.

@@ -64,7 +64,7 @@ func checkNote(n *Note) error {
 		{idsOK(n.Silent) && idsOK(n.Heard), "ids"},
 		{max(n.Fetch.Instance, n.Fetch.Above) <= consensus.MaxInstance && n.Fetch.Offset >= 0, "fetch"},
 		{renewalsOK(n.Renewals), "renewals"},
-		{reportsOK(n.Journals), "journals"},
+		{reportsOK(n.Journals) && n.SyncRev >= 0, "journals"},
 		{(n.Kind == PartOf) == (n.Part != nil) && (n.Part == nil || partOK(n.Part)), "part"},
 		{(n.Kind == VotesOf) == (n.Votes != nil) && (n.Votes == nil || votesNoteOK(n.Votes)), "votes"},
 		{(n.Kind == Assembling) == (n.Assemble != nil) && (n.Assemble == nil || assembleOK(n.Assemble)), "assemble"},
@@ -163,8 +163,11 @@ func wireNote(n *Note) *wire.PeerNote {
 		Instance:  optional(n.Fetch.Instance),
 		Offset:    optional(uint64(n.Fetch.Offset)),
 		Above:     optional(n.Fetch.Above),
-		Renewals:  wireRenewals(n.Renewals),
 		Sync:      optionalFlag(n.Sync),
+		SyncRev:   optional(uint64(n.SyncRev)),
+	}
+	if len(n.Renewals) > 0 {
+		w.SetRenewals(encodeRenewals(n.Renewals))
 	}
 	for k := range n.Journals {
 		r := &n.Journals[k]
@@ -208,14 +211,27 @@ func optionalText(s string) *string {
 	return &s
 }
 
-// wireRenewals allocates all renewals together, because there may be hundreds.
-func wireRenewals(renewals []Renewal) []*wire.PeerRenewal {
-	all, pointers := make([]wire.PeerRenewal, len(renewals)), make([]*wire.PeerRenewal, len(renewals))
-	for k, r := range renewals {
-		all[k] = wire.PeerRenewal{Number: r.Number, Session: r.Session, Left: uint64(r.Left.Milliseconds()), Ended: r.Ended}
-		pointers[k] = &all[k]
+// renewalBytes is about the size of an encoded renewal, without its session.
+const renewalBytes = 12
+
+func encodeRenewals(renewals []Renewal) []byte {
+	encoded := make([]byte, 0, len(renewals)*(renewalBytes+len(renewals[0].Session)))
+	for _, r := range renewals {
+		encoded = wire.PeerRenewal{Number: r.Number, Session: r.Session, Left: uint64(r.Left.Milliseconds()), Ended: r.Ended}.Append(encoded)
 	}
-	return pointers
+	return encoded
+}
+
+// renewalsOf decodes the renewals of a note. It returns false if a number in them is out of range.
+func renewalsOf(n wire.EncodedNote) (renewals []Renewal, ok bool) {
+	renewals = slices.Grow(renewals, n.RenewalCount())
+	for r := range n.Renewals() {
+		if r.Left > math.MaxInt32 {
+			return nil, false
+		}
+		renewals = append(renewals, Renewal{r.Number, r.Session, time.Duration(r.Left) * time.Millisecond, r.Ended})
+	}
+	return renewals, true
 }
 
 func wirePart(p *Part) *wire.PeerPart {
@@ -273,13 +289,16 @@ func wireJournal(j *Journal) *wire.PeerJournal {
 }
 
 // takeNote decodes one note of a frame that came over link.
-func (r *Received) takeNote(w *wire.PeerNote, link Link) {
+func (r *Received) takeNote(w *wire.PeerNote, encoded wire.EncodedNote, link Link) {
 	kind := NoteKind(indexOf(wireNoteKinds[:], w.GetKind()))
 	if w.Kind == nil || kind == 0 {
 		r.Unknown++
 		return
 	}
 	n, ok := noteOf(w, kind)
+	if ok && (kind == Renew || kind == Renewed) {
+		n.Renewals, ok = renewalsOf(encoded)
+	}
 	n.From, n.To = link.From, link.To
 	if !ok || checkNote(&n) != nil {
 		r.Impossible++
@@ -290,14 +309,9 @@ func (r *Received) takeNote(w *wire.PeerNote, link Link) {
 
 // noteOf decodes a note. It returns false if a number in it is out of range.
 func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
-	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync()}
+	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync(), SyncRev: int64(w.GetSyncRev())}
 	ok := w.GetOffset() <= math.MaxInt32
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
-	n.Renewals = slices.Grow(n.Renewals, len(w.Renewals))
-	for _, r := range w.Renewals {
-		ok = ok && r.GetLeft() <= math.MaxInt32
-		n.Renewals = append(n.Renewals, Renewal{r.GetNumber(), r.GetSession(), time.Duration(r.GetLeft()) * time.Millisecond, r.GetEnded()})
-	}
 	for _, r := range w.Reports {
 		ok = ok && max(r.GetAge(), r.GetBehind(), r.GetTook()) <= math.MaxInt64/uint64(time.Millisecond)
 		n.Journals = append(n.Journals, JournalReport{

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,6 +78,32 @@ func TestPartHasSessionsAndTimes(t *testing.T) {
 	r, err := Decode(encodeNote(t, n), testLink)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, n.Part.Content, r.Notes[0].Part.Content)
+}
+
+func TestNoteNamesTheRevThatIsWaitedFor(t *testing.T) {
+	n := Note{Kind: Journals, From: testLink.From, To: testLink.To, Sync: true, SyncRev: 1 << 33}
+	r, err := Decode(encodeNote(t, n), testLink)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []Note{n}, r.Notes)
+}
+
+// A later release may add fields, and put several notes into a frame.
+func TestRenewalsAmongUnknownFields(t *testing.T) {
+	unknown := slices.Concat(number(9, 1), field(15, 'x'), []byte{5<<3 | 5, 1, 2, 3, 4})
+	note := func(kind wire.PeerNote_Kind, renewal ...[]byte) []byte {
+		return field(6, slices.Concat(number(1, uint64(kind)), number(10, 3), field(10, slices.Concat(renewal...)...))...)
+	}
+	r, err := Decode(envelope(
+		note(wire.PeerNote_RENEW, unknown, field(2, 'S'), number(1, 6), number(1, 7), number(2, 1)),
+		number(6, 1),
+		note(99, number(1, 8)),
+		note(wire.PeerNote_RENEWED, number(1, 9), number(3, 1<<31)),
+		note(wire.PeerNote_RENEWED, number(4, 2), unknown, number(1, 10), field(3, 1)),
+	), testLink)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []int{2, 1, 1}, []int{len(r.Notes), r.Unknown, r.Impossible})
+	assert.Equal(t, []Renewal{{Number: 7, Session: "S"}}, r.Notes[0].Renewals)
+	assert.Equal(t, []Renewal{{Number: 10, Ended: true}}, r.Notes[1].Renewals)
 }
 
 func TestAllNoteKindsAreEncoded(t *testing.T) {
