@@ -236,7 +236,10 @@ func (c *Core) apply(d consensus.Decision) {
 		}
 		c.mutations = append(c.mutations, c.applicable(m, d.Instance))
 	}
-	for i, event := range c.store.ApplyAll(c.mutations) {
+	before := c.store.Snapshot().Rev()
+	events := c.store.ApplyAll(c.mutations)
+	c.noteBatch(d.Batch.Proposer, before+1, events)
+	for i, event := range events {
 		c.members.Applied(event)
 		c.sessions.Changed(event)
 		c.pulseTogether(event.Path)

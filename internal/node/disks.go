@@ -37,13 +37,14 @@ const (
 type disks struct {
 	waits    []diskWait // by rev
 	wantedAt time.Duration
-	wanted   bool                     // somebody waits, here or at another member, or did until syncMemory ago
-	awaits   []diskAwait              // journals that want to know that
-	others   map[string]time.Duration // the other members that wait, and when they last said so
-	tellAt   time.Duration            // when to tell the others again that somebody waits here
-	lookAt   time.Duration            // when to look at the list again
-	changeAt time.Duration            // when this node may change the list; 0 if there is nothing to change
-	lists    diskfile.Lists           // in /ctl/disks, as of listsRev
+	wanted   bool                    // somebody waits, here or at another member, or did until syncMemory ago
+	awaits   []diskAwait             // journals that want to know that
+	others   map[string]*otherWaiter // the other members that wait, by id
+	tellAt   time.Duration           // when to tell the others again that somebody waits here
+	knownRev int64                   // the others will report this rev without being asked: see diskreports.go
+	lookAt   time.Duration           // when to look at the list again
+	changeAt time.Duration           // when this node may change the list; 0 if there is nothing to change
+	lists    diskfile.Lists          // in /ctl/disks, as of listsRev
 	listsRev int64
 }
 
@@ -84,6 +85,9 @@ func (c *Core) Sync(rev int64, done func(error)) {
 	}
 	at, _ := slices.BinarySearchFunc(d.waits, rev+1, func(w diskWait, rev int64) int { return cmp.Compare(w.rev, rev) })
 	d.waits = slices.Insert(d.waits, at, diskWait{rev, c.raw + SyncTimeout, done})
+	if rev > d.knownRev {
+		d.tellAt = 0
+	}
 	c.wantDisks()
 }
 
@@ -107,27 +111,6 @@ func (c *Core) wantDisks() {
 		a.done(true)
 	}
 	d.awaits = nil
-}
-
-// otherWaits is called when another member has said that somebody waits there. From then on, it gets the reports of the journals that
-// follow this node at once. It gets the newest of them now: they may have what it waits for.
-func (c *Core) otherWaits(id string) {
-	d := &c.disks
-	if _, known := d.others[id]; !known {
-		c.note(codec.Note{Kind: codec.Journals, To: id, Journals: c.journals.reports(c.raw)})
-	}
-	if d.others == nil {
-		d.others = map[string]time.Duration{}
-	}
-	d.others[id] = c.raw
-	c.wantDisks()
-}
-
-// tellWaiting sends the report of a journal to the members that wait for the disks.
-func (c *Core) tellWaiting(r codec.JournalReport) {
-	for _, id := range slices.Sorted(maps.Keys(c.disks.others)) {
-		c.note(codec.Note{Kind: codec.Journals, To: id, Journals: []codec.JournalReport{r}})
-	}
 }
 
 // diskLists returns the hosts whose disks count, and the rev of the file that names them.
@@ -201,9 +184,8 @@ func (c *Core) tickDisks() {
 		return c.raw >= a.until
 	})
 	if c.raw >= d.tellAt && (len(d.waits) > 0 || c.needsFirstList()) {
-		d.tellAt = c.raw + diskInterval
 		c.wantDisks()
-		c.tellOthers(codec.Note{Kind: codec.Journals, Sync: true})
+		c.askForReports()
 	}
 	if c.raw < d.lookAt {
 		return
@@ -216,7 +198,7 @@ func (c *Core) tickDisks() {
 		}
 		return
 	}
-	maps.DeleteFunc(d.others, func(_ string, at time.Duration) bool { return c.raw-at > syncMemory })
+	maps.DeleteFunc(d.others, func(_ string, w *otherWaiter) bool { return c.raw-w.askedAt > syncMemory })
 	c.keepDiskLists()
 	c.endOverdueSyncs()
 }
