@@ -86,7 +86,7 @@ func (c *Client) renewTogether(sessions []*Session) {
 	}
 	r := first.renewal()
 	r.MoreSessions = new(strings.Join(ids, " "))
-	var life time.Duration // a request that is sent again after that would keep the locks of lost sessions
+	var life time.Duration // until all are lost: a later renewal would only keep their locks from others
 	for _, s := range sessions {
 		life = max(life, s.Remaining()-s.cfg.Grace)
 	}

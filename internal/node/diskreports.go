@@ -48,7 +48,7 @@ func (c *Core) otherWaits(id string, rev int64) {
 	if len(reports) > 0 {
 		c.note(codec.Note{Kind: codec.Journals, To: id, Journals: reports})
 	}
-	if rev == 0 { // it is too old to name one
+	if rev == 0 { // an older member names no rev, so it gets all reports
 		rev = math.MaxInt64
 	}
 	w.askedAt, w.from, w.to = c.raw, 0, max(w.to, rev, c.store.Snapshot().Rev())
@@ -83,8 +83,8 @@ func (t *journalTable) allHave(member string, rev int64) bool {
 	return true
 }
 
-// tellWaiting sends the report of a journal, which had reported the rev before, to the members that may wait for it. All of them get a report
-// that says something else than that the journal has advanced.
+// tellWaiting sends the report of a journal to the members that may wait for its new revs, which are those above before. A report of a
+// problem, or of no progress, goes to all who wait: they must not count a disk that is no longer sure.
 func (c *Core) tellWaiting(r codec.JournalReport, before int64) {
 	hasAdvanced := before > 0 && r.Stored > before && r.Problem == ""
 	for _, id := range slices.Sorted(maps.Keys(c.disks.others)) {
