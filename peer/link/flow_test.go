@@ -61,8 +61,10 @@ func TestQueueLimits(t *testing.T) {
 }
 
 func TestFramesOfAllSizes(t *testing.T) {
+	// With the race detector on a busy machine, the largest frame can take longer than a link usually waits.
+	patient := func(c *Config) { c.Silence, c.WriteTimeout = testPatience, testPatience }
 	for _, secret := range []string{"", "s"} {
-		a, b := start(t, "A", withSecret(secret)), start(t, "B", withSecret(secret))
+		a, b := start(t, "A", withSecret(secret), patient), start(t, "B", withSecret(secret), patient)
 		a.connect(b)
 		for k, n := range []int{0, 1, 511, 512, 32 << 10, 1 << 20, wire.MaxPeerFrame} {
 			body := strings.Repeat("y", n)
