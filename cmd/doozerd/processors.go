@@ -15,8 +15,9 @@ const (
 	// this time, until there is a second processor.
 	useInterval = 50 * time.Millisecond
 
-	// noticedWork is the processor time after which a process that was not busy measures again.
-	noticedWork = 10 * time.Millisecond
+	// noticedWork is the processor time after which a process that was not busy measures again. The first
+	// measurement after a pause includes the pause, so it takes up to two to notice a load.
+	noticedWork = useInterval / 2
 
 	// highLoad is how much of one processor is used when it is no longer enough, and lowLoad when it is enough again
 	// for lowLoadFor.
@@ -32,14 +33,17 @@ func limitProcessors() {
 	}
 	runtime.GOMAXPROCS(1)
 	awaitWork := workAlarm(noticedWork)
+	use := processorUse{at: time.Now(), time: processorTime()}
 	for {
 		awaitWork()
-		use := processorUse{at: time.Now(), time: processorTime()}
-		if !use.isBusyNext() {
+		if !use.isBusy(time.Now(), processorTime()) {
 			continue
 		}
 		runtime.SetDefaultGOMAXPROCS()
-		for use.isBusyNext() {
+		for now := range time.Tick(useInterval) {
+			if !use.isBusy(now, processorTime()) {
+				break
+			}
 		}
 		runtime.GOMAXPROCS(1)
 	}
@@ -50,12 +54,6 @@ type processorUse struct {
 	at    time.Time     // of the last measurement
 	time  time.Duration // the processor time until then
 	until time.Time     // the process counts as busy until then
-}
-
-// isBusyNext measures the next interval.
-func (u *processorUse) isBusyNext() bool {
-	time.Sleep(useInterval)
-	return u.isBusy(time.Now(), processorTime())
 }
 
 // isBusy takes the next measurement.

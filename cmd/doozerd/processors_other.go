@@ -4,5 +4,5 @@ package main
 
 import "time"
 
-// workAlarm returns a function that does not block: on this system, an idle process measures its work, too.
-func workAlarm(time.Duration) (await func()) { return func() {} }
+// workAlarm returns a function that waits for useInterval: on this system, an idle process measures its work, too.
+func workAlarm(time.Duration) (await func()) { return func() { time.Sleep(useInterval) } }
