@@ -42,7 +42,7 @@ type receivedFrame struct {
 	from    link.Remote
 	cluster string       // for which it was decoded
 	to      *environment // of the node
-	codec.Received
+	codec.Decoder
 	handle event // passes the frame to a stage, and releases it
 }
 
@@ -68,14 +68,9 @@ func (f *receivedFrame) isStale() bool {
 	return f.cluster != codec.Unfounded && f.cluster != *f.to.cluster.Load()
 }
 
-// maxSpareMessages is the largest number of messages for which a receivedFrame keeps memory.
-const maxSpareMessages = 64
-
 func (f *receivedFrame) release() {
-	if clear(f.Messages); cap(f.Messages) > maxSpareMessages {
-		f.Messages = nil
-	}
-	f.Notes, f.to = nil, nil
+	f.Reset()
+	f.to = nil
 	receivedFrames.Put(f)
 }
 

@@ -176,16 +176,14 @@ func (r *router) outbox(id string) *outbox {
 
 // note sends one note.
 func (r *router) note(n codec.Note) {
-	cluster := *r.cluster.Load()
-	if n.Kind == codec.Assembling || n.Kind == codec.VotesOf {
-		cluster = codec.Unfounded
-	}
-	e, err := codec.NewEncoder(codec.Link{Cluster: cluster, From: n.From, To: n.To})
-	if err != nil || r.addrs[n.To] == "" {
+	b := r.outbox(n.To)
+	if b == nil {
 		return
 	}
-	if cluster != codec.Unfounded { // which may go to another cluster
-		e.SetLevelFrom(r.levelFrom)
+	e := b.encoder
+	e.SetLevelFrom(r.levelFrom)
+	if n.Kind == codec.Assembling || n.Kind == codec.VotesOf || r.outboxesOf == codec.Unfounded { // it may go to another cluster
+		e, _ = codec.NewEncoder(codec.Link{Cluster: codec.Unfounded, From: r.id, To: n.To}) // the ids are those of the outbox
 	}
 	body, err := e.AppendNote(r.body[:0], &n)
 	if err != nil {

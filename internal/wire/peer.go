@@ -116,17 +116,8 @@ func AppendPeerFrame(dst []byte, f *PeerFrame) ([]byte, error) {
 // and so are renewals: see [EncodedNotes].
 // The error wraps ErrCorrupt, ErrVersion or ErrLimit.
 func DecodePeerFrame(body []byte) (*PeerFrame, error) {
-	if len(body) > MaxPeerFrame {
-		return nil, fmt.Errorf("%w: %d bytes, more than %d", ErrLimit, len(body), MaxPeerFrame)
-	}
-	if len(body) < PeerOverhead {
-		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(body))
-	}
-	if binary.BigEndian.Uint32(body) != peerChecksum(body[checksumSize:]) {
-		return nil, fmt.Errorf("%w: wrong checksum", ErrCorrupt)
-	}
-	if v := body[checksumSize]; v != PeerVersion {
-		return nil, fmt.Errorf("%w: %d, not %d", ErrVersion, v, PeerVersion)
+	if err := checkPeerHead(body); err != nil {
+		return nil, err
 	}
 	if err := checkPeerLimits(body[PeerOverhead:]); err != nil {
 		return nil, err
@@ -136,6 +127,23 @@ func DecodePeerFrame(body []byte) (*PeerFrame, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return f, nil
+}
+
+// checkPeerHead checks the length, the checksum and the version of a body.
+func checkPeerHead(body []byte) error {
+	if len(body) > MaxPeerFrame {
+		return fmt.Errorf("%w: %d bytes, more than %d", ErrLimit, len(body), MaxPeerFrame)
+	}
+	if len(body) < PeerOverhead {
+		return fmt.Errorf("%w: %d bytes", ErrCorrupt, len(body))
+	}
+	if binary.BigEndian.Uint32(body) != peerChecksum(body[checksumSize:]) {
+		return fmt.Errorf("%w: wrong checksum", ErrCorrupt)
+	}
+	if v := body[checksumSize]; v != PeerVersion {
+		return fmt.Errorf("%w: %d, not %d", ErrVersion, v, PeerVersion)
+	}
+	return nil
 }
 
 func peerChecksum(b []byte) uint32 {

@@ -64,16 +64,6 @@ func EncodedNotes(body []byte) (notes []EncodedNote) {
 	return notes
 }
 
-// RenewalCount returns how many renewals the note has.
-func (n EncodedNote) RenewalCount() (count int) {
-	for f := range fieldsOf(n) {
-		if f.is(noteRenewals, protowire.BytesType) {
-			count++
-		}
-	}
-	return count
-}
-
 // Renewals returns the renewals of the note. They share no memory with it.
 func (n EncodedNote) Renewals() iter.Seq[PeerRenewal] {
 	return func(yield func(PeerRenewal) bool) {

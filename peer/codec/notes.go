@@ -24,7 +24,7 @@ func (e *Encoder) AppendNote(dst []byte, n *Note) (body []byte, err error) {
 	if err := checkNote(n); err != nil {
 		return dst, err
 	}
-	f := &wire.PeerFrame{Cluster: e.link.Cluster, From: e.link.From, To: e.link.To, Notes: []*wire.PeerNote{wireNote(n)}, LevelFrom: e.frame.LevelFrom}
+	f := &wire.PeerFrame{Cluster: e.link.Cluster, From: e.link.From, To: e.link.To, Notes: []*wire.PeerNote{e.note(n)}, LevelFrom: e.frame.LevelFrom}
 	return wire.AppendPeerFrame(dst, f)
 }
 
@@ -154,7 +154,7 @@ func foundingOK(f *Founding) bool {
 	return true
 }
 
-func wireNote(n *Note) *wire.PeerNote {
+func (e *Encoder) note(n *Note) *wire.PeerNote {
 	w := &wire.PeerNote{
 		Kind:      &wireNoteKinds[n.Kind],
 		Mutations: n.Mutations,
@@ -167,7 +167,8 @@ func wireNote(n *Note) *wire.PeerNote {
 		SyncRev:   optional(uint64(n.SyncRev)),
 	}
 	if len(n.Renewals) > 0 {
-		w.SetRenewals(encodeRenewals(n.Renewals))
+		e.renewals = appendRenewals(e.renewals[:0], n.Renewals)
+		w.SetRenewals(e.renewals)
 	}
 	for k := range n.Journals {
 		r := &n.Journals[k]
@@ -211,11 +212,7 @@ func optionalText(s string) *string {
 	return &s
 }
 
-// renewalBytes is about the size of an encoded renewal, without its session.
-const renewalBytes = 12
-
-func encodeRenewals(renewals []Renewal) []byte {
-	encoded := make([]byte, 0, len(renewals)*(renewalBytes+len(renewals[0].Session)))
+func appendRenewals(encoded []byte, renewals []Renewal) []byte {
 	for _, r := range renewals {
 		encoded = wire.PeerRenewal{Number: r.Number, Session: r.Session, Left: uint64(r.Left.Milliseconds()), Ended: r.Ended}.Append(encoded)
 	}
@@ -223,15 +220,16 @@ func encodeRenewals(renewals []Renewal) []byte {
 }
 
 // renewalsOf decodes the renewals of a note. It returns false if a number in them is out of range.
-func renewalsOf(n wire.EncodedNote) (renewals []Renewal, ok bool) {
-	renewals = slices.Grow(renewals, n.RenewalCount())
+func (d *Decoder) renewalsOf(n wire.EncodedNote) (renewals []Renewal, ok bool) {
+	before := len(d.renewals)
 	for r := range n.Renewals() {
 		if r.Left > math.MaxInt32 {
 			return nil, false
 		}
-		renewals = append(renewals, Renewal{r.Number, r.Session, time.Duration(r.Left) * time.Millisecond, r.Ended})
+		d.renewals = append(d.renewals, Renewal{r.Number, r.Session, time.Duration(r.Left) * time.Millisecond, r.Ended})
+		renewals = d.renewals[before:]
 	}
-	return renewals, true
+	return slices.Clip(renewals), true
 }
 
 func wirePart(p *Part) *wire.PeerPart {
@@ -289,22 +287,22 @@ func wireJournal(j *Journal) *wire.PeerJournal {
 }
 
 // takeNote decodes one note of a frame that came over link.
-func (r *Received) takeNote(w *wire.PeerNote, encoded wire.EncodedNote, link Link) {
+func (d *Decoder) takeNote(w *wire.PeerNote, encoded wire.EncodedNote, link Link) {
 	kind := NoteKind(indexOf(wireNoteKinds[:], w.GetKind()))
 	if w.Kind == nil || kind == 0 {
-		r.Unknown++
+		d.Unknown++
 		return
 	}
 	n, ok := noteOf(w, kind)
 	if ok && (kind == Renew || kind == Renewed) {
-		n.Renewals, ok = renewalsOf(encoded)
+		n.Renewals, ok = d.renewalsOf(encoded)
 	}
 	n.From, n.To = link.From, link.To
 	if !ok || checkNote(&n) != nil {
-		r.Impossible++
+		d.Impossible++
 		return
 	}
-	r.Notes = append(r.Notes, n)
+	d.Notes = append(d.Notes, n)
 }
 
 // noteOf decodes a note. It returns false if a number in it is out of range.

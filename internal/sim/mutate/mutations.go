@@ -88,7 +88,7 @@ var mutations = []mutation{
 	one("processes that are too old learn nothing more", in("internal/node", "Core.isTooOld", always(1))),
 	one("frames tell where the level begins", in("internal/node", "Core.LearnLevel", skip(1))),
 	one("all files of a transaction appear at the same moment", in("store", "Snapshot.transact", instead(7, "$; if i+1 < len(versions) { v.snapshot.root = s.root }"))),
-	one("a damaged frame is refused", in("internal/wire", "DecodePeerFrame", never(3))),
+	one("a damaged frame is refused", in("internal/wire", "checkPeerHead", never(3))),
 	one("a write fails if the file is newer than its guard", in("store", "edit.checkGuard", never(1))),
 	one("a watch misses nothing", in("store", "waits.take", instead(3, "if v.snapshot.rev%16 != 0 { $ }"))),
 	one("revs continue beyond all that were lost in an escape", in("store", "NextLeap", returns(3, "rev + 1"))),
