@@ -424,6 +424,7 @@ func (s *running) flush() {
 	for _, note := range o.Notes {
 		s.router.note(note)
 	}
+	s.core.sessions.Sent()
 	s.queue.release(o.answered)
 	if s.former == nil && !s.core.regroup.stopped { // between two clusters, this node keeps writes for the next one
 		s.canWrite.Store(s.core.Writable() || s.core.waitsForMajority())

@@ -18,7 +18,10 @@ func (k *Keeper) Renew(id string, done func(time.Duration, error)) { k.RenewAll(
 
 // RenewAll is Renew for the sessions of one request. It calls done once for each.
 func (k *Keeper) RenewAll(ids []string, done func(time.Duration, error)) {
-	at := k.config.Clock()
+	var at time.Duration
+	if id, _ := k.keeper(); id == k.config.ID { // the clock costs a system call
+		at = k.config.Clock()
+	}
 	for _, id := range ids {
 		if k.renewals.count >= MaxRenewals {
 			done(0, errWaiting)
@@ -28,7 +31,8 @@ func (k *Keeper) RenewAll(ids []string, done func(time.Duration, error)) {
 	}
 }
 
-// ask sends a waiting request to the voter in charge, which may be this node. The request has arrived before at, by Config.Clock.
+// ask sends a waiting request to the voter in charge, which may be this node. In that case, at must be a time after the
+// request has arrived, by Config.Clock.
 func (k *Keeper) ask(number uint64, at time.Duration) {
 	r := k.renewals.find(number)
 	r.sentAt = k.now

@@ -2,7 +2,6 @@ package session
 
 import (
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -62,17 +61,20 @@ type Keeper struct {
 	taking   bool            // this node has proposed to be in charge
 	last     keeperActivity
 	limit    limit
+	sent     []codec.Renewal // of the notes of the last Flush
 
-	file              keeperFile
+	files             keeperFiles
 	nextAsk, nextScan time.Duration
 	lessor            *lessor // nil unless this node is in charge
 	changedUpTo       int64   // the last rev that Changed got
 }
 
-// A keeperFile is the file that names the voter in charge. Each renewal needs it, so it is read once for each rev of the tree.
-type keeperFile struct {
-	id        string
-	rev, asOf int64
+// keeperFiles are the files that each renewal needs. They are read once for each rev of the tree.
+type keeperFiles struct {
+	asOf      int64
+	id        string // of the voter in charge
+	rev       int64  // of the file that names it
+	suspended bool
 }
 
 // keeperActivity is what this node knew of the voter in charge at the last scan.
@@ -96,7 +98,7 @@ type lessor struct {
 	probing    bool          // a barrier is under way
 	waiting    []request     // for a contact
 
-	answers map[string][]codec.Renewal // to be sent, by member
+	answers []answer // to be sent
 }
 
 // A request is a request to renew a session, which a member has passed on.
@@ -129,11 +131,16 @@ func isSuspended(s *store.Snapshot) bool {
 
 // keeper returns the id of the voter in charge and the rev of its file. The id is "" if nobody is.
 func (k *Keeper) keeper() (id string, rev int64) {
-	if tree := k.config.Store.Snapshot(); tree.Rev() != k.file.asOf {
+	f := k.currentFiles()
+	return f.id, f.rev
+}
+
+func (k *Keeper) currentFiles() *keeperFiles {
+	if tree := k.config.Store.Snapshot(); tree.Rev() != k.files.asOf {
 		body, rev, _ := tree.Get(store.KeeperPath) // a directory has no body
-		k.file = keeperFile{string(body), rev, tree.Rev()}
+		k.files = keeperFiles{tree.Rev(), string(body), rev, isSuspended(tree)}
 	}
-	return k.file.id, k.file.rev
+	return &k.files
 }
 
 // inCharge returns what this node knows as the voter in charge, or nil if it is not.
@@ -142,7 +149,7 @@ func (k *Keeper) inCharge() *lessor {
 	case id != k.config.ID:
 		k.lessor = nil
 	case k.lessor == nil || k.lessor.rev != rev:
-		k.lessor = &lessor{rev: rev, sessions: map[string]*lease{}, answers: map[string][]codec.Renewal{}}
+		k.lessor = &lessor{rev: rev, sessions: map[string]*lease{}}
 	}
 	return k.lessor
 }
@@ -152,9 +159,6 @@ func (k *Keeper) Take(n *codec.Note) bool {
 	switch n.Kind {
 	case codec.Renew:
 		at := k.config.Clock()
-		if c := k.inCharge(); c != nil && len(n.Renewals) > 0 {
-			c.answers[n.From] = slices.Grow(c.answers[n.From], len(n.Renewals))
-		}
 		for _, r := range n.Renewals {
 			k.serve(request{n.From, r, at})
 		}
@@ -188,7 +192,7 @@ func (k *Keeper) renew(c *lessor, r request) {
 		c.waiting = append(c.waiting, r)
 		k.probe(c)
 		return
-	case e == nil || e.file.Marked || isSuspended(tree):
+	case e == nil || e.file.Marked || k.currentFiles().suspended:
 		k.reply(c, r, codec.Renewal{Ended: true})
 		return
 	}
@@ -268,36 +272,13 @@ func (k *Keeper) Pulsed(at time.Duration) {
 }
 
 // reply answers r.
-func (k *Keeper) reply(c *lessor, r request, answer codec.Renewal) {
-	answer.Number = r.Number
+func (k *Keeper) reply(c *lessor, r request, a codec.Renewal) {
+	a.Number = r.Number
 	if r.from == k.config.ID {
-		k.answered(answer)
+		k.answered(a)
 		return
 	}
-	c.answers[r.from] = append(c.answers[r.from], answer)
-}
-
-// Flush sends what has to be sent to other members. Call it at the end of each turn of the loop.
-func (k *Keeper) Flush() {
-	if len(k.requests) > 0 && k.now >= k.sendAt {
-		k.sendAt = k.now + sendInterval
-		if id, _ := k.keeper(); id != "" && id != k.config.ID {
-			k.send(codec.Renew, id, k.requests)
-		}
-		k.requests = make([]codec.Renewal, 0, len(k.requests)) // the next turn gets about as many
-	}
-	if c := k.lessor; c != nil && len(c.answers) > 0 {
-		for _, to := range sortedKeys(c.answers) {
-			k.send(codec.Renewed, to, c.answers[to])
-		}
-		clear(c.answers)
-	}
-}
-
-func (k *Keeper) send(kind codec.NoteKind, to string, renewals []codec.Renewal) {
-	for part := range slices.Chunk(renewals, codec.MaxRenewals) {
-		k.config.Send(codec.Note{Kind: kind, To: to, Renewals: part})
-	}
+	c.answers = append(c.answers, answer{r.from, a})
 }
 
 // Tick sets the time, by a clock that stands still while the process is stopped.
@@ -381,5 +362,3 @@ func (k *Keeper) noteActivity(voters []string) {
 		k.last.unheard = k.now
 	}
 }
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -65,6 +65,20 @@ func (k *Keeper) HasOnlyShort(tree *store.Snapshot) bool {
 	return ttl == sessionfile.DefaultTTL && !hasLong(tree)
 }
 
+// hasLongLease is hasLong for the current tree. The leases tell it faster than the files, if this node has them.
+func (k *Keeper) hasLongLease(tree *store.Snapshot) bool {
+	c := k.lessor
+	if c == nil || !k.hasAllLeases(c, tree) {
+		return hasLong(tree)
+	}
+	for _, e := range c.sessions {
+		if e.file.TTL > sessionfile.DefaultTTL {
+			return true
+		}
+	}
+	return false
+}
+
 func hasLong(tree *store.Snapshot) bool {
 	for f := range tree.All(sessionGlob) {
 		if sessionfile.Parse(f.Body).TTL > sessionfile.DefaultTTL {
@@ -144,7 +158,7 @@ func (k *Keeper) setLimit(tree *store.Snapshot, voters []string) {
 		k.limit.quietSince = max(k.now, 1)
 	case k.now-k.limit.quietSince >= limitPause:
 		k.limit.quietSince = k.now
-		if !hasLong(tree) {
+		if !k.hasLongLease(tree) {
 			k.requestLimit(sessionfile.DefaultTTL, rev)
 		}
 	}

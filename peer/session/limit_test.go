@@ -102,6 +102,7 @@ func TestWhenThereIsALimit(t *testing.T) {
 		{"the limit is that of a lost cluster", true, func(c *cluster) { c.set(sessionfile.LimitPath, "1m0s LOST") }},
 		{"somebody has written nonsense", true, func(c *cluster) { c.set(sessionfile.LimitPath, "10s") }},
 		{"a session is long", false, func(c *cluster) { c.set(store.SessionDir+"S", "ttl 11s\n") }},
+		{"a session is short", true, func(c *cluster) { c.set(store.SessionDir+"S", "ttl 10s\n") }},
 		{"a member does not support it", false, func(c *cluster) { c.limits = false }},
 		{"the node is alone", false, func(c *cluster) { c.heard = []string{"A"} }},
 		{"no majority is heard", false, func(c *cluster) { c.heard = nil }},
