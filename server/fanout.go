@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	// maxFanOutWorkers limits the goroutines that write events to watching clients.
+	// maxFanOutWorkers limits the goroutines that write to many clients.
 	maxFanOutWorkers = 4
 
 	// fanOutShare is for how many connections there is one of them.
 	fanOutShare = 64
 )
 
-// A fanOut writes an event to many connections on few goroutines. A goroutine for each connection
-// would cost as much as the write itself. So these must not wait for any client: what a connection
-// does not take at once is left to a job of its own.
+// A fanOut writes to many connections on few goroutines: an event, or the answers to renewals. A
+// goroutine for each connection would cost as much as the write itself. So these must not wait for
+// any client: what a connection does not take at once is left to a job of its own.
 type fanOut struct {
 	mu      sync.Mutex
 	due     []*conn // their role of writing belongs to the workers
@@ -24,14 +24,18 @@ type fanOut struct {
 
 // enqueueEvents queues responses for a watch with tag t. The caller holds c.mu.
 func (c *conn) enqueueEvents(t tag, responses ...response) {
-	fansOut := !c.outbox.hasWriter && c.tryWriter != nil
-	if fansOut {
-		c.outbox.hasWriter = true // so that enqueue starts no job
-		c.srv.fanOut.add(c)
-	}
+	c.shareWriter()
 	for _, r := range responses {
 		r.tag = t
 		c.enqueue(r)
+	}
+}
+
+// shareWriter gives the role of writing to the workers of the fan-out, if it is free. The caller holds c.mu, and queues a response.
+func (c *conn) shareWriter() {
+	if !c.outbox.hasWriter && c.tryWriter != nil {
+		c.outbox.hasWriter = true // so that enqueue starts no job
+		c.srv.fanOut.add(c)
 	}
 }
 

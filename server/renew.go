@@ -38,10 +38,7 @@ func validMoreSessions(_ *conn, r *request) responseError {
 // room for renewals.
 func renewSessions(c *conn, r *request) error {
 	count := len(r.sessions)
-	all := &renewal{conn: c, response: response{tag: r.tag, fields: hasTTL, ttl: sessionfile.MaxTTL}, waiting: count}
-	if count > 1 {
-		all.response.fields, all.response.length = hasTTL|hasLen, int32(count)
-	}
+	all := &renewal{conn: c, tag: r.tag, count: count, ttl: sessionfile.MaxTTL, waiting: count}
 	return c.askKeeper(func(node SessionNode) {
 		c.mu.Lock()
 		c.writes += count - 1
@@ -58,24 +55,37 @@ func renewSessions(c *conn, r *request) error {
 
 // A renewal is a RENEW in progress. Its response has the shortest ttl of its sessions, or the first error. conn.mu guards its fields.
 type renewal struct {
-	conn     *conn
-	response response
-	err      error
-	waiting  int // sessions without an answer
+	conn    *conn
+	tag     tag
+	count   int // of the sessions
+	ttl     time.Duration
+	err     error
+	waiting int // sessions without an answer
 }
 
 // done takes the answer for one session. The node's loop may call it.
 func (r *renewal) done(ttl time.Duration, err error) {
 	c := r.conn
 	c.mu.Lock()
-	r.response.ttl, r.err = min(r.response.ttl, ttl), cmp.Or(r.err, err)
+	r.ttl, r.err = min(r.ttl, ttl), cmp.Or(r.err, err)
 	r.waiting--
 	isLast := r.waiting == 0
-	if !isLast {
-		c.releaseWrite()
+	if isLast && r.err != nil {
+		c.mu.Unlock()
+		c.finishSession(response{tag: r.tag}, r.err)
+		return
+	}
+	c.releaseWrite()
+	if isLast {
+		c.shareWriter() // many clients get their answers now
+		c.enqueue(r.response())
 	}
 	c.mu.Unlock()
-	if isLast {
-		c.finishSession(r.response, r.err)
+}
+
+func (r *renewal) response() response {
+	if r.count == 1 {
+		return response{tag: r.tag, fields: hasTTL, ttl: r.ttl}
 	}
+	return response{tag: r.tag, fields: hasTTL | hasLen, ttl: r.ttl, length: int32(r.count)}
 }

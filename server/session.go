@@ -51,12 +51,20 @@ func validSession(_ *conn, r *request) responseError {
 // isSessionID reports whether id is short enough, and can be the name of a file in /ctl.
 func isSessionID(id string) bool {
 	for _, c := range []byte(id) {
-		if isGood := 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || c == '.' || c == '-'; !isGood {
+		if !isInSessionID[c] {
 			return false
 		}
 	}
 	return id != "" && len(id) <= maxSessionID
 }
+
+// isInSessionID has the bytes that an id may have. Ids are random, so the processor would guess wrong about comparisons.
+var isInSessionID = func() (is [256]bool) {
+	for _, c := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-" {
+		is[c] = true
+	}
+	return is
+}()
 
 func validOpening(_ *conn, r *request) responseError {
 	switch {
@@ -93,10 +101,14 @@ func markSession(c *conn, r *request) error {
 
 // askKeeper counts a request about a session as a write in progress, and calls ask.
 func (c *conn) askKeeper(ask func(SessionNode)) error {
-	return c.submit(tag{}, func() error {
+	propose := func() error {
 		ask(c.node.(SessionNode))
 		return nil
-	})
+	}
+	if c.flush(); c.mayContinue(c.reserveWrite) { // only the wait for room ends when the client disconnects
+		return propose()
+	}
+	return c.submit(tag{}, propose)
 }
 
 // finishSession answers such a request.

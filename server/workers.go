@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// maxIdleWorkers limits the goroutines that wait for a job. The answers to the renewals of many clients need some dozens at one moment.
+// maxIdleWorkers limits the goroutines that wait for a job. Over TLS, the answers to the renewals of many clients need some dozens.
 const maxIdleWorkers = 64
 
 // A workerPool runs each job on its own goroutine, at once. A goroutine that has finished its job
