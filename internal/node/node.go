@@ -196,7 +196,7 @@ func (n *Node) loop() {
 			n.takeSessionRequests(n.serveSessionRequest)
 		case r := <-n.urgentRenewals():
 			n.tick()
-			n.pace.woken(n.now)
+			n.pace.taken(n.now, 1)
 			n.renew(r)
 		case <-next.C:
 			n.tick()
@@ -214,8 +214,8 @@ func (n *Node) nextTick() time.Duration {
 	if n.groupDelay > 0 {
 		next = min(next, n.groupDelay)
 	}
-	if pause := n.pace.pause(n.now); pause > 0 {
-		next = min(next, pause)
+	if n.pace.hasMany() {
+		next = min(next, renewalDelay)
 	}
 	return next
 }

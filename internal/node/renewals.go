@@ -1,9 +1,17 @@
 package node
 
-import "time"
+import (
+	"time"
 
-// renewalInterval is how long renewals of sessions may wait for the loop while they arrive in quick succession.
-const renewalInterval = 50 * time.Millisecond
+	"github.com/ha/doozerd/internal/sessionfile"
+)
+
+// If more than manyRenewals requests to renew sessions arrive within renewalPeriod, each may wait for the loop for renewalDelay.
+const (
+	manyRenewals  = 20
+	renewalPeriod = time.Second
+	renewalDelay  = DefaultFillDelay // the time between the heartbeats of idle members
+)
 
 // A renewal is a request to renew sessions, on its way to the loop.
 type renewal struct {
@@ -17,29 +25,24 @@ func (r renewal) fail(err error) {
 	}
 }
 
-// A renewalPace lets the renewals of many clients share a turn of the loop. Clients renew at common moments, and their requests arrive one by
-// one. The first two wake the loop. Later ones wait for its next turn, which comes at the end of the interval at the latest. Only the loop may
-// use a renewalPace.
+// A renewalPace decides whether renewals wake the loop. While there are few, each does. While there are many, they wait for a turn that the
+// loop makes anyway, which is that of a heartbeat if the node is idle. The notes about them then share a packet with the heartbeat, and so do
+// the answers. Only the loop may use a renewalPace.
 type renewalPace struct {
-	until  time.Duration // the end of the interval
-	paused bool          // until then, renewals do not wake the loop
+	until         time.Duration // the end of the current period
+	count, before int           // requests in this period, and in the one before
 }
 
-// woken is called when a renewal has woken the loop.
-func (p *renewalPace) woken(now time.Duration) {
-	p.paused = now < p.until
-	if !p.paused {
-		p.until = now + renewalInterval
+// taken is called in each turn, with the number of requests that the loop has taken.
+func (p *renewalPace) taken(now time.Duration, requests int) {
+	if now >= p.until {
+		*p = renewalPace{until: now + renewalPeriod, before: p.count}
 	}
+	p.count += requests
 }
 
-// pause returns for how long renewals do not wake the loop, or 0.
-func (p *renewalPace) pause(now time.Duration) time.Duration {
-	if !p.paused {
-		return 0
-	}
-	return max(p.until-now, 0)
-}
+// hasMany reports whether renewals wait for the next turn.
+func (p *renewalPace) hasMany() bool { return max(p.count, p.before) > manyRenewals }
 
 // RenewSession renews a session, see [session.Keeper.Renew].
 func (n *Node) RenewSession(id string, done func(ttl time.Duration, err error)) {
@@ -49,23 +52,30 @@ func (n *Node) RenewSession(id string, done func(ttl time.Duration, err error)) 
 // RenewSessions is RenewSession for several sessions. It calls done once for each, in any order. The caller must not modify ids afterwards.
 func (n *Node) RenewSessions(ids []string, done func(ttl time.Duration, err error)) {
 	r := renewal{ids, done}
+	isFull := len(ids) >= sessionfile.MaxRenewed // the client has more, and may have to wait for this answer
+	if (isFull || !n.queueRenewal(r)) && !n.runOnLoop(func() { n.renew(r) }) {
+		r.fail(ErrClosed)
+	}
+}
+
+// queueRenewal lets r wait for the loop. It returns false if there is no room.
+func (n *Node) queueRenewal(r renewal) bool {
 	select {
 	case n.renewals <- r:
 	default:
-		if !n.runOnLoop(func() { n.renew(r) }) { // that turn also makes room
-			r.fail(ErrClosed)
-		}
+		return false
 	}
 	select {
 	case <-n.closing: // the loop may have emptied the channel for the last time
 		n.failRenewals()
 	default:
 	}
+	return true
 }
 
 // urgentRenewals returns the channel of the renewals if they may wake the loop, or else nil.
 func (n *Node) urgentRenewals() <-chan renewal {
-	if n.pace.pause(n.now) > 0 {
+	if n.pace.hasMany() {
 		return nil
 	}
 	return n.renewals
@@ -73,7 +83,9 @@ func (n *Node) urgentRenewals() <-chan renewal {
 
 // takeRenewals serves the renewals that wait.
 func (n *Node) takeRenewals() {
-	for range len(n.renewals) {
+	waiting := len(n.renewals)
+	n.pace.taken(n.now, waiting)
+	for range waiting {
 		select {
 		case r := <-n.renewals:
 			n.renew(r)
