@@ -33,7 +33,7 @@ func (c *conn) enqueueEvents(t tag, responses ...response) {
 
 // shareWriter gives the role of writing to the workers of the fan-out, if it is free. The caller holds c.mu, and queues a response.
 func (c *conn) shareWriter() {
-	if !c.outbox.hasWriter && c.tryWriter != nil {
+	if !c.closed && !c.outbox.hasWriter && c.tryWriter != nil {
 		c.outbox.hasWriter = true // so that enqueue starts no job
 		c.srv.fanOut.add(c)
 	}

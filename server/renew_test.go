@@ -81,3 +81,17 @@ func TestIDsOfSessionsAreNamesOfFiles(t *testing.T) {
 		assert.Equal(t, b != '/' && store.CheckPath(store.SessionDir+id) == nil, isSessionID(id), id)
 	}
 }
+
+// The server waits for the goroutines of a connection when it ends, and for all others when it closes. It must not start one afterwards.
+func TestLateRenewalStartsNoWriter(t *testing.T) {
+	asked := make(chan func(time.Duration, error), 1)
+	rig := newRig(t, func(c *Config) { c.Node = slowRenewer{c.Node.(*fakeNode), asked} })
+	c := rig.dial()
+	c.send(renewing("S", ""))
+	done := <-asked
+	c.hangUp()
+	f := &rig.srv.fanOut
+	f.workers = maxFanOutWorkers // so that none takes the connection from the list
+	done(9*time.Second, nil)
+	assert.Equal(t, 0, len(f.due))
+}

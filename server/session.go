@@ -105,7 +105,7 @@ func (c *conn) askKeeper(ask func(SessionNode)) error {
 		ask(c.node.(SessionNode))
 		return nil
 	}
-	if c.flush(); c.mayContinue(c.reserveWrite) { // only the wait for room ends when the client disconnects
+	if c.flush(); c.mayContinue(c.reserveWrite) { // there is room, so nothing needs to watch for a disconnect
 		return propose()
 	}
 	return c.submit(tag{}, propose)

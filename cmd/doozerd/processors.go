@@ -16,7 +16,8 @@ const (
 	useInterval = 50 * time.Millisecond
 
 	// noticedWork is the processor time after which a process that was not busy measures again. The first
-	// measurement after a pause includes the pause, so it takes up to two to notice a load.
+	// measurement after a pause includes the pause, so it takes up to two to notice a load. Time in system
+	// calls does not count: a load of many small requests is noticed after about a tenth of a second.
 	noticedWork = useInterval / 2
 
 	// highLoad is how much of one processor is used when it is no longer enough, and lowLoad when it is enough again

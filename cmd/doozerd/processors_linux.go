@@ -14,8 +14,10 @@ func workAlarm(work time.Duration) (await func()) {
 	alarm := make(chan os.Signal, 1)
 	signal.Notify(alarm, unix.SIGVTALRM)
 	return func() {
-		if _, err := unix.Setitimer(unix.ItimerVirtual, unix.MakeItimerval(0, work)); err == nil {
-			<-alarm
+		if _, err := unix.Setitimer(unix.ItimerVirtual, unix.MakeItimerval(0, work)); err != nil { // a sandbox may forbid it
+			time.Sleep(useInterval)
+			return
 		}
+		<-alarm
 	}
 }

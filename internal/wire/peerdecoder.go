@@ -40,7 +40,7 @@ func (d *PeerDecoder) Decode(body []byte) (*PeerFrame, error) {
 	return DecodePeerFrame(body)
 }
 
-// decodeFrame returns false unless b is a well-formed frame with all its ids and one heartbeat.
+// decodeFrame returns false unless b is a well-formed frame with all its ids and one message, which has only the fields of a heartbeat.
 func (d *PeerDecoder) decodeFrame(b []byte) bool {
 	f := &d.frame
 	if !cutID(&b, frameCluster, &f.Cluster) || !cutID(&b, frameFrom, &f.From) || !cutID(&b, frameTo, &f.To) {

@@ -18,7 +18,7 @@ func (k *Keeper) Renew(id string, done func(time.Duration, error)) { k.RenewAll(
 
 // RenewAll is Renew for the sessions of one request. It calls done once for each.
 func (k *Keeper) RenewAll(ids []string, done func(time.Duration, error)) {
-	var at time.Duration
+	var at time.Duration // only the voter in charge needs it, and no other one takes over during this call
 	if id, _ := k.keeper(); id == k.config.ID { // the clock costs a system call
 		at = k.config.Clock()
 	}
