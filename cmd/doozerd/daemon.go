@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -154,13 +155,17 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 	if err != nil {
 		return err
 	}
-	view, err := d.newView(node, port, times)
-	if err != nil {
-		return err
+	pages := http.NotFoundHandler()
+	if d.pages != nil { // a view takes samples and keeps former trees, also if nobody can see them
+		view, err := d.newView(node, port, times)
+		if err != nil {
+			return err
+		}
+		defer view.Close()
+		pages = view
 	}
-	defer view.Close()
 	d.limits.warnOfFewFiles(d.log, d.maxConns)
-	return d.serveUntilEnd(ctx, node, port, view)
+	return d.serveUntilEnd(ctx, node, port, pages)
 }
 
 func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
@@ -286,7 +291,7 @@ func (d *daemon) host() string {
 // serveUntilEnd serves until ctx ends or something fails. The client port also serves other members, so it opens first.
 // Clients and browsers are served when the node has joined. At the end, the node hands over to the other members. Then
 // the client port closes, after the responses that it can still send.
-func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *server.Server, view *web.View) error {
+func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *server.Server, view http.Handler) error {
 	failed := make(chan error, 1)
 	go func() { failed <- port.Serve(d.clients) }()
 	err := d.awaitJoined(ctx, node)
