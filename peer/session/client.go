@@ -18,8 +18,9 @@ func (k *Keeper) Renew(id string, done func(time.Duration, error)) { k.RenewAll(
 
 // RenewAll is Renew for the sessions of one request. It calls done once for each.
 func (k *Keeper) RenewAll(ids []string, done func(time.Duration, error)) {
-	var at time.Duration // only the voter in charge needs it, and no other one takes over during this call
-	if id, _ := k.keeper(); id == k.config.ID { // the clock costs a system call
+	// The clock costs a system call. Only the voter in charge needs it, and that voter does not change during this call.
+	var at time.Duration
+	if id, _ := k.keeper(); id == k.config.ID {
 		at = k.config.Clock()
 	}
 	for _, id := range ids {
