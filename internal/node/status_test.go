@@ -372,10 +372,11 @@ func TestMajorityLostDuringVoterChange(t *testing.T) {
 	r.kill("A")
 	r.join("D", "10.0.0.1:1", "B")
 	c, d := r.cores["C"], r.cores["D"]
-	r.until("D is a voter", 10*time.Second, d.Writable)
-	assert.T(t, slices.Contains(d.Status().Trouble, "the voters are changing: do not stop another one before that is done"), d.Status().Trouble)
+	r.until("the change has begun", 10*time.Second, func() bool { return slices.Contains(c.engine.Voters(), "D") })
+	assert.T(t, slices.Contains(c.Status().Trouble, "the voters are changing: do not stop another one before that is done"), c.Status().Trouble)
 	r.cut["B"] = true // everything that it has sent is lost
 	r.kill("B")
+	r.until("D is a voter", 10*time.Second, d.Writable)
 	r.run(2 * leastSilence)
 	for _, core := range []*Core{c, d} {
 		s := core.Status()
