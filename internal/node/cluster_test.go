@@ -245,6 +245,26 @@ func TestFounderEndsWithoutMajorityOfFounders(t *testing.T) {
 	assert.Equal(t, ErrUnfounded, n.Close())
 }
 
+// This node had met the processes that took the place of two founders before it learned the decision. Links tell of a process only once.
+func TestFounderEndsIfOthersWereReplacedBeforeDecision(t *testing.T) {
+	for _, row := range []struct {
+		second, third string // the processes that this node has met
+		want          error
+	}{{"B2", "C2", ErrUnfounded}, {"B", "C2", nil}} {
+		listeners, addrs := listen(t, 3)
+		n := startAt(t, listeners[0], addrs, io.Discard)
+		ends := make(chan error, 1)
+		n.runOnLoop(func() {
+			n.noteMet(addrs[1], row.second)
+			n.noteMet(addrs[2], row.third)
+			n.stage, n.err = foundCluster(n.environment, codec.Founding{Cluster: "NEW", Voters: []codec.Voter{{ID: n.ID(), Addr: addrs[0]}, {ID: "B", Addr: addrs[1]}, {ID: "C", Addr: addrs[2]}}, Slots: 3})
+			n.changeStage()
+			ends <- n.err
+		})
+		assert.Equal(t, row.want, <-ends, row)
+	}
+}
+
 // The others never learned that the cluster was founded.
 func TestFounderEndsIfOthersJoinedAnotherCluster(t *testing.T) {
 	listeners, addrs := listen(t, 3)

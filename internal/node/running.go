@@ -120,6 +120,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	}
 	for addr, id := range e.dialled {
 		c.Met(addr, id)
+		s.checkFounder(addr, id)
 	}
 	c.Tick(now)
 	s.link()
@@ -226,6 +227,15 @@ func (s *running) unreachable(addr string, err error) {
 	}
 }
 
+// checkFounder records whether process id, which is at addr, is the founder that was there.
+func (s *running) checkFounder(addr, id string) {
+	if f := s.core.members.Founding(); f != nil && slices.Contains(f.Voters, codec.Voter{ID: id, Addr: addr}) {
+		delete(s.endedAddrs, addr) // this node may have met its predecessor first
+		return
+	}
+	s.founderEnded(addr)
+}
+
 // founderEnded records that a founder of the cluster, if there was one at addr, has ended before the cluster was founded.
 // Without a majority of the founders nothing can be decided, so this node ends, too. Otherwise the restarted founders
 // would wait for this node, and this node for their predecessors.
@@ -255,10 +265,10 @@ func (s *running) met(addr string, other link.Remote) {
 	s.tellLevel(other.ID)
 	s.loseSeedsAt(addr, other.ID)
 	ours := other.Cluster == "" || other.Cluster == s.core.Cluster()
-	if f := s.core.members.Founding(); f != nil && (!ours || !slices.Contains(f.Voters, codec.Voter{ID: other.ID, Addr: addr})) {
+	if ours {
+		s.checkFounder(addr, other.ID)
+	} else {
 		s.founderEnded(addr)
-	}
-	if !ours {
 		s.core.metElsewhere(addr, other.ID)
 	}
 	if ours || s.core.seesOtherCluster() {
