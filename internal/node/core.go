@@ -249,7 +249,11 @@ func (c *Core) apply(d consensus.Decision) {
 	}
 	c.mutations = emptied(c.mutations)
 	wasVoter := c.engine.Writable()
-	c.engine.Applied(d.Instance, c.members.Refresh())
+	voters := c.members.Refresh()
+	c.engine.Applied(d.Instance, voters)
+	if voters != nil {
+		c.rememberAddrs()
+	}
 	if now := c.engine.Writable(); now != wasVoter {
 		c.members.Promoted(d.Instance+c.engine.Window()-1, now)
 		c.pulse.at = c.now

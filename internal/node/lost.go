@@ -139,9 +139,10 @@ func (c *Core) hasMajority() bool {
 	return c.members.MajorityConnected()
 }
 
-// rememberVoters keeps the addresses of the voters. After a change of the voters, those from before still decide for a while, and may
-// not be registered any more. It keeps those of the other members, too: one may become a voter, and lose its registration, before the next look. It also notes which members are registered by now: from then on, the data says whether they still are.
-func (c *Core) rememberVoters() {
+// rememberAddrs keeps the addresses of the members and of all voters that still decide. After a change of the voters, those from before
+// decide for a while, and may not be registered any more. It is called after each change of the members, because the next decision may
+// delete a registration.
+func (c *Core) rememberAddrs() {
 	addrs := map[string]string{}
 	for voters := range c.engine.Deciding() {
 		for _, id := range voters {
@@ -150,11 +151,17 @@ func (c *Core) rememberVoters() {
 	}
 	for _, m := range c.members.Hosts() {
 		addrs[m.ID] = m.Addr
+	}
+	c.regroup.addrs = addrs
+}
+
+// noteRegistered notes which contacts are registered by now. From then on, the data says whether they still are.
+func (c *Core) noteRegistered() {
+	for _, m := range c.members.Hosts() {
 		if k := c.regroup.contacts[m.Addr]; k != nil && k.id == m.ID {
 			k.unregistered = false
 		}
 	}
-	c.regroup.addrs = addrs
 }
 
 // addrOf returns the address of a member, or of a voter that was one, or "".

@@ -58,7 +58,8 @@ func (c *Core) tickRegrouping() {
 		return
 	}
 	r.lookAt = c.now + c.config.FillDelay/4
-	c.rememberVoters()
+	c.rememberAddrs()
+	c.noteRegistered()
 	wasAlone := r.alone
 	r.alone = r.stopped || !c.hasMajority()
 	switch {

@@ -60,6 +60,23 @@ func TestFormerVoterCountsAsEnded(t *testing.T) {
 	r.until("A needs C or B", 5*time.Second, r.cores["A"].isLost)
 }
 
+// A process gets a slot, and loses its registration in the next turn. It is a voter for the instances in between. Without its address, the
+// others could never find that it has ended.
+func TestAddressOfBriefVoterIsKnown(t *testing.T) {
+	const addr = "10.0.0.9:1"
+	r := founded(t, 3, 3)
+	a := r.cores["A"]
+	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
+	submit(setting(nodePath("X", addrFile), addr))
+	submit(setting(slotPath(3), "X"))
+	r.turn()
+	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
+	a.regroup.lookAt = a.now + time.Second
+	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
+	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+	assert.Equal(t, addr, a.addrOf("X"))
+}
+
 // A member that has joined lately may not know where the former voters were. It stops when a survivor that has stopped asks for its votes.
 func TestMembersStopTogether(t *testing.T) {
 	r := founded(t, 3, 3)
