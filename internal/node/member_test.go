@@ -384,6 +384,23 @@ func TestVoterWithoutMajorityEvictsNobody(t *testing.T) {
 	}
 }
 
+// The last answers of two voters came at different times. So for a moment, only one of them has been silent for the whole timeout.
+func TestVoterThatLostItsMajorityAMomentAgoEvictsNobody(t *testing.T) {
+	r := founded(t, 3, 3)
+	c := r.cores["C"]
+	r.apart["A C"] = true
+	r.run(rigTimeout / 4)
+	r.cut["C"] = true
+	r.overhear = func(from string, o Output) {
+		for _, m := range asks(o) {
+			if from == "C" {
+				assert.Equal(t, appliedPath("C"), m.Path)
+			}
+		}
+	}
+	r.run(rigTimeout, func() { c.Take(codec.Note{Kind: codec.Report, From: "B", To: "C", Silent: []string{"A", "C"}}) })
+}
+
 // After all voters have lost each other, they come back one after the other. One that comes back a moment later
 // than a majority must not be evicted for the time in which nobody heard anybody. One that stays away must be.
 func TestEvictionWaitsAfterMajorityReturns(t *testing.T) {

@@ -109,8 +109,9 @@ func (c *Controller) forgetFormer(v *view) {
 // evict removes a voter that a majority reports as silent: first from its slot, then from /ctl/node.
 //
 // A voter that hears no majority evicts nobody. Its proposal would be decided much later, when the silent voter
-// may be back. After it hears a majority again, it waits for one more timeout, because the other voters may come
-// back a moment later than it did.
+// may be back. Voters that were cut off together reach the timeout at different moments, so the majority must have
+// answered within half of it. After a voter hears a majority again, it waits for one more timeout, because the other
+// voters may come back a moment later than it did.
 func (c *Controller) evict(v *view) {
 	if !v.voter {
 		clear(c.silence.reports)
@@ -120,7 +121,7 @@ func (c *Controller) evict(v *view) {
 	if len(v.voters)-len(silent) < majority(len(v.voters)) {
 		c.silence.evictAfter = c.now + c.config.Timeout
 	}
-	if c.now < c.silence.evictAfter {
+	if len(silent) == 0 || c.now < c.silence.evictAfter || !c.majorityAnswered(v, c.config.Timeout/2) {
 		return
 	}
 	for _, id := range silent {
@@ -132,6 +133,17 @@ func (c *Controller) evict(v *view) {
 		}
 		c.unregister(v, id)
 	}
+}
+
+// majorityAnswered reports whether a majority of the voters, this node included, has answered within a time.
+func (c *Controller) majorityAnswered(v *view, within time.Duration) bool {
+	n := 0
+	for _, id := range v.voters {
+		if c.engine.Silence(id) < within {
+			n++
+		}
+	}
+	return n >= majority(len(v.voters))
 }
 
 // suspectedBy returns how many voters report id as silent, this node included. A voter's report counts only for
