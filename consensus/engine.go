@@ -143,9 +143,7 @@ func (e *Engine) Tick(now time.Duration) {
 	}
 	e.lastTick = now
 	e.now += min(step, e.cfg.FillDelay)
-	if e.hibernating() {
-		e.heartbeat.lastHibernating = e.now
-	}
+	e.tickHibernation()
 	e.suggestRate.roll(e.now, e.timeout())
 	e.sendHeartbeats()
 	e.resendSuggestions()
