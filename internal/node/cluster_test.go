@@ -249,14 +249,18 @@ func TestFounderEndsWithoutMajorityOfFounders(t *testing.T) {
 func TestFounderEndsIfOthersWereReplacedBeforeDecision(t *testing.T) {
 	for _, row := range []struct {
 		second, third string // the processes that this node has met
+		failed        bool   // a later attempt to connect to the second one has failed: it may be a predecessor of the founder
 		want          error
-	}{{"B2", "C2", ErrUnfounded}, {"B", "C2", nil}} {
+	}{{"B2", "C2", false, ErrUnfounded}, {"B", "C2", false, nil}, {"B0", "C2", true, nil}} {
 		listeners, addrs := listen(t, 3)
 		n := startAt(t, listeners[0], addrs, io.Discard)
 		ends := make(chan error, 1)
 		n.runOnLoop(func() {
 			n.noteMet(addrs[1], row.second)
 			n.noteMet(addrs[2], row.third)
+			if row.failed {
+				n.noteUnreachable(addrs[1])
+			}
 			n.stage, n.err = foundCluster(n.environment, codec.Founding{Cluster: "NEW", Voters: []codec.Voter{{ID: n.ID(), Addr: addrs[0]}, {ID: "B", Addr: addrs[1]}, {ID: "C", Addr: addrs[2]}}, Slots: 3})
 			n.changeStage()
 			ends <- n.err

@@ -126,7 +126,10 @@ func (h *linkHandler) Lost(id string) {
 	})
 }
 func (h *linkHandler) Unreachable(addr string, err error) {
-	h.pass(func(s stage) { s.unreachable(addr, err) })
+	h.pass(func(s stage) {
+		h.noteUnreachable(addr)
+		s.unreachable(addr, err)
+	})
 }
 
 func (h *linkHandler) compared(other link.Remote, c link.Comparison) {

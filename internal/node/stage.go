@@ -211,6 +211,9 @@ func (e *environment) noteLost(id string) {
 	maps.DeleteFunc(e.dialled, func(_, met string) bool { return met == id })
 }
 
+// noteUnreachable forgets the process at an address. Its host may have failed without closing the link, and another process may be there now.
+func (e *environment) noteUnreachable(addr string) { delete(e.dialled, addr) }
+
 // setClusterID sets the id of the cluster in the frames that are sent and accepted.
 func (e *environment) setClusterID(cluster string) { e.cluster.Store(&cluster) }
 
