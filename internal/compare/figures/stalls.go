@@ -139,27 +139,42 @@ func starve(r *report.Run, c *cluster.Cluster) error {
 	return limit.Set(100)
 }
 
-// standStill stops a voter for 100 ms in each second.
+// standStill stops a voter for 100 ms in each second. Each of its own clients waits for that long once in each second. On a slow machine,
+// those are more than a thousandth of all writes, so the clients of the other voters have a figure of their own.
 func standStill(r *report.Run, c *cluster.Cluster) error {
-	l, err := c.NewLoad(manyClients, 1, 2, 3)
+	const stops, ownClients = 10, manyClients / 3
+	own, err := c.NewLoad(ownClients, 3)
 	if err != nil {
 		return err
 	}
-	for range 10 {
+	others, err := c.NewLoad(manyClients-ownClients, 1, 2)
+	if err != nil {
+		own.End()
+		return err
+	}
+	for range stops {
 		time.Sleep(900 * time.Millisecond)
 		err = errors.Join(err, signal(c, 3, syscall.SIGSTOP))
 		time.Sleep(100 * time.Millisecond)
 		err = errors.Join(err, signal(c, 3, syscall.SIGCONT))
 	}
-	var took []time.Duration
-	for _, a := range l.End() {
-		took = append(took, a.Took)
-	}
-	if err != nil || len(took) == 0 {
+	elsewhere := others.End()
+	all := append(own.End(), elsewhere...)
+	if err != nil || len(elsewhere) == 0 {
 		return cmp.Or(err, errors.New("no answers"))
 	}
-	slices.Sort(took)
-	r.Add(report.AtMost("time that 999 of 1000 writes take at most, a voter stands still for 100 ms in each second", 50*time.Millisecond,
-		round(took[len(took)*999/1000]), "%v", ""))
+	const what, goal = "time that 999 of 1000 writes take at most, a voter stands still for 100 ms in each second", 50 * time.Millisecond
+	r.Add(report.AtMost(what, goal, mostTake(all), "%v", fmt.Sprintf(" (%d of %d writes waited at that voter)", stops*ownClients, len(all))))
+	r.Add(report.AtMost(what+", at the other voters", goal, mostTake(elsewhere), "%v", ""))
 	return nil
+}
+
+// mostTake returns the time that 999 of 1000 operations take at most.
+func mostTake(answers []cluster.Ack) time.Duration {
+	var took []time.Duration
+	for _, a := range answers {
+		took = append(took, a.Took)
+	}
+	slices.Sort(took)
+	return round(took[len(took)*999/1000])
 }
