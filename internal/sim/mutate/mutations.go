@@ -108,7 +108,7 @@ var mutations = []mutation{
 	outage("the voters fetch the data before they take part", in("internal/node", "Recover", skip(3))),
 	drill("unheard", "a member leaves its cluster only if no majority is left", in("internal/node", "Core.isLost", always(1))),
 	{rule: "a member that hears a majority stays in its cluster", only: "comeback", changes: []change{
-		in("internal/node", "Core.isLost", always(1)), in("internal/node", "Core.tickRegrouping", instead(5, "r.alone = true")),
+		in("internal/node", "Core.isLost", always(1)), in("internal/node", "Core.tickRegrouping", instead(6, "r.alone = true")),
 	}},
 	drill("shrunk", "the members are waited for, and not only the hosts of the list", in("internal/node", "Core.otherHosts", skip(2))),
 	comeback("a member that has dialled may be the last voter", in("internal/node", "environment.noteHail", always(1))),
@@ -154,7 +154,7 @@ var mutations = []mutation{
 	lostLock("members keep out processes that do not support the limit", in("internal/node", "Core.isKeptOut", always(1))),
 	lostLock("a suspension lasts as long after a second recovery", in("internal/node", "Core.contactOf", never(2, 1))),
 	rolling("a member that greets others may have a majority", in("internal/node", "Core.saysMajority", returns(2, "false && $"))),
-	rolling("a member that has lost its majority asks all hosts again", in("internal/node", "Core.tickRegrouping", skip(6))),
+	rolling("a member that has lost its majority asks all hosts again", in("internal/node", "Core.tickRegrouping", skip(7))),
 	rolling("a member does not leave before a host that has newer data", in("internal/node", "Core.mayStop", never(5, 2))),
 	rolling("a voter does not rely on a member that lacks its data", in("internal/node", "Core.othersStay", always(2, 2))),
 	rolling("a voter fetches from the next member if one does not answer", in("internal/node", "Core.fetchFrom", always(1, 2))),
