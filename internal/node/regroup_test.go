@@ -77,6 +77,27 @@ func TestAddressOfBriefVoterIsKnown(t *testing.T) {
 	assert.Equal(t, addr, a.addrOf("X"))
 }
 
+// A founder applies the first files of the cluster and the whole life of such a voter in one turn.
+func TestLateFounderKnowsAddressOfBriefVoter(t *testing.T) {
+	const addr = "10.0.0.9:1"
+	r := newRig(t)
+	r.found(3, 3)
+	r.cut["C"] = true
+	a, c := r.cores["A"], r.cores["C"]
+	r.until("founded", 5*time.Second, a.Joined)
+	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
+	submit(setting(nodePath("X", addrFile), addr))
+	submit(setting(slotPath(3), "X"))
+	r.turn()
+	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
+	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
+	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+	r.cut["C"] = false
+	r.until("C has caught up", time.Second, func() bool { return c.store.Snapshot().Rev() >= a.store.Snapshot().Rev() })
+	assert.T(t, !c.Joined(), "C must catch up in one turn")
+	assert.Equal(t, addr, c.addrOf("X"))
+}
+
 // A member that has joined lately may not know where the former voters were. It stops when a survivor that has stopped asks for its votes.
 func TestMembersStopTogether(t *testing.T) {
 	r := founded(t, 3, 3)

@@ -6,9 +6,11 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 )
 
-// Hosts returns the members and their addresses. While a cluster is being founded, these are its first voters.
+// Hosts returns the members and their addresses. Until the first files of a cluster are applied, these are its first voters.
 func (c *Controller) Hosts() []codec.Voter {
-	if c.founding != nil {
+	// The founding ends only in the next turn, and a founder that catches up may apply changes of the members before that.
+	// Without an engine, the store may still hold the files of the former cluster.
+	if c.founding != nil && (c.engine == nil || !isFounded(c.store.Snapshot())) {
 		return c.founding.Voters
 	}
 	hosts := make([]codec.Voter, 0, len(c.roster.members))
