@@ -60,24 +60,30 @@ func TestFormerVoterCountsAsEnded(t *testing.T) {
 	r.until("A needs C or B", 5*time.Second, r.cores["A"].isLost)
 }
 
+// addBriefVoter lets a give a slot to a process X at addr, and delete its registration in the next turn.
+func (r *rig) addBriefVoter(a *Core, addr string) {
+	r.t.Helper()
+	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
+	submit(setting(nodePath("X", addrFile), addr))
+	submit(setting(slotPath(3), "X"))
+	r.turn()
+	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
+	a.regroup.lookAt = a.now + time.Second // or the regular look might find the address by chance
+	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
+	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+}
+
 // A process gets a slot, and loses its registration in the next turn. It is a voter for the instances in between. Without its address, the
 // others could never find that it has ended.
 func TestAddressOfBriefVoterIsKnown(t *testing.T) {
 	const addr = "10.0.0.9:1"
 	r := founded(t, 3, 3)
 	a := r.cores["A"]
-	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
-	submit(setting(nodePath("X", addrFile), addr))
-	submit(setting(slotPath(3), "X"))
-	r.turn()
-	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
-	a.regroup.lookAt = a.now + time.Second
-	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
-	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+	r.addBriefVoter(a, addr)
 	assert.Equal(t, addr, a.addrOf("X"))
 }
 
-// A founder applies the first files of the cluster and the whole life of such a voter in one turn.
+// In one turn, a late founder applies the first files of the cluster, the registration of a voter, and its deletion.
 func TestLateFounderKnowsAddressOfBriefVoter(t *testing.T) {
 	const addr = "10.0.0.9:1"
 	r := newRig(t)
@@ -85,13 +91,7 @@ func TestLateFounderKnowsAddressOfBriefVoter(t *testing.T) {
 	r.cut["C"] = true
 	a, c := r.cores["A"], r.cores["C"]
 	r.until("founded", 5*time.Second, a.Joined)
-	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
-	submit(setting(nodePath("X", addrFile), addr))
-	submit(setting(slotPath(3), "X"))
-	r.turn()
-	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
-	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
-	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+	r.addBriefVoter(a, addr)
 	r.cut["C"] = false
 	r.until("C has caught up", time.Second, func() bool { return c.store.Snapshot().Rev() >= a.store.Snapshot().Rev() })
 	assert.T(t, !c.Joined(), "C must catch up in one turn")
