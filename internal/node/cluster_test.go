@@ -169,6 +169,20 @@ func TestFirstHostSaysWhichAddressItNeeds(t *testing.T) {
 	}
 }
 
+// The member has lost its majority before it dials the new process of the first host, so that only its greeting names its cluster.
+func TestGreetingOfOtherClusterNamesAddress(t *testing.T) {
+	r := founded(t, 1, 1)
+	c := r.cores["A"]
+	s := &running{environment: &environment{log: c.log}, core: c}
+	greet := func(cluster string, isMember bool) (logged bool) {
+		s.logGreeting(&codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.2:1", List: "10.0.0.1:1", Journal: &codec.Journal{Cluster: cluster, Memory: isMember}})
+		return strings.Contains(r.logs["A"].String(), `option="-a 10.0.0.2:1"`)
+	}
+	assert.T(t, !greet(c.Cluster(), true), "a member of this cluster")
+	assert.T(t, !greet("OTHER", false), "a process with a journal")
+	assert.T(t, greet("OTHER", true), "a member of another cluster")
+}
+
 // After an escape, the former members still dial this node. If an operator let it attach to them, it would lose what was written since.
 func TestEscapedNodeNamesNoAddress(t *testing.T) {
 	r := founded(t, 1, 1)

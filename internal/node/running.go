@@ -286,10 +286,22 @@ func (s *running) hailed(from link.Remote) {
 
 func (s *running) refused(r *link.Refusal) {
 	s.logRefused(r.Other.Addr, r)
-	// A member that still expects the predecessor of this process is refused for that first, and may never dial as a member again.
-	isElsewhere := errors.Is(r, link.ErrCluster) || errors.Is(r, link.ErrOther) && r.Other.Cluster != "" && r.Other.Cluster != s.core.Cluster()
-	if r.Proven && isElsewhere && s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
-		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+r.Other.Addr)
+	if r.Proven && errors.Is(r, link.ErrCluster) {
+		s.logExpectedBy(r.Other.Addr)
+	}
+}
+
+// logGreeting logs a greeting from a member of another cluster. A member without a majority dials as if it had no cluster, so it is not refused.
+func (s *running) logGreeting(m *codec.Assemble) {
+	if m.Kind == codec.AssembleGreet && !isAssembling(m) && m.Journal != nil && m.Journal.Memory && m.Journal.Cluster != s.core.Cluster() {
+		s.logExpectedBy(m.Addr)
+	}
+}
+
+// logExpectedBy logs from time to time that the member of another cluster at addr expects this host.
+func (s *running) logExpectedBy(addr string) {
+	if s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
+		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+addr)
 	}
 }
 
@@ -332,8 +344,11 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 		if note.Kind == codec.PartOf {
 			s.partAt = s.core.raw
 		}
-		if m := note.Assemble; m != nil && (m.Left == s.core.Cluster() || isAssembling(m) && s.core.raw-s.partAt > lateNotes) {
-			s.core.loseSeed(from.ID) // it has left the cluster
+		if m := note.Assemble; m != nil {
+			s.logGreeting(m)
+			if m.Left == s.core.Cluster() || isAssembling(m) && s.core.raw-s.partAt > lateNotes {
+				s.core.loseSeed(from.ID) // it has left the cluster
+			}
 		}
 		if !s.core.Take(note) {
 			s.frameStats.impossible.Add(1)
