@@ -29,12 +29,12 @@ run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 12
 # lint has the checks of go vet, which go test would repeat for each package (-vet=off).
 CONCURRENT = ./client ./cmd/doozerd/discovery ./internal/certs ./internal/logbuf ./internal/recorder ./peer/link ./server ./web
 
-# Most tests of package node use no goroutines. The others are in these files.
-NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' internal/node/cluster_test.go internal/node/peer_test.go | cut -c6- | paste -sd'|')
+# Most tests of package peer use no goroutines. The others are in these files.
+NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')
 
 # The tests of these run programs. go test does not know of which files those are made, so nothing comes from its cache (-count=1).
 # All other tests run again only if something has changed that they depend on.
-PROGRAMS = ./cmd/doozer ./cmd/doozerd ./internal/compare/... ./internal/e2e/... ./internal/packages ./internal/sim/mutate
+PROGRAMS = ./cmd/doozer ./cmd/doozerd ./internal/test/compare/... ./internal/test/e2e/... ./internal/packages ./internal/test/sim/mutate
 
 test: deps proto-fresh ## install what tests need, then run every check and test
 	@MAKE="$(MAKE)" .ci/side-by-side test-programs test-packages test-concurrency test-nodes lint $(if $(ETCD_SUITES),test-etcd-suites)
@@ -43,7 +43,7 @@ test: deps proto-fresh ## install what tests need, then run every check and test
 .PHONY: test-programs test-packages test-concurrency test-nodes test-etcd-suites
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-lint test-programs test-packages test-concurrency test-nodes race figures histories: export GOWORK = $(CURDIR)/internal/compare/go.work
+lint test-programs test-packages test-concurrency test-nodes race figures histories: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
 lint proto-fresh test-programs test-packages test-etcd-suites: export CGO_ENABLED = 0
@@ -58,11 +58,11 @@ test-packages: # the detector replaces the system calls that these tests are abo
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).
 test-concurrency:
-	CGO_ENABLED=0 E2E_RACE=1 $(GO) test -count=1 -vet=off -timeout $(PATIENCE) -short ./internal/e2e # only doozerd has the detector
+	CGO_ENABLED=0 E2E_RACE=1 $(GO) test -count=1 -vet=off -timeout $(PATIENCE) -short ./internal/test/e2e # only doozerd has the detector
 	$(GO) test -p 2 -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short $(CONCURRENT)
 
 test-nodes: # with the detector, too. These tests mostly wait
-	$(GO) test -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short -run '^($(NODES))$$' ./internal/node
+	$(GO) test -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short -run '^($(NODES))$$' ./peer
 	$(GO) test -vet=off -race -run Concurrent ./store # the detector finds nothing in the others
 
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
@@ -72,10 +72,10 @@ race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work
 
 sim: ## simulate SEEDS (300) clusters from seed FIRST (1) on, or fresh ones (FIRST=0); SEED=s replays one with a trace
-	@$(GO) run ./internal/sim/simulate $(if $(SEED),-seed $(SEED),-seeds $(SEEDS) -first $(FIRST))
+	@$(GO) run ./internal/test/sim/simulate $(if $(SEED),-seed $(SEED),-seeds $(SEEDS) -first $(FIRST))
 
 mutation-test: ## break each rule of the protocol, and see that the simulation notices
-	@$(GO) run ./internal/sim/mutate
+	@$(GO) run ./internal/test/sim/mutate
 
 fuzz: ## run every fuzz target for FUZZTIME (1m) each
 	@set -e; for file in $$(grep -rl '^func Fuzz' --include='*_test.go' .); do \
@@ -88,10 +88,10 @@ fuzz: ## run every fuzz target for FUZZTIME (1m) each
 bench: bench-node figures ## measure a node, then clusters beside etcd and NATS; BENCHOUT=doc/dev/performance.md keeps the results
 
 bench-node: ## measure only a node, as ratios
-	$(GO) run ./internal/e2e/bench -o $(BENCHOUT)
+	$(GO) run ./internal/test/e2e/bench -o $(BENCHOUT)
 
 screenshots: deps ## take the pictures of the WebView in doc/screenshots
-	$(GO) run ./internal/e2e/screenshots -o doc/screenshots
+	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
 
 # These run in a network of their own, where Go cannot download the modules of the programs.
 figures soak powercuts comebacks histories: build
@@ -99,7 +99,7 @@ figures soak powercuts comebacks histories: build
 # Figures say in a line which server is missing, and do the rest.
 figures: ## measure only clusters, beside etcd and NATS too (20 minutes)
 	@for server in etcd nats; do GO=$(GO) .ci/$$server bin/$$server >/dev/null 2>&1 || true; done
-	@PATH="$(CURDIR)/bin/etcd:$(CURDIR)/bin/nats:$$PATH" $(GO) run ./internal/compare/figures -o $(BENCHOUT)
+	@PATH="$(CURDIR)/bin/etcd:$(CURDIR)/bin/nats:$$PATH" $(GO) run ./internal/test/compare/figures -o $(BENCHOUT)
 
 # The servers that figures compare with.
 .PHONY: etcd nats
@@ -107,16 +107,16 @@ etcd nats:
 	@GO=$(GO) .ci/$@ bin/$@
 
 soak: ## three nodes under load for SOAK (30m), with a fault every 20 s: nothing may grow, no lock may have two holders
-	$(GO) run ./internal/e2e/cluster/soak -for $(SOAK)
+	$(GO) run ./internal/test/e2e/cluster/soak -for $(SOAK)
 
 powercuts: ## end all hosts of a cluster at once, 200 times (25 minutes): what the journals have must come back
-	$(GO) run ./internal/e2e/cluster/powercuts
+	$(GO) run ./internal/test/e2e/cluster/powercuts
 
 comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hour): each cluster must come back by itself
-	$(GO) run ./internal/e2e/cluster/comebacks -rounds $(ROUNDS)
+	$(GO) run ./internal/test/e2e/cluster/comebacks -rounds $(ROUNDS)
 
 histories: ## let etcd's clients do 100,000 operations while nodes are killed, stopped and cut off, and check all answers
-	$(GO) run ./internal/compare/histories
+	$(GO) run ./internal/test/compare/histories
 
 lint: ## gofmt, the checks of go vet and staticcheck, manual pages
 	@dirty=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$dirty" ] || { echo "gofmt these: $$dirty"; exit 1; }

@@ -10,7 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/isolated"
+	"github.com/ha/doozerd/internal/test/isolated"
 )
 
 // Fd, which programs need to set an option, makes the descriptor block, for the connection too. Close must end a read all

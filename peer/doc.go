@@ -1,8 +1,23 @@
-// Package peer runs one node of a cluster. A [Node] connects consensus, the store, the membership and the links to other
-// nodes. See [Start].
+// Package peer runs one node of a cluster. A [Node] owns the loop that connects consensus, the store, the membership and
+// the links to other nodes. See [Start].
 //
-// These are the names for programs that run a node of their own. Package internal/node has the code, so that the code can
-// change while the names stay.
+// Only the goroutine of that loop changes consensus and the store. It takes proposals from a bounded queue, and puts all
+// that are in the queue into one batch. Readers do not wait for the loop: they read immutable snapshots of the store.
 //
-// Package internal/node also describes the packages below this one.
+// What the loop does is in [Core], which reads no clock and starts no goroutine. So tests and the simulation run the same
+// code without a loop.
+//
+// The packages below this one are
+//
+//   - peer/membership, which decides who is a member and who votes,
+//   - peer/bootstrap, which founds a cluster,
+//   - peer/session, which renews and ends the sessions of clients,
+//   - peer/codec, which encodes messages into frames, and
+//   - peer/link, which connects the nodes.
+//
+// The package keeps these invariants:
+//
+//   - The store changes only by decided batches, in the order of their instances.
+//   - Every accepted proposal is answered exactly once: after it has been applied, or when its outcome cannot be known.
+//   - A node writes nothing outside of /ctl by itself, and does not interpret the mutations of clients.
 package peer

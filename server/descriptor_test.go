@@ -9,7 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/isolated"
+	"github.com/ha/doozerd/internal/test/isolated"
 	"github.com/ha/doozerd/internal/wire"
 )
 

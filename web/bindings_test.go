@@ -8,8 +8,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/manual"
 	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/store"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // The manual says how long a session lasts, and how many that were ended are remembered.

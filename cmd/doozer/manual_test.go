@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/render"
 	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // The manual page explains commands, options and exit statuses in the words of doozer help.

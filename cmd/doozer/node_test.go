@@ -10,8 +10,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/ha/doozerd/internal/e2e"
-	"github.com/ha/doozerd/internal/testnode"
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/store"

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/testnode"
+	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 )

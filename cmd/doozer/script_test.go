@@ -18,9 +18,9 @@ import (
 
 	"github.com/ha/doozerd/internal/doozer/render"
 	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/e2e"
-	"github.com/ha/doozerd/internal/e2e/scripts"
 	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/scripts"
 )
 
 // programs has the programs that the transcripts can run, besides those of the system.

@@ -12,7 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/testnode"
+	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/server"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/link"

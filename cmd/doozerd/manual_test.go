@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // The manual page has the options with their defaults, the environment and the examples, in the words of doozerd -h.

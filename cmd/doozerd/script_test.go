@@ -19,8 +19,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/e2e"
-	"github.com/ha/doozerd/internal/e2e/scripts"
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/scripts"
 )
 
 func TestMain(m *testing.M) {

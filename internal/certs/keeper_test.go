@@ -15,7 +15,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/e2e"
+	"github.com/ha/doozerd/internal/test/e2e"
 )
 
 // An authority signs certificates for 127.0.0.1.

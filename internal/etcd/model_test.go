@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"pgregory.net/rapid"
 
-	"github.com/ha/doozerd/internal/etcd/etcdtest"
+	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
 func newService(node Node) *service {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/etcd/etcdtest"
+	"github.com/ha/doozerd/internal/test/etcdtest"
 	"github.com/ha/doozerd/store"
 )
 

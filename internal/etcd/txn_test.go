@@ -6,7 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/ha/doozerd/internal/etcd/etcdtest"
+	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
 // BenchmarkPut measures a put with the store, and without gRPC and consensus.

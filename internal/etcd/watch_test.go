@@ -7,7 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/ha/doozerd/internal/etcd/etcdtest"
+	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
 // A watch that is far behind leaves the hub, and reads the other changes from history.

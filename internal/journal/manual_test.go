@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 func TestManual(t *testing.T) {

@@ -3,7 +3,7 @@ package recorder
 import (
 	"testing"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 func TestManualLimits(t *testing.T) {

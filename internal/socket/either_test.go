@@ -9,8 +9,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/e2e"
 	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/test/e2e"
 )
 
 // One listener serves clients with and without TLS.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/e2e"
+	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/wire"
 )
 

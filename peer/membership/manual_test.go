@@ -3,7 +3,7 @@ package membership
 import (
 	"testing"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // The manual says for how long members that stop wait for others.

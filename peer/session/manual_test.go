@@ -3,8 +3,8 @@ package session
 import (
 	"testing"
 
-	"github.com/ha/doozerd/internal/manual"
 	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/store"
 )
 

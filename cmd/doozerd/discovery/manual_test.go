@@ -3,7 +3,7 @@ package discovery
 import (
 	"testing"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // The manual says for how long a node waits for its DzNS.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // A reader is a terminal on which somebody presses Ctrl-C when there is something to read.

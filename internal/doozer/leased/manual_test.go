@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ha/doozerd/internal/manual"
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
 func TestManualLimits(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/paths"
-	"github.com/ha/doozerd/internal/testnode"
+	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 )
 

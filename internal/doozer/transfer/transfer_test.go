@@ -14,7 +14,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/testnode"
+	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/store"

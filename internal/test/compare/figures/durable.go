@@ -1,0 +1,215 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/report"
+)
+
+// measureDurable compares writes that wait for disks with those of etcd, which does the same. Both are measured in turns.
+func measureDurable(r *report.Run) error {
+	return besideEtcd(r, func(_ string, ours, theirs *durable) error { return compareDurable(r, ours, theirs) })
+}
+
+// measureSlowDisk compares clusters with a slow disk to those without. With etcd, it is the disk of the leader. doozerd has none.
+func measureSlowDisk(r *report.Run) error {
+	return besideEtcd(r, func(dir string, ours, theirs *durable) error { return compareSlowDisk(r, dir, ours, theirs) })
+}
+
+// besideEtcd runs a cluster of each kind whose writes wait for disks, while do runs.
+func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error) error {
+	if version, err := etcdVersion(); err != nil {
+		fmt.Println(err)
+		return nil
+	} else {
+		fmt.Println("etcd", version)
+	}
+	dir, err := os.MkdirTemp("", "doozer-figures-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	ours, stop, err := startDurable(r, dir, "")
+	defer stop()
+	if err != nil {
+		return err
+	}
+	e, remove, err := startEtcd(r, 3, dir, "")
+	if err != nil {
+		return err
+	}
+	defer remove()
+	return do(dir, ours, &durable{open: openEtcd, addrs: e.EtcdAddrs(3)})
+}
+
+func compareDurable(r *report.Run, ours, theirs *durable) error {
+	for _, v := range []struct {
+		clients int
+		least   float64
+	}{{manyClients, 4}, {1, 1.5}} {
+		if err := rateInTurns(v.clients, ours, theirs); err != nil {
+			return err
+		}
+		r.Add(report.AtLeast("writes per second that wait for disks, to etcd's, 3 nodes, "+counted(v.clients, "client"), v.least, report.Ratio(ours.rates, theirs.rates),
+			"%.2f", fmt.Sprintf(" (%.0f to %.0f)", report.Median(ours.rates), report.Median(theirs.rates))))
+	}
+	return nil
+}
+
+// durable is a cluster whose writes wait for disks.
+type durable struct {
+	open  opener
+	addrs []string
+	rates []float64 // of the last comparison
+}
+
+// rateInTurns measures the writes of some clusters in turns.
+func rateInTurns(clients int, all ...*durable) error {
+	for _, d := range all {
+		d.rates = nil
+	}
+	for range rounds {
+		for _, d := range all {
+			l, err := cluster.BeginLoad(dialLibrary(d.open, cluster.BodySize, writes), clients, d.addrs...)
+			if err != nil {
+				return err
+			}
+			d.rates = append(d.rates, rateOf(l))
+		}
+	}
+	return nil
+}
+
+// slowHost is the host with the slow disk.
+const slowHost = 1
+
+func compareSlowDisk(r *report.Run, dir string, ours, theirs *durable) error {
+	slowDir, unmount, err := mountSlowDisk(dir)
+	if err != nil {
+		fmt.Println("no slow disk:", err) // the other parts do not need it
+		return nil
+	}
+	defer unmount()
+	oursSlow, stop, err := startDurable(r, dir, slowDir)
+	defer stop()
+	if err != nil {
+		return err
+	}
+	e, remove, err := startEtcd(r, 3, dir, "", fmt.Sprint("slow=", slowHost), "slowDir="+slowDir)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	theirsSlow := &durable{open: openEtcd, addrs: e.EtcdAddrs(3)}
+	if err := makeLeader(theirsSlow.addrs, slowHost-1); err != nil {
+		return err
+	}
+	if err := rateInTurns(manyClients, ours, oursSlow, theirs, theirsSlow); err != nil {
+		return err
+	}
+	const what = "writes per second that wait for disks while an fsync takes 500 ms on one of 3 hosts, to without, 64 clients"
+	detail := func(slow, fast *durable) string {
+		return fmt.Sprintf(" (%.0f to %.0f)", report.Median(slow.rates), report.Median(fast.rates))
+	}
+	r.Add(report.AtLeast(what, 0.8, report.Ratio(oursSlow.rates, ours.rates), "%.2f", detail(oursSlow, ours)))
+	r.Add(report.Plain(what+", etcd's leader", "%.2f%s", report.Ratio(theirsSlow.rates, theirs.rates), detail(theirsSlow, theirs)))
+	return nil
+}
+
+// makeLeader makes one of some nodes of etcd the leader.
+func makeLeader(addrs []string, which int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	c, err := etcd.New(etcd.Config{Endpoints: addrs[:1], Logger: zap.NewNop()})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	wanted, err := c.Status(ctx, addrs[which])
+	if err != nil || wanted.Leader == wanted.Header.MemberId {
+		return err
+	}
+	for _, addr := range addrs {
+		s, err := c.Status(ctx, addr)
+		if err != nil {
+			return err
+		}
+		if s.Leader == s.Header.MemberId {
+			c.SetEndpoints(addr)
+			_, err = c.MoveLeader(ctx, wanted.Header.MemberId)
+			return err
+		}
+	}
+	return errors.New("etcd has no leader")
+}
+
+// rateOf returns how many answers a load gets in a second, and ends it.
+func rateOf(l *cluster.Load) float64 {
+	const warmUp, span = time.Second, 3 * time.Second
+	begin := time.Now().Add(warmUp)
+	time.Sleep(warmUp + span)
+	answers := 0
+	for _, a := range l.End() {
+		if a.At.After(begin) && a.At.Before(begin.Add(span)) {
+			answers++
+		}
+	}
+	return float64(answers) / span.Seconds()
+}
+
+// startDurable starts three nodes whose writes wait for disks. It returns when a write is on the disks. The nodes keep their journals below
+// a directory. If slowDir is not "", slowHost keeps its journal there.
+func startDurable(r *report.Run, below, slowDir string) (d *durable, stop func(), err error) {
+	c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3})
+	if err != nil {
+		return nil, func() {}, err
+	}
+	var running []*exec.Cmd
+	stop = func() {
+		for _, cmd := range running {
+			cluster.KillGroup(cmd)
+			_ = cmd.Wait() // it was killed
+		}
+		c.Close()
+	}
+	dir, err := os.MkdirTemp(below, "journals-")
+	if err != nil {
+		return nil, stop, err
+	}
+	for _, n := range cluster.UpTo(3) {
+		file := filepath.Join(dir, fmt.Sprint("journal", n))
+		if n == slowHost && slowDir != "" {
+			file = filepath.Join(slowDir, "journal")
+		}
+		node := c.DaemonCommand(n, file)
+		node.Args = append(node.Args, "-durable")
+		if err := node.Start(); err != nil {
+			return nil, stop, err
+		}
+		running = append(running, node)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	for {
+		cl, err := c.Dial(ctx, 1)
+		if err == nil {
+			_, err = cl.Set(ctx, "/first", client.Clobber, nil)
+			cl.Close()
+		}
+		if err == nil || ctx.Err() != nil {
+			return &durable{open: openDoozer, addrs: c.Addrs(3)}, stop, errors.Join(err, ctx.Err())
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}

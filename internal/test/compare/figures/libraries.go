@@ -1,0 +1,188 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	etcd "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+)
+
+// libraryClient is a client of a load that uses a client library.
+type libraryClient struct {
+	ctx    context.Context // of all operations
+	cancel context.CancelFunc
+	connection
+	key   string
+	value []byte
+	do    func(*libraryClient) error
+}
+
+// connection is one connection of a client library.
+type connection struct {
+	set   func(ctx context.Context, key string, value []byte) error
+	get   func(ctx context.Context, key string) error   // what the server has
+	last  func(ctx context.Context, key string) error   // linearizable
+	watch func(ctx context.Context, event func()) error // calls event for each change from now on, until ctx ends
+	close func()
+}
+
+type opener func(ctx context.Context, addr string) (connection, error)
+
+// What a client repeats.
+var (
+	writes            = func(c *libraryClient) error { return c.set(c.ctx, c.key, c.value) }
+	reads             = func(c *libraryClient) error { return c.get(c.ctx, c.key) }
+	linearizableReads = func(c *libraryClient) error { return c.last(c.ctx, c.key) }
+)
+
+// dialLibrary returns the Dialer of clients that repeat do. Their values have this size.
+func dialLibrary(open opener, size int, do func(*libraryClient) error) cluster.Dialer {
+	return func(k int, addr string) (cluster.Client, error) {
+		ctx, cancel := context.WithCancel(context.Background())
+		conn, err := open(ctx, addr)
+		if err != nil {
+			cancel()
+			return nil, err
+		}
+		c := &libraryClient{ctx: ctx, cancel: cancel, connection: conn, key: fmt.Sprint("f", k), value: bytes.Repeat([]byte("v"), size), do: do}
+		if err := c.set(ctx, c.key, c.value); err != nil { // there must be something to read
+			c.Close()
+			return nil, err
+		}
+		return c, nil
+	}
+}
+
+func (c *libraryClient) Do() error { return c.do(c) }
+
+func (c *libraryClient) SetDeadline(t time.Time) error {
+	time.AfterFunc(time.Until(t), c.cancel)
+	return nil
+}
+
+func (c *libraryClient) Close() error {
+	c.cancel()
+	c.close()
+	return nil
+}
+
+func openDoozer(ctx context.Context, addr string) (connection, error) {
+	c, err := client.Dial(ctx, addr)
+	if err != nil {
+		return connection{}, err
+	}
+	return connection{
+		set: func(ctx context.Context, key string, value []byte) error {
+			_, err := c.Set(ctx, "/load/"+key, client.Clobber, value)
+			return err
+		},
+		get: func(ctx context.Context, key string) error {
+			_, _, err := c.Get(ctx, "/load/"+key, client.Now)
+			return err
+		},
+		last: func(ctx context.Context, key string) error {
+			_, _, err := c.GetLatest(ctx, "/load/"+key)
+			return err
+		},
+		watch: func(ctx context.Context, event func()) error {
+			for _, err := range c.Watch(ctx, "/load/**", client.Now) {
+				if err != nil {
+					return err
+				}
+				event()
+			}
+			return nil
+		},
+		close: func() { c.Close() },
+	}, nil
+}
+
+func openEtcd(_ context.Context, addr string) (connection, error) {
+	c, err := etcd.New(etcd.Config{Endpoints: []string{addr}, Logger: zap.NewNop()})
+	if err != nil {
+		return connection{}, err
+	}
+	return connection{
+		set: func(ctx context.Context, key string, value []byte) error {
+			_, err := c.Put(ctx, key, string(value))
+			return err
+		},
+		get: func(ctx context.Context, key string) error {
+			_, err := c.Get(ctx, key, etcd.WithSerializable())
+			return err
+		},
+		last: func(ctx context.Context, key string) error {
+			_, err := c.Get(ctx, key)
+			return err
+		},
+		watch: func(ctx context.Context, event func()) error {
+			for changes := range c.Watch(ctx, "f", etcd.WithPrefix()) {
+				if err := changes.Err(); err != nil {
+					return err
+				}
+				for range changes.Events {
+					event()
+				}
+			}
+			return nil
+		},
+		close: func() { c.Close() },
+	}, nil
+}
+
+func openNATS(ctx context.Context, addr string) (connection, error) {
+	conn, js, err := connectNATS(addr)
+	if err != nil {
+		return connection{}, err
+	}
+	bucket, err := js.KeyValue(ctx, natsBucket)
+	if err != nil {
+		conn.Close()
+		return connection{}, err
+	}
+	return connection{
+		set: func(ctx context.Context, key string, value []byte) error {
+			_, err := bucket.Put(ctx, key, value)
+			return err
+		},
+		get: func(ctx context.Context, key string) error {
+			_, err := bucket.Get(ctx, key)
+			return err
+		},
+		watch: func(ctx context.Context, event func()) error {
+			w, err := bucket.WatchAll(ctx, jetstream.UpdatesOnly())
+			if err != nil {
+				return err
+			}
+			for {
+				select {
+				case <-w.Updates():
+					event()
+				case <-ctx.Done():
+					return nil
+				}
+			}
+		},
+		close: conn.Close,
+	}, nil
+}
+
+func connectNATS(addr string) (*nats.Conn, jetstream.JetStream, error) {
+	conn, err := nats.Connect("nats://" + addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	js, err := jetstream.New(conn)
+	if err != nil {
+		conn.Close()
+	}
+	return conn, js, err
+}

@@ -1,0 +1,375 @@
+// Command figures measures whole clusters, each node on a host of its own, and prints tables in Markdown.
+//
+//	go run ./figures                                  all parts, in about 20 minutes
+//	go run ./figures -only faults                     one part
+//	go run ./figures -o ../../../doc/dev/performance.md  writes them into the document's rows as well
+//	go run ./figures -profile DIR                     CPU profiles of three nodes under load
+//
+// All hosts are on one machine, so the nodes and the clients share its processors. Hosts are network namespaces if this
+// process may make some. Otherwise they are addresses of the loopback interface, and no node can be cut off.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/report"
+)
+
+var parts = []report.Part{
+	{Name: "rates", Title: "Clusters: writes", Measure: measureRates},
+	{Name: "cost", Title: "Clusters: what a write costs three nodes together", Measure: measureCost},
+	{Name: "etcd", Title: "Clusters: three nodes beside three of etcd", Measure: measureEtcd},
+	{Name: "etcdclients", Title: "Clusters: clients of etcd, at three nodes and at three of etcd", Measure: measureEtcdClients},
+	{Name: "journals", Title: "Clusters: a journal beside each node", Measure: measureJournals},
+	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},
+	{Name: "slowdisk", Title: "Clusters: writes that wait for disks, one of which is slow", Measure: measureSlowDisk},
+	{Name: "nats", Title: "Clusters: beside NATS JetStream", Measure: measureNATS},
+	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
+	{Name: "stalls", Title: "Clusters: what clients notice of hosts that stand still or join", Measure: measureStalls},
+	{Name: "joining", Title: "Clusters: a node joins", Measure: measureJoining},
+	{Name: "returning", Title: "Clusters: a voter is killed and started again", Measure: measureReturning},
+	{Name: "idle", Title: "Clusters: no load", Measure: measureIdle},
+	{Name: "locks", Title: "Clusters: the holder of a lock dies", Measure: measureLocks},
+	{Name: "holders", Title: "Clusters: a program has a lock, and another one waits", Measure: measureHolders},
+	{Name: "sessions", Title: "Clusters: 10,000 sessions", Measure: measureSessions},
+}
+
+func main() {
+	if err := cluster.EnterNamespaces(); err != nil {
+		fmt.Fprintln(os.Stderr, "figures:", err)
+		os.Exit(1)
+	}
+	report.Main("figures", parts, profile)
+}
+
+// noWeb are the flags of nodes without a WebView.
+const noWeb = "-w false"
+
+// withCluster runs a cluster of voters while do runs. There is one more host.
+func withCluster(r *report.Run, voters int, flags string, do func(*cluster.Cluster) error) error {
+	c, err := cluster.New(r.Bins, cluster.Options{Hosts: voters + 1, Founders: voters, Flags: flags})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if _, err = c.Sh("start $(seq $founders)\nvoting $(seq $founders)"); err == nil {
+		err = do(c)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, c.Logs())
+	}
+	return nil
+}
+
+// counted returns a number with its noun.
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+func measureRates(r *report.Run) error {
+	for _, voters := range []int{1, 3, 5} {
+		err := withCluster(r, voters, noWeb, func(c *cluster.Cluster) error {
+			for _, clients := range []int{1, 16, 64, 256} {
+				l, err := c.NewLoad(clients, cluster.UpTo(voters)...)
+				if err != nil {
+					return err
+				}
+				s, err := measureLoad(c, l, 4*time.Second)
+				if err != nil {
+					return err
+				}
+				r.Add(report.Plain(fmt.Sprintf("writes per second, %s, %s", counted(voters, "voter"), counted(clients, "client")),
+					"%.0f (half take at most %v, 99 of 100 at most %v)", s.rate, round(s.p50), round(s.p99)))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureCost measures what does not depend on how fast the machine is.
+func measureCost(r *report.Run) error {
+	return withCluster(r, 3, "-w true", func(c *cluster.Cluster) error {
+		var before cluster.Cost
+		writes := 0
+		for _, span := range []time.Duration{time.Second, 5 * time.Second} { // the first writes make buffers and connections
+			var err error
+			if before, err = c.Cost(); err != nil {
+				return err
+			}
+			l, err := c.NewLoad(manyClients, cluster.UpTo(3)...)
+			if err != nil {
+				return err
+			}
+			time.Sleep(span)
+			writes = len(l.End())
+		}
+		after, err := c.Cost()
+		if err != nil {
+			return err
+		}
+		per := after.Per(writes, before)
+		what := fmt.Sprintf(" for a write, 3 nodes, %d clients", manyClients)
+		r.Add(report.AtMost("memory allocated"+what, 3000, per.Bytes, "%.0f bytes", ""))
+		r.Add(report.AtMost("allocations"+what, 30, per.Objects, "%.1f", ""))
+		r.Add(report.AtMost("context switches"+what, 1, per.Switches, "%.2f", ""))
+		return nil
+	})
+}
+
+// stats are what was measured of a load.
+type stats struct {
+	rate      float64 // operations per second
+	p50, p99  time.Duration
+	processor time.Duration // of all nodes, for an operation
+}
+
+// measureLoad measures a load for a time, and ends it.
+func measureLoad(c *cluster.Cluster, l *cluster.Load, span time.Duration) (s stats, err error) {
+	time.Sleep(500 * time.Millisecond) // the first writes take longer
+	before, err := processorTimes(c)
+	if err != nil {
+		return s, err
+	}
+	began := time.Now()
+	time.Sleep(span)
+	ended := time.Now()
+	after, err := processorTimes(c)
+	if err != nil {
+		return s, err
+	}
+	var took []time.Duration
+	for _, a := range l.End() {
+		if a.At.After(began) && a.At.Before(ended) {
+			took = append(took, a.Took)
+		}
+	}
+	if len(took) == 0 {
+		return s, errors.New("no answers")
+	}
+	slices.Sort(took)
+	s = stats{rate: float64(len(took)) / ended.Sub(began).Seconds(), p50: took[len(took)/2], p99: took[len(took)*99/100]}
+	for k := range after {
+		s.processor += after[k] - before[k]
+	}
+	s.processor /= time.Duration(len(took))
+	return s, nil
+}
+
+func round(d time.Duration) time.Duration { return d.Round(10 * time.Microsecond) }
+
+// fault is what happens to a node, as a script, and how it ends.
+type fault struct {
+	what  string
+	begin string
+	end   string
+	limit time.Duration // the longest time without a write
+}
+
+// The limits are for clients of the other voters. If a voter is silent, they wait for the fill delay.
+var faults = []fault{
+	{"killed", "kill -9 $(pid %[1]d)", "ended %[1]d; start %[1]d; eventually voter %[1]d", 250 * time.Millisecond},
+	{"stopped", "kill -STOP $(pid %[1]d)", "kill -CONT $(pid %[1]d); ask %[1]d nop", 150 * time.Millisecond},
+	// TCP sends less and less often to the host that was cut off, and continues only when it sends again.
+	{"cut off", "cut %[1]d", "heal %[1]d; ask %[1]d nop; sleep 4", 150 * time.Millisecond},
+}
+
+const rounds = 6
+
+// measureFaults measures for how long clients of the other voters cannot write. Each voter is the target in turn, and a
+// third of the clients use it.
+func measureFaults(r *report.Run) error {
+	return withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
+		for _, f := range faults {
+			if f.what == "cut off" && !cluster.HaveHosts() {
+				continue
+			}
+			for _, clients := range []int{1, 64} {
+				var longest, slowest time.Duration
+				for k := range rounds {
+					gap, slow, err := f.inject(c, clients, k%3+1)
+					if err != nil {
+						return fmt.Errorf("%s: %w", f.what, err)
+					}
+					longest, slowest = max(longest, gap), max(slowest, slow)
+				}
+				what := fmt.Sprintf("longest time without a write, a voter is %s, %s", f.what, counted(clients, "client"))
+				r.Add(report.AtMost(what, f.limit, round(longest), "%v", fmt.Sprintf(" (slowest write: %v)", round(slowest))))
+			}
+		}
+		return nil
+	})
+}
+
+// inject lets the fault happen to a target. It returns the longest time without a write at the others, and the slowest
+// write.
+func (f fault) inject(c *cluster.Cluster, clients, target int) (gap, slowest time.Duration, err error) {
+	others := slices.DeleteFunc(cluster.UpTo(3), func(n int) bool { return n == target })
+	l, err := c.NewLoad(max(1, clients*2/3), others...)
+	if err != nil {
+		return 0, 0, err
+	}
+	atTarget, err := c.NewLoad(clients/3, target)
+	if err != nil {
+		return 0, 0, err
+	}
+	time.Sleep(time.Second)
+	began := time.Now()
+	if _, err := c.Sh(fmt.Sprintf(f.begin, target)); err != nil {
+		return 0, 0, err
+	}
+	time.Sleep(2 * time.Second)
+	last, ended := began, time.Now()
+	for _, a := range l.End() {
+		if a.At.After(began) {
+			gap, last = max(gap, a.At.Sub(last)), a.At
+			slowest = max(slowest, a.Took)
+		}
+	}
+	gap = max(gap, ended.Sub(last))
+	_, err = c.Sh(fmt.Sprintf(f.end, target))
+	atTarget.End()
+	return gap, slowest, err
+}
+
+func measureJoining(r *report.Run) error {
+	for _, files := range []int{1_000, 100_000} {
+		err := withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
+			if err := c.Fill(context.Background(), "/many", files); err != nil {
+				return err
+			}
+			var took []time.Duration
+			for range rounds {
+				began := time.Now()
+				if _, err := c.Sh("run 4 -a $(addr 1); serving 4"); err != nil {
+					return err
+				}
+				served, err := loggedAt(c, 4, "msg=serving")
+				if err != nil {
+					return err
+				}
+				took = append(took, served.Sub(began))
+				if _, err := c.Sh("kill $(pid 4); ended 4"); err != nil {
+					return err
+				}
+			}
+			r.Add(report.Plain(fmt.Sprintf("time until a new member serves, %d files", files), "%v", round(report.Median(took))))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loggedAt returns when the last process on host n logged a line with that text.
+func loggedAt(c *cluster.Cluster, n int, text string) (time.Time, error) {
+	for _, line := range slices.Backward(strings.Split(c.Log(n), "\n")) {
+		if strings.Contains(line, text) {
+			at, _, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
+			return time.Parse(time.RFC3339Nano, at)
+		}
+	}
+	return time.Time{}, fmt.Errorf("host %d has not logged %s", n, text)
+}
+
+// measureReturning kills each voter in turn, and starts it again at once.
+func measureReturning(r *report.Run) error {
+	return withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
+		if err := c.Fill(context.Background(), "/many", 1000); err != nil {
+			return err
+		}
+		var took []time.Duration
+		for k := range rounds {
+			n := k%3 + 1
+			if _, err := c.Sh(fmt.Sprintf("kill -9 $(pid %d); ended %[1]d", n)); err != nil {
+				return err
+			}
+			began := time.Now()
+			if _, err := c.Sh(fmt.Sprintf("start %d; from %d eventually voter %[1]d", n, n%3+1)); err != nil {
+				return err
+			}
+			voter, err := loggedAt(c, n, "this node is a voter now")
+			if err != nil {
+				return err
+			}
+			took = append(took, voter.Sub(began))
+		}
+		r.Add(report.Plain("time until a killed voter that is started again is a voter", "%v", round(report.Median(took))))
+		return nil
+	})
+}
+
+// measureIdle measures clusters without a load. The figure is that of the node that works most.
+func measureIdle(r *report.Run) error {
+	const span = 20 * time.Second
+	most := 0.0 // percent
+	for _, flags := range []string{noWeb, "-w 127.0.0.1:0"} {
+		err := withCluster(r, 3, flags, func(c *cluster.Cluster) error {
+			before, err := processorTimes(c)
+			if err != nil {
+				return err
+			}
+			time.Sleep(span)
+			after, err := processorTimes(c)
+			for k := range after {
+				most = max(most, 100*(after[k]-before[k]).Seconds()/span.Seconds())
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	r.Add(report.AtMost("processor time of an idle voter, of one processor", 1, most, "%.2f %%", ""))
+	return nil
+}
+
+func processorTimes(c *cluster.Cluster) (all []time.Duration, err error) {
+	for _, n := range c.Running() {
+		u, err := c.Usage(n)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, u.Processor)
+	}
+	return all, nil
+}
+
+// profile writes a CPU profile of each of three nodes under load.
+func profile(r *report.Run, dir string) error {
+	if !cluster.HaveHosts() {
+		return errors.New("profiles need network namespaces, which this process cannot make")
+	}
+	return withCluster(r, 3, "-w :8080 -web-pprof", func(c *cluster.Cluster) error {
+		l, err := c.NewLoad(manyClients, cluster.UpTo(3)...)
+		if err != nil {
+			return err
+		}
+		failed := make(chan error)
+		for n, addr := range c.Addrs(3) {
+			host, _, _ := strings.Cut(addr, ":")
+			go func() {
+				failed <- report.Profile("http://"+host+":8080/", filepath.Join(dir, fmt.Sprintf("node%d.prof", n+1)), 10*time.Second)
+			}()
+		}
+		err = errors.Join(<-failed, <-failed, <-failed)
+		fmt.Printf("%d writes\n", len(l.End()))
+		return err
+	})
+}

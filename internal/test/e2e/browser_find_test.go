@@ -1,0 +1,122 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/e2e/browser"
+)
+
+// TestBrowserFindsFiles searches for files by a part of their path or value, and lists what has changed.
+func TestBrowserFindsFiles(t *testing.T) {
+	s := newSite(t, Options{}, browser.Options{})
+	var requests []string
+	for i := range 2000 {
+		requests = append(requests, fmt.Sprintf("SET path=/app/many/f%04d rev=-1 value=%d", i, i))
+	}
+	s.many(append(requests, `SET path=/app/web/My_Config rev=-1 value="port 8080"`))
+	s.show("/")
+
+	// Words match in any order and case. The URL keeps the search. The keys lead into the result.
+	s.must(s.page.Type("#search", "config APP"))
+	s.wait(`document.querySelector(".found a").textContent === "/app/web/My_Config"`)
+	s.wait(`location.search === "?find=config+APP"`)
+	s.show("/?find=my-conf")
+	s.wait(`document.querySelector(".found a").textContent === "/app/web/My_Config"`)
+	s.must(s.page.Click("#search"))
+	s.must(s.page.Key(kb.ArrowDown))
+	s.wait(`document.activeElement.matches(".found a")`)
+	s.must(s.page.Key(kb.ArrowUp))
+	s.wait(`document.activeElement.id === "search"`)
+	s.must(s.page.Key(kb.ArrowDown))
+	s.must(s.page.Key(kb.Enter))
+	s.wait(`document.querySelector(".panel .body").textContent === "port 8080"`)
+
+	// Values on request.
+	s.show("/?find=8080")
+	s.wait(`document.querySelector(".found-title").textContent.startsWith("0 results")`)
+	s.must(s.page.Click("#values"))
+	s.wait(`document.querySelector(".found a").textContent === "/app/web/My_Config"`)
+
+	// A directory, and in it a file that is far away.
+	s.show("/?find=many")
+	s.wait(`document.querySelectorAll(".found a").length === 1`)
+	s.must(s.page.Click(".found a"))
+	s.wait(`location.pathname === "/app/many" && location.search === ""`)
+	s.show("/app/many/f1500")
+	s.wait(rowOf("/app/many/f1500") + `.matches(".shown")`)
+	s.show("/")
+	s.must(s.page.Type("#search", "f1234"))
+	s.must(s.page.Key(kb.Enter))
+	s.wait(`document.querySelector(".panel .body").textContent === "1234"`)
+	s.must(s.page.Click("#search"))
+	s.must(s.page.Key(kb.Escape))
+	const inSight = `((row, rows) => row.top >= rows.top && row.bottom <= rows.bottom)(%s.getBoundingClientRect(), document.querySelector(".rows").getBoundingClientRect())`
+	s.wait(fmt.Sprintf(inSight, rowOf("/app/many/f1234")))
+	assert.T(t, eval[int](s, `document.querySelectorAll("*").length`) < 600)
+
+	// One click on its name enters a directory.
+	s.show("/")
+	s.must(s.page.Click(`.row[data-path="/app"] .label`))
+	s.wait(`location.pathname === "/app"`)
+
+	// What has changed?
+	s.must(s.page.Click("#changes-button"))
+	s.wait(`location.search === "?since=10m" && document.querySelectorAll(".changes .version").length === 200`)
+	since := eval[string](s, `new Date().toISOString()`)
+	s.set("/app/web/My_Config", "port 8081")
+	s.del("/app/many/f0000")
+	s.show("/app?since=" + since)
+	s.wait(`document.querySelector('[data-key="/app/web/My_Config"] .added').textContent === "+port 8081"`)
+	s.wait(`document.querySelector('[data-key="/app/many/f0000"] .what').textContent === "deleted"`)
+	s.wait(`document.querySelectorAll(".changes .version").length === 2`)
+	s.set("/app/new", "1")
+	s.wait(`document.querySelector(".changes .what").textContent === "created"`)
+	eval[bool](s, `(document.querySelector(".changes .version a").focus(), true)`) // nothing moves under the reader's hands
+	s.set("/app/newer", "1")
+	s.must(s.page.Click("#newer:not([hidden])"))
+	s.wait(`document.querySelector(".changes .version a").textContent === "/app/newer"`)
+	s.must(s.page.Click("#changes-button"))
+	s.wait(`document.querySelector(".changes").hidden`)
+}
+
+// TestBrowserDirectories copies and deletes directories, duplicates a file, and ends a session that is stuck.
+func TestBrowserDirectories(t *testing.T) {
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
+	s.set("/app/a/x", "1")
+	s.set("/app/b", "2")
+	s.show("/app")
+	s.must(s.page.Click("#copy-dir"))
+	s.must(s.page.Key(kb.Enter))
+	s.wait(`location.pathname === "/app-copy"`)
+	s.wait(rowOf("/app-copy/a"))
+	s.must(s.page.Click(`.row[data-path="/app-copy/b"]`))
+	s.must(s.page.Click(`[data-key="duplicate"]`))
+	s.must(s.page.Key(kb.Enter))
+	s.wait(`location.pathname === "/app-copy/b-copy" && document.querySelector(".panel .body").textContent === "2"`)
+	s.must(s.page.Click("#delete-dir"))
+	s.wait(`document.querySelectorAll("dialog li").length === 3`)
+	s.must(s.page.Click(`[data-key="confirm"]`))
+	s.wait(`location.pathname === "/"`)
+	s.wait("!" + rowOf("/app-copy"))
+	s.wait(rowOf("/app"))
+
+	c, err := client.Dial(t.Context(), s.node.Addr)
+	s.must(err)
+	defer c.Close()
+	session, err := c.OpenSession(t.Context(), client.SessionConfig{Owner: "stuck"})
+	s.must(err)
+	_, err = session.Lock(t.Context(), "/lock/a")
+	s.must(err)
+	s.show("/ctl/session/" + session.ID())
+	s.must(s.page.Click(`[data-key="end"]`))
+	s.wait(`document.querySelector("dialog li").textContent === "/lock/a"`)
+	s.must(s.page.Click(`[data-key="confirm"]`))
+	s.wait(`document.querySelector(".missing")`)
+	assert.Equal(t, int64(0), ask(t, s.conn, "STAT path=/lock/a").Rev)
+	assert.T(t, !strings.Contains(strings.Join(s.page.Errors(), "\n"), "Uncaught"))
+}

@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+	"github.com/ha/doozerd/internal/test/e2e/browser"
+)
+
+const (
+	changesPerSecond = 2000
+	firstChanges     = 2000                   // after which the memory of a page is measured first
+	nextChanges      = 300 * changesPerSecond // at most, between two measurements
+
+	// plotTime is more than the time after which the plots of the cluster have all their points.
+	plotTime = 11 * time.Minute
+)
+
+// TestBrowserMemory shows pages while files change, and measures their memory after some changes and after ten times as many. Nothing may
+// grow: ten frames come each second, and a leak in each would be more than the test allows. With E2E_MEMORY=1h it goes on for an hour.
+func TestBrowserMemory(t *testing.T) {
+	s := newSite(t, Options{}, browser.Options{})
+	lasts, _ := time.ParseDuration(os.Getenv("E2E_MEMORY"))
+	begin := time.Now()
+	s.change(0, 100)
+	pages := map[string]*browser.Page{}
+	for _, path := range []string{"/load/07", "/load", "/_/cluster"} {
+		pages[path] = s.open(s.node.Web, browser.Options{})
+		s.page = pages[path]
+		s.show(path)
+	}
+	first, done := map[string]browser.Memory{}, 100
+	for until := firstChanges; ; until = min(10*until, until+nextChanges) {
+		s.change(done, until)
+		done = until
+		for path, page := range pages {
+			s.page = page
+			s.arrived()
+			m, err := page.Memory()
+			s.must(err)
+			t.Logf("after %d changes in %v, %s has %d nodes, %d listeners, %d KB of JavaScript", done, time.Since(begin).Round(time.Second), path, m.Nodes, m.Listeners, m.Heap>>10)
+			before, known := first[path]
+			if !known || lasts > 0 && time.Since(begin) < plotTime {
+				first[path] = m
+				continue
+			}
+			assert.T(t, m.Nodes <= before.Nodes+400, path, before, m) // the page may have replaced some a moment ago
+			assert.T(t, m.Listeners <= before.Listeners+40, path, before, m)
+			assert.T(t, m.Heap <= before.Heap+512<<10, path, before, m)
+		}
+		if done > firstChanges && time.Since(begin) >= lasts {
+			return
+		}
+	}
+}
+
+// change makes the changes with these numbers. Some files are new, and are deleted soon.
+func (s *site) change(from, to int) {
+	s.t.Helper()
+	const perTick = 200
+	tick := time.NewTicker(time.Second * perTick / changesPerSecond)
+	defer tick.Stop()
+	for ; from < to; from += perTick {
+		var requests []string
+		for i := from; i < min(from+perTick, to); i++ {
+			switch {
+			case i%10 == 8:
+				requests = append(requests, fmt.Sprintf("tag=1 SET path=/load/new-%d rev=0 value=%d", i, i))
+			case i%10 == 9 && i > 100:
+				requests = append(requests, fmt.Sprintf("tag=1 DEL path=/load/new-%d rev=-1", i-101))
+			default:
+				requests = append(requests, fmt.Sprintf("tag=1 SET path=/load/%02d rev=-1 value=%d", i%100, i))
+			}
+		}
+		s.many(requests)
+		<-tick.C
+	}
+}

@@ -1,0 +1,270 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+)
+
+// hosts is how many there are: all of them are voters.
+const hosts = 3
+
+// words are for hosts with different programs. move N PROGRAMS starts host N again with the programs in that directory,
+// and die N does so after its death. In between, the others must take writes. through writes through each host.
+const words = `
+	move() {
+		kill $(pid $1)
+		ended $1
+		[ $(status $1) = 0 ]
+		PATH="$2:$PATH" launch $1
+	}
+	die() {
+		kill -9 $(pid $1)
+		ended $1
+		for n in 1 2 3; do [ $n = $1 ] || ask $n set /mixed/$n -1 <<<"without host $1"; done
+		PATH="$2:$PATH" launch $1
+	}
+	through() { for n in 1 2 3; do ask $n set /mixed/$n -1 <<<"through host $n"; done; }
+`
+
+// steps take each host from a former release to this one, and back. On the way, hosts of either release die. Host 1 has
+// the present release for longest: only that one can tell when the next host may die.
+var steps = []struct {
+	host      int
+	how       string
+	toPresent bool
+}{
+	{1, "move", true},
+	{3, "die", false},
+	{2, "move", true},
+	{2, "die", true},
+	{3, "move", true},
+	{2, "move", false},
+	{3, "die", true},
+	{3, "move", false},
+	{2, "die", false},
+	{1, "move", false},
+}
+
+func TestFromTheFirstReleaseAndBack(t *testing.T)  { upgradeAndBack(t, released) }
+func TestFromTheSecondReleaseAndBack(t *testing.T) { upgradeAndBack(t, second) }
+
+// Nobody misses anything while clients write through all hosts, and each host gets another release as the manual says.
+func upgradeAndBack(t *testing.T, former e2e.Binaries) {
+	t.Parallel()
+	// Clients use the released program: it stays in use for longest.
+	bins := e2e.Binaries{Doozerd: present.Doozerd, Doozer: former.Doozer}
+	c, err := cluster.New(bins, cluster.Options{Hosts: hosts, Env: []string{"DOOZER_PEERSECRET=of the members"}})
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.Logs())
+		}
+		c.Close()
+	})
+	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3`, filepath.Dir(former.Doozerd)))
+	fill(t, c)
+	filled := files(t, c, 1)
+	everything := watchEverything(t, c)
+	w, err := c.StartWorkload(hosts)
+	assert.Equal(t, nil, err)
+	t.Cleanup(w.Close)
+
+	for _, s := range steps {
+		if s.how == "die" {
+			sh(t, c, "eventually ask 1 status")
+		}
+		next := former
+		if s.toPresent {
+			next = present
+		}
+		sh(t, c, fmt.Sprintf("%s %d %s", s.how, s.host, filepath.Dir(next.Doozerd))+untilNext(t, c.Addr(s.host))+"through")
+		assert.Equal(t, nil, w.Progress(10))
+	}
+
+	for n := 1; n <= hosts; n++ {
+		assert.Equal(t, filled, files(t, c, n))
+	}
+	assert.Equal(t, nil, w.End(1, 2, 3))
+	sh(t, c, "doozer set "+lastPath+" 0 </dev/null")
+	assert.Equal(t, nil, <-everything)
+	assert.Equal(t, nil, c.Complaints())
+}
+
+// A cluster with a host of the first release has no transactions yet. Once it has used one, it refuses that release.
+func TestTransactionsNeedThisRelease(t *testing.T) {
+	c, err := cluster.New(present, cluster.Options{Hosts: hosts})
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.Logs())
+		}
+		c.Close()
+	})
+	old, now := filepath.Dir(released.Doozerd), filepath.Dir(present.Doozerd)
+	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3`, old))
+	for n := 1; n < hosts; n++ {
+		sh(t, c, fmt.Sprintf("move %d %s", n, now)+untilNext(t, c.Addr(n)))
+	}
+	sh(t, c, `
+		! ask 1 txn 'set /a -1 x' 'set /b -1 y' 2>said
+		grep "member $(id 3) at $(addr 3) runs release 1.0.0" said
+		ask 2 status | grep "^level 1: member $(id 3)"
+		! ask 2 get /a | grep .`)
+	sh(t, c, fmt.Sprintf("move 3 %s", now)+untilNext(t, c.Addr(3)))
+	sh(t, c, `
+		eventually ask 1 txn 'set /a -1 x' 'set /my_app.yml -1 y'
+		ask 1 status | grep "^level 2"
+		for n in 1 2 3; do ask $n set /10.0.0.$n:80 -1 <<<"through host $n"; done
+		[ "$(ask 3 get /my_app.yml)" = y ]`)
+	sh(t, c, fmt.Sprintf("move 3 %s; logs 1 'needs release 1.2.0 or later'", old))
+	assert.Equal(t, nil, c.Complaints())
+}
+
+// Release 1.2.0 knows no times of files, and passes those of other members on. So no two hosts ever show different times. Once the last
+// host has this release, all of them know each new one.
+func TestTimesOfFilesDuringAnUpgrade(t *testing.T) {
+	c, err := cluster.New(present, cluster.Options{Hosts: hosts})
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.Logs())
+		}
+		c.Close()
+	})
+	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3; ask 1 set /old -1 <<<x`, filepath.Dir(second.Doozerd)))
+	for n := 1; n <= hosts; n++ {
+		sh(t, c, fmt.Sprintf("move %d %s", n, filepath.Dir(present.Doozerd))+untilNext(t, c.Addr(n))+fmt.Sprintf("ask %d set /during/%[1]d -1 <<<x", n))
+		assert.Equal(t, 1, len(timesOf(t, c, n, fmt.Sprint("/during/", n))))
+	}
+	sh(t, c, "ask 2 set /after -1 <<<x; for n in 1 2 3; do ask $n nop; done")
+	for path, most := range map[string]int{"/old": 0, "/during/1": 1, "/during/2": 1, "/during/3": 1, "/after": 1} {
+		times := timesOf(t, c, 0, path)
+		assert.T(t, len(times) <= most, path, times)
+		if path == "/after" {
+			assert.Equal(t, hosts, slices.Max(slices.Collect(maps.Values(times))))
+		}
+	}
+	assert.Equal(t, nil, c.Complaints())
+}
+
+// timesOf returns how many hosts show each time for a file. Without a host, it asks all.
+func timesOf(t *testing.T, c *cluster.Cluster, host int, path string) map[time.Time]int {
+	t.Helper()
+	times := map[time.Time]int{}
+	for n := 1; n <= hosts; n++ {
+		if host != 0 && n != host {
+			continue
+		}
+		cl, err := c.Dial(patient(t), n)
+		assert.Equal(t, nil, err)
+		file, err := cl.File(patient(t), path, client.Now)
+		cl.Close()
+		assert.Equal(t, nil, err)
+		assert.T(t, file.Rev > 0, path, n)
+		if !file.Time.IsZero() {
+			times[file.Time]++
+		}
+	}
+	return times
+}
+
+func sh(t *testing.T, c *cluster.Cluster, script string) {
+	t.Helper()
+	if _, err := c.Sh(words + script); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// untilNext returns what the manual says how to wait for a host that got another release, before the next one does.
+func untilNext(t *testing.T, addr string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.FromSlash("../../../../../doc/run.md"))
+	assert.Equal(t, nil, err)
+	_, section, _ := strings.Cut(string(text), "\n## Upgrade\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	line := regexp.MustCompile(`(?m)^ +\$ (until .*A:8046.*)$`).FindStringSubmatch(section)
+	assert.T(t, line != nil, "doc/run.md does not say how to wait for the next host")
+	return "\n" + strings.ReplaceAll(line[1], "A:8046", addr) + "\n"
+}
+
+// fill makes some thousand files, and some of every size.
+func fill(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	ctx := patient(t)
+	cl, err := c.Dial(ctx, 1)
+	assert.Equal(t, nil, err)
+	defer cl.Close()
+	for k := range 3000 {
+		_, err := cl.Set(ctx, fmt.Sprint("/data/many/", k), client.Missing, []byte("many"))
+		assert.Equal(t, nil, err)
+	}
+	for _, size := range []int{0, 1, 1000, 1 << 16, 1 << 20} {
+		_, err := cl.Set(ctx, fmt.Sprint("/data/sizes/", size), client.Missing, []byte(strings.Repeat("v", size)))
+		assert.Equal(t, nil, err)
+	}
+}
+
+// files returns what fill has made, as host n has it: path, rev and body of each.
+func files(t *testing.T, c *cluster.Cluster, n int) (all []string) {
+	t.Helper()
+	ctx := patient(t)
+	cl, err := c.Dial(ctx, n)
+	assert.Equal(t, nil, err)
+	defer cl.Close()
+	for e, err := range cl.Walk(ctx, "/data/**", client.Now) {
+		assert.Equal(t, nil, err)
+		all = append(all, fmt.Sprintf("%s %d %s", e.Path, e.Rev, e.Body))
+	}
+	return all
+}
+
+func patient(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.Patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// lastPath is the file that ends watchEverything.
+const lastPath = "/mixed/last"
+
+// watchEverything watches all files until lastPath, and sends an error if a rev is missing.
+func watchEverything(t *testing.T, c *cluster.Cluster) <-chan error {
+	t.Helper()
+	cl, err := client.DialConfig(t.Context(), client.Config{Addrs: c.Addrs(hosts), RetryFor: e2e.Patience})
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { cl.Close() })
+	rev, err := cl.Rev(t.Context())
+	assert.Equal(t, nil, err)
+	result := make(chan error, 1)
+	go func() { result <- follow(t.Context(), cl, rev) }()
+	return result
+}
+
+func follow(ctx context.Context, cl *client.Client, rev int64) error {
+	for e, err := range cl.Watch(ctx, "/**", rev+1) {
+		switch {
+		case err != nil:
+			return fmt.Errorf("the watch ended after rev %d: %w", rev, err)
+		case e.Rev != rev+1:
+			return fmt.Errorf("after rev %d comes rev %d", rev, e.Rev)
+		case e.Path == lastPath:
+			return nil
+		}
+		rev = e.Rev
+	}
+	return nil
+}

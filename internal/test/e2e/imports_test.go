@@ -1,0 +1,216 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+const module = "github.com/ha/doozerd/"
+
+// mayImport lists, for each package, the packages of this module that its code
+// imports (tests apart), and no others may be. Arrows go one way:
+// cmd → peer, server, web, client → consensus, store, wire.
+var mayImport = map[string]string{
+	"cmd/doozerd":          "cmd/doozerd/discovery peer peer/link server web client store internal/certs internal/diskfile internal/etcd internal/journal internal/localfile internal/logbuf internal/recorder internal/secret internal/socket internal/wire internal/version",
+	"cmd/doozer":           "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/recorder internal/secret internal/socket internal/version internal/wire",
+	"peer":                 "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/diskfile internal/localfile internal/logbuf internal/originfile internal/sessionfile internal/succession internal/wire internal/version",
+	"peer/session":         "peer/codec store internal/sessionfile",
+	"peer/bootstrap":       "peer/codec peer/link store internal/diskfile internal/originfile internal/succession",
+	"peer/codec":           "consensus store internal/wire",
+	"peer/membership":      "peer/codec consensus store internal/sessionfile",
+	"peer/link":            "internal/logbuf internal/socket internal/wire",
+	"server":               "store internal/logbuf internal/sessionfile internal/socket internal/wire",
+	"web":                  "store internal/sessionfile",
+	"client":               "store internal/boottime internal/sessionfile internal/socket internal/wire",
+	"consensus":            "",
+	"store":                "",
+	"internal/certs":       "",
+	"internal/logbuf":      "",
+	"internal/test/manual": "",
+	"internal/socket":      "",
+	"internal/wire":        "",
+	"internal/version":     "",
+	"internal/test/e2e":    "",
+	"internal/test/sim":    "peer consensus peer/codec peer/link peer/session store internal/sessionfile internal/diskfile",
+
+	"internal/boottime":      "",
+	"internal/journal":       "store",
+	"internal/diskfile":      "internal/localfile",
+	"internal/etcd":          "store internal/etcdfile internal/sessionfile",
+	"internal/test/etcdtest": "store internal/sessionfile",
+	"internal/etcdfile":      "",
+	"internal/test/isolated": "",
+	"internal/localfile":     "",
+	"internal/originfile":    "",
+	"internal/recorder":      "client store internal/diskfile internal/journal internal/localfile internal/originfile internal/socket internal/wire",
+	"internal/packages":      "",
+	"internal/secret":        "",
+	"internal/sessionfile":   "",
+	"internal/succession":    "peer/codec store internal/originfile",
+
+	"cmd/doozerd/discovery":  "client store internal/socket",
+	"internal/test/testnode": "peer server store",
+
+	"internal/doozer/archive":      "client store internal/doozer/console internal/doozer/input internal/journal",
+	"internal/doozer/console":      "",
+	"internal/doozer/foreign":      "internal/doozer/console internal/doozer/input internal/doozer/paths internal/etcdfile",
+	"internal/doozer/input":        "internal/doozer/console internal/wire",
+	"internal/doozer/job":          "client internal/doozer/console internal/doozer/leased internal/doozer/shell internal/sessionfile",
+	"internal/doozer/leased":       "internal/boottime internal/doozer/console",
+	"internal/doozer/oneprocessor": "",
+	"internal/doozer/parallel":     "",
+	"internal/doozer/paths":        "store",
+	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile",
+	"internal/doozer/shell":        "internal/doozer/console",
+	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/originfile",
+
+	"internal/test/sim/simulate": "internal/test/sim",
+	"internal/test/sim/mutate":   "",
+
+	"internal/test/e2e/raw":               "",
+	"internal/test/e2e/report":            "internal/test/e2e",
+	"internal/test/e2e/browser":           "",
+	"internal/test/e2e/scripts":           "",
+	"internal/test/e2e/screenshots":       "internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw",
+	"internal/test/e2e/cluster":           "client internal/test/e2e internal/test/e2e/raw internal/journal",
+	"internal/test/e2e/cluster/comebacks": "client internal/test/e2e internal/test/e2e/cluster",
+	"internal/test/e2e/cluster/soak":      "client internal/boottime internal/test/e2e internal/test/e2e/cluster",
+	"internal/test/e2e/cluster/powercuts": "client internal/test/e2e internal/test/e2e/cluster internal/journal",
+	"internal/test/e2e/cluster/upgrade":   "",
+	"internal/test/e2e/bench":             "client store internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw internal/test/e2e/report",
+
+	"internal/test/compare/etcdclient": "",
+	"internal/test/compare/figures":    "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",
+	"internal/test/compare/histories":  "internal/test/e2e internal/test/e2e/cluster",
+}
+
+// mayRequire lists the modules that go.mod may name, the indirect ones below: all of them are in the module graph of each program that
+// imports package client. What only internal/test/compare needs, such as the client libraries of other servers, is in the go.mod there.
+const mayRequire = `
+github.com/anishathalye/porcupine github.com/bmizerany/assert github.com/chromedp/cdproto github.com/chromedp/chromedp
+github.com/grpc-ecosystem/grpc-gateway/v2 github.com/kr/pretty github.com/prometheus/client_golang github.com/rogpeppe/go-internal
+go.etcd.io/etcd/api/v3 golang.org/x/net golang.org/x/sync golang.org/x/sys golang.org/x/text google.golang.org/grpc
+google.golang.org/protobuf pgregory.net/rapid
+
+github.com/BurntSushi/toml github.com/beorn7/perks github.com/cespare/xxhash/v2 github.com/go-json-experiment/json
+github.com/golang/protobuf github.com/kr/text github.com/munnerz/goautoneg github.com/prometheus/client_model
+github.com/prometheus/common github.com/prometheus/procfs golang.org/x/exp/typeparams golang.org/x/mod golang.org/x/tools
+google.golang.org/genproto/googleapis/api google.golang.org/genproto/googleapis/rpc honnef.co/go/tools
+`
+
+// pure is the part of the standard library that consensus and store may use:
+// no network, no files, no clock, no randomness of its own, no log. Nor do they
+// start goroutines.
+const pure = "bytes cmp container/heap encoding/binary errors fmt iter maps math math/bits slices strconv strings " +
+	"sync sync/atomic unicode/utf8 unsafe time math/rand/v2"
+
+// harmless is what they may use of packages that also hold a clock and a source of randomness: the types of what
+// is handed to them.
+var harmless = map[string]string{
+	"time": "Duration Time UnixMilli Nanosecond Microsecond Millisecond Second Minute Hour",
+	"rand": "Rand",
+}
+
+// listed is what `go list -json` says of a package.
+type listed struct {
+	ImportPath string
+	Dir        string
+	GoFiles    []string
+	Imports    []string
+}
+
+func TestImports(t *testing.T) {
+	for _, p := range listPackages(t) {
+		name := strings.TrimPrefix(p.ImportPath, module)
+		t.Run(name, func(t *testing.T) {
+			allowed, known := mayImport[name]
+			assert.T(t, known, "a package without a rule: say what it may import")
+			isPure := name == "consensus" || name == "store"
+			for _, i := range p.Imports {
+				if ours, ok := strings.CutPrefix(i, module); ok {
+					assert.T(t, slices.Contains(strings.Fields(allowed), ours), "imports "+ours)
+				}
+				assert.T(t, !isPure || slices.Contains(strings.Fields(pure), i), "imports "+i)
+			}
+			for _, i := range strings.Fields(allowed) {
+				assert.T(t, slices.Contains(p.Imports, module+i), "does not import "+i+": take that out of the rule")
+			}
+			for _, file := range p.GoFiles {
+				if isPure {
+					assert.Equal(t, []string(nil), impurities(t, filepath.Join(p.Dir, file)))
+				}
+			}
+		})
+	}
+}
+
+func TestRequirements(t *testing.T) {
+	product, compare := requirements(t, "../../.."), requirements(t, "../compare")
+	for path := range product {
+		assert.T(t, slices.Contains(strings.Fields(mayRequire), path), "go.mod requires "+path)
+	}
+	for path, version := range compare {
+		if ours, ok := product[path]; ok { // otherwise go.work builds the programs with other versions than go.mod has
+			assert.Equal(t, ours, version, "internal/test/compare/go.mod requires another version of "+path)
+		}
+	}
+}
+
+// requirements returns the versions of the modules that the go.mod in a folder requires.
+func requirements(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	out, err := exec.Command("go", "mod", "edit", "-json", filepath.Join(dir, "go.mod")).Output()
+	assert.Equal(t, nil, err)
+	var file struct {
+		Require []struct{ Path, Version string }
+	}
+	assert.Equal(t, nil, json.Unmarshal(out, &file))
+	versions := map[string]string{}
+	for _, r := range file.Require {
+		versions[r.Path] = r.Version
+	}
+	return versions
+}
+
+// impurities returns where a file starts goroutines, and what it uses of the packages in harmless beyond what is listed there.
+func impurities(t *testing.T, file string) (found []string) {
+	t.Helper()
+	files := token.NewFileSet()
+	parsed, err := parser.ParseFile(files, file, nil, parser.SkipObjectResolution)
+	assert.Equal(t, nil, err)
+	ast.Inspect(parsed, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.GoStmt:
+			found = append(found, "go statement at "+files.Position(n.Pos()).String())
+		case *ast.SelectorExpr:
+			pkg, _ := n.X.(*ast.Ident)
+			if pkg != nil && harmless[pkg.Name] != "" && !slices.Contains(strings.Fields(harmless[pkg.Name]), n.Sel.Name) {
+				found = append(found, pkg.Name+"."+n.Sel.Name)
+			}
+		}
+		return true
+	})
+	return found
+}
+
+func listPackages(t *testing.T) (packages []listed) {
+	t.Helper()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports", module+"...").Output()
+	assert.Equal(t, nil, err)
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p listed
+		assert.Equal(t, nil, decoder.Decode(&p))
+		packages = append(packages, p)
+	}
+	return packages
+}

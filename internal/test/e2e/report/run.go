@@ -1,0 +1,99 @@
+package report
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/test/e2e"
+)
+
+// A Part is a group of figures that are measured together. Documents name it after the program: `bench txn`.
+type Part struct {
+	Name    string
+	Title   string
+	Measure func(*Run) error
+}
+
+// A Run is one run of a program that measures.
+type Run struct {
+	Bins    e2e.Binaries
+	figures []Figure // of the current part
+}
+
+// Add prints a figure, and keeps it for the document.
+func (r *Run) Add(f Figure) {
+	r.figures = append(r.figures, f)
+	fmt.Println(f.Markdown())
+}
+
+// Main is the main function of a program that measures. If profile is set, there is the option -profile: it calls profile, which writes
+// CPU profiles into dir.
+func Main(program string, parts []Part, profile func(r *Run, dir string) error) {
+	var names []string
+	for _, p := range parts {
+		names = append(names, p.Name)
+	}
+	out := flag.String("o", "-", "document whose rows get the new figures; - only prints")
+	only := flag.String("only", "", "measure only this part: "+strings.Join(names, ", "))
+	profiles := new(string)
+	if profile != nil {
+		flag.StringVar(profiles, "profile", "", "write CPU profiles of nodes under load into this directory, and measure nothing")
+	}
+	flag.Parse()
+	err := e2e.WithPrograms(func(bins e2e.Binaries) error {
+		r := &Run{Bins: bins}
+		if *profiles != "" {
+			return profile(r, *profiles)
+		}
+		return r.measure(program, parts, *out, *only)
+	})
+	if err != nil {
+		fmt.Fprintln(os.Stderr, program+":", err)
+		os.Exit(1)
+	}
+}
+
+// measure writes each part into the document as soon as it is complete. A part that fails does not keep the others from
+// being measured.
+func (r *Run) measure(program string, parts []Part, out, only string) (failed error) {
+	for _, p := range parts {
+		if only != "" && only != p.Name {
+			continue
+		}
+		fmt.Printf("\n## %s\n\n| what | figure | goal |\n|---|---|---|\n", p.Title)
+		r.figures = nil
+		err := p.Measure(r)
+		if err == nil && out != "-" && len(r.figures) > 0 { // there are none if a program to compare with is missing
+			err = Update(out, program+" "+p.Name, r.figures)
+		}
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", p.Name, err))
+		}
+	}
+	return failed
+}
+
+// Profile writes a CPU profile into a file. The node at the URL web must run with -web-pprof.
+func Profile(web, file string, span time.Duration) error {
+	answer, err := http.Get(fmt.Sprintf("%sdebug/pprof/profile?seconds=%d", web, int(span.Seconds())))
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("profile of %s: %s", web, answer.Status)
+	}
+	to, err := os.Create(filepath.Clean(file))
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, answer.Body)
+	return errors.Join(err, to.Close())
+}

@@ -1,0 +1,165 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/store"
+)
+
+// Some clients count in a group of files: each transaction sets all of them to the next number. A reader must
+// find the same number in each, at every node and every rev. Their names need the second level of a cluster.
+
+const (
+	groupDir         = "/a_group/"
+	groupFiles       = 3
+	transactionShare = 4 // one seed in transactionShare has clients with transactions
+)
+
+// planTransactions gives more of the clusters with several releases such clients, because the level rises there amid
+// restarts and upgrades.
+func (p *plan) planTransactions(r *rand.Rand) {
+	share := r.IntN(transactionShare)
+	if share == 0 && p.drill == "" || share > 0 && p.releases {
+		p.transactors = 1 + r.IntN(3)
+	}
+}
+
+// mixed reports whether the level may rise in a cluster with several releases.
+func (p *plan) mixed() bool { return p.releases && p.transactors > 0 }
+
+// transactor is a client that adds 1 to the number in the group, again and again.
+type transactor struct {
+	w      *world
+	number int
+	busy   bool
+	last   bool // a transaction has succeeded after the load
+}
+
+func (w *world) startTransactors() {
+	for k := range w.plan.transactors {
+		t := &transactor{w: w, number: k}
+		w.transactors = append(w.transactors, t)
+		w.after(between(w.transactionRand, 0, loadTime/2), t.next)
+	}
+}
+
+func (t *transactor) next() {
+	if t.last {
+		return
+	}
+	pause := between(t.w.transactionRand, 0, t.w.plan.think)
+	nodes := slices.DeleteFunc(votersOf(t.w.healthy()), func(n *node) bool { return n.firstRelease }) // these have no transactions
+	if len(nodes) > 0 && !t.busy {
+		t.add(pick(t.w.transactionRand, nodes...))
+	}
+	t.w.after(max(time.Millisecond, pause), t.next)
+}
+
+// add reads the number at n and proposes the next one. The guard says that the number has not changed. After the timeout,
+// the client goes on.
+func (t *transactor) add(n *node) {
+	tree := n.tree()
+	number, rev := numberIn(tree, groupFile(0))
+	changes := store.Transaction{{Op: store.Check, Path: groupFile(groupFiles), Guard: store.Missing}}
+	for k := range groupFiles {
+		changes = append(changes, store.Change{Op: store.Set, Path: groupFile(k), Guard: store.Clobber, Body: strconv.AppendInt(nil, number+1, 10)})
+	}
+	changes[1].Guard, changes[1].Exact = rev, rev > store.Missing
+	t.busy = true
+	over := false
+	end := func(a answer) {
+		if !over {
+			over, t.busy = true, false
+			t.answered(n, number+1, a)
+		}
+	}
+	t.w.after(clientTimeout, func() { end(answer{err: errTimeout}) })
+	n.proposeBytes(changes.Append(nil), end)
+}
+
+// answered checks that each number was acknowledged once, and that a refusal names a process that may be too old.
+func (t *transactor) answered(n *node, number int64, a answer) {
+	var forbidden interface{ Forbidden() bool }
+	switch {
+	case errors.As(a.err, &forbidden):
+		if !strings.Contains(a.err.Error(), "member") {
+			t.w.fail("a transaction was refused: %v", a.err)
+		}
+	case a.err != nil && !refuses(a.err) && !errors.Is(a.err, peer.ErrOutcomeUnknown) && !errors.Is(a.err, errTimeout) && !errors.Is(a.err, errGone):
+		t.w.fail("a transaction ended with %v", a.err)
+	case a.err == nil && a.event.Err == nil:
+		counted := fmt.Sprint(n.history.cluster, " ", number)
+		if t.w.counted[counted] {
+			t.w.fail("two clients were told that they have set the number to %d", number)
+		}
+		t.w.counted[counted] = true
+		t.last = t.w.now > t.w.loadEnd
+	case a.err == nil && !errors.Is(a.event.Err, store.ErrRevMismatch):
+		t.w.fail("a transaction failed: %v", a.event.Err)
+	}
+}
+
+func groupFile(k int) string { return fmt.Sprint(groupDir, k) }
+
+func numberIn(tree *store.Snapshot, path string) (number, rev int64) {
+	body, rev, _ := tree.Get(path)
+	number, _ = strconv.ParseInt(string(body), 10, 64) // a missing file counts as 0
+	return number, rev
+}
+
+// checkGroup checks that the version of a rev at n has the same number in all files.
+func (c *checker) checkGroup(n *node, rev int64) {
+	tree, err := n.core.Store().At(rev)
+	if err != nil {
+		return // another transaction has pushed it out of a short history
+	}
+	first, _ := numberIn(tree, groupFile(0))
+	for k := range groupFiles {
+		if number, _ := numberIn(tree, groupFile(k)); number != first {
+			c.w.fail("%s shows a part of a transaction at rev %d: %d and %d", n.id, rev, first, number)
+		}
+	}
+}
+
+// linkVersion returns the newest version of links that the release of n speaks.
+func (n *node) linkVersion() int {
+	switch {
+	case n.firstRelease:
+		return 1
+	case n.withoutLimit:
+		return 2
+	}
+	return 3
+}
+
+// levelRaised reports whether the cluster refuses processes of the first release.
+func (w *world) levelRaised() bool {
+	for _, n := range w.nodes {
+		if n.core != nil && n.core.LevelFrom() != 0 && n.history == w.check.current {
+			return true
+		}
+	}
+	return false
+}
+
+// transactionsWait says what the clients with transactions wait for, or "".
+func (c *checker) transactionsWait() string {
+	for _, n := range c.w.alive() {
+		if n.firstRelease {
+			return "" // they cannot succeed
+		}
+	}
+	for _, t := range c.w.transactors {
+		if !t.last {
+			return fmt.Sprintf("no transaction of client %d has succeeded", t.number)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,404 @@
+package peer
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/session"
+	"github.com/ha/doozerd/store"
+)
+
+// A Core is a node without its loop. It connects consensus, the store and the membership, and handles proposals,
+// messages and the passing of time. It reads no clock, starts no goroutine and opens no connection, so the
+// simulation runs it exactly as a [Node] does: some calls that report events, then [Core.Ready]. Only one
+// goroutine may use a Core.
+//
+// The cluster agrees on the content of the store. Everything else in a Core may be lost without harm.
+type Core struct {
+	config  Config
+	cluster string // id of the cluster, drawn when it was founded
+	log     *slog.Logger
+	now     time.Duration // advances only while the loop runs: see Tick
+	raw     time.Duration // the last argument of Tick
+
+	engine   *consensus.Engine // nil until the first snapshot is installed
+	store    *store.Store
+	members  *membership.Controller
+	sessions *session.Keeper
+
+	proposals proposals
+	level     level
+	pulse     pulse
+	source    source
+	fetching  *fetching
+	journals  journalTable
+	disks     disks
+	regroup   regrouping
+	joinedAt  time.Time
+
+	rosterChanges uint64
+	rosterAt      time.Duration // when the members have last changed
+
+	seeds []string // ids of members to fetch a first snapshot from
+
+	mutations [][]byte // of the decision that is applied
+
+	out   Output // collects the next result of Ready
+	spare Output // memory of the result before, to be reused
+}
+
+// Output is what the caller of a Core has to send. Its slices are valid until the next call of Ready.
+type Output struct {
+	Messages []consensus.Message // any message may be lost
+	Notes    []codec.Note        // any note may be lost
+	answered weight
+}
+
+// Check returns an error for the first broken invariant of consensus, or nil. It is for tests, because it
+// inspects the whole window.
+func (c *Core) Check() error {
+	if c.engine == nil {
+		return nil
+	}
+	return c.engine.Check()
+}
+
+// Cluster returns the id of the cluster. It changes when the node escapes.
+func (c *Core) Cluster() string { return c.cluster }
+
+// Store returns the store of the node, for reading.
+func (c *Core) Store() *store.Store { return c.store }
+
+// Joined reports whether the store can be read: the cluster has been founded, or a first snapshot is installed.
+func (c *Core) Joined() bool { return c.engine != nil && c.members.Founding() == nil }
+
+// Writable reports whether the node accepts proposals, which is true for a current voter.
+func (c *Core) Writable() bool { return c.Joined() && c.engine.Writable() && !c.regroup.stopped }
+
+// Tick sets the time, by any clock that does not go back. Call it before every turn of the loop, and when
+// NextTick says so. A step longer than FillDelay counts as FillDelay: while the loop of this node did not run,
+// the silence of others proves nothing.
+func (c *Core) Tick(now time.Duration) {
+	if now <= c.raw {
+		return
+	}
+	c.now += min(now-c.raw, c.config.FillDelay)
+	c.raw = now
+	c.members.Tick(c.now, c.raw)
+	c.proposals.tick(c.now)
+	c.fetch()
+	if c.engine == nil {
+		return
+	}
+	c.tickRegrouping()
+	if c.regroup.stopped {
+		return
+	}
+	c.engine.Tick(c.now)
+	c.endOverdue()
+	c.tickLevel()
+	c.source.forget(c.now)
+	c.shareJournals()
+	c.tickDisks()
+	c.members.Reconcile()
+	c.noteRoster()
+	if c.Joined() && !c.config.FirstRelease {
+		c.sessions.Tick(c.now)
+	}
+	if c.now >= c.pulse.at {
+		c.pulse.at = c.now + c.config.Pulse
+		c.sendPulse()
+	}
+}
+
+// NextTick returns how long after the last Tick the next one is due, if nothing else happens.
+func (c *Core) NextTick() time.Duration {
+	if c.engine == nil || c.regroup.stopped || c.members.IsLeaving() || c.members.Founding() != nil {
+		return c.config.FillDelay / 4
+	}
+	return min(c.engine.NextTick(), max(c.pulse.at-c.now, 0), c.sessions.NextTick(), c.disks.nextTick(c.raw))
+}
+
+// Step handles a message of consensus. m.From must be the proved sender, a member of this cluster.
+func (c *Core) Step(m consensus.Message) {
+	if c.engine == nil || c.regroup.stopped || c.isTooOld(m.From) || c.isKeptOut(m.From) {
+		return
+	}
+	c.members.Heard(m.From)
+	c.engine.Step(m)
+}
+
+// Take handles a note. It returns false if the note is not for this node. n.From must be the proved sender, a
+// member of this cluster.
+func (c *Core) Take(n codec.Note) bool {
+	if n.To != c.config.ID {
+		return false
+	}
+	if c.isTooOld(n.From) || needsLimitLifted(n.Kind) && c.isKeptOut(n.From) {
+		return true
+	}
+	switch n.Kind {
+	case codec.FetchPart:
+		c.onFetch(&n)
+	case codec.PartOf:
+		c.onPart(&n)
+	case codec.Assembling:
+		c.onAssembling(&n)
+	case codec.VotesOf:
+		c.onVotes(&n)
+	case codec.Journals:
+		c.takeJournals(&n)
+	default:
+		return c.Joined() && c.sessions.Take(&n) || c.members.Take(&n)
+	}
+	return true
+}
+
+// Met says that the process at addr, which this node dialled, proved to be id.
+func (c *Core) Met(addr, id string) {
+	c.members.Met(addr, id)
+	c.metContact(addr, id)
+}
+
+// Refused says that this node dialled addr and the host answered that nobody listens there.
+func (c *Core) Refused(addr string) {
+	c.members.Refused(addr)
+	c.refusedContact(addr)
+}
+
+// Lost says that the remote kernel closed the link to id. The process has probably ended.
+func (c *Core) Lost(id string) {
+	if c.fetching != nil && c.fetching.from == id {
+		c.fetching = nil // another member can send the rest
+	}
+	if c.engine != nil {
+		c.members.Lost(id)
+		c.engine.Suspect(id)
+		c.regroup.lookAt = c.now
+	}
+}
+
+// Ready makes progress as far as possible without other members, applies what was decided, and returns what is
+// to be sent. Call it after every turn of the loop.
+func (c *Core) Ready() Output {
+	for c.engine != nil && !c.regroup.stopped && c.advance() {
+	}
+	c.members.SendForward()
+	c.sessions.Flush()
+	c.dropTooOld(&c.out)
+	lent := c.out
+	c.out = Output{Messages: emptied(c.spare.Messages), Notes: emptied(c.spare.Notes)}
+	c.spare = lent
+	return lent
+}
+
+// advance handles the output of the engine. It reports whether there may be more.
+func (c *Core) advance() (more bool) {
+	c.submitWaiting()
+	if !c.config.FirstRelease {
+		c.engine.SetTimeOfDay(c.config.Time())
+	}
+	r := c.engine.Ready()
+	c.out.Messages = append(c.out.Messages, r.Messages...)
+	for _, f := range r.Failures {
+		c.answer(f.Tag, store.Event{}, failureOf(f.Err))
+	}
+	if r.SnapshotFrom != "" {
+		c.fetchFrom(r.SnapshotFrom, fetchTries)
+	}
+	for _, d := range r.Decisions {
+		c.apply(d)
+	}
+	if len(c.source.held) == 0 && c.engine.Alone() {
+		c.engine.Trim() // no other process needs the log to catch up
+	}
+	return len(r.Decisions) > 0
+}
+
+// apply applies one decision and answers its proposals.
+func (c *Core) apply(d consensus.Decision) {
+	var raise codec.Raise
+	if len(d.Batch.Mutations) > 0 {
+		c.store.SetTime(c.config.Time())
+		c.store.SetChanged(d.Batch.Time())
+		c.store.SetLogIndex(firstLogIndex(d.Instance))
+	}
+	c.mutations = c.mutations[:0]
+	for _, m := range d.Batch.Mutations {
+		if r, ok := codec.DecodeRaise(m); ok {
+			raise = r
+		}
+		c.mutations = append(c.mutations, c.applicable(m, d.Instance))
+	}
+	before := c.store.Snapshot().Rev()
+	events := c.store.ApplyAll(c.mutations)
+	c.noteBatch(d.Batch.Proposer, before+1, events)
+	for i, event := range events {
+		c.members.Applied(event)
+		c.sessions.Changed(event)
+		c.pulseTogether(event.Path)
+		if i < len(d.Tags) {
+			c.answer(d.Tags[i], event, nil)
+		}
+	}
+	c.mutations = emptied(c.mutations)
+	wasVoter := c.engine.Writable()
+	voters := c.members.Refresh()
+	c.engine.Applied(d.Instance, voters)
+	if voters != nil {
+		c.rememberAddrs()
+	}
+	if now := c.engine.Writable(); now != wasVoter {
+		c.members.Promoted(d.Instance+c.engine.Window()-1, now)
+		c.pulse.at = c.now
+	}
+	if raise.Level > 0 {
+		c.raised(d.Instance, raise)
+	}
+	for _, tag := range d.Barriers {
+		c.answer(tag, store.Event{}, nil)
+	}
+}
+
+// note queues n to be sent.
+func (c *Core) note(n codec.Note) {
+	n.From = c.config.ID
+	c.out.Notes = append(c.out.Notes, n)
+}
+
+// Status returns how this node sees itself and its cluster.
+func (c *Core) Status() *membership.Status {
+	s := c.members.Status(c.cluster)
+	if s.Level = store.LevelMutation; c.level.from != 0 {
+		s.Level = store.LevelTransaction
+	}
+	if c.engine != nil {
+		if words := c.describeLevel(); words != "" {
+			s.Advice = append(s.Advice, words)
+		}
+	}
+	c.journals.addTo(s, c.raw)
+	c.addDisks(s)
+	return s
+}
+
+// Sessions returns what handles the sessions of clients. Use it only while the node has joined.
+func (c *Core) Sessions() *session.Keeper { return c.sessions }
+
+// Majority reports whether this node hears a majority of the voters.
+func (c *Core) Majority() bool { return c.members.Majority() }
+
+// mayEscape returns an error if the cluster may only be slow, so that a mistake loses no data.
+func (c *Core) mayEscape() error {
+	switch {
+	case !c.Joined() || c.regroup.stopped: // other hosts may have its votes already, and create the next cluster with them
+		return ErrReadOnly
+	case c.members.HearsVoter() && !c.members.Decides():
+		return ErrHearsVoter
+	case c.Majority():
+		return ErrMajority
+	}
+	for _, k := range c.regroup.contacts {
+		if k.stoppedAt > 0 && k.answers(c.now) && c.now-k.stoppedAt < goesOnWithin {
+			return errRegroups
+		}
+	}
+	if id := c.members.BetterSurvivor(); id != "" {
+		return fmt.Errorf("%w: %s", ErrFormerVoter, c.members.Named(id))
+	}
+	_, err := store.NextLeap(c.store.Snapshot().Rev())
+	return err
+}
+
+// Associates returns the processes that this node keeps connected.
+func (c *Core) Associates() []codec.Voter { return c.members.PeersToDial() }
+
+// Leave begins to hand over the duties of this node. Poll [Core.Left] and [Core.LeaveOverdue] to learn when it
+// may stop.
+func (c *Core) Leave() { c.members.Leave() }
+
+// Left reports whether the other members no longer need this node.
+func (c *Core) Left() bool { return c.members.Left() }
+
+// LeaveOverdue reports whether the node has waited for the other members as long as it may.
+func (c *Core) LeaveOverdue() bool { return c.members.LeaveOverdue() }
+
+// Position returns the last applied instance and the voters of every instance in the window after it. Before the
+// first snapshot it is the zero value.
+func (c *Core) Position() consensus.Snapshot {
+	if c.engine == nil {
+		return consensus.Snapshot{}
+	}
+	return c.engine.Snapshot()
+}
+
+// Counters returns the counters of consensus.
+func (c *Core) Counters() consensus.Counters {
+	if c.engine == nil {
+		return consensus.Counters{}
+	}
+	return c.engine.Counters()
+}
+
+// Escape makes this node, whose cluster has lost its majority for good, a cluster of one with a new id and the
+// same data. It adopts every value that it had accepted, because that may have been decided and acknowledged.
+// From then on it refuses the former members. [store.NextLeap] must have returned a rev before.
+//
+// Escape acknowledges none of the writes that wait here. A waiting write may have a guard with a rev of the
+// former members and overwrite another waiting write.
+func (c *Core) Escape(cluster string) {
+	former := c.cluster
+	c.cluster = cluster
+	c.members.Escape()
+	c.source, c.fetching = source{}, nil // they name former voters
+	c.engine.Escape()
+	c.withdraw(c.proposals.lastTag)
+	c.endWaiting(ErrNoMajority)
+	c.leap(former)
+	c.abandonUpTo(c.proposals.lastTag, errEscaped)
+	c.endSyncs()
+	c.log.Warn("escaped from a lost majority: this node is the cluster now", "cluster", cluster, "rev", c.store.Snapshot().Rev())
+}
+
+// firstLogIndex returns the log index of the first mutation that an instance decides. A log index is the place of a mutation in the log, which
+// is the same at all nodes. Journals keep it: see journalvotes.go.
+func firstLogIndex(instance uint64) uint64 { return instance * consensus.MaxBatch }
+
+// mutationsOf returns the mutations that some decisions apply, in their order.
+func (c *Core) mutationsOf(decisions []consensus.Decision) (mutations [][]byte) {
+	for _, d := range decisions {
+		for _, m := range d.Batch.Mutations {
+			mutations = append(mutations, c.applicable(m, d.Instance))
+		}
+	}
+	return mutations
+}
+
+// leap applies what the escape decided, at revs above those of all former members. Clients may come from these
+// with guards, and with revs to watch from. These must not match revs of this cluster by accident. Only this
+// store leaps; a node that joins later fetches a snapshot of the result.
+func (c *Core) leap(former string) {
+	decisions := c.engine.Ready().Decisions // the messages are for former members
+	mutations := c.mutationsOf(decisions)
+	// Clients of the lost majority may have locks of which this node knows nothing.
+	suspend := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(sessionfile.AfterEscape)}
+	tree := c.store.Snapshot()
+	before, _, _ := tree.Get(originfile.Path)
+	origin := store.Mutation{Op: store.Set, Path: originfile.Path, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
+	c.store.SetChanged(c.config.Time())
+	c.store.SetLogIndex(0)
+	c.store.Leap(append(mutations, suspend.Append(nil), origin.Append(nil)))
+	voters := c.members.Leapt()
+	for _, d := range decisions {
+		c.engine.Applied(d.Instance, voters)
+	}
+	if last := c.engine.LastApplied(); c.level.from > last {
+		c.level.from = last + 1 // nobody else has this history
+	}
+}

@@ -1,0 +1,486 @@
+package peer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// Errors of a node that finds no cluster.
+var (
+	// ErrNoMember: no member answers at the addresses to attach to.
+	ErrNoMember = errors.New("no member answers")
+	// ErrStranger: a process there belongs to a cluster of another name.
+	ErrStranger = errors.New("a node of another cluster")
+	// ErrGoesOn: this node had no majority and left its cluster, but that goes on. A node with another id can join it.
+	ErrGoesOn error = errGoesOn{}
+)
+
+type errGoesOn struct{}
+
+func (errGoesOn) Error() string {
+	return "the cluster that this node has left goes on: start this one again"
+}
+
+// Is makes programs start again that know only ErrUnfounded.
+func (errGoesOn) Is(target error) bool { return target == ErrUnfounded }
+
+// attaching is the stage of a node that looks for a member at some addresses: those of its configuration and, after it has left a lost
+// cluster, those of the other members.
+type attaching struct {
+	withoutCluster
+	addrs   []string
+	again   bool             // the node found a member before, but could not join through it
+	failed  map[string]error // why there is no link, by address
+	started bool
+	since   time.Duration // when the first tick came
+
+	unready  []string        // addresses where a process answers that has no cluster yet
+	redialAt time.Duration   // when to ask there again; a process tells only when a link is opened
+	without  map[string]bool // addresses where no member is: another process answers, or nobody listens
+
+	founders []string     // the list of a process that has the data of a lost cluster and needs this host to found the next one
+	member   *link.Remote // found
+	overdue  bool         // attachTimeout has passed
+	err      error        // why the node gives up
+}
+
+func newAttaching(e *environment, addrs []string, again bool) *attaching {
+	e.redial(addrs)
+	return &attaching{withoutCluster: withoutCluster{e}, addrs: addrs, again: again, failed: map[string]error{}, without: map[string]bool{}}
+}
+
+func (s *attaching) next() (stage, error) {
+	switch {
+	case s.member != nil:
+		return joinCluster(s.environment, *s.member, func() stage { return newAttaching(s.environment, s.addrs, true) })
+	case s.founders != nil && len(s.without) == len(s.addrs):
+		return assemble(s.environment, s.founders)
+	case s.former != nil && (len(s.without) == len(s.addrs) || s.overdue) && len(s.addrs) < codec.MaxAssembly: // the next cluster has ended before this node got its data
+		return assemble(s.environment, append(s.addrs, s.config.Addr))
+	default:
+		return nil, s.err
+	}
+}
+
+func (s *attaching) tick(now time.Duration) {
+	if !s.started {
+		s.started, s.since = true, now
+	}
+	if len(s.unready) > 0 && now >= s.redialAt { // slow hosts are still being dialled, and would never answer if all began again
+		s.dial(slices.DeleteFunc(slices.Clone(s.addrs), func(addr string) bool { return slices.Contains(s.unready, addr) }), s.others()...)
+		s.dial(s.addrs, s.others()...)
+		s.unready, s.redialAt = nil, now+redialInterval
+	}
+	if s.router.changed {
+		s.dial(s.addrs, s.others()...)
+	}
+	s.overdue = now-s.since > attachTimeout
+	switch {
+	case !s.overdue:
+		if !s.again && s.allFailed() && now-s.since >= startedTogether {
+			s.err = s.failure()
+		}
+	case s.former != nil && len(s.addrs) < codec.MaxAssembly: // it may have the only copy of the data
+	case s.allFailed():
+		s.err = s.failure()
+	default:
+		s.err = fmt.Errorf("%w at %s: the nodes there have not joined a cluster themselves", ErrNoMember, strings.Join(s.addrs, ", "))
+	}
+}
+
+// others returns the processes at other addresses that have sent something. A member may wait for an answer from here before it leaves a lost
+// cluster.
+func (s *attaching) others() []link.Peer {
+	return slices.DeleteFunc(s.router.unregistered(), func(p link.Peer) bool { return slices.Contains(s.addrs, p.Addr) })
+}
+
+func (s *attaching) met(addr string, other link.Remote) {
+	if !slices.Contains(s.addrs, addr) {
+		return
+	}
+	delete(s.failed, addr)
+	switch {
+	case s.former != nil && other.Cluster == s.former.Cluster():
+		// The process there does not know yet that the cluster is lost. If this node joined that again, it would not know how it has voted.
+		s.unready = append(s.unready, addr)
+		return
+	case other.Cluster != "":
+		other.Addr = addr
+		s.member = &other
+		return
+	}
+	s.unready, s.without[addr] = append(s.unready, addr), true
+	if s.former != nil {
+		other.Addr = addr
+		s.router.setAddr(other)
+		s.router.note(s.former.offerData(other.ID))
+	}
+}
+
+// receive answers processes that assemble and have the address of this node in their list. This node takes part only if one of them has the
+// data of a lost cluster: then there may be no member to attach to before this host has helped to found the next cluster.
+func (s *attaching) receive(from link.Remote, r codec.Received) {
+	s.router.markActive(from)
+	for _, note := range r.Notes {
+		if note.Kind == codec.Assembling && note.Assemble.Kind == codec.AssembleGreet {
+			answer := codec.Assemble{Kind: codec.AssembleGreeted, Addr: s.config.Addr}
+			s.router.note(codec.Note{Kind: codec.Assembling, From: s.config.ID, To: note.From, Assemble: &answer})
+			if hosts := strings.Fields(note.Assemble.List); note.Assemble.Left != "" && slices.Contains(hosts, s.config.Addr) {
+				s.founders = hosts
+			}
+		}
+	}
+}
+
+// unreachable gives up when every address has failed. If nobody listens at any of them, the node waits for startedTogether, because
+// a script may have started the first member at the same moment. A node that found a member before waits for attachTimeout.
+func (s *attaching) unreachable(addr string, err error) {
+	if !slices.Contains(s.addrs, addr) {
+		return
+	}
+	s.failed[addr] = err
+	if delete(s.without, addr); errors.Is(err, link.ErrNobody) {
+		s.without[addr] = true
+	}
+	if !s.again && s.allFailed() && len(s.without) < len(s.addrs) {
+		s.err = s.failure()
+	}
+}
+
+func (s *attaching) allFailed() bool {
+	return !slices.ContainsFunc(s.addrs, func(addr string) bool { return s.failed[addr] == nil })
+}
+
+// failure returns the reason why no address leads to a member.
+func (s *attaching) failure() (err error) {
+	for _, addr := range s.addrs {
+		if err = s.failed[addr]; errors.Is(err, link.ErrName) {
+			return fmt.Errorf("%w answers at %s: %w", ErrStranger, addr, err)
+		}
+	}
+	return fmt.Errorf("%w at %s: %w", ErrNoMember, strings.Join(s.addrs, ", "), err)
+}
+
+func (s *attaching) flush() {}
+
+// assembling is the stage of a node whose own address is in its list: the processes of the list join a cluster, or found
+// one together. The assembly says how.
+type assembling struct {
+	withoutCluster
+	assembly *bootstrap.Assembly
+	hosts    []string           // to dial, whatever the list is later
+	dialled  []string           // the list of the assembly when it was last dialled
+	outcome  *bootstrap.Outcome // nil as long as there is none
+
+	recovery *Recovery            // the data of this host; nil if it has none, or before it was read
+	read     <-chan JournalResult // the result of reading it; nil before that begins
+	memory   *Recovery            // what this process has in memory, while the journal is read, too
+	votes    *missingVotes        // what is to be added to the journal; nil if that is nothing
+	storing  *storing             // what the disk of this host is to store; nil if that is nothing
+}
+
+// assemble begins to assemble with the processes at some addresses.
+func assemble(e *environment, addrs []string) (stage, error) {
+	left := ""
+	if e.former != nil {
+		left = e.former.Cluster()
+	}
+	var others []string
+	if !slices.Contains(e.config.Attach, e.config.Addr) { // a survivor's own list may be old; the restarted hosts have the present one
+		others = e.config.Attach
+	}
+	a, err := bootstrap.NewAssembly(bootstrap.AssemblyConfig{
+		ID: e.config.ID, Addr: e.config.Addr, Addrs: addrs, Others: others, Patience: e.config.Patience,
+		Recover: e.surroundings.ReadJournal != nil, Left: left, NewCluster: e.surroundings.NewID, Logger: e.log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if e.former != nil { // the assembly may be over before their links are open again
+		for _, p := range e.former.answeringHosts() {
+			if !slices.Contains(addrs, p.Addr) {
+				a.Met(p.Addr, p.ID, "")
+			}
+		}
+	}
+	e.redial(addrs)
+	return &assembling{withoutCluster: withoutCluster{e}, assembly: a, hosts: slices.Concat(addrs, others)}, nil
+}
+
+// resume continues after the outcome could not be reached. The assembly remembers what this node has promised and accepted.
+func (s *assembling) resume() stage {
+	if o := s.outcome; o != nil && s.router.addrs[o.Via] != "" { // the assembly may ask it once more
+		s.router.markActive(link.Remote{ID: o.Via, Addr: s.router.addrs[o.Via]})
+	}
+	s.outcome, s.recovery, s.read, s.memory, s.votes, s.storing = nil, nil, nil, nil, nil, nil
+	s.assembly.Resume()
+	s.redial(s.assembly.Addrs())
+	s.dialled = nil // the next tick also dials processes that are not in the list
+	return s
+}
+
+func (s *assembling) next() (stage, error) {
+	if s.outcome == nil {
+		return nil, nil
+	}
+	s.recovery.release()
+	s.memory.release()
+	if s.read != nil {
+		s.unread = append(s.unread, s.read)
+		s.read = nil
+	}
+	if f := s.outcome.Found; f != nil {
+		return s.found(*f)
+	}
+	if s.former != nil && s.outcome.Cluster == s.former.Cluster() {
+		return nil, s.endFormer()
+	}
+	via := s.outcome.Via
+	member := link.Remote{ID: via, Addr: s.router.addrs[via], Cluster: s.outcome.Cluster}
+	return joinCluster(s.environment, member, s.resume)
+}
+
+// endFormer ends this node, because the cluster that it has left goes on, and has newer data. The members count this process as ended, and
+// may have its votes, so only a process with another id can join them.
+func (s *assembling) endFormer() error {
+	if done := s.interim.onLeft; done != nil { // it was asked to stop anyway
+		s.interim.onLeft = nil
+		done()
+		return nil
+	}
+	return ErrGoesOn
+}
+
+// found begins to run as one of the first voters of a cluster.
+func (s *assembling) found(f codec.Founding) (stage, error) {
+	for _, v := range f.Voters {
+		s.router.setAddr(link.Remote{ID: v.ID, Addr: v.Addr})
+	}
+	if f.Source == "" {
+		return foundCluster(s.environment, f)
+	}
+	core, err := recoverCore(s.config, f, s.recovery, s.outcome.Via)
+	if err != nil {
+		return nil, err
+	}
+	return newRunning(s.environment, core, s.resume), nil
+}
+
+// tick also dials the processes that have sent something and are not in the list. If they have another list, they have
+// to be told. So have processes on all hosts of a lost cluster, that this node has its data.
+func (s *assembling) tick(now time.Duration) {
+	if addrs := s.assembly.Addrs(); s.router.changed || !slices.Equal(addrs, s.dialled) {
+		with := s.router.unregistered()
+		hosts := slices.Concat(addrs, s.hosts)
+		if s.former != nil {
+			hosts = append(hosts, s.former.otherHosts()...)
+		}
+		if s.dialled != nil && !slices.Equal(addrs, s.dialled) { // the processes at new addresses say who they are only when a link is opened
+			s.dial(s.dialled)
+		}
+		s.dial(hosts, with...)
+		s.dialled = addrs
+		for _, v := range s.assembly.Present() {
+			with = append(with, link.Peer{ID: v.ID, Addr: v.Addr})
+		}
+		s.router.keepOnly(with)
+	}
+	s.tickHeld()
+	if s.former != nil {
+		s.lastStatus.Store(s.statusBetween())
+	}
+	s.readJournal()
+	s.addVotes()
+	s.storeFirst()
+	s.assembly.Tick(now)
+}
+
+// statusBetween returns the status after a cluster was lost, and before the next one. This node hears nothing of the lost one any more.
+func (s *assembling) statusBetween() *membership.Status {
+	status := *s.lastStatus.Load()
+	status.Members = slices.Clone(status.Members)
+	for k := range status.Members {
+		if m := &status.Members[k]; !m.Self {
+			m.Known, m.RoundTrip = false, 0
+		}
+	}
+	step := "wait a moment; if this lasts, the log of this node says what it waits for"
+	if missing := s.assembly.Missing(); len(missing) > 0 {
+		step = fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority",
+			membership.Printable(strings.Join(missing, " and ")), cmp.Or(s.config.Patience, bootstrap.DefaultPatience))
+	}
+	status.Trouble, status.Problems, status.Gone, status.Advice, status.Journals = nil, nil, nil, []string{}, nil
+	const text = "nothing can be written until the hosts have created the next cluster, which goes on with the newest data"
+	status.Trouble = append(status.Trouble, text)
+	status.Problems = append(status.Problems, membership.Problem{Text: text, Urgent: true, Steps: []membership.Step{{Text: step}}})
+	return &status
+}
+
+// readJournal reads the journal of this host when the assembly needs it. A process that has the data of a lost cluster in memory reads it,
+// too: it may have followed another member, and be newer.
+func (s *assembling) readJournal() {
+	if !s.assembly.NeedsJournal() {
+		return
+	}
+	if s.read == nil {
+		s.read = s.prepareData()
+	}
+	select {
+	case done := <-s.read:
+		if r := done.Recovery; r != nil && r.Journal.Memory {
+			if s.former.regroup.tail = r.tail; s.surroundings.ReadJournal != nil {
+				s.memory, s.read = r, s.surroundings.ReadJournal()
+				return
+			}
+		}
+		if s.memory != nil {
+			done = JournalResult{Recovery: s.withDisk(s.memory, done)}
+			s.memory = nil
+		}
+		s.takeJournal(done)
+		s.read = nil
+	default:
+	}
+}
+
+func (s *assembling) takeJournal(done JournalResult) {
+	if s.recovery != done.Recovery {
+		s.recovery.release() // of an earlier look
+	}
+	s.recovery = done.Recovery
+	switch {
+	case done.Err != nil:
+		s.log.Error("the journal of this host cannot be used", "cause", done.Err)
+		s.assembly.SetJournal(codec.Journal{Damaged: true})
+	case done.Recovery == nil:
+		s.assembly.SetJournal(codec.Journal{})
+	default:
+		j := done.Recovery.Journal
+		j.LacksVotes = !j.Memory && j.Known == 0
+		if d := done.Recovery.Disk; d != nil {
+			j.Least, j.Counts = d.Least(), true
+		}
+		s.assembly.SetJournal(j)
+	}
+}
+
+// withDisk returns the newer one of the data in memory and that in the journal.
+func (s *assembling) withDisk(memory *Recovery, done JournalResult) *Recovery {
+	disk := done.Recovery
+	switch {
+	case done.Err != nil || disk == nil || !disk.Journal.HasData():
+		if memory.Journal.Disks != "" || done.Err != nil {
+			s.log.Warn("the disk of this host does not count when the next cluster is created", "cause", done.Err)
+		}
+		disk.release()
+	case succession.IsNewer(&memory.Journal, &disk.Journal):
+		memory.Disk, disk.Disk = disk.Disk, nil
+		disk.release()
+	case succession.IsNewer(&disk.Journal, &memory.Journal):
+		return disk
+	default:
+		s.log.Error("the journal of this host belongs to another cluster", "has", &disk.Journal, "memory", &memory.Journal)
+		disk.release()
+	}
+	return memory
+}
+
+// A storing is a rev below which the disk of this host is to take no data any more.
+type storing struct {
+	first int64
+	done  chan error
+}
+
+// storeFirst stores what the assembly wants to have on the disk. The loop does not wait for that.
+func (s *assembling) storeFirst() {
+	if first := s.assembly.FirstToStore(); s.storing == nil && first > 0 && s.recovery != nil && s.recovery.Disk != nil {
+		job, disk := &storing{first, make(chan error, 1)}, s.recovery.Disk
+		s.storing = job
+		s.run(func() { job.done <- disk.Raise(first) })
+	}
+	if s.storing == nil {
+		return
+	}
+	select {
+	case err := <-s.storing.done:
+		if err != nil {
+			s.log.Error("the disk of this host does not count when the next cluster is created", "cause", err)
+		}
+		s.assembly.StoredFirst(s.storing.first, err == nil)
+		s.storing = nil
+	default:
+	}
+}
+
+func (s *assembling) met(addr string, other link.Remote) {
+	other.Addr = addr
+	s.router.setAddr(other)
+	s.router.markActive(other) // so that the assembly can ask it, also if it is not in the list, or not in a later one
+	s.assembly.Met(addr, other.ID, other.Cluster)
+}
+
+func (s *assembling) hailed(from link.Remote) {
+	if from.Cluster != "" {
+		s.router.setAddr(from)
+		s.router.markActive(from) // so that the assembly can ask it
+		s.assembly.Hailed(from.Addr, from.ID, from.Cluster)
+	}
+}
+
+func (s *assembling) unreachable(addr string, err error) {
+	var r *link.Refusal
+	switch {
+	case errors.Is(err, link.ErrNobody):
+		s.assembly.Refused(addr)
+	case errors.Is(err, link.ErrSelf):
+		s.assembly.DialledSelf(addr)
+	case errors.As(err, &r) && (r.Other.ID != "" || !errors.Is(err, link.ErrProtocol)):
+		s.assembly.RefusedBy(addr, r.Member, err)
+	default:
+		s.assembly.Failed(addr, err)
+	}
+}
+
+// refused handles a process that dialled this one and did not prove that it may. A member of a cluster of another name
+// does not matter: this node could not join it, and it may only be looking for a member that was at this address.
+func (s *assembling) refused(r *link.Refusal) {
+	if !r.Proven && !errors.Is(r, link.ErrName) && !errors.Is(r, link.ErrSelf) {
+		s.assembly.HailRefused(r.Other.Addr, r.Member, r)
+	}
+}
+
+func (s *assembling) receive(from link.Remote, r codec.Received) {
+	s.router.markActive(from)
+	for _, note := range r.Notes {
+		switch {
+		case note.Kind == codec.VotesOf && s.former != nil:
+			s.former.Take(note)
+		case note.Kind == codec.VotesOf:
+			s.takeVotes(&note)
+		}
+		s.assembly.Take(note)
+	}
+}
+
+// flush takes the outcome last, because the notes before it tell the others.
+func (s *assembling) flush() {
+	for _, note := range s.assembly.Ready() {
+		s.router.note(note)
+	}
+	if s.former != nil {
+		for _, note := range s.former.Ready().Notes {
+			s.router.note(note)
+		}
+	}
+	s.outcome = s.assembly.Result()
+}

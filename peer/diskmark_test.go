@@ -1,0 +1,41 @@
+package peer
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/diskfile"
+)
+
+func markOf(t *testing.T, journal string) diskfile.Mark {
+	t.Helper()
+	f, err := diskfile.Lock(t.Context(), journal, true)
+	assert.Equal(t, nil, err)
+	defer f.Close()
+	return f.Mark()
+}
+
+// The disk may have replaced another one, and this node may be the last member of a former cluster.
+func TestNewDiskIsMarkedAfterBarrier(t *testing.T) {
+	journal := filepath.Join(t.TempDir(), "journal")
+	want := diskfile.Mark{Host: "A:1", Hosts: "A:1 B:1", Least: 5}
+	assert.Equal(t, markResult{}, markJournal(journal, want, true)) // nobody keeps a journal there
+	_, err := os.Stat(journal + ".disk")
+	assert.T(t, os.IsNotExist(err), err)
+
+	assert.Equal(t, nil, os.WriteFile(journal+".lock", nil, 0o600))
+	assert.Equal(t, markResult{isNew: true}, markJournal(journal, want, false))
+	assert.Equal(t, diskfile.Mark{}, markOf(t, journal))
+	assert.Equal(t, markResult{}, markJournal(journal, want, true))
+	assert.Equal(t, want, markOf(t, journal))
+
+	lower := want
+	lower.Least = 3
+	assert.Equal(t, markResult{}, markJournal(journal, lower, false))
+	assert.Equal(t, want, markOf(t, journal))
+	lower.Host = "B:1" // the disk has come from another host
+	assert.Equal(t, markResult{isNew: true}, markJournal(journal, lower, false))
+}

@@ -1,0 +1,58 @@
+package peer
+
+import (
+	"slices"
+	"time"
+)
+
+// A driver takes a node through its stages. It needs no goroutine: a [Node] calls it from its loop, and a simulation from its
+// own. Each turn begins with tick and ends with flush.
+type driver struct {
+	*environment
+	stage stage
+	err   error // why the node ended by itself; the loop ends then
+}
+
+// begin begins the first stage.
+func (d *driver) begin(now time.Duration) (err error) {
+	d.setTime(now)
+	switch c := &d.config; {
+	case len(c.Attach) == 0:
+		d.stage, err = foundAlone(d.environment)
+	case slices.Contains(c.Attach, c.Addr):
+		d.stage, err = assemble(d.environment, c.Attach)
+	default:
+		d.stage = newAttaching(d.environment, c.Attach, false)
+	}
+	return err
+}
+
+func (d *driver) setTime(now time.Duration) { d.now, d.router.now = now, now }
+
+// tick tells the stage the time. It comes before everything else in a turn, because the stage dates events by it.
+func (d *driver) tick(now time.Duration) {
+	d.setTime(now)
+	d.stage.tick(now)
+	d.changeStage()
+}
+
+func (d *driver) handle(e event) {
+	e(d.stage)
+	d.changeStage()
+}
+
+// flush sends what is to be sent.
+func (d *driver) flush() {
+	d.stage.flush()
+	d.changeStage()
+}
+
+// changeStage begins the next stage if the current one has ended.
+func (d *driver) changeStage() {
+	switch next, err := d.stage.next(); {
+	case next != nil:
+		d.stage, d.err = next, nil
+	case err != nil:
+		d.err = err
+	}
+}

@@ -1,0 +1,269 @@
+package peer
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// maxSnapshots is how many snapshots are kept for other processes at once.
+const maxSnapshots = 4
+
+// A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
+// costs only the memory of what has changed since.
+type source struct{ held []*servedSnapshot }
+
+// A servedSnapshot is sent in parts to the processes that ask for it.
+type servedSnapshot struct {
+	position   consensus.Snapshot
+	tree       *store.Snapshot
+	last       store.Event // the event that led to tree
+	founded    bool        // the cluster had its first files, which name the members
+	born, used time.Duration
+}
+
+// onFetch sends a part of the snapshot that was asked for. If that one is not kept, it sends the first part of
+// the newest.
+func (c *Core) onFetch(n *codec.Note) {
+	if c.engine == nil || !c.Joined() && !c.foundsWith(n.From) || c.members.Escaping() || n.Fetch.Offset < 0 {
+		return
+	}
+	h, offset := c.source.find(n.Fetch.Instance), n.Fetch.Offset
+	continues := offset > 0 && n.Fetch.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
+	if h == nil || offset > h.tree.Len() || h.position.Instance <= n.Fetch.Above && !continues {
+		h, offset = c.newest(n.Fetch.Above), 0
+	}
+	if h.position.Instance > n.Fetch.Above {
+		c.members.Joining() // a process that has applied all of this already is not joining: one that has lost the majority asks again and again
+	}
+	h.used = c.now
+	part := h.part(offset)
+	if c.config.FirstRelease {
+		for k := range part.Content {
+			part.Content[k].Changed = 0
+		}
+	}
+	c.note(codec.Note{Kind: codec.PartOf, To: n.From, Part: part})
+}
+
+// foundsWith reports whether this node is founding a cluster together with id. id may need a snapshot even
+// though the store is still empty. A joining process waits until it is not.
+func (c *Core) foundsWith(id string) bool {
+	f := c.members.Founding()
+	return f != nil && f.Has(id)
+}
+
+func (s *source) find(instance uint64) *servedSnapshot {
+	for _, h := range s.held {
+		if h.position.Instance == instance {
+			return h
+		}
+	}
+	return nil
+}
+
+// newest returns a recent snapshot. If possible, its instance is above the given one. It names the current voters: those before them may
+// have ended, and the process that joins would have to find others first.
+func (c *Core) newest(above uint64) *servedSnapshot {
+	s, position := &c.source, c.engine.Snapshot()
+	if k := len(s.held); k > 0 && c.now-s.held[k-1].born < snapshotFresh {
+		h := s.held[k-1]
+		if h.founded == c.Joined() && lastEra(h.position) == lastEra(position) && (h.position.Instance > above || position.Instance <= above) {
+			return h
+		}
+	}
+	if len(s.held) == maxSnapshots {
+		s.held = s.held[1:]
+	}
+	h := &servedSnapshot{position: position, tree: c.store.Snapshot(), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
+	s.held = append(s.held, h)
+	return h
+}
+
+// lastEra returns the instance from which the newest voters vote.
+func lastEra(s consensus.Snapshot) uint64 { return s.Eras[len(s.Eras)-1].From }
+
+// forget drops the snapshots that nobody fetches any more.
+func (s *source) forget(now time.Duration) {
+	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool { return now-h.used > snapshotKept })
+}
+
+// part returns the part that begins with the file at offset.
+func (h *servedSnapshot) part(offset int) *codec.Part {
+	p := &codec.Part{Snapshot: h.position, Rev: h.tree.Rev(), Files: h.tree.Len(), Offset: offset}
+	if offset == 0 && h.last.Op == store.Del {
+		p.Deleted = h.last.Path
+	}
+	bytes := 0
+	for e := range h.tree.Files(offset) {
+		bytes += len(e.Path) + len(e.Body)
+		if len(p.Content) == codec.MaxPartFiles || bytes > codec.MaxPartBytes && len(p.Content) > 0 {
+			break
+		}
+		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed})
+	}
+	return p
+}
+
+// A fetching is a snapshot that this node is fetching.
+type fetching struct {
+	from        string
+	head        *codec.Part // first part of the snapshot; nil until it has arrived
+	builder     *store.Builder
+	askedAt     time.Duration // when the last request was sent
+	requests    int           // number of requests since the last part arrived
+	maxRequests int           // number of requests after which the node asks another member
+}
+
+// How often one member is asked for a part of a snapshot. An isolated node soon asks the next one, because it does not
+// know who is alive.
+const (
+	fetchTries    = 6
+	isolatedTries = 2
+)
+
+// fetchFrom begins to fetch a snapshot from process id. It returns false if another fetch is under way, unless that member has not
+// answered the first request.
+func (c *Core) fetchFrom(id string, tries int) bool {
+	if f := c.fetching; f != nil && (f.from == id || f.head != nil || f.requests < 2) {
+		return false
+	}
+	c.fetching = &fetching{from: id, maxRequests: tries}
+	c.ask()
+	return true
+}
+
+// fetch repeats a request that was not answered. Before the first snapshot it asks the seeds in turn.
+func (c *Core) fetch() {
+	f := c.fetching
+	switch {
+	case f == nil && c.engine == nil && len(c.seeds) > 0:
+		c.fetchFrom(c.seeds[0], fetchTries)
+		c.seeds = append(c.seeds[1:], c.seeds[0])
+	case f == nil || c.now-f.askedAt < fetchRetry*c.config.FillDelay<<(f.requests-1):
+	case f.requests >= f.maxRequests:
+		c.fetching = nil // the engine names another member, or the next seed is asked
+	default:
+		c.ask()
+	}
+}
+
+// loseSeed records that process id sends no first snapshot.
+func (c *Core) loseSeed(id string) {
+	if c.engine != nil || !slices.Contains(c.seeds, id) {
+		return
+	}
+	c.seeds = slices.DeleteFunc(c.seeds, func(seed string) bool { return seed == id })
+	if c.fetching != nil && c.fetching.from == id {
+		c.fetching = nil
+	}
+}
+
+func (c *Core) ask() {
+	f := c.fetching
+	f.askedAt = c.now
+	f.requests++
+	n := codec.Note{Kind: codec.FetchPart, To: f.from}
+	if f.head != nil {
+		n.Fetch = codec.Fetch{Instance: f.head.Snapshot.Instance, Offset: f.builder.Len()}
+	}
+	if c.engine != nil {
+		n.Fetch.Above = c.engine.LastApplied()
+	}
+	c.note(n)
+}
+
+// onPart handles a part of the snapshot that is being fetched.
+func (c *Core) onPart(n *codec.Note) {
+	f, p := c.fetching, n.Part
+	if f == nil || p == nil || n.From != f.from {
+		return
+	}
+	if p.Rev == 0 && c.members.Founding() == nil {
+		return // the sender's store is still empty
+	}
+	if c.engine != nil && p.Snapshot.Instance <= c.engine.LastApplied() {
+		c.fetching = nil // this node has caught up in another way
+		return
+	}
+	if p.Offset == 0 && (f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance) {
+		f.head, f.builder = p, store.NewBuilder(p.Rev)
+		f.builder.Deleted(p.Deleted)
+	}
+	if f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance || p.Offset != f.builder.Len() {
+		return // repeated or late
+	}
+	if err := f.add(p); err != nil {
+		c.log.Error("a member sent an invalid snapshot", "from", f.from, "err", err)
+		c.fetching = nil
+		return
+	}
+	f.requests = 0
+	if f.builder.Len() < f.head.Files {
+		c.ask()
+		return
+	}
+	c.fetching = nil
+	if err := c.install(f.head, f.builder); err != nil {
+		c.log.Error("a snapshot from a member cannot be used", "from", f.from, "err", err)
+	}
+}
+
+func (f *fetching) add(p *codec.Part) error {
+	if len(p.Content) == 0 && f.head.Files > f.builder.Len() {
+		return fmt.Errorf("no files from %d on, of %d", p.Offset, f.head.Files)
+	}
+	for _, file := range p.Content {
+		if err := f.builder.Add(store.Event{Rev: file.Rev, Op: store.Set, Path: file.Path, Body: file.Body, Session: file.Session, Changed: file.Changed}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// install continues from a snapshot if it is newer than the state of this node.
+func (c *Core) install(head *codec.Part, b *store.Builder) error {
+	before, wasVoter := uint64(0), false
+	if c.engine == nil {
+		if err := c.begin(head.Snapshot); err != nil {
+			return err
+		}
+	} else {
+		if now := c.store.Snapshot().Rev(); head.Rev < now && head.Snapshot.Instance > c.engine.LastApplied() {
+			return fmt.Errorf("%w: instance %d is of rev %d, and here is rev %d", codec.ErrImpossible, head.Snapshot.Instance, head.Rev, now)
+		}
+		before, wasVoter = c.engine.LastApplied(), c.engine.Writable()
+		newer, err := c.engine.Install(head.Snapshot)
+		if !newer || err != nil {
+			return err
+		}
+	}
+	if head.Rev > c.store.Snapshot().Rev() {
+		c.entersCluster()
+		c.store.SetLogIndex(firstLogIndex(head.Snapshot.Instance + 1))
+		if err := c.store.Install(b); err != nil {
+			panic("peer: broken: the engine went on from a snapshot, and the store did not: " + err.Error())
+		}
+	}
+	c.log.Info("took a snapshot", "instance", head.Snapshot.Instance, "before", before, "rev", head.Rev, "files", head.Files)
+	c.members.Installed(head.Snapshot, wasVoter)
+	c.suspectPredecessors()
+	if c.engine.Writable() != wasVoter {
+		c.pulse.at = c.now
+	}
+	return nil
+}
+
+// suspectPredecessors tells the engine that the other members with the address of this process have ended. A process that was restarted
+// would otherwise choose one of them as its upstream, and wait for it.
+func (c *Core) suspectPredecessors() {
+	for _, m := range c.members.Hosts() {
+		if m.Addr == c.config.Addr && m.ID != c.config.ID {
+			c.engine.Suspect(m.ID)
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package peer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+func TestLaggingMemberFetchesSnapshot(t *testing.T) {
+	r := newRig(t)
+	r.tune = func(c *Config) { c.Engine.RetainBytes = 1 << 20 }
+	r.settle(3, 3)
+	r.cut["C"] = true
+	body := make([]byte, 1<<16)
+	for k := range 80 { // more than the log keeps
+		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), string(body)))
+		r.cut["C"] = true
+	}
+	delete(r.cut, "C")
+	r.until("C has all", 10*time.Second, func() bool { return r.file("C", "/f79") != "" })
+}
+
+// A recent snapshot is reused only for processes that can use it.
+func TestSnapshotIsNewerThanStateOfReceiver(t *testing.T) {
+	r := founded(t, 1, 1)
+	a := r.cores["A"]
+	fetched := func(above uint64) uint64 {
+		a.Take(codec.Note{Kind: codec.FetchPart, From: "B", To: "A", Fetch: codec.Fetch{Above: above}})
+		notes := a.Ready().Notes
+		assert.Equal(t, 1, len(notes))
+		return notes[0].Part.Snapshot.Instance
+	}
+	first := fetched(0)
+	assert.Equal(t, nil, r.set("A", "/f", "x"))
+	assert.Equal(t, first, fetched(first-1))
+	second := fetched(first)
+	assert.T(t, second > first)
+	assert.Equal(t, second, fetched(second)) // there is no newer one
+}
+
+// The voters that an older snapshot names may have ended since. Then the process that joins would look for others for seconds.
+func TestSnapshotNamesCurrentVoters(t *testing.T) {
+	r := founded(t, 2, 2)
+	a := r.cores["A"]
+	fetched := func() consensus.Snapshot {
+		a.Take(codec.Note{Kind: codec.FetchPart, From: "X", To: "A"})
+		notes := a.Ready().Notes
+		return notes[len(notes)-1].Part.Snapshot
+	}
+	before := fetched()
+	assert.Equal(t, nil, r.set("A", "/ctl/cal/1", ""))
+	now := fetched()
+	assert.T(t, lastEra(now) > lastEra(before))
+}
+
+// A founder may miss decisions that are in no log any more before the first file is written. Other processes
+// wait for that file.
+func TestFoundersFetchSnapshotsFromEachOther(t *testing.T) {
+	r := newRig(t)
+	r.found(3, 3)
+	a, b := r.cores["A"], r.cores["B"]
+	ask := func(from string) []codec.Note {
+		a.Take(codec.Note{Kind: codec.FetchPart, From: from, To: "A"})
+		return a.Ready().Notes
+	}
+	assert.Equal(t, 0, len(ask("X")))
+	parts := ask("B")
+	assert.Equal(t, 1, len(parts))
+	e, err := codec.NewEncoder(codec.Link{Cluster: "CLUSTER", From: "A", To: "B"})
+	assert.Equal(t, nil, err)
+	_, err = e.AppendNote(nil, &parts[0])
+	assert.Equal(t, nil, err)
+	b.fetchFrom("A", 1)
+	parts[0].Part.Snapshot.Instance = 5 // as if the sender had applied the skipped instances
+	parts[0].Part.Snapshot.Eras[0].From = 1
+	b.Take(parts[0])
+	assert.Equal(t, uint64(5), b.engine.LastApplied())
+	assert.T(t, !b.Joined())
+}
+
+func TestLatePartOfAnotherSnapshotIsIgnored(t *testing.T) {
+	r := founded(t, 1, 1)
+	for k := range 3 {
+		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), strings.Repeat("x", codec.MaxPartBytes)))
+	}
+	a := r.cores["A"]
+	part := func(f codec.Fetch) codec.Note {
+		a.Take(codec.Note{Kind: codec.FetchPart, From: "B", To: "A", Fetch: f})
+		return a.Ready().Notes[0]
+	}
+	old := part(codec.Fetch{})
+	late := part(codec.Fetch{Instance: old.Part.Snapshot.Instance, Offset: len(old.Part.Content)})
+	assert.Equal(t, nil, r.set("A", "/f2", "new"))
+	c, err := Join(r.config("B", "10.0.0.2:1"), "CLUSTER", "A")
+	assert.Equal(t, nil, err)
+	c.Tick(1)
+	c.Take(part(codec.Fetch{Above: old.Part.Snapshot.Instance}))
+	before := c.fetching.builder.Len()
+	assert.Equal(t, late.Part.Offset, before)
+	c.Take(late)
+	assert.Equal(t, before, c.fetching.builder.Len())
+}
+
+// A client can wait for the event that led to the first snapshot, even if nothing can be decided any more.
+func TestJoinedNodeHasEventOfItsFirstRev(t *testing.T) {
+	for _, last := range []store.Mutation{
+		setting("/a", "y"),
+		{Op: store.Del, Path: "/a", Guard: store.Clobber},
+		{Op: store.Set, Path: "/a", Guard: store.Missing},
+	} {
+		r := founded(t, 2, 2)
+		assert.Equal(t, nil, r.set("A", "/a", "x"))
+		r.run(time.Second)
+		r.write("A", last)
+		want := r.cores["A"].Store().Last()
+		want.Time = time.Time{} // of the other node
+		if want.Op == store.Del {
+			want.Changed = 0 // a snapshot has the times of files
+		}
+		want.LogIndex = firstLogIndex(r.cores["A"].engine.LastApplied()+1) - 1 // a snapshot has all that its instance decides
+		r.kill("B")
+		r.join("C", "10.0.0.3:1", "A")
+		r.until("C has joined", 5*time.Second, r.cores["C"].Joined)
+		assert.Equal(t, want, r.cores["C"].Store().Last())
+	}
+}
+
+func TestLoneVoterKeepsNoLog(t *testing.T) {
+	r := founded(t, 1, 1)
+	for k := range 100 {
+		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), "x"))
+	}
+	r.join("B", "10.0.0.2:1", "A")
+	r.until("B has all", 5*time.Second, func() bool { return r.file("B", "/f99") == "x" })
+	for k := range 100 {
+		assert.Equal(t, nil, r.set("A", fmt.Sprint("/g", k), "x"))
+	}
+	r.until("B has these, too", 5*time.Second, func() bool { return r.file("B", "/g99") == "x" })
+}
+
+// The member that was sending a snapshot ends. The node asks another one at once.
+func TestFetchContinuesFromAnotherMember(t *testing.T) {
+	r := founded(t, 2, 2)
+	c, err := Join(r.config("C", "10.0.0.3:1"), "CLUSTER", "A", "B")
+	assert.Equal(t, nil, err)
+	for k, from := range []string{"A", "B"} {
+		c.Tick(time.Duration(k + 1))
+		notes := c.Ready().Notes
+		assert.Equal(t, 1, len(notes))
+		assert.Equal(t, from, notes[0].To)
+		c.Lost(from)
+	}
+}
+
+// A member can end just before the node asks it for a snapshot. The node asks the next one that it is told of.
+func TestFetchLeavesMemberThatDoesNotAnswer(t *testing.T) {
+	r := newRig(t)
+	r.tune = func(c *Config) { c.Engine.RetainBytes = 1 << 20 }
+	r.settle(3, 3)
+	r.cut["C"] = true
+	for k := range 80 { // more than the log keeps
+		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), strings.Repeat("x", 1<<16)))
+	}
+	delete(r.cut, "C")
+	r.cores["C"].fetchFrom("ENDED", fetchTries)
+	r.until("C has all", 2*time.Second, func() bool { return r.file("C", "/f79") != "" })
+}
+
+// The first upstream is chosen at random. A restarted process waited 0.4 s for its own predecessor before it chose another one.
+func TestRestartedProcessDoesNotFollowItsPredecessor(t *testing.T) {
+	ids := []string{"A", "B", "C"}
+	for k, ended := range ids {
+		r := founded(t, 3, 3)
+		addr := r.cores[ended].config.Addr
+		r.kill(ended)
+		r.join("N", addr, ids[(k+1)%len(ids)])
+		n := r.cores["N"]
+		r.until("N follows a voter", time.Second, func() bool { return n.engine != nil && n.engine.Upstream() != "" })
+		assert.NotEqual(t, ended, n.engine.Upstream())
+	}
+}

@@ -1,0 +1,99 @@
+package peer
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/ha/doozerd/peer/codec"
+)
+
+// The last members of a lost cluster may have missed writes that a journal has, and their votes may have acknowledged writes that no journal
+// has. So the process with the newest journal adds what these votes decide after it. The log index in the journal says where that begins. In a
+// journal of an earlier release, which has none, it follows from the rev: see logTail.
+
+// missingAfter returns the mutations that a journal lacks.
+func (t *logTail) missingAfter(rev int64, logIndex uint64) [][]byte {
+	return t.after(cmp.Or(logIndex, t.indexOf(rev)))
+}
+
+// answerJournal sends a part of the mutations that a journal lacks.
+func (c *Core) answerJournal(n *codec.Note) {
+	missing := c.regroup.tail.missingAfter(n.Votes.Rev, n.Votes.LogIndex)
+	answer := &codec.Votes{Cluster: c.cluster, Rev: n.Votes.Rev, Offset: min(n.Votes.Offset, len(missing)), Total: len(missing)}
+	bytes := 0
+	for _, m := range missing[answer.Offset:] {
+		if bytes += len(m); len(answer.Mutations) == maxVotesInPart || bytes > codec.MaxPartBytes && len(answer.Mutations) > 0 {
+			break
+		}
+		answer.Mutations = append(answer.Mutations, m)
+	}
+	c.note(codec.Note{Kind: codec.VotesOf, To: n.From, Votes: answer})
+}
+
+// missingVotes are the mutations that are to be added to the journal of this host.
+type missingVotes struct {
+	from      string // id of the process that has them
+	mutations [][]byte
+	complete  bool
+	askAt     time.Duration
+	added     <-chan JournalResult // nil until they are complete
+}
+
+// addVotes adds to the journal of this host what the votes decide after it, if the assembly wants to go on from there.
+func (s *assembling) addVotes() {
+	from := s.assembly.VotesFrom()
+	if from == "" {
+		s.votes = nil
+		return
+	}
+	if s.votes == nil || s.votes.from != from {
+		s.votes = &missingVotes{from: from}
+	}
+	v, r := s.votes, s.recovery
+	switch {
+	case v.added != nil:
+		s.takeAdded()
+	case from == s.config.ID:
+		v.mutations, v.complete = s.former.regroup.tail.missingAfter(r.Journal.Rev, r.Journal.LogIndex), true
+	case !v.complete && s.now >= v.askAt:
+		s.askForVotes()
+	}
+	if v.complete && v.added == nil {
+		now := s.config.Time()
+		v.added = s.prepare(func() (*Recovery, error) { return r.withVotes(v.mutations, now) })
+	}
+}
+
+func (s *assembling) askForVotes() {
+	v, j := s.votes, &s.recovery.Journal
+	v.askAt = s.now + askContacts
+	s.router.note(codec.Note{Kind: codec.VotesOf, From: s.config.ID, To: v.from, Votes: &codec.Votes{Cluster: j.Cluster, Rev: j.Rev, LogIndex: j.LogIndex, Offset: len(v.mutations)}})
+}
+
+// takeVotes handles a part of the answer.
+func (s *assembling) takeVotes(n *codec.Note) {
+	v, part := s.votes, n.Votes
+	if v == nil || v.complete || n.From != v.from || part.Rev != s.recovery.Journal.Rev || part.Offset != len(v.mutations) {
+		return
+	}
+	v.mutations = append(v.mutations, part.Mutations...)
+	if v.complete = len(v.mutations) >= part.Total; !v.complete {
+		s.askForVotes()
+	}
+}
+
+// takeAdded shows the journal with the votes as soon as it is ready.
+func (s *assembling) takeAdded() {
+	select {
+	case done := <-s.votes.added:
+		if done.Err != nil {
+			s.log.Error("the last writes of the lost cluster cannot be added to the journal of this host", "cause", done.Err)
+			s.recovery.Journal.Known = s.recovery.Journal.Rev
+			done = JournalResult{Recovery: s.recovery}
+		} else {
+			done.Recovery.Disk, s.recovery.Disk = s.recovery.Disk, nil
+		}
+		s.takeJournal(done)
+	default:
+	}
+}

@@ -1,0 +1,110 @@
+package peer
+
+import (
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/session"
+	"github.com/ha/doozerd/store"
+)
+
+// limited returns a cluster of three voters with a limit of ttls.
+func limited(t *testing.T) *rig {
+	t.Helper()
+	r := newRig(t)
+	r.tune = func(c *Config) { c.Clock = func() time.Duration { return r.now + time.Hour } }
+	r.settle(3, 3)
+	r.until("there is a limit", 20*time.Second, func() bool { return r.file("A", sessionfile.LimitPath) == "10s CLUSTER" })
+	r.run(session.Settled) // the members are the same for long enough
+	return r
+}
+
+func apply(c *Core, path, body string) {
+	c.store.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber, Body: []byte(body)}.Append(nil))
+}
+
+// vote makes c propose a change that others may have accepted.
+func vote(c *Core, path, body string) {
+	c.submit(proposal{mutation: setting(path, body).Append(nil), done: func(store.Event, error) {}})
+	c.Ready()
+}
+
+// The last member of a lost cluster may not have a long session that others have opened.
+func TestSuspensionAfterRegrouping(t *testing.T) {
+	for _, row := range []struct {
+		what, want string
+		change     func(r *rig, c *Core) // after the others have ended
+	}{
+		{"the limit proves that all sessions were short", sessionfile.AfterShortSessions, func(*rig, *Core) {}},
+		{"the last contact with a majority is old", sessionfile.AfterRecovery, func(r *rig, _ *Core) { r.now += freshContact }},
+		{"the node was never in contact with a majority", sessionfile.AfterRecovery, func(_ *rig, c *Core) { c.pulse.contact = 0 }},
+		{"the limit was lifted", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, sessionfile.LimitPath, "1m0s CLUSTER") }},
+		{"the limit is that of another cluster", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, sessionfile.LimitPath, "10s OTHER") }},
+		{"a session is long", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 11s\n") }},
+		{"a session is short", sessionfile.AfterShortSessions, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 10s\n") }},
+		{"a member does not support the limit", sessionfile.AfterRecovery, func(_ *rig, c *Core) { c.level.supported["A"] = linksWithLimit - 1 }},
+		{"such a process may have become a member", sessionfile.AfterRecovery, func(_ *rig, c *Core) { vote(c, nodePath("X", addrFile), "10.0.0.9:1") }},
+		{"a process that supports it may have become a member", sessionfile.AfterShortSessions, func(_ *rig, c *Core) {
+			c.Supports("X", linksWithLimit)
+			vote(c, nodePath("X", addrFile), "10.0.0.9:1")
+		}},
+		{"a slot may have another voter", sessionfile.AfterRecovery, func(_ *rig, c *Core) { vote(c, "/ctl/cal/0", "X") }},
+		{"sessions are still suspended after an escape", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SuspendedPath, sessionfile.AfterEscape) }},
+		{"sessions are still suspended for a short time", sessionfile.AfterShortSessions, func(_ *rig, c *Core) {
+			apply(c, store.SuspendedPath, sessionfile.AfterShortSessions)
+		}},
+	} {
+		r := limited(t)
+		c := r.cores["C"]
+		r.kill("A", "B")
+		row.change(r, c)
+		c.stop()
+		recovery, err := c.survivingData()()
+		assert.Equal(t, nil, err)
+		f := codec.Founding{Cluster: "NEXT", Voters: []codec.Voter{{ID: "C", Addr: "10.0.0.3:1"}}, Slots: 3, Source: "C", Journal: &recovery.Journal}
+		next, err := Recover(r.config("C", "10.0.0.3:1"), f, recovery, "")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, row.want, bodyOf(next.Store().Snapshot(), store.SuspendedPath), row.what)
+		assert.Equal(t, store.Missing, revOf(next.Store().Snapshot(), sessionfile.LimitPath), row.what)
+	}
+}
+
+// A process of an earlier release opens long sessions without a word. So it gets the data when the limit is gone for everybody.
+func TestEarlierReleaseWaitsUntilLimitIsLifted(t *testing.T) {
+	r := limited(t)
+	tune := r.tune
+	r.tune = func(c *Config) {
+		tune(c)
+		c.withoutLimit = true
+	}
+	r.cut["C"] = true // it may rely on the limit, and found the next cluster
+	r.join("D", "10.0.0.4:1", "A")
+	r.run(session.Settled - time.Second)
+	assert.T(t, !r.cores["D"].Joined())
+	assert.Equal(t, "1m0s CLUSTER", r.file("A", sessionfile.LimitPath))
+	r.until("D has joined", 15*time.Second, r.cores["D"].Joined)
+	delete(r.cut, "C")
+	r.until("D is a member", 5*time.Second, func() bool { return isRegistered(r.cores["B"].Store().Snapshot(), "D") })
+	r.run(2 * session.Settled)
+	assert.Equal(t, "", r.file("A", sessionfile.LimitPath))
+}
+
+// Without a majority, the limit cannot be lifted. The members of a lost cluster must still find each other.
+func TestEarlierReleaseTakesPartInRegrouping(t *testing.T) {
+	r := limited(t)
+	r.kill("A", "B")
+	c := r.cores["C"]
+	c.Supports("X", linksWithLimit-1)
+	c.Take(codec.Note{Kind: codec.Assembling, From: "X", To: "C", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1"}})
+	answers := 0
+	for _, n := range c.Ready().Notes {
+		if n.To == "X" && n.Kind == codec.Assembling {
+			answers++
+		}
+	}
+	assert.Equal(t, 1, answers)
+}

@@ -1,0 +1,71 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/peer/session"
+)
+
+// This file passes requests about sessions to the loop. It implements the interface SessionNode of package server.
+
+// OpenSession creates a session, see [session.Keeper.Open].
+func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error)) {
+	s := sessionfile.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
+	n.withSessions(func(k *session.Keeper) { k.Open(id, s, done) }, func(err error) { done(0, err) })
+}
+
+// EndSession ends a session at once, see [session.Keeper.End].
+func (n *Node) EndSession(id string, done func(error)) {
+	n.withSessions(func(k *session.Keeper) { k.End(id, done) }, done)
+}
+
+// MarkSession makes a session end after its ttl, see [session.Keeper.Mark].
+func (n *Node) MarkSession(id string, done func(error)) {
+	n.withSessions(func(k *session.Keeper) { k.Mark(id, done) }, done)
+}
+
+// A sessionRequest waits for the loop. The loop calls use, or fail if the node has not joined a cluster.
+type sessionRequest struct {
+	use  func(*session.Keeper)
+	fail func(error)
+}
+
+// maxSessionRequests is how many of them may wait, and how many renewals. When there are more, the clients wait.
+const maxSessionRequests = 1024
+
+// withSessions passes a request to the loop. It does not wait for the loop.
+func (n *Node) withSessions(use func(*session.Keeper), fail func(error)) {
+	select {
+	case n.sessionRequests <- sessionRequest{use, fail}:
+	case <-n.closing:
+		fail(ErrClosed)
+	}
+	select {
+	case <-n.closing: // the loop may have emptied the channel for the last time
+		n.takeSessionRequests(failClosed)
+	default:
+	}
+}
+
+func failClosed(r sessionRequest) { r.fail(ErrClosed) }
+
+// takeSessionRequests passes the requests that wait to take.
+func (n *Node) takeSessionRequests(take func(sessionRequest)) {
+	for range maxSessionRequests {
+		select {
+		case r := <-n.sessionRequests:
+			take(r)
+		default:
+			return
+		}
+	}
+}
+
+func (n *Node) serveSessionRequest(r sessionRequest) {
+	if k := n.stage.sessions(); k != nil {
+		r.use(k)
+	} else {
+		r.fail(ErrReadOnly)
+	}
+}

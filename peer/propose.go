@@ -1,0 +1,318 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
+)
+
+var (
+	// ErrClosed reports a proposal to a node that is closed. It does not happen.
+	ErrClosed = errors.New("node is closed")
+
+	// ErrReadOnly reports a proposal to a node that is no voter. It does not happen.
+	ErrReadOnly error = readOnlyError{}
+
+	// ErrNoMajority reports a proposal that no other voter has seen, because there was no majority in time. It
+	// does not happen.
+	ErrNoMajority error = timeoutError(wire.DetailNoMajority)
+
+	// ErrOutcomeUnknown reports a proposal whose decision this node does not know. It may have happened, or
+	// happen later.
+	ErrOutcomeUnknown = errors.New("outcome unknown")
+
+	// errOverdue is ErrOutcomeUnknown after the write timeout.
+	errOverdue error = timeoutError(wire.DetailUnknown + "no majority of the voters answered in time, the write may still happen")
+
+	// errEscaped is ErrOutcomeUnknown after an escape.
+	errEscaped error = timeoutError(wire.DetailUnknown + "no majority of the voters answered, and this server goes on without them: the write may have happened")
+)
+
+// A timeoutError tells package server to send the text to the client.
+type timeoutError string
+
+func (e timeoutError) Error() string { return string(e) }
+
+// Timeout returns true.
+func (e timeoutError) Timeout() bool { return true }
+
+// Is reports whether e is target. All but ErrNoMajority are ErrOutcomeUnknown.
+func (e timeoutError) Is(target error) bool { return target == ErrOutcomeUnknown && e != ErrNoMajority }
+
+type readOnlyError struct{}
+
+func (readOnlyError) Error() string { return "node is an observer" }
+
+// ReadOnly marks the error for package server.
+func (readOnlyError) ReadOnly() bool { return true }
+
+// A proposal is a mutation, or a barrier if mutation is nil.
+type proposal struct {
+	mutation []byte
+	done     func(store.Event, error)
+	waits    bool   // the answer waits until a majority of the disks has the change
+	held     weight // what it occupies in the queue; 0 for proposals of the node itself
+}
+
+// answer reports the result of p, and returns what p has occupied in the queue.
+func (p proposal) answer(e store.Event, err error) (answered weight) {
+	p.done(e, err)
+	return p.held
+}
+
+// A weight is a number of proposals and the size of their mutations.
+type weight struct{ count, bytes int64 }
+
+func (w *weight) add(v weight) {
+	w.count += v.count
+	w.bytes += v.bytes
+}
+
+// proposals are the proposals under way, by tag. Tags ascend.
+//
+// To find those that are overdue, proposals does not record the time of each. It sets a mark from time to time,
+// which says that all proposals up to a tag had arrived by then.
+type proposals struct {
+	lastTag uint64 // tag of the newest proposal
+	ended   uint64 // all proposals up to this tag are answered
+	waiting map[uint64]proposal
+	marks   []mark
+	apart   time.Duration // minimum time between two marks
+}
+
+// marksKept is the maximum number of marks. So a proposal may be answered 1/64 of the write timeout late.
+const marksKept = 64
+
+// A mark says that the proposals up to tag had arrived at time at.
+type mark struct {
+	tag uint64
+	at  time.Duration
+}
+
+func newProposals(apart time.Duration) proposals {
+	return proposals{waiting: map[uint64]proposal{}, apart: apart}
+}
+
+func (p *proposals) tick(now time.Duration) {
+	newest := mark{tag: p.ended, at: now - p.apart}
+	if k := len(p.marks); k > 0 {
+		newest = p.marks[k-1]
+	}
+	if p.lastTag > newest.tag && now-newest.at >= p.apart {
+		p.marks = append(p.marks, mark{p.lastTag, now})
+	}
+}
+
+// overdue returns the newest tag that was marked before since, or 0 if there is no new one.
+func (p *proposals) overdue(since time.Duration) (tag uint64) {
+	for len(p.marks) > 0 && p.marks[0].at < since {
+		tag = p.marks[0].tag
+		p.marks = p.marks[1:]
+	}
+	return tag
+}
+
+// Propose proposes an encoded mutation, or a barrier if mutation is nil. When a barrier is answered, everything
+// that was decided anywhere before the call has been applied here. done is called exactly once, during this call
+// or a later one: with the event after it has been applied, or with ErrReadOnly, ErrNoMajority or
+// ErrOutcomeUnknown.
+func (c *Core) Propose(mutation []byte, done func(store.Event, error)) {
+	c.propose(proposal{mutation: mutation, done: done})
+}
+
+func (c *Core) propose(p proposal) {
+	if !c.Joined() {
+		c.out.answered.add(p.answer(store.Event{}, ErrReadOnly))
+		return
+	}
+	if c.regroup.stopped {
+		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
+		return
+	}
+	if c.awaitsLevel(p.mutation) {
+		c.await(p)
+		return
+	}
+	c.submit(p)
+}
+
+// submit gives p a tag and hands it to the engine. Unlike propose, it also works while the cluster is being
+// founded.
+func (c *Core) submit(p proposal) {
+	c.proposals.lastTag++
+	tag := c.proposals.lastTag
+	c.proposals.waiting[tag] = p
+	if err := c.proposeToEngine(tag, p.mutation); err != nil {
+		c.answer(tag, store.Event{}, failureOf(err))
+	}
+}
+
+func (c *Core) proposeToEngine(tag uint64, mutation []byte) error {
+	if mutation == nil {
+		return c.engine.Barrier(tag)
+	}
+	return c.engine.Propose(tag, mutation)
+}
+
+// answer answers the proposal with this tag, unless it was answered before.
+func (c *Core) answer(tag uint64, e store.Event, err error) {
+	p, ok := c.proposals.waiting[tag]
+	if !ok {
+		return
+	}
+	delete(c.proposals.waiting, tag)
+	if p.waits && err == nil && e.Err == nil {
+		c.out.answered.add(p.held)
+		c.Sync(e.Rev, func(err error) { p.done(e, err) })
+		return
+	}
+	c.out.answered.add(p.answer(e, err))
+}
+
+// failureOf converts an error of the engine.
+func failureOf(err error) error {
+	switch {
+	case errors.Is(err, consensus.ErrReadOnly):
+		return ErrReadOnly
+	case errors.Is(err, consensus.ErrUnknown):
+		return ErrOutcomeUnknown
+	default:
+		return err
+	}
+}
+
+// endOverdue answers the proposals that have waited for the write timeout. Those that were not sent to other
+// voters yet are withdrawn; the outcome of the others is unknown.
+func (c *Core) endOverdue() {
+	tag := c.proposals.overdue(c.now - c.config.WriteTimeout)
+	if tag == 0 {
+		return
+	}
+	c.withdraw(tag)
+	c.abandonUpTo(tag, errOverdue)
+}
+
+// withdraw takes back the proposals up to tag that no other voter has seen. The caller must abandon the others.
+func (c *Core) withdraw(tag uint64) {
+	for _, t := range c.engine.Withdraw(tag) {
+		c.answer(t, store.Event{}, ErrNoMajority)
+	}
+}
+
+// Abandon answers all proposals under way with ErrOutcomeUnknown.
+func (c *Core) Abandon() {
+	c.endSyncs()
+	c.endWaiting(ErrNoMajority)
+	c.sessions.Abandon(ErrOutcomeUnknown)
+	c.abandonUpTo(c.proposals.lastTag, ErrOutcomeUnknown)
+}
+
+func (c *Core) abandonUpTo(tag uint64, err error) {
+	for c.proposals.ended < tag {
+		c.proposals.ended++
+		c.answer(c.proposals.ended, store.Event{}, err)
+	}
+}
+
+// A queue takes proposals from any goroutine to the loop. The proposals in it and those that the loop has under
+// way are limited by number and size.
+type queue struct {
+	ready chan struct{} // holds a token if there may be proposals to take
+
+	count *semaphore.Weighted
+	bytes *semaphore.Weighted
+
+	mu       sync.Mutex
+	closed   bool
+	waiting  []proposal
+	forDisks int        // how many of them will wait for the disks
+	spare    []proposal // memory of the slice taken before, to be reused
+}
+
+func newQueue() *queue {
+	return &queue{
+		ready: make(chan struct{}, 1),
+		count: semaphore.NewWeighted(MaxProposals),
+		bytes: semaphore.NewWeighted(MaxProposalBytes),
+	}
+}
+
+// put adds p. It blocks until there is room. It returns the error of ctx, or ErrClosed, if p was not added.
+func (q *queue) put(ctx context.Context, p proposal) error {
+	p.held = weight{count: 1, bytes: min(int64(len(p.mutation)), MaxProposalBytes)}
+	if err := q.acquire(ctx, p.held); err != nil {
+		return err
+	}
+	if err := q.append(p); err != nil {
+		q.release(p.held)
+		return err
+	}
+	select {
+	case q.ready <- struct{}{}:
+	default: // there already is a token
+	}
+	return nil
+}
+
+func (q *queue) acquire(ctx context.Context, w weight) error {
+	if err := q.count.Acquire(ctx, w.count); err != nil {
+		return err
+	}
+	if err := q.bytes.Acquire(ctx, w.bytes); err != nil {
+		q.count.Release(w.count)
+		return err
+	}
+	return nil
+}
+
+func (q *queue) append(p proposal) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		return ErrClosed
+	}
+	q.waiting = append(q.waiting, p)
+	if p.waits {
+		q.forDisks++
+	}
+	return nil
+}
+
+// A queueLength counts the proposals in a queue: all of them, and those whose answers wait for the disks.
+type queueLength struct{ all, forDisks int }
+
+func (q *queue) length() queueLength {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return queueLength{len(q.waiting), q.forDisks}
+}
+
+// release frees the room of answered proposals.
+func (q *queue) release(w weight) {
+	q.count.Release(w.count)
+	q.bytes.Release(w.bytes)
+}
+
+// take returns all waiting proposals in their order. The slice is valid until the next take. The caller clears
+// it, so that it keeps no memory alive.
+func (q *queue) take() []proposal {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	taken := q.waiting
+	q.waiting, q.spare, q.forDisks = q.spare[:0], taken, 0
+	return taken
+}
+
+// close makes put return ErrClosed from now on.
+func (q *queue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closed = true
+}

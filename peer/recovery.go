@@ -1,0 +1,280 @@
+package peer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"time"
+
+	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// A Recovery is the data of a former cluster, read from a journal. A new cluster can go on with it: see package bootstrap.
+type Recovery struct {
+	Journal codec.Journal
+	Disk    Disk           // of this host; nil if it does not count
+	File    io.Closer      // the journal, if its files may be read again: see addVotes; otherwise nil
+	files   treeFiles      // of the former cluster
+	name    string         // of the new one
+	tree    *store.Builder // nil once a store has it
+	changed int64          // when the newest file of the former cluster was changed, in milliseconds since 1970; 0 if it is unknown
+	contact time.Duration  // see [Core.contactOf]
+	tail    logTail        // of data in memory
+}
+
+// treeFiles are the files of a tree, in directory order.
+type treeFiles = iter.Seq2[store.Event, error]
+
+// A Disk is that of the journal of this host. The journal stores nothing until Release. So what was read is still all that the disk has
+// when this process founds a cluster.
+type Disk interface {
+	// Least returns the lowest rev that the disk takes.
+	Least() int64
+
+	// Raise raises the lowest rev. When it returns nil, the disk has stored that.
+	Raise(least int64) error
+
+	Release()
+}
+
+// release lets the journal go on. r may be nil.
+func (r *Recovery) release() {
+	if r == nil {
+		return
+	}
+	if r.Disk != nil {
+		r.Disk.Release()
+		r.Disk = nil
+	}
+	if r.File != nil {
+		r.File.Close()
+		r.File = nil
+	}
+}
+
+// ErrOtherName reports the journal of a cluster that has another name.
+var ErrOtherName = errors.New("the journal belongs to a cluster of another name")
+
+// NewRecovery prepares the tree of the new cluster. j says which cluster wrote the journal, the newest rev and its time. name is
+// the name of the new cluster, and now the time of day. The files are in directory order. The error is one of files, or wraps
+// ErrOtherName, store.ErrBadSnapshot or store.ErrNoLeap.
+//
+// The revs leap a little further than in an escape: see [store.Store.Leap] and firstRev. Files about former members are left
+// out. Sessions stay until they have expired at every client, so no lock gets a second holder.
+var NewRecovery func(j codec.Journal, name string, now time.Time, files iter.Seq2[store.Event, error]) (*Recovery, error) = recoveryOfFiles
+
+func recoveryOfFiles(j codec.Journal, name string, now time.Time, files iter.Seq2[store.Event, error]) (*Recovery, error) {
+	return newRecovery(j, name, now, 0, files)
+}
+
+// newRecovery is NewRecovery for files whose newest change is known, or 0.
+func newRecovery(j codec.Journal, name string, now time.Time, changed int64, files treeFiles) (*Recovery, error) {
+	rev, err := firstRev(j.Rev, cmp.Or(changed, j.Time), now)
+	if err != nil {
+		return nil, err
+	}
+	b := &recoveryBuilder{Builder: store.NewBuilder(rev), rev: rev, now: now.UnixMilli(), former: j}
+	for e, err := range files {
+		if err != nil {
+			return nil, err
+		}
+		if !membership.IsNamed(e, name) {
+			return nil, fmt.Errorf("%w: %s", ErrOtherName, membership.Printable(string(e.Body)))
+		}
+		if err := b.take(e, name); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.addOwn(""); err != nil {
+		return nil, err
+	}
+	if changed == 0 && b.changed > 0 { // the last change may have been a deletion, which only this journal knows
+		changed = b.changed
+		if rev, err = firstRev(j.Rev, changed, now); err != nil {
+			return nil, err
+		}
+		if err := b.Leap(rev); err != nil {
+			return nil, err
+		}
+	}
+	b.former.First = rev
+	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, changed: changed}, nil
+}
+
+// withVotes returns the same data after the mutations that the votes of the last members decide. It reads the files of the journal again.
+func (r *Recovery) withVotes(mutations [][]byte, now time.Time) (*Recovery, error) {
+	s, err := scratchStore(r.Journal.Rev, r.files)
+	if err != nil {
+		return nil, err
+	}
+	if len(mutations) > 0 {
+		s.SetChanged(now)
+		s.ApplyAll(mutations)
+	}
+	tree := s.Snapshot()
+	j := r.Journal
+	j.Known, j.Rev = j.Rev, tree.Rev()
+	return newRecovery(j, r.name, now, r.changed, eachFile(tree))
+}
+
+// newestChange returns when the newest file was changed, in milliseconds since 1970.
+func newestChange(tree *store.Snapshot) (changed int64) {
+	for e := range tree.Files(0) {
+		changed = max(changed, e.Changed)
+	}
+	return changed
+}
+
+func eachFile(tree *store.Snapshot) treeFiles {
+	return func(yield func(store.Event, error) bool) {
+		for e := range tree.Files(0) {
+			if !yield(e, nil) {
+				return
+			}
+		}
+	}
+}
+
+// scratchStore returns a store with these files, as of rev, that nobody else reads.
+func scratchStore(rev int64, files treeFiles) (*store.Store, error) {
+	b := store.NewBuilder(rev)
+	for e, err := range files {
+		if err == nil {
+			err = b.Add(e)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	s := store.New(1)
+	return s, s.Install(b)
+}
+
+// A cluster that has gone on from the same data, and has ended before any journal or member had a word of it, has existed for at least
+// leapEvery. After maxLeaps of these, a journal or a member would have something of it.
+const (
+	leapEvery = 250 * time.Millisecond
+	maxLeaps  = 256
+)
+
+// firstRev returns the rev with which the cluster after rev begins. Clients may have seen the revs of a cluster of which nobody has a word
+// any more. So the revs leap once more for each time in which there may have been one. The time begins with the newest change of a file, in
+// milliseconds since 1970: all processes that have the same data find the same one. That works if the clock is right; otherwise only the id
+// of the cluster tells clients.
+func firstRev(rev, changed int64, now time.Time) (first int64, err error) {
+	first = rev
+	for range 1 + min(max(now.Sub(time.UnixMilli(changed)), 0)/leapEvery, maxLeaps-1) {
+		if first, err = store.NextLeap(first); err != nil {
+			return 0, err
+		}
+	}
+	return first, nil
+}
+
+// A recoveryBuilder builds the tree of the new cluster.
+type recoveryBuilder struct {
+	*store.Builder
+	rev    int64
+	now    int64 // in milliseconds since 1970
+	former codec.Journal
+	added  int // number of our own files
+
+	changed int64 // when the newest file of the former cluster was changed
+}
+
+// take adds a file of the former cluster, unless it is about a member.
+func (b *recoveryBuilder) take(e store.Event, name string) error {
+	b.changed = max(b.changed, e.Changed)
+	if e.Path == originfile.Path {
+		b.former.Origin = string(e.Body)
+	}
+	if e.Path == diskfile.Path {
+		b.former.Disks = string(e.Body)
+	}
+	if err := b.addOwn(e.Path); err != nil {
+		return err
+	}
+	if e.Path == originfile.Path || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
+		return nil
+	}
+	e.Rev = b.rev
+	return b.Add(e)
+}
+
+func (b *recoveryBuilder) addNew(path string, body []byte) error {
+	return b.Add(store.Event{Rev: b.rev, Path: path, Body: body, Changed: b.now})
+}
+
+// addOwn adds those of our own files that come before path, or are at path. "" stands for the end.
+func (b *recoveryBuilder) addOwn(path string) error {
+	isDue := func(own string) bool { return path == "" || store.ComparePaths(own, path) <= 0 }
+	if b.added == 0 && isDue(originfile.Path) {
+		b.added++
+		if err := b.addNew(originfile.Path, originAfter(b.former.Origin, b.former.Cluster, b.former.Rev)); err != nil {
+			return err
+		}
+	}
+	if b.added == 1 && isDue(store.SuspendedPath) {
+		b.added++
+		return b.addNew(store.SuspendedPath, []byte(sessionfile.AfterRecovery))
+	}
+	return nil
+}
+
+// originAfter returns the content of /ctl/origin for a cluster that goes on with the data of another one. origin is the content
+// of that file there.
+func originAfter(origin, cluster string, rev int64) []byte {
+	return originfile.Parse([]byte(origin)).With(cluster, rev).Append(nil)
+}
+
+// entersCluster says that the data of the cluster is about to be readable. Clients must never see it together with the id of a former
+// cluster.
+func (c *Core) entersCluster() {
+	if c.config.entering != nil {
+		c.config.entering(c.cluster)
+	}
+}
+
+// errNoData means that the data with which a cluster begins is gone. The other hosts found another one when this process has ended.
+var errNoData = errors.New("recover a cluster: this process no longer has the data")
+
+// Recover is like [Found] for a cluster that goes on with the data of a journal. If this process is the source of f, r is that
+// data. Any other voter fetches it from the source or, if that one has ended, from member via, unless that is "". Until then, its core has
+// not joined.
+var Recover func(config Config, f codec.Founding, r *Recovery, via string) (*Core, error) = recoverCore
+
+func recoverCore(config Config, f codec.Founding, r *Recovery, via string) (*Core, error) {
+	c, err := newFounder(config, f)
+	if err != nil {
+		return nil, err
+	}
+	c.level.from = 1 // all voters are of a release that knows journals
+	if f.Source != c.config.ID {
+		c.members.Found(&f)
+		if c.seeds = []string{f.Source}; via != "" && via != f.Source {
+			c.seeds = append(c.seeds, via) // it may have no data itself yet
+		}
+		return c, nil
+	}
+	if r == nil || r.tree == nil {
+		return nil, errNoData
+	}
+	c.entersCluster()
+	if err := r.tree.Leap(f.First); err != nil {
+		return nil, fmt.Errorf("recover a cluster: %w", err)
+	}
+	c.store.SetLogIndex(firstLogIndex(1) - 1) // shortenSuspension may add a change before the first instance
+	if err := c.store.Install(r.tree); err != nil {
+		return nil, fmt.Errorf("recover a cluster: %w", err)
+	}
+	r.tree = nil
+	c.shortenSuspension(r)
+	return c, c.found(f)
+}

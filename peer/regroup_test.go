@@ -1,0 +1,560 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/store"
+)
+
+// Nobody else is at the address of the node itself, so no contact says that the last process there has ended.
+func TestSuccessorSeesThatClusterIsLost(t *testing.T) {
+	r := founded(t, 2, 2)
+	r.kill("A")
+	r.join("C", "10.0.0.1:1", "B")
+	r.until("C has the data", 5*time.Second, func() bool { return r.cores["C"].Joined() })
+	assert.T(t, r.cores["C"].isLost())
+}
+
+// The only voter is restarted, and joins an observer. It began to serve clients a moment before it missed the majority, and answered READONLY.
+func TestSuccessorOfTheOnlyVoterServesWhenItKeepsWrites(t *testing.T) {
+	r := founded(t, 1, 1)
+	r.observe("B", "10.0.0.2:1", "A")
+	r.kill("A")
+	r.join("C", "10.0.0.1:1", "B")
+	c := r.cores["C"]
+	r.until("C has the data", 5*time.Second, c.Joined)
+	s := &running{environment: &environment{config: c.config, store: c.store}, core: c}
+	assert.T(t, !s.isCurrent())
+	s.now += 2 * registrationWait
+	r.until("C serves clients", 5*time.Second, s.isCurrent)
+	assert.T(t, c.waitsForMajority())
+}
+
+// Before a process joins, it greets the members like one that has left a lost cluster.
+func TestVoterThatHasJoinedHasNotLeft(t *testing.T) {
+	r := founded(t, 2, 3)
+	r.cores["A"].Take(codec.Note{Kind: codec.Assembling, From: "C", To: "A", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.3:1"}})
+	r.join("C", "10.0.0.3:1", "A")
+	r.until("C is a voter", 5*time.Second, r.areVoters("A", "B", "C"))
+	assert.T(t, r.cores["A"].lives("C"))
+}
+
+// The voters from before a change still decide for a while. One that has ended is no longer registered then.
+func TestFormerVoterCountsAsEnded(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.kill("C")
+	r.join("D", "10.0.0.3:1", "A")
+	r.until("C is no member", 10*time.Second, func() bool { return !isRegistered(r.cores["A"].Store().Snapshot(), "C") })
+	r.kill("B")
+	r.until("A needs C or B", 5*time.Second, r.cores["A"].isLost)
+}
+
+// addBriefVoter lets a give a slot to a process X at addr, and delete its registration in the next turn.
+func (r *rig) addBriefVoter(a *Core, addr string) {
+	r.t.Helper()
+	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
+	submit(setting(nodePath("X", addrFile), addr))
+	submit(setting(slotPath(3), "X"))
+	r.turn()
+	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
+	a.regroup.lookAt = a.now + time.Second // or the regular look might find the address by chance
+	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
+	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+}
+
+// A process gets a slot, and loses its registration in the next turn. It is a voter for the instances in between. Without its address, the
+// others could never find that it has ended.
+func TestAddressOfBriefVoterIsKnown(t *testing.T) {
+	const addr = "10.0.0.9:1"
+	r := founded(t, 3, 3)
+	a := r.cores["A"]
+	r.addBriefVoter(a, addr)
+	assert.Equal(t, addr, a.addrOf("X"))
+}
+
+// In one turn, a late founder applies the first files of the cluster, the registration of a voter, and its deletion.
+func TestLateFounderKnowsAddressOfBriefVoter(t *testing.T) {
+	const addr = "10.0.0.9:1"
+	r := newRig(t)
+	r.found(3, 3)
+	r.cut["C"] = true
+	a, c := r.cores["A"], r.cores["C"]
+	r.until("founded", 5*time.Second, a.Joined)
+	r.addBriefVoter(a, addr)
+	r.cut["C"] = false
+	r.until("C has caught up", time.Second, func() bool { return c.store.Snapshot().Rev() >= a.store.Snapshot().Rev() })
+	assert.T(t, !c.Joined(), "C must catch up in one turn")
+	assert.Equal(t, addr, c.addrOf("X"))
+}
+
+// A member that has joined lately may not know where the former voters were. It stops when a survivor that has stopped asks for its votes.
+func TestMembersStopTogether(t *testing.T) {
+	r := founded(t, 3, 3)
+	ask := codec.Note{Kind: codec.VotesOf, From: "A", To: "B", Votes: &codec.Votes{Cluster: r.cores["B"].Cluster()}}
+	r.cores["B"].Take(ask)
+	assert.T(t, !r.cores["B"].regroup.stopped) // it has a majority
+	r.kill("A", "C")
+	r.until("B is alone", 5*time.Second, func() bool { return !r.cores["B"].hasMajority() })
+	r.cores["B"].Take(ask)
+	assert.T(t, r.cores["B"].regroup.stopped)
+}
+
+// Each condition under which a member leaves its cluster counts: see mayStop. Without any change, B to E have ended, and other processes
+// run in their places.
+func TestConditionsOfRegrouping(t *testing.T) {
+	const b, c, silent = "10.0.0.2:1", "10.0.0.3:1", "10.0.0.6:1"
+	for _, row := range []struct {
+		what   string
+		stops  bool
+		change func(a *Core)
+	}{
+		{"all others have ended", true, func(*Core) {}},
+		{"a majority answers", false, func(a *Core) { a.regroup.contacts[b].id, a.regroup.contacts[c].id = "B", "C" }},
+		{"two voters are silent", false, func(a *Core) {
+			a.config.Attach = nil
+			a.regroup.contacts[b], a.regroup.contacts[c] = &contact{id: "B"}, &contact{id: "C"}
+		}},
+		{"a host that may have a say is silent", false, func(a *Core) { a.config.Attach = append(a.config.Attach, silent) }},
+		{"a member that joined later has dialled", false, func(a *Core) { a.hailed(link.Remote{ID: "LATER", Addr: silent, Cluster: a.Cluster()}) }},
+		{"a process without a cluster has dialled", true, func(a *Core) { a.hailed(link.Remote{ID: "NEW", Addr: silent}) }},
+		{"most founders do not answer", false, func(a *Core) {
+			for _, k := range a.regroup.contacts {
+				*k = contact{refusedSince: 1}
+			}
+		}},
+		{"a member has a majority", false, func(a *Core) { a.regroup.contacts[b].id, a.regroup.contacts[b].hasMajority = "B", true }},
+		{"a member of another cluster was just met", false, func(a *Core) { a.metElsewhere(b, "B") }}, // seed 820052437
+		{"a member of another cluster was met some time ago", true, func(a *Core) { a.metElsewhere(b, "B"); a.regroup.contacts[b].awaitUntil = a.now }},
+		{"a host that is no member yet has newer data", false, func(a *Core) { a.regroup.contacts[b].rev = a.store.Snapshot().Rev() + 1 }},
+		{"a former member has newer data, and needs this host", true, func(a *Core) {
+			a.regroup.contacts[b].rev, a.regroup.contacts[b].hasLeft = a.store.Snapshot().Rev()+1, true
+			a.regroup.claim.Hosts = a.foundingHosts()
+		}},
+		{"a former member has newer data, and does not need this host", false, func(a *Core) { // seed 100845
+			a.regroup.contacts[b].rev, a.regroup.contacts[b].hasLeft = a.store.Snapshot().Rev()+1, true
+		}},
+		{"a survivor has applied more", false, func(a *Core) {
+			a.regroup.contacts[b].id = "B"
+			a.engine.Step(consensus.Message{Kind: consensus.Status, From: "B", To: "A", Applied: a.engine.LastApplied() + 1})
+		}},
+	} {
+		r := founded(t, 5, 5)
+		a := r.cores["A"]
+		a.regroup.contacts = map[string]*contact{}
+		for k := 1; k <= 5; k++ {
+			addr := fmt.Sprintf("10.0.0.%d:1", k)
+			a.config.Attach = append(a.config.Attach, addr)
+			if addr != a.config.Addr {
+				a.regroup.contacts[addr] = &contact{id: "NEW", answeredAt: a.now}
+			}
+		}
+		a.now += endedAfter
+		for _, k := range a.regroup.contacts {
+			k.answeredAt = a.now
+		}
+		row.change(a)
+		assert.Equal(t, row.stops, a.mayStop(), row.what)
+	}
+}
+
+// A voter has ended if nobody listens at its address for a while, and no process has dialled from there.
+func TestVoterThatOnlyRefusesLives(t *testing.T) {
+	const b = "10.0.0.2:1"
+	a := founded(t, 2, 2).cores["A"]
+	a.regroup.contacts = nil
+	a.Refused(b)
+	assert.T(t, a.lives("B"))
+	a.now += endedAfter
+	assert.T(t, !a.lives("B"))
+	a.hailed(link.Remote{ID: "B", Addr: b})
+	assert.T(t, a.lives("B"))
+	a.now += time.Hour // silence proves nothing
+	assert.T(t, a.lives("B"))
+}
+
+// A node has all that was decided only if no majority can do without it.
+func TestSurvivorOfTwoIsComplete(t *testing.T) {
+	for n, complete := range map[int]bool{1: true, 2: true, 3: false, 5: false} {
+		assert.Equal(t, complete, founded(t, n, n).cores["A"].isComplete(), n)
+	}
+}
+
+// If a vote of the survivor changes the voters, the new ones may have decided something without it.
+func TestSurvivorThatKnowsOldVotersIsNotComplete(t *testing.T) {
+	for path, complete := range map[string]bool{"/x": true, "/ctl/cal/1": false, "/ctl/node/A/addr": false} {
+		r := founded(t, 2, 2)
+		r.kill("B")
+		a := r.cores["A"]
+		a.Propose(setting(path, "").Append(nil), func(store.Event, error) {})
+		a.Ready()
+		assert.Equal(t, complete, a.isComplete(), path) // or it waits for no silent host
+		a.stop()
+		data, err := a.survivingData()()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, complete, data.Journal.Complete, path)
+	}
+}
+
+// A voter that was asked to stop greets the others. One of these may know only older voters, and must not take the cluster for lost.
+func TestGreetingOfMemberWithMajority(t *testing.T) {
+	a := founded(t, 3, 3).cores["A"]
+	for _, row := range []struct {
+		what  string
+		has   bool
+		greet codec.Assemble
+	}{
+		{"a member with a majority", true, codec.Assemble{Leaving: true, Journal: &codec.Journal{Cluster: a.Cluster(), Memory: true}}},
+		{"a member without one", false, codec.Assemble{NoMajority: true, Journal: &codec.Journal{Cluster: a.Cluster(), Memory: true}}},
+		{"a former member", false, codec.Assemble{Left: a.Cluster(), Journal: &codec.Journal{Cluster: a.Cluster(), Memory: true}}},
+		{"a new process with a journal", false, codec.Assemble{Journal: &codec.Journal{Cluster: a.Cluster()}}},
+		{"a new process", false, codec.Assemble{}},
+	} {
+		row.greet.Kind, row.greet.Addr = codec.AssembleGreet, "10.0.0.2:1"
+		a.Take(codec.Note{Kind: codec.Assembling, From: "B", To: "A", Assemble: &row.greet})
+		assert.Equal(t, row.has, a.regroup.contacts["10.0.0.2:1"].hasMajority, row.what)
+	}
+}
+
+// A host that had no majority some seconds ago may have one now.
+func TestAnswersFromBeforeAreForgotten(t *testing.T) {
+	r := founded(t, 3, 3)
+	a := r.cores["A"]
+	a.metContact("10.0.0.2:1", "B").answeredAt = a.now
+	a.Lost("B")
+	a.Lost("C")
+	a.now += time.Millisecond
+	a.tickRegrouping()
+	assert.T(t, a.regroup.alone)
+	assert.T(t, !a.regroup.contacts["10.0.0.2:1"].answers(a.now))
+}
+
+// The last voter that has the newest data must not end before another one has it.
+func TestVoterStaysUntilOthersHaveData(t *testing.T) {
+	a := founded(t, 3, 3).cores["A"]
+	answer := func(rev int64) {
+		a.Take(codec.Note{Kind: codec.Assembling, From: "B", To: "A", Assemble: &codec.Assemble{
+			Kind: codec.AssembleMember, Addr: "10.0.0.2:1", Cluster: a.Cluster(), Journal: &codec.Journal{Cluster: a.Cluster(), Rev: rev},
+		}})
+	}
+	rev := a.store.Snapshot().Rev()
+	answer(rev - 1)
+	assert.T(t, !a.othersStay())
+	answer(rev)
+	assert.T(t, a.othersStay())
+}
+
+// A survivor without which nothing can have been decided needs no votes of silent ones.
+func TestVotesOfSilentSurvivors(t *testing.T) {
+	for n, done := range map[int]bool{2: true, 3: false} {
+		a := founded(t, n, n).cores["A"]
+		a.metContact("10.0.0.2:1", "B")
+		a.stop()
+		a.collectVotes(true)
+		assert.Equal(t, done, a.regroup.done, n)
+	}
+}
+
+type noLinks struct{}
+
+func (noLinks) Want([]link.Peer)       {}
+func (noLinks) Send(link.Peer, []byte) {}
+
+// wantedLinks records the addresses that a node dials, and the processes to which it sends something.
+type wantedLinks struct {
+	wanted [][]string
+	sentTo []string
+}
+
+func (l *wantedLinks) Send(to link.Peer, _ []byte) { l.sentTo = append(l.sentTo, to.ID) }
+
+func (l *wantedLinks) Want(peers []link.Peer) {
+	addrs := []string{}
+	for _, p := range peers {
+		addrs = append(addrs, p.Addr)
+	}
+	l.wanted = append(l.wanted, addrs)
+}
+
+// Seed 53030: the handshake with a slow host may take longer than the time after which others are asked again.
+func TestSlowHostIsStillDialledWhileOthersAreAskedAgain(t *testing.T) {
+	const fast, slow = "10.0.0.1:1", "10.0.0.3:1"
+	r := founded(t, 1, 1)
+	e, links := newEnvironment(r.config("B", "10.0.0.2:1").withDefaults()), &wantedLinks{}
+	e.connect(links)
+	s := newAttaching(e, []string{fast, slow}, false)
+	s.met(fast, link.Remote{ID: "A"})
+	links.wanted = nil
+	s.tick(time.Second)
+	assert.Equal(t, [][]string{{slow}, {fast, slow}}, links.wanted)
+}
+
+// A script starts the first member and the next one at the same moment. Only if nobody listens for a while, there is no member.
+func TestNodeWaitsForMemberThatIsJustStarted(t *testing.T) {
+	const first = "10.0.0.1:1"
+	r := founded(t, 1, 1)
+	attach := func() *attaching {
+		e := newEnvironment(r.config("B", "10.0.0.2:1").withDefaults())
+		e.connect(noLinks{})
+		s := newAttaching(e, []string{first}, false)
+		s.tick(time.Minute)
+		s.unreachable(first, link.ErrNobody)
+		s.tick(time.Minute + startedTogether - 1)
+		next, err := s.next()
+		assert.Equal(t, []any{nil, nil}, []any{next, err})
+		return s
+	}
+	s := attach()
+	s.met(first, link.Remote{ID: "A", Cluster: "NEW"})
+	next, err := s.next()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "NEW", next.(*running).core.Cluster())
+
+	s = attach()
+	s.tick(time.Minute + startedTogether)
+	_, err = s.next()
+	assert.T(t, errors.Is(err, ErrNoMember), err)
+}
+
+// The first host of a cluster was started without the address of any other.
+func TestObserverLooksForNextClusterAtOtherMembers(t *testing.T) {
+	r := founded(t, 2, 2)
+	r.observe("C", "10.0.0.3:1", "A")
+	e, links := newEnvironment(r.config("C", "10.0.0.3:1").withDefaults()), &wantedLinks{}
+	e.connect(links)
+	c := r.cores["C"]
+	r.kill("C")
+	next, err := (&running{environment: e, core: c}).leaveLostCluster()
+	assert.Equal(t, nil, err)
+	s := next.(*attaching)
+	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, s.addrs)
+
+	// These hosts have founded the next cluster, and were started again before the observer got its data.
+	s.met("10.0.0.1:1", link.Remote{ID: "NEW"})
+	assert.Equal(t, []string{"NEW"}, links.sentTo) // the observer may have the only copy of the data
+	s.unreachable("10.0.0.2:1", link.ErrNobody)
+	next, err = s.next()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, next.(*assembling).assembly.Addrs())
+}
+
+// Seed 40006260: an observer did not know yet that the cluster was lost. A voter that had left it joined again, and had forgotten its votes.
+func TestNodeDoesNotJoinTheClusterThatItHasLeft(t *testing.T) {
+	r := founded(t, 2, 2)
+	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
+	e.connect(noLinks{})
+	e.former = r.cores["A"]
+	s := newAttaching(e, []string{"10.0.0.3:1"}, true)
+	s.met("10.0.0.3:1", link.Remote{ID: "C", Cluster: e.former.Cluster()})
+	next, err := s.next()
+	assert.Equal(t, []any{nil, nil}, []any{next, err})
+	s.met("10.0.0.3:1", link.Remote{ID: "C", Cluster: "NEXT"})
+	next, err = s.next()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "NEXT", next.(*running).core.Cluster())
+}
+
+// The members count this process as ended. If it was asked to stop, it does so, because others have newer data.
+func TestNodeThatHasLeftClusterThatGoesOnEnds(t *testing.T) {
+	r := founded(t, 2, 2)
+	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
+	e.former = r.cores["A"]
+	s := &assembling{withoutCluster: withoutCluster{e}, outcome: &bootstrap.Outcome{Cluster: e.former.Cluster(), Via: "B"}}
+	stopped := false
+	s.leave(func() { stopped = true })
+	_, err := s.next()
+	assert.Equal(t, nil, err)
+	assert.T(t, stopped)
+	_, err = s.next()
+	assert.Equal(t, ErrGoesOn, err)
+}
+
+// The lost cluster says nothing about the next one, so the status names the hosts that are missing there.
+func TestStatusBetweenClusters(t *testing.T) {
+	r := founded(t, 2, 2)
+	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
+	e.connect(noLinks{})
+	e.former = r.cores["A"]
+	e.lastStatus.Store(e.former.Status())
+	next, err := assemble(e, []string{"10.0.0.1:1", "10.0.0.2:1"})
+	assert.Equal(t, nil, err)
+	s := next.(*assembling).statusBetween()
+	assert.Equal(t, 1, len(s.Trouble))
+	assert.T(t, strings.HasPrefix(s.Problems[0].Steps[0].Text, "start doozerd on 10.0.0.2:1, or wait: after "), s.Problems)
+	for _, m := range s.Members {
+		assert.Equal(t, m.Self, m.Known)
+	}
+}
+
+// All members must find the same hosts, whatever list each was started with.
+func TestHostsThatFoundNextCluster(t *testing.T) {
+	const a, b, c, old, spare = "10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "10.0.0.8:1", "10.0.0.9:1"
+	for _, row := range []struct {
+		what   string
+		voters int
+		list   []string
+		hosts  []string
+	}{
+		{"no list", 3, nil, []string{a, b, c}},
+		{"only addresses to attach to", 3, []string{b, spare}, []string{a, b, c}},
+		{"the list of all voters", 3, []string{c, b, a}, []string{a, b, c}},
+		{"a list from before a host was replaced", 3, []string{a, b, old}, []string{a, b, c}},
+		{"a list from before the cluster has grown", 3, []string{a, old}, []string{a, b, c}},
+		{"a host of the list has lost its slot", 2, []string{a, b, c}, []string{a, b, c}},
+	} {
+		core := founded(t, row.voters, 3).cores["A"]
+		core.config.Attach = row.list
+		assert.Equal(t, row.hosts, core.foundingHosts(), row.what)
+	}
+}
+
+// Seed 60006361: an operator has emptied all slots, so the last voters go on.
+func TestLastVotersFoundNextClusterWithoutSlots(t *testing.T) {
+	r := founded(t, 2, 2)
+	r.demote("A", "A", "B")
+	a := r.cores["A"]
+	r.until("no slot names a voter", time.Second, func() bool { return len(a.members.SlotHosts()) == 0 })
+	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, a.foundingHosts())
+}
+
+// Voters may evict each other, so that the last one is not registered. If it has ended, the next process on its host cannot know where it was.
+func TestMembersFoundNextClusterWithoutRegisteredVoter(t *testing.T) {
+	const observer = "10.0.0.3:1"
+	r := founded(t, 2, 2)
+	r.observe("C", observer, "A")
+	a := r.cores["A"]
+	r.until("C is registered", time.Second, func() bool { return len(a.members.Hosts()) == 3 })
+	for _, id := range []string{"A", "B"} {
+		a.Propose(store.Mutation{Op: store.Del, Path: "/ctl/node/" + id + "/addr", Guard: store.Clobber}.Append(nil), func(store.Event, error) {})
+	}
+	r.until("no voter is registered", time.Second, func() bool { return len(a.members.Hosts()) == 1 })
+	assert.Equal(t, []string{observer}, a.hostsWithoutSlots())
+}
+
+// Otherwise the others would wait for this member, and this member for another cluster.
+func TestObserverFoundsClusterWithFormerMembers(t *testing.T) {
+	const addr = "10.0.0.3:1"
+	r := founded(t, 2, 2)
+	r.observe("C", addr, "A")
+	c := r.cores["C"]
+	for _, row := range []struct {
+		list, left string
+		founds     bool
+	}{
+		{"10.0.0.1:1 " + addr, "", false},
+		{"10.0.0.1:1 " + addr, "OTHER", false},
+		{"10.0.0.1:1 10.0.0.2:1", c.Cluster(), false},
+		{"10.0.0.1:1 " + addr, c.Cluster(), true},
+	} {
+		c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "C", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", List: row.list, Left: row.left}})
+		assert.Equal(t, row.founds, slices.Contains(c.foundingHosts(), addr), row)
+	}
+	r.run(time.Second) // with a majority
+	assert.T(t, !slices.Contains(c.foundingHosts(), addr))
+	later := codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", List: "10.0.0.1:1 " + addr, Left: "LATER", Journal: &codec.Journal{Cluster: "LATER", Origin: c.Cluster() + " 5\n", Memory: true}}
+	c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "C", Assemble: &later}) // it has gone on with the data of this cluster
+	assert.T(t, slices.Contains(c.foundingHosts(), addr))
+}
+
+// Its host was one of two that had just founded the next cluster, when its process was killed. The other founder needs this host, and there is
+// no member to attach to.
+func TestProcessThatAttachesHelpsSurvivor(t *testing.T) {
+	const addr, survivor, other = "10.0.0.2:1", "10.0.0.1:1", "10.0.0.3:1"
+	r := founded(t, 1, 1)
+	e := newEnvironment(r.config("B", addr).withDefaults())
+	e.connect(noLinks{})
+	s := newAttaching(e, []string{survivor, other}, false)
+	greet := func(left string) {
+		m := codec.Assemble{Kind: codec.AssembleGreet, Addr: survivor, List: survivor + " " + addr, Left: left}
+		s.receive(link.Remote{ID: "A", Addr: survivor}, codec.Received{Notes: []codec.Note{{Kind: codec.Assembling, From: "A", To: "B", Assemble: &m}}})
+	}
+	next := func() stage {
+		next, err := s.next()
+		assert.Equal(t, nil, err)
+		return next
+	}
+	s.met(survivor, link.Remote{ID: "A"})
+	greet("LOST")
+	assert.Equal(t, nil, next()) // a member may be at the other address
+	s.unreachable(other, link.ErrNobody)
+	assert.Equal(t, []string{survivor, addr}, next().(*assembling).assembly.Addrs())
+
+	s.founders = nil
+	greet("") // an empty cluster is founded by others
+	assert.Equal(t, nil, next())
+}
+
+// The data with which a node joins may be a second old. Meanwhile, all voters that it names may have handed over to others.
+func TestMemberThatHasDialledBeforeMayBeTheLastVoter(t *testing.T) {
+	const last = "10.0.0.9:1"
+	r := founded(t, 2, 2)
+	e := newEnvironment(r.config("C", "10.0.0.3:1").withDefaults())
+	e.connect(noLinks{})
+	e.noteHail(link.Remote{ID: "OTHER", Addr: "10.0.0.8:1", Cluster: "OTHER"})
+	e.noteHail(link.Remote{ID: "LAST", Addr: last, Cluster: r.cores["A"].Cluster()})
+	s, err := joinCluster(e, link.Remote{ID: "A", Addr: "10.0.0.1:1", Cluster: r.cores["A"].Cluster()}, nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{last}, s.(*running).core.silentHosts())
+}
+
+// Until it is registered, it does not serve clients. But it may soon be the last one that has the data.
+func TestNodeIsMemberAsSoonAsItHasTheData(t *testing.T) {
+	r := founded(t, 2, 2)
+	r.observe("C", "10.0.0.3:1", "A")
+	e := newEnvironment(r.config("C", "10.0.0.3:1").withDefaults())
+	e.connect(noLinks{})
+	s := &running{environment: e, core: r.cores["C"]}
+	s.tick(r.cores["C"].raw)
+	assert.T(t, !s.isMember)
+	assert.Equal(t, s.core.Cluster(), *e.memberOf.Load())
+}
+
+// A founder can have the data before the cluster has its first files. Then it sends no snapshot. If the other founders have ended, it needs
+// the hosts that want to join it.
+func TestProcessThatJoinsAnswersMember(t *testing.T) {
+	r := founded(t, 1, 1)
+	cluster := r.cores["A"].Cluster()
+	c, err := Join(r.config("B", "10.0.0.2:1"), cluster, "A")
+	assert.Equal(t, nil, err)
+	for greeter, answers := range map[string]bool{cluster: true, "OTHER": false} {
+		greet := codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", NoMajority: true, Journal: &codec.Journal{Cluster: greeter, Memory: true}}
+		c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "B", Assemble: &greet})
+		answered := slices.ContainsFunc(c.Ready().Notes, func(n codec.Note) bool { return n.Kind == codec.Assembling })
+		assert.Equal(t, answers, answered, greeter)
+	}
+}
+
+// All hosts of the list may have been away for so long that they are not registered any more. Then nobody there knows this cluster.
+func TestVotersDialForgottenHostsOfTheirList(t *testing.T) {
+	r := founded(t, 2, 2)
+	r.observe("C", "10.0.0.3:1", "A")
+	for id, dials := range map[string][]string{"A": {"10.0.0.9:1"}, "C": nil} {
+		c := r.cores[id]
+		c.config.Attach = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.9:1"}
+		assert.Equal(t, dials, c.hostsToDial(), id)
+	}
+}
+
+// Seed 135440353: a link had outlasted a long silence, so it did not tell again who was at its other end.
+func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
+	late := link.Remote{ID: "LATE", Addr: "10.0.0.9:1"}
+	r := founded(t, 2, 2)
+	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
+	e.connect(noLinks{})
+	s := &running{environment: e, core: r.cores["A"]}
+	s.core.regroup.alone, late.Cluster = true, s.core.Cluster()
+	s.met(late.Addr, late)
+	s.router.now += 2 * activeFor
+	s.link()
+	assert.Equal(t, late.Addr, s.router.addrs[late.ID])
+}

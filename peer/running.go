@@ -1,0 +1,492 @@
+package peer
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/session"
+	"github.com/ha/doozerd/store"
+)
+
+// ErrUnfounded reports that most founders of a cluster ended, or joined another one, before the cluster was founded.
+// Nothing was ever written in it.
+var ErrUnfounded = errors.New("most of the processes that were creating the cluster have ended: start this one again")
+
+// Errors of [Node.Escape].
+var (
+	// ErrMajority: the cluster has a majority, so there is no reason to escape.
+	ErrMajority = errors.New("a majority of the voters answers")
+
+	// ErrHearsVoter: this node is an observer and hears a voter, which may have a majority.
+	ErrHearsVoter = errors.New("this observer still hears a voter: let that one escape, or stop it first")
+
+	// ErrFormerVoter: this node became a voter by a change that is not complete, and hears a voter from before the
+	// change, which may know decisions that this node does not. The error that wraps ErrFormerVoter names that voter.
+	ErrFormerVoter = errors.New("this node became a voter by a change that is not complete: let a voter from before the change escape")
+
+	// errRegroups: another member has given up the lost cluster, and creates the next one with this host and others.
+	errRegroups = errors.New("the hosts are about to go on by themselves: wait for that")
+)
+
+// running is the stage of a member, and of a node that fetches its first snapshot.
+type running struct {
+	*environment
+	core     *Core
+	statusAt time.Duration // when to publish the next status
+	onLeft   func()        // called when the other members no longer need this node
+	err      error         // why the node ends
+
+	// Links follow the changes of the membership.
+	linkedChanges uint64        // membership.Controller.Changes when the links were last set
+	linkAt        time.Duration // when to set them again even without a change
+	refusedLog    bootstrap.Reminder
+	isMember      bool          // the core has joined, and clients are served
+	joinedAt      time.Duration // when the core joined; 0 if it has not
+	regroups      bool          // there is no majority, so this node dials all hosts
+
+	// Before the first snapshot. If all seeds have ended, or none sends anything, the node looks for its cluster again.
+	rediscover func() stage
+	partAt     time.Duration // when the last part arrived
+	cannotJoin bool          // as of the last tick
+
+	// While the cluster is being founded: the addresses of founders that have ended.
+	endedAddrs map[string]bool
+}
+
+// foundCluster begins to run as one of the first voters of an empty cluster.
+func foundCluster(e *environment, f codec.Founding) (stage, error) {
+	core, err := foundCore(e.config, f)
+	if err != nil {
+		return nil, err
+	}
+	return newRunning(e, core, nil), nil
+}
+
+// foundAlone begins to run as the only voter of a new cluster.
+func foundAlone(e *environment) (stage, error) {
+	f := codec.Founding{Cluster: e.surroundings.NewID(), Voters: []codec.Voter{{ID: e.config.ID, Addr: e.config.Addr}}, Slots: 1}
+	var r *Recovery
+	var err error
+	if e.config.Recover != nil {
+		r, err = e.config.Recover()
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case r == nil || !r.Journal.HasData():
+		r.release()
+		return foundCluster(e, f)
+	}
+	if err := storeAlone(&f, r, e.config.Addr); err != nil {
+		return nil, err
+	}
+	e.log.Info("the new cluster goes on with the data of a journal", "data", &r.Journal)
+	f.Source, f.Journal = e.config.ID, &r.Journal
+	core, err := recoverCore(e.config, f, r, "")
+	if err != nil {
+		return nil, err
+	}
+	return newRunning(e, core, nil), nil
+}
+
+// joinCluster begins to run as an observer, which fetches a snapshot from a member. If that fails, the stage that
+// rediscover returns is next.
+func joinCluster(e *environment, member link.Remote, rediscover func() stage) (stage, error) {
+	core, err := joinCore(e.config, member.Cluster, member.ID)
+	if err != nil {
+		return nil, err
+	}
+	e.router.setAddr(member)
+	return newRunning(e, core, rediscover), nil
+}
+
+func newRunning(e *environment, c *Core, rediscover func() stage) *running {
+	now := e.now
+	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now}
+	e.setClusterID(c.Cluster())
+	for id := range e.linkVersions {
+		s.tellLevel(id)
+	}
+	for _, from := range e.hailers {
+		if from.Cluster == c.Cluster() {
+			c.hailed(from)
+		}
+	}
+	for addr, id := range e.dialled {
+		c.Met(addr, id)
+		s.checkFounder(addr, id)
+	}
+	c.Tick(now)
+	s.link()
+	s.flush()
+	return s
+}
+
+// tellLevel tells the core which level a process supports. The version of links is that of levels.
+func (s *running) tellLevel(id string) { s.core.Supports(id, int(s.linkVersions[id])) }
+
+func (s *running) next() (stage, error) {
+	if s.core.mayLeaveLostCluster() {
+		return s.leaveLostCluster()
+	}
+	if s.err != nil || !s.cannotJoin {
+		return nil, s.err
+	}
+	s.warnNoData()
+	s.setClusterID(codec.Unfounded)
+	return s.rediscover(), nil
+}
+
+// leaveLostCluster continues without a cluster, and with the data of the lost one.
+func (s *running) leaveLostCluster() (stage, error) {
+	hosts, others := s.core.foundingHosts(), s.core.otherHosts() // survivingData makes this node the only voter
+	s.former, s.survivingData = s.core, s.core.survivingData()
+	s.setClusterID(codec.Unfounded)
+	s.memberOf.Store(new(string))
+	if s.onLeft != nil {
+		s.holdStop(s.onLeft)
+	}
+	if !slices.Contains(hosts, s.config.Addr) {
+		return newAttaching(s.environment, others, true), nil
+	}
+	next, err := assemble(s.environment, hosts)
+	if successor := s.core.regroup.successor; err == nil && successor.ID != "" { // it need not be on one of the hosts, and another cluster would be a second one
+		return joinCluster(s.environment, successor, next.(*assembling).resume)
+	}
+	return next, err
+}
+
+func (s *running) tick(now time.Duration) {
+	if s.former == nil && !s.core.regroup.alone && len(s.interim.proposals) > 0 { // the majority is back
+		s.takeHeld()
+	}
+	s.tickHeld()
+	s.core.Tick(now)
+	if memberOf := s.core.Cluster(); s.core.Joined() {
+		if s.core.seesOtherCluster() {
+			memberOf = ""
+		}
+		if memberOf != *s.memberOf.Load() {
+			s.memberOf.Store(&memberOf)
+		}
+	}
+	if regroups := s.core.regroup.alone; regroups != s.regroups {
+		s.regroups, s.linkAt = regroups, now
+	}
+	if s.linkedChanges != s.core.members.Changes() || s.router.changed || now >= s.linkAt {
+		s.link()
+	}
+	if now >= s.statusAt {
+		s.statusAt = now + statusInterval
+		s.lastStatus.Store(s.status())
+	}
+	s.markDisk()
+	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > seedTimeout)
+}
+
+// warnNoData logs once that the member that this node has dialled sends no snapshot.
+func (s *running) warnNoData() {
+	if len(s.core.seeds) == 0 || s.warnedNoData {
+		return
+	}
+	s.warnedNoData = true
+	s.log.Warn("a member that was asked for the data sends none: can it reach this node at its -l?", "addr", s.config.Addr, "members", s.core.seeds)
+}
+
+func (s *running) nextTick() time.Duration { return s.core.NextTick() }
+
+func (s *running) status() *membership.Status { return s.clientRules.compare(s.core.Status()) }
+func (s *running) propose(p proposal) {
+	if s.former != nil || s.core.waitsForMajority() {
+		s.hold(p)
+		return
+	}
+	s.core.propose(p)
+}
+
+func (s *running) unreachable(addr string, err error) {
+	s.loseSeedsAt(addr, "")
+	if errors.Is(err, link.ErrNobody) {
+		s.core.Refused(addr)
+		s.founderEnded(addr)
+	}
+	if r := new(link.Refusal); errors.As(err, &r) {
+		if errors.Is(r, link.ErrCluster) && r.Proven {
+			s.core.metElsewhere(addr, r.Other.ID)
+		}
+		if !r.Proven || errors.Is(r, link.ErrVersion) || errors.Is(r, link.ErrCluster) {
+			s.core.members.RefusedBy(addr, link.Remedy(r))
+		}
+		s.logRefused(addr, r)
+	}
+}
+
+// checkFounder records whether process id, which is at addr, is the founder that was there.
+func (s *running) checkFounder(addr, id string) {
+	if f := s.core.members.Founding(); f != nil && slices.Contains(f.Voters, codec.Voter{ID: id, Addr: addr}) {
+		delete(s.endedAddrs, addr) // this node may have met its predecessor first
+		return
+	}
+	s.founderEnded(addr)
+}
+
+// founderEnded records that a founder of the cluster, if there was one at addr, has ended before the cluster was founded.
+// Without a majority of the founders nothing can be decided, so this node ends, too. Otherwise the restarted founders
+// would wait for this node, and this node for their predecessors.
+func (s *running) founderEnded(addr string) {
+	f := s.core.members.Founding()
+	if f == nil || f.Source != "" { // with data, the founders that are left regroup
+		return
+	}
+	s.endedAddrs[addr] = true
+	ended := 0
+	for _, v := range f.Voters {
+		if s.endedAddrs[v.Addr] {
+			ended++
+		}
+	}
+	if 2*(len(f.Voters)-ended) <= len(f.Voters) {
+		s.err = ErrUnfounded
+	}
+}
+
+func (s *running) lost(id string) {
+	s.core.Lost(id)
+	s.core.loseSeed(id)
+}
+
+func (s *running) met(addr string, other link.Remote) {
+	s.tellLevel(other.ID)
+	s.loseSeedsAt(addr, other.ID)
+	ours := other.Cluster == "" || other.Cluster == s.core.Cluster()
+	if ours {
+		s.checkFounder(addr, other.ID)
+	} else {
+		s.founderEnded(addr)
+		s.core.metElsewhere(addr, other.ID)
+	}
+	if ours || s.core.seesOtherCluster() {
+		s.router.markActive(link.Remote{ID: other.ID, Addr: addr})
+		s.core.Met(addr, other.ID)
+		s.core.noteMember(addr, other.Cluster)
+	}
+}
+
+func (s *running) hailed(from link.Remote) {
+	s.tellLevel(from.ID)
+	s.loseSeedsAt(from.Addr, from.ID)
+	s.core.hailed(from)
+}
+
+func (s *running) refused(r *link.Refusal) {
+	s.logRefused(r.Other.Addr, r)
+	if r.Proven && errors.Is(r, link.ErrCluster) {
+		s.logExpectedBy(r.Other.Addr)
+	}
+}
+
+// logGreeting logs a greeting from a member of another cluster. A member without a majority dials as if it had no cluster, so it is not refused.
+func (s *running) logGreeting(m *codec.Assemble) {
+	if m.Kind == codec.AssembleGreet && !isAssembling(m) && m.Journal != nil && m.Journal.Memory && m.Journal.Cluster != s.core.Cluster() {
+		s.logExpectedBy(m.Addr)
+	}
+}
+
+// logExpectedBy logs from time to time that the member of another cluster at addr expects this host.
+func (s *running) logExpectedBy(addr string) {
+	if s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
+		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+addr)
+	}
+}
+
+// mayBeSecondCluster reports whether this node has created an empty cluster without a look at other hosts. A cluster with an origin has the
+// data of a former one, whose members may still dial this node: it must not be given up for that.
+func (s *running) mayBeSecondCluster() bool {
+	origin, _ := s.core.store.Snapshot().Stat(originfile.Path)
+	return len(s.config.Attach) == 0 && origin == store.Missing
+}
+
+// logRefused logs from time to time that a process without a cluster cannot join. The hosts may have been restarted with
+// another secret, for example. Then this node may be the last one that has the data.
+func (s *running) logRefused(addr string, r *link.Refusal) {
+	newcomer := r.Member == link.NoMember && !r.Proven || errors.Is(r, link.ErrVersion)
+	if remedy := link.Remedy(r); s.core.Joined() && newcomer && s.refusedLog.Due(s.core.raw, remedy) {
+		s.log.Warn("a process that looks for its cluster and this member refuse each other: it cannot join, and does not take over the data when this node stops",
+			"addr", addr, "cause", r, "remedy", remedy)
+	}
+}
+
+// loseSeedsAt records that process id is at an address, or that none is if id is "". So no process that was there before sends a snapshot.
+func (s *running) loseSeedsAt(addr, id string) {
+	for _, seed := range slices.Clone(s.core.seeds) {
+		if seed != id && s.router.addrs[seed] == addr {
+			s.core.loseSeed(seed)
+		}
+	}
+}
+
+func (s *running) receive(from link.Remote, r codec.Received) {
+	if !s.core.LearnLevel(r.LevelFrom) {
+		s.frameStats.impossible.Add(1)
+		return
+	}
+	s.router.markActive(from)
+	for _, m := range r.Messages {
+		s.core.Step(m)
+	}
+	for _, note := range r.Notes {
+		if note.Kind == codec.PartOf {
+			s.partAt = s.core.raw
+		}
+		if m := note.Assemble; m != nil {
+			s.logGreeting(m)
+			if m.Left == s.core.Cluster() || isAssembling(m) && s.core.raw-s.partAt > lateNotes {
+				s.core.loseSeed(from.ID) // it has left the cluster
+			}
+		}
+		if !s.core.Take(note) {
+			s.frameStats.impossible.Add(1)
+		}
+	}
+}
+
+// isAssembling reports whether m comes from a process that looks for a cluster itself, and not from a member.
+func isAssembling(m *codec.Assemble) bool {
+	return m.Kind == codec.AssembleGreet && m.List != "" && (m.Left != "" || m.Journal == nil || !m.Journal.Memory)
+}
+
+func (s *running) request(m store.Mutation) {
+	if s.core.Joined() {
+		s.core.members.Request(m)
+	}
+}
+
+func (s *running) sessions() *session.Keeper {
+	if !s.core.Joined() || s.core.regroup.stopped {
+		return nil
+	}
+	return s.core.Sessions()
+}
+
+func (s *running) leave(done func()) {
+	if s.former != nil { // until the next cluster is founded, this node may have the only copy of the data
+		s.holdStop(done)
+		return
+	}
+	s.onLeft = done
+	s.core.Leave()
+}
+
+func (s *running) escape() error {
+	if err := s.core.mayEscape(); err != nil {
+		return err
+	}
+	id := s.surroundings.NewID()
+	s.joinedCluster.Store(&id)
+	s.memberOf.Store(&id)
+	s.core.Escape(id)
+	s.lastStatus.Store(s.core.Status())
+	s.setClusterID(id)
+	s.router.forget()
+	return nil
+}
+
+// link connects to the processes that this node needs: a voter to all members, an observer to the voters, and both to
+// processes that have sent something and are no members yet.
+func (s *running) link() {
+	s.linkedChanges, s.linkAt = s.core.members.Changes(), s.core.raw+relinkInterval
+	with := append(s.core.unregisteredHosts(), s.router.unregistered()...)
+	if s.core.engine == nil {
+		for _, id := range s.core.seeds {
+			with = append(with, link.Peer{ID: id, Addr: s.router.addrs[id]})
+		}
+	}
+	if s.core.members.Isolated() {
+		for _, addr := range s.config.Attach {
+			if addr != s.config.Addr {
+				with = append(with, link.Peer{Addr: addr})
+			}
+		}
+	}
+	for _, m := range s.core.Associates() {
+		with = append(with, link.Peer{ID: m.ID, Addr: m.Addr})
+	}
+	s.router.keepOnly(with)
+	s.surroundings.Links.Want(with)
+}
+
+// isCurrent reports whether this node may begin to serve clients. They must not see an older tree here than they saw before the restart.
+// One of these conditions is enough:
+//
+//   - The tree registers this node. The members wrote that after the node's first snapshot, so the node has caught up.
+//   - The node has noticed that it misses the majority. It then keeps writes for the next cluster.
+//   - registrationWait has passed: without a majority, no member can register the node. This does not count if the cluster is lost and
+//     can regroup, because the node would refuse writes until it notices that.
+func (s *running) isCurrent() bool {
+	if s.joinedAt == 0 {
+		s.joinedAt = max(s.now, 1)
+	}
+	c := s.core
+	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.regroup.alone {
+		return true
+	}
+	return s.now-s.joinedAt > registrationWait && (!c.mayRegroup() || !c.isLost())
+}
+
+func (s *running) flush() {
+	o := s.core.Ready()
+	if from := s.core.LevelFrom(); from != s.router.levelFrom {
+		s.router.levelFrom = from
+		s.minLinkVersion.Store(store.LevelTransaction)
+	}
+	s.router.send(o.Messages)
+	for _, note := range o.Notes {
+		s.router.note(note)
+	}
+	s.core.sessions.Sent()
+	s.queue.release(o.answered)
+	if s.former == nil && !s.core.regroup.stopped { // between two clusters, this node keeps writes for the next one
+		s.canWrite.Store(s.core.Writable() || s.core.waitsForMajority())
+	}
+	if s.core.Joined() && !s.isMember && s.isCurrent() {
+		s.isMember = true
+		id := s.core.Cluster()
+		s.joinedCluster.Store(&id)
+		s.memberOf.Store(&id)
+		s.lastStatus.Store(s.status())
+		if !s.hasJoined() {
+			close(s.joined)
+			s.rediscover = nil // it may keep the data of a journal
+		}
+		s.former, s.survivingData, s.hailers, s.dialled = nil, nil, nil, nil
+		s.takeHeld()
+	}
+	if s.onLeft != nil && (s.core.Left() || s.core.LeaveOverdue()) {
+		s.onLeft()
+		s.onLeft = nil
+	}
+}
+
+// takeHeld does what this node was asked for while it had no cluster.
+func (s *running) takeHeld() {
+	proposals, onLeft := s.interim.proposals, s.interim.onLeft
+	s.interim = interim{}
+	for _, p := range proposals {
+		s.core.propose(p)
+	}
+	if onLeft != nil {
+		s.leave(onLeft)
+	}
+}
+
+func (s *running) abandon() {
+	s.answerHeld(ErrNoMajority)
+	s.core.Abandon()
+	s.queue.release(s.core.Ready().answered)
+}

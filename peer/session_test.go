@@ -1,0 +1,65 @@
+package peer
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/store"
+)
+
+// C hears both of the others. These must not take over from each other again and again: then no session would ever end.
+func TestSessionEndsWhileTwoVotersDoNotHearEachOther(t *testing.T) {
+	r := founded(t, 3, 3)
+	opened := error(ErrNoMajority)
+	r.cores["C"].Sessions().Open("S", sessionfile.Session{TTL: sessionfile.DefaultTTL}, func(_ int64, err error) { opened = err })
+	r.until("a voter is in charge", 5*time.Second, func() bool { return r.file("C", store.KeeperPath) != "" })
+	assert.Equal(t, nil, opened)
+	r.apart["A B"] = true
+	changes, last := 0, ""
+	r.run(30*time.Second, func() {
+		if now := r.file("C", store.KeeperPath); now != last {
+			changes, last = changes+1, now
+		}
+	})
+	assert.Equal(t, store.Missing, revOf(r.cores["C"].Store().Snapshot(), store.SessionDir+"S"))
+	assert.T(t, changes <= 3, changes)
+	r.apart["A B"] = false
+}
+
+// Clients wait for answers about their sessions while a member leaves a lost cluster.
+func TestSessionRequestsAreAnsweredInLostCluster(t *testing.T) {
+	r := founded(t, 3, 3)
+	c := r.cores["C"]
+	c.Sessions().Open("S", sessionfile.Session{TTL: sessionfile.DefaultTTL}, func(int64, error) {})
+	r.until("the session is there", 5*time.Second, func() bool { return r.file("C", store.SessionDir+"S") != "" })
+	r.kill("A", "B")
+	answers := 0
+	c.Sessions().Renew("S", func(_ time.Duration, err error) {
+		assert.Equal(t, ErrNoMajority, err)
+		answers++
+	})
+	c.stop()
+	assert.Equal(t, 1, answers)
+	assert.T(t, (&running{core: c}).sessions() == nil) // nobody would answer there
+}
+
+// More requests than may wait for the loop, while the node is closed.
+func TestEachSessionRequestIsAnswered(t *testing.T) {
+	n := start(t, Config{Addr: "127.0.0.1:1"})
+	var answers sync.WaitGroup // a second answer panics, and a missing one hangs
+	for range 4 * maxSessionRequests {
+		answers.Add(1)
+		go n.RenewSession("S", func(_ time.Duration, err error) {
+			if err == nil {
+				t.Error("a session was renewed that nobody has opened")
+			}
+			answers.Done()
+		})
+	}
+	assert.Equal(t, nil, n.Close())
+	answers.Wait()
+}

@@ -1,0 +1,271 @@
+package peer
+
+import (
+	"log/slog"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/session"
+	"github.com/ha/doozerd/store"
+)
+
+// A stage is what a node is doing: it is attaching to a cluster, founding one, or running as a member. Only the loop
+// calls a stage.
+type stage interface {
+	// next returns the stage that follows, or nil while this one continues. An error ends the node. The loop calls
+	// next after every call that may end a stage.
+	next() (stage, error)
+
+	tick(now time.Duration)
+	nextTick() time.Duration // how long after a tick the next one is due
+	flush()                  // sends what is to be sent; called at the end of each turn
+
+	// Events of links: see link.Handler.
+	receive(from link.Remote, r codec.Received)
+	met(addr string, other link.Remote)
+	hailed(from link.Remote)
+	unreachable(addr string, err error)
+	refused(r *link.Refusal)
+	lost(id string)
+
+	// Requests to the node.
+	propose(p proposal)
+	request(m store.Mutation)
+	sessions() *session.Keeper // nil before the node has joined
+	status() *membership.Status
+	escape() error
+	leave(done func())
+	abandon() // answers all proposals, because the node ends
+}
+
+// Links are what a stage needs of package link.
+type Links interface {
+	Want(peers []link.Peer)
+	Send(to link.Peer, body []byte)
+}
+
+// Surroundings are what the stages of a node use besides the configuration. The simulation has its own.
+type Surroundings struct {
+	Links Links
+	NewID func() string // returns the id of a new cluster
+
+	// SendMessages gets the messages that a frame would have, and must copy them. nil means that Links get the frame.
+	SendMessages func(to link.Peer, cluster string, levelFrom uint64, messages []consensus.Message)
+
+	// ReadJournal begins to read the journal of this host. The channel has room for the result. nil means that there is no journal.
+	ReadJournal func() <-chan JournalResult
+
+	// Go does work that takes long on another goroutine. nil means at once.
+	Go func(work func())
+
+	// WithoutLimit makes the node ignore the limit of ttls, like the releases before it. It is for simulations of clusters with
+	// several releases.
+	WithoutLimit bool
+}
+
+// JournalResult is the result of [Config.Recover].
+type JournalResult struct {
+	Recovery *Recovery // nil if there is no journal
+	Err      error
+}
+
+// An environment is what a node keeps from one stage to the next. The node and its stages share it.
+type environment struct {
+	config       Config // with defaults
+	surroundings Surroundings
+	log          *slog.Logger
+	store        *store.Store
+	queue        *queue
+
+	frameStats  frameStats
+	clientRules clientRules
+
+	// Only the loop uses these.
+	now          time.Duration // when the current turn began
+	router       *router
+	linkVersions map[string]uint32 // the newest version of links that other processes speak, by id
+	warnedNoData bool              // the log says that a member sends no data
+
+	marking marking
+
+	// After this node has left a lost cluster, until it is a member of the next one.
+	former        *Core                     // tells the other survivors how it has voted
+	survivingData func() (*Recovery, error) // prepares the data that it has in memory
+	interim       interim
+
+	unread []<-chan JournalResult // of journals that were still being read when the node had found its cluster
+
+	// Known from before this node was a member.
+	hailers map[string]link.Remote // members that have dialled this node, by address
+	dialled map[string]string      // ids of the processes that this node has links to, by address
+
+	// The loop writes these, and anybody may read them.
+	cluster       atomic.Pointer[string] // id of the cluster in frames
+	memberOf      atomic.Pointer[string] // id of the cluster that links tell to other processes; "" while the node is no member
+	joinedCluster atomic.Pointer[string] // id of the cluster whose data the store has; "" before the node has joined
+	lastStatus    atomic.Pointer[membership.Status]
+	canWrite      atomic.Bool
+
+	minLinkVersion atomic.Uint32 // other processes must speak it
+	joined         chan struct{} // closed when the node has joined
+}
+
+func newEnvironment(c Config) *environment {
+	e := &environment{
+		config: c,
+		log:    c.Logger,
+		store:  store.New(c.History),
+		queue:  newQueue(),
+		joined: make(chan struct{}),
+
+		linkVersions: map[string]uint32{},
+	}
+	e.surroundings.NewID, e.surroundings.Go = codec.NewID, func(work func()) { go work() }
+	if c.Recover != nil {
+		e.surroundings.ReadJournal = e.readJournal
+	}
+	e.config.store = e.store
+	e.config.entering = func(cluster string) { e.joinedCluster.Store(&cluster) }
+	e.setClusterID(codec.Unfounded)
+	e.memberOf.Store(new(string))
+	e.joinedCluster.Store(new(string))
+	e.lastStatus.Store(&membership.Status{ID: c.ID})
+	return e
+}
+
+// readJournal reads the journal of this host on a goroutine of its own.
+func (e *environment) readJournal() <-chan JournalResult { return e.prepare(e.config.Recover) }
+
+// prepareData begins to prepare the data that this host has for a new cluster. What the node has in memory comes before a journal,
+// which follows it.
+func (e *environment) prepareData() <-chan JournalResult {
+	if e.survivingData != nil {
+		return e.prepare(e.survivingData)
+	}
+	return e.surroundings.ReadJournal()
+}
+
+func (e *environment) prepare(data func() (*Recovery, error)) <-chan JournalResult {
+	result := make(chan JournalResult, 1)
+	e.run(func() {
+		r, err := data()
+		result <- JournalResult{r, err}
+	})
+	return result
+}
+
+// run does work on another goroutine, or at once in a simulation.
+func (e *environment) run(work func()) {
+	if e.surroundings.Go != nil {
+		e.surroundings.Go(work)
+	} else {
+		work()
+	}
+}
+
+// connect makes the stages use links.
+func (e *environment) connect(links Links) {
+	e.surroundings.Links = links
+	e.router = newRouter(e.config.ID, &e.cluster, links, e.log)
+	e.router.sendMessages = e.surroundings.SendMessages
+}
+
+// setVersion records which version of links a process speaks. It tells which level the process supports.
+func (e *environment) setVersion(p link.Remote) {
+	if len(e.linkVersions) >= maxSupported {
+		clear(e.linkVersions)
+	}
+	e.linkVersions[p.ID] = p.Version
+}
+
+// noteHail keeps a member that dials this node. The data that the node joins with may be too old to name it, though it may be the last voter.
+func (e *environment) noteHail(from link.Remote) {
+	if from.Cluster == "" || *e.memberOf.Load() != "" {
+		return
+	}
+	if e.hailers == nil || len(e.hailers) >= maxContacts {
+		e.hailers = map[string]link.Remote{}
+	}
+	e.hailers[from.Addr] = from
+}
+
+// noteMet keeps the id of a process that this node has dialled. Links stay as they are when the node joins, so the member would not hear of
+// it again. It must know that a voter of old data is not at its address any more.
+func (e *environment) noteMet(addr, id string) {
+	if *e.memberOf.Load() != "" {
+		return
+	}
+	if e.dialled == nil || len(e.dialled) >= maxContacts {
+		e.dialled = map[string]string{}
+	}
+	e.dialled[addr] = id
+}
+
+// noteLost forgets a process whose link was closed.
+func (e *environment) noteLost(id string) {
+	maps.DeleteFunc(e.dialled, func(_, met string) bool { return met == id })
+}
+
+// noteUnreachable forgets the process at an address. Its host may have failed without closing the link, and another process may be there now.
+func (e *environment) noteUnreachable(addr string) { delete(e.dialled, addr) }
+
+// setClusterID sets the id of the cluster in the frames that are sent and accepted.
+func (e *environment) setClusterID(cluster string) { e.cluster.Store(&cluster) }
+
+// hasJoined reports whether the node has joined a cluster.
+func (e *environment) hasJoined() bool {
+	select {
+	case <-e.joined:
+		return true
+	default:
+		return false
+	}
+}
+
+// dial connects to addrs, whichever process is there, and to peers.
+func (e *environment) dial(addrs []string, peers ...link.Peer) {
+	for _, addr := range addrs {
+		peers = append(peers, link.Peer{Addr: addr})
+	}
+	e.surroundings.Links.Want(peers)
+}
+
+// redial closes all links and dials some addresses again. The processes there say who they are, and whether they have a cluster
+// now.
+func (e *environment) redial(addrs []string) {
+	e.surroundings.Links.Want(nil)
+	e.dial(addrs)
+}
+
+// withoutCluster has the methods that are the same for all stages before there is a cluster.
+type withoutCluster struct{ *environment }
+
+func (w withoutCluster) nextTick() time.Duration { return discoveryTick(w.config.FillDelay) }
+func (withoutCluster) hailed(link.Remote)        {}
+func (withoutCluster) refused(*link.Refusal)     {}
+func (withoutCluster) lost(string)               {}
+
+func (w withoutCluster) propose(p proposal) {
+	if w.former != nil {
+		w.hold(p)
+		return
+	}
+	w.queue.release(p.answer(store.Event{}, ErrReadOnly))
+}
+func (withoutCluster) request(store.Mutation)       {}
+func (withoutCluster) sessions() *session.Keeper    { return nil }
+func (w withoutCluster) status() *membership.Status { return w.lastStatus.Load() }
+func (withoutCluster) escape() error                { return ErrReadOnly }
+func (w withoutCluster) leave(done func()) {
+	if w.former != nil {
+		w.holdStop(done)
+		return
+	}
+	done()
+}
+func (w withoutCluster) abandon() { w.answerHeld(ErrNoMajority) }

@@ -1,0 +1,137 @@
+package peer
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// survivingData returns a function that prepares the data of the lost cluster for the next one. That may take some seconds, so it can run
+// on another goroutine. Call survivingData once.
+func (c *Core) survivingData() func() (*Recovery, error) {
+	r := &c.regroup
+	for _, id := range slices.Sorted(maps.Keys(r.adopted)) {
+		c.engine.Adopt(r.adopted[id].messages)
+	}
+	tail := c.closeLog()
+	mutations := tail.mutations()
+	before := c.store.Snapshot()
+	written := c.store.Last().Time
+	if written.IsZero() {
+		written = c.joinedAt
+	}
+	j := codec.Journal{Cluster: c.cluster, Time: written.UnixMilli(), Memory: true, Complete: r.complete, Slots: c.members.Slots()}
+	contact := c.contactOf(mutations)
+	return func() (*Recovery, error) {
+		now, tree := c.config.Time(), before
+		j.Known = tree.Rev()
+		if len(mutations) > 0 {
+			s, err := scratchStore(tree.Rev(), eachFile(tree))
+			if err != nil {
+				return nil, err
+			}
+			s.SetChanged(now)
+			j.Known = tail.applyTo(s)
+			tree = s.Snapshot()
+		}
+		j.Rev = tree.Rev()
+		r, err := newRecovery(j, c.config.Cluster, now, newestChange(before), eachFile(tree))
+		if err == nil {
+			r.contact, r.tail = contact(tree), tail
+		}
+		return r, err
+	}
+}
+
+// offerData returns a note for a process that looks for a cluster: this node is not in its list, and has left a lost cluster with the data.
+// If no host of the list has data that is as new, they must not begin without this node.
+func (c *Core) offerData(to string) codec.Note {
+	tree := c.store.Snapshot()
+	origin, _, _ := tree.Get(originfile.Path)
+	return codec.Note{Kind: codec.Assembling, From: c.config.ID, To: to, Assemble: &codec.Assemble{
+		Kind: codec.AssembleGreet, Addr: c.config.Addr, Left: c.cluster,
+		Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: string(origin), Memory: true},
+	}}
+}
+
+// A logTail is the end of the log of a lost cluster, which this node had not applied. The votes of the last members decide it.
+type logTail struct {
+	entries []tailEntry
+
+	// Up to these instances, this node knows each decision; and has at least a vote for each.
+	decidedUpTo, votedUpTo uint64
+}
+
+// A tailEntry is a mutation in a logTail.
+type tailEntry struct {
+	mutation []byte
+	instance uint64
+	logIndex uint64
+	rev      int64 // the last one that it makes after the data of this node
+}
+
+// closeLog decides the instances that this node has not applied.
+func (c *Core) closeLog() (t logTail) {
+	last := c.engine.LastApplied()
+	t.decidedUpTo, t.votedUpTo = last, last
+	messages, _ := c.engine.Votes(last)
+	for _, m := range messages {
+		if m.Range.Lo != t.votedUpTo+1 {
+			break
+		}
+		if t.votedUpTo++; m.Kind == consensus.Decided && t.decidedUpTo+1 == t.votedUpTo {
+			t.decidedUpTo++
+		}
+	}
+	c.engine.Escape()
+	for _, d := range c.engine.Ready().Decisions {
+		for k, m := range c.mutationsOf([]consensus.Decision{d}) {
+			t.entries = append(t.entries, tailEntry{mutation: m, instance: d.Instance, logIndex: firstLogIndex(d.Instance) + uint64(k)})
+		}
+	}
+	return t
+}
+
+func (t *logTail) mutations() (all [][]byte) {
+	for _, e := range t.entries {
+		all = append(all, e.mutation)
+	}
+	return all
+}
+
+// applyTo applies all mutations to a store. It returns the last rev of which it is certain that the cluster had decided it.
+func (t *logTail) applyTo(s *store.Store) (decided int64) {
+	decided = s.Snapshot().Rev()
+	for k, event := range s.ApplyAll(t.mutations()) {
+		if t.entries[k].rev = event.Rev; t.entries[k].instance <= t.decidedUpTo {
+			decided = event.Rev
+		}
+	}
+	return decided
+}
+
+// after returns the mutations that a journal lacks which has everything up to a log index.
+func (t *logTail) after(index uint64) (missing [][]byte) {
+	for _, e := range t.entries {
+		if e.logIndex > index {
+			missing = append(missing, e.mutation)
+		}
+	}
+	return missing
+}
+
+// indexOf returns the log index of the mutation that made a rev. Only as long as this node has missed nothing before can it know that. Otherwise
+// the result is the highest one: a write that is missing is not worse than one that happens twice.
+func (t *logTail) indexOf(rev int64) uint64 {
+	for _, e := range t.entries {
+		if e.rev >= rev && e.instance <= t.votedUpTo {
+			return e.logIndex
+		}
+	}
+	return math.MaxUint64
+}

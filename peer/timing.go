@@ -1,0 +1,76 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/peer/bootstrap"
+)
+
+// Times of a node. Those of its links, of the membership and of an assembly are in the packages below.
+//
+// The three settings, from the shortest to the longest:
+//
+//	DefaultFillDelay       0.1 s       consensus no longer waits for a silent voter
+//	DefaultWriteTimeout    30 s        a proposal without a majority fails
+//	DefaultTimeout         60 s        a silent voter is evicted; at least leastTimeout fill delays
+//
+// A node that joins:
+//
+//	fetchRetry             1 fill delay  a part of a snapshot is asked for again, then after twice as long each time
+//	redialInterval         0.5 s         members that have no cluster themselves are asked again
+//	startedTogether        1.5 s         a node that attaches gives up if nobody listens there
+//	quietStart             2 s           the log is silent about single addresses
+//	lateNotes              1 s           notes arrive that a process sent before it was a member
+//	seedTimeout            10 s          a member that sends no part of the first snapshot is given up (the node asks for a part
+//	                                     six times within 6.3 s)
+//	attachTimeout          30 s          a node that attaches gives up if no member has a cluster
+//
+// A member:
+//
+//	statusInterval         0.25 s      the published status is renewed
+//	askContacts            0.3 s       without a majority, the node asks the other hosts how they are
+//	DefaultPulse           1 s         the applied file is written
+//	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
+//	endedAfter             2 s         nobody listens at the address of a process: it has ended, unless it dials somebody
+//	contactSilence         2 s         a host that has said nothing for longer is silent
+//	goesOnWithin           10 s        once a member has stopped in a lost cluster, the next one is created within this time, unless hosts are missing
+//	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet, unless its cluster is lost
+//	relinkInterval         10 s        links that nobody needs are closed
+//	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it
+//	activeFor              30 s        a process that is no member is answered for this long after it sent something
+//	lastCopyKept           60 s        a node that has left a lost cluster, and was asked to stop, waits for the next cluster (as in package membership)
+const (
+	DefaultFillDelay    = consensus.DefaultFillDelay
+	DefaultWriteTimeout = 30 * time.Second
+	DefaultTimeout      = 60 * time.Second
+	DefaultPulse        = time.Second
+
+	// leastTimeout is the lower limit of the timeout, in fill delays: idle members send only one message in each.
+	leastTimeout = 10
+
+	fetchRetry      = 1 // in fill delays
+	redialInterval  = 500 * time.Millisecond
+	startedTogether = 1500 * time.Millisecond
+	quietStart      = 2 * time.Second
+	lateNotes       = time.Second
+	seedTimeout     = 10 * time.Second
+	attachTimeout   = 30 * time.Second
+
+	statusInterval   = 250 * time.Millisecond
+	askContacts      = 300 * time.Millisecond
+	snapshotFresh    = time.Second
+	endedAfter       = 2 * time.Second
+	contactSilence   = 2 * time.Second
+	goesOnWithin     = 10 * time.Second
+	registrationWait = 2 * time.Second
+	relinkInterval   = 10 * time.Second
+	snapshotKept     = 30 * time.Second
+	activeFor        = 30 * time.Second
+	lastCopyKept     = 60 * time.Second
+)
+
+// discoveryTick is the time between two ticks of a node without a cluster.
+func discoveryTick(fillDelay time.Duration) time.Duration {
+	return min(fillDelay/4, bootstrap.ResendEvery/2)
+}
