@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/diskfile"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/recorder"
 	"github.com/ha/doozerd/peer"
 )
 
@@ -66,17 +65,14 @@ func (d *daemon) openJournal() (*os.File, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	newest, last := "", int64(0)
-	parts, _ := filepath.Glob(file + ".*") // the pattern is good enough: a name with wildcards only finds more files
-	for _, part := range parts {
-		if rev, err := strconv.ParseInt(strings.TrimPrefix(part, file+"."), 10, 64); err == nil && rev > last {
-			newest, last = part, rev
-		}
+	parts, err := recorder.Parts(file)
+	if err != nil {
+		return nil, fmt.Errorf("-recover: %w", err)
 	}
-	if newest == "" {
+	if len(parts) == 0 {
 		return nil, errNoJournal
 	}
-	return os.Open(newest)
+	return os.Open(parts[len(parts)-1])
 }
 
 // isCurrent reports whether openJournal has opened the current part.

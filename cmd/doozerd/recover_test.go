@@ -1,0 +1,32 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// A crash can leave only old segments. The newest is found however the path of the journal is spelled.
+func TestNewestOldSegmentIsRecovered(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data[1]")
+	assert.Equal(t, nil, os.Mkdir(dir, 0o700))
+	t.Chdir(dir)
+	for _, name := range []string{"journal.9", "journal.12", "journal.12-2", "journal.new"} {
+		assert.Equal(t, nil, os.WriteFile(name, nil, 0o600))
+	}
+	for _, path := range []string{"journal", "./journal", dir + "/journal", dir + "//journal"} {
+		d := &daemon{options: new(options)}
+		d.recover = path
+		f, err := d.openJournal()
+		if err != nil {
+			t.Errorf("%s: %v", path, err)
+			continue
+		}
+		f.Close()
+		if name := filepath.Base(f.Name()); name != "journal.12-2" {
+			t.Errorf("%s: opened %s", path, name)
+		}
+	}
+}
