@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -160,7 +160,7 @@ func (e *Error) otherSentinel() error {
 		return ErrUnknownOutcome
 	case strings.HasPrefix(e.Detail, wire.DetailNotStored):
 		return ErrNotStored
-	case strings.HasPrefix(e.Detail, sessionfile.Suspended):
+	case strings.HasPrefix(e.Detail, ctl.SessionsSuspended):
 		return ErrSuspended
 	}
 	return nil

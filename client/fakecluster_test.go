@@ -14,7 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -292,7 +292,7 @@ func (cl *cluster) applyToSession(r *wire.Request) *wire.Response {
 		}
 		s = &fakeSession{ttl: time.Duration(r.GetTtl()) * time.Millisecond, renewed: time.Now()}
 		cl.sessions[id] = s
-		cl.set(sessionfile.Dir+id, string(sessionfile.Session{TTL: s.ttl, Owner: string(r.GetValue())}.Append(nil)), "")
+		cl.set(ctl.SessionDir+id, string(ctl.Session{TTL: s.ttl, Owner: string(r.GetValue())}.Append(nil)), "")
 		return &wire.Response{Rev: ptr(cl.rev), Ttl: s.grant()}
 	}
 	switch {
@@ -334,7 +334,7 @@ func (s *fakeSession) grant() *int32 {
 
 func (cl *cluster) end(id string) {
 	delete(cl.sessions, id)
-	cl.del(sessionfile.Dir + id)
+	cl.del(ctl.SessionDir + id)
 	for _, p := range slices.Sorted(maps.Keys(cl.files)) {
 		if cl.files[p].session == id {
 			cl.del(p)

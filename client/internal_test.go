@@ -12,7 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -189,7 +189,7 @@ func TestManualLimits(t *testing.T) {
 	manual.Says(t, "reference.md",
 		"| events of a watch that the program has not taken yet | "+manual.MiB(2*maxStreamBytes)+" |",
 		"| files of a state that `WatchState` receives at once | "+manual.MiB(maxStateBytes)+" |",
-		"| path of a lock | "+manual.Number(store.MaxPath-len(lineSuffix+"/"+sessionfile.NewID()))+" bytes:")
+		"| path of a lock | "+manual.Number(store.MaxPath-len(lineSuffix+"/"+ctl.NewSessionID()))+" bytes:")
 
 	s := &Session{cfg: SessionConfig{}.withDefaults()}
 	for limit, d := range map[string]time.Duration{

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -32,7 +32,7 @@ func (s *Session) open(ctx context.Context) error {
 		delay: s.hedgeDelay(),
 		pause: s.hedgeDelay() / 2,
 		request: func() *wire.Request {
-			id := sessionfile.NewID()
+			id := ctl.NewSessionID()
 			return &wire.Request{Verb: wire.Request_OPEN.Enum(), Session: &id, Ttl: &ttl, Value: []byte(s.cfg.Owner)}
 		},
 		check: func(a reply) error {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // A renewalGroup is the sessions of a client that have the same ttl and grace. They are renewed at the same moment, by one request to the
@@ -37,7 +37,7 @@ func (c *Client) keepRenewing(g renewalGroup, every time.Duration) {
 			return
 		}
 		sessions = slices.DeleteFunc(sessions, func(s *Session) bool { return s.isAlone.Load() })
-		for part := range slices.Chunk(sessions, sessionfile.MaxRenewed) {
+		for part := range slices.Chunk(sessions, ctl.MaxRenewed) {
 			if len(part) == 1 {
 				part[0].renewAlone(part[0].hedgeDelay())
 			} else {

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -54,7 +54,7 @@ func (cl *cluster) awaitShared(f fate) {
 func TestSessionsOfOneClientAreRenewedTogether(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
 		c := cl.connect()
-		sessions := cl.openMany(c, sessionfile.MaxRenewed)
+		sessions := cl.openMany(c, ctl.MaxRenewed)
 		for range 5 {
 			time.Sleep(700 * time.Millisecond)
 			sessions = append(sessions, cl.open(c))
@@ -64,7 +64,7 @@ func TestSessionsOfOneClientAreRenewedTogether(t *testing.T) {
 		cl.forget()
 		time.Sleep(time.Minute)
 		wantAlive(t, append(sessions, long)...)
-		assert.Equal(t, map[int]int{sessionfile.MaxRenewed: 20, 5: 20, 1: 10}, cl.renewalSizes())
+		assert.Equal(t, map[int]int{ctl.MaxRenewed: 20, 5: 20, 1: 10}, cl.renewalSizes())
 	})
 }
 

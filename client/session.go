@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -33,23 +33,23 @@ type SessionConfig struct {
 func (c SessionConfig) Validate() error {
 	c = c.withDefaults()
 	switch {
-	case c.TTL < sessionfile.MinTTL || c.TTL > sessionfile.MaxTTL:
-		return fmt.Errorf("client: the TTL of a session is %v, not from %v to %v", c.TTL, sessionfile.MinTTL, sessionfile.MaxTTL)
+	case c.TTL < ctl.MinTTL || c.TTL > ctl.MaxTTL:
+		return fmt.Errorf("client: the TTL of a session is %v, not from %v to %v", c.TTL, ctl.MinTTL, ctl.MaxTTL)
 	case c.Grace < 0 || c.Grace > c.TTL/2:
 		return fmt.Errorf("client: the grace of a session is %v, not from 0 to half of its TTL, %v", c.Grace, c.TTL)
-	case len(c.Owner) > sessionfile.MaxText:
-		return fmt.Errorf("client: the owner of a session has %d bytes, more than %d", len(c.Owner), sessionfile.MaxText)
+	case len(c.Owner) > ctl.MaxSessionText:
+		return fmt.Errorf("client: the owner of a session has %d bytes, more than %d", len(c.Owner), ctl.MaxSessionText)
 	}
 	return nil
 }
 
 func (c SessionConfig) withDefaults() SessionConfig {
-	c.TTL = cmp.Or(c.TTL, sessionfile.DefaultTTL)
+	c.TTL = cmp.Or(c.TTL, ctl.DefaultTTL)
 	c.Grace = cmp.Or(c.Grace, c.TTL/10)
 	if c.Owner == "" {
 		host, _ := os.Hostname() // without a name, the server still knows the address
 		c.Owner = filepath.Base(os.Args[0]) + " on " + host
-		c.Owner = c.Owner[:min(len(c.Owner), sessionfile.MaxText)]
+		c.Owner = c.Owner[:min(len(c.Owner), ctl.MaxSessionText)]
 	}
 	return c
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // openAt returns a session of a client of its own.
 func openAt(t *testing.T, at ...*listener) *client.Session {
 	t.Helper()
-	s, err := dial(t, at...).OpenSession(t.Context(), client.SessionConfig{TTL: sessionfile.MaxTTL, Owner: "test"})
+	s, err := dial(t, at...).OpenSession(t.Context(), client.SessionConfig{TTL: ctl.MaxTTL, Owner: "test"})
 	assert.Equal(t, nil, err)
 	return s
 }
@@ -33,7 +33,7 @@ func awaitSessions(t *testing.T, c *client.Client, n int) []client.SessionInfo {
 			assert.Equal(t, n, len(all))
 			return all
 		}
-		_, err = c.Wait(t.Context(), sessionfile.Dir+"*", rev+1)
+		_, err = c.Wait(t.Context(), ctl.SessionDir+"*", rev+1)
 		assert.Equal(t, nil, err)
 	}
 }
@@ -42,7 +42,7 @@ func TestSessionWithRealServer(t *testing.T) {
 	l := startNode(t, 0).listen("")
 	c := dial(t, l)
 	ctx := t.Context()
-	s, err := c.OpenSession(ctx, client.SessionConfig{TTL: sessionfile.MinTTL, Owner: "nightly on web1"})
+	s, err := c.OpenSession(ctx, client.SessionConfig{TTL: ctl.MinTTL, Owner: "nightly on web1"})
 	assert.Equal(t, nil, err)
 	rev, err := s.Set(ctx, "/service/web", client.Missing, []byte("10.0.0.7:8080"))
 	assert.Equal(t, nil, err)
@@ -56,7 +56,7 @@ func TestSessionWithRealServer(t *testing.T) {
 	for _, info := range all {
 		assert.T(t, info.Addr != "" && !info.Since.IsZero(), info)
 		if info.ID == s.ID() {
-			assert.Equal(t, []any{"nightly on web1", sessionfile.MinTTL, false}, []any{info.Owner, info.TTL, info.Marked})
+			assert.Equal(t, []any{"nightly on web1", ctl.MinTTL, false}, []any{info.Owner, info.TTL, info.Marked})
 			assert.Equal(t, []string{"/lock/a", "/service/web"}, info.Files)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -27,13 +27,13 @@ type SessionInfo struct {
 // Sessions returns all sessions, in the order of their ids. They may change while the client asks for their files.
 func (c *Client) Sessions(ctx context.Context) ([]SessionInfo, error) {
 	var sessions []SessionInfo
-	for file, err := range c.Walk(ctx, sessionfile.Dir+"*", Now) {
+	for file, err := range c.Walk(ctx, ctl.SessionDir+"*", Now) {
 		if err != nil {
 			return nil, err
 		}
-		s := sessionfile.Parse(file.Body)
+		s := ctl.ParseSession(file.Body)
 		sessions = append(sessions, SessionInfo{
-			ID:    strings.TrimPrefix(file.Path, sessionfile.Dir),
+			ID:    strings.TrimPrefix(file.Path, ctl.SessionDir),
 			Owner: s.Owner, Addr: s.Addr, Since: s.Since, TTL: s.TTL, Marked: s.Marked,
 		})
 	}

@@ -81,7 +81,7 @@ type Config struct {
 	Recover func() (*Recovery, error)
 
 	// Journal is the file of the journal beside the node, and Hosts are those whose disks keep the data after a power cut. The node marks
-	// the disk: see package diskfile. "" means that its disk does not count.
+	// the disk: see package diskmark. "" means that its disk does not count.
 	Journal string
 	Hosts   []string
 

@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/originfile"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
@@ -387,10 +386,10 @@ func (c *Core) leap(former string) {
 	decisions := c.engine.Ready().Decisions // the messages are for former members
 	mutations := c.mutationsOf(decisions)
 	// Clients of the lost majority may have locks of which this node knows nothing.
-	suspend := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(sessionfile.AfterEscape)}
+	suspend := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(ctl.AfterEscape)}
 	tree := c.store.Snapshot()
-	before, _, _ := tree.Get(originfile.Path)
-	origin := store.Mutation{Op: store.Set, Path: originfile.Path, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
+	before, _, _ := tree.Get(ctl.OriginPath)
+	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
 	c.store.SetChanged(c.config.Time())
 	c.store.SetLogIndex(0)
 	c.store.Leap(append(mutations, suspend.Append(nil), origin.Append(nil)))

@@ -6,7 +6,8 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
@@ -74,14 +75,14 @@ func (s *running) beginMarking(least int64, isNew bool) {
 	if s.core.needsFirstList() { // the journal is being created
 		m.at = s.now + diskInterval
 	}
-	want := diskfile.Mark{Host: s.config.Addr, Hosts: diskfile.Join(s.config.Hosts), Least: least}
+	want := diskmark.Mark{Host: s.config.Addr, Hosts: ctl.JoinHosts(s.config.Hosts), Least: least}
 	s.run(func() { result <- markJournal(s.config.Journal, want, isNew) })
 }
 
 // markJournal makes the mark of a journal as wanted. It never lowers the rev. A disk without a mark of this host gets one only if isNew is set.
-func markJournal(journal string, want diskfile.Mark, isNew bool) (r markResult) {
+func markJournal(journal string, want diskmark.Mark, isNew bool) (r markResult) {
 	file, err := localfile.ResolveExisting(journal)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !diskfile.Exists(file) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !diskmark.Exists(file) {
 		return r // no journal was ever written there
 	}
 	if err != nil {
@@ -89,7 +90,7 @@ func markJournal(journal string, want diskfile.Mark, isNew bool) (r markResult) 
 	}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), markPatience, errors.New("the disk does not answer"))
 	defer cancel()
-	f, err := diskfile.Lock(ctx, file, true)
+	f, err := diskmark.Lock(ctx, file, true)
 	if err != nil {
 		return markResult{err: err}
 	}
@@ -107,7 +108,7 @@ func markJournal(journal string, want diskfile.Mark, isNew bool) (r markResult) 
 // storeAlone stores the beginning of a cluster of one host, which goes on with the data of a journal.
 func storeAlone(f *codec.Founding, r *Recovery, addr string) (err error) {
 	defer r.release()
-	lists := diskfile.Parse(r.Journal.Disks)
+	lists := ctl.ParseDisks(r.Journal.Disks)
 	if !lists.Exists() {
 		return nil
 	}

@@ -7,12 +7,12 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 )
 
-func markOf(t *testing.T, journal string) diskfile.Mark {
+func markOf(t *testing.T, journal string) diskmark.Mark {
 	t.Helper()
-	f, err := diskfile.Lock(t.Context(), journal, true)
+	f, err := diskmark.Lock(t.Context(), journal, true)
 	assert.Equal(t, nil, err)
 	defer f.Close()
 	return f.Mark()
@@ -21,14 +21,14 @@ func markOf(t *testing.T, journal string) diskfile.Mark {
 // The disk may have replaced another one, and this node may be the last member of a former cluster.
 func TestNewDiskIsMarkedAfterBarrier(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")
-	want := diskfile.Mark{Host: "A:1", Hosts: "A:1 B:1", Least: 5}
+	want := diskmark.Mark{Host: "A:1", Hosts: "A:1 B:1", Least: 5}
 	assert.Equal(t, markResult{}, markJournal(journal, want, true)) // nobody keeps a journal there
 	_, err := os.Stat(journal + ".disk")
 	assert.T(t, os.IsNotExist(err), err)
 
 	assert.Equal(t, nil, os.WriteFile(journal+".lock", nil, 0o600))
 	assert.Equal(t, markResult{isNew: true}, markJournal(journal, want, false))
-	assert.Equal(t, diskfile.Mark{}, markOf(t, journal))
+	assert.Equal(t, diskmark.Mark{}, markOf(t, journal))
 	assert.Equal(t, markResult{}, markJournal(journal, want, true))
 	assert.Equal(t, want, markOf(t, journal))
 

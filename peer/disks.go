@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
@@ -33,7 +33,7 @@ const (
 )
 
 // disks are the writes that wait until a majority of the disks has them. The disks are those of the hosts in /ctl/disks: see package
-// diskfile. Their journals report what they have, to this node or to another member. Nothing else waits for a disk.
+// ctl. Their journals report what they have, to this node or to another member. Nothing else waits for a disk.
 type disks struct {
 	waits    []diskWait // by rev
 	wantedAt time.Duration
@@ -44,7 +44,7 @@ type disks struct {
 	knownRev int64                   // the others will report this rev without being asked: see diskreports.go
 	lookAt   time.Duration           // when to look at the list again
 	changeAt time.Duration           // when this node may change the list; 0 if there is nothing to change
-	lists    diskfile.Lists          // in /ctl/disks, as of listsRev
+	lists    ctl.DiskLists           // in /ctl/disks, as of listsRev
 	listsRev int64
 }
 
@@ -114,9 +114,9 @@ func (c *Core) wantDisks() {
 }
 
 // diskLists returns the hosts whose disks count, and the rev of the file that names them.
-func (c *Core) diskLists() (diskfile.Lists, int64) {
-	if body, rev, _ := c.store.Snapshot().Get(diskfile.Path); rev != c.disks.listsRev {
-		c.disks.lists, c.disks.listsRev = diskfile.Parse(string(body)), rev
+func (c *Core) diskLists() (ctl.DiskLists, int64) {
+	if body, rev, _ := c.store.Snapshot().Get(ctl.DisksPath); rev != c.disks.listsRev {
+		c.disks.lists, c.disks.listsRev = ctl.ParseDisks(string(body)), rev
 	}
 	return c.disks.lists, c.disks.listsRev
 }
@@ -325,7 +325,7 @@ func (c *Core) keepDiskLists() {
 			c.disks.changeAt = 0
 			return
 		}
-		lists = diskfile.Lists{Current: lists.Next}
+		lists = ctl.DiskLists{Current: lists.Next}
 	case len(agreed) > 0 && !slices.Equal(agreed, lists.Current):
 		lists.Next = agreed
 	default:
@@ -340,7 +340,7 @@ func (c *Core) keepDiskLists() {
 	}
 	if c.raw >= c.disks.changeAt {
 		c.disks.changeAt = 0
-		m := store.Mutation{Op: store.Set, Path: diskfile.Path, Guard: rev, Body: []byte(lists.String())}
+		m := store.Mutation{Op: store.Set, Path: ctl.DisksPath, Guard: rev, Body: []byte(lists.String())}
 		c.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) // the next look shows what became of it
 	}
 }

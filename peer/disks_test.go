@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
@@ -45,7 +45,7 @@ func TestSyncNeedsMajorityOfDisks(t *testing.T) {
 	assert.Equal(t, errPending, *first) // the first list needs all disks
 	r.run(4*time.Second, r.storing(threeHosts, "A", "B", "C"))
 	assert.Equal(t, nil, *first)
-	assert.Equal(t, threeHosts+"\n", r.file("B", diskfile.Path))
+	assert.Equal(t, threeHosts+"\n", r.file("B", ctl.DisksPath))
 
 	assert.Equal(t, nil, r.set("A", "/x", "1"))
 	second := r.sync("A", r.rev("A"))
@@ -64,7 +64,7 @@ func TestSyncNeedsMajorityOfDisks(t *testing.T) {
 func TestOwnDiskHasTimeToReport(t *testing.T) {
 	r := founded(t, 1, 1)
 	a := r.cores["A"]
-	assert.Equal(t, nil, r.set("A", diskfile.Path, a.config.Addr+"\n"))
+	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.config.Addr+"\n"))
 	assert.Equal(t, 0, len(a.Status().Trouble))
 	r.run(hearJournals + shareInterval)
 	assert.Equal(t, []string{"writes are in memory only, because most disks do not keep up: " + a.config.Addr}, a.Status().Trouble)
@@ -89,7 +89,7 @@ func TestDurableWithoutJournalsIsAProblem(t *testing.T) {
 	assert.T(t, strings.Contains(strings.Join(a.Status().Trouble, "|"), "different lists"), a.Status().Trouble)
 	r.run(12*time.Second, r.storing(threeHosts, "A", "B", "C"))
 	assert.Equal(t, 0, len(a.Status().Trouble), a.Status().Trouble)
-	assert.Equal(t, threeHosts+"\n", r.file("A", diskfile.Path)) // before somebody writes: the first write must not wait for it
+	assert.Equal(t, threeHosts+"\n", r.file("A", ctl.DisksPath)) // before somebody writes: the first write must not wait for it
 }
 
 // A rev of a former cluster may be missing in this one, and a disk that has the data of another cluster does not count.
@@ -117,7 +117,7 @@ func TestListOfDisksChanges(t *testing.T) {
 	r.observe("D", "10.0.0.4:1", "A")
 	r.sync("A", r.rev("A"))
 	r.run(4*time.Second, r.storing(threeHosts, "A", "B", "C"))
-	assert.Equal(t, threeHosts+"\n", r.file("A", diskfile.Path))
+	assert.Equal(t, threeHosts+"\n", r.file("A", ctl.DisksPath))
 	next := "10.0.0.1:1 10.0.0.2:1 10.0.0.4:1"
 	keep := func(reports ...func()) {
 		for range 8 {
@@ -126,10 +126,10 @@ func TestListOfDisksChanges(t *testing.T) {
 		}
 	}
 	keep(r.storing(next, "A", "D"), r.storing(threeHosts, "B", "C"))
-	assert.Equal(t, threeHosts+"\n", r.file("A", diskfile.Path))
+	assert.Equal(t, threeHosts+"\n", r.file("A", ctl.DisksPath))
 	r.run(JournalPatience, r.storing(next, "A", "B", "D")) // the former host is silent
 	r.run(20*time.Second, r.storing(next, "A", "B", "D"))  // nobody writes, but the next host may fail
-	assert.Equal(t, next+"\n", r.file("A", diskfile.Path))
+	assert.Equal(t, next+"\n", r.file("A", ctl.DisksPath))
 }
 
 // While the list changes, a majority of each list must have a write.
@@ -137,7 +137,7 @@ func TestSyncNeedsBothLists(t *testing.T) {
 	r := founded(t, 3, 3)
 	r.observe("D", "10.0.0.4:1", "A")
 	r.observe("E", "10.0.0.5:1", "A")
-	assert.Equal(t, nil, r.set("A", diskfile.Path, threeHosts+"\n10.0.0.1:1 10.0.0.4:1 10.0.0.5:1\n"))
+	assert.Equal(t, nil, r.set("A", ctl.DisksPath, threeHosts+"\n10.0.0.1:1 10.0.0.4:1 10.0.0.5:1\n"))
 	last := r.rev("A")
 	r.run(6*time.Second, r.storing("", "A", "B", "C")) // the members tell each other every 5 seconds
 	assert.T(t, r.cores["A"].storedRev() < last)

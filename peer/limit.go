@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
@@ -66,7 +66,7 @@ func (c *Core) contactOf(votes [][]byte) func(tree *store.Snapshot) time.Duratio
 		contact = 0
 	}
 	return func(tree *store.Snapshot) time.Duration {
-		if suspended, rev, _ := tree.Get(store.SuspendedPath); rev != store.Missing && sessionfile.LongestBefore(suspended) > sessionfile.DefaultTTL || !c.sessions.HasOnlyShort(tree) {
+		if suspended, rev, _ := tree.Get(store.SuspendedPath); rev != store.Missing && ctl.LongestBefore(suspended) > ctl.DefaultTTL || !c.sessions.HasOnlyShort(tree) {
 			return 0
 		}
 		return contact
@@ -85,7 +85,7 @@ func (c *Core) mayAddWithoutLimit(b []byte) bool {
 // shortenSuspension changes the data of a lost cluster before anybody else gets it, if the limit proves that all sessions were short.
 func (c *Core) shortenSuspension(r *Recovery) {
 	if r.contact > 0 && c.config.Clock()-r.contact < freshContact {
-		m := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(sessionfile.AfterShortSessions)}
+		m := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(ctl.AfterShortSessions)}
 		c.store.SetChanged(c.config.Time())
 		c.store.Apply(m.Append(nil))
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
@@ -18,7 +18,7 @@ func limited(t *testing.T) *rig {
 	r := newRig(t)
 	r.tune = func(c *Config) { c.Clock = func() time.Duration { return r.now + time.Hour } }
 	r.settle(3, 3)
-	r.until("there is a limit", 20*time.Second, func() bool { return r.file("A", sessionfile.LimitPath) == "10s CLUSTER" })
+	r.until("there is a limit", 20*time.Second, func() bool { return r.file("A", ctl.TTLLimitPath) == "10s CLUSTER" })
 	r.run(session.Settled) // the members are the same for long enough
 	return r
 }
@@ -39,23 +39,23 @@ func TestSuspensionAfterRegrouping(t *testing.T) {
 		what, want string
 		change     func(r *rig, c *Core) // after the others have ended
 	}{
-		{"the limit proves that all sessions were short", sessionfile.AfterShortSessions, func(*rig, *Core) {}},
-		{"the last contact with a majority is old", sessionfile.AfterRecovery, func(r *rig, _ *Core) { r.now += freshContact }},
-		{"the node was never in contact with a majority", sessionfile.AfterRecovery, func(_ *rig, c *Core) { c.pulse.contact = 0 }},
-		{"the limit was lifted", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, sessionfile.LimitPath, "1m0s CLUSTER") }},
-		{"the limit is that of another cluster", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, sessionfile.LimitPath, "10s OTHER") }},
-		{"a session is long", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 11s\n") }},
-		{"a session is short", sessionfile.AfterShortSessions, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 10s\n") }},
-		{"a member does not support the limit", sessionfile.AfterRecovery, func(_ *rig, c *Core) { c.level.supported["A"] = linksWithLimit - 1 }},
-		{"such a process may have become a member", sessionfile.AfterRecovery, func(_ *rig, c *Core) { vote(c, nodePath("X", addrFile), "10.0.0.9:1") }},
-		{"a process that supports it may have become a member", sessionfile.AfterShortSessions, func(_ *rig, c *Core) {
+		{"the limit proves that all sessions were short", ctl.AfterShortSessions, func(*rig, *Core) {}},
+		{"the last contact with a majority is old", ctl.AfterRecovery, func(r *rig, _ *Core) { r.now += freshContact }},
+		{"the node was never in contact with a majority", ctl.AfterRecovery, func(_ *rig, c *Core) { c.pulse.contact = 0 }},
+		{"the limit was lifted", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, ctl.TTLLimitPath, "1m0s CLUSTER") }},
+		{"the limit is that of another cluster", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, ctl.TTLLimitPath, "10s OTHER") }},
+		{"a session is long", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 11s\n") }},
+		{"a session is short", ctl.AfterShortSessions, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 10s\n") }},
+		{"a member does not support the limit", ctl.AfterRecovery, func(_ *rig, c *Core) { c.level.supported["A"] = linksWithLimit - 1 }},
+		{"such a process may have become a member", ctl.AfterRecovery, func(_ *rig, c *Core) { vote(c, nodePath("X", addrFile), "10.0.0.9:1") }},
+		{"a process that supports it may have become a member", ctl.AfterShortSessions, func(_ *rig, c *Core) {
 			c.Supports("X", linksWithLimit)
 			vote(c, nodePath("X", addrFile), "10.0.0.9:1")
 		}},
-		{"a slot may have another voter", sessionfile.AfterRecovery, func(_ *rig, c *Core) { vote(c, "/ctl/cal/0", "X") }},
-		{"sessions are still suspended after an escape", sessionfile.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SuspendedPath, sessionfile.AfterEscape) }},
-		{"sessions are still suspended for a short time", sessionfile.AfterShortSessions, func(_ *rig, c *Core) {
-			apply(c, store.SuspendedPath, sessionfile.AfterShortSessions)
+		{"a slot may have another voter", ctl.AfterRecovery, func(_ *rig, c *Core) { vote(c, "/ctl/cal/0", "X") }},
+		{"sessions are still suspended after an escape", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SuspendedPath, ctl.AfterEscape) }},
+		{"sessions are still suspended for a short time", ctl.AfterShortSessions, func(_ *rig, c *Core) {
+			apply(c, store.SuspendedPath, ctl.AfterShortSessions)
 		}},
 	} {
 		r := limited(t)
@@ -69,7 +69,7 @@ func TestSuspensionAfterRegrouping(t *testing.T) {
 		next, err := Recover(r.config("C", "10.0.0.3:1"), f, recovery, "")
 		assert.Equal(t, nil, err)
 		assert.Equal(t, row.want, bodyOf(next.Store().Snapshot(), store.SuspendedPath), row.what)
-		assert.Equal(t, store.Missing, revOf(next.Store().Snapshot(), sessionfile.LimitPath), row.what)
+		assert.Equal(t, store.Missing, revOf(next.Store().Snapshot(), ctl.TTLLimitPath), row.what)
 	}
 }
 
@@ -85,12 +85,12 @@ func TestEarlierReleaseWaitsUntilLimitIsLifted(t *testing.T) {
 	r.join("D", "10.0.0.4:1", "A")
 	r.run(session.Settled - time.Second)
 	assert.T(t, !r.cores["D"].Joined())
-	assert.Equal(t, "1m0s CLUSTER", r.file("A", sessionfile.LimitPath))
+	assert.Equal(t, "1m0s CLUSTER", r.file("A", ctl.TTLLimitPath))
 	r.until("D has joined", 15*time.Second, r.cores["D"].Joined)
 	delete(r.cut, "C")
 	r.until("D is a member", 5*time.Second, func() bool { return isRegistered(r.cores["B"].Store().Snapshot(), "D") })
 	r.run(2 * session.Settled)
-	assert.Equal(t, "", r.file("A", sessionfile.LimitPath))
+	assert.Equal(t, "", r.file("A", ctl.TTLLimitPath))
 }
 
 // Without a majority, the limit cannot be lifted. The members of a lost cluster must still find each other.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/succession"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
@@ -229,5 +229,5 @@ func (c *Core) takeClaim(m *codec.Assemble) {
 
 // hasGoneOn reports whether m comes from a process that has left a cluster which has gone on with the data of this one.
 func (c *Core) hasGoneOn(m *codec.Assemble) bool {
-	return m.Left != "" && m.Journal != nil && originfile.Parse([]byte(m.Journal.Origin)).Has(c.cluster)
+	return m.Left != "" && m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(c.cluster)
 }

@@ -3,7 +3,7 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/session"
 )
 
@@ -11,7 +11,7 @@ import (
 
 // OpenSession creates a session, see [session.Keeper.Open].
 func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error)) {
-	s := sessionfile.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
+	s := ctl.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
 	n.withSessions(func(k *session.Keeper) { k.Open(id, s, done) }, func(err error) { done(0, err) })
 }
 

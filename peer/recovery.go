@@ -8,9 +8,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
-	"github.com/ha/doozerd/internal/originfile"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -192,16 +190,16 @@ type recoveryBuilder struct {
 // take adds a file of the former cluster, unless it is about a member.
 func (b *recoveryBuilder) take(e store.Event, name string) error {
 	b.changed = max(b.changed, e.Changed)
-	if e.Path == originfile.Path {
+	if e.Path == ctl.OriginPath {
 		b.former.Origin = string(e.Body)
 	}
-	if e.Path == diskfile.Path {
+	if e.Path == ctl.DisksPath {
 		b.former.Disks = string(e.Body)
 	}
 	if err := b.addOwn(e.Path); err != nil {
 		return err
 	}
-	if e.Path == originfile.Path || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
+	if e.Path == ctl.OriginPath || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
 		return nil
 	}
 	e.Rev = b.rev
@@ -215,15 +213,15 @@ func (b *recoveryBuilder) addNew(path string, body []byte) error {
 // addOwn adds those of our own files that come before path, or are at path. "" stands for the end.
 func (b *recoveryBuilder) addOwn(path string) error {
 	isDue := func(own string) bool { return path == "" || store.ComparePaths(own, path) <= 0 }
-	if b.added == 0 && isDue(originfile.Path) {
+	if b.added == 0 && isDue(ctl.OriginPath) {
 		b.added++
-		if err := b.addNew(originfile.Path, originAfter(b.former.Origin, b.former.Cluster, b.former.Rev)); err != nil {
+		if err := b.addNew(ctl.OriginPath, originAfter(b.former.Origin, b.former.Cluster, b.former.Rev)); err != nil {
 			return err
 		}
 	}
 	if b.added == 1 && isDue(store.SuspendedPath) {
 		b.added++
-		return b.addNew(store.SuspendedPath, []byte(sessionfile.AfterRecovery))
+		return b.addNew(store.SuspendedPath, []byte(ctl.AfterRecovery))
 	}
 	return nil
 }
@@ -231,7 +229,7 @@ func (b *recoveryBuilder) addOwn(path string) error {
 // originAfter returns the content of /ctl/origin for a cluster that goes on with the data of another one. origin is the content
 // of that file there.
 func originAfter(origin, cluster string, rev int64) []byte {
-	return originfile.Parse([]byte(origin)).With(cluster, rev).Append(nil)
+	return ctl.ParseOrigin([]byte(origin)).With(cluster, rev).Append(nil)
 }
 
 // entersCluster says that the data of the cluster is about to be readable. Clients must never see it together with the id of a former

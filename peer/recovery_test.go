@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -77,7 +77,7 @@ func TestRecoverLeavesOutFormerMembers(t *testing.T) {
 		file("/ctl/keeper", "OLD"), file("/ctl/signout", "5 A"), file("/ctl/origin", "OLDER 20\n"), file("/ctl/err", "rev mismatch"))
 	tree := r.cores["A"].Store().Snapshot()
 	for e := range tree.Files(0) {
-		assert.T(t, !strings.Contains(e.Path+string(e.Body), "OLD") || e.Path == originfile.Path, e.Path, string(e.Body))
+		assert.T(t, !strings.Contains(e.Path+string(e.Body), "OLD") || e.Path == ctl.OriginPath, e.Path, string(e.Body))
 	}
 	for path, want := range map[string]string{
 		"/ctl/origin": "FORMER 500\nOLDER 20\n", "/ctl/ns/other/X": "10.0.1.1:1", "/ctl/boot/other": "X", "/ctl/signout": "5 A", "/ctl/suspended": "by a recovery",

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/succession"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -115,7 +115,7 @@ func (c *Core) stop() {
 
 // metSuccessor lets this node leave its cluster if the one of another process has taken over its data.
 func (c *Core) metSuccessor(id string, m *codec.Assemble) {
-	if c.regroup.alone && !c.regroup.done && m.Journal != nil && originfile.Parse([]byte(m.Journal.Origin)).Has(c.cluster) {
+	if c.regroup.alone && !c.regroup.done && m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(c.cluster) {
 		c.stop()
 		c.regroup.done, c.regroup.successor = true, link.Remote{ID: id, Addr: m.Addr, Cluster: m.Cluster}
 	}

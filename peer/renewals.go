@@ -3,7 +3,7 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // If more than manyRenewals requests to renew sessions arrive within renewalPeriod, each may wait for the loop for renewalDelay.
@@ -52,7 +52,7 @@ func (n *Node) RenewSession(id string, done func(ttl time.Duration, err error)) 
 // RenewSessions is RenewSession for several sessions. It calls done once for each, in any order. The caller must not modify ids afterwards.
 func (n *Node) RenewSessions(ids []string, done func(ttl time.Duration, err error)) {
 	r := renewal{ids, done}
-	isFull := len(ids) >= sessionfile.MaxRenewed // the client has more, and may have to wait for this answer
+	isFull := len(ids) >= ctl.MaxRenewed // the client has more, and may have to wait for this answer
 	if (isFull || !n.queueRenewal(r)) && !n.runOnLoop(func() { n.renew(r) }) {
 		r.fail(ErrClosed)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // The clock of the test stands still unless the test advances it. The node has nothing else to do for a minute.
@@ -30,7 +30,7 @@ func TestOnlyManyRenewalsWaitForTheLoop(t *testing.T) {
 			synctest.Wait()
 			return int(answers.Swap(0))
 		}
-		n.OpenSession("S", sessionfile.DefaultTTL, "", "", func(int64, error) {})
+		n.OpenSession("S", ctl.DefaultTTL, "", "", func(int64, error) {})
 		advance(renewalPeriod)
 
 		for range manyRenewals + 1 {
@@ -40,7 +40,7 @@ func TestOnlyManyRenewalsWaitForTheLoop(t *testing.T) {
 		assert.Equal(t, 0, renew(2))
 		advance(renewalDelay)
 		assert.Equal(t, int64(3), answers.Swap(0))
-		assert.Equal(t, sessionfile.MaxRenewed, renew(sessionfile.MaxRenewed))
+		assert.Equal(t, ctl.MaxRenewed, renew(ctl.MaxRenewed))
 
 		advance(renewalPeriod) // clients renew at common moments, with pauses between them
 		assert.Equal(t, 0, renew(1))

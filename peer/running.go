@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -308,7 +308,7 @@ func (s *running) logExpectedBy(addr string) {
 // mayBeSecondCluster reports whether this node has created an empty cluster without a look at other hosts. A cluster with an origin has the
 // data of a former one, whose members may still dial this node: it must not be given up for that.
 func (s *running) mayBeSecondCluster() bool {
-	origin, _ := s.core.store.Snapshot().Stat(originfile.Path)
+	origin, _ := s.core.store.Snapshot().Stat(ctl.OriginPath)
 	return len(s.config.Attach) == 0 && origin == store.Missing
 }
 

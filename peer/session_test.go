@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestSessionEndsWhileTwoVotersDoNotHearEachOther(t *testing.T) {
 	r := founded(t, 3, 3)
 	opened := error(ErrNoMajority)
-	r.cores["C"].Sessions().Open("S", sessionfile.Session{TTL: sessionfile.DefaultTTL}, func(_ int64, err error) { opened = err })
+	r.cores["C"].Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(_ int64, err error) { opened = err })
 	r.until("a voter is in charge", 5*time.Second, func() bool { return r.file("C", store.KeeperPath) != "" })
 	assert.Equal(t, nil, opened)
 	r.apart["A B"] = true
@@ -34,7 +34,7 @@ func TestSessionEndsWhileTwoVotersDoNotHearEachOther(t *testing.T) {
 func TestSessionRequestsAreAnsweredInLostCluster(t *testing.T) {
 	r := founded(t, 3, 3)
 	c := r.cores["C"]
-	c.Sessions().Open("S", sessionfile.Session{TTL: sessionfile.DefaultTTL}, func(int64, error) {})
+	c.Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
 	r.until("the session is there", 5*time.Second, func() bool { return r.file("C", store.SessionDir+"S") != "" })
 	r.kill("A", "B")
 	answers := 0

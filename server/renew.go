@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // A bulkRenewer is a [SessionNode] that takes several renewals at once. It calls done once for each.
@@ -21,8 +21,8 @@ func validMoreSessions(_ *conn, r *request) responseError {
 		return responseError{}
 	}
 	count := 2 + strings.Count(r.moreSessions, " ")
-	if count > sessionfile.MaxRenewed {
-		return otherError(fmt.Sprintf("too many sessions in one request: the limit is %d", sessionfile.MaxRenewed))
+	if count > ctl.MaxRenewed {
+		return otherError(fmt.Sprintf("too many sessions in one request: the limit is %d", ctl.MaxRenewed))
 	}
 	r.sessions = append(make([]string, 0, count), r.session)
 	for id := range strings.SplitSeq(r.moreSessions, " ") {
@@ -38,7 +38,7 @@ func validMoreSessions(_ *conn, r *request) responseError {
 // room for renewals.
 func renewSessions(c *conn, r *request) error {
 	count := len(r.sessions)
-	all := &renewal{conn: c, tag: r.tag, count: count, ttl: sessionfile.MaxTTL, waiting: count}
+	all := &renewal{conn: c, tag: r.tag, count: count, ttl: ctl.MaxTTL, waiting: count}
 	return c.askKeeper(func(node SessionNode) {
 		c.mu.Lock()
 		c.writes += count - 1

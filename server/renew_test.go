@@ -9,7 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -30,12 +30,12 @@ func TestRenewalOfSeveralSessions(t *testing.T) {
 	for _, id := range []string{"S", "T"} {
 		rig.node.OpenSession(id, 10*time.Second, "", "", func(_ int64, err error) { assert.Equal(t, nil, err) })
 	}
-	most := "T" + strings.Repeat(" T", sessionfile.MaxRenewed-2)
+	most := "T" + strings.Repeat(" T", ctl.MaxRenewed-2)
 	badID := failsOther("bad id of a session: it must have 1 to 64 letters and digits")
 	for more, want := range map[string]*wire.Response{
 		"":          {Tag: ptr[int32](1), Ttl: ptr[int32](9500)},
 		"T":         renewed(9500, 2),
-		most:        renewed(9500, sessionfile.MaxRenewed),
+		most:        renewed(9500, ctl.MaxRenewed),
 		most + " T": failsOther("too many sessions in one request: the limit is 128"),
 		"U T":       fails(wire.Response_NOSESSION),
 		"T ":        badID,

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -68,10 +68,10 @@ var isInSessionID = func() (is [256]bool) {
 
 func validOpening(_ *conn, r *request) responseError {
 	switch {
-	case r.ttl < sessionfile.MinTTL || r.ttl > sessionfile.MaxTTL:
-		return otherError(fmt.Sprintf("bad ttl of a session: it must be %v to %v", sessionfile.MinTTL, sessionfile.MaxTTL))
-	case len(r.value) > sessionfile.MaxText:
-		return otherError(fmt.Sprintf("the owner of a session is too long: the limit is %d bytes", sessionfile.MaxText))
+	case r.ttl < ctl.MinTTL || r.ttl > ctl.MaxTTL:
+		return otherError(fmt.Sprintf("bad ttl of a session: it must be %v to %v", ctl.MinTTL, ctl.MaxTTL))
+	case len(r.value) > ctl.MaxSessionText:
+		return otherError(fmt.Sprintf("the owner of a session is too long: the limit is %d bytes", ctl.MaxSessionText))
 	}
 	return responseError{}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -19,7 +19,7 @@ func (noSession) NoSession() bool { return true }
 
 // The fake node renews every session that there is.
 func (n *fakeNode) OpenSession(id string, ttl time.Duration, owner, addr string, done func(int64, error)) {
-	s := sessionfile.Session{TTL: ttl, Owner: owner, Addr: addr}
+	s := ctl.Session{TTL: ttl, Owner: owner, Addr: addr}
 	e := n.store.Apply(store.Mutation{Op: store.Set, Path: store.SessionDir + id, Guard: store.Missing, Body: s.Append(nil)}.Append(nil))
 	done(e.Rev, e.Err)
 }

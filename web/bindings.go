@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -69,7 +69,7 @@ func lineAt(snap *store.Snapshot, p string) (line []store.Event) {
 
 func clientSessionAt(snap *store.Snapshot, id string) *clientSession {
 	body, _, _ := snap.Get(store.SessionDir + id) // there is one, because a file is bound to it
-	s := sessionfile.Parse(body)
+	s := ctl.ParseSession(body)
 	return &clientSession{ID: id, Owner: printable(s.Owner), Addr: printable(s.Addr), Since: s.Since, Marked: s.Marked}
 }
 
@@ -80,5 +80,5 @@ func printable(text string) string {
 			return utf8.RuneError
 		}
 		return r
-	}, text[:min(len(text), sessionfile.MaxText)])
+	}, text[:min(len(text), ctl.MaxSessionText)])
 }

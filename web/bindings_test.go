@@ -8,13 +8,13 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/store"
 )
 
 // open writes the file of a session.
-func (tr *tree) open(id string, s sessionfile.Session) {
+func (tr *tree) open(id string, s ctl.Session) {
 	tr.t.Helper()
 	tr.set(store.SessionDir+id, string(s.Append(nil)))
 }
@@ -43,9 +43,9 @@ func TestPageOfLock(t *testing.T) {
 	tr := newTree(t, 100, "/plain", "x")
 	v := viewOf(t, Config{Node: tr})
 	since := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	tr.open("M", sessionfile.Session{Owner: "nightly on web1", Addr: "10.0.0.5:3306", Since: since, Marked: true})
+	tr.open("M", ctl.Session{Owner: "nightly on web1", Addr: "10.0.0.5:3306", Since: since, Marked: true})
 	for _, id := range []string{"A", "Z"} {
-		tr.open(id, sessionfile.Session{Owner: "waits " + id})
+		tr.open(id, ctl.Session{Owner: "waits " + id})
 	}
 	tr.bind("M", "/lock/a")
 	tr.bind("M", "/service/web")
@@ -70,7 +70,7 @@ func TestOtherDirectoryIsNoLine(t *testing.T) {
 	tr := newTree(t, 100, "/a", "", "/a.line/S", "")
 	v := viewOf(t, Config{Node: tr})
 	wantBindings(t, v, "/a", bindings{})
-	tr.open("S", sessionfile.Session{})
+	tr.open("S", ctl.Session{})
 	wantBindings(t, v, "/a", bindings{})
 	tr.bind("S", "/a.line/entry")
 	wantBindings(t, v, "/a", bindings{})
@@ -82,7 +82,7 @@ func TestLongLine(t *testing.T) {
 	tr := newTree(t, 1000)
 	for i := range MaxWaiting + 5 {
 		id := fmt.Sprint("S", i)
-		tr.open(id, sessionfile.Session{})
+		tr.open(id, ctl.Session{})
 		tr.bind(id, "/lock.line/"+id)
 	}
 	b := bindingsAt(tr.store.Snapshot(), "/lock")
@@ -95,12 +95,12 @@ func TestOwnerCannotDisturbPage(t *testing.T) {
 	tr := newTree(t, 100, "/ctl/session/S", "owner a\u202eb\x00\xff<b>\nsince never\n", "/ctl/session/T", "owner "+strings.Repeat("x", 5000))
 	snap := tr.store.Snapshot()
 	assert.Equal(t, &clientSession{ID: "S", Owner: "a�b��<b>"}, bindingsAt(snap, "/ctl/session/S").Session)
-	assert.Equal(t, sessionfile.MaxText, len(bindingsAt(snap, "/ctl/session/T").Session.Owner))
+	assert.Equal(t, ctl.MaxSessionText, len(bindingsAt(snap, "/ctl/session/T").Session.Owner))
 }
 
 func TestRowsOfBoundFiles(t *testing.T) {
 	tr := newTree(t, 100, "/d/plain", "")
-	tr.open("S", sessionfile.Session{})
+	tr.open("S", ctl.Session{})
 	v := viewOf(t, Config{Node: tr})
 	page := openPageStream(t, v, 2)
 	tr.bind("S", "/d/bound")
@@ -120,7 +120,7 @@ func TestRowsOfBoundFiles(t *testing.T) {
 // Scripts that do not ask for sessions get what the first release has sent.
 func TestSessionsOnlyOnRequest(t *testing.T) {
 	tr := newTree(t, 100)
-	tr.open("S", sessionfile.Session{})
+	tr.open("S", ctl.Session{})
 	tr.bind("S", "/d/f")
 	v := viewOf(t, Config{Node: tr})
 	for url, want := range map[string]string{

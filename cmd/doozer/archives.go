@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/doozer/transfer"
-	"github.com/ha/doozerd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/store"
 )
 

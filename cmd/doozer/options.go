@@ -11,7 +11,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/recorder"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozerd/discovery"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
-	"github.com/ha/doozerd/internal/recorder"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 )

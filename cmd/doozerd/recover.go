@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/internal/recorder"
 	"github.com/ha/doozerd/peer"
@@ -126,12 +126,12 @@ func (d *daemon) readJournal() (*peer.Recovery, error) {
 }
 
 // holdDisk makes the journal store nothing until this node has found its cluster. The result is nil if the disk does not count.
-func (d *daemon) holdDisk() (*diskfile.Held, error) {
+func (d *daemon) holdDisk() (*diskmark.Held, error) {
 	file, err := localfile.ResolveExisting(d.recover)
 	if err != nil { // readHeld says so
 		return nil, nil
 	}
-	return diskfile.Hold(file, d.addr)
+	return diskmark.Hold(file, d.addr)
 }
 
 // readHeld reads the journal. It is not whole if something may be missing that was on the disk: then the disk does not count.

@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/peer"
 
-	"github.com/ha/doozerd/internal/etcdfile"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -39,15 +39,15 @@ func leaseOf(session string) int64 {
 	return int64(n)
 }
 
-var sessionGlob = store.MustParseGlob(sessionfile.Dir + "*")
+var sessionGlob = store.MustParseGlob(ctl.SessionDir + "*")
 
 // LeaseGrant opens a session. One with a short ttl lasts for the shortest that sessions have. A long ttl is refused: a client that
 // renewed by it would lose its keys.
 func (s *service) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	if r.TTL > int64(sessionfile.MaxTTL/time.Second) {
+	if r.TTL > int64(ctl.MaxTTL/time.Second) {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
-	ttl := max(time.Duration(r.TTL)*time.Second, sessionfile.MinTTL)
+	ttl := max(time.Duration(r.TTL)*time.Second, ctl.MinTTL)
 	id := r.ID
 	if id == 0 {
 		id = rand.Int64N(1<<63-1) + 1
@@ -78,7 +78,7 @@ func addrOf(ctx context.Context) string {
 
 // lease returns the file of a session, which is nil if the session does not exist.
 func lease(tree *store.Snapshot, id int64) []byte {
-	text, rev, err := tree.Get(sessionfile.Dir + sessionOf(id))
+	text, rev, err := tree.Get(ctl.SessionDir + sessionOf(id))
 	if err != nil || rev == 0 || id == 0 {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequ
 	if text == nil {
 		return resp, nil
 	}
-	session := sessionfile.Parse(text)
+	session := ctl.ParseSession(text)
 	left := session.TTL
 	if age := time.Since(session.Since); age > 0 && age < left {
 		left -= age
@@ -140,7 +140,7 @@ func (s *service) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*p
 	tree := s.store.Snapshot()
 	resp := &pb.LeaseLeasesResponse{Header: s.header(tree.Rev())}
 	for e := range tree.All(sessionGlob) {
-		if id := leaseOf(e.Path[len(sessionfile.Dir):]); id != 0 {
+		if id := leaseOf(e.Path[len(ctl.SessionDir):]); id != 0 {
 			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: id})
 		}
 	}

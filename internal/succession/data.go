@@ -3,7 +3,7 @@ package succession
 import (
 	"cmp"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -22,8 +22,8 @@ func IsNewer(a, b *codec.Journal) bool {
 	if a.Cluster == b.Cluster {
 		return decidedRev(a) >= decidedRev(b)
 	}
-	origin := originfile.Parse([]byte(a.Origin))
-	return origin.Has(b.Cluster) || isFromLater(a, b) && origin.Shares(originfile.Parse([]byte(b.Origin)))
+	origin := ctl.ParseOrigin([]byte(a.Origin))
+	return origin.Has(b.Cluster) || isFromLater(a, b) && origin.Shares(ctl.ParseOrigin([]byte(b.Origin)))
 }
 
 // IsBetter reports whether a cluster should go on from a, and not from b. Of two that are equally new, one has more votes. If these are

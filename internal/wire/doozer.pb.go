@@ -310,7 +310,7 @@ type Request struct {
 	Ended        *bool         `protobuf:"varint,25,opt,name=ended" json:"ended,omitempty"`                                  // STORED: the journal was asked to end
 	Delay        *int32        `protobuf:"varint,23,opt,name=delay" json:"delay,omitempty"`                                  // WATCH: for how many milliseconds the server may collect events
 	Indexed      *bool         `protobuf:"varint,32,opt,name=indexed" json:"indexed,omitempty"`                              // WATCH: the client wants the log index of each event
-	// STORED, by the journal of a host whose disk counts: see package diskfile.
+	// STORED, by the journal of a host whose disk counts: see package diskmark.
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
 	Hosts         *string `protobuf:"bytes,27,opt,name=hosts" json:"hosts,omitempty"`     // the list with which that node was started
 	Cluster       *string `protobuf:"bytes,28,opt,name=cluster" json:"cluster,omitempty"` // id of the cluster whose data the journal has

@@ -12,7 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -712,7 +712,7 @@ func TestSurvivorJoinsOnlySuccessor(t *testing.T) {
 	for before, joins := range map[string]bool{"lost": true, "another": false} {
 		m := newMeeting(t)
 		m.config.Left = "lost"
-		origin := string(originfile.Parse(nil).With(before, 5).Append(nil))
+		origin := string(ctl.ParseOrigin(nil).With(before, 5).Append(nil))
 		m.says("b:1", codec.Assemble{Kind: codec.AssembleMember, Cluster: "next", Journal: &codec.Journal{Cluster: "next", Origin: origin}})
 		assert.Equal(t, joins, m.Result() != nil, before)
 	}

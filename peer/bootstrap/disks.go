@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
 
 // This file keeps the promise of a cluster that has called writes stored when a majority of its disks had them. The data of such a cluster
-// has a list of these disks: see package diskfile. The next cluster must not lose any of these writes, whichever hosts found it.
+// has a list of these disks: see ctl.DiskLists. The next cluster must not lose any of these writes, whichever hosts found it.
 //
 //   - A majority of the disks in the list must show data. An empty disk does not count, because it may have been replaced. So one of those
 //     that count has each write that was called stored before.
@@ -36,7 +36,7 @@ func (a *Assembly) chooseDisks(f *codec.Founding) bool {
 			f.Disks = append(f.Disks, v.ID)
 		}
 	}
-	lists := diskfile.Parse(f.Journal.Disks)
+	lists := ctl.ParseDisks(f.Journal.Disks)
 	if !lists.Exists() || f.Journal.Complete || lists.HasMajority(func(host string) bool { return a.counts(f, host) }) {
 		return true
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/succession"
 	"github.com/ha/doozerd/peer/codec"
 )
@@ -99,7 +99,7 @@ func (a *Assembly) mayJoin(m *codec.Assemble) bool {
 	if v := a.accepted.value; v != nil && v.Cluster == m.Cluster {
 		return true // it begins with the data of this process, or of another one that was newer
 	}
-	if a.config.Left == "" || m.Cluster == a.config.Left || m.Journal != nil && originfile.Parse([]byte(m.Journal.Origin)).Has(a.config.Left) {
+	if a.config.Left == "" || m.Cluster == a.config.Left || m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(a.config.Left) {
 		return true
 	}
 	if l := a.at(m.Addr); l != nil && l.cluster == m.Cluster {

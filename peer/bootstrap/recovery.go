@@ -14,7 +14,7 @@ import (
 // names the voter with the newest one, its source. The other voters fetch the data from there before they take part.
 //
 //   - A journal is newer than another if it has a later rev of the same cluster, or if its cluster has taken over the data of
-//     the other one: see package originfile. If neither is the case, somebody has mixed up the files of two clusters. Then no
+//     the other one: see ctl.OriginPath. If neither is the case, somebody has mixed up the files of two clusters. Then no
 //     cluster is founded, and the log names both.
 //   - What the last members of a lost cluster have in memory counts in the same way, up to the rev that was decided. Beyond that, their
 //     votes may have acknowledged writes that no journal has. So if a journal is newer than they are, its process first adds what these

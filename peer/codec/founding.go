@@ -28,7 +28,7 @@ type Journal struct {
 	Cluster string // id of the cluster that the journal was written in
 	Rev     int64  // the newest rev
 	Time    int64  // of Rev, in milliseconds since 1970
-	Origin  string // content of /ctl/origin there: see package originfile
+	Origin  string // content of /ctl/origin there: see ctl.OriginPath
 	Damaged bool   // it cannot be read
 
 	// Memory says that this is no journal, but what a process has in memory from a cluster whose majority has ended.
@@ -41,7 +41,7 @@ type Journal struct {
 	LacksVotes bool   // the process with the journal adds them, if there are any
 	LogIndex   uint64 // of Rev in a journal; 0 if it does not say that. It is not sent
 
-	// For writes that wait for disks: see package diskfile.
+	// For writes that wait for disks: see package diskmark.
 	Disks  string // content of /ctl/disks there
 	First  int64  // the rev with which a cluster begins that goes on from this data
 	Least  int64  // the disk of this process takes no data of a lower rev any more

@@ -119,7 +119,7 @@ type JournalReport struct {
 	Ended   bool          // it was asked to end
 	Former  string        // the file with data of another cluster that this one has not taken over, or ""
 
-	// Of the journal of a host whose disk counts: see package diskfile.
+	// Of the journal of a host whose disk counts: see package diskmark.
 	Host    string        // address of the node beside the journal, or ""
 	Hosts   string        // the list with which that node was started
 	Cluster string        // id of the cluster whose data the journal has

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -43,7 +43,7 @@ func IsNamed(e store.Event, name string) bool { return e.Path != namePath || str
 // IsOfMembers reports whether the file at path is about the members of a cluster of this name. When they have all ended, the
 // file means nothing any more.
 func IsOfMembers(path, name string) bool {
-	for _, prefix := range []string{calDir, nodeDirs, nsDirs + name + "/", namePath, leavingPath, store.KeeperPath, sessionfile.LimitPath, "/ctl/err"} {
+	for _, prefix := range []string{calDir, nodeDirs, nsDirs + name + "/", namePath, leavingPath, store.KeeperPath, ctl.TTLLimitPath, "/ctl/err"} {
 		if strings.HasPrefix(path+"/", strings.TrimSuffix(prefix, "/")+"/") {
 			return true
 		}
@@ -136,7 +136,7 @@ func (forbiddenError) Forbidden() bool { return true }
 
 // blocksSessions reports whether a file at path would take the place of a directory or file that sessions need.
 func blocksSessions(path string) bool {
-	for _, file := range []string{store.KeeperPath, store.SuspendedPath, sessionfile.LimitPath} {
+	for _, file := range []string{store.KeeperPath, store.SuspendedPath, ctl.TTLLimitPath} {
 		if strings.HasPrefix(path, file+"/") {
 			return true
 		}
@@ -151,7 +151,7 @@ func blocksSessions(path string) bool {
 // The check and the decision on m are not atomic. A member may be removed in between, and m then registers it
 // again. This does no harm: the member has lost its slot by then, and is removed as a silent observer.
 func CheckClientWrite(s *store.Snapshot, m store.Mutation) error {
-	if strings.HasPrefix(m.Path, store.SessionDir) || m.Path == store.SuspendedPath || m.Path == sessionfile.LimitPath || m.Op == store.Set && blocksSessions(m.Path) {
+	if strings.HasPrefix(m.Path, store.SessionDir) || m.Path == store.SuspendedPath || m.Path == ctl.TTLLimitPath || m.Op == store.Set && blocksSessions(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s: a client opens a session, and marks it to end it", m.Path))
 	}
 	if m.Op != store.Set || !strings.HasPrefix(m.Path, nodeDirs) || !addrGlob.Match(m.Path) || revOf(s, m.Path) != store.Missing {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -106,7 +106,7 @@ func mayForward(m store.Mutation, from string) bool {
 	switch {
 	case m.Guard < store.Missing || m.Guard == store.Missing && m.Op == store.Del:
 		return false
-	case m.Path == signoutPath || m.Path == sessionfile.LimitPath:
+	case m.Path == signoutPath || m.Path == ctl.TTLLimitPath:
 		return m.Op == store.Set
 	case strings.HasPrefix(m.Path, calDir):
 		return m.Op == store.Set && (string(m.Body) == from || len(m.Body) == 0)

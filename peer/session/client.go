@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -82,7 +82,7 @@ func (k *Keeper) askAgain() {
 }
 
 // Open creates a session. done gets the rev of its file.
-func (k *Keeper) Open(id string, s sessionfile.Session, done func(rev int64, err error)) {
+func (k *Keeper) Open(id string, s ctl.Session, done func(rev int64, err error)) {
 	tree := k.config.Store.Snapshot()
 	_, count := tree.Stat(sessionsDir)
 	switch {
@@ -93,7 +93,7 @@ func (k *Keeper) Open(id string, s sessionfile.Session, done func(rev int64, err
 		done(0, errTooMany)
 		return
 	}
-	if s.TTL > sessionfile.DefaultTTL {
+	if s.TTL > ctl.DefaultTTL {
 		done = k.onceUnlimited(id, done)
 	}
 	k.propose(done, store.Change{Op: store.Set, Path: store.SessionDir + id, Guard: store.Missing, Body: s.Append(nil)})
@@ -112,7 +112,7 @@ func (k *Keeper) Mark(id string, done func(error)) {
 		done(ErrNoSession)
 		return
 	}
-	s := sessionfile.Parse(body)
+	s := ctl.ParseSession(body)
 	s.Marked = true
 	k.propose(func(_ int64, err error) {
 		if errors.Is(err, store.ErrRevMismatch) { // it has ended, or somebody else has marked it

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -117,7 +117,7 @@ func (k *Keeper) suspended(c *lessor, tree *store.Snapshot) bool {
 // suspensionOf returns for how long sessions are suspended. No client believes in a session of the lost cluster for longer.
 func suspensionOf(tree *store.Snapshot) time.Duration {
 	body, _, _ := tree.Get(store.SuspendedPath)
-	return patience(sessionfile.LongestBefore(body))
+	return patience(ctl.LongestBefore(body))
 }
 
 // resume lets sessions begin again after an escape.

@@ -3,7 +3,7 @@ package session
 import (
 	"fmt"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -29,10 +29,10 @@ var (
 	errNotRenewed = refusal("not renewed: the voter in charge of sessions does not answer")
 	errTooMany    = refusal(fmt.Sprintf("too many sessions: the limit is %d", MaxSessions))
 	errWaiting    = refusal(fmt.Sprintf("too many renewals wait: the limit is %d", MaxRenewals))
-	errLimited    = refusal(fmt.Sprintf(sessionfile.Suspended+" for up to %v if their ttl is above %v: not all voters have applied yet that there are longer ones", Settled, sessionfile.DefaultTTL))
+	errLimited    = refusal(fmt.Sprintf(ctl.SessionsSuspended+" for up to %v if their ttl is above %v: not all voters have applied yet that there are longer ones", Settled, ctl.DefaultTTL))
 )
 
 // errSuspended returns why no session can be opened while sessions are suspended.
 func errSuspended(tree *store.Snapshot) error {
-	return refusal(fmt.Sprintf(sessionfile.Suspended+" for %v after an escape or a recovery, because clients of lost servers may still have locks", suspensionOf(tree)))
+	return refusal(fmt.Sprintf(ctl.SessionsSuspended+" for %v after an escape or a recovery, because clients of lost servers may still have locks", suspensionOf(tree)))
 }

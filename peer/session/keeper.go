@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -111,7 +111,7 @@ type request struct {
 // A lease is what this node knows of a session that it may end.
 type lease struct {
 	rev     int64
-	file    sessionfile.Session
+	file    ctl.Session
 	renewed time.Duration // when it was renewed, or first seen by this voter
 	ending  time.Duration // when its end was proposed; 0 if it was not
 	seen    time.Duration // by the last scan
@@ -201,7 +201,7 @@ func (k *Keeper) renew(c *lessor, r request) {
 	}
 	e.renewed = k.now
 	ttl := e.file.TTL
-	if ttl > sessionfile.DefaultTTL && k.IsLimited() {
+	if ttl > ctl.DefaultTTL && k.IsLimited() {
 		k.LiftLimit()
 		return
 	}
@@ -233,7 +233,7 @@ func (c *lessor) session(id string, rev int64, body []byte, now time.Duration) *
 		c.sessions[strings.Clone(id)] = e // id may be a part of a large request
 	}
 	if e.rev != rev {
-		file := sessionfile.Parse(body)
+		file := ctl.ParseSession(body)
 		if e.rev == 0 || !file.Marked { // without a mark, it is another session with the id of one that has ended
 			e.renewed = now
 		}

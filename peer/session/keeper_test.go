@@ -9,7 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -102,7 +102,7 @@ func (c *cluster) pass(d time.Duration, ids ...string) {
 func (c *cluster) open(at, id string) {
 	c.t.Helper()
 	err := errors.New("no answer")
-	c.keepers[at].Open(id, sessionfile.Session{TTL: 10 * time.Second}, func(_ int64, e error) { err = e })
+	c.keepers[at].Open(id, ctl.Session{TTL: 10 * time.Second}, func(_ int64, e error) { err = e })
 	c.decide()
 	assert.Equal(c.t, nil, err)
 }
@@ -290,9 +290,9 @@ func TestSessionsAreSuspendedAfterEscape(t *testing.T) {
 	c.pass(time.Second, "A")
 	assert.Equal(t, "no such session", c.renew("A", "S"))
 	refused := error(nil)
-	c.keepers["A"].Open("T", sessionfile.Session{TTL: time.Minute}, func(_ int64, err error) { refused = err })
+	c.keepers["A"].Open("T", ctl.Session{TTL: time.Minute}, func(_ int64, err error) { refused = err })
 	assert.Equal(t, errSuspended(c.store.Snapshot()), refused)
-	c.pass(patience(sessionfile.MaxTTL)-2*time.Second, "A")
+	c.pass(patience(ctl.MaxTTL)-2*time.Second, "A")
 	assert.T(t, c.has(store.SuspendedPath))
 	c.pass(4*time.Second, "A")
 	assert.T(t, !c.has(store.SuspendedPath) && !c.has(store.SessionDir+"S"))

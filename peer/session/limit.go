@@ -3,12 +3,12 @@ package session
 import (
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
 // The members of a lost cluster may not have its last sessions. So the next cluster suspends sessions until the longest of them is
-// over. Most sessions are short, and the file [sessionfile.LimitPath] proves that none was longer:
+// over. Most sessions are short, and the file [ctl.TTLLimitPath] proves that none was longer:
 //
 //  1. While the file is there, no server grants time to a session with a ttl above the limit. Members exchange neither decisions nor
 //     data with processes of releases that do not support the limit.
@@ -46,8 +46,8 @@ type lifted struct {
 
 // limitOf returns the limit, or 0 if there is none, and the rev of its file.
 func (k *Keeper) limitOf(tree *store.Snapshot) (ttl time.Duration, rev int64) {
-	body, rev, _ := tree.Get(sessionfile.LimitPath)
-	if l := sessionfile.ParseLimit(body); l.Cluster == k.config.Cluster() {
+	body, rev, _ := tree.Get(ctl.TTLLimitPath)
+	if l := ctl.ParseTTLLimit(body); l.Cluster == k.config.Cluster() {
 		ttl = l.TTL
 	}
 	return ttl, rev
@@ -62,7 +62,7 @@ func (k *Keeper) IsLimited() bool {
 // HasOnlyShort reports whether no session in the tree is longer than the limit, and the limit was not lifted.
 func (k *Keeper) HasOnlyShort(tree *store.Snapshot) bool {
 	ttl, _ := k.limitOf(tree)
-	return ttl == sessionfile.DefaultTTL && !hasLong(tree)
+	return ttl == ctl.DefaultTTL && !hasLong(tree)
 }
 
 // hasLongLease is hasLong for the current tree. The leases tell it faster than the files, if this node has them.
@@ -72,7 +72,7 @@ func (k *Keeper) hasLongLease(tree *store.Snapshot) bool {
 		return hasLong(tree)
 	}
 	for _, e := range c.sessions {
-		if e.file.TTL > sessionfile.DefaultTTL {
+		if e.file.TTL > ctl.DefaultTTL {
 			return true
 		}
 	}
@@ -81,7 +81,7 @@ func (k *Keeper) hasLongLease(tree *store.Snapshot) bool {
 
 func hasLong(tree *store.Snapshot) bool {
 	for f := range tree.All(sessionGlob) {
-		if sessionfile.Parse(f.Body).TTL > sessionfile.DefaultTTL {
+		if ctl.ParseSession(f.Body).TTL > ctl.DefaultTTL {
 			return true
 		}
 	}
@@ -90,14 +90,14 @@ func hasLong(tree *store.Snapshot) bool {
 
 // LiftLimit begins to lift the limit, if there is one. Call it again while [Keeper.IsLimited].
 func (k *Keeper) LiftLimit() {
-	if ttl, rev := k.limitOf(k.config.Store.Snapshot()); ttl == sessionfile.DefaultTTL {
-		k.requestLimit(sessionfile.MaxTTL, rev)
+	if ttl, rev := k.limitOf(k.config.Store.Snapshot()); ttl == ctl.DefaultTTL {
+		k.requestLimit(ctl.MaxTTL, rev)
 	}
 }
 
 func (k *Keeper) requestLimit(ttl time.Duration, guard int64) {
-	body := sessionfile.Limit{TTL: ttl, Cluster: k.config.Cluster()}.Append(nil)
-	k.config.Request(store.Mutation{Op: store.Set, Path: sessionfile.LimitPath, Guard: guard, Body: body})
+	body := ctl.TTLLimit{TTL: ttl, Cluster: k.config.Cluster()}.Append(nil)
+	k.config.Request(store.Mutation{Op: store.Set, Path: ctl.TTLLimitPath, Guard: guard, Body: body})
 }
 
 // onceUnlimited returns done for the creation of a long session. It lets the client wait while there is a limit.
@@ -138,13 +138,13 @@ func (k *Keeper) tickLimit() {
 	k.answerOpenings(ttl > 0)
 	l := &k.limit.lifted
 	switch {
-	case ttl != sessionfile.MaxTTL:
+	case ttl != ctl.MaxTTL:
 		return
 	case l.rev != rev:
 		*l = lifted{rev, k.now, k.config.Applied()}
 	}
 	if (k.now-l.since >= Settled || k.config.AllHaveApplied(l.instance)) && k.isFirst(k.config.Voters()) {
-		k.config.Request(store.Mutation{Op: store.Del, Path: sessionfile.LimitPath, Guard: rev})
+		k.config.Request(store.Mutation{Op: store.Del, Path: ctl.TTLLimitPath, Guard: rev})
 	}
 }
 
@@ -159,7 +159,7 @@ func (k *Keeper) setLimit(tree *store.Snapshot, voters []string) {
 	case k.now-k.limit.quietSince >= limitPause:
 		k.limit.quietSince = k.now
 		if !k.hasLongLease(tree) {
-			k.requestLimit(sessionfile.DefaultTTL, rev)
+			k.requestLimit(ctl.DefaultTTL, rev)
 		}
 	}
 }

@@ -7,11 +7,11 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
-const long = sessionfile.DefaultTTL + time.Second
+const long = ctl.DefaultTTL + time.Second
 
 // limited returns a cluster that has a limit.
 func limited(t *testing.T) *cluster {
@@ -19,7 +19,7 @@ func limited(t *testing.T) *cluster {
 	c := newCluster(t, "A", "B", "C")
 	c.limits = true
 	c.pass(limitPause+scanInterval, "A", "B", "C")
-	assert.Equal(t, "10s CLUSTER", c.body(sessionfile.LimitPath))
+	assert.Equal(t, "10s CLUSTER", c.body(ctl.TTLLimitPath))
 	return c
 }
 
@@ -31,7 +31,7 @@ func (c *cluster) body(path string) string {
 // begin begins to open a session. The result says how that ended, "" if it has not.
 func (c *cluster) begin(at, id string, ttl time.Duration) *string {
 	result := new(string)
-	c.keepers[at].Open(id, sessionfile.Session{TTL: ttl}, func(_ int64, err error) {
+	c.keepers[at].Open(id, ctl.Session{TTL: ttl}, func(_ int64, err error) {
 		if *result = "open"; err != nil {
 			*result = err.Error()
 		}
@@ -46,7 +46,7 @@ func TestLongSessionLiftsLimit(t *testing.T) {
 	opened := c.begin("B", "S", long)
 	c.pass(time.Second, "A", "B", "C")
 	assert.Equal(t, "", *opened)
-	assert.Equal(t, "1m0s CLUSTER", c.body(sessionfile.LimitPath))
+	assert.Equal(t, "1m0s CLUSTER", c.body(ctl.TTLLimitPath))
 	renewed := false // the client may have lost its server, and ask another one
 	c.keepers["C"].Renew("S", func(time.Duration, error) { renewed = true })
 	c.pass(time.Second-step, "A", "B", "C")
@@ -59,7 +59,7 @@ func TestLongSessionLiftsLimit(t *testing.T) {
 	c.behind = false
 	c.pass(2*retryInterval, "A", "B", "C")
 	assert.Equal(t, "open", *opened)
-	assert.T(t, !c.has(sessionfile.LimitPath))
+	assert.T(t, !c.has(ctl.TTLLimitPath))
 	_, err := time.ParseDuration(c.renew("C", "T"))
 	assert.Equal(t, nil, err)
 }
@@ -70,9 +70,9 @@ func TestLiftedLimitEnds(t *testing.T) {
 	c.behind = true
 	c.keepers["B"].LiftLimit()
 	c.pass(Settled-step, "A", "B", "C")
-	assert.T(t, c.has(sessionfile.LimitPath))
+	assert.T(t, c.has(ctl.TTLLimitPath))
 	c.pass(2*retryInterval, "A", "B", "C")
-	assert.T(t, !c.has(sessionfile.LimitPath))
+	assert.T(t, !c.has(ctl.TTLLimitPath))
 }
 
 // A client that opens long sessions now and then waits for the first one only.
@@ -80,16 +80,16 @@ func TestLimitComesBackLate(t *testing.T) {
 	c := limited(t)
 	c.keepers["A"].LiftLimit()
 	c.pass(longPause-step, "A", "B", "C")
-	assert.Equal(t, "", c.body(sessionfile.LimitPath))
+	assert.Equal(t, "", c.body(ctl.TTLLimitPath))
 	c.pass(limitPause+scanInterval, "A", "B", "C")
-	assert.Equal(t, "10s CLUSTER", c.body(sessionfile.LimitPath))
+	assert.Equal(t, "10s CLUSTER", c.body(ctl.TTLLimitPath))
 }
 
 func TestUsualSessionLeavesLimit(t *testing.T) {
 	c := limited(t)
 	c.open("B", "S")
 	c.pass(20*time.Second, "A", "B", "C")
-	assert.Equal(t, "10s CLUSTER", c.body(sessionfile.LimitPath))
+	assert.Equal(t, "10s CLUSTER", c.body(ctl.TTLLimitPath))
 }
 
 func TestWhenThereIsALimit(t *testing.T) {
@@ -99,8 +99,8 @@ func TestWhenThereIsALimit(t *testing.T) {
 		change  func(*cluster)
 	}{
 		{"nothing speaks against it", true, func(*cluster) {}},
-		{"the limit is that of a lost cluster", true, func(c *cluster) { c.set(sessionfile.LimitPath, "1m0s LOST") }},
-		{"somebody has written nonsense", true, func(c *cluster) { c.set(sessionfile.LimitPath, "10s") }},
+		{"the limit is that of a lost cluster", true, func(c *cluster) { c.set(ctl.TTLLimitPath, "1m0s LOST") }},
+		{"somebody has written nonsense", true, func(c *cluster) { c.set(ctl.TTLLimitPath, "10s") }},
 		{"a session is long", false, func(c *cluster) { c.set(store.SessionDir+"S", "ttl 11s\n") }},
 		{"a session is short", true, func(c *cluster) { c.set(store.SessionDir+"S", "ttl 10s\n") }},
 		{"a member does not support it", false, func(c *cluster) { c.limits = false }},
@@ -111,7 +111,7 @@ func TestWhenThereIsALimit(t *testing.T) {
 		c.limits = true
 		row.change(c)
 		c.pass(limitPause+scanInterval, "A", "B", "C")
-		assert.Equal(t, row.limited, c.body(sessionfile.LimitPath) == "10s CLUSTER", row.what)
+		assert.Equal(t, row.limited, c.body(ctl.TTLLimitPath) == "10s CLUSTER", row.what)
 	}
 }
 
@@ -123,7 +123,7 @@ func (c *cluster) set(path, body string) {
 // After most recoveries, all clients have lost their sessions soon.
 func TestSuspensionAfterShortSessions(t *testing.T) {
 	for body, want := range map[string]time.Duration{
-		sessionfile.AfterShortSessions: 12 * time.Second, sessionfile.AfterRecovery: 72 * time.Second, sessionfile.AfterEscape: 72 * time.Second, "": 72 * time.Second,
+		ctl.AfterShortSessions: 12 * time.Second, ctl.AfterRecovery: 72 * time.Second, ctl.AfterEscape: 72 * time.Second, "": 72 * time.Second,
 	} {
 		c := newCluster(t, "A")
 		c.set(store.SuspendedPath, body)

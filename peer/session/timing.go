@@ -3,7 +3,7 @@ package session
 import (
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // Times of sessions. T is the ttl of a session: 10 s, unless the client asks for 3 to 60 s.
@@ -30,7 +30,7 @@ const (
 	renewPatience = 2 * time.Second
 	limitPause    = 10 * time.Second
 	longPause     = 10 * time.Minute
-	Settled       = sessionfile.DefaultTTL * 6 / 5
+	Settled       = ctl.DefaultTTL * 6 / 5
 	endRetry      = 5 * time.Second
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
-	"github.com/ha/doozerd/internal/etcdfile"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 )
 
 // A File is a file to be written to the store.

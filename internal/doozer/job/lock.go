@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/leased"
 	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/sessionfile"
 )
 
 // holderDelay is how long Lock waits before it says for whom.
@@ -209,7 +209,7 @@ func SuspensionLeft(ctx context.Context, cl *client.Client) (time.Duration, erro
 	if err != nil || suspended == client.Missing {
 		return 0, err
 	}
-	limit := sessionfile.LongestBefore(body) * 6 / 5 // that is how long the voter suspends them
+	limit := ctl.LongestBefore(body) * 6 / 5 // that is how long the voter suspends them
 	keeper, _, err := cl.Stat(ctx, keeperPath, client.Now)
 	if err != nil {
 		return 0, err

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
-	"github.com/ha/doozerd/internal/originfile"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -63,7 +63,7 @@ type backup struct {
 	files, bytes int
 	rev          int64
 	cluster      string // its id
-	origin       originfile.Ancestors
+	origin       ctl.Ancestors
 }
 
 // write writes a backup of the state at the rev of t.
@@ -97,8 +97,8 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 		if err := w.Write(journal.Record{Kind: journal.File, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time}); err != nil {
 			return err
 		}
-		if ev.Path == originfile.Path {
-			b.origin = originfile.Parse(ev.Body)
+		if ev.Path == ctl.OriginPath {
+			b.origin = ctl.ParseOrigin(ev.Body)
 		}
 		if isRestorable(ev.Path, ev.Session) {
 			b.files++

@@ -22,7 +22,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/recorder"
 )
 
 var kills = flag.Int("kills", 4, "how often TestKilledJournal kills doozer journal")

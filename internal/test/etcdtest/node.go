@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -78,7 +78,7 @@ func (n *Node) Transact(_ context.Context, t store.Transaction, done func(store.
 
 // OpenSession writes the file of a session.
 func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, done func(int64, error)) {
-	s := sessionfile.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
+	s := ctl.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
 	e := n.Apply(store.Transaction{{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)}})
 	done(e.Rev, e.Err)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // These drills have the clients and disks of the drill "synced". Each arranges a sequence of faults that random ones hardly ever produce.
@@ -113,8 +113,8 @@ func (d *synced) lacksList(addr string) bool {
 	if j == nil {
 		return true
 	}
-	body, _, _ := j.tree.Get(diskfile.Path)
-	return len(diskfile.Parse(string(body)).Current) == 0
+	body, _, _ := j.tree.Get(ctl.DisksPath)
+	return len(ctl.ParseDisks(string(body)).Current) == 0
 }
 
 // when causes a fault as soon as a condition holds.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -77,7 +77,7 @@ func (w *world) killAllButOne() {
 
 // noteSuspension notes how long sessions are suspended in a cluster that goes on.
 func (w *world) noteSuspension(tree *store.Snapshot) {
-	if body, _, _ := tree.Get(store.SuspendedPath); sessionfile.LongestBefore(body) > sessionfile.DefaultTTL {
+	if body, _, _ := tree.Get(store.SuspendedPath); ctl.LongestBefore(body) > ctl.DefaultTTL {
 		w.trace("sessions are suspended for a long time")
 		return
 	}

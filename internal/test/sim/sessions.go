@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/sessionfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
 )
@@ -17,7 +17,7 @@ import (
 
 const (
 	lockPath      = "/a_lock"
-	lockTTL       = sessionfile.MinTTL
+	lockTTL       = ctl.MinTTL
 	clockError    = 0.08
 	sessionShare  = 8                // one seed in sessionShare has clients with sessions
 	sessionLoad   = 30 * time.Second // sessions need longer runs
@@ -237,7 +237,7 @@ func (l *locker) open(now time.Duration) {
 	l.session, l.opened, l.askedAt, l.until, l.lock, l.giving = id, false, now, 0, 0, false
 	l.attempt++
 	l.ask(func(n *node, answer func(time.Duration, int64, error)) {
-		n.core.Sessions().Open(id, sessionfile.Session{TTL: l.ttl}, func(rev int64, err error) { answer(l.ttl, rev, err) })
+		n.core.Sessions().Open(id, ctl.Session{TTL: l.ttl}, func(rev int64, err error) { answer(l.ttl, rev, err) })
 	}, func(left time.Duration, _ int64, err error) { l.granted(id, now, left, err) })
 }
 

@@ -35,7 +35,7 @@ type synced struct {
 	left  int                 // how often processes end
 }
 
-// A simMark is the mark of a disk: see package diskfile.
+// A simMark is the mark of a disk: see package diskmark.
 type simMark struct {
 	host   bool // a node has marked the disk
 	least  int64

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/etcdfile"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 )
 
 func TestAccess(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/ha/doozerd/internal/etcdfile"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/etcdfile"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/recorder"
 )
 
 // untilHealthy returns as soon as all of some nodes report at the same time that they are healthy.

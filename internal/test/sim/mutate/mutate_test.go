@@ -53,7 +53,7 @@ func TestMutationsApply(t *testing.T) {
 
 // compiled returns what opens the export data of the packages that the simulation needs.
 func compiled(t *testing.T) func(pkg string) (io.ReadCloser, error) {
-	out, err := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "../simulate", "../../../recorder").Output()
+	out, err := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "../simulate", "../../../journal/recorder").Output()
 	assert.Equal(t, nil, err)
 	files := map[string]string{}
 	for line := range strings.Lines(string(out)) {

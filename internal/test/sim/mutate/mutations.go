@@ -149,7 +149,7 @@ var mutations = []mutation{
 	lostLock("a limit that was lifted stays until each voter has applied that", in("peer/session", "Keeper.tickLimit", always(3, 1))),
 	lostLock("a process that was removed may take itself for a voter", in("peer", "Core.allHaveApplied", never(1))),
 	lostLock("a founder relies on the limit soon after its last contact", in("peer", "Core.shortenSuspension", always(1, 2))),
-	lostLock("a founder with a long session does not rely on the limit", in("peer/session", "Keeper.HasOnlyShort", returns(1, "ttl == sessionfile.DefaultTTL"))),
+	lostLock("a founder with a long session does not rely on the limit", in("peer/session", "Keeper.HasOnlyShort", returns(1, "ttl == ctl.DefaultTTL"))),
 	lostLock("a founder relies on the limit only if all members support it", in("peer", "Core.contactOf", never(1, 1))),
 	lostLock("members keep out processes that do not support the limit", in("peer", "Core.isKeptOut", always(1))),
 	lostLock("a suspension lasts as long after a second recovery", in("peer", "Core.contactOf", never(2, 1))),
@@ -171,14 +171,14 @@ var mutations = []mutation{
 	disk("a disk that has promised more accepts no earlier cluster", in("peer/bootstrap", "refuses", returns(1, "!j.Counts"))),
 	disk("a disk with more than the last members is newer than their votes", in("internal/succession", "decidedRev", returns(2, "cmp.Or(0, j.Rev)"))),
 	disk("a later cluster is newer than one that has gone on from the same data", in("internal/succession", "isFromLater", returns(1, "false && $"))),
-	disk("the first list of disks needs all of them", in("internal/diskfile", "Lists.IsStored", never(1))),
+	disk("the first list of disks needs all of them", in("internal/ctl", "DiskLists.IsStored", never(1))),
 	disk("while the list changes, a write needs a majority of both", in("peer", "Core.storedRev", never(2))),
 	disk("the disks of another cluster do not count", in("peer", "journalTable.ofHost", always(1, 2))),
 	disk("a rev of a former cluster is not called stored", in("peer", "Core.Sync", never(2))),
 	disk("a new disk is marked only after a majority has answered", in("peer", "markJournal", never(4))),
-	disk("a disk takes no data of an earlier cluster", in("internal/recorder", "follower.trySwitch", never(4))),
-	disk("a disk with a mark of another cluster does not count", in("internal/recorder", "follower.noteDisk", never(2))),
-	disk("the journal stores nothing while its node reads it", in("internal/diskfile", "Lock", always(4))),
+	disk("a disk takes no data of an earlier cluster", in("internal/journal/recorder", "follower.trySwitch", never(4))),
+	disk("a disk with a mark of another cluster does not count", in("internal/journal/recorder", "follower.noteDisk", never(2))),
+	disk("the journal stores nothing while its node reads it", in("internal/journal/diskmark", "Lock", always(4))),
 }
 
 func one(rule string, c change) mutation { return mutation{rule: rule, changes: []change{c}} }

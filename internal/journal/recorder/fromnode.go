@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -53,9 +53,9 @@ func (s *nodeSource) Describe(context.Context) (d Description, err error) {
 		return d, errNoCluster
 	}
 	s.cluster = cluster
-	origin, _, _ := tree.Get(originfile.Path)
+	origin, _, _ := tree.Get(ctl.OriginPath)
 	name, _, _ := tree.Get(namePath)
-	return Description{Cluster: cluster, Name: string(name), Origin: originfile.Parse(origin), Rev: tree.Rev()}, nil
+	return Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Rev: tree.Rev()}, nil
 }
 
 func (s *nodeSource) Rev(context.Context) (int64, error) { return s.node.Store().Snapshot().Rev(), nil }

@@ -1,6 +1,4 @@
-// Package originfile defines the file /ctl/origin. It names the clusters whose data a cluster has taken over, after an escape
-// from a lost majority or a recovery from a journal. Members write it. Journals read it, to know whether they may go on.
-package originfile
+package ctl
 
 import (
 	"fmt"
@@ -9,8 +7,9 @@ import (
 	"strings"
 )
 
-// Path is the path of the file.
-const Path = "/ctl/origin"
+// OriginPath names the clusters whose data a cluster has taken over, after an escape from a lost majority or a recovery
+// from a journal. Members write it. Journals read it, to know whether they may continue.
+const OriginPath = "/ctl/origin"
 
 // maxAncestors is how many ancestors the file names. A host can be off while its cluster is lost and recovered again and again. With a
 // journal of a cluster that is no longer named, it would keep the others from recovering.
@@ -25,8 +24,8 @@ type Ancestor struct {
 // Ancestors are in the order of their time, the newest first.
 type Ancestors []Ancestor
 
-// Parse reads the content of the file. It skips lines that are invalid, because any client may have written them.
-func Parse(body []byte) (a Ancestors) {
+// ParseOrigin reads the content of the file. It skips lines that are invalid, because any client may have written them.
+func ParseOrigin(body []byte) (a Ancestors) {
 	for line := range strings.Lines(string(body)) {
 		id, number, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		if rev, err := strconv.ParseInt(number, 10, 64); err == nil && id != "" && len(a) < maxAncestors {

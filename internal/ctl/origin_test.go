@@ -1,4 +1,4 @@
-package originfile
+package ctl
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 func TestFileKeepsAncestors(t *testing.T) {
 	a := Ancestors(nil).With("FIRST", 500).With("SECOND", 1<<32+7)
 	assert.Equal(t, "SECOND 4294967303\nFIRST 500\n", string(a.Append(nil)))
-	assert.Equal(t, a, Parse(a.Append(nil)))
+	assert.Equal(t, a, ParseOrigin(a.Append(nil)))
 }
 
 func TestIncludes(t *testing.T) {
@@ -35,11 +35,11 @@ func TestFileNamesNewestAncestors(t *testing.T) {
 	assert.Equal(t, int64(999), a[0].Rev)
 }
 
-func TestParseAcceptsAnyContent(t *testing.T) {
+func TestParseOriginAcceptsAnyContent(t *testing.T) {
 	for _, body := range []string{"", "\n\n", "A", "A x", " 5", "\x00\xff"} {
-		assert.Equal(t, 0, len(Parse([]byte(body))), body)
+		assert.Equal(t, 0, len(ParseOrigin([]byte(body))), body)
 	}
-	assert.Equal(t, maxAncestors, len(Parse([]byte(strings.Repeat("A 1\n", 999)))))
+	assert.Equal(t, maxAncestors, len(ParseOrigin([]byte(strings.Repeat("A 1\n", 999)))))
 }
 
 // A host that was off during many recoveries must not keep the others from the next one.

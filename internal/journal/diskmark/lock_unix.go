@@ -1,6 +1,6 @@
 //go:build darwin || linux
 
-package diskfile
+package diskmark
 
 import (
 	"errors"

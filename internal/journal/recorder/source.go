@@ -5,7 +5,7 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -37,9 +37,9 @@ type Source interface {
 
 // A Description says which cluster a source is.
 type Description struct {
-	Cluster, Name string               // id and name of the cluster
-	Origin        originfile.Ancestors // the clusters whose data it has taken over
-	Rev           int64                // the cluster is at this rev, or later
+	Cluster, Name string        // id and name of the cluster
+	Origin        ctl.Ancestors // the clusters whose data it has taken over
+	Rev           int64         // the cluster is at this rev, or later
 }
 
 // everything matches all files.

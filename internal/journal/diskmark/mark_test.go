@@ -1,9 +1,8 @@
-package diskfile
+package diskmark
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -87,27 +86,4 @@ func TestMarkOfReplacedDisk(t *testing.T) {
 	defer f.Close()
 	assert.Equal(t, nil, os.Remove(journal+suffix))
 	assert.T(t, errors.Is(f.Store(Mark{"A:1", "A:1", 1}), errReplaced))
-}
-
-func TestMajorityOfEachList(t *testing.T) {
-	for _, c := range []struct {
-		lists, has         string
-		majority, isStored bool
-	}{
-		{"", "A", false, false},
-		{"A B C\n", "A B", true, true},
-		{"A B C\n", "C", false, false},
-		{"A B\n", "A", false, false},
-		{"A B C\nA D E\n", "A B", false, false},
-		{"A B C\nA D E\n", "A B D", true, true},
-		{"\nA B C\n", "A B", true, false}, // the first list: see IsStored
-		{"\nA B C\n", "A B C", true, true},
-	} {
-		l := Parse(c.lists)
-		has := func(host string) bool { return strings.Contains(c.has, host) }
-		assert.Equal(t, []bool{c.majority, c.isStored}, []bool{l.HasMajority(has), l.IsStored(has)}, fmt.Sprintf("%q %s", c.lists, c.has))
-		if c.lists != "" {
-			assert.Equal(t, c.lists, l.String())
-		}
-	}
 }

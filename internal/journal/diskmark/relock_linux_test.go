@@ -1,4 +1,4 @@
-package diskfile
+package diskmark
 
 import (
 	"os"

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/store"
 )
@@ -72,7 +72,7 @@ func (f *follower) writeState(ctx context.Context, n *newPart) error {
 }
 
 // trySwitch makes the new part the current one, if there is one and the old part has everything that is in the state of the new one.
-func (f *follower) trySwitch(mark diskfile.Mark) error {
+func (f *follower) trySwitch(mark diskmark.Mark) error {
 	n := f.successor
 	if n == nil {
 		return nil

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/store"
 )
 
 // Writes can wait for the disks of journals, so that they survive a power cut of all hosts. The node beside a journal says to which host the
-// disk belongs, and which data it takes: see package diskfile. Without such a mark, the disk does not count.
+// disk belongs, and which data it takes: see package diskmark. Without such a mark, the disk does not count.
 
 // diskOfHost is the disk of a host that counts.
 type diskOfHost struct{ host, hosts, cluster string }
@@ -21,11 +21,11 @@ type diskOfHost struct{ host, hosts, cluster string }
 var errRefused = errors.New("the disk takes no data of this cluster any more, because a newer one has begun")
 
 // withDisk stores something while the node beside the journal does not read it.
-func (f *follower) withDisk(ctx context.Context, store func(diskfile.Mark) error) error {
+func (f *follower) withDisk(ctx context.Context, store func(diskmark.Mark) error) error {
 	if !f.marked.Relock() {
 		f.closeMark()
 		var err error
-		if f.marked, err = diskfile.Lock(ctx, f.File, false); err != nil {
+		if f.marked, err = diskmark.Lock(ctx, f.File, false); err != nil {
 			return err
 		}
 	}
@@ -41,7 +41,7 @@ func (f *follower) closeMark() {
 
 // noteDisk is called when the disk has everything up to rev. It counts if the node beside it has marked it for this cluster. Otherwise the
 // journal could go on with the data of an older one, and forget this.
-func (f *follower) noteDisk(mark diskfile.Mark, rev int64) {
+func (f *follower) noteDisk(mark diskmark.Mark, rev int64) {
 	switch now := f.disk.Load(); {
 	case mark.Host == "":
 		f.disk.Store(nil)

@@ -1,6 +1,4 @@
-// Package sessionfile defines the files in /ctl/session. Each one describes a session, and is named after its id. Voters write
-// these files. Operators and clients read them.
-package sessionfile
+package ctl
 
 import (
 	"crypto/rand"
@@ -9,8 +7,9 @@ import (
 	"time"
 )
 
-// Dir is the directory of the files.
-const Dir = "/ctl/session/"
+// SessionDir has one file for each session, named after its id. Voters write these files. Operators and clients read
+// them.
+const SessionDir = "/ctl/session/"
 
 // Limits of sessions.
 const (
@@ -18,8 +17,8 @@ const (
 	DefaultTTL = 10 * time.Second
 	MaxTTL     = 60 * time.Second
 
-	// MaxText is the maximum length of an id, an owner and an address, in bytes.
-	MaxText = 256
+	// MaxSessionText is the maximum length of an id, an owner and an address, in bytes.
+	MaxSessionText = 256
 
 	// MaxRenewed is how many sessions one request may renew.
 	MaxRenewed = 128
@@ -34,11 +33,11 @@ type Session struct {
 	Marked bool          // somebody wants it to end: it is not renewed
 }
 
-// Suspended begins the answer to a request for a session while there can be none.
-const Suspended = "sessions are suspended"
+// SessionsSuspended begins the answer to a request for a session while there can be none.
+const SessionsSuspended = "sessions are suspended"
 
-// NewID returns a random id for a session.
-func NewID() string { return rand.Text() }
+// NewSessionID returns a random id for a session.
+func NewSessionID() string { return rand.Text() }
 
 // Append appends the content of the file to dst: a name and a value on each line.
 func (s Session) Append(dst []byte) []byte {
@@ -59,9 +58,9 @@ func oneLine(text string) string {
 	}, text)
 }
 
-// Parse reads the content of a file. What is missing or invalid gets a zero value, and TTL gets its default, because any
+// ParseSession reads the content of a file. What is missing or invalid gets a zero value, and TTL gets its default, because any
 // client may have written the file with an earlier release.
-func Parse(body []byte) Session {
+func ParseSession(body []byte) Session {
 	s := Session{TTL: DefaultTTL}
 	for line := range strings.Lines(string(body)) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")

@@ -15,8 +15,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/originfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -153,8 +153,8 @@ func TestJournalOfAnotherCluster(t *testing.T) {
 		kept := fmt.Sprintf("%s.%s-%d", file, first.Cluster(), rev)
 		if taken {
 			kept = fmt.Sprintf("%s.%d", file, rev)
-			origin := originfile.Ancestors(nil).With(first.Cluster(), rev)
-			_, err := second.client().Set(t.Context(), originfile.Path, client.Clobber, origin.Append(nil))
+			origin := ctl.Ancestors(nil).With(first.Cluster(), rev)
+			_, err := second.client().Set(t.Context(), ctl.OriginPath, client.Clobber, origin.Append(nil))
 			assert.Equal(t, nil, err)
 		}
 		r = second.record(file, nil)

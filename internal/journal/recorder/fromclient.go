@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/originfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -34,7 +34,7 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if err != nil {
 		return d, err
 	}
-	origin, _, err := s.Get(ctx, originfile.Path, client.Now)
+	origin, _, err := s.Get(ctx, ctl.OriginPath, client.Now)
 	if err != nil {
 		return d, err
 	}
@@ -49,7 +49,7 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if err == nil && string(again) != string(id) { // a survivor has escaped meanwhile
 		err = errChanging
 	}
-	d.Cluster, d.Name, d.Origin = string(id), string(name), originfile.Parse(origin)
+	d.Cluster, d.Name, d.Origin = string(id), string(name), ctl.ParseOrigin(origin)
 	return d, err
 }
 

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package diskfile
+package diskmark
 
 // Relock returns false: only Linux has the system calls for it.
 func (f *File) Relock() bool { return false }

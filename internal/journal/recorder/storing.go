@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 )
 
 // storeChanges stores the changes, some time after the first of them has come. When ctx ends, it stores the last ones.
@@ -16,7 +16,7 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 	patient, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // for the last changes
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(FinishPatience, func() { cancel(errBusy) }) })()
-	tend := func(m diskfile.Mark) error { return f.tend(ctx, jobs, m) }
+	tend := func(m diskmark.Mark) error { return f.tend(ctx, jobs, m) }
 	ticker := time.NewTicker(tendInterval)
 	defer ticker.Stop()
 	f.positioned = time.Now()
@@ -79,7 +79,7 @@ func (f *follower) takeNear() (isDirty bool, err error) {
 var errBusy = errors.New("the server beside the journal is looking for its cluster")
 
 // store stores what has come.
-func (f *follower) store(mark diskfile.Mark) error {
+func (f *follower) store(mark diskmark.Mark) error {
 	if _, err := f.takeNear(); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (f *follower) store(mark diskfile.Mark) error {
 }
 
 // replaceByCopy gives the copy of the current part its name, if there is one and the disk has it.
-func (f *follower) replaceByCopy(mark diskfile.Mark) error {
+func (f *follower) replaceByCopy(mark diskmark.Mark) error {
 	if f.phase != copied {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (f *follower) noteWorks() {
 }
 
 // noteStored is called when the part has everything up to rev, and the disk has the part.
-func (f *follower) noteStored(mark diskfile.Mark, rev int64) {
+func (f *follower) noteStored(mark diskmark.Mark, rev int64) {
 	if f.phase != recording {
 		return
 	}
@@ -194,7 +194,7 @@ func (f *follower) warnIfSlow() (done func()) {
 var errMoved = errors.New("somebody has moved or deleted the journal")
 
 // tend does what is to be done from time to time.
-func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskfile.Mark) error {
+func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark.Mark) error {
 	now := time.Now()
 	if f.phase == recording && !f.part.isInPlace() {
 		f.durable.Store(0)

@@ -1,4 +1,7 @@
-package diskfile
+// Package diskmark defines the mark beside a journal. It names the host to which the disk belongs, and the lowest rev
+// that the disk takes. A node writes the mark, and a journal reads it. With /ctl/disks, which lists the hosts whose
+// disks count, it lets a synced write survive a power cut of all hosts.
+package diskmark
 
 import (
 	"bytes"
@@ -22,7 +25,7 @@ const suffix = ".disk"
 // A Mark says to which host of a cluster the disk of a journal belongs.
 type Mark struct {
 	Host  string // address of its node; "" before the node has marked the disk
-	Hosts string // the list with which the node was started, as of [Join]
+	Hosts string // the list with which the node was started, as of ctl.JoinHosts
 	Least int64  // the disk takes no data of a lower rev. A cluster begins with a higher rev than the one from which it goes on
 }
 

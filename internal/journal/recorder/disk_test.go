@@ -10,8 +10,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/diskfile"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/store"
 )
 
@@ -20,10 +21,10 @@ const host = "127.0.0.1:8046"
 // mark marks the disk of a journal, as its node does.
 func mark(t *testing.T, file string, least int64) {
 	t.Helper()
-	f, err := diskfile.Lock(t.Context(), file, true)
+	f, err := diskmark.Lock(t.Context(), file, true)
 	assert.Equal(t, nil, err)
 	defer f.Close()
-	assert.Equal(t, nil, f.Store(diskfile.Mark{Host: host, Hosts: host, Least: least}))
+	assert.Equal(t, nil, f.Store(diskmark.Mark{Host: host, Hosts: host, Least: least}))
 }
 
 // Sync returns when the file has the write, and the first one makes the cluster name its disks.
@@ -41,7 +42,7 @@ func TestSyncWaitsForDisk(t *testing.T) {
 		_, stored := filesOf(t, file, journal.Latest)
 		assert.T(t, stored >= rev, stored, rev)
 	}
-	disks, _, err := cl.Get(t.Context(), diskfile.Path, client.Now)
+	disks, _, err := cl.Get(t.Context(), ctl.DisksPath, client.Now)
 	assert.Equal(t, []any{host + "\n", nil}, []any{string(disks), err})
 }
 
@@ -73,7 +74,7 @@ func TestJournalWaitsWhileItIsRead(t *testing.T) {
 	cl := c.client()
 	rev := c.set(1, "/x", "y")
 	assert.Equal(t, nil, cl.Sync(t.Context(), rev))
-	held, err := diskfile.Lock(t.Context(), file, false)
+	held, err := diskmark.Lock(t.Context(), file, false)
 	assert.Equal(t, nil, err)
 	before, last := filesOf(t, file, journal.Latest)
 	rev = c.set(1, "/x", "z")

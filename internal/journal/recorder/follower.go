@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/diskfile"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/store"
 )
@@ -78,7 +78,7 @@ type follower struct {
 	successor  *newPart  // takes the place of part as soon as it can; or nil
 	resumedAt  int64     // the rev of a part that goes on, until the log says so
 	cleaned    time.Time
-	marked     *diskfile.File // the mark of the disk, unlocked between two looks; nil if there is none
+	marked     *diskmark.File // the mark of the disk, unlocked between two looks; nil if there is none
 	positioned time.Time
 
 	mu      sync.Mutex // guards what follows

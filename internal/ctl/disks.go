@@ -1,0 +1,65 @@
+package ctl
+
+import (
+	"slices"
+	"strings"
+)
+
+// DisksPath is the path of the file that names the hosts whose disks count. It exists once somebody has waited for disks.
+const DisksPath = "/ctl/disks"
+
+// DiskLists are the hosts whose disks count, by their addresses. While Next replaces Current, a write needs a majority of both. A first list has
+// no Current: until all of its disks have stored it, no write counts as stored.
+type DiskLists struct{ Current, Next []string }
+
+// ParseDisks reads the content of the file: one list on each line, with a space between two addresses.
+func ParseDisks(body string) DiskLists {
+	current, rest, _ := strings.Cut(body, "\n")
+	next, _, _ := strings.Cut(rest, "\n")
+	return DiskLists{strings.Fields(current), strings.Fields(next)}
+}
+
+// String returns the content of the file.
+func (l DiskLists) String() string {
+	text := JoinHosts(l.Current) + "\n"
+	if len(l.Next) > 0 {
+		text += JoinHosts(l.Next) + "\n"
+	}
+	return text
+}
+
+// JoinHosts returns a list as one text, in which the order of the addresses does not matter.
+func JoinHosts(addrs []string) string {
+	addrs = slices.Clone(addrs)
+	slices.Sort(addrs)
+	return strings.Join(slices.Compact(addrs), " ")
+}
+
+// All returns the hosts of both lists, sorted.
+func (l DiskLists) All() []string { return strings.Fields(JoinHosts(slices.Concat(l.Current, l.Next))) }
+
+// HasMajority reports whether a majority of each list is among some hosts.
+func (l DiskLists) HasMajority(has func(host string) bool) bool {
+	return l.Exists() && isMajority(l.Current, has) && isMajority(l.Next, has)
+}
+
+// Exists reports whether there is a list.
+func (l DiskLists) Exists() bool { return len(l.Current)+len(l.Next) > 0 }
+
+func isMajority(hosts []string, has func(host string) bool) bool {
+	n := 0
+	for _, host := range hosts {
+		if has(host) {
+			n++
+		}
+	}
+	return len(hosts) == 0 || n > len(hosts)/2
+}
+
+// IsStored reports whether Next may become Current, when some hosts have stored the file.
+func (l DiskLists) IsStored(has func(host string) bool) bool {
+	if len(l.Current) == 0 {
+		return len(l.Next) > 0 && !slices.ContainsFunc(l.Next, func(host string) bool { return !has(host) })
+	}
+	return l.HasMajority(has)
+}
