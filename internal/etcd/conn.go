@@ -34,7 +34,7 @@ type clientConn struct {
 }
 
 func newClientConn(conn net.Conn, count *atomic.Int64) *clientConn {
-	return &clientConn{Conn: &pingJoiner{Conn: conn}, reader: bufio.NewReader(conn), count: count,
+	return &clientConn{Conn: conn, reader: bufio.NewReader(conn), count: count,
 		receiving: semaphore.NewWeighted(MaxReceiving), watches: semaphore.NewWeighted(MaxWatches), renewals: semaphore.NewWeighted(maxRenewals)}
 }
 
