@@ -235,10 +235,7 @@ func (c *Core) apply(d consensus.Decision) {
 		}
 		c.mutations = append(c.mutations, c.applicable(m, d.Instance))
 	}
-	before := c.store.Snapshot().Rev()
-	events := c.store.ApplyAll(c.mutations)
-	c.noteBatch(d.Batch.Proposer, before+1, events)
-	for i, event := range events {
+	for i, event := range c.store.ApplyAll(c.mutations) {
 		c.members.Applied(event)
 		c.sessions.Changed(event)
 		c.pulseTogether(event.Path)

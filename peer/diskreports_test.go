@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -43,17 +44,22 @@ func (r *rig) receivers(id string, stored int64) string {
 	return strings.Join(to, " ")
 }
 
-func TestReportGoesToTheProposersOfItsRevs(t *testing.T) {
+func TestEveryWaitingMemberGetsEveryReport(t *testing.T) {
 	r := allWaiting(t)
-	var revs []int64
-	for _, id := range []string{"A", "C", "B", "A", "B"} {
-		assert.Equal(t, nil, r.set(id, "/x", "1"))
-		revs = append(revs, r.rev(id))
-	}
+	assert.Equal(t, nil, r.set("A", "/x", "1"))
 	r.run(4 * rigTurn)
-	assert.Equal(t, "A", r.receivers("C", revs[0]))
-	assert.Equal(t, "A B", r.receivers("C", revs[3]))
-	assert.Equal(t, "B", r.receivers("C", revs[4]))
+	assert.Equal(t, "A B", r.receivers("C", r.rev("A")))
+}
+
+// Members of release 1.2.0 hold back the reports above the rev that a waiting member names.
+func TestWaitingMemberAsksForAllRevs(t *testing.T) {
+	c := allWaiting(t).cores["A"]
+	c.askForReports()
+	notes := c.Ready().Notes
+	assert.Equal(t, 2, len(notes))
+	for _, n := range notes {
+		assert.Equal(t, int64(math.MaxInt64), n.SyncRev)
+	}
 }
 
 func TestAllWhoWaitLearnThatADiskIsNotSure(t *testing.T) {
@@ -71,23 +77,6 @@ func TestSyncOfAnotherMembersWriteIsNotDelayed(t *testing.T) {
 	r.storing(threeHosts, "A", "C")()
 	r.run(2 * rigTurn)
 	synced := r.sync("B", r.rev("A"))
-	assert.Equal(t, errPending, *synced)
-	r.run(3 * rigTurn)
-	assert.Equal(t, nil, *synced)
-}
-
-// Journals do not store pulses, so no report follows that could stand for the one that B has not got.
-func TestSyncAfterOwnPulseIsNotDelayed(t *testing.T) {
-	r := allWaiting(t)
-	assert.Equal(t, nil, r.set("A", "/x", "1"))
-	rev := r.rev("A")
-	r.run(2 * rigTurn)
-	r.storing(threeHosts, "A", "C")()
-	r.cores["B"].sendPulse()
-	r.until("the pulse is applied", time.Second, func() bool { return r.rev("B") > rev })
-	synced := r.sync("B", rev)
-	assert.Equal(t, errPending, *synced)
-	r.run(3 * rigTurn)
 	assert.Equal(t, nil, *synced)
 }
 
@@ -104,7 +93,7 @@ func TestSlowerJournalOfANodeIsReported(t *testing.T) {
 	rev := r.rev("A")
 	synced := r.sync("A", rev)
 	r.run(2 * rigTurn)
-	assert.Equal(t, "A", r.receivers("C", rev))
+	assert.Equal(t, "A B", r.receivers("C", rev))
 	assert.Equal(t, nil, r.set("A", "/x", "2"))
 	r.run(2 * rigTurn)
 	report(rev)

@@ -37,14 +37,13 @@ const (
 type disks struct {
 	waits    []diskWait // by rev
 	wantedAt time.Duration
-	wanted   bool                    // somebody waits, here or at another member, or did until syncMemory ago
-	awaits   []diskAwait             // journals that want to know that
-	others   map[string]*otherWaiter // the other members that wait, by id
-	tellAt   time.Duration           // when to tell the others again that somebody waits here
-	knownRev int64                   // the others will report this rev without being asked: see diskreports.go
-	lookAt   time.Duration           // when to look at the list again
-	changeAt time.Duration           // when this node may change the list; 0 if there is nothing to change
-	lists    ctl.DiskLists           // in /ctl/disks, as of listsRev
+	wanted   bool                     // somebody waits, here or at another member, or did until syncMemory ago
+	awaits   []diskAwait              // journals that want to know that
+	others   map[string]time.Duration // the other members that wait, and when they last said so
+	tellAt   time.Duration            // when to tell the others again that somebody waits here
+	lookAt   time.Duration            // when to look at the list again
+	changeAt time.Duration            // when this node may change the list; 0 if there is nothing to change
+	lists    ctl.DiskLists            // in /ctl/disks, as of listsRev
 	listsRev int64
 }
 
@@ -85,9 +84,6 @@ func (c *Core) Sync(rev int64, done func(error)) {
 	}
 	at, _ := slices.BinarySearchFunc(d.waits, rev+1, func(w diskWait, rev int64) int { return cmp.Compare(w.rev, rev) })
 	d.waits = slices.Insert(d.waits, at, diskWait{rev, c.raw + SyncTimeout, done})
-	if rev > d.knownRev {
-		d.tellAt = 0
-	}
 	c.wantDisks()
 }
 
@@ -198,7 +194,7 @@ func (c *Core) tickDisks() {
 		}
 		return
 	}
-	maps.DeleteFunc(d.others, func(_ string, w *otherWaiter) bool { return c.raw-w.askedAt > syncMemory })
+	maps.DeleteFunc(d.others, func(_ string, at time.Duration) bool { return c.raw-at > syncMemory })
 	c.keepDiskLists()
 	c.endOverdueSyncs()
 }

@@ -255,14 +255,10 @@ func (c *Core) forgetJournals() {
 	})
 }
 
-// NoteJournal takes the report of a journal that follows this node. The members that wait for it get it at once.
+// NoteJournal takes the report of a journal that follows this node. The members that wait for disks get it at once.
 func (c *Core) NoteJournal(r codec.JournalReport) {
 	if m := c.journals.marks[r.Name]; r.Former != "" && (m == nil || m.former != r.Former) {
 		c.log.Warn("a journal has data of another cluster, which this one lacks: if it is missing, run 'doozer restore' with that file", "journal", r.Name, "file", r.Former)
-	}
-	var before int64
-	if m := c.journals.marks[r.Name]; m != nil && m.member == c.config.ID && m.cluster == r.Cluster {
-		before = m.onDisk
 	}
 	c.journals.note(r, c.config.ID, c.store.Snapshot().Rev(), c.raw)
 	if r.Ended && c.engine != nil { // this node may end next
@@ -271,7 +267,7 @@ func (c *Core) NoteJournal(r codec.JournalReport) {
 	if r.Host == "" || !c.disks.wanted {
 		return
 	}
-	c.tellWaiting(c.journals.marks[r.Name].report(r.Name, c.raw), before)
+	c.tellWaiting(c.journals.marks[r.Name].report(r.Name, c.raw))
 	c.noteDisks()
 }
 
@@ -279,7 +275,7 @@ func (c *Core) NoteJournal(r codec.JournalReport) {
 func (c *Core) takeJournals(n *codec.Note) {
 	c.journals.take(n.Journals, c.config.ID, c.raw)
 	if n.Sync {
-		c.otherWaits(n.From, n.SyncRev)
+		c.otherWaits(n.From)
 	}
 	c.noteDisks()
 }
