@@ -74,6 +74,7 @@ func (l *links) Want(peers []peerlink.Peer) {
 	for _, addr := range slices.Sorted(maps.Keys(wanted)) {
 		ids := wanted[addr]
 		slices.Sort(ids)
+		l.n.w.digest.add(l.n.w.now, "%s wants %v at %s", l.n.id, ids, addr)
 		r := l.routes[addr]
 		switch {
 		case r == nil:

@@ -104,9 +104,9 @@ func (w *world) config(id, addr string, attach []string) peer.Config {
 	}
 }
 
-// logger returns a logger that writes into the trace.
+// logger returns a logger that writes into the trace, or into the digest.
 func (w *world) logger(id string) *slog.Logger {
-	if w.out == nil {
+	if w.out == nil && w.digest == nil {
 		return slog.New(slog.DiscardHandler)
 	}
 	strip := func(_ []string, a slog.Attr) slog.Attr {
@@ -124,6 +124,10 @@ type traceWriter struct {
 }
 
 func (t traceWriter) Write(line []byte) (int, error) {
+	if d := t.w.digest; d != nil {
+		fmt.Fprintf(d.log, "%v %s %s", t.w.now, t.id, line)
+		return len(line), nil
+	}
 	t.w.trace("%s says %s", t.id, line[:len(line)-1])
 	return len(line), nil
 }
@@ -340,6 +344,7 @@ func (n *node) answer(tag uint64, a answer) {
 		return
 	}
 	delete(n.waiting, tag)
+	n.w.digest.add(n.w.now, "%s answers %d: rev %d, %v, %v", n.id, tag, a.event.Rev, a.event.Err, a.err)
 	done(a)
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"hash/crc64"
 	"iter"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/store"
 )
 
@@ -214,8 +216,18 @@ func TestDrills(t *testing.T) {
 
 func TestSameSeedSameRun(t *testing.T) {
 	for seed := uint64(1); seed < 6; seed++ {
-		assert.Equal(t, fmt.Sprint(Run(seed, nil)), fmt.Sprint(Run(seed, nil)))
+		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
+}
+
+// The hash notices what no counter of a run shows: here, that one message has another ballot.
+func TestHashCoversMessages(t *testing.T) {
+	sum := func(ballot uint64) uint64 {
+		d := &digest{events: crc64.New(digestTable)}
+		d.addFrame(0, &frame{route: &route{n: &node{}}, to: &node{}, message: consensus.Message{Ballot: ballot}})
+		return d.events.Sum64()
+	}
+	assert.NotEqual(t, sum(1), sum(2))
 }
 
 func BenchmarkSeeds(b *testing.B) {

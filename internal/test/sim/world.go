@@ -22,6 +22,7 @@ type world struct {
 	check   *checker
 	out     io.Writer      // for the trace, or nil
 	traced  map[string]int // how often something was traced, by its format
+	digest  *digest        // or nil
 	failure error
 
 	// Each topic has a source of random numbers: see newWorld.
@@ -343,6 +344,7 @@ func (w *world) healthy() []*node {
 
 func (w *world) trace(format string, args ...any) {
 	w.traced[format]++
+	w.digest.add(w.now, format, args...)
 	if w.out != nil {
 		fmt.Fprintf(w.out, "%10.4f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...))
 	}

@@ -2,6 +2,7 @@
 //
 //	simulate -seeds 500 [-first 1] [-only "lan surge"]   run that many, print the failures and one closing line
 //	simulate -seed 42                                    run one, with a trace
+//	simulate -seeds 500 -hash                            print the hashes of each run, to compare two versions of the code
 package main
 
 import (
@@ -25,6 +26,7 @@ func main() {
 	workers := flag.Int("workers", runtime.NumCPU(), "how many to run at a time")
 	only := flag.String("only", "", "run only those of them whose kind contains this: a latency, a drill, or both")
 	all := flag.Bool("v", false, "print a line for each seed")
+	hash := flag.Bool("hash", false, "print for each seed a hash of all messages and outcomes, and a hash of the logs")
 	until := flag.Bool("until", false, "stop at the first failure")
 	flag.Parse()
 	debug.SetGCPercent(gcPercent)
@@ -36,7 +38,7 @@ func main() {
 		*first = uint64(begun.UnixNano()/1000) % freshSeeds
 	}
 	fmt.Fprintf(os.Stderr, "seeds %d to %d\n", *first, *first+*seeds-1)
-	r := runner{next: *first, end: *first + *seeds, only: *only, until: *until, all: *all}
+	r := runner{next: *first, end: *first + *seeds, only: *only, until: *until, all: *all, hash: *hash}
 	r.run(*workers)
 	fmt.Printf("%d seeds, %d failures\n", r.ran, r.failures)
 	fmt.Fprintf(os.Stderr, "seeds %d to %d took %v\n", *first, r.next-1, time.Since(begun).Round(time.Millisecond))
@@ -59,6 +61,7 @@ type runner struct {
 	only          string // of this kind
 	until         bool   // the first failure
 	all           bool   // are reported
+	hash          bool   // of each run is printed
 	ran, failures int
 }
 
@@ -67,11 +70,20 @@ func (r *runner) run(workers int) {
 	for range max(1, workers) {
 		working.Go(func() {
 			for seed, ok := r.take(); ok; seed, ok = r.take() {
-				r.took(sim.Run(seed, nil))
+				r.took(r.simulate(seed))
 			}
 		})
 	}
 	working.Wait()
+}
+
+func (r *runner) simulate(seed uint64) sim.Result {
+	if !r.hash {
+		return sim.Run(seed, nil)
+	}
+	result, events, log := sim.Hash(seed)
+	fmt.Printf("seed %d events %016x log %016x %s\n", seed, events, log, result.Kind)
+	return result
 }
 
 // take returns the next seed to run, if there is one.
