@@ -27,7 +27,7 @@ run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 12
 # Packages that start goroutines are tested with the race detector, all others without. Tests of whole programs take several
 # times as long with the detector, so only some tests of doozerd run with it; make race runs all.
 # lint has the checks of go vet, which go test would repeat for each package (-vet=off).
-CONCURRENT = ./client ./cmd/doozerd/discovery ./internal/certs ./internal/logbuf ./internal/journal/recorder ./peer/link ./server ./web
+CONCURRENT = ./client ./internal/daemon/discovery ./internal/daemon/certs ./internal/logbuf ./internal/journal/recorder ./peer/link ./server ./web
 
 # Most tests of package peer use no goroutines. The others are in these files.
 NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')

@@ -57,7 +57,7 @@ func (c *testClient) runDumpLine(line string) {
 	}
 }
 
-// The limits in the manual are those of the code. Package cmd/doozerd tests the rest of that page.
+// The limits in the manual are those of the code. Package daemon tests the rest of that page.
 func TestManualLimits(t *testing.T) {
 	manual.Says(t, "reference.md",
 		"| connections | "+manual.Number(DefaultMaxConns)+" |",

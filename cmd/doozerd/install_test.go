@@ -46,7 +46,7 @@ func TestServiceWaitsForDisks(t *testing.T) {
 	line := regexp.MustCompile(`(?m)^#DOOZERD_DISK="(.*)"$`).FindStringSubmatch(string(text))
 	assert.T(t, line != nil)
 	o := optionsOf(t, append(strings.Fields(line[1]), "-l", "A:8046", "-a", "A:8046")...)
-	assert.Equal(t, []any{nil, true}, []any{o.validate(), o.durable})
+	assert.Equal(t, []any{nil, true}, []any{o.Validate(), o.Durable})
 	unit, err := os.ReadFile("../../internal/packages/root/usr/lib/systemd/system/doozerd.service")
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.Contains(string(unit), " $DOOZERD_OPTIONS $DOOZERD_DISK\n"))
@@ -67,8 +67,8 @@ func TestInstallationExamples(t *testing.T) {
 		assert.T(t, found != nil, v.file)
 		options := strings.NewReplacer("$(POD)", "doozer-2", "#disk - ", "", " - ", " ", "\\\n", " ").Replace(found[1])
 		o := optionsOf(t, strings.Fields(options)...)
-		assert.Equal(t, nil, o.validate())
-		assert.Equal(t, 3, len(o.attach), v.file)
-		assert.T(t, slices.Contains(o.attach, o.name), v.file)
+		assert.Equal(t, nil, o.Validate())
+		assert.Equal(t, 3, len(o.Attach), v.file)
+		assert.T(t, slices.Contains(o.Attach, o.Name), v.file)
 	}
 }

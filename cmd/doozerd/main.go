@@ -1,9 +1,7 @@
 // Doozerd is one node of a doozer cluster, which keeps a small, consistent tree of files. See
 // doc/doozerd.1, or doozerd -h.
 //
-// This package checks the options and connects the packages that do the work: discovery, peer,
-// server and web. Anything that can go wrong on this machine is checked before the process
-// contacts another one, and is reported in one line that says what to do.
+// This package has the flags, the usage, the signals and the settings of the runtime. Package daemon does the rest.
 package main
 
 import (
@@ -17,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozerd/internal/daemon"
 	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/version"
 )
@@ -45,14 +44,14 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 		_, err := fmt.Fprintln(stdout, "doozerd", version.Version)
 		return err
 	}
-	if err := o.validate(); err != nil {
+	if err := o.Validate(); err != nil {
 		return err
 	}
 	setGCPercent()
 	go limitProcessors()
-	surviveTerminal()
+	o.Reload = surviveTerminal()
 	reapOrphans()
-	return serve(untilSignal(), o, newLog(o, stderr), stderr)
+	return daemon.Run(untilSignal(), &o.Config, newLog(o, stderr), stderr)
 }
 
 // newLog returns the log of the process. The default logger and package log write to it, too.
@@ -71,9 +70,13 @@ func newLog(o *options, stderr *logbuf.Writer) *slog.Logger {
 //   - SIGPIPE: the reader of the log has ended. The write returns an error instead.
 //   - SIGTTOU: the terminal does not let background processes write (stty tostop). If the
 //     signal is ignored, the write succeeds.
-func surviveTerminal() {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+//
+// It returns the channel that receives SIGHUP.
+func surviveTerminal() <-chan os.Signal {
+	hangUps := make(chan os.Signal, 1)
+	signal.Notify(hangUps, syscall.SIGHUP)
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGTTOU)
+	return hangUps
 }
 
 // reapOrphans makes the system forget children as soon as they end. Doozerd starts no processes, but as process 1 of a

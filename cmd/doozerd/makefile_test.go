@@ -17,8 +17,8 @@ func TestMakeRunListensLocally(t *testing.T) {
 	run := regexp.MustCompile(`(?m)^run:.*\n\tbin/doozerd (.*)$`).FindSubmatch(makefile)
 	assert.Equal(t, 2, len(run))
 	o := optionsOf(t, strings.Fields(string(run[1]))...)
-	web, _ := o.webAddr()
-	for _, addr := range []string{o.name, web} {
+	web, _ := o.WebAddr()
+	for _, addr := range []string{o.Name, web} {
 		bound, err := netip.ParseAddrPort(addr)
 		assert.Equal(t, nil, err)
 		assert.T(t, bound.Addr().IsLoopback(), addr)

@@ -68,8 +68,12 @@ type (
 type manager struct{ conn *net.UnixConn }
 
 func setup(e *testscript.Env) error {
+	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
 	e.Values[managerKey{}] = new(manager)
-	e.Setenv("hostname", hostname())
+	e.Setenv("hostname", host)
 	e.Values[nodesKey{}] = make(map[string]*e2e.Node)
 	return nil
 }
@@ -104,7 +108,7 @@ func serveCommand(ts *testscript.TestScript, args []string) {
 	bin, err := exec.LookPath("doozerd")
 	ts.Check(err)
 	o := e2e.Options{Flags: append([]string{"-w=", "-pulse=1"}, args[1:]...), Dir: ts.Getenv("WORK")}
-	for _, name := range []string{"DOOZER_BOOT_URI", "DOOZER_RWSECRET", "DOOZER_ROSECRET", notifyVariable} {
+	for _, name := range []string{"DOOZER_BOOT_URI", "DOOZER_RWSECRET", "DOOZER_ROSECRET", "NOTIFY_SOCKET"} {
 		o.Env = append(o.Env, name+"="+ts.Getenv(name))
 	}
 	n, err := e2e.Binaries{Doozerd: bin}.Start(o)
@@ -128,7 +132,7 @@ func manageCommand(ts *testscript.TestScript, _ []string) {
 	ts.Defer(func() { conn.Close() })
 	ts.Check(conn.SetReadDeadline(time.Now().Add(e2e.Patience)))
 	ts.Value(managerKey{}).(*manager).conn = conn
-	ts.Setenv(notifyVariable, socket)
+	ts.Setenv("NOTIFY_SOCKET", socket)
 }
 
 func notifiedCommand(ts *testscript.TestScript, _ []string) {

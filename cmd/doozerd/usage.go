@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/ha/doozerd/internal/daemon"
 )
 
 // usageColumn is the column at which the description of a flag begins.
@@ -14,7 +16,7 @@ const usageColumn = 22
 func printUsage(w io.Writer) {
 	fmt.Fprint(w, "Usage: doozerd [OPTIONS]\n\n"+
 		"Runs one node of a doozer cluster, which keeps a small, consistent tree of files.\n\nOptions:\n")
-	new(options).flags().VisitAll(func(f *flag.Flag) { flagUsage(w, f) })
+	defaultOptions().flags().VisitAll(func(f *flag.Flag) { flagUsage(w, f) })
 	fmt.Fprint(w, usageEnd)
 }
 
@@ -36,7 +38,7 @@ func isBoolFlag(f *flag.Flag) bool {
 }
 
 const usageEnd = `
--w defaults to the host of -l and port ` + defaultWebPort + ` (with -listen, to the host of that). If this
+-w defaults to the host of -l and port ` + daemon.DefaultWebPort + ` (with -listen, to the host of that). If this
 default port is in use, there is no WebView. An address that is given with -w must be free.
 
 Environment:
@@ -46,7 +48,7 @@ Environment:
                         the WebView
   DOOZER_PEERSECRET     members prove this secret to each other (default:
                         DOOZER_RWSECRET)
-While you change a secret, set its variable to NEW` + orOther + `OLD: both are accepted.
+While you change a secret, set its variable to NEW` + daemon.OrOther + `OLD: both are accepted.
 
 Examples:
   doozerd -l 127.0.0.1:8046 -w 127.0.0.1:8000
@@ -57,12 +59,12 @@ Jobs of an operator, on one host after the other. Before the next one, doozer st
                        host. -durable saves the last second, too
   Replace a host       start doozerd on the new one, and change the list of -a on all hosts
   Upgrade              restart doozerd with the new program
-  Add a secret         restart with DOOZER_RWSECRET=NEW` + orNone + `. When all clients have it,
+  Add a secret         restart with DOOZER_RWSECRET=NEW` + daemon.OrNone + `. When all clients have it,
                        as in DOOZER_URI='HOST:PORT&sk=NEW': NEW
   Introduce TLS        make certificates as in run.md, and restart with -tlscert, -tlskey, -tlsca and
                        -tlsplain. When all clients use TLS: without -tlsplain
-  Collect metrics      let Prometheus read http://HOST:` + defaultWebPort + `/metrics. With TLS and DOOZER_ROSECRET:
-                         {job_name: doozerd, static_configs: [{targets: ['HOST:` + defaultWebPort + `']}], scheme: https,
+  Collect metrics      let Prometheus read http://HOST:` + daemon.DefaultWebPort + `/metrics. With TLS and DOOZER_ROSECRET:
+                         {job_name: doozerd, static_configs: [{targets: ['HOST:` + daemon.DefaultWebPort + `']}], scheme: https,
                          tls_config: {ca_file: ca.pem}, basic_auth: {username: any, password: SECRET}}
 
 The manual is in /usr/share/doc/doozerd, or in doc/ of https://github.com/ha/doozerd.

@@ -54,8 +54,7 @@ func (c checked[T]) Set(text string) error {
 }
 
 // secondsVar defines a flag in seconds, with fractions.
-func secondsVar(f *flag.FlagSet, d *time.Duration, name string, def time.Duration, help string) {
-	*d = def
+func secondsVar(f *flag.FlagSet, d *time.Duration, name string, help string) {
 	parse := func(text string) (time.Duration, error) {
 		n, err := strconv.ParseFloat(text, 64)
 		d := time.Duration(n * float64(time.Second))
@@ -69,8 +68,7 @@ func secondsVar(f *flag.FlagSet, d *time.Duration, name string, def time.Duratio
 }
 
 // countVar defines a flag that takes a number from 1 to most.
-func countVar(f *flag.FlagSet, n *int, name string, def, most int, help string) {
-	*n = def
+func countVar(f *flag.FlagSet, n *int, name string, most int, help string) {
 	parse := func(text string) (int, error) {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > most {

@@ -1,13 +1,9 @@
-package main
+package daemon
 
 import (
 	"bytes"
-	"flag"
+	"log/slog"
 	"math"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -25,7 +21,7 @@ import (
 )
 
 // The limits in doc/reference.md are the constants of the code. The tests of package server compare its
-// unexported constants, and TestManualDefaults compares the limits that have an option.
+// unexported constants, and TestManualDefaults in cmd/doozerd compares the limits that have an option.
 func TestManualLimits(t *testing.T) {
 	manual.Says(t, "reference.md",
 		"| value | "+manual.MiB(wire.DefaultMaxValue)+" ("+manual.Number(wire.DefaultMaxValue)+" bytes) | `-max-value`, up to "+manual.Number(server.MaxMaxValue)+" |",
@@ -73,45 +69,6 @@ func TestManualCertificates(t *testing.T) {
 		"The node has made no progress for "+manual.Time(stuckAfter))
 }
 
-// withDefault matches what the manual says an option is by default: in reference.md, and anywhere as `-timeout` (60 seconds).
-var (
-	limitRow    = regexp.MustCompile("(?m)^\\| .* \\| (.*) \\| `-([a-z-]+)`[^|]* \\| .*\\|$")
-	withDefault = regexp.MustCompile("`-([a-z-]+)` \\(([0-9.,]+)( [a-z]+)?\\)")
-)
-
-// All pages of the manual state the defaults of the options, and reference.md has each of them.
-func TestManualDefaults(t *testing.T) {
-	defaults := map[string]string{}
-	new(options).flags().VisitAll(func(f *flag.Flag) {
-		if n, err := strconv.Atoi(f.DefValue); err == nil {
-			defaults[f.Name] = manual.Number(n)
-		} else if _, err := strconv.ParseFloat(f.DefValue, 64); err == nil {
-			defaults[f.Name] = f.DefValue
-		}
-	})
-	listed := map[string]bool{}
-	pages, err := filepath.Glob("../../doc/*.md")
-	assert.Equal(t, nil, err)
-	for _, file := range pages {
-		text, err := os.ReadFile(file)
-		assert.Equal(t, nil, err)
-		for _, m := range withDefault.FindAllStringSubmatch(string(text), -1) {
-			assert.Equal(t, defaults[m[1]], m[2], file, m[0])
-		}
-		if filepath.Base(file) != "reference.md" {
-			continue
-		}
-		for _, m := range limitRow.FindAllStringSubmatch(string(text), -1) {
-			listed[m[2]] = true
-			number := regexp.MustCompile(`(^|[ (])` + regexp.QuoteMeta(defaults[m[2]]) + `($|[ )])`)
-			assert.T(t, number.MatchString(m[1]), m[0], defaults[m[2]])
-		}
-	}
-	for name := range defaults {
-		assert.T(t, listed[name], "not in doc/reference.md: -"+name)
-	}
-}
-
 func TestConnectionLimits(t *testing.T) {
 	for _, c := range []struct {
 		files int
@@ -128,18 +85,11 @@ func TestConnectionLimits(t *testing.T) {
 
 func TestWarningAboutOpenFiles(t *testing.T) {
 	var b bytes.Buffer
-	log := optionsOf(t).logger(&b)
+	log := slog.New(slog.NewTextHandler(&b, nil))
 	connLimits{clients: 20}.warnOfFewFiles(log, 20)
 	assert.Equal(t, "", b.String())
 	connLimits{clients: 20}.warnOfFewFiles(log, 21)
 	if !strings.Contains(b.String(), "ulimit -n") {
 		t.Fatalf("no warning: %s", b.String())
-	}
-}
-
-// A small heap may grow by more than half, and a large one by no more than that.
-func TestGCPercent(t *testing.T) {
-	for live, want := range map[uint64]int{0: 400, 3 << 20: 400, 10 << 20: 200, 16 << 20: 100, 24 << 20: 50, 1 << 40: 50} {
-		assert.Equal(t, want, gcPercentFor(live), live)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 )
 
 // keepsJournal reports whether this process keeps the journal itself, unless doozer journal does.
-func (o *options) keepsJournal() bool { return o.journal != "" || o.durable }
+func (o *Config) keepsJournal() bool { return o.Journal != "" || o.Durable }
 
 // keepJournal keeps the journal of this host until stop is called. The node never waits for that.
 func (d *daemon) keepJournal(node *peer.Node) (stop func()) {
@@ -40,14 +40,14 @@ func (d *daemon) keepJournal(node *peer.Node) (stop func()) {
 		select {
 		case <-done:
 		case <-time.After(journalPatience):
-			d.log.Warn("the disk of the journal does not answer, so the journal may lack the last changes", "file", d.recover)
+			d.log.Warn("the disk of the journal does not answer, so the journal may lack the last changes", "file", d.Recover)
 		}
 	}
 }
 
 // recordUntil records until ctx ends, and tries again after each error.
 func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
-	file, err := filepath.Abs(d.recover)
+	file, err := filepath.Abs(d.Recover)
 	if err != nil {
 		d.log.Error("there is no journal", "cause", err)
 		return
@@ -87,7 +87,7 @@ var errAlone = errors.New("this is the only host")
 // dialOthers connects to another host of the list, which may have the history that a restarted node lacks.
 func (d *daemon) dialOthers(ctx context.Context) (*client.Client, error) {
 	c := client.Config{
-		Addrs:       slices.DeleteFunc(slices.Clone(d.attach), func(addr string) bool { return addr == d.addr }),
+		Addrs:       slices.DeleteFunc(slices.Clone(d.Attach), func(addr string) bool { return addr == d.addr }),
 		TLS:         d.tls.members(),
 		DialTimeout: time.Second,
 		RetryFor:    time.Second,
@@ -95,8 +95,8 @@ func (d *daemon) dialOthers(ctx context.Context) (*client.Client, error) {
 	if len(c.Addrs) == 0 {
 		return nil, errAlone
 	}
-	if d.rwSecret != "" {
-		c.Secret = &d.rwSecret
+	if d.RWSecret != "" {
+		c.Secret = &d.RWSecret
 	}
 	return client.DialConfig(ctx, c)
 }

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -126,7 +126,7 @@ const (
 // requireCertificate returns h, which with -tlsclients serves only requests with a valid certificate. Health checks need
 // none.
 func (d *daemon) requireCertificate(h http.Handler) http.Handler {
-	if !d.tlsClients {
+	if !d.TLSClients {
 		return h
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"cmp"
@@ -35,16 +35,16 @@ func listen(flag, addr string, patience time.Duration) (net.Listener, error) {
 
 // listenClients listens on the client port, with TLS if k is not nil. It also returns the address
 // by which others reach the port: -l, where port 0 is replaced by the one that was chosen.
-func (o *options) listenClients(k *tls.Config) (net.Listener, string, error) {
+func (o *Config) listenClients(k *tls.Config) (net.Listener, string, error) {
 	flag := "-listen"
-	if o.listen == "" {
+	if o.Listen == "" {
 		flag = "-l"
 	}
 	l, err := listen(flag, o.listenAddr(), portPatience)
 	if err != nil {
 		return nil, "", err
 	}
-	host, port, _ := net.SplitHostPort(o.name) // validated
+	host, port, _ := net.SplitHostPort(o.Name) // validated
 	if strings.Trim(port, "0") == "" {
 		port = boundPort(l)
 	}
@@ -56,15 +56,15 @@ func (o *options) listenClients(k *tls.Config) (net.Listener, string, error) {
 }
 
 // listenTLS returns a listener that does the handshake of TLS. With -tlsplain, it also accepts connections without TLS.
-func (o *options) listenTLS(l net.Listener, k *tls.Config) net.Listener {
-	if o.tlsPlain {
+func (o *Config) listenTLS(l net.Listener, k *tls.Config) net.Listener {
+	if o.TLSPlain {
 		return socket.EitherListener(l, k)
 	}
 	return tls.NewListener(l, k)
 }
 
 // listenAddr returns the address on which this machine listens for clients.
-func (o *options) listenAddr() string { return cmp.Or(o.listen, o.name) }
+func (o *Config) listenAddr() string { return cmp.Or(o.Listen, o.Name) }
 
 // warnOfLoopback warns if l accepts connections from this machine only, although addr names a host. On Debian, the
 // machine's own name resolves to 127.0.1.1. remedy is the flag to add.
@@ -89,8 +89,8 @@ func boundPort(l net.Listener) string {
 
 // listenWeb listens on the address of the WebView. It returns nil if there is no WebView, or if
 // the default address is in use.
-func (o *options) listenWeb() (net.Listener, error) {
-	addr, asked := o.webAddr()
+func (o *Config) listenWeb() (net.Listener, error) {
+	addr, asked := o.WebAddr()
 	if addr == "" {
 		return nil, nil
 	}
@@ -105,15 +105,15 @@ func (o *options) listenWeb() (net.Listener, error) {
 	return l, err
 }
 
-// webAddr returns the address of the WebView, empty if there is none, and whether -w gives it.
-func (o *options) webAddr() (addr string, asked bool) {
-	wanted, err := strconv.ParseBool(o.web)
-	if o.web != "" && err != nil {
-		return o.web, true
+// WebAddr returns the address of the WebView, empty if there is none, and whether -w gives it.
+func (o *Config) WebAddr() (addr string, asked bool) {
+	wanted, err := strconv.ParseBool(o.Web)
+	if o.Web != "" && err != nil {
+		return o.Web, true
 	}
-	if o.web != "" && !wanted {
+	if o.Web != "" && !wanted {
 		return "", false
 	}
 	host, _, _ := net.SplitHostPort(o.listenAddr()) // validated
-	return net.JoinHostPort(host, defaultWebPort), false
+	return net.JoinHostPort(host, DefaultWebPort), false
 }

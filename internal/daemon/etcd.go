@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"crypto/tls"
@@ -17,28 +17,28 @@ type etcdPort struct {
 	server   *etcd.Server
 }
 
-func (o *options) checkEtcd() error {
-	if o.etcd == "" {
+func (o *Config) checkEtcd() error {
+	if o.Etcd == "" {
 		return nil
 	}
-	_, _, err := splitAddr("-etcd", o.etcd, defaultEtcd)
+	_, _, err := splitAddr("-etcd", o.Etcd, defaultEtcd)
 	return err
 }
 
 // listenEtcd listens on the address of -etcd, with TLS if the client port has it. HTTP/1.1 comes first, because the port has JSON only
 // there: clients that use JSON may offer both, and those of gRPC offer only HTTP/2.
 func (d *daemon) listenEtcd() error {
-	if d.etcd == "" {
+	if d.Etcd == "" {
 		return nil
 	}
-	l, err := listen("-etcd", d.etcd, portPatience)
+	l, err := listen("-etcd", d.Etcd, portPatience)
 	if err != nil {
 		return err
 	}
-	warnOfLoopback(d.log, l, d.etcd, "-etcd")
+	warnOfLoopback(d.log, l, d.Etcd, "-etcd")
 	if d.tls.Keeper != nil {
 		auth := tls.VerifyClientCertIfGiven
-		if d.tlsClients {
+		if d.TLSClients {
 			auth = tls.RequireAndVerifyClientCert
 		}
 		l = d.listenTLS(l, d.tls.Server(auth, "http/1.1", "h2"))
@@ -55,10 +55,10 @@ func (d *daemon) serveEtcd(node *peer.Node) error {
 		return nil
 	}
 	scheme := "http://"
-	if d.tls.Keeper != nil && !d.tlsPlain {
+	if d.tls.Keeper != nil && !d.TLSPlain {
 		scheme = "https://"
 	}
-	host, _, _ := net.SplitHostPort(d.etcd) // validated
+	host, _, _ := net.SplitHostPort(d.Etcd) // validated
 	if isWildcard(host) {
 		host = d.host()
 	}
@@ -67,13 +67,13 @@ func (d *daemon) serveEtcd(node *peer.Node) error {
 		Logger:       d.log,
 		Addr:         d.addr,
 		URL:          scheme + net.JoinHostPort(host, boundPort(d.etcdPort.listener)),
-		RWSecret:     d.rwSecret,
-		ROSecret:     d.roSecret,
+		RWSecret:     d.RWSecret,
+		ROSecret:     d.ROSecret,
 		OldRWSecrets: d.oldRW,
 		OldROSecrets: d.oldRO,
 		Withheld:     node.Withheld,
 		WrongSecret:  d.wrongSecrets.add,
-		MaxValue:     d.maxValue,
+		MaxValue:     d.MaxValue,
 		MaxConns:     d.limits.etcd,
 	})
 	if err != nil {

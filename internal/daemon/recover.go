@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"errors"
@@ -10,36 +10,36 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/localfile"
-	"github.com/ha/doozerd/internal/recorder"
 	"github.com/ha/doozerd/peer"
 )
 
 // checkRecover makes sure that the hosts compare their journals before they create a cluster. Only those of a list do.
-func (o *options) checkRecover() error {
+func (o *Config) checkRecover() error {
 	option := "-recover"
-	if o.journal != "" {
+	if o.Journal != "" {
 		option = "-journal"
-		if o.recover != "" && o.recover != o.journal {
+		if o.Recover != "" && o.Recover != o.Journal {
 			return errors.New("-journal: leave out -recover: doozerd also goes on with the data in the FILE of -journal")
 		}
-		o.recover = o.journal
+		o.Recover = o.Journal
 	}
 	switch {
-	case o.durable && o.recover == "":
+	case o.Durable && o.Recover == "":
 		return errors.New("-durable: give -journal FILE, too, on each host: writes wait for these files")
-	case o.recover == "" || len(o.attach) == 0 && o.boot == "":
+	case o.Recover == "" || len(o.Attach) == 0 && o.Boot == "":
 		return nil
 	case !o.listsItself():
-		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: they create the cluster together, from the newest of their journals. Here: -a %s", option, o.name, strings.Join(append([]string{o.name}, o.attach...), " -a "))
+		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: they create the cluster together, from the newest of their journals. Here: -a %s", option, o.Name, strings.Join(append([]string{o.Name}, o.Attach...), " -a "))
 	}
 	return nil
 }
 
 // listsItself reports whether -l is among the addresses of -a.
-func (o *options) listsItself() bool {
-	for _, addr := range o.attach {
-		if addr == o.name {
+func (o *Config) listsItself() bool {
+	for _, addr := range o.Attach {
+		if addr == o.Name {
 			return true
 		}
 	}
@@ -48,16 +48,16 @@ func (o *options) listsItself() bool {
 
 // diskHosts returns the hosts whose disks count.
 func (d *daemon) diskHosts() []string {
-	if len(d.attach) == 0 {
+	if len(d.Attach) == 0 {
 		return []string{d.addr}
 	}
-	return d.attach
+	return d.Attach
 }
 
 // openJournal opens the file of -recover, or the newest old part of the journal if there are only old ones. That may be so where a
 // file cannot have two names.
 func (d *daemon) openJournal() (*os.File, error) {
-	file, err := localfile.ResolveExisting(d.recover)
+	file, err := localfile.ResolveExisting(d.Recover)
 	if err != nil {
 		return nil, fmt.Errorf("-recover: %w", err)
 	}
@@ -77,7 +77,7 @@ func (d *daemon) openJournal() (*os.File, error) {
 
 // isCurrent reports whether openJournal has opened the current part.
 func (d *daemon) isCurrent(name string) bool {
-	file, err := localfile.ResolveExisting(d.recover)
+	file, err := localfile.ResolveExisting(d.Recover)
 	return err == nil && file == name
 }
 
@@ -99,7 +99,7 @@ const (
 func (d *daemon) awaitQuiet() {
 	size, since := int64(-1), time.Now()
 	for begin := since; time.Since(since) < quietTime && time.Since(begin) < maxQuietTime; <-time.After(quietTime / 10) {
-		if info, err := os.Stat(d.recover); err == nil && info.Size() != size {
+		if info, err := os.Stat(d.Recover); err == nil && info.Size() != size {
 			size, since = info.Size(), time.Now()
 		}
 	}
@@ -127,7 +127,7 @@ func (d *daemon) readJournal() (*peer.Recovery, error) {
 
 // holdDisk makes the journal store nothing until this node has found its cluster. The result is nil if the disk does not count.
 func (d *daemon) holdDisk() (*diskmark.Held, error) {
-	file, err := localfile.ResolveExisting(d.recover)
+	file, err := localfile.ResolveExisting(d.Recover)
 	if err != nil { // readHeld says so
 		return nil, nil
 	}
@@ -138,7 +138,7 @@ func (d *daemon) holdDisk() (*diskmark.Held, error) {
 func (d *daemon) readHeld() (r *peer.Recovery, isWhole bool, err error) {
 	f, err := d.openJournal()
 	if errors.Is(err, errNoJournal) {
-		d.log.Warn("there is no journal to recover from: if this host had one, look for its disk before you start other hosts", "file", d.recover)
+		d.log.Warn("there is no journal to recover from: if this host had one, look for its disk before you start other hosts", "file", d.Recover)
 		return nil, false, nil
 	}
 	if err != nil {
@@ -150,21 +150,21 @@ func (d *daemon) readHeld() (r *peer.Recovery, isWhole bool, err error) {
 		}
 	}()
 	if info, err := f.Stat(); err == nil && info.Size() == 0 {
-		d.log.Warn("the journal to recover from is empty", "file", d.recover)
+		d.log.Warn("the journal to recover from is empty", "file", d.Recover)
 		return nil, false, nil
 	}
 	state, err := journal.ReadState(f, journal.Latest)
 	if err != nil {
-		return nil, false, fmt.Errorf("%s: %w", d.recover, err)
+		return nil, false, fmt.Errorf("%s: %w", d.Recover, err)
 	}
 	if state.Damage != nil {
-		d.log.Warn("the end of the journal cannot be read, as after a crash: the state before it counts", "file", d.recover, "rev", state.Rev, "cause", state.Damage)
+		d.log.Warn("the end of the journal cannot be read, as after a crash: the state before it counts", "file", d.Recover, "rev", state.Rev, "cause", state.Damage)
 	}
-	r, err = peer.NewRecovery(peer.Journal{Cluster: state.Header.Cluster, Rev: state.Rev, Time: state.Time.UnixMilli(), LogIndex: state.LogIndex}, d.cluster, time.Now(), state.Files())
+	r, err = peer.NewRecovery(peer.Journal{Cluster: state.Header.Cluster, Rev: state.Rev, Time: state.Time.UnixMilli(), LogIndex: state.LogIndex}, d.Cluster, time.Now(), state.Files())
 	if err != nil {
-		return nil, false, fmt.Errorf("%s: %w", d.recover, err)
+		return nil, false, fmt.Errorf("%s: %w", d.Recover, err)
 	}
 	r.File = f
-	d.log.Info("read the journal", "file", d.recover, "data", &r.Journal)
+	d.log.Info("read the journal", "file", d.Recover, "data", &r.Journal)
 	return r, d.isCurrent(f.Name()) && isTornOnly(state.Damage), nil
 }

@@ -1,4 +1,9 @@
-package main
+// Package daemon connects the packages that make up doozerd: discovery, peer, server, web, etcd and the journal. It
+// owns the listeners, the certificates and the health checks. Anything that can go wrong on this machine is checked
+// before the daemon contacts another host, and is reported in one line that says what to do.
+//
+// It must not parse flags, handle signals or tune the runtime, so that tests can run daemons in their own process.
+package daemon
 
 import (
 	"context"
@@ -13,7 +18,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/cmd/doozerd/discovery"
+	"github.com/ha/doozerd/internal/daemon/discovery"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/version"
@@ -25,7 +30,7 @@ import (
 
 // A daemon is one node with its servers for clients, members and browsers.
 type daemon struct {
-	*options
+	*Config
 	log  *slog.Logger
 	logs *logbuf.Writer // the writer behind log
 
@@ -48,10 +53,10 @@ type daemon struct {
 	noticesOnce  sync.Once
 }
 
-// serve runs a node until ctx ends or the node fails. It starts a new node if the creation of a cluster fails because most of its first
-// voters have ended, and if the node has left a cluster that goes on.
-func serve(ctx context.Context, o *options, log *slog.Logger, logs *logbuf.Writer) error {
-	manager := serviceManager{o.notifySocket, log}
+// Run runs a node until ctx ends or the node fails. It starts a new node if the creation of a cluster fails because most of its first
+// voters have ended, and if the node has left a cluster that goes on. logs is the writer behind log.
+func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) error {
+	manager := serviceManager{o.NotifySocket, log}
 	context.AfterFunc(ctx, manager.stopping)
 	for {
 		err := runNode(ctx, o, manager, log, logs)
@@ -63,10 +68,10 @@ func serve(ctx context.Context, o *options, log *slog.Logger, logs *logbuf.Write
 }
 
 // runNode runs one node. It first does everything that can fail on this machine, and only then contacts other hosts.
-func runNode(ctx context.Context, o *options, manager serviceManager, log *slog.Logger, logs *logbuf.Writer) error {
+func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.Logger, logs *logbuf.Writer) error {
 	d := &daemon{
-		options: o, log: log, logs: logs, manager: manager, id: peer.NewID(),
-		limits: divideFiles(maxFiles(), o.maxConns, o.etcd != ""), wrongSecrets: wrongSecrets{log: log},
+		Config: o, log: log, logs: logs, manager: manager, id: peer.NewID(),
+		limits: divideFiles(maxFiles(), o.MaxConns, o.Etcd != ""), wrongSecrets: wrongSecrets{log: log},
 	}
 	var err error
 	if d.tls, err = o.loadCertificates(); err != nil {
@@ -95,7 +100,7 @@ func runNode(ctx context.Context, o *options, manager serviceManager, log *slog.
 	d.web = newWebServer(&d.startup, d.tls.browsers, d.limits.web, log)
 	defer d.web.close()
 	if d.pages != nil {
-		if addr, asked := d.webAddr(); asked {
+		if addr, asked := d.WebAddr(); asked {
 			warnOfLoopback(log, d.pages, addr, "-w")
 		}
 		d.web.start(d.pages)
@@ -120,14 +125,14 @@ func (d *daemon) discovery() discovery.Config {
 	c := discovery.Config{
 		ID:      d.id,
 		Addr:    d.addr,
-		Cluster: d.cluster,
-		Attach:  d.attach,
-		Secrets: append([]string{d.rwSecret}, d.oldRW...),
+		Cluster: d.Cluster,
+		Attach:  d.Attach,
+		Secrets: append([]string{d.RWSecret}, d.oldRW...),
 		TLS:     d.tls.members,
-		Plain:   d.tlsPlain,
+		Plain:   d.TLSPlain,
 		Log:     d.log,
 	}
-	if d.boot != "" {
+	if d.Boot != "" {
 		c.DzNS = d.dzns
 	}
 	return c
@@ -135,9 +140,9 @@ func (d *daemon) discovery() discovery.Config {
 
 // dzns returns how to connect to the DzNS of -b.
 func (d *daemon) dzns() client.Config {
-	uri, _ := client.ParseURI(d.boot) // validated
+	uri, _ := client.ParseURI(d.Boot) // validated
 	c := client.Config{Addrs: uri.Addrs, Secret: uri.Secret}
-	if d.tlsBoot {
+	if d.TLSBoot {
 		c.TLS = d.tls.members()
 	}
 	return c
@@ -164,32 +169,32 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 		defer view.Close()
 		pages = view
 	}
-	d.limits.warnOfFewFiles(d.log, d.maxConns)
+	d.limits.warnOfFewFiles(d.log, d.MaxConns)
 	return d.serveUntilEnd(ctx, node, port, pages)
 }
 
 func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 	secret, old := d.memberSecret()
 	var recovery func() (*peer.Recovery, error)
-	if d.recover != "" {
+	if d.Recover != "" {
 		recovery = d.readJournal
 	}
 	return peer.Start(peer.Config{
 		Recover:      recovery,
-		Journal:      d.recover,
+		Journal:      d.Recover,
 		Hosts:        d.diskHosts(),
-		Durable:      d.durable,
+		Durable:      d.Durable,
 		Addr:         d.addr,
-		Cluster:      d.cluster,
+		Cluster:      d.Cluster,
 		Hostname:     hostname(),
 		Version:      version.Version,
 		ID:           d.id,
 		NS:           ns,
-		History:      d.hist,
-		Pulse:        d.pulse,
-		FillDelay:    d.fill,
-		Timeout:      d.timeout,
-		WriteTimeout: d.writeTimeout,
+		History:      d.Hist,
+		Pulse:        d.Pulse,
+		FillDelay:    d.Fill,
+		Timeout:      d.Timeout,
+		WriteTimeout: d.WriteTimeout,
 		Attach:       attach,
 		Secret:       secret,
 		OldSecrets:   old,
@@ -197,7 +202,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		Advice:       d.notices(os.Environ()),
 		TLS:          d.tls.members(),
 		CurrentTLS:   d.tls.members,
-		PlainToo:     d.tlsPlain,
+		PlainToo:     d.TLSPlain,
 		Logger:       d.log,
 
 		MaxHandshakes: d.limits.handshakes,
@@ -212,18 +217,18 @@ func (d *daemon) newServer(node *peer.Node, times *web.Latencies) (*server.Serve
 		Ready:           node.Ready,
 		Peers:           node,
 		Logger:          d.log,
-		RWSecret:        d.rwSecret,
-		ROSecret:        d.roSecret,
+		RWSecret:        d.RWSecret,
+		ROSecret:        d.ROSecret,
 		OldRWSecrets:    d.oldRW,
 		OldROSecrets:    d.oldRO,
 		Withheld:        node.Withheld,
 		WrongSecret:     d.wrongSecrets.add,
-		MaxValue:        d.maxValue,
+		MaxValue:        d.MaxValue,
 		MaxConns:        d.limits.clients,
 		MaxUnidentified: d.limits.unidentified,
-		MaxWaits:        d.maxWaits,
-		MaxUnread:       d.maxUnread,
-		WriteTimeout:    d.sendTimeout,
+		MaxWaits:        d.MaxWaits,
+		MaxUnread:       d.MaxUnread,
+		WriteTimeout:    d.SendTimeout,
 	})
 }
 
@@ -237,17 +242,17 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Latencies: times,
 		Process:   d.process,
 		Ready:     readyCheck(node),
-		Live:      liveCheck(node, d.fill),
-		Name:      d.cluster,
+		Live:      liveCheck(node, d.Fill),
+		Name:      d.Cluster,
 		ClusterID: node.Cluster,
 		Addr:      d.addr,
 		Version:   version.Version,
-		RWSecret:  d.rwSecret,
-		ROSecret:  d.roSecret,
+		RWSecret:  d.RWSecret,
+		ROSecret:  d.ROSecret,
 		Hosts:     d.ownHosts(),
 		FullName:  sync.OnceValue(fullName),
-		Profile:   d.webProf,
-		MaxValue:  d.maxValue,
+		Profile:   d.WebProf,
+		MaxValue:  d.MaxValue,
 		Logger:    d.log,
 
 		OldRWSecrets: d.oldRW,
@@ -255,20 +260,20 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Withheld:     node.Withheld,
 		WrongSecret:  d.wrongSecrets.add,
 	}
-	if d.webEdit {
+	if d.WebEdit {
 		c.Writer = node
 	}
-	if d.recover != "" {
-		c.Past = func(at time.Time) (*store.Snapshot, time.Time, error) { return recorder.TreeAt(d.recover, at) }
+	if d.Recover != "" {
+		c.Past = func(at time.Time) (*store.Snapshot, time.Time, error) { return recorder.TreeAt(d.Recover, at) }
 	}
 	return web.New(c)
 }
 
 // ownHosts returns the host names by which browsers may reach this machine.
 func (d *daemon) ownHosts() []string {
-	web, _ := d.webAddr()
+	web, _ := d.WebAddr()
 	host, _, _ := net.SplitHostPort(web)
-	return append(d.webName, d.host(), host, hostname())
+	return append(d.WebName, d.host(), host, hostname())
 }
 
 // fullNameTimeout limits the lookup of the machine's fully qualified name.
@@ -302,8 +307,11 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		}
 		d.startup.switchTo(d.requireCertificate(view))
 		d.logServing()
-		d.manager.serving(d.addr, d.cluster)
-		if d.boot != "" {
+		d.manager.serving(d.addr, d.Cluster)
+		if d.Serving != nil {
+			d.Serving(d.addr)
+		}
+		if d.Boot != "" {
 			stop := d.keepRegistered(node)
 			defer stop()
 		}
@@ -339,7 +347,7 @@ func (d *daemon) keepRegistered(node *peer.Node) (stop func()) {
 // awaitJoined waits until the node has joined a cluster, or ctx ends.
 func (d *daemon) awaitJoined(ctx context.Context, node *peer.Node) error {
 	timer := time.AfterFunc(lookingLogDelay, func() {
-		d.log.Info("looking for the cluster", "addr", d.addr, "id", d.id, "cluster", d.cluster, "at", d.attach.String())
+		d.log.Info("looking for the cluster", "addr", d.addr, "id", d.id, "cluster", d.Cluster, "at", strings.Join(d.Attach, " "))
 		d.checkCertificate()
 		d.noticesOnce.Do(d.logNotices)
 	})
@@ -367,7 +375,7 @@ func ignoreClosed(err error) error {
 // logServing logs the message that scripts wait for.
 func (d *daemon) logServing() {
 	url := ""
-	asked, _ := d.webAddr()
+	asked, _ := d.WebAddr()
 	if d.pages != nil {
 		url = webURL(asked, d.pages, d.host(), d.tls.browsers != nil)
 	} else if asked != "" {
@@ -376,30 +384,30 @@ func (d *daemon) logServing() {
 	d.checkCertificate()
 	d.noticesOnce.Do(d.logNotices)
 	d.logOpenPages(url)
-	if d.recover == "" {
+	if d.Recover == "" {
 		d.log.Info("all data is in memory: to keep it after a power cut of all hosts, start doozerd with -journal FILE on each")
 	}
 	d.log.Info("serving",
-		"addr", d.addr, "web", url, "id", d.id, "cluster", d.cluster, "version", version.Version, "try", d.example())
+		"addr", d.addr, "web", url, "id", d.id, "cluster", d.Cluster, "version", version.Version, "try", d.example())
 }
 
 // example returns a command line that reads from this node.
 func (d *daemon) example() string {
 	words := []string{"doozer"}
 	switch {
-	case d.tlsCA != "":
-		words = append(words, "-tlsca", d.tlsCA)
-	case d.tlsCert != "":
+	case d.TLSCA != "":
+		words = append(words, "-tlsca", d.TLSCA)
+	case d.TLSCert != "":
 		words = append(words, "-tls")
 	}
-	if d.tlsClients {
-		words = append(words, "-tlscert", d.tlsCert, "-tlskey", d.tlsKey)
+	if d.TLSClients {
+		words = append(words, "-tlscert", d.TLSCert, "-tlskey", d.TLSKey)
 	}
 	switch {
-	case d.roSecret != "" && !slices.Contains(d.oldRO, ""): // the log must not contain the secret
+	case d.ROSecret != "" && !slices.Contains(d.oldRO, ""): // the log must not contain the secret
 		secret := "$" + roVariable
 		if d.oldRO != nil {
-			secret = "${" + roVariable + "%" + orOther + "*}"
+			secret = "${" + roVariable + "%" + OrOther + "*}"
 		}
 		words = slices.Insert(words, 0, "DOOZER_URI='doozer:?ca="+d.addr+"&sk='"+secret) // in the environment, since all users can see arguments
 	case d.addr != defaultListen:

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"errors"
@@ -13,9 +13,9 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// validate checks the options as far as that is possible without the machine or the network.
+// Validate checks the options as far as that is possible without the machine or the network.
 // Each error is one line that says what to give instead.
-func (o *options) validate() error {
+func (o *Config) Validate() error {
 	for _, check := range []func() error{
 		o.checkListen, o.checkCluster, o.checkWeb, o.checkEtcd, o.checkAttach, o.checkBoot, o.checkRecover, o.checkSecrets, o.checkTLS,
 	} {
@@ -27,85 +27,85 @@ func (o *options) validate() error {
 }
 
 // checkListen makes sure that -l is an address that other hosts can connect to.
-func (o *options) checkListen() error {
-	if o.name == "" {
+func (o *Config) checkListen() error {
+	if o.Name == "" {
 		return errors.New("-l: a listen address is required, such as " + defaultListen)
 	}
-	host, _, err := splitAddr("-l", o.name, defaultListen)
+	host, _, err := splitAddr("-l", o.Name, defaultListen)
 	if err != nil {
 		return err
 	}
 	if isWildcard(host) || isMulticast(host) {
 		return fmt.Errorf("-l %s: the address is the node's name in the cluster: "+
 			"give the host that others reach it by, such as %s\n"+
-			"To listen on all addresses of this machine, add -listen 0.0.0.0:%s", o.name, defaultListen, wire.DefaultPort)
+			"To listen on all addresses of this machine, add -listen 0.0.0.0:%s", o.Name, defaultListen, wire.DefaultPort)
 	}
-	if o.listen != "" {
-		_, _, err = splitAddr("-listen", o.listen, defaultListen)
+	if o.Listen != "" {
+		_, _, err = splitAddr("-listen", o.Listen, defaultListen)
 	}
 	return err
 }
 
-func (o *options) checkCluster() error {
-	if o.cluster == "" || strings.Contains(o.cluster, "/") || store.CheckPath("/ctl/"+o.cluster) != nil {
-		return fmt.Errorf("-c %q: a cluster name must be one path name: letters, digits, '.' and '-'", o.cluster)
+func (o *Config) checkCluster() error {
+	if o.Cluster == "" || strings.Contains(o.Cluster, "/") || store.CheckPath("/ctl/"+o.Cluster) != nil {
+		return fmt.Errorf("-c %q: a cluster name must be one path name: letters, digits, '.' and '-'", o.Cluster)
 	}
 	return nil
 }
 
-func (o *options) checkWeb() error {
-	if o.web == "" {
+func (o *Config) checkWeb() error {
+	if o.Web == "" {
 		return nil
 	}
-	if _, err := strconv.ParseBool(o.web); err == nil {
+	if _, err := strconv.ParseBool(o.Web); err == nil {
 		return nil
 	}
-	_, _, err := splitAddr("-w", o.web, defaultWeb+", or false for no WebView")
+	_, _, err := splitAddr("-w", o.Web, defaultWeb+", or false for no WebView")
 	return err
 }
 
 // checkAttach adds the default port where it is missing: members are identified by the whole address.
-func (o *options) checkAttach() error {
-	for k, a := range o.attach {
+func (o *Config) checkAttach() error {
+	for k, a := range o.Attach {
 		if err := (client.Config{Addrs: []string{a}}).Validate(); err != nil {
 			return fmt.Errorf("-a %s: give host:port, such as %s", a, defaultListen)
 		}
 		if _, _, err := net.SplitHostPort(a); err != nil {
-			o.attach[k] = net.JoinHostPort(strings.Trim(a, "[]"), wire.DefaultPort)
+			o.Attach[k] = net.JoinHostPort(strings.Trim(a, "[]"), wire.DefaultPort)
 		}
 	}
 	return nil
 }
 
-func (o *options) checkBoot() error {
-	if o.boot == "" {
+func (o *Config) checkBoot() error {
+	if o.Boot == "" {
 		return nil
 	}
-	u, err := client.ParseURI(o.boot)
+	u, err := client.ParseURI(o.Boot)
 	if err != nil || len(u.Addrs) == 0 {
 		return errors.New("-b (or DOOZER_BOOT_URI): invalid uri: give doozer:?ca=HOST:PORT of the DzNS")
 	}
 	return nil
 }
 
-func (o *options) checkTLS() error {
+func (o *Config) checkTLS() error {
 	secret, _ := o.memberSecret()
 	switch {
-	case (o.tlsCert == "") != (o.tlsKey == ""):
+	case (o.TLSCert == "") != (o.TLSKey == ""):
 		return errors.New("-tlscert and -tlskey go together: give both or neither")
-	case o.tlsCA != "" && o.tlsCert == "":
+	case o.TLSCA != "" && o.TLSCert == "":
 		return errors.New("-tlsca is for TLS: give -tlscert and -tlskey, too")
-	case o.tlsCert != "" && o.tlsCA == "" && secret == "" && (len(o.attach) > 0 || o.boot != ""):
+	case o.TLSCert != "" && o.TLSCA == "" && secret == "" && (len(o.Attach) > 0 || o.Boot != ""):
 		return errors.New("-tlscert: members could not prove themselves to each other: give -tlsca, or a secret (DOOZER_PEERSECRET)")
-	case o.tlsClients && o.tlsCA == "":
+	case o.TLSClients && o.TLSCA == "":
 		return errors.New("-tlsclients: give -tlsca, the authority that signs the clients' certificates")
-	case o.tlsPlain && o.tlsCert == "":
+	case o.TLSPlain && o.TLSCert == "":
 		return errors.New("-tlsplain: give -tlscert and -tlskey, the certificate that the node will use with TLS")
-	case o.tlsPlain && o.tlsClients:
+	case o.TLSPlain && o.TLSClients:
 		return errors.New("-tlsplain and -tlsclients exclude each other: add -tlsclients in the last step")
-	case o.tlsBoot && o.boot == "":
+	case o.TLSBoot && o.Boot == "":
 		return errors.New("-tlsboot: give -b, the DzNS to speak TLS with")
-	case o.tlsBoot && o.tlsCert == "":
+	case o.TLSBoot && o.TLSCert == "":
 		return errors.New("-tlsboot: give -tlscert and -tlskey, which this node shows to the DzNS, and -tlsca, the authority that has signed the DzNS's")
 	}
 	return nil

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"strings"
@@ -51,16 +51,20 @@ func TestMemberSecrets(t *testing.T) {
 		{[]string{"DOOZER_PEERSECRET=p--or--w", "DOOZER_RWSECRET=w"}, []string{"p", "w"}},
 		{[]string{"DOOZER_RWSECRET=w--or-none"}, []string{"w", ""}},
 	} {
-		o := optionsIn(t, c.env)
+		o := configIn(t, c.env, false)
 		secret, old := o.memberSecret()
 		assert.Equal(t, c.want, append([]string{secret}, old...))
 	}
 }
 
-// optionsIn returns valid options for an environment.
-func optionsIn(t *testing.T, environ []string, args ...string) *options {
+// configIn returns a valid Config for an environment. With tls, clients need certificates.
+func configIn(t *testing.T, environ []string, tls bool) *Config {
 	t.Helper()
-	o, err := parse(args, func(name string) string {
+	o := Defaults()
+	if tls {
+		o.TLSCert, o.TLSKey, o.TLSCA, o.TLSClients = "c", "k", "a", true
+	}
+	o.ReadEnvironment(func(name string) string {
 		for _, entry := range environ {
 			if value, ok := strings.CutPrefix(entry, name+"="); ok {
 				return value
@@ -68,59 +72,46 @@ func optionsIn(t *testing.T, environ []string, args ...string) *options {
 		}
 		return ""
 	})
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, o.validate())
-	return o
+	assert.Equal(t, nil, o.Validate())
+	return &o
 }
 
 func TestSecretNotices(t *testing.T) {
-	tls := []string{"-tlscert", "c", "-tlskey", "k", "-tlsca", "a", "-tlsclients"}
 	for _, c := range []struct {
 		env  []string
-		args []string
+		tls  bool
 		want []string
 	}{
-		{nil, nil, nil},
-		{[]string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r", "DOOZER_PEERSECRET=p", "DOOZER_URI=doozer:?sk=w"}, nil, nil},
-		{[]string{"DOOZER_RWSECRET=s", "DOOZER_ROSECRET=s"}, nil, nil}, // one for both is asked for like this
-		{[]string{"DOOZER_RWSECRET="}, nil, []string{"DOOZER_RWSECRET is set but empty: everybody may write"}},
-		{[]string{"DOOZER_RWSECRET="}, tls, []string{"DOOZER_RWSECRET is set but empty: everybody with a certificate may write"}},
-		{[]string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=", "DOOZER_PEERSECRET="}, nil, []string{
+		{nil, false, nil},
+		{[]string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r", "DOOZER_PEERSECRET=p", "DOOZER_URI=doozer:?sk=w"}, false, nil},
+		{[]string{"DOOZER_RWSECRET=s", "DOOZER_ROSECRET=s"}, false, nil}, // one for both is asked for like this
+		{[]string{"DOOZER_RWSECRET="}, false, []string{"DOOZER_RWSECRET is set but empty: everybody may write"}},
+		{[]string{"DOOZER_RWSECRET="}, true, []string{"DOOZER_RWSECRET is set but empty: everybody with a certificate may write"}},
+		{[]string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=", "DOOZER_PEERSECRET="}, false, []string{
 			"DOOZER_ROSECRET is set but empty: everybody may read",
 			"DOOZER_PEERSECRET is set but empty: members prove DOOZER_RWSECRET instead, so every client that may write can become a member",
 		}},
-		{[]string{"DOOZER_PEERSECRET="}, nil, []string{"DOOZER_PEERSECRET is set but empty: every process can become a member"}},
-		{[]string{"DOOZER_PEERSECRET="}, tls, []string{"DOOZER_PEERSECRET is set but empty: a process needs only a certificate for its address to become a member"}},
-		{[]string{"DOOZER_RWSECRET=w--or-none"}, nil, []string{"DOOZER_RWSECRET ends in --or-none, so no secret is needed: everybody may write"}},
-		{[]string{`DOOZER_RWSECRET="w"`, "DOOZER_ROSECRET=r\r"}, nil, []string{
+		{[]string{"DOOZER_PEERSECRET="}, false, []string{"DOOZER_PEERSECRET is set but empty: every process can become a member"}},
+		{[]string{"DOOZER_PEERSECRET="}, true, []string{"DOOZER_PEERSECRET is set but empty: a process needs only a certificate for its address to become a member"}},
+		{[]string{"DOOZER_RWSECRET=w--or-none"}, false, []string{"DOOZER_RWSECRET ends in --or-none, so no secret is needed: everybody may write"}},
+		{[]string{`DOOZER_RWSECRET="w"`, "DOOZER_ROSECRET=r\r"}, false, []string{
 			"DOOZER_RWSECRET is in quotes, which are a part of it, so clients need it like that",
 			"DOOZER_ROSECRET ends with a carriage return, as lines of Windows do, so clients need it like that",
 		}},
-		{[]string{"DOOZER_RWSECRET=w--or--v"}, nil, []string{
+		{[]string{"DOOZER_RWSECRET=w--or--v"}, false, []string{
 			"DOOZER_RWSECRET holds two secrets, and both are accepted: remove the old one when nobody needs it",
 		}},
-		{[]string{"DOOZER_RW_SECRET=w", "Doozerd_Secret=s", "MY_DOOZER_SECRET=s"}, nil, []string{
+		{[]string{"DOOZER_RW_SECRET=w", "Doozerd_Secret=s", "MY_DOOZER_SECRET=s"}, false, []string{
 			`"DOOZER_RW_SECRET" is no variable of doozerd: secrets are in DOOZER_RWSECRET, DOOZER_ROSECRET and DOOZER_PEERSECRET`,
 			`"Doozerd_Secret" is no variable of doozerd: secrets are in DOOZER_RWSECRET, DOOZER_ROSECRET and DOOZER_PEERSECRET`,
 		}},
-		{[]string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r--or--w"}, nil, []string{
+		{[]string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r--or--w"}, false, []string{
 			"DOOZER_ROSECRET holds two secrets, and both are accepted: remove the old one when nobody needs it",
 			"DOOZER_ROSECRET and DOOZER_RWSECRET have a secret in common: clients that have it for reading may also write",
 		}},
 	} {
-		o := optionsIn(t, c.env, c.args...)
+		o := configIn(t, c.env, c.tls)
 		got := o.notices(c.env)
 		assert.Equal(t, strings.Join(c.want, "\n"), strings.Join(got, "\n"))
-	}
-}
-
-func TestArgumentsHideSecret(t *testing.T) {
-	for _, args := range [][]string{{"-b", "doozer:?ca=a:1&sk=s3cret&ca=b"}, {"-b=doozer:?sk=s3cret&ca=a:1&ca=b"}} {
-		o, err := parse(args, func(string) string { return "" })
-		assert.Equal(t, nil, err)
-		o.hideSecret(args)
-		shown := strings.Join(args, "=")
-		assert.Equal(t, "-b=doozer:?ca=a:1&ca=b:8046", shown)
-		assert.T(t, strings.Contains(o.boot, "s3cret"))
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"os"
@@ -17,8 +17,8 @@ func TestNewestOldSegmentIsRecovered(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(name, nil, 0o600))
 	}
 	for _, path := range []string{"journal", "./journal", dir + "/journal", dir + "//journal"} {
-		d := &daemon{options: new(options)}
-		d.recover = path
+		d := &daemon{Config: new(Config)}
+		d.Recover = path
 		f, err := d.openJournal()
 		if err != nil {
 			t.Errorf("%s: %v", path, err)

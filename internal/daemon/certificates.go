@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -7,12 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/internal/certs"
+	"github.com/ha/doozerd/internal/daemon/certs"
 	"github.com/ha/doozerd/internal/logbuf"
 )
 
@@ -45,39 +42,36 @@ func (k tlsConfigs) members() *tls.Config {
 // a certificate, and members prove with it who they are. With -tlsclients, clients must. In the
 // WebView, requireCertificate checks that for each request instead: health checks need no
 // certificate, and may have one of another authority.
-func (o *options) loadCertificates() (tlsConfigs, error) {
-	if o.tlsCert == "" {
+func (o *Config) loadCertificates() (tlsConfigs, error) {
+	if o.TLSCert == "" {
 		return tlsConfigs{}, nil
 	}
-	keeper, err := certs.Load(certs.Files{Cert: o.tlsCert, Key: o.tlsKey, Authorities: o.tlsCA})
+	keeper, err := certs.Load(certs.Files{Cert: o.TLSCert, Key: o.TLSKey, Authorities: o.TLSCA})
 	if err != nil {
 		return tlsConfigs{}, o.certificateError(err)
 	}
 	clients := tls.VerifyClientCertIfGiven
-	if o.tlsClients {
+	if o.TLSClients {
 		clients = tls.RequireAndVerifyClientCert
 	}
 	configs := tlsConfigs{keeper, keeper.Server(clients), nil}
-	if !o.tlsPlain { // browsers and health checks change once, in the last step
+	if !o.TLSPlain { // browsers and health checks change once, in the last step
 		configs.browsers = keeper.Server(tls.RequestClientCert, "h2", "http/1.1")
 	}
 	return configs, nil
 }
 
-// watchCertificates reloads the files when they have changed, and on SIGHUP, until ctx ends. The
+// watchCertificates reloads the files when they have changed, and on request, until ctx ends. The
 // caller must not wait for its return: reading a file can block forever, for example on a network
 // file system or a pipe.
 func (d *daemon) watchCertificates(ctx context.Context) {
-	hangUps := make(chan os.Signal, 1)
-	signal.Notify(hangUps, syscall.SIGHUP)
-	defer signal.Stop(hangUps)
 	look := time.NewTicker(reloadInterval)
 	defer look.Stop()
 	for {
 		select {
 		case <-look.C:
 			d.reloadCertificates(false)
-		case <-hangUps:
+		case <-d.Reload:
 			d.reloadCertificates(true)
 		case <-ctx.Done():
 			return
@@ -123,15 +117,15 @@ func (d *daemon) checkCertificate() {
 	}
 	if err := cert.VerifyHostname(d.host()); err != nil {
 		warn("the certificate is not for the host of -l, so clients and members may refuse this node: give -tlscert a certificate for that host",
-			"tlscert", d.tlsCert, "cause", err)
+			"tlscert", d.TLSCert, "cause", err)
 	}
 	now := time.Now()
 	switch {
 	case now.Before(cert.NotBefore) || now.After(cert.NotAfter):
 		warn("the certificate is not valid now, so clients and members may refuse this node: give -tlscert a valid one, or set the clock",
-			"tlscert", d.tlsCert, "from", cert.NotBefore, "until", cert.NotAfter)
+			"tlscert", d.TLSCert, "from", cert.NotBefore, "until", cert.NotAfter)
 	case expiresSoon(cert, now):
-		warn("the certificate expires soon: replace the files of -tlscert and -tlskey", "tlscert", d.tlsCert, "until", cert.NotAfter)
+		warn("the certificate expires soon: replace the files of -tlscert and -tlskey", "tlscert", d.TLSCert, "until", cert.NotAfter)
 	}
 	if ca := d.tls.Authority(); ca != nil {
 		d.checkAuthority(ca, now, warn)
@@ -141,7 +135,7 @@ func (d *daemon) checkCertificate() {
 // checkIntroduction returns an error if TLS is introduced with a certificate that other members refuse. They would notice only when they use
 // TLS, too: then the cluster falls apart.
 func (d *daemon) checkIntroduction() error {
-	if !d.tlsPlain || len(d.attach) == 0 {
+	if !d.TLSPlain || len(d.Attach) == 0 {
 		return nil
 	}
 	if err := d.tls.Certificate().VerifyHostname(d.host()); err != nil {
@@ -149,7 +143,7 @@ func (d *daemon) checkIntroduction() error {
 		if net.ParseIP(d.host()) != nil {
 			name = "IP:" + d.host()
 		}
-		return fmt.Errorf("-tlscert %s: other members would refuse it: %w. Sign one with subjectAltName=%s, as TLS in run.md shows", d.tlsCert, err, name)
+		return fmt.Errorf("-tlscert %s: other members would refuse it: %w. Sign one with subjectAltName=%s, as TLS in run.md shows", d.TLSCert, err, name)
 	}
 	return nil
 }
@@ -157,12 +151,12 @@ func (d *daemon) checkIntroduction() error {
 func (d *daemon) checkAuthority(ca *x509.Certificate, now time.Time, warn func(string, ...any)) {
 	if now.After(ca.NotAfter) || expiresSoon(ca, now) {
 		warn("an authority in -tlsca expires soon, or has expired: replace or remove it",
-			"tlsca", d.tlsCA, "authority", ca.Subject, "until", ca.NotAfter)
+			"tlsca", d.TLSCA, "authority", ca.Subject, "until", ca.NotAfter)
 	}
 	var unknown x509.UnknownAuthorityError
-	if err := d.tls.CheckTrust(); errors.As(err, &unknown) && (len(d.attach) > 0 || d.boot != "") {
+	if err := d.tls.CheckTrust(); errors.As(err, &unknown) && (len(d.Attach) > 0 || d.Boot != "") {
 		warn("no authority in -tlsca has signed the certificate, so members with the same -tlsca refuse this node",
-			"tlscert", d.tlsCert, "tlsca", d.tlsCA, "cause", err)
+			"tlscert", d.TLSCert, "tlsca", d.TLSCA, "cause", err)
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"net"
@@ -15,6 +15,6 @@ func (d *daemon) logOpenPages(url string) {
 // isOpen reports whether other hosts can read the tree at the address of the WebView without a secret and a certificate.
 func (d *daemon) isOpen(addr net.Addr) bool {
 	tcp, _ := addr.(*net.TCPAddr)
-	needsSecret := d.roSecret != "" && !slices.Contains(d.oldRO, "")
-	return tcp != nil && !tcp.IP.IsLoopback() && !needsSecret && !d.tlsClients
+	needsSecret := d.ROSecret != "" && !slices.Contains(d.oldRO, "")
+	return tcp != nil && !tcp.IP.IsLoopback() && !needsSecret && !d.TLSClients
 }

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"crypto/tls"
@@ -7,7 +7,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/ha/doozerd/internal/certs"
+	"github.com/ha/doozerd/internal/daemon/certs"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/link"
 )
@@ -40,15 +40,15 @@ func (e listenError) Error() string {
 }
 
 // certificateError names the option whose file cannot be used.
-func (o *options) certificateError(err error) error {
+func (o *Config) certificateError(err error) error {
 	var authority certs.CAError
 	switch {
 	case errors.Is(err, certs.ErrNoCertificate):
-		return fmt.Errorf("-tlsca %s: %w, give a PEM file with one", o.tlsCA, err)
+		return fmt.Errorf("-tlsca %s: %w, give a PEM file with one", o.TLSCA, err)
 	case errors.As(err, &authority):
 		return fmt.Errorf("-tlsca: cannot be read, give a PEM file: %w", err)
 	}
-	return fmt.Errorf("-tlscert %s, -tlskey %s: cannot be used, give a PEM certificate and its key: %w", o.tlsCert, o.tlsKey, err)
+	return fmt.Errorf("-tlscert %s, -tlskey %s: cannot be used, give a PEM certificate and its key: %w", o.TLSCert, o.TLSKey, err)
 }
 
 // joinError explains why the node could not join a cluster.

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"errors"
@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/secret"
 	"github.com/ha/doozerd/peer/link"
 )
@@ -23,15 +22,15 @@ const (
 // removed, it is SECRET--or-none. The separators are unlikely to occur in a secret. A line feed
 // would not do: base64 breaks long secrets into lines.
 const (
-	orOther = "--or--"
-	orNone  = "--or-none"
+	OrOther = "--or--"
+	OrNone  = "--or-none"
 )
 
 // splitSecret returns the secret in the value of a variable, and the old ones that are also
 // accepted; an old one of "" means that no secret is needed. The error does not contain the value.
 func splitSecret(variable, text string) (secret string, old []string, err error) {
-	text, none := strings.CutSuffix(text, orNone)
-	values := strings.Split(text, orOther)
+	text, none := strings.CutSuffix(text, OrNone)
+	values := strings.Split(text, OrOther)
 	switch {
 	case !none && len(values) == 1:
 		return text, nil, nil
@@ -40,23 +39,23 @@ func splitSecret(variable, text string) (secret string, old []string, err error)
 	case !none && len(values) == 2 && !slices.Contains(values, ""):
 		return values[0], values[1:], nil
 	}
-	return "", nil, fmt.Errorf("%s: malformed: while a secret is changed give NEW%sOLD, or SECRET%s to introduce one or to give it up", variable, orOther, orNone)
+	return "", nil, fmt.Errorf("%s: malformed: while a secret is changed give NEW%sOLD, or SECRET%s to introduce one or to give it up", variable, OrOther, OrNone)
 }
 
 // checkSecrets also splits the values of secrets that are being changed.
-func (o *options) checkSecrets() (err error) {
+func (o *Config) checkSecrets() (err error) {
 	for _, s := range []struct {
 		variable string
 		secret   *string
 		old      *[]string
 	}{
-		{rwVariable, &o.rwSecret, &o.oldRW}, {roVariable, &o.roSecret, &o.oldRO}, {peerVariable, &o.peerSecret, &o.oldPeer},
+		{rwVariable, &o.RWSecret, &o.oldRW}, {roVariable, &o.ROSecret, &o.oldRO}, {peerVariable, &o.PeerSecret, &o.oldPeer},
 	} {
 		if *s.secret, *s.old, err = splitSecret(s.variable, *s.secret); err != nil {
 			return err
 		}
 	}
-	if o.roSecret != "" && o.rwSecret == "" {
+	if o.ROSecret != "" && o.RWSecret == "" {
 		return errors.New("DOOZER_ROSECRET alone would let everybody write: set DOOZER_RWSECRET too, or that alone")
 	}
 	return nil
@@ -64,40 +63,40 @@ func (o *options) checkSecrets() (err error) {
 
 // memberSecret returns the secret that members prove to each other, and the old ones that are
 // also accepted; empty if there is none.
-func (o *options) memberSecret() (secret string, old []string) {
-	if o.peerSecret != "" {
-		return o.peerSecret, o.oldPeer
+func (o *Config) memberSecret() (secret string, old []string) {
+	if o.PeerSecret != "" {
+		return o.PeerSecret, o.oldPeer
 	}
-	return o.rwSecret, o.oldRW
+	return o.RWSecret, o.oldRW
 }
 
 // clientRequirements returns what clients need at this node. Members compare it.
-func (o *options) clientRequirements() *link.Asks {
+func (o *Config) clientRequirements() *link.Asks {
 	return &link.Asks{
-		Write:       append([]string{o.rwSecret}, o.oldRW...),
-		Read:        append([]string{o.roSecret}, o.oldRO...),
-		Certificate: o.tlsClients,
+		Write:       append([]string{o.RWSecret}, o.oldRW...),
+		Read:        append([]string{o.ROSecret}, o.oldRO...),
+		Certificate: o.TLSClients,
 	}
 }
 
 // notices returns warnings about the secrets in environ. Each is one line without any secret. The
 // settings are allowed, but may be mistakes.
-func (o *options) notices(environ []string) (lines []string) {
+func (o *Config) notices(environ []string) (lines []string) {
 	for _, s := range []struct {
 		variable string
 		secret   string
 		old      []string
 		opens    string // what is open to everybody without this secret
 	}{
-		{rwVariable, o.rwSecret, o.oldRW, o.everyClient() + " may write"},
-		{roVariable, o.roSecret, o.oldRO, o.everyClient() + " may read"},
-		{peerVariable, o.peerSecret, o.oldPeer, o.possibleMembers()},
+		{rwVariable, o.RWSecret, o.oldRW, o.everyClient() + " may write"},
+		{roVariable, o.ROSecret, o.oldRO, o.everyClient() + " may read"},
+		{peerVariable, o.PeerSecret, o.oldPeer, o.possibleMembers()},
 	} {
 		switch {
 		case slices.Contains(environ, s.variable+"="):
 			lines = append(lines, s.variable+" is set but empty: "+s.opens)
 		case slices.Contains(s.old, ""):
-			lines = append(lines, s.variable+" ends in "+orNone+", so no secret is needed: "+s.opens)
+			lines = append(lines, s.variable+" ends in "+OrNone+", so no secret is needed: "+s.opens)
 		case s.old != nil:
 			lines = append(lines, s.variable+" holds two secrets, and both are accepted: remove the old one when nobody needs it")
 		}
@@ -105,7 +104,7 @@ func (o *options) notices(environ []string) (lines []string) {
 			lines = append(lines, s.variable+" "+mistake+", so clients need it like that")
 		}
 	}
-	if o.tlsPlain {
+	if o.TLSPlain {
 		lines = append(lines, "-tlsplain accepts connections without TLS: leave it out when all members and clients use TLS")
 	}
 	return slices.Concat(lines, o.unknownVariables(environ), o.sharedSecrets())
@@ -119,12 +118,12 @@ func (d *daemon) logNotices() {
 
 // unknownVariables returns warnings about variables whose names look like ours, but which doozerd does
 // not read. There are none if all secrets are set, since the variables are then the operator's own.
-func (o *options) unknownVariables(environ []string) (lines []string) {
+func (o *Config) unknownVariables(environ []string) (lines []string) {
 	for _, entry := range environ {
 		name, _, _ := strings.Cut(entry, "=")
 		similar := strings.HasPrefix(strings.ToUpper(name), "DOOZER") && strings.Contains(strings.ToUpper(name), "SECRET")
 		known := slices.Contains([]string{rwVariable, roVariable, peerVariable}, name)
-		if similar && !known && (o.rwSecret == "" || o.roSecret == "") {
+		if similar && !known && (o.RWSecret == "" || o.ROSecret == "") {
 			lines = append(lines, fmt.Sprintf("%.64q is no variable of doozerd: secrets are in %s, %s and %s", name, rwVariable, roVariable, peerVariable))
 		}
 	}
@@ -133,8 +132,8 @@ func (o *options) unknownVariables(environ []string) (lines []string) {
 
 // sharedSecrets returns a warning if a secret for reading also allows writing. If all secrets are the
 // same, that is intended.
-func (o *options) sharedSecrets() (lines []string) {
-	rw, ro := append([]string{o.rwSecret}, o.oldRW...), append([]string{o.roSecret}, o.oldRO...)
+func (o *Config) sharedSecrets() (lines []string) {
+	rw, ro := append([]string{o.RWSecret}, o.oldRW...), append([]string{o.ROSecret}, o.oldRO...)
 	slices.Sort(rw)
 	slices.Sort(ro)
 	isBoth := func(secret string) bool { return secret != "" && slices.Contains(rw, secret) }
@@ -144,32 +143,20 @@ func (o *options) sharedSecrets() (lines []string) {
 	return lines
 }
 
-func (o *options) everyClient() string {
-	if o.tlsClients {
+func (o *Config) everyClient() string {
+	if o.TLSClients {
 		return "everybody with a certificate"
 	}
 	return "everybody"
 }
 
 // possibleMembers says which processes can become members without DOOZER_PEERSECRET.
-func (o *options) possibleMembers() string {
+func (o *Config) possibleMembers() string {
 	switch {
-	case o.rwSecret != "" && o.peerSecret == "":
+	case o.RWSecret != "" && o.PeerSecret == "":
 		return "members prove " + rwVariable + " instead, so every client that may write can become a member"
-	case o.tlsCA != "" && !o.tlsPlain:
+	case o.TLSCA != "" && !o.TLSPlain:
 		return "a process needs only a certificate for its address to become a member"
 	}
 	return "every process can become a member"
-}
-
-// hideSecret removes the secret of -b from args, the arguments of the process: profiles contain them.
-func (o *options) hideSecret(args []string) {
-	u, err := client.ParseURI(o.boot)
-	if err != nil || u.Secret == nil {
-		return
-	}
-	shown := "doozer:?ca=" + strings.Join(u.Addrs, "&ca=")
-	for k, arg := range args {
-		args[k] = strings.ReplaceAll(arg, o.boot, shown)
-	}
 }
