@@ -54,7 +54,8 @@ var mayImport = map[string]string{
 	"internal/packages":         "",
 	"internal/ctl":              "",
 	"internal/journal/diskmark": "internal/localfile",
-	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web",
+	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/journal/loader",
+	"internal/journal/loader":   "internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile",
 	"internal/secret":           "",
 	"internal/succession":       "peer/codec store internal/ctl",
 

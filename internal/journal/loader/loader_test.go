@@ -1,4 +1,4 @@
-package daemon
+package loader
 
 import (
 	"os"
@@ -17,9 +17,7 @@ func TestNewestOldSegmentIsRecovered(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(name, nil, 0o600))
 	}
 	for _, path := range []string{"journal", "./journal", dir + "/journal", dir + "//journal"} {
-		d := &daemon{Config: new(Config)}
-		d.Recover = path
-		f, err := d.openJournal()
+		f, err := openNewest(path)
 		if err != nil {
 			t.Errorf("%s: %v", path, err)
 			continue

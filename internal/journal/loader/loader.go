@@ -1,0 +1,139 @@
+// Package loader reads the journal from which a node recovers. It finds the newest segment, and decides whether the
+// disk counts toward the quorum of durable writes.
+//
+// It must not change the journal, and it knows nothing of nodes.
+package loader
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/localfile"
+)
+
+// A Journal is what Load has found.
+type Journal struct {
+	// State is nil if the journal is missing or empty. It reads the bodies of its files from File.
+	State *journal.State
+	File  *os.File
+
+	// Disk keeps the recorder from storing more until it is released. It is nil if the disk does not count: it is not
+	// marked as this host's, or something that it had stored may be missing.
+	Disk *diskmark.Held
+}
+
+// Close closes the file and releases the disk.
+func (j *Journal) Close() {
+	if j.File != nil {
+		j.File.Close()
+	}
+	j.releaseDisk()
+}
+
+func (j *Journal) releaseDisk() {
+	if j.Disk != nil {
+		j.Disk.Release()
+		j.Disk = nil
+	}
+}
+
+// A PathError reports that the path of the journal cannot be followed.
+type PathError struct{ error }
+
+func (e PathError) Unwrap() error { return e.error }
+
+// Load reads the journal or backup at path. host is the address of the node that owns the disk.
+func Load(path, host string, log *slog.Logger) (*Journal, error) {
+	awaitQuiet(path)
+	current, err := localfile.ResolveExisting(path)
+	if err != nil {
+		return nil, PathError{err}
+	}
+	j := new(Journal)
+	if j.Disk, err = diskmark.Hold(current, host); err != nil {
+		return nil, err
+	}
+	if err := j.read(path, current, log); err != nil {
+		j.Close()
+		return nil, err
+	}
+	if j.State == nil {
+		j.Close()
+		return new(Journal), nil
+	}
+	if isComplete := j.File.Name() == current && isTornOnly(j.State.Damage); !isComplete {
+		j.releaseDisk()
+	}
+	return j, nil
+}
+
+// read opens the newest segment and reads its state. Messages have path, as the operator has spelled it.
+func (j *Journal) read(path, current string, log *slog.Logger) (err error) {
+	j.File, err = openNewest(current)
+	if errors.Is(err, errNoJournal) {
+		log.Warn("there is no journal to recover from: if this host had one, look for its disk before you start other hosts", "file", path)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if info, err := j.File.Stat(); err == nil && info.Size() == 0 {
+		log.Warn("the journal to recover from is empty", "file", path)
+		return nil
+	}
+	if j.State, err = journal.ReadState(j.File, journal.Latest); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if j.State.Damage != nil {
+		log.Warn("the end of the journal cannot be read, as after a crash: the state before it counts", "file", path, "rev", j.State.Rev, "cause", j.State.Damage)
+	}
+	return nil
+}
+
+var errNoJournal = errors.New("there is no journal")
+
+// openNewest opens the current segment, or the newest old one if there are only old ones. That may be so where a file
+// cannot have two names.
+func openNewest(current string) (*os.File, error) {
+	f, err := os.Open(current)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return f, err
+	}
+	parts, err := recorder.Parts(current)
+	if err != nil {
+		return nil, PathError{err}
+	}
+	if len(parts) == 0 {
+		return nil, errNoJournal
+	}
+	return os.Open(parts[len(parts)-1])
+}
+
+// isTornOnly reports whether a journal lacks only an end that was never stored.
+func isTornOnly(damage error) bool {
+	d := new(journal.DamageError)
+	return damage == nil || errors.As(damage, &d) && d.Torn
+}
+
+// Before it reads a journal, a node waits until the file has not grown for quietTime, but no longer than maxQuietTime.
+// doozer journal may still store the last changes of the node that ran here before.
+const (
+	quietTime    = 500 * time.Millisecond
+	maxQuietTime = 5 * time.Second
+)
+
+func awaitQuiet(path string) {
+	size, since := int64(-1), time.Now()
+	for begin := since; time.Since(since) < quietTime && time.Since(begin) < maxQuietTime; <-time.After(quietTime / 10) {
+		if info, err := os.Stat(path); err == nil && info.Size() != size {
+			size, since = info.Size(), time.Now()
+		}
+	}
+}
