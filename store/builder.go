@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,8 @@ const maxRev = 1 << 62
 type Builder struct {
 	rev      int64
 	files    int
+	size     int64               // see Snapshot.Size
+	similar  *Snapshot           // see Reuse; may be nil
 	last     string              // path of the last file
 	openDirs []*openDir          // the root, and the directories on the way to last
 	root     *entry              // set when the tree is complete
@@ -51,7 +54,7 @@ func (b *Builder) Add(e Event) error {
 	if b.err != nil {
 		return b.err
 	}
-	kept := append([]byte{}, e.Body...)
+	kept := b.keep(e)
 	f := &entry{rev: e.Rev, changed: e.Changed, body: bodyOf(kept)}
 	if e.Session != "" {
 		f.bound = &binding{session: e.Session}
@@ -63,11 +66,36 @@ func (b *Builder) Add(e Event) error {
 	b.openParent(e.Path).add(e.Path[strings.LastIndexByte(e.Path, '/')+1:], f)
 	b.last = e.Path
 	b.files++
+	b.size += fileSize(e.Path, len(kept))
 	if f.rev == b.rev {
 		b.sets++
 		b.set = Event{Rev: f.rev, Op: Set, Path: e.Path, Body: kept, Session: e.Session, Err: failureIn(e.Path, kept), Changed: e.Changed}
 	}
 	return nil
+}
+
+// Reuse makes Add share each value that s has at the same path, instead of copying it. So a tree that is built beside a
+// similar one takes memory only for the values that differ. The builder keeps s until the tree is complete.
+func (b *Builder) Reuse(s *Snapshot) { b.similar = s }
+
+// keep returns the body of e in memory that the tree may keep.
+func (b *Builder) keep(e Event) []byte {
+	if b.similar != nil {
+		if body, rev, _ := b.similar.Get(e.Path); rev != Missing && bytes.Equal(body, e.Body) {
+			return body
+		}
+	}
+	return append([]byte{}, e.Body...)
+}
+
+// Snapshot returns the tree that was built. No more files can be added. The error is the one that Install would return
+// for an invalid version.
+func (b *Builder) Snapshot() (*Snapshot, error) {
+	v, err := b.version()
+	if err != nil {
+		return nil, err
+	}
+	return &v.snapshot, nil
 }
 
 // failureIn returns the error that a set of /ctl/err reports, or nil for any other set.
@@ -143,6 +171,7 @@ func (b *Builder) openParent(path string) *openDir {
 		if depth == len(b.openDirs) || b.openDirs[depth].name != name {
 			b.closeBelow(depth - 1)
 			b.openDirs = append(b.openDirs, newOpenDir(name))
+			b.size += dirSize(name)
 		}
 		rest = below
 	}
@@ -179,12 +208,12 @@ func (b *Builder) version() (*version, error) {
 	if b.root == nil {
 		b.closeBelow(0)
 		b.root = &entry{rev: Dir, sub: b.openDirs[0].tree()}
-		b.openDirs = nil
+		b.openDirs, b.similar = nil, nil
 		if b.err = b.bindAll(); b.err != nil {
 			return nil, b.err
 		}
 	}
-	v := &version{snapshot: Snapshot{rev: b.rev, root: b.root}}
+	v := &version{snapshot: Snapshot{rev: b.rev, root: b.root, size: b.size}}
 	v.event, v.lost = b.change()
 	return v, nil
 }

@@ -11,7 +11,8 @@ import (
 // versions reach back much further than history does.
 //
 // The versions are numbered in order, and the ring has as many as history has revs. So it also has each change outside /ctl
-// that is in history. Its oldest version may be none of such a change but the one with which history began.
+// that is in history, unless Limits.HistoryBytes is reached. Its oldest version may be none of such a change but the one with
+// which history began.
 //
 // Only the writer adds to it. Readers need no lock: a version that they look for may be replaced by a newer one at any time,
 // and they see that by its number.
@@ -23,6 +24,9 @@ type changes struct {
 	// values would not be in memory any more without changes, so their size is limited.
 	oldest, recent int64
 	size, maxSize  int
+
+	garbage garbageMeter // of all versions, also of those in history
+	lastRev int64        // of the newest version
 }
 
 // maxOldValues is how many bytes of values stay in memory only because their changes are kept for longer than history.
@@ -39,7 +43,7 @@ func (g *Glob) MayMatchCtl() bool {
 // add adds the versions of one transaction if it changes a file outside /ctl, or the first version of a history. That may have
 // no event. All revs of a transaction show its result, so none may be left out.
 func (c *changes) add(versions []*version) {
-	if !slices.ContainsFunc(versions, func(v *version) bool { return v.first || !IsInCtl(v.event.Path) }) {
+	if !changesOutsideCtl(versions) {
 		return
 	}
 	for _, v := range versions {
@@ -49,6 +53,20 @@ func (c *changes) add(versions []*version) {
 		}
 		c.slot(v.number).Store(v)
 		c.count.Store(v.number)
+		c.lastRev = v.snapshot.rev
+	}
+}
+
+func changesOutsideCtl(versions []*version) bool {
+	return slices.ContainsFunc(versions, func(v *version) bool { return v.first || !IsInCtl(v.event.Path) })
+}
+
+// shrink drops the oldest versions while all of them take too much memory. The newest one stays.
+func (c *changes) shrink() {
+	for c.garbage.exceeded() && c.oldest < c.count.Load() {
+		if c.garbage.mark = c.get(c.oldest).changesMark; c.garbage.exceeded() {
+			c.drop()
+		}
 	}
 }
 

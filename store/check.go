@@ -24,7 +24,26 @@ func (s *Snapshot) check() error {
 	if err := s.root.checkDir("/", s.rev); err != nil {
 		return err
 	}
+	if size := s.root.sub.measure(len("/")); size != s.size {
+		return fmt.Errorf("the size is %d, and the tree has %d", s.size, size)
+	}
 	return s.checkBindings()
+}
+
+// measure returns the size of everything in n. Its directory has a path of dirLen bytes, with the last slash.
+func (n *node) measure(dirLen int) (size int64) {
+	for _, child := range n.children {
+		size += child.measure(dirLen)
+	}
+	for i, e := range n.items {
+		nameLen := len(n.names.at(i))
+		if size += int64(EntryOverhead + nameLen); e.isDir() {
+			size += e.sub.measure(dirLen + nameLen + 1)
+		} else {
+			size += int64(dirLen + e.body.len)
+		}
+	}
+	return size
 }
 
 // checkDir checks the directory e at path, which ends with a slash, and everything below it.
@@ -129,7 +148,7 @@ func (c *nodeCheck) entry(name string, e *entry) error {
 func (h *history) check() error {
 	newest := h.newest.Load()
 	retained, first := 0, false
-	for rev := newest.snapshot.rev; !first && rev > 0 && retained < len(h.ring); rev-- {
+	for rev := newest.snapshot.rev; !first && rev >= h.oldestRev(); rev-- {
 		v := h.slot(rev).Load()
 		if v == nil || v.snapshot.rev != rev || v.hasEvent() && v.event.Rev != rev {
 			return fmt.Errorf("rev %d is not in its place in the ring", rev)

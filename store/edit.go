@@ -17,6 +17,10 @@ type edit struct {
 	rev           int64  // the rev that the mutation makes
 	err           error  // why the mutation failed, or nil
 	turn
+
+	grown    int64        // by how much the size of the tree has changed
+	copied   int64        // about the memory of the nodes that were copied
+	replaced replacedFile // what was at the path
 }
 
 // A turn is what all mutations have in common that are applied together.
@@ -43,18 +47,22 @@ func (d *edit) inDir(dir *entry, path string) *entry {
 	name, below, more := strings.Cut(path, "/")
 	change := d.change
 	if more {
-		change = func(old *entry) *entry { return d.inSub(old, below) }
+		change = func(old *entry) *entry { return d.inSub(old, name, below) }
 	}
 	sub := dir.sub.edit(d.run, name, change)
 	if sub == dir.sub {
 		return dir
+	}
+	d.copied += dir.sub.copyCost()
+	if sub.entryCount != dir.sub.entryCount {
+		d.copied += dir.sub.namesCost(name)
 	}
 	return &entry{rev: Dir, sub: sub}
 }
 
 // inSub returns what replaces old, which must be a directory or missing. A directory is created with its first
 // entry and removed with its last.
-func (d *edit) inSub(old *entry, below string) *entry {
+func (d *edit) inSub(old *entry, name, below string) *entry {
 	dir := old
 	switch {
 	case old == nil:
@@ -64,7 +72,13 @@ func (d *edit) inSub(old *entry, below string) *entry {
 		return old
 	}
 	if dir = d.inDir(dir, below); dir.sub.entryCount == 0 {
+		if old != nil {
+			d.grown -= dirSize(name)
+		}
 		return nil
+	}
+	if old == nil {
+		d.grown += dirSize(name)
 	}
 	return dir
 }
@@ -87,11 +101,22 @@ func (d *edit) change(old *entry) *entry {
 			return old
 		}
 		d.before = old.session()
+		d.discard(old)
 		return nil
 	default:
+		d.discard(old)
+		d.grown += fileSize(d.Path, len(d.Body))
 		d.before = old.session()
 		d.after = cmp.Or(d.Session, d.before)
 		return &entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body), bound: d.binding(old)}
+	}
+}
+
+// discard notes that the file old, which may be nil, leaves the tree.
+func (d *edit) discard(old *entry) {
+	if old != nil {
+		d.replaced = replacedFile{old.rev, fileSize(d.Path, old.body.len)}
+		d.grown -= d.replaced.size
 	}
 }
 

@@ -1,6 +1,10 @@
 package store
 
-import "sync/atomic"
+import (
+	"cmp"
+	"math"
+	"sync/atomic"
+)
 
 // MaxHistory is the maximum number of revs that a store can retain.
 const MaxHistory = 1 << 24
@@ -14,7 +18,27 @@ type version struct {
 	number   int64 // in changes; 0 if it is not there
 
 	before *version // in a run, for tree; otherwise nil
+
+	// Only the writer uses these.
+	replaced replacedFile
+	garbage  int64 // about the memory that the version before has and this one does not, with the version itself
+
+	// The garbage that history and changes had counted when this version was added, except for what it keeps in memory.
+	// Everything that they count later stays in memory as long as they have this version.
+	historyMark, changesMark int64
 }
+
+// versionOverhead is about the memory of a version, in bytes.
+const versionOverhead = 256
+
+// A garbageMeter measures the memory that a sequence of versions keeps besides the newest tree.
+type garbageMeter struct {
+	limit int64
+	total int64 // of all versions so far
+	mark  int64 // of the oldest version when it was last looked at, which is too slow to do for each change
+}
+
+func (m *garbageMeter) exceeded() bool { return m.total-m.mark > m.limit }
 
 // hasEvent reports whether this rev has an event and it is known.
 func (v *version) hasEvent() bool { return v.event.Rev != 0 }
@@ -25,10 +49,19 @@ type history struct {
 	newest atomic.Pointer[version]   // stored after the ring, so every rev up to it has been in the ring
 
 	changes changes
+	holds   holds
+
+	// Only the writer uses these.
+	garbage garbageMeter
+	oldest  int64 // all revs before it have left the ring, and perhaps later ones
 }
 
-func newHistory(length int) *history {
+func newHistory(length int, limits Limits) *history {
 	h := &history{ring: make([]atomic.Pointer[version], length), changes: changes{ring: make([]atomic.Pointer[version], length), oldest: 1, recent: 1, maxSize: maxOldValues}}
+	h.garbage.limit = cmp.Or(limits.HistoryBytes, math.MaxInt64)
+	h.changes.garbage.limit = h.garbage.limit
+	h.holds.limit = cmp.Or(limits.HeldBytes, math.MaxInt64)
+	h.oldest = 1
 	v := &version{snapshot: Snapshot{root: emptyDir()}}
 	h.changes.add([]*version{v})
 	h.newest.Store(v)
@@ -42,6 +75,8 @@ func (h *history) slot(rev int64) *atomic.Pointer[version] {
 // add makes the last of these versions the newest one. Readers see all of them at the same moment. The versions belong either to
 // one transaction, or each to a mutation of its own.
 func (h *history) add(versions []*version, transaction bool) {
+	h.shrink() // before the new versions count: watchers read these and their predecessor, however large they are
+	h.measure(versions, transaction)
 	if transaction {
 		h.changes.add(versions)
 	}
@@ -49,11 +84,59 @@ func (h *history) add(versions []*version, transaction bool) {
 		if !transaction {
 			h.changes.add(versions[i : i+1])
 		}
-		h.slot(v.snapshot.rev).Store(v)
+		h.replace(v.snapshot.rev, v)
 	}
 	newest := versions[len(versions)-1]
 	h.newest.Store(newest)
 	h.changes.trim(newest.snapshot.rev - int64(len(h.ring)) + 1)
+}
+
+// replace puts v, which may be nil, into the slot of rev.
+func (h *history) replace(rev int64, v *version) {
+	slot := h.slot(rev)
+	if h.holds.any.Load() {
+		h.holds.noteEvicted(slot.Load())
+	}
+	slot.Store(v)
+}
+
+// measure counts the garbage of versions that are about to be added, and sets their marks.
+func (h *history) measure(versions []*version, transaction bool) {
+	history, changes := &h.garbage, &h.changes.garbage
+	historyBefore, changesBefore := history.total, changes.total
+	kept := changesOutsideCtl(versions)
+	for _, v := range versions {
+		history.total += v.garbage
+		if kept {
+			changes.total += v.garbage
+		} else if v.replaced.rev <= h.changes.lastRev { // a file in /ctl that the last change still has
+			changes.total += v.replaced.size
+		}
+	}
+	for i, v := range versions {
+		if transaction || i == len(versions)-1 {
+			v.historyMark, v.changesMark = history.total, changes.total
+		} else { // it keeps its whole run in memory, and the tree before that
+			v.historyMark, v.changesMark = historyBefore, changesBefore
+		}
+	}
+}
+
+// shrink drops the oldest versions while history takes too much memory. The newest one stays.
+func (h *history) shrink() {
+	for h.garbage.exceeded() {
+		h.oldest = h.oldestRev()
+		if h.garbage.mark = h.slot(h.oldest).Load().historyMark; h.garbage.exceeded() {
+			h.replace(h.oldest, nil)
+			h.oldest++
+		}
+	}
+	h.changes.shrink()
+}
+
+// oldestRev returns the oldest rev in the ring. Only the writer may call it.
+func (h *history) oldestRev() int64 {
+	return max(h.oldest, h.newest.Load().snapshot.rev-int64(len(h.ring))+1)
 }
 
 // begin makes v the newest and only version. Until it returns, a reader of an earlier version may get ErrTooLate.
@@ -63,6 +146,8 @@ func (h *history) begin(v *version) {
 		h.ring[i].Store(nil)
 	}
 	h.changes.clear()
+	h.holds.noteRestart()
+	h.oldest, h.garbage.mark = v.snapshot.rev, h.garbage.total
 	h.add([]*version{v}, true)
 }
 

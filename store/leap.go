@@ -36,7 +36,7 @@ func (s *Store) Leap(last [][]byte) {
 	if err != nil {
 		panic("store: " + err.Error())
 	}
-	v := &version{snapshot: Snapshot{rev: rev, root: before.root.setAt(rev)}}
+	v := &version{snapshot: Snapshot{rev: rev, root: before.root.setAt(rev), size: before.size}}
 	passed, deliveries := s.leap(v)
 	for _, w := range passed {
 		w.firePassed(v)

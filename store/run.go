@@ -64,5 +64,5 @@ func (v *version) tree() *Snapshot {
 	if d.err != nil {
 		panic("store: broken: repeating a change failed: " + d.err.Error())
 	}
-	return &Snapshot{rev: v.snapshot.rev, root: root}
+	return &Snapshot{rev: v.snapshot.rev, root: root, size: v.snapshot.size}
 }

@@ -43,6 +43,7 @@ func (e *Event) When() time.Time {
 type Snapshot struct {
 	rev  int64
 	root *entry
+	size int64 // see Size
 }
 
 // Rev returns the rev of this version. It is 0 before the first mutation.

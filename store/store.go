@@ -23,13 +23,26 @@ type Store struct {
 	events   []Event // the result of ApplyAll
 }
 
+// Limits bound the memory that a store uses besides its newest version. They never affect the result of a mutation, so
+// replicas may have different ones. 0 means no limit.
+type Limits struct {
+	// HistoryBytes is about how much memory the older versions may take. Beyond it, the oldest leave history early.
+	HistoryBytes int64
+
+	// HeldBytes is about how much memory all snapshots in a [Hold] may take once they have left history.
+	HeldBytes int64
+}
+
 // New returns an empty store at rev 0 that retains this many revs. It panics if history is not between 1 and
 // MaxHistory.
-func New(history int) *Store {
+func New(history int) *Store { return NewLimited(history, Limits{}) }
+
+// NewLimited is like New for a store that also limits its history in bytes.
+func NewLimited(history int, limits Limits) *Store {
 	if history < 1 || history > MaxHistory {
 		panic(fmt.Sprintf("store: a history of %d revs, which is not 1 to %d", history, MaxHistory))
 	}
-	return &Store{history: newHistory(history), waits: newWaits()}
+	return &Store{history: newHistory(history, limits), waits: newWaits()}
 }
 
 // SetTime sets the time of the events that follow. The store reads no clock itself. Only the writer may call it.
@@ -216,7 +229,7 @@ func (s *Snapshot) next(now turn, mutation []byte) version {
 	if d.err != nil {
 		return s.failure(now, d.err)
 	}
-	return newVersion(d, root)
+	return newVersion(&d, root, s.size)
 }
 
 // failure returns the version after s if a mutation fails: it has the text of the error in /ctl/err.
@@ -226,15 +239,17 @@ func (s *Snapshot) failure(now turn, err error) version {
 	if d.err != nil {
 		panic("store: broken: /ctl/err cannot be set: " + d.err.Error())
 	}
-	v := newVersion(d, root)
+	v := newVersion(&d, root, s.size)
 	v.event.Err = err
 	return v
 }
 
-// newVersion returns the version that d made.
-func newVersion(d edit, root *entry) version {
+// newVersion returns the version that d made of a tree of this size.
+func newVersion(d *edit, root *entry, size int64) version {
 	return version{
-		snapshot: Snapshot{rev: d.rev, root: root},
+		snapshot: Snapshot{rev: d.rev, root: root, size: size + d.grown},
+		replaced: d.replaced,
+		garbage:  d.replaced.size + d.copied + versionOverhead + int64(len(d.Path)),
 		event:    Event{Rev: d.rev, Op: d.Op, Path: d.Path, Body: d.Body, Session: d.after, Changed: d.changed},
 	}
 }
@@ -265,7 +280,7 @@ func (s *Store) FilesAt(rev int64) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Snapshot{rev: rev, root: v.tree().root}, nil
+	return &Snapshot{rev: rev, root: v.tree().root, size: v.snapshot.size}, nil
 }
 
 // Wait calls fire once, with the first event from rev on whose path matches g. A rev below 1 means 1. If history

@@ -232,7 +232,7 @@ func LevelOf(mutation []byte) int {
 // transact returns the versions after s if all changes happen, one for each set and delete. If one fails, the error is
 // a ChangeError.
 func (s *Snapshot) transact(now turn, t Transaction) (versions []*version, err error) {
-	root, rev, versions := s.root, s.rev, make([]*version, 0, len(t))
+	root, rev, size, versions := s.root, s.rev, s.size, make([]*version, 0, len(t))
 	for i, c := range t {
 		m := Mutation{Op: c.Op, Path: c.Path, Guard: c.Guard, Body: c.Body, Session: c.Session}
 		d := edit{Mutation: m, exact: c.Exact, endsSession: true, rev: rev + 1, turn: now}
@@ -241,12 +241,12 @@ func (s *Snapshot) transact(now turn, t Transaction) (versions []*version, err e
 		}
 		if c.Op != Check {
 			rev++
-			v := newVersion(d, nil)
-			versions = append(versions, &v)
+			v := newVersion(&d, nil, size)
+			versions, size = append(versions, &v), v.snapshot.size
 		}
 	}
 	for i, v := range versions {
-		v.snapshot.root = root
+		v.snapshot.root, v.snapshot.size = root, size
 		v.event.More = i+1 < len(versions)
 	}
 	return versions, nil
