@@ -18,8 +18,8 @@ var (
 	Rename = os.Rename
 	Sync   = (*os.File).Sync
 
-	// SyncAppended, if it is set, syncs the files of each [Appender].
-	SyncAppended func(*os.File) error
+	// SyncAppended syncs the files of each [Appender].
+	SyncAppended = syncData
 )
 
 // maxLinks is how many links in a row resolve follows, as Linux does.

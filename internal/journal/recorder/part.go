@@ -136,7 +136,6 @@ func (p *part) close() {
 	if p.reserved > 0 {
 		_ = p.file.Truncate(p.w.Size())
 	}
-	p.out.Release()
 	p.file.Close()
 }
 
