@@ -8,3 +8,5 @@ import "os"
 func tryLock(*os.File) (bool, error) { return true, nil }
 
 func openFile(name string, flags int) (*os.File, error) { return os.OpenFile(name, flags, fileMode) }
+
+func unlock(*os.File) error { return nil }

@@ -29,3 +29,5 @@ func tryLock(f *os.File) (locked bool, err error) {
 	}
 	return err == nil, err
 }
+
+func unlock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,9 +36,8 @@ type Mark struct {
 // The file has two places for a mark. A new mark takes the place of the older one, so a power cut leaves the one before.
 type File struct {
 	file    *os.File
-	content []byte // as it was read last
-	spare   []byte // memory for the next look
-	count   uint64 // of the marks so far, this one included
+	content [2 * placeSize]byte // memory for read
+	count   uint64              // of the marks so far, this one included
 	mark    Mark
 }
 
@@ -101,31 +101,35 @@ func (f *File) Mark() Mark {
 	return f.mark
 }
 
+// Unlock unlocks the file, and leaves it open for Relock. f may be nil.
+func (f *File) Unlock() {
+	if f != nil && unlock(f.file) != nil {
+		f.file.Close() // that unlocks it, too, and Relock fails
+	}
+}
+
+// Relock locks the file again after Unlock, and reads the mark. It returns false if somebody else has the lock, or if
+// the file was deleted or replaced: then Close it, and call Lock. f may be nil.
+func (f *File) Relock() bool {
+	if f == nil {
+		return false
+	}
+	locked, err := tryLock(f.file)
+	return err == nil && locked && f.isInPlace() && f.read() == nil
+}
+
 // read takes the newer mark.
 func (f *File) read() error {
-	content := make([]byte, 2*placeSize)
-	n, err := f.file.ReadAt(content, 0)
+	n, err := f.file.ReadAt(f.content[:], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	f.take(content[:n])
-	return nil
-}
-
-// take finds the newer mark in the content of the file. It reports whether it keeps the slice, because the content has changed.
-func (f *File) take(content []byte) bool {
-	if bytes.Equal(content, f.content) {
-		return false
-	}
-	f.content = content
-	for len(content) > 0 {
-		place := content[:min(len(content), placeSize)]
+	for place := range slices.Chunk(f.content[:n], placeSize) {
 		if m, count, ok := parseMark(place); ok && count > f.count {
 			f.mark, f.count = m, count
 		}
-		content = content[len(place):]
 	}
-	return true
+	return nil
 }
 
 // Store replaces the mark. When it returns nil, the disk has the new one.
@@ -170,8 +174,8 @@ func (m Mark) line(count uint64) []byte {
 }
 
 func parseMark(place []byte) (m Mark, count uint64, ok bool) {
-	line, _, _ := strings.Cut(string(place), "\n")
-	sum, text, _ := strings.Cut(line, " ")
+	line, _, _ := bytes.Cut(place, []byte("\n"))
+	sum, text, _ := strings.Cut(string(line), " ")
 	words := strings.SplitN(text, " ", 4)
 	if len(words) < 4 || sum != fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text+"\n"))) {
 		return m, 0, false
