@@ -184,10 +184,9 @@ func (c *Core) greetContacts() {
 // tellContact says that this node is a member, and whether its cluster has a majority.
 func (c *Core) tellContact(to string, kind codec.AssembleKind) {
 	tree := c.store.Snapshot()
-	origin, _, _ := tree.Get(ctl.OriginPath)
 	c.note(codec.Note{Kind: codec.Assembling, To: to, Assemble: &codec.Assemble{
 		Kind: kind, Addr: c.config.Addr, List: strings.Join(c.foundingHosts(), " "), NoMajority: c.regroup.alone || kind == codec.AssembleGreeted, Leaving: c.members.IsLeaving(),
-		Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: string(origin), Memory: true},
+		Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: originOf(tree), Memory: true},
 	}})
 }
 
@@ -234,9 +233,8 @@ func (c *Core) onAssembling(n *codec.Note) {
 		return
 	}
 	tree := c.store.Snapshot()
-	origin, _, _ := tree.Get(ctl.OriginPath)
 	c.note(codec.Note{Kind: codec.Assembling, To: n.From, Assemble: &codec.Assemble{
-		Kind: codec.AssembleMember, Addr: c.config.Addr, Cluster: c.cluster, Leaving: c.members.IsLeaving(), Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: string(origin)},
+		Kind: codec.AssembleMember, Addr: c.config.Addr, Cluster: c.cluster, Leaving: c.members.IsLeaving(), Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: originOf(tree)},
 	}})
 }
 

@@ -262,6 +262,9 @@ func (c *Core) addDisks(s *membership.Status) {
 		return
 	}
 	lists, _ := c.diskLists()
+	if lists.Exists() || c.config.Durable {
+		c.addReadOnlyJournals(s)
+	}
 	var bad []string
 	for _, host := range lists.All() {
 		d := membership.DiskStatus{Host: membership.Printable(host)}
@@ -292,6 +295,30 @@ func (c *Core) addDisks(s *membership.Status) {
 	s.Problems = append(s.Problems, membership.Problem{Text: text, Steps: []membership.Step{
 		{Text: "look at the log of doozerd on " + hosts + ", or of doozer journal if that runs there: it says what is wrong with the disk"},
 	}})
+}
+
+// addReadOnlyJournals reports the journals of members whose disks would count if the journals had write access.
+func (c *Core) addReadOnlyJournals(s *membership.Status) {
+	for _, member := range c.members.Hosts() {
+		if !c.journals.isOnlyClaimed(c.cluster, member.Addr, c.raw) {
+			continue
+		}
+		text := "the disk of " + membership.Printable(member.Addr) + " does not count, because its journal has no write access"
+		s.Trouble = append(s.Trouble, text)
+		s.Problems = append(s.Problems, membership.Problem{Text: text, Steps: []membership.Step{
+			{Text: "give doozer journal the read-write secret there, or stop it and start doozerd with -journal"},
+		}})
+	}
+}
+
+// isOnlyClaimed reports whether all recent reports for a host come from journals without write access.
+func (t *journalTable) isOnlyClaimed(cluster, host string, now time.Duration) bool {
+	for _, m := range t.marks {
+		if m.claimedHost == host && !m.ended && now-m.reportedAt < JournalPatience {
+			return !t.ofHost(cluster, host).counts(now)
+		}
+	}
+	return false
 }
 
 // trouble says why the disk of a journal does not keep up, or "".
@@ -381,7 +408,7 @@ func (t *journalTable) ofHost(cluster, host string) (newest *journalProgress) {
 func (t *journalTable) lists(cluster string, now time.Duration) map[string]int {
 	lists := map[string]int{}
 	for _, m := range t.marks {
-		if m.host != "" && m.cluster == cluster && !m.ended && now-m.reportedAt < JournalPatience && t.ofHost(cluster, m.host) == m {
+		if m.counts(now) && m.cluster == cluster && t.ofHost(cluster, m.host) == m {
 			lists[m.hosts]++
 		}
 	}

@@ -195,3 +195,18 @@ func TestFirstVoterWritesFirstListAtOnce(t *testing.T) {
 	r.run(4*diskInterval, r.storing(threeHosts, "A", "B", "C"))
 	assert.Equal(t, nil, *first)
 }
+
+func TestReaderCannotDisplaceTheReportsOfDisks(t *testing.T) {
+	r := founded(t, 1, 1)
+	a := r.cores["A"]
+	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.config.Addr+"\n"))
+	r.storing(a.config.Addr, "A")()
+	stored := r.rev("A")
+	r.run(time.Second)
+	a.noteReadOnlyJournal(codec.JournalReport{Name: "journal of A", Ended: true})
+	for k := range 2 * MaxJournals {
+		a.noteReadOnlyJournal(codec.JournalReport{Name: fmt.Sprint(k), Stored: 1 << 20, Host: a.config.Addr, Cluster: a.Cluster()})
+	}
+	assert.Equal(t, stored, a.storedRev())
+	assert.Equal(t, 0, len(a.Status().Trouble))
+}

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,6 +61,13 @@ type journalProgress struct {
 	host, hosts, cluster string
 	onDisk               int64 // as the journal has reported last, so it is 0 while that is not sure
 	took                 time.Duration
+
+	claimedHost string // what a journal without write access has named as its host
+}
+
+// counts reports whether m is a recent report of a disk that counts. m may be nil.
+func (m *journalProgress) counts(now time.Duration) bool {
+	return m != nil && m.host != "" && !m.ended && now-m.reportedAt < JournalPatience
 }
 
 // note is called when a journal reports to this node, which has the id self. The journal has stored everything up to rev, or does not know
@@ -67,10 +75,11 @@ type journalProgress struct {
 func (t *journalTable) note(r codec.JournalReport, self string, newest int64, now time.Duration) {
 	m := t.marks[r.Name]
 	if m == nil {
-		m = t.add(r.Name, &journalProgress{currentAt: now, probeRev: newest, probeAt: now})
+		m = t.add(r.Name, &journalProgress{currentAt: now, probeRev: newest, probeAt: now}, now)
 	}
 	m.reportedAt, m.member, m.problem, m.ended, m.former = now, self, r.Problem, r.Ended, r.Former
 	m.host, m.hosts, m.cluster, m.onDisk, m.took = r.Host, r.Hosts, r.Cluster, r.Stored, r.Took
+	m.claimedHost = ""
 	if r.Stored == 0 {
 		return
 	}
@@ -84,21 +93,21 @@ func (t *journalTable) note(r codec.JournalReport, self string, newest int64, no
 	}
 }
 
-func (t *journalTable) add(name string, m *journalProgress) *journalProgress {
+func (t *journalTable) add(name string, m *journalProgress, now time.Duration) *journalProgress {
 	if t.marks[name] == nil && len(t.marks) >= MaxJournals {
-		delete(t.marks, t.furthestBehind())
+		delete(t.marks, t.furthestBehind(now))
 	}
 	t.marks[name] = m
 	return m
 }
 
-func (t *journalTable) furthestBehind() (name string) {
-	for other, m := range t.marks {
-		if name == "" || m.currentAt < t.marks[name].currentAt {
-			name = other
-		}
+// furthestBehind returns the journal to forget. Journals of hosts come last, because any reader can report others.
+func (t *journalTable) furthestBehind(now time.Duration) string {
+	names := slices.Sorted(maps.Keys(t.marks))
+	if others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return t.marks[name].counts(now) }); len(others) > 0 {
+		names = others
 	}
-	return name
+	return slices.MinFunc(names, func(a, b string) int { return cmp.Compare(t.marks[a].currentAt, t.marks[b].currentAt) })
 }
 
 // take takes what another member knows. The newest report of a journal counts: it may have moved on from this node, which has the id self.
@@ -112,7 +121,7 @@ func (t *journalTable) take(reports []codec.JournalReport, self string, now time
 			stored: r.Stored, currentAt: now - r.Behind, probeRev: r.Stored, probeAt: now - r.Behind,
 			reportedAt: now - r.Age, member: r.Member, problem: r.Problem, ended: r.Ended, former: r.Former,
 			host: r.Host, hosts: r.Hosts, cluster: r.Cluster, onDisk: r.Stored, took: r.Took,
-		})
+		}, now)
 	}
 }
 
@@ -214,7 +223,11 @@ func (n *Node) Tree() (cluster string, tree *store.Snapshot) {
 // NoteJournal is NoteStored for a journal that reports more.
 func (n *Node) NoteJournal(r *wire.JournalReport) {
 	report := reportOf(r)
-	n.withCore(func(c *Core) { c.NoteJournal(report) }, func() {})
+	note := (*Core).NoteJournal
+	if r.ReadOnly {
+		note = (*Core).noteReadOnlyJournal
+	}
+	n.withCore(func(c *Core) { note(c, report) }, func() {})
 }
 
 // NoteOwnJournal is NoteJournal for the journal that this process keeps. It does not wait until the loop has taken the report.
@@ -269,6 +282,18 @@ func (c *Core) NoteJournal(r codec.JournalReport) {
 	}
 	c.tellWaiting(c.journals.marks[r.Name].report(r.Name, c.raw))
 	c.noteDisks()
+}
+
+// noteReadOnlyJournal takes the report of a journal without write access. Any reader can send one. So it does not count
+// toward the disk quorum, and does not replace a report that counts.
+func (c *Core) noteReadOnlyJournal(r codec.JournalReport) {
+	if c.journals.marks[r.Name].counts(c.raw) {
+		return
+	}
+	host := r.Host
+	r.Host, r.Hosts, r.Cluster = "", "", ""
+	c.NoteJournal(r)
+	c.journals.marks[r.Name].claimedHost = host
 }
 
 // takeJournals takes what another member knows of the journals.

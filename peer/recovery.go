@@ -191,15 +191,16 @@ type recoveryBuilder struct {
 func (b *recoveryBuilder) take(e store.Event, name string) error {
 	b.changed = max(b.changed, e.Changed)
 	if e.Path == ctl.OriginPath {
-		b.former.Origin = string(e.Body)
+		b.former.Origin = ctl.ValidOrigin(e.Body)
 	}
-	if e.Path == ctl.DisksPath {
+	isDiskList := e.Path == ctl.DisksPath && ctl.ParseDisks(string(e.Body)).Exists()
+	if isDiskList {
 		b.former.Disks = string(e.Body)
 	}
 	if err := b.addOwn(e.Path); err != nil {
 		return err
 	}
-	if e.Path == ctl.OriginPath || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
+	if ctl.IsOfRecovery(e.Path) && !isDiskList || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
 		return nil
 	}
 	e.Rev = b.rev
@@ -230,6 +231,12 @@ func (b *recoveryBuilder) addOwn(path string) error {
 // of that file there.
 func originAfter(origin, cluster string, rev int64) []byte {
 	return ctl.ParseOrigin([]byte(origin)).With(cluster, rev).Append(nil)
+}
+
+// originOf returns the content of /ctl/origin, as it can be sent to other processes.
+func originOf(tree *store.Snapshot) string {
+	body, _, _ := tree.Get(ctl.OriginPath)
+	return ctl.ValidOrigin(body)
 }
 
 // entersCluster says that the data of the cluster is about to be readable. Clients must never see it together with the id of a former

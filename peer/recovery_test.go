@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -124,5 +125,37 @@ func TestFirstSnapshotComesFromTheSource(t *testing.T) {
 		assert.Equal(t, 1, len(notes))
 		assert.Equal(t, from, notes[0].To)
 		b.loseSeed(from)
+	}
+}
+
+func TestClientsCannotBreakRecovery(t *testing.T) {
+	tree := founded(t, 1, 1).cores["A"].Store().Snapshot()
+	for _, m := range []store.Mutation{
+		setting(ctl.DisksPath, "oops"), setting(ctl.DisksPath+"/x", ""), {Op: store.Del, Path: ctl.DisksPath},
+		setting(ctl.OriginPath, "X 5\n"), setting(ctl.OriginPath+"/x", ""), {Op: store.Del, Path: ctl.OriginPath},
+		setting("/ctl/name", "other"),
+	} {
+		assert.T(t, membership.CheckClientWrite(tree, m) != nil, m.Path)
+	}
+	for _, m := range []store.Mutation{setting("/ctl/name", DefaultCluster), setting("/ctl/originals", "")} {
+		assert.Equal(t, nil, membership.CheckClientWrite(tree, m))
+	}
+}
+
+// Journals of earlier releases may have anything in these files.
+func TestRecoveryIgnoresWhatClientsWroteIntoItsFiles(t *testing.T) {
+	for _, c := range []struct {
+		file   store.Event
+		origin string
+	}{
+		{file(ctl.DisksPath, "oops"), ""},
+		{file(ctl.DisksPath, strings.Repeat("a:1 ", 20_000)), ""},
+		{file(ctl.DisksPath+"/x", ""), ""},
+		{file(ctl.OriginPath, strings.Repeat("x", 70_000)+" 5\nOLDER 20\n"), "OLDER 20\n"},
+		{file(ctl.OriginPath+"/x", ""), ""},
+	} {
+		r, err := recoveryOf(journalTime, c.file)
+		assert.Equal(t, nil, err, c.file.Path)
+		assert.Equal(t, []string{"", c.origin}, []string{r.Journal.Disks, r.Journal.Origin}, c.file.Path)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -52,10 +51,9 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 // If no host of the list has data that is as new, they must not begin without this node.
 func (c *Core) offerData(to string) codec.Note {
 	tree := c.store.Snapshot()
-	origin, _, _ := tree.Get(ctl.OriginPath)
 	return codec.Note{Kind: codec.Assembling, From: c.config.ID, To: to, Assemble: &codec.Assemble{
 		Kind: codec.AssembleGreet, Addr: c.config.Addr, Left: c.cluster,
-		Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: string(origin), Memory: true},
+		Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: originOf(tree), Memory: true},
 	}}
 }
 

@@ -8,16 +8,25 @@ import (
 // DisksPath is the path of the file that names the hosts whose disks count. It exists once somebody has waited for disks.
 const DisksPath = "/ctl/disks"
 
+// maxDisksBytes is the maximum size of the file. Each of its two lists must also fit into the mark of a disk.
+const maxDisksBytes = 8 << 10
+
 // DiskLists are the hosts whose disks count, by their addresses. While Next replaces Current, a write needs a majority of both. A first list has
 // no Current: until all of its disks have stored it, no write counts as stored.
 type DiskLists struct{ Current, Next []string }
 
-// ParseDisks reads the content of the file: one list on each line, with a space between two addresses.
+// ParseDisks reads the content of the file: one list on each line, with a space between two addresses. Any
+// other content is no list: releases before 1.3.0 let clients write the file.
 func ParseDisks(body string) DiskLists {
+	if len(body) > maxDisksBytes || slices.ContainsFunc(strings.Fields(body), isNoAddress) {
+		return DiskLists{}
+	}
 	current, rest, _ := strings.Cut(body, "\n")
 	next, _, _ := strings.Cut(rest, "\n")
 	return DiskLists{strings.Fields(current), strings.Fields(next)}
 }
+
+func isNoAddress(word string) bool { return !strings.Contains(word, ":") }
 
 // String returns the content of the file.
 func (l DiskLists) String() string {

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,8 +23,9 @@ func TestMajorityOfEachList(t *testing.T) {
 		{"\nA B C\n", "A B", true, false}, // the first list: see IsStored
 		{"\nA B C\n", "A B C", true, true},
 	} {
+		c.lists = regexp.MustCompile("[A-E]").ReplaceAllString(c.lists, "$0:1")
 		l := ParseDisks(c.lists)
-		has := func(host string) bool { return strings.Contains(c.has, host) }
+		has := func(host string) bool { return strings.Contains(c.has, host[:1]) }
 		assert.Equal(t, []bool{c.majority, c.isStored}, []bool{l.HasMajority(has), l.IsStored(has)}, fmt.Sprintf("%q %s", c.lists, c.has))
 		if c.lists != "" {
 			assert.Equal(t, c.lists, l.String())

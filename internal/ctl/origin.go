@@ -15,6 +15,10 @@ const OriginPath = "/ctl/origin"
 // journal of a cluster that is no longer named, it would keep the others from recovering.
 const maxAncestors = 512
 
+// maxClusterID is the maximum length of the id of an ancestor, in bytes. With maxAncestors, it keeps the file small enough
+// for a message between members.
+const maxClusterID = 64
+
 // An Ancestor is a cluster that ended at a rev, when its data became that of another cluster.
 type Ancestor struct {
 	Cluster string // its id
@@ -24,15 +28,28 @@ type Ancestor struct {
 // Ancestors are in the order of their time, the newest first.
 type Ancestors []Ancestor
 
-// ParseOrigin reads the content of the file. It skips lines that are invalid, because any client may have written them.
+// ParseOrigin reads the content of the file. It skips invalid lines: releases before 1.3.0 let clients write them.
 func ParseOrigin(body []byte) (a Ancestors) {
 	for line := range strings.Lines(string(body)) {
 		id, number, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		if rev, err := strconv.ParseInt(number, 10, 64); err == nil && id != "" && len(a) < maxAncestors {
+		if rev, err := strconv.ParseInt(number, 10, 64); err == nil && isClusterID(id) && len(a) < maxAncestors {
 			a = append(a, Ancestor{id, rev})
 		}
 	}
 	return a
+}
+
+func isClusterID(id string) bool { return id != "" && len(id) <= maxClusterID }
+
+// ValidOrigin returns the valid lines of the file.
+func ValidOrigin(body []byte) string { return string(ParseOrigin(body).Append(nil)) }
+
+// IsOfRecovery reports whether path is [OriginPath] or [DisksPath], or would make one of them a directory.
+func IsOfRecovery(path string) bool {
+	return slices.ContainsFunc([]string{OriginPath, DisksPath}, func(file string) bool {
+		rest, found := strings.CutPrefix(path, file)
+		return found && (rest == "" || rest[0] == '/')
+	})
 }
 
 // Append appends the content of the file to dst: the id and the rev of one ancestor on each line.

@@ -15,6 +15,9 @@ type JournalReport struct {
 	Hosts   string        // the list with which that node was started
 	Cluster string        // id of the cluster whose data the journal has
 	Took    time.Duration // of the last fsync
+
+	// ReadOnly is set by the server, and is not sent: the journal has no write access, so its disk does not count.
+	ReadOnly bool
 }
 
 // Request returns the request that makes the report.

@@ -144,15 +144,26 @@ func blocksSessions(path string) bool {
 	return path+"/" == store.SessionDir
 }
 
-// CheckClientWrite returns a forbiddenError if m changes a session, or would register a process that is no member in s. Only a process
-// registers itself. A client might do it by restoring a copy of /ctl: the process would count as a voter, never
-// answer, and so take away the majority.
+// breaksRecovery reports whether m changes a file that the next recovery relies on.
+func breaksRecovery(s *store.Snapshot, m store.Mutation) bool {
+	if m.Path == namePath {
+		return m.Op == store.Set && string(m.Body) != bodyOf(s, namePath)
+	}
+	return ctl.IsOfRecovery(m.Path)
+}
+
+// CheckClientWrite returns a forbiddenError if m changes a session or what recovery relies on, or would register a
+// process that is no member in s. Only a process registers itself. A client might do it by restoring a copy of /ctl: the
+// process would count as a voter, never answer, and so take away the majority.
 //
 // The check and the decision on m are not atomic. A member may be removed in between, and m then registers it
 // again. This does no harm: the member has lost its slot by then, and is removed as a silent observer.
 func CheckClientWrite(s *store.Snapshot, m store.Mutation) error {
 	if strings.HasPrefix(m.Path, store.SessionDir) || m.Path == store.SuspendedPath || m.Path == ctl.TTLLimitPath || m.Op == store.Set && blocksSessions(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s: a client opens a session, and marks it to end it", m.Path))
+	}
+	if breaksRecovery(s, m) {
+		return forbiddenError(fmt.Sprintf("not written: only members change %s, because recovery relies on it", m.Path))
 	}
 	if m.Op != store.Set || !strings.HasPrefix(m.Path, nodeDirs) || !addrGlob.Match(m.Path) || revOf(s, m.Path) != store.Missing {
 		return nil

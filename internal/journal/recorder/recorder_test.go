@@ -154,8 +154,8 @@ func TestJournalOfAnotherCluster(t *testing.T) {
 		if taken {
 			kept = fmt.Sprintf("%s.%d", file, rev)
 			origin := ctl.Ancestors(nil).With(first.Cluster(), rev)
-			_, err := second.client().Set(t.Context(), ctl.OriginPath, client.Clobber, origin.Append(nil))
-			assert.Equal(t, nil, err)
+			second.Request(store.Mutation{Op: store.Set, Path: ctl.OriginPath, Body: origin.Append(nil)})
+			assert.Equal(t, nil, second.client().Nop(t.Context()))
 		}
 		r = second.record(file, nil)
 		said := r.expect("another cluster", "has taken over")
