@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
 )
@@ -103,7 +102,7 @@ func (k *contact) hasEnded(id string, now time.Duration) bool {
 // list of a voter. All hosts of the list may have been away for so long that nobody there knows this cluster.
 func (c *Core) hostsToDial() []string {
 	switch {
-	case c.regroup.alone:
+	case c.lacksQuorum():
 		return c.otherHosts()
 	case c.engine == nil || !c.engine.Writable():
 		return nil
@@ -221,6 +220,9 @@ func (c *Core) onAssembling(n *codec.Note) {
 	if m.Kind == codec.AssembleMember && m.Cluster != c.cluster {
 		k.elsewhere, k.awaitUntil = true, 0
 		c.metSuccessor(n.From, m)
+	}
+	if c.lacksDiskQuorum() && !c.regroup.alone && c.hasLaterData(m) {
+		c.leaveForLaterEpoch() // its cluster may need this host to recover
 	}
 	if m.Kind == codec.AssembleMember || m.Kind == codec.AssembleGreeted {
 		return

@@ -38,6 +38,7 @@ type Core struct {
 	fetching  *fetching
 	journals  journalTable
 	disks     disks
+	quorum    diskQuorum
 	regroup   regrouping
 	joinedAt  time.Time
 
@@ -105,6 +106,7 @@ func (c *Core) Tick(now time.Duration) {
 	c.source.forget(c.now)
 	c.shareJournals()
 	c.tickDisks()
+	c.tickDiskQuorum()
 	c.members.Reconcile()
 	c.noteRoster()
 	if c.Joined() && !c.config.FirstRelease {
@@ -153,6 +155,10 @@ func (c *Core) Take(n codec.Note) bool {
 		c.onVotes(&n)
 	case codec.Journals:
 		c.takeJournals(&n)
+	case codec.Confirm:
+		c.onConfirm(&n)
+	case codec.Confirmed:
+		c.onConfirmed(&n)
 	default:
 		return c.Joined() && c.sessions.Take(&n) || c.members.Take(&n)
 	}
@@ -186,7 +192,7 @@ func (c *Core) Lost(id string) {
 // Ready makes progress as far as possible without other members, applies what was decided, and returns what is
 // to be sent. Call it after every turn of the loop.
 func (c *Core) Ready() Output {
-	for c.engine != nil && !c.regroup.stopped && c.advance() {
+	for c.engine != nil && !c.regroup.stopped && (c.advance() || c.sendRound()) {
 	}
 	c.members.SendForward()
 	c.sessions.Flush()
@@ -281,6 +287,7 @@ func (c *Core) Status() *membership.Status {
 	}
 	c.journals.addTo(s, c.raw)
 	c.addDisks(s)
+	c.addDiskQuorum(s)
 	return s
 }
 
@@ -387,6 +394,9 @@ func (c *Core) leap(former string) {
 	tree := c.store.Snapshot()
 	before, _, _ := tree.Get(ctl.OriginPath)
 	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
+	if c.needsDiskQuorum() { // the lost hosts have the quorum of the list, so the cluster needs a new one
+		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.DisksPath, Guard: store.Clobber}.Append(nil))
+	}
 	c.store.SetChanged(c.config.Time())
 	c.store.SetLogIndex(0)
 	c.store.Leap(append(mutations, suspend.Append(nil), origin.Append(nil)))

@@ -16,7 +16,7 @@ import (
 
 // A member marks the disk of the journal beside it, so that the disk counts as that of its host. A disk without a mark is new, perhaps in
 // the place of one that has failed. It must not get the data of a cluster that another one has replaced: this node may be the last member
-// of it. So a new disk is marked only after a majority of the voters has answered, and takes nothing older.
+// of it. So a new disk is marked only after a barrier, and takes nothing older. In a durable cluster, the other disks confirm that barrier.
 
 const (
 	markInterval = time.Second      // between two looks at the mark
@@ -33,6 +33,43 @@ type marking struct {
 type markResult struct {
 	isNew bool // the disk has no mark, and needs a barrier before it gets one
 	err   error
+}
+
+// A markReading is the state of a member that reads what its disk has promised. Only a recovery of this process changes
+// that, so a mark is read once.
+type markReading struct {
+	at     time.Duration
+	result chan *diskmark.Mark // of the read that is under way; nil if none is. It gets nil after an error
+}
+
+// readMark tells the core what the disk has promised. It does not wait for the lock of the mark, so a journal that is
+// storing a large snapshot delays no confirmation.
+func (s *running) readMark() {
+	r, own := &s.markReading, s.core.quorum.own
+	switch {
+	case s.config.Journal == "":
+		if own == nil {
+			s.core.NoteDiskMark(0, false)
+		}
+	case r.result != nil:
+		select {
+		case m := <-r.result:
+			if r.result = nil; m != nil {
+				s.core.NoteDiskMark(m.Least, m.Host == s.config.Addr)
+			}
+		default:
+		}
+	case s.now >= r.at && (own == nil || !own.isMarked):
+		result := make(chan *diskmark.Mark, 1)
+		r.result, r.at = result, s.now+diskInterval
+		s.run(func() {
+			if m, err := diskmark.Read(s.config.Journal); err == nil { // markDisk logs the error
+				result <- &m
+				return
+			}
+			result <- nil
+		})
+	}
 }
 
 // markDisk looks at the mark from time to time, on another goroutine.
@@ -109,17 +146,21 @@ func markJournal(journal string, want diskmark.Mark, isNew bool) (r markResult) 
 func storeAlone(f *codec.Founding, r *Recovery, addr string) (err error) {
 	defer r.release()
 	lists := ctl.ParseDisks(r.Journal.Disks)
-	if !lists.Exists() {
-		return nil
-	}
-	if r.Disk == nil || !lists.HasMajority(func(host string) bool { return host == addr }) {
+	needsDisk := lists.Exists() && !r.Journal.Backup
+	if needsDisk && (r.Disk == nil || !lists.HasMajority(func(host string) bool { return host == addr })) {
 		return errOtherDisks
+	}
+	if r.Disk == nil {
+		return nil
 	}
 	f.First = r.Journal.First
 	if f.First <= r.Disk.Least() {
 		if f.First, err = store.NextLeap(r.Disk.Least()); err != nil {
 			return err
 		}
+	}
+	if !needsDisk {
+		return nil
 	}
 	return r.Disk.Raise(f.First)
 }

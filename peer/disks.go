@@ -165,6 +165,7 @@ func (c *Core) endSyncs() {
 		a.done(false)
 	}
 	c.disks = disks{}
+	c.failWaits(func(roundWait) bool { return true })
 }
 
 // tickDisks answers those who have waited for too long, and keeps the list of disks.

@@ -76,6 +76,9 @@ func TestDurableWithoutJournalsIsAProblem(t *testing.T) {
 	a := r.cores["A"]
 	assert.Equal(t, 0, len(a.Status().Trouble))
 	a.config.Durable = true
+	for _, c := range r.cores {
+		c.NoteDiskMark(0, true)
+	}
 	assert.Equal(t, 0, len(a.Status().Trouble)) // the others have not said yet which journals there are
 	r.run(hearJournals + shareInterval)
 	assert.T(t, strings.HasSuffix(strings.Join(a.Status().Trouble, "|"), "but no host has a journal: start doozerd with -journal FILE on each"))

@@ -109,7 +109,7 @@ func TestFramesForOthersAreNotLogged(t *testing.T) {
 
 func TestNoteForAnotherProcessIsRefused(t *testing.T) {
 	c := testCore(t)
-	for _, n := range []codec.Note{{Kind: codec.Report, From: "B", To: "C"}, {From: "B", To: testID}, {Kind: codec.Journals + 1, From: "B", To: testID}} {
+	for _, n := range []codec.Note{{Kind: codec.Report, From: "B", To: "C"}, {From: "B", To: testID}, {Kind: codec.Confirmed + 1, From: "B", To: testID}} {
 		assert.T(t, !c.Take(n), n)
 	}
 	assert.T(t, c.Take(codec.Note{Kind: codec.Report, From: "B", To: testID}))

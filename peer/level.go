@@ -51,8 +51,8 @@ func (e errLevel) Error() string { return string(e) }
 // Forbidden marks the error for package server, which sends the text to the client.
 func (errLevel) Forbidden() bool { return true }
 
-// links returns the newest version of links that this process speaks. That is the highest level that it supports, or
-// linksWithLimit.
+// links returns the newest version of links that this process speaks. That is the highest level that it supports, or a
+// later version.
 func (c *Config) links() int {
 	switch {
 	case c.FirstRelease:
@@ -60,7 +60,7 @@ func (c *Config) links() int {
 	case c.withoutLimit:
 		return store.LevelTransaction
 	}
-	return linksWithLimit
+	return linksWithConfirm
 }
 
 // Supports says that process id has proved in a handshake which level it supports.

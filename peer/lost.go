@@ -229,5 +229,10 @@ func (c *Core) takeClaim(m *codec.Assemble) {
 
 // hasGoneOn reports whether m comes from a process that has left a cluster which has gone on with the data of this one.
 func (c *Core) hasGoneOn(m *codec.Assemble) bool {
-	return m.Left != "" && m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(c.cluster)
+	return m.Left != "" && c.hasLaterData(m)
+}
+
+// hasLaterData reports whether m comes from a process with the data of a successor of this cluster.
+func (c *Core) hasLaterData(m *codec.Assemble) bool {
+	return m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(c.cluster)
 }

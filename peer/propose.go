@@ -58,6 +58,8 @@ type proposal struct {
 	mutation []byte
 	done     func(store.Event, error)
 	waits    bool   // the answer waits until a majority of the disks has the change
+	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see diskquorum.go
+	confirms bool   // the answer may need one; false for the changes of /ctl that members make
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
 }
 
@@ -136,6 +138,9 @@ func (c *Core) propose(p proposal) {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
 	}
+	if p.confirms = true; !p.waits && c.needsDiskQuorum() {
+		p.round = c.quorum.nextRound() // beside consensus, so it costs no further round trip
+	}
 	if c.awaitsLevel(p.mutation) {
 		c.await(p)
 		return
@@ -171,6 +176,10 @@ func (c *Core) answer(tag uint64, e store.Event, err error) {
 	if p.waits && err == nil && e.Err == nil {
 		c.out.answered.add(p.held)
 		c.Sync(e.Rev, func(err error) { p.done(e, err) })
+		return
+	}
+	if p.confirms && err == nil && c.needsDiskQuorum() {
+		c.answerConfirmed(p, e)
 		return
 	}
 	c.out.answered.add(p.answer(e, err))

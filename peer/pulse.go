@@ -42,6 +42,8 @@ func (c *Core) sendPulse() {
 	c.submit(proposal{mutation: m.Append(nil), done: func(e store.Event, err error) {
 		if err == nil {
 			c.pulse.contact = at
+		}
+		if err == nil && !c.needsDiskQuorum() { // a pulse has no confirmation, so renewals need a barrier
 			c.sessions.Pulsed(at)
 		}
 		unsure := c.pulse.unsure

@@ -200,7 +200,8 @@ func (b *recoveryBuilder) take(e store.Event, name string) error {
 	if err := b.addOwn(e.Path); err != nil {
 		return err
 	}
-	if ctl.IsOfRecovery(e.Path) && !isDiskList || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
+	keepsDisks := isDiskList && !b.former.Backup // a cluster that starts from a backup has other disks
+	if ctl.IsOfRecovery(e.Path) && !keepsDisks || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
 		return nil
 	}
 	e.Rev = b.rev

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/succession"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -67,6 +66,9 @@ func (c *Core) tickRegrouping() {
 		c.forgetAnswers()
 	case !r.alone:
 		r.claim = succession.Claim{} // the hosts may be others when the majority is lost again
+		if c.lacksDiskQuorum() {
+			c.seekLaterEpoch()
+		}
 		if !c.members.IsLeaving() {
 			return
 		}
@@ -110,14 +112,49 @@ func (c *Core) stop() {
 	c.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrNoMajority)
 	c.abandonUpTo(c.proposals.lastTag, errOverdue)
-	c.log.Warn("most voters have ended: leaving the cluster for the next one", "cluster", c.cluster, "voters", c.engine.Voters(), "rev", c.store.Snapshot().Rev())
+	if r.alone {
+		c.log.Warn("most voters have ended: leaving the cluster for the next one", "cluster", c.cluster, "voters", c.engine.Voters(), "rev", c.store.Snapshot().Rev())
+	}
 }
 
 // metSuccessor lets this node leave its cluster if the one of another process has taken over its data.
 func (c *Core) metSuccessor(id string, m *codec.Assemble) {
-	if c.regroup.alone && !c.regroup.done && m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(c.cluster) {
+	if c.lacksQuorum() && !c.regroup.done && c.hasLaterData(m) {
+		c.leaveForLaterEpoch()
+		c.regroup.successor = link.Remote{ID: id, Addr: m.Addr, Cluster: m.Cluster}
+	}
+}
+
+// lacksQuorum reports whether this node has no quorum of the voters, or none of the disks.
+func (c *Core) lacksQuorum() bool { return c.regroup.alone || c.lacksDiskQuorum() }
+
+// seekLaterEpoch looks for the successor of a cluster that has its voters, but not its disks. It asks the hosts that are
+// members of another cluster. The own disk may know of a successor, too.
+func (c *Core) seekLaterEpoch() {
+	r := &c.regroup
+	if c.hasPromisedLaterEpoch() {
+		c.leaveForLaterEpoch()
+		return
+	}
+	if c.now < r.askAt || c.members.IsLeaving() { // a leaving node greets all hosts anyway
+		return
+	}
+	r.askAt = c.now + askContacts
+	for _, addr := range c.otherHosts() {
+		if k := r.contacts[addr]; k != nil && k.elsewhere {
+			c.tellContact(k.id, codec.AssembleGreet)
+		}
+	}
+}
+
+// leaveForLaterEpoch gives up a cluster that has a successor. That needs no votes from here.
+func (c *Core) leaveForLaterEpoch() {
+	if !c.regroup.done {
+		if !c.regroup.alone {
+			c.log.Warn("a later epoch has begun, and this cluster has no quorum of the disks: leaving it", "cluster", c.cluster)
+		}
 		c.stop()
-		c.regroup.done, c.regroup.successor = true, link.Remote{ID: id, Addr: m.Addr, Cluster: m.Cluster}
+		c.regroup.done = true
 	}
 }
 
@@ -130,11 +167,11 @@ func (c *Core) waitsForMajority() bool {
 	return c.regroup.alone && c.Joined() && (c.engine.Writable() || c.regroup.lost)
 }
 
-// seesOtherCluster reports whether this node has no majority, and a host that it knows is a member of another cluster. That one may
+// seesOtherCluster reports whether this node lacks a quorum, and a host that it knows is a member of another cluster. That one may
 // have gone on with the data of this one. Members of different clusters have no links, so this node must say that it has none, to
 // find out.
 func (c *Core) seesOtherCluster() bool {
-	if c.regroup.alone && c.Joined() {
+	if c.lacksQuorum() && c.Joined() {
 		for _, k := range c.regroup.contacts {
 			if k.elsewhere {
 				return true

@@ -42,6 +42,8 @@ type running struct {
 	onLeft   func()        // called when the other members no longer need this node
 	err      error         // why the node ends
 
+	markReading markReading
+
 	// Links follow the changes of the membership.
 	linkedChanges uint64        // membership.Controller.Changes when the links were last set
 	linkAt        time.Duration // when to set them again even without a change
@@ -176,7 +178,7 @@ func (s *running) tick(now time.Duration) {
 			s.memberOf.Store(&memberOf)
 		}
 	}
-	if regroups := s.core.regroup.alone; regroups != s.regroups {
+	if regroups := s.core.lacksQuorum(); regroups != s.regroups {
 		s.regroups, s.linkAt = regroups, now
 	}
 	if s.linkedChanges != s.core.members.Changes() || s.router.changed || now >= s.linkAt {
@@ -186,6 +188,7 @@ func (s *running) tick(now time.Duration) {
 		s.statusAt = now + statusInterval
 		s.lastStatus.Store(s.status())
 	}
+	s.readMark()
 	s.markDisk()
 	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > seedTimeout)
 }

@@ -31,6 +31,8 @@ import (
 //	statusInterval         0.25 s      the published status is renewed
 //	askContacts            0.3 s       without a majority, the node asks the other hosts how they are
 //	DefaultPulse           1 s         the applied file is written
+//	confirmInterval        1 s         a voter of a durable cluster asks the disk hosts for a confirmation
+//	confirmSilence         3 s         it has got none: it reports that, and looks for a later epoch
 //	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
 //	endedAfter             2 s         nobody listens at the address of a process: it has ended, unless it dials somebody
 //	contactSilence         2 s         a host that has said nothing for longer is silent
@@ -59,6 +61,8 @@ const (
 
 	statusInterval   = 250 * time.Millisecond
 	askContacts      = 300 * time.Millisecond
+	confirmInterval  = time.Second
+	confirmSilence   = 3 * time.Second
 	snapshotFresh    = time.Second
 	endedAfter       = 2 * time.Second
 	contactSilence   = 2 * time.Second

@@ -6,10 +6,12 @@ import (
 	"crypto/x509"
 	"flag"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
@@ -36,6 +38,7 @@ func nodeCommand(ts *testscript.TestScript, args []string) {
 	f.StringVar(&s.RWSecret, "rw", "", "")
 	f.StringVar(&s.ROSecret, "ro", "", "")
 	isRecovered := f.Bool("recovered", false, "")
+	formerBackup := f.String("former", "", "") // with -recovered: a backup of the cluster before
 	isIsolated := f.Bool("isolated", false, "")
 	useTLS := f.Bool("tls", false, "")
 	tlsClients := f.Bool("tlsclients", false, "")
@@ -47,9 +50,15 @@ func nodeCommand(ts *testscript.TestScript, args []string) {
 	if *useTLS || *tlsClients {
 		l = tls.NewListener(l, tlsConfig(certificate(ts), *tlsClients))
 	}
+	formerID := "FORMER"
+	if *formerBackup != "" {
+		r, err := journal.NewReader(strings.NewReader(ts.ReadFile(*formerBackup)))
+		ts.Check(err)
+		formerID = r.Header().Cluster
+	}
 	if *isRecovered {
 		p.Recover = func() (*peer.Recovery, error) {
-			former := peer.Journal{Cluster: "FORMER", Rev: 100, Time: time.Now().UnixMilli()}
+			former := peer.Journal{Cluster: formerID, Rev: 100, Time: time.Now().UnixMilli()}
 			return peer.NewRecovery(former, "local", time.Now(), func(func(store.Event, error) bool) {})
 		}
 	}

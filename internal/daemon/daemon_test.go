@@ -2,7 +2,10 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"net"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -10,6 +13,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/logbuf"
 )
 
@@ -50,4 +55,56 @@ func TestDaemonRecoversFromItsJournal(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, "kept", string(body))
 	})
+}
+
+// durableConfig is that of a single durable node at a free port.
+func durableConfig(t *testing.T) Config {
+	c := Defaults()
+	c.Name, c.Web = "127.0.0.1:0", "false"
+	c.Journal, c.Durable = filepath.Join(t.TempDir(), "journal"), true
+	return c
+}
+
+// appendTo checks the content of /a, and adds an x to it by a durable write.
+func appendTo(t *testing.T, before string) func(*client.Client) {
+	return func(cl *client.Client) {
+		body, _, err := cl.Get(t.Context(), "/a", client.Now)
+		assert.Equal(t, []any{before, nil}, []any{string(body), err})
+		rev, err := cl.Set(t.Context(), "/a", client.Clobber, []byte(before+"x"))
+		for tries := 0; errors.Is(err, client.ErrNotStored) && tries < 10; tries++ { // a disk may be slow
+			rev, err = cl.Rev(t.Context())
+			assert.Equal(t, nil, err)
+			err = cl.Sync(t.Context(), rev)
+		}
+		assert.Equal(t, nil, err)
+	}
+}
+
+func TestSingleDurableNodeMovesToAnotherPort(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	for _, before := range []string{"", "x", "xx"} {
+		if l, err := net.Listen("tcp", withDaemon(t, c, appendTo(t, before))); err == nil { // the next start gets another port
+			defer l.Close()
+		}
+	}
+}
+
+// The backup names the disks of three other hosts.
+func TestBackupOfDurableClusterStartsOne(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	f, err := os.Create(c.Journal)
+	assert.Equal(t, nil, err)
+	w, err := journal.NewWriter(f, journal.Record{Kind: journal.Header, Cluster: "FORMER", Name: c.Cluster, Time: time.Now()})
+	assert.Equal(t, nil, err)
+	for _, r := range []journal.Record{
+		{Kind: journal.File, Rev: 5, Path: "/a", Body: []byte("x")},
+		{Kind: journal.File, Rev: 6, Path: ctl.DisksPath, Body: []byte("a:1 b:1 c:1\n")},
+		{Kind: journal.StateEnd, Rev: 6, Time: time.Now()},
+	} {
+		assert.Equal(t, nil, w.Write(r))
+	}
+	assert.Equal(t, nil, errors.Join(w.Flush(), f.Close()))
+	withDaemon(t, c, appendTo(t, "x"))
 }

@@ -51,7 +51,7 @@ func (d *daemon) diskHosts() []string {
 
 // readJournal reads the file of -recover. The result is nil if it is missing or empty.
 func (d *daemon) readJournal() (*peer.Recovery, error) {
-	j, err := loader.Load(d.Recover, d.addr, d.log)
+	j, err := loader.Load(d.Recover, d.addr, d.diskHosts(), d.log)
 	switch {
 	case errors.As(err, new(loader.PathError)):
 		return nil, fmt.Errorf("-recover: %w", err)
@@ -59,7 +59,8 @@ func (d *daemon) readJournal() (*peer.Recovery, error) {
 		return nil, err
 	}
 	former := peer.Journal{Cluster: j.State.Header.Cluster, Rev: j.State.Rev, Time: j.State.Time.UnixMilli(), LogIndex: j.State.LogIndex}
-	r, err := peer.NewRecovery(former, d.Cluster, time.Now(), j.State.Files())
+	former.Backup = j.IsBackup
+	r, err := peer.NewRecovery(former, d.Cluster, time.Now(), j.Files())
 	if err != nil {
 		j.Close()
 		return nil, fmt.Errorf("%s: %w", d.Recover, err)

@@ -27,40 +27,46 @@ const (
 type PeerNote_Kind int32
 
 const (
-	PeerNote_FORWARD  PeerNote_Kind = 1
-	PeerNote_REPORT   PeerNote_Kind = 2
-	PeerNote_FETCH    PeerNote_Kind = 3
-	PeerNote_PART     PeerNote_Kind = 4
-	PeerNote_ASSEMBLE PeerNote_Kind = 5
-	PeerNote_RENEW    PeerNote_Kind = 6
-	PeerNote_RENEWED  PeerNote_Kind = 7
-	PeerNote_VOTES    PeerNote_Kind = 8
-	PeerNote_JOURNALS PeerNote_Kind = 9
+	PeerNote_FORWARD   PeerNote_Kind = 1
+	PeerNote_REPORT    PeerNote_Kind = 2
+	PeerNote_FETCH     PeerNote_Kind = 3
+	PeerNote_PART      PeerNote_Kind = 4
+	PeerNote_ASSEMBLE  PeerNote_Kind = 5
+	PeerNote_RENEW     PeerNote_Kind = 6
+	PeerNote_RENEWED   PeerNote_Kind = 7
+	PeerNote_VOTES     PeerNote_Kind = 8
+	PeerNote_JOURNALS  PeerNote_Kind = 9
+	PeerNote_CONFIRM   PeerNote_Kind = 10
+	PeerNote_CONFIRMED PeerNote_Kind = 11
 )
 
 // Enum value maps for PeerNote_Kind.
 var (
 	PeerNote_Kind_name = map[int32]string{
-		1: "FORWARD",
-		2: "REPORT",
-		3: "FETCH",
-		4: "PART",
-		5: "ASSEMBLE",
-		6: "RENEW",
-		7: "RENEWED",
-		8: "VOTES",
-		9: "JOURNALS",
+		1:  "FORWARD",
+		2:  "REPORT",
+		3:  "FETCH",
+		4:  "PART",
+		5:  "ASSEMBLE",
+		6:  "RENEW",
+		7:  "RENEWED",
+		8:  "VOTES",
+		9:  "JOURNALS",
+		10: "CONFIRM",
+		11: "CONFIRMED",
 	}
 	PeerNote_Kind_value = map[string]int32{
-		"FORWARD":  1,
-		"REPORT":   2,
-		"FETCH":    3,
-		"PART":     4,
-		"ASSEMBLE": 5,
-		"RENEW":    6,
-		"RENEWED":  7,
-		"VOTES":    8,
-		"JOURNALS": 9,
+		"FORWARD":   1,
+		"REPORT":    2,
+		"FETCH":     3,
+		"PART":      4,
+		"ASSEMBLE":  5,
+		"RENEW":     6,
+		"RENEWED":   7,
+		"VOTES":     8,
+		"JOURNALS":  9,
+		"CONFIRM":   10,
+		"CONFIRMED": 11,
 	}
 )
 
@@ -189,6 +195,8 @@ type PeerNote struct {
 	Reports       []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                 // JOURNALS
 	Sync          *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                      // JOURNALS: somebody waits for the disks
 	SyncRev       *uint64                `protobuf:"varint,14,opt,name=sync_rev,json=syncRev" json:"sync_rev,omitempty"` // JOURNALS: for revs up to this one
+	Round         *uint64                `protobuf:"varint,15,opt,name=round" json:"round,omitempty"`                    // CONFIRM, CONFIRMED
+	Marked        *bool                  `protobuf:"varint,16,opt,name=marked" json:"marked,omitempty"`                  // CONFIRMED: the disk of the sender has a mark of its host
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,6 +320,20 @@ func (x *PeerNote) GetSyncRev() uint64 {
 		return *x.SyncRev
 	}
 	return 0
+}
+
+func (x *PeerNote) GetRound() uint64 {
+	if x != nil && x.Round != nil {
+		return *x.Round
+	}
+	return 0
+}
+
+func (x *PeerNote) GetMarked() bool {
+	if x != nil && x.Marked != nil {
+		return *x.Marked
+	}
+	return false
 }
 
 // PeerJournalReport is the last report of a journal to a member. Times are in milliseconds.
@@ -928,6 +950,7 @@ type PeerJournal struct {
 	Counts        *bool   `protobuf:"varint,12,opt,name=counts" json:"counts,omitempty"`                           // the disk of this process has data, and everything that it has is included
 	Known         *uint64 `protobuf:"varint,13,opt,name=known" json:"known,omitempty"`                             // of data that includes votes: the newest rev without them
 	LacksVotes    *bool   `protobuf:"varint,14,opt,name=lacks_votes,json=lacksVotes" json:"lacks_votes,omitempty"` // the process adds what the votes of the last members decide, if there are any
+	Backup        *bool   `protobuf:"varint,15,opt,name=backup" json:"backup,omitempty"`                           // the file is a backup, and no journal of this host
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1056,6 +1079,13 @@ func (x *PeerJournal) GetKnown() uint64 {
 func (x *PeerJournal) GetLacksVotes() bool {
 	if x != nil && x.LacksVotes != nil {
 		return *x.LacksVotes
+	}
+	return false
+}
+
+func (x *PeerJournal) GetBackup() bool {
+	if x != nil && x.Backup != nil {
+		return *x.Backup
 	}
 	return false
 }
@@ -1212,7 +1242,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xc4\x04\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\x8f\x05\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1226,7 +1256,9 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05votes\x18\v \x01(\v2\x16.doozer.peer.PeerVotesR\x05votes\x128\n" +
 	"\areports\x18\f \x03(\v2\x1e.doozer.peer.PeerJournalReportR\areports\x12\x12\n" +
 	"\x04sync\x18\r \x01(\bR\x04sync\x12\x19\n" +
-	"\bsync_rev\x18\x0e \x01(\x04R\asyncRev\"s\n" +
+	"\bsync_rev\x18\x0e \x01(\x04R\asyncRev\x12\x14\n" +
+	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x16\n" +
+	"\x06marked\x18\x10 \x01(\bR\x06marked\"\x8f\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +
@@ -1237,7 +1269,10 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05RENEW\x10\x06\x12\v\n" +
 	"\aRENEWED\x10\a\x12\t\n" +
 	"\x05VOTES\x10\b\x12\f\n" +
-	"\bJOURNALS\x10\tJ\x04\b\n" +
+	"\bJOURNALS\x10\t\x12\v\n" +
+	"\aCONFIRM\x10\n" +
+	"\x12\r\n" +
+	"\tCONFIRMED\x10\vJ\x04\b\n" +
 	"\x10\v\"\xa1\x02\n" +
 	"\x11PeerJournalReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -1304,7 +1339,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
 	"\x06MEMBER\x10\x05\x12\t\n" +
 	"\x05GREET\x10\x06\x12\v\n" +
-	"\aGREETED\x10\a\"\xda\x02\n" +
+	"\aGREETED\x10\a\"\xf2\x02\n" +
 	"\vPeerJournal\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x04R\x03rev\x12\x16\n" +
@@ -1321,7 +1356,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06counts\x18\f \x01(\bR\x06counts\x12\x14\n" +
 	"\x05known\x18\r \x01(\x04R\x05known\x12\x1f\n" +
 	"\vlacks_votes\x18\x0e \x01(\bR\n" +
-	"lacksVotes\"\xe6\x01\n" +
+	"lacksVotes\x12\x16\n" +
+	"\x06backup\x18\x0f \x01(\bR\x06backup\"\xe6\x01\n" +
 	"\fPeerFounding\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12.\n" +
 	"\x06voters\x18\x02 \x03(\v2\x16.doozer.peer.PeerVoterR\x06voters\x12\x14\n" +

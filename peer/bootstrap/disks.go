@@ -14,7 +14,8 @@ import (
 // has a list of these disks: see ctl.DiskLists. The next cluster must not lose any of these writes, whichever hosts found it.
 //
 //   - A majority of the disks in the list must show data. An empty disk does not count, because it may have been replaced. So one of those
-//     that count has each write that was called stored before.
+//     that count has each write that was called stored before. Memory never replaces a disk: its owner may have missed a later
+//     cluster. Only a backup needs no disk, if no host has a journal.
 //   - While a process takes part, its disk stores nothing. Before the process accepts a founding, its disk stores the rev with which the new
 //     cluster begins. From then on it takes no data of a lower rev. So the former cluster cannot call anything stored afterwards.
 //   - The new cluster begins with a higher rev than any that these disks have or have stored in this way, also for a founding that was
@@ -37,13 +38,21 @@ func (a *Assembly) chooseDisks(f *codec.Founding) bool {
 		}
 	}
 	lists := ctl.ParseDisks(f.Journal.Disks)
-	if !lists.Exists() || f.Journal.Complete || lists.HasMajority(func(host string) bool { return a.counts(f, host) }) {
+	if !lists.Exists() || a.startsFromBackup(f) || lists.HasMajority(func(host string) bool { return a.counts(f, host) }) {
 		return true
 	}
 	missing := slices.DeleteFunc(lists.All(), func(host string) bool { return a.counts(f, host) })
 	a.logOnce(slog.LevelError, "disks "+strings.Join(missing, " "), "most disks of the former cluster must show their data, so no cluster is created: start these hosts with their disks",
 		"missing", missing, "list", lists.All())
 	return false
+}
+
+// startsFromBackup reports whether every host of the list is a voter of f, and has nothing but a backup. Then the
+// operator has given up the disks of the former cluster.
+func (a *Assembly) startsFromBackup(f *codec.Founding) bool {
+	return len(f.Voters) == len(a.candidates) && !slices.ContainsFunc(a.candidates, func(l candidate) bool {
+		return l.journal.Damaged || l.journal.HasData() && !l.journal.Backup
+	})
 }
 
 // mayCountLater reports whether this process should look again at a disk on which it has found nothing. The disk may have been mounted

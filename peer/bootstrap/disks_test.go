@@ -181,3 +181,20 @@ func TestDiskIsLookedAtAgain(t *testing.T) {
 		assert.Equal(t, v.again, m.NeedsJournal(), v.own)
 	}
 }
+
+// The survivor was one of two voters, but a later cluster may have begun while it was partitioned.
+func TestMemoryReplacesNoDisk(t *testing.T) {
+	survivor, empty := onDisk("FORMER", 50, 0), codec.Journal{}
+	survivor.Memory, survivor.Complete = true, true
+	m := withJournals(t, empty, survivor, empty, empty, empty)
+	assert.Equal(t, (*codec.Founding)(nil), m.proposed())
+}
+
+func TestBackupNeedsNoDiskIfNoHostHasAJournal(t *testing.T) {
+	backup, empty := onDisk("FORMER", 50, 0), codec.Journal{}
+	backup.Counts, backup.Backup = false, true
+	assert.Equal(t, "B", withJournals(t, empty, backup, empty, backup, empty).proposed().Source)
+	for _, other := range []codec.Journal{onDisk("FORMER", 40, 0), {Damaged: true}} {
+		assert.Equal(t, (*codec.Founding)(nil), withJournals(t, empty, backup, other, empty, empty).proposed())
+	}
+}

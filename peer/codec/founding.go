@@ -46,6 +46,7 @@ type Journal struct {
 	First  int64  // the rev with which a cluster begins that goes on from this data
 	Least  int64  // the disk of this process takes no data of a lower rev any more
 	Counts bool   // the disk of this process belongs to its host, and this data includes all that it has
+	Backup bool   // the file is a backup, and no journal of this host
 }
 
 // HasData reports whether a cluster can be recovered from the journal. j may be nil.

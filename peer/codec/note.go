@@ -24,6 +24,14 @@ type Note struct {
 	Journals []JournalReport // Journals
 	Sync     bool            // Journals: somebody waits for the disks
 	SyncRev  int64           // Journals: for revs up to this one
+
+	Confirmation Confirmation // Confirm, Confirmed
+}
+
+// A Confirmation is a question whether a disk host has promised a later epoch, or the answer that it has not.
+type Confirmation struct {
+	Round  uint64 // chosen by the member that asks
+	Marked bool   // Confirmed: the disk has a mark of its host, so it remembers its promises
 }
 
 // NoteKind is the kind of a note.
@@ -51,11 +59,17 @@ const (
 	VotesOf
 	// Journals says how far the journals of the cluster are.
 	Journals
+	// Confirm asks the member on a disk host to confirm that it has promised no later epoch.
+	Confirm
+	// Confirmed answers Confirm. A member that cannot confirm does not answer.
+	Confirmed
 
 	noteKinds
 )
 
-var noteNames = [noteKinds]string{"?", "Forward", "Report", "FetchPart", "PartOf", "Assembling", "Renew", "Renewed", "VotesOf", "Journals"}
+var noteNames = [noteKinds]string{
+	"?", "Forward", "Report", "FetchPart", "PartOf", "Assembling", "Renew", "Renewed", "VotesOf", "Journals", "Confirm", "Confirmed",
+}
 
 // String returns the name of the kind, or "?" if there is no such kind.
 func (k NoteKind) String() string {

@@ -38,6 +38,8 @@ var wireNoteKinds = [noteKinds]wire.PeerNote_Kind{
 	Renewed:    wire.PeerNote_RENEWED,
 	VotesOf:    wire.PeerNote_VOTES,
 	Journals:   wire.PeerNote_JOURNALS,
+	Confirm:    wire.PeerNote_CONFIRM,
+	Confirmed:  wire.PeerNote_CONFIRMED,
 }
 
 var wireAssembleKinds = [assembleKinds]wire.PeerAssemble_Kind{
@@ -165,6 +167,8 @@ func (e *Encoder) note(n *Note) *wire.PeerNote {
 		Above:     optional(n.Fetch.Above),
 		Sync:      optionalFlag(n.Sync),
 		SyncRev:   optional(uint64(n.SyncRev)),
+		Round:     optional(n.Confirmation.Round),
+		Marked:    optionalFlag(n.Confirmation.Marked),
 	}
 	if len(n.Renewals) > 0 {
 		e.renewals = appendRenewals(e.renewals[:0], n.Renewals)
@@ -282,7 +286,7 @@ func wireJournal(j *Journal) *wire.PeerJournal {
 		Cluster: optionalText(j.Cluster), Rev: optional(uint64(j.Rev)), Origin: optionalText(j.Origin), Damaged: optionalFlag(j.Damaged), Time: optional(uint64(j.Time)),
 		Memory: optionalFlag(j.Memory), Complete: optionalFlag(j.Complete), Slots: optional(uint64(j.Slots)),
 		Disks: optionalText(j.Disks), First: optional(uint64(j.First)), Least: optional(uint64(j.Least)), Counts: optionalFlag(j.Counts), Known: optional(uint64(j.Known)),
-		LacksVotes: optionalFlag(j.LacksVotes),
+		LacksVotes: optionalFlag(j.LacksVotes), Backup: optionalFlag(j.Backup),
 	}
 }
 
@@ -310,6 +314,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync(), SyncRev: int64(w.GetSyncRev())}
 	ok := w.GetOffset() <= math.MaxInt32
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
+	n.Confirmation = Confirmation{w.GetRound(), w.GetMarked()}
 	for _, r := range w.Reports {
 		ok = ok && max(r.GetAge(), r.GetBehind(), r.GetTook()) <= math.MaxInt64/uint64(time.Millisecond)
 		n.Journals = append(n.Journals, JournalReport{
@@ -369,6 +374,6 @@ func journalOf(w *wire.PeerJournal) *Journal {
 		Cluster: w.GetCluster(), Rev: int64(w.GetRev()), Time: int64(w.GetTime()), Origin: w.GetOrigin(), Damaged: w.GetDamaged(),
 		Memory: w.GetMemory(), Complete: w.GetComplete(), Slots: int(min(w.GetSlots(), MaxAssembly)),
 		Disks: w.GetDisks(), First: int64(w.GetFirst()), Least: int64(w.GetLeast()), Counts: w.GetCounts(), Known: int64(w.GetKnown()),
-		LacksVotes: w.GetLacksVotes(),
+		LacksVotes: w.GetLacksVotes(), Backup: w.GetBackup(),
 	}
 }

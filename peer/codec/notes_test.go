@@ -47,9 +47,11 @@ func aNoteOfEach() []Note {
 			{Name: "db1:/j", Member: "A", Stored: 1 << 33, Age: 3 * time.Second, Behind: 40 * time.Second, Problem: "no space left on device"},
 			{Name: "db2:/j", Member: "B", Ended: true},
 		}},
+		{Kind: Confirm, Confirmation: Confirmation{Round: 7}},
+		{Kind: Confirmed, Confirmation: Confirmation{Round: 7, Marked: true}},
 		{Kind: Renewed, Renewals: []Renewal{{Number: 7, Left: 9900 * time.Millisecond}, {Number: 8, Ended: true}, {Number: 9}}},
 	}
-	recovery, journal := *founding, &Journal{Cluster: "OLD", Rev: 1<<32 + 7, Time: 1767355200000, Origin: "OLDER 55\n"}
+	recovery, journal := *founding, &Journal{Cluster: "OLD", Rev: 1<<32 + 7, Time: 1767355200000, Origin: "OLDER 55\n", Backup: true}
 	recovery.Source, recovery.Journal = testLink.To, journal
 	notes = append(notes,
 		Note{Kind: Assembling, Assemble: &Assemble{Kind: AssembleGreeted, Addr: "10.0.0.1:8046", List: list, Journal: &Journal{}}},

@@ -85,6 +85,21 @@ func Lock(ctx context.Context, journal string, create bool) (*File, error) {
 	return file, nil
 }
 
+// Read returns the mark of a journal without locking it. The result is the zero Mark if there is none.
+func Read(journal string) (Mark, error) {
+	file, err := localfile.ResolveExisting(journal)
+	var content []byte
+	if err == nil {
+		content, err = os.ReadFile(file + suffix)
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return Mark{}, err
+	}
+	var f File
+	f.take(content)
+	return f.mark, nil
+}
+
 // Close unlocks the file. f may be nil.
 func (f *File) Close() error {
 	if f == nil {
@@ -223,6 +238,11 @@ func (h *Held) Raise(least int64) error {
 	m := h.file.mark
 	m.Least = max(m.Least, least)
 	return h.file.Store(m)
+}
+
+// Move marks the disk of a single host with its new address.
+func (h *Held) Move(host string) error {
+	return h.file.Store(Mark{Host: host, Hosts: host, Least: h.Least()})
 }
 
 // Release lets the journal go on.

@@ -8,14 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"os"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/store"
 )
 
 // A Journal is what Load has found.
@@ -27,6 +30,31 @@ type Journal struct {
 	// Disk keeps the recorder from storing more until it is released. It is nil if the disk does not count: it is not
 	// marked as this host's, or something that it had stored may be missing.
 	Disk *diskmark.Held
+
+	// IsBackup is set if the file has nothing but a snapshot, and the disk has no mark.
+	IsBackup bool
+
+	singleHost string // the address of the node, if it is the only host and has been before
+}
+
+// Files yields the files of State. A single host may have another address than before. Then its list of disks is left
+// out, and the node writes a new one.
+func (j *Journal) Files() iter.Seq2[store.Event, error] {
+	return func(yield func(store.Event, error) bool) {
+		for e, err := range j.State.Files() {
+			if !j.namesFormerAddress(e) && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+func (j *Journal) namesFormerAddress(e store.Event) bool {
+	if j.singleHost == "" || e.Path != ctl.DisksPath {
+		return false
+	}
+	hosts := ctl.ParseDisks(string(e.Body)).All()
+	return len(hosts) == 1 && hosts[0] != j.singleHost
 }
 
 // Close closes the file and releases the disk.
@@ -49,15 +77,18 @@ type PathError struct{ error }
 
 func (e PathError) Unwrap() error { return e.error }
 
-// Load reads the journal or backup at path. host is the address of the node that owns the disk.
-func Load(path, host string, log *slog.Logger) (*Journal, error) {
+// Load reads the journal or backup at path. host is the address of the node that owns the disk, and hosts are
+// all hosts of its cluster.
+func Load(path, host string, hosts []string, log *slog.Logger) (*Journal, error) {
 	awaitQuiet(path)
 	current, err := localfile.ResolveExisting(path)
 	if err != nil {
 		return nil, PathError{err}
 	}
 	j := new(Journal)
-	if j.Disk, err = diskmark.Hold(current, host); err != nil {
+	mark, err := j.holdDisk(current, host, len(hosts) == 1)
+	if err != nil {
+		j.Close()
 		return nil, err
 	}
 	if err := j.read(path, current, log); err != nil {
@@ -71,7 +102,28 @@ func Load(path, host string, log *slog.Logger) (*Journal, error) {
 	if isComplete := j.File.Name() == current && isTornOnly(j.State.Damage); !isComplete {
 		j.releaseDisk()
 	}
+	j.IsBackup = mark.Host == "" && j.State.Rev == j.State.Begin.Rev && j.State.Damage == nil
 	return j, nil
+}
+
+// holdDisk holds the disk if it is that of this host, and returns its mark. The disk of a single host follows it to a new
+// address.
+func (j *Journal) holdDisk(current, host string, isSingle bool) (mark diskmark.Mark, err error) {
+	if mark, err = diskmark.Read(current); err != nil {
+		return mark, err
+	}
+	if wasSingle := mark.Host != "" && mark.Hosts == mark.Host; !isSingle || !wasSingle {
+		j.Disk, err = diskmark.Hold(current, host)
+		return mark, err
+	}
+	if j.Disk, err = diskmark.Hold(current, mark.Host); j.Disk == nil {
+		return mark, err
+	}
+	j.singleHost = host
+	if mark.Host != host {
+		err = j.Disk.Move(host)
+	}
+	return mark, err
 }
 
 // read opens the newest segment and reads its state. Messages have path, as the operator has spelled it.

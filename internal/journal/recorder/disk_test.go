@@ -2,7 +2,9 @@ package recorder
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,10 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/test/testnode"
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/store"
 )
 
@@ -102,4 +108,30 @@ func TestDiskWithNewerMarkDoesNotCount(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	assert.T(t, errors.Is(cl.Sync(ctx, rev), context.DeadlineExceeded))
+}
+
+func TestOnlyAWriterCanReportADisk(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	addr := l.Addr().String()
+	n, stop, err := testnode.Serve(l, peer.Config{}, func(n *peer.Node) server.Config {
+		return server.Config{Node: n, RWSecret: "rw", ROSecret: "ro"}
+	})
+	assert.Equal(t, nil, err)
+	defer stop()
+	n.Request(store.Mutation{Op: store.Set, Path: ctl.DisksPath, Body: []byte(addr + "\n")})
+	report := func(secret string) (s peer.Status) {
+		cl, err := client.DialConfig(t.Context(), client.Config{Addrs: []string{addr}, Secret: &secret})
+		assert.Equal(t, nil, err)
+		defer cl.Close()
+		_, err = cl.ReportJournal(t.Context(), &wire.JournalReport{Name: "j", Stored: 5, Host: addr, Hosts: addr, Cluster: n.Cluster()}, false)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, json.Unmarshal(peer.Desk{Node: n}.Status(), &s))
+		return s
+	}
+	s := report("ro")
+	assert.Equal(t, int64(0), s.OnDisks)
+	assert.T(t, strings.Contains(strings.Join(s.Trouble, "|"), "its journal has no write access"), s.Trouble)
+	s = report("rw")
+	assert.Equal(t, []any{int64(5), 0}, []any{s.OnDisks, len(s.Trouble)})
 }

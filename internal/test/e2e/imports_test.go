@@ -55,7 +55,7 @@ var mayImport = map[string]string{
 	"internal/ctl":              "",
 	"internal/journal/diskmark": "internal/localfile",
 	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/journal/loader",
-	"internal/journal/loader":   "internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile",
+	"internal/journal/loader":   "internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile store",
 	"internal/secret":           "",
 	"internal/succession":       "peer/codec store internal/ctl",
 

@@ -120,6 +120,9 @@ func (c *checker) addEvent(n *node, h *history, e store.Event) {
 // only members may write in h. What they had under way when the newest one began does not count.
 func (c *checker) isSecond(h *history) bool {
 	const underWay = 500 * time.Millisecond
+	if c.w.plan.durable {
+		return false // its members may write until they meet the newest one, but they must answer nothing: see probe
+	}
 	return c.current.parent != nil && h.survivor == "" && c.current.survivor == "" && c.w.now > c.w.escapedAt+underWay
 }
 

@@ -48,6 +48,10 @@ var drills = map[string]func(*world){
 	"synced-old-member":   (*world).wakeOldMember,
 	"synced-reset-clocks": (*world).resetClocks,
 
+	"synced-durable":        (*world).startSyncs,
+	"synced-two-sites":      (*world).splitSites,
+	"synced-stale-survivor": (*world).outliveDisk,
+
 	"shrunk":         (*world).shrinkUnseen,
 	"unknown-change": (*world).shrinkUndecided,
 	"split-votes":    (*world).splitVotes,

@@ -98,9 +98,10 @@ func (w *world) config(id, addr string, attach []string) peer.Config {
 			Retain:      w.plan.retain,
 			RetainBytes: w.plan.retainBytes,
 		},
-		Clock:  func() time.Duration { return w.byID[id].bootTime() },
-		Time:   func() time.Time { return beginning.Add(w.now) },
-		Logger: w.logger(id),
+		Durable: w.plan.durable,
+		Clock:   func() time.Duration { return w.byID[id].bootTime() },
+		Time:    func() time.Time { return beginning.Add(w.now) },
+		Logger:  w.logger(id),
 	}
 }
 
@@ -203,6 +204,7 @@ func (n *node) follow() {
 		n.lostVoters = n.stepper.LostVoters()
 		return
 	}
+	n.w.synced.noteMark(n)
 	alone := n.foundedAlone(core)
 	if f := cmp.Or(n.stepper.Founding(), alone); f != nil {
 		n.w.trace("%s founds %+v", n.id, *f)

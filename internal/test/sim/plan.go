@@ -28,6 +28,7 @@ type plan struct {
 	ns             bool
 	assembles      bool // its first members found it, and know nothing but a host list
 	releases       bool // some hosts run the first release, and each restart changes that
+	durable        bool // an answer needs a quorum of the disk hosts
 	mixesLimits    bool // some processes do not support the limit of ttls
 
 	// Clients.

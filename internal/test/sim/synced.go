@@ -65,6 +65,9 @@ func (d *synced) begin() {
 		d.mark(n.addr)
 	}
 	d.sync()
+	if d.w.plan.durable {
+		d.probe()
+	}
 }
 
 // mark marks the disk of a host from time to time, as its node does.
@@ -85,6 +88,7 @@ func (d *synced) mark(addr string) {
 		n.core.Propose(nil, func(_ store.Event, err error) {
 			if err == nil && d.marks[addr] == m { // the disk is still the same
 				m.host, m.least = true, max(m.least, n.tree().Rev())
+				d.noteMark(n)
 			}
 		})
 	})

@@ -145,6 +145,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.syncRand = source(106)
 	w.plan.planSyncs(w.syncRand)
 	w.plan.planDiskDrills(source(112))
+	w.plan.planDurable(source(113))
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
 	return w
@@ -207,8 +208,14 @@ func (w *world) startFounded() {
 	for range w.plan.voters {
 		f.Voters = append(f.Voters, codec.Voter{ID: w.newID(), Addr: w.newAddr()})
 	}
+	var list []string
 	for _, v := range f.Voters {
-		w.start(v.ID, v.Addr, nil, clusterSecret, &f)
+		if w.plan.durable { // the disks are those of the list
+			list = append(list, v.Addr)
+		}
+	}
+	for _, v := range f.Voters {
+		w.start(v.ID, v.Addr, list, clusterSecret, &f)
 	}
 }
 

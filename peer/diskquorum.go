@@ -1,0 +1,223 @@
+package peer
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// A quorum of the voters does not prove that a durable cluster is the current one. The voters can shrink to one host,
+// while a quorum of the disks starts the next epoch elsewhere. So each answer that does not wait for the disks waits for a
+// confirmation: after the request has arrived, a quorum of the disk hosts says that it has promised no later epoch. The
+// next epoch needs such a promise from a quorum, so it had not begun. A confirmation needs no fsync.
+//
+// A disk without a mark has forgotten its promises, so it is no part of a quorum. It only counts if every host of the list
+// confirms. Then no later epoch runs on any of them.
+
+// linksWithConfirm is the version of links that says that a process answers Confirm.
+const linksWithConfirm = 4
+
+// errUnconfirmed is ErrOutcomeUnknown for a change that this node has applied, perhaps in a former epoch.
+var errUnconfirmed error = timeoutError(wire.DetailUnknown + "no quorum of the disk hosts answered in time, the write may have happened")
+
+// A diskQuorum is the state of the confirmations. All requests of one turn share a round.
+type diskQuorum struct {
+	own *ownMark // nil until the mark has been read
+
+	round   uint64                        // the last one that was sent
+	sentAt  time.Duration                 // when
+	isDue   bool                          // a request needs the next round
+	answers map[string]codec.Confirmation // the newest, by host
+	waits   []roundWait
+
+	confirmed   uint64        // a round that was confirmed
+	confirmedAt time.Duration // when; or when no confirmation was needed
+}
+
+// An ownMark is what the disk of this host has promised.
+type ownMark struct {
+	least    int64
+	isMarked bool
+}
+
+// A roundWait is an answer that waits until its round, or a later one, is confirmed.
+type roundWait struct {
+	proposal
+	event store.Event
+	until time.Duration
+}
+
+// NoteDiskMark says which is the lowest rev that the disk of this host takes, and whether the disk has a mark of this
+// host. The node confirms nothing before the first call.
+func (c *Core) NoteDiskMark(least int64, isMarked bool) { c.quorum.own = &ownMark{least, isMarked} }
+
+// needsDiskQuorum reports whether answers wait for a confirmation. Without a list of disks, no write was durable yet.
+func (c *Core) needsDiskQuorum() bool {
+	if !c.config.Durable || !c.Joined() {
+		return false
+	}
+	lists, _ := c.diskLists()
+	return lists.Exists()
+}
+
+// lacksDiskQuorum reports whether this voter has got no confirmation for confirmSilence.
+func (c *Core) lacksDiskQuorum() bool {
+	return c.needsDiskQuorum() && c.now-c.quorum.confirmedAt >= confirmSilence
+}
+
+// hasPromisedLaterEpoch reports whether the disk of this host takes no data of this cluster any more.
+func (c *Core) hasPromisedLaterEpoch() bool {
+	own := c.quorum.own
+	return own != nil && own.least/store.LeapSize > c.store.Snapshot().Rev()/store.LeapSize
+}
+
+// nextRound returns a round that begins after this call.
+func (q *diskQuorum) nextRound() uint64 {
+	q.isDue = true
+	return q.round + 1
+}
+
+// answerConfirmed answers p as soon as a round is confirmed that began after p had arrived.
+func (c *Core) answerConfirmed(p proposal, e store.Event) {
+	if p.round == 0 {
+		p.round = c.quorum.nextRound()
+	}
+	if c.isConfirmed(p.round) {
+		c.out.answered.add(p.answer(e, nil))
+		return
+	}
+	c.quorum.waits = append(c.quorum.waits, roundWait{p, e, c.now + c.config.WriteTimeout})
+}
+
+// sendRound asks the members on the disk hosts for a confirmation, if a request needs one. It reports whether it did.
+func (c *Core) sendRound() bool {
+	q := &c.quorum
+	if !q.isDue {
+		return false
+	}
+	q.round, q.sentAt, q.isDue = q.round+1, c.now, false
+	for _, m := range c.members.Hosts() {
+		switch version := c.level.supported[m.ID]; {
+		case m.ID == c.config.ID || !c.isDiskHost(m.Addr):
+		case version >= linksWithConfirm:
+			c.note(codec.Note{Kind: codec.Confirm, To: m.ID, Confirmation: codec.Confirmation{Round: q.round}})
+		case version > 0: // an earlier release cannot confirm, and a rolling upgrade must not stop the locks
+			c.noteConfirmation(m.Addr, codec.Confirmation{Round: q.round, Marked: true})
+		}
+	}
+	if own, ok := c.confirmation(q.round); ok {
+		c.noteConfirmation(c.config.Addr, own)
+	}
+	return true
+}
+
+// confirmation returns the answer of this host to a round, or false if it must not confirm.
+func (c *Core) confirmation(round uint64) (codec.Confirmation, bool) {
+	if c.quorum.own == nil || c.hasPromisedLaterEpoch() || !c.Joined() || c.regroup.stopped {
+		return codec.Confirmation{}, false
+	}
+	return codec.Confirmation{Round: round, Marked: c.quorum.own.isMarked}, true
+}
+
+func (c *Core) onConfirm(n *codec.Note) {
+	if own, ok := c.confirmation(n.Confirmation.Round); ok {
+		c.note(codec.Note{Kind: codec.Confirmed, To: n.From, Confirmation: own})
+	}
+}
+
+func (c *Core) onConfirmed(n *codec.Note) {
+	if n.Confirmation.Round <= c.quorum.round {
+		c.noteConfirmation(c.addrOf(n.From), n.Confirmation)
+	}
+}
+
+// noteConfirmation records the answer of a host, and answers the requests that have waited for it.
+func (c *Core) noteConfirmation(host string, answer codec.Confirmation) {
+	q := &c.quorum
+	if !c.isDiskHost(host) || answer.Round <= q.answers[host].Round {
+		return
+	}
+	if q.answers == nil {
+		q.answers = map[string]codec.Confirmation{}
+	}
+	q.answers[host] = answer
+	if answer.Round > q.confirmed && c.isConfirmed(answer.Round) {
+		q.confirmed, q.confirmedAt = answer.Round, c.now
+	}
+	for _, w := range q.takeWaits(func(w roundWait) bool { return c.isConfirmed(w.round) }) {
+		c.out.answered.add(w.answer(w.event, nil))
+	}
+}
+
+func (c *Core) isDiskHost(host string) bool {
+	lists, _ := c.diskLists()
+	return slices.Contains(lists.Current, host) || slices.Contains(lists.Next, host)
+}
+
+// isConfirmed reports whether a quorum of marked disks, or every disk host, has confirmed a round or a later one.
+func (c *Core) isConfirmed(round uint64) bool {
+	lists, _ := c.diskLists()
+	answers := c.quorum.answers
+	isMissing := func(host string) bool { return answers[host].Round < round }
+	if lists.HasMajority(func(host string) bool { return !isMissing(host) && answers[host].Marked }) {
+		return true
+	}
+	return !slices.ContainsFunc(lists.Current, isMissing) && !slices.ContainsFunc(lists.Next, isMissing)
+}
+
+// takeWaits removes some waits and returns them. The caller answers them afterwards, because an answer may add a wait.
+func (q *diskQuorum) takeWaits(isOver func(roundWait) bool) (over []roundWait) {
+	q.waits = slices.DeleteFunc(q.waits, func(w roundWait) bool {
+		if !isOver(w) {
+			return false
+		}
+		over = append(over, w)
+		return true
+	})
+	return over
+}
+
+// failWaits answers some waits with an error.
+func (c *Core) failWaits(isOver func(roundWait) bool) {
+	for _, w := range c.quorum.takeWaits(isOver) {
+		err := errUnconfirmed
+		if w.mutation == nil || w.event.Err != nil {
+			err = ErrNoMajority
+		}
+		c.out.answered.add(w.answer(store.Event{}, err))
+	}
+}
+
+// tickDiskQuorum repeats lost rounds. A voter also sends one from time to time, to notice that the quorum is gone.
+func (c *Core) tickDiskQuorum() {
+	q := &c.quorum
+	isVoter := c.Writable() && c.needsDiskQuorum()
+	if !isVoter {
+		q.confirmedAt = c.now
+	}
+	if len(q.waits) > 0 && c.now >= q.waits[0].until {
+		c.failWaits(func(w roundWait) bool { return c.now >= w.until })
+	}
+	isLost := len(q.waits) > 0 && c.now-q.sentAt >= c.config.FillDelay
+	if isLost || isVoter && c.now-q.sentAt >= confirmInterval {
+		q.nextRound()
+	}
+}
+
+// addDiskQuorum reports in the status that there is no confirmation.
+func (c *Core) addDiskQuorum(s *membership.Status) {
+	if !c.lacksDiskQuorum() {
+		return
+	}
+	const text = "writes, locks and linearizable reads fail, because no quorum of the disk hosts is in this cluster"
+	lists, _ := c.diskLists()
+	s.Trouble = append(s.Trouble, text)
+	s.Problems = append(s.Problems, membership.Problem{Text: text, Urgent: true, For: c.now - c.quorum.confirmedAt, Steps: []membership.Step{
+		{Text: "start doozerd on these hosts, with their disks, or repair the network: " + membership.Printable(strings.Join(lists.All(), ", "))},
+	}})
+}

@@ -1,0 +1,119 @@
+package peer
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/store"
+)
+
+// durable returns three durable voters with marked disks. No journal ever reports, so nothing here waits for an fsync.
+func durable(t *testing.T) *rig {
+	r := newRig(t)
+	r.tune = func(c *Config) { c.Durable, c.Clock = true, func() time.Duration { return r.now } }
+	r.settle(3, 3)
+	for _, c := range r.cores {
+		c.NoteDiskMark(0, true)
+	}
+	assert.Equal(t, nil, r.set("A", ctl.DisksPath, threeHosts+"\n"))
+	r.run(time.Second)
+	return r
+}
+
+// shrinkToA stops B and C in order, so that A is the only voter.
+func (r *rig) shrinkToA() {
+	for _, id := range []string{"B", "C"} {
+		r.cores[id].Leave()
+		r.until(id+" has left", 10*time.Second, r.cores[id].Left)
+		r.kill(id)
+	}
+	assert.T(r.t, r.cores["A"].Majority())
+}
+
+func (r *rig) barrier(at string) error {
+	result := errPending
+	r.cores[at].Propose(nil, func(_ store.Event, err error) { result = err })
+	r.until("an answer to a barrier", 20*time.Second, func() bool { return result != errPending })
+	return result
+}
+
+func (r *rig) renew(at, session string) error {
+	result := errPending
+	r.cores[at].Sessions().Renew(session, func(_ time.Duration, err error) { result = err })
+	r.until("an answer to a renewal", 20*time.Second, func() bool { return result != errPending })
+	return result
+}
+
+func (r *rig) openSession(at, session string) error {
+	result := errPending
+	r.cores[at].Sessions().Open(session, ctl.Session{TTL: ctl.DefaultTTL}, func(_ int64, err error) { result = err })
+	r.until("an answer to an opening", 20*time.Second, func() bool { return result != errPending })
+	return result
+}
+
+func TestLastVoterOfDurableClusterAnswersNothing(t *testing.T) {
+	r := durable(t)
+	assert.Equal(t, nil, r.openSession("A", "S"))
+	r.run(time.Second)
+	assert.Equal(t, nil, r.renew("A", "S"))
+	r.shrinkToA()
+	r.run(2 * time.Second) // a renewal may rely on a confirmation for a tenth of the ttl
+
+	assert.NotEqual(t, nil, r.renew("A", "S"))
+	assert.Equal(t, ErrNoMajority, r.barrier("A"))
+	assert.T(t, errors.Is(r.openSession("A", "T"), ErrOutcomeUnknown))
+	assert.Equal(t, ErrNoMajority, r.write("A", store.Mutation{Op: store.Set, Path: "/ctl/name", Guard: store.Missing})) // a failed guard is a read
+	assert.T(t, strings.Contains(strings.Join(r.cores["A"].Status().Trouble, "|"), "no quorum of the disk hosts"))
+
+	r.observe("D", "10.0.0.2:1", "A")
+	r.cores["D"].NoteDiskMark(0, true)
+	assert.Equal(t, nil, r.barrier("A"))
+	assert.T(t, !r.cores["A"].lacksDiskQuorum())
+}
+
+func TestWhichHostsConfirm(t *testing.T) {
+	marked := func(_ *rig, c *Core) { c.NoteDiskMark(0, true) }
+	empty := func(_ *rig, c *Core) { c.NoteDiskMark(0, false) }
+	unread := func(*rig, *Core) {}
+	promised := func(_ *rig, c *Core) { c.NoteDiskMark(store.LeapSize, true) }
+	older := func(_ *rig, c *Core) { c.config.withoutLimit = true }
+	for name, c := range map[string]struct {
+		hosts map[string]func(*rig, *Core) // that join A, by address
+		want  error
+	}{
+		"a marked disk":                {map[string]func(*rig, *Core){"10.0.0.2:1": marked}, nil},
+		"a host outside the list":      {map[string]func(*rig, *Core){"10.0.0.4:1": marked}, ErrNoMajority},
+		"an empty disk":                {map[string]func(*rig, *Core){"10.0.0.2:1": empty}, ErrNoMajority},
+		"a disk that was not read yet": {map[string]func(*rig, *Core){"10.0.0.2:1": unread}, ErrNoMajority},
+		"a promise of a later epoch":   {map[string]func(*rig, *Core){"10.0.0.2:1": promised, "10.0.0.3:1": empty}, ErrNoMajority},
+		"all hosts, with empty disks":  {map[string]func(*rig, *Core){"10.0.0.2:1": empty, "10.0.0.3:1": empty}, nil},
+		"an earlier release":           {map[string]func(*rig, *Core){"10.0.0.2:1": older}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := durable(t)
+			r.shrinkToA()
+			r.tune = nil // so that the new members stay, whatever their disks have promised
+			for addr, setUp := range c.hosts {
+				id := "D" + addr[7:8]
+				r.join(id, addr, "A")
+				setUp(r, r.cores[id])
+			}
+			r.run(2 * time.Second)
+			assert.Equal(t, c.want, r.barrier("A"))
+		})
+	}
+}
+
+// The disks of the lost hosts never come back, so their list must not stop the survivor.
+func TestEscapeGivesUpTheListOfDisks(t *testing.T) {
+	r := durable(t)
+	r.kill("B", "C")
+	r.cores["A"].Escape("NEXT")
+	assert.Equal(t, "", r.file("A", ctl.DisksPath))
+	assert.Equal(t, nil, r.barrier("A"))
+}
