@@ -51,7 +51,7 @@ func aNoteOfEach() []Note {
 		{Kind: Confirmed, Confirmation: Confirmation{Round: 7, Marked: true}},
 		{Kind: Renewed, Renewals: []Renewal{{Number: 7, Left: 9900 * time.Millisecond}, {Number: 8, Ended: true}, {Number: 9}}},
 	}
-	recovery, journal := *founding, &Journal{Cluster: "OLD", Rev: 1<<32 + 7, Time: 1767355200000, Origin: "OLDER 55\n", Backup: true}
+	recovery, journal := *founding, &Journal{Cluster: "OLD", Rev: 1<<32 + 7, Time: 1767355200000, Origin: "OLDER 55\n"}
 	recovery.Source, recovery.Journal = testLink.To, journal
 	notes = append(notes,
 		Note{Kind: Assembling, Assemble: &Assemble{Kind: AssembleGreeted, Addr: "10.0.0.1:8046", List: list, Journal: &Journal{}}},
@@ -84,6 +84,13 @@ func TestPartHasSessionsAndTimes(t *testing.T) {
 
 func TestNoteNamesTheRevThatIsWaitedFor(t *testing.T) {
 	n := Note{Kind: Journals, From: testLink.From, To: testLink.To, Sync: true, SyncRev: 1 << 33}
+	r, err := Decode(encodeNote(t, n), testLink)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []Note{n}, r.Notes)
+}
+
+func TestNoteSaysThatAJournalIsABackup(t *testing.T) {
+	n := Note{Kind: Assembling, From: testLink.From, To: testLink.To, Assemble: &Assemble{Kind: AssembleGreet, Journal: &Journal{Cluster: "OLD", Backup: true}}}
 	r, err := Decode(encodeNote(t, n), testLink)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []Note{n}, r.Notes)

@@ -87,17 +87,20 @@ func Lock(ctx context.Context, journal string, create bool) (*File, error) {
 
 // Read returns the mark of a journal without locking it. The result is the zero Mark if there is none.
 func Read(journal string) (Mark, error) {
-	file, err := localfile.ResolveExisting(journal)
-	var content []byte
+	var f File
+	name, err := localfile.ResolveExisting(journal)
 	if err == nil {
-		content, err = os.ReadFile(file + suffix)
+		f.file, err = os.Open(name + suffix)
 	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) {
+		return Mark{}, nil
+	}
+	if err != nil {
 		return Mark{}, err
 	}
-	var f File
-	f.take(content)
-	return f.mark, nil
+	defer f.Close()
+	err = f.read()
+	return f.mark, err
 }
 
 // Close unlocks the file. f may be nil.
