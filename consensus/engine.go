@@ -143,7 +143,9 @@ func (e *Engine) Tick(now time.Duration) {
 	}
 	e.lastTick = now
 	e.now += min(step, e.cfg.FillDelay)
-	e.tickHibernation()
+	if e.hibernating() {
+		e.heartbeat.lastHibernating = e.now
+	}
 	e.suggestRate.roll(e.now, e.timeout())
 	e.sendHeartbeats()
 	e.resendSuggestions()

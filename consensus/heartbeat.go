@@ -6,12 +6,11 @@ import (
 	"time"
 )
 
-// heartbeat says when the next Status messages are due. The interval depends on the recent work of this engine.
+// heartbeat says when the next Status messages are due. The interval depends on how long this engine has been quiescent.
 type heartbeat struct {
 	next            time.Duration
-	lastRequired    time.Duration // when we last began to wait for a decision
+	lastRequired    time.Duration // when requiredUpTo last grew
 	lastHibernating time.Duration
-	briefUntil      time.Duration // work that is done by then does not end a hibernation; 0 once it has ended: see wake
 }
 
 // peer is what we know about another voter.
@@ -133,10 +132,10 @@ func (e *Engine) sendHeartbeats() {
 	}
 }
 
-// heartbeatTogether sends our heartbeats early if we are quiescent or hibernate, and they are due soon. It is called when another
+// heartbeatTogether sends our heartbeats early if we are quiescent and they are due soon. It is called when another
 // voter's heartbeat arrives, so that an idle host wakes up once for all of them.
 func (e *Engine) heartbeatTogether() {
-	if (e.quiescent() || e.hibernating()) && !e.isObserver() && e.heartbeat.next-e.now <= e.heartbeatInterval()/2 {
+	if e.quiescent() && !e.isObserver() && e.heartbeat.next-e.now <= e.heartbeatInterval()/2 {
 		e.heartbeat.next = e.now
 		e.sendHeartbeats()
 	}
@@ -145,61 +144,22 @@ func (e *Engine) heartbeatTogether() {
 // quiescent reports whether we have no proposals and wait for no decision.
 func (e *Engine) quiescent() bool { return e.idle() && e.decidedUpTo >= e.requiredUpTo }
 
-// hibernating reports whether we have been quiescent for a while, apart from brief work. As far as we know, so have the other voters.
+// hibernating reports whether we have been quiescent for a while. As far as we know, the other voters are, too.
 // Nobody waits for anybody then, so silent voters need not be detected soon, and heartbeats are rare. When we wake
 // up, timedOut gives the others time to be heard again.
 func (e *Engine) hibernating() bool {
-	if e.heartbeat.briefUntil > 0 {
-		return !e.waits()
-	}
 	return e.quiescent() && e.now-e.heartbeat.lastRequired >= e.cfg.FillDelay
 }
 
-// waits reports whether we have proposals or wait for a decision.
-func (e *Engine) waits() bool { return e.proposer.isBusy() || e.decidedUpTo < e.requiredUpTo }
-
 // wake records that we wait for a decision now.
-//
-// Work is brief if it comes after a fill delay without any, and is done before it would cause a heartbeat. We hibernate on after brief work.
-// Otherwise, one write in each second would cause nearly a third of the heartbeats of an idle cluster.
 func (e *Engine) wake() {
-	h := &e.heartbeat
-	isFirst := h.lastHibernating == e.now && e.now-h.lastRequired >= e.cfg.FillDelay
-	h.lastRequired = e.now
-	switch {
-	case isFirst && e.allAreNear():
-		h.briefUntil = e.now + e.cfg.FillDelay/4
-	case e.now >= h.briefUntil:
-		h.briefUntil = 0
-		h.next = min(h.next, e.now+e.heartbeatInterval())
-	}
-}
-
-// allAreNear reports whether all round trips are known to be short. Otherwise, work that is brief for us is not for its proposer, which would
-// then take us for silent. An observer measures only the round trip to its upstream.
-func (e *Engine) allAreNear() bool {
-	return !slices.ContainsFunc(e.peers, func(p *peer) bool {
-		return p.roundTrip > e.cfg.FillDelay/nearFraction || p.srtt == 0 && !e.isObserver()
-	})
-}
-
-// tickHibernation ends the hibernation if work was not brief, and otherwise records that it lasts.
-func (e *Engine) tickHibernation() {
-	switch h := &e.heartbeat; {
-	case e.hibernating():
-		h.lastHibernating = e.now
-	case h.briefUntil > 0 && e.now >= h.briefUntil:
-		h.briefUntil, h.next = 0, e.now
-	}
+	e.heartbeat.lastRequired = e.now
+	e.heartbeat.next = min(e.heartbeat.next, e.now+e.heartbeatInterval())
 }
 
 // NextTick returns how long after the last Tick the next one is due, if no message or proposal arrives before.
 func (e *Engine) NextTick() time.Duration {
-	due := e.heartbeat.next
-	if e.heartbeat.briefUntil > 0 && e.waits() {
-		due = min(due, e.heartbeat.briefUntil)
-	}
-	next := min(max(due-e.now, e.cfg.FillDelay/12), e.heartbeatInterval())
+	next := min(max(e.heartbeat.next-e.now, e.cfg.FillDelay/12), e.heartbeatInterval())
 	if e.decidedUpTo >= e.requiredUpTo {
 		return next
 	}

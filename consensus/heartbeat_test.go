@@ -212,71 +212,25 @@ func TestVoterSilentDuringHibernationTimesOut(t *testing.T) {
 func TestLiveVotersDoNotTimeOut(t *testing.T) {
 	for _, oneWay := range []time.Duration{0, delay / 25, delay / 20, delay / 10, delay / 5, delay / 4, delay / 3, delay / 2, delay} {
 		for offset := time.Duration(0); offset < delay/3; offset += delay / 30 {
-			testNoFalseTimeout(t, oneWay, offset, 0)
+			testNoFalseTimeout(t, oneWay, offset)
 		}
 	}
 }
 
-// If a second write follows at about the limit of brief work, one voter may wake up while the other one hibernates on.
-func TestLiveVotersDoNotTimeOutAfterBriefWork(t *testing.T) {
-	for _, oneWay := range []time.Duration{0, delay / 25, delay / 20} {
-		for second := delay / 100; second < delay*6/5; second += delay / 100 {
-			testNoFalseTimeout(t, oneWay, second%(delay/3), second)
-		}
-	}
-}
-
-// A write in each ten fill delays is what a pulse does.
-func TestBriefWorkCausesNoHeartbeat(t *testing.T) {
-	for _, c := range []struct {
-		what  string
-		pair  pair
-		brief bool
-	}{
-		{"one write", pair{oneWay: delay / 100, every: 10 * delay}, true},
-		{"one write, at another time between two heartbeats", pair{oneWay: delay / 100, offset: delay / 3, every: 10*delay + delay/5}, true},
-		{"two at once", pair{oneWay: delay / 100, every: 10 * delay, second: delay / 10}, true},
-		{"a second one later", pair{oneWay: delay / 100, every: 10 * delay, second: delay / 2}, false},
-		{"a far voter", pair{oneWay: delay / 10, every: 10 * delay}, false},
-	} {
-		idle, _ := runPair(t, pair{oneWay: c.pair.oneWay, offset: c.pair.offset}, nil)
-		heartbeats, applied := runPair(t, c.pair, nil)
-		assert.T(t, applied >= 3, c.what)
-		assert.Equal(t, c.brief, heartbeats <= idle+2, c.what, heartbeats, idle)
-	}
-}
-
-func testNoFalseTimeout(t *testing.T, oneWay, offset, second time.Duration) {
-	_, applied := runPair(t, pair{oneWay, offset, 7 * delay, second}, func(e *Engine, other *peer) {
-		assert.T(t, !e.timedOut(other), oneWay, offset, second, e.id, e.now, e.now-other.lastAck)
-	})
-	assert.T(t, applied > 3)
-}
-
-// A pair describes a run of two voters, a and b.
-type pair struct {
-	oneWay time.Duration
-	offset time.Duration // b starts this much later
-	every  time.Duration // a writes this often in the second half of the run; 0 if never
-	second time.Duration // and again after this time; 0 if not
-}
-
-// runPair runs two voters for 60 fill delays. It returns how many heartbeats they have sent, and the last instance that a has applied. It
-// calls check, if there is one, after each turn but those of the first third.
-func runPair(t *testing.T, p pair, check func(e *Engine, other *peer)) (heartbeats int, applied uint64) {
+func testNoFalseTimeout(t *testing.T, oneWay, offset time.Duration) {
 	a, b := newEngine(t, "a", "b"), newEngine(t, "a", "b")
 	b.id = "b"
 	b.restart(Founding("a", "b"))
 	engines := map[string]*Engine{"a": a, "b": b}
 	onTheWay := map[time.Duration][]Message{}
 	for now := time.Duration(1); now < 60*delay; now += delay / 100 {
-		if p.every > 0 && now > 30*delay && (now%p.every < delay/100 || (now-p.second)%p.every < delay/100) {
+		if now > 30*delay && now%(7*delay) < delay/100 {
 			a.Tick(now)
 			assert.Equal(t, nil, a.Propose(uint64(now), nil))
 		}
 		for _, e := range []*Engine{a, b} {
 			arrived := slices.DeleteFunc(slices.Clone(onTheWay[now]), func(m Message) bool { return m.To != e.id })
-			if e == b && now < p.offset || len(arrived) == 0 && e.lastTick > 0 && now < e.lastTick+e.NextTick() && len(e.proposer.pending) == 0 {
+			if e == b && now < offset || len(arrived) == 0 && e.lastTick > 0 && now < e.lastTick+e.NextTick() && len(e.proposer.pending) == 0 {
 				continue
 			}
 			e.Tick(now)
@@ -287,18 +241,14 @@ func runPair(t *testing.T, p pair, check func(e *Engine, other *peer)) (heartbea
 			for _, d := range r.Decisions {
 				e.Applied(d.Instance, nil)
 			}
-			due := now + max(p.oneWay, delay/100)/(delay/100)*(delay/100)
+			due := now + max(oneWay, delay/100)/(delay/100)*(delay/100)
 			onTheWay[due] = append(onTheWay[due], r.Messages...)
-			for _, m := range r.Messages {
-				if m.Kind == Status {
-					heartbeats++
-				}
-			}
-			if check != nil && now > 20*delay {
-				check(e, e.peers[0])
-			}
+		}
+		if p, q := a.peer("b"), b.peer("a"); now > 20*delay {
+			assert.T(t, a.lastTick < now || !a.timedOut(p), oneWay, offset, now, a.now-p.lastAck)
+			assert.T(t, b.lastTick < now || !b.timedOut(q), oneWay, offset, now, b.now-q.lastAck)
 		}
 	}
-	assert.T(t, a.counters.Fills+b.counters.Fills == 0, p)
-	return heartbeats, a.LastApplied()
+	assert.T(t, a.counters.Fills+b.counters.Fills == 0, oneWay, offset)
+	assert.T(t, a.LastApplied() > 3)
 }

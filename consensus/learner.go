@@ -64,10 +64,8 @@ func (e *Engine) decide(inst *instance, batch Batch) {
 // require records that instance i and all below must be decided: a batch was suggested at i, another engine has
 // applied i, or a change of voters begins after i.
 func (e *Engine) require(i uint64) {
-	if i <= e.requiredUpTo {
-		return
-	}
-	if e.requiredUpTo = i; i > e.decidedUpTo { // after each write, heartbeats tell of the skipped instances behind it
+	if i > e.requiredUpTo {
+		e.requiredUpTo = i
 		e.wake()
 	}
 }

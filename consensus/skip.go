@@ -52,10 +52,11 @@ func (e *Engine) skipPrepared(m *Message) {
 }
 
 // idle reports whether we have no proposals and have suggested nothing lately.
-func (e *Engine) idle() bool { return !e.proposer.isBusy() && e.now >= e.proposer.busyUntil }
-
-// isBusy reports whether we have proposals.
-func (p *proposer) isBusy() bool { return len(p.pending)+len(p.toRepropose)+len(p.inFlight) > 0 }
+func (e *Engine) idle() bool {
+	p := &e.proposer
+	busy := len(p.pending)+len(p.toRepropose)+len(p.inFlight) > 0
+	return !busy && e.now >= p.busyUntil
+}
 
 // broadcastSkip sends a skip to every other voter of the window.
 func (e *Engine) broadcastSkip(skip Range) {

@@ -8,7 +8,6 @@ import "time"
 //	event                                                  happens after
 //	heartbeat                                              F/4; F/3 if quiescent; F if hibernating
 //	a quiescent engine hibernates                          F
-//	an engine hibernates on after brief work               0, if that has followed F without any, has taken less than F/4, and no round trip exceeds F/10
 //	we pull a missing instance                             T/2; T/8 if its owner is silent, or the link to the voter that we asked was closed
 //	we ask the next voter for it                           T/2, then pauses that double up to maxBackoff
 //	we repeat a Suggest, Prepare or Accept                 T, then pauses that double up to maxBackoff
@@ -26,8 +25,6 @@ import "time"
 // They fit together as follows:
 //
 //   - Two heartbeat intervals and a round trip are shorter than T. So a live voter does not time out.
-//   - A hibernating voter answers a heartbeat if it has sent none for F/2. So it does not time out at a near voter that is awake. If a
-//     message is lost then, that voter may revoke its instances, which is safe.
 //   - T/2 is at least a round trip. So the answer to a pull arrives before T, and a lost message alone does not cause a
 //     revocation.
 //   - An observer sends a heartbeat at least every F. So its upstream forgets it only after observerTimeout lost ones.
@@ -36,15 +33,12 @@ const (
 	revokeEvenIfAlive = 4
 
 	// stallPercent of the fill delay is how long we wait for a voter that says nothing at all. A quiescent one sends a heartbeat in each third
-	// of the fill delay, and a hibernating one answers each batch.
+	// of the fill delay.
 	stallPercent = 40
 
 	// hibernationGrace is how many fill delays longer than usual a voter may be silent while all hibernate.
 	// Heartbeats are rare then, and several may be lost.
 	hibernationGrace = 8
-
-	// nearFraction of the fill delay is the longest round trip with which an engine hibernates on after brief work.
-	nearFraction = 10
 
 	// maxUpstreamTimeout is in fill delays. Switching the upstream costs little. An observer that waits longer falls
 	// behind, and is soon taken for dead.
