@@ -16,8 +16,7 @@ func TestManualTimes(t *testing.T) {
 	manual.Says(t, "backup.md", "If the disks take longer than "+manual.Time(SyncTimeout)+",")
 	manual.Says(t, "reference.md", "[waits for disks](backup.md#writes-that-wait-for-disks) | "+manual.Time(SyncTimeout)+" |")
 	manual.Says(t, "reference.md", "| requests about sessions that a member has not begun | "+manual.Number(maxSessionRequests)+" |")
-	manual.Says(t, "reference.md", "other clients, while "+manual.Number(minGroup)+" or more write at its server | "+manual.Time(GroupDelay)+" |",
-		"collects renewals, while it gets more than "+manual.Number(manyRenewals)+" requests in "+manual.Time(renewalPeriod)+" | "+manual.Time(renewalDelay)+" |")
+	manual.Says(t, "reference.md", "other clients, while "+manual.Number(minGroup)+" or more write at its server | "+manual.Time(GroupDelay)+" |")
 	manual.Says(t, "repair.md", "They wait for "+silent+", then create the cluster without it", "comes back after those "+silent, "so the others wait for it for "+silent+".")
 }
 

@@ -24,12 +24,10 @@ type Node struct {
 	onLoop chan func() // functions to run on the loop
 
 	sessionRequests chan sessionRequest
-	renewals        chan renewal
 
 	// Only the loop uses these.
 	busy       int // see takeMore
 	group      groupCommit
-	pace       renewalPace
 	groupDelay time.Duration // for which proposals stay in the queue, as of this turn
 
 	closeOnce sync.Once
@@ -57,7 +55,6 @@ func startNode(c Config) (*Node, error) {
 		done:    make(chan struct{}),
 
 		sessionRequests: make(chan sessionRequest, maxSessionRequests),
-		renewals:        make(chan renewal, maxSessionRequests),
 	}
 	if err := n.openLinks(); err != nil {
 		return nil, err
@@ -196,14 +193,9 @@ func (n *Node) loop() {
 			n.tick()
 			n.serveSessionRequest(r)
 			n.takeSessionRequests(n.serveSessionRequest)
-		case r := <-n.urgentRenewals():
-			n.tick()
-			n.pace.taken(n.now, 1)
-			n.renew(r)
 		case <-next.C:
 			n.tick()
 		}
-		n.takeRenewals()
 		n.takeMore()
 		n.flush()
 		next.Reset(n.nextTick())
@@ -215,9 +207,6 @@ func (n *Node) nextTick() time.Duration {
 	next := n.stage.nextTick()
 	if n.groupDelay > 0 {
 		next = min(next, n.groupDelay)
-	}
-	if n.pace.hasMany() {
-		next = min(next, renewalDelay)
 	}
 	return next
 }
@@ -301,7 +290,6 @@ func (n *Node) end() {
 	n.queue.close()
 	n.stage.abandon()
 	n.takeSessionRequests(failClosed)
-	n.failRenewals()
 	for _, p := range n.queue.take() {
 		n.queue.release(p.answer(store.Event{}, ErrClosed))
 	}

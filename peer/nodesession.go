@@ -15,6 +15,21 @@ func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, don
 	n.withSessions(func(k *session.Keeper) { k.Open(id, s, done) }, func(err error) { done(0, err) })
 }
 
+// RenewSession renews a session, see [session.Keeper.Renew].
+func (n *Node) RenewSession(id string, done func(ttl time.Duration, err error)) {
+	n.RenewSessions([]string{id}, done)
+}
+
+// RenewSessions is RenewSession for several sessions. It calls done once for each, in any order. The caller must not
+// modify ids afterwards.
+func (n *Node) RenewSessions(ids []string, done func(ttl time.Duration, err error)) {
+	n.withSessions(func(k *session.Keeper) { k.RenewAll(ids, done) }, func(err error) {
+		for range ids {
+			done(0, err)
+		}
+	})
+}
+
 // EndSession ends a session at once, see [session.Keeper.End].
 func (n *Node) EndSession(id string, done func(error)) {
 	n.withSessions(func(k *session.Keeper) { k.End(id, done) }, done)
@@ -31,7 +46,7 @@ type sessionRequest struct {
 	fail func(error)
 }
 
-// maxSessionRequests is how many of them may wait, and how many renewals. When there are more, the clients wait.
+// maxSessionRequests is how many of them may wait. When there are more, the clients wait.
 const maxSessionRequests = 1024
 
 // withSessions passes a request to the loop. It does not wait for the loop.
