@@ -175,7 +175,7 @@ func (x *PeerAssemble_Kind) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use PeerAssemble_Kind.Descriptor instead.
 func (PeerAssemble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{6, 0}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // PeerNote is what members say to each other beside consensus. Ids in it stand
@@ -191,6 +191,7 @@ type PeerNote struct {
 	Part          *PeerPart              `protobuf:"bytes,7,opt,name=part" json:"part,omitempty"`
 	Assemble      *PeerAssemble          `protobuf:"bytes,8,opt,name=assemble" json:"assemble,omitempty"`
 	Above         *uint64                `protobuf:"varint,9,opt,name=above" json:"above,omitempty"`                     // FETCH
+	Renewals      []*PeerRenewal         `protobuf:"bytes,10,rep,name=renewals" json:"renewals,omitempty"`               // RENEW, RENEWED
 	Votes         *PeerVotes             `protobuf:"bytes,11,opt,name=votes" json:"votes,omitempty"`                     // VOTES
 	Reports       []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                 // JOURNALS
 	Sync          *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                      // JOURNALS: somebody waits for the disks
@@ -294,6 +295,13 @@ func (x *PeerNote) GetAbove() uint64 {
 	return 0
 }
 
+func (x *PeerNote) GetRenewals() []*PeerRenewal {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
 func (x *PeerNote) GetVotes() *PeerVotes {
 	if x != nil {
 		return x.Votes
@@ -336,6 +344,75 @@ func (x *PeerNote) GetMarked() bool {
 	return false
 }
 
+// PeerRenewal is a client's request to renew its session, or the answer of the session leader. Zero values are absent.
+type PeerRenewal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        *uint64                `protobuf:"varint,1,opt,name=number" json:"number,omitempty"`  // of the request, for the member that asks
+	Session       *string                `protobuf:"bytes,2,opt,name=session" json:"session,omitempty"` // RENEW
+	Left          *uint64                `protobuf:"varint,3,opt,name=left" json:"left,omitempty"`      // RENEWED: for how many milliseconds the session lives on; 0: it was not renewed
+	Ended         *bool                  `protobuf:"varint,4,opt,name=ended" json:"ended,omitempty"`    // RENEWED: and never will be
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerRenewal) Reset() {
+	*x = PeerRenewal{}
+	mi := &file_internal_wire_note_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerRenewal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerRenewal) ProtoMessage() {}
+
+func (x *PeerRenewal) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_wire_note_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerRenewal.ProtoReflect.Descriptor instead.
+func (*PeerRenewal) Descriptor() ([]byte, []int) {
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PeerRenewal) GetNumber() uint64 {
+	if x != nil && x.Number != nil {
+		return *x.Number
+	}
+	return 0
+}
+
+func (x *PeerRenewal) GetSession() string {
+	if x != nil && x.Session != nil {
+		return *x.Session
+	}
+	return ""
+}
+
+func (x *PeerRenewal) GetLeft() uint64 {
+	if x != nil && x.Left != nil {
+		return *x.Left
+	}
+	return 0
+}
+
+func (x *PeerRenewal) GetEnded() bool {
+	if x != nil && x.Ended != nil {
+		return *x.Ended
+	}
+	return false
+}
+
 // PeerJournalReport is the last report of a journal to a member. Times are in milliseconds.
 type PeerJournalReport struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -358,7 +435,7 @@ type PeerJournalReport struct {
 
 func (x *PeerJournalReport) Reset() {
 	*x = PeerJournalReport{}
-	mi := &file_internal_wire_note_proto_msgTypes[1]
+	mi := &file_internal_wire_note_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -370,7 +447,7 @@ func (x *PeerJournalReport) String() string {
 func (*PeerJournalReport) ProtoMessage() {}
 
 func (x *PeerJournalReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[1]
+	mi := &file_internal_wire_note_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -383,7 +460,7 @@ func (x *PeerJournalReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJournalReport.ProtoReflect.Descriptor instead.
 func (*PeerJournalReport) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{1}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PeerJournalReport) GetName() string {
@@ -489,7 +566,7 @@ type PeerVotes struct {
 
 func (x *PeerVotes) Reset() {
 	*x = PeerVotes{}
-	mi := &file_internal_wire_note_proto_msgTypes[2]
+	mi := &file_internal_wire_note_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +578,7 @@ func (x *PeerVotes) String() string {
 func (*PeerVotes) ProtoMessage() {}
 
 func (x *PeerVotes) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[2]
+	mi := &file_internal_wire_note_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +591,7 @@ func (x *PeerVotes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerVotes.ProtoReflect.Descriptor instead.
 func (*PeerVotes) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{2}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PeerVotes) GetCluster() string {
@@ -591,7 +668,7 @@ type PeerPart struct {
 
 func (x *PeerPart) Reset() {
 	*x = PeerPart{}
-	mi := &file_internal_wire_note_proto_msgTypes[3]
+	mi := &file_internal_wire_note_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +680,7 @@ func (x *PeerPart) String() string {
 func (*PeerPart) ProtoMessage() {}
 
 func (x *PeerPart) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[3]
+	mi := &file_internal_wire_note_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +693,7 @@ func (x *PeerPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPart.ProtoReflect.Descriptor instead.
 func (*PeerPart) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{3}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerPart) GetInstance() uint64 {
@@ -679,7 +756,7 @@ type PeerEra struct {
 
 func (x *PeerEra) Reset() {
 	*x = PeerEra{}
-	mi := &file_internal_wire_note_proto_msgTypes[4]
+	mi := &file_internal_wire_note_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +768,7 @@ func (x *PeerEra) String() string {
 func (*PeerEra) ProtoMessage() {}
 
 func (x *PeerEra) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[4]
+	mi := &file_internal_wire_note_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +781,7 @@ func (x *PeerEra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEra.ProtoReflect.Descriptor instead.
 func (*PeerEra) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{4}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerEra) GetFrom() uint64 {
@@ -736,7 +813,7 @@ type PeerFile struct {
 
 func (x *PeerFile) Reset() {
 	*x = PeerFile{}
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +825,7 @@ func (x *PeerFile) String() string {
 func (*PeerFile) ProtoMessage() {}
 
 func (x *PeerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +838,7 @@ func (x *PeerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFile.ProtoReflect.Descriptor instead.
 func (*PeerFile) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerFile) GetPath() string {
@@ -820,7 +897,7 @@ type PeerAssemble struct {
 
 func (x *PeerAssemble) Reset() {
 	*x = PeerAssemble{}
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +909,7 @@ func (x *PeerAssemble) String() string {
 func (*PeerAssemble) ProtoMessage() {}
 
 func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +922,7 @@ func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAssemble.ProtoReflect.Descriptor instead.
 func (*PeerAssemble) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerAssemble) GetKind() PeerAssemble_Kind {
@@ -957,7 +1034,7 @@ type PeerJournal struct {
 
 func (x *PeerJournal) Reset() {
 	*x = PeerJournal{}
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1046,7 @@ func (x *PeerJournal) String() string {
 func (*PeerJournal) ProtoMessage() {}
 
 func (x *PeerJournal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1059,7 @@ func (x *PeerJournal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJournal.ProtoReflect.Descriptor instead.
 func (*PeerJournal) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerJournal) GetCluster() string {
@@ -1108,7 +1185,7 @@ type PeerFounding struct {
 
 func (x *PeerFounding) Reset() {
 	*x = PeerFounding{}
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1197,7 @@ func (x *PeerFounding) String() string {
 func (*PeerFounding) ProtoMessage() {}
 
 func (x *PeerFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1210,7 @@ func (x *PeerFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFounding.ProtoReflect.Descriptor instead.
 func (*PeerFounding) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerFounding) GetCluster() string {
@@ -1196,7 +1273,7 @@ type PeerVoter struct {
 
 func (x *PeerVoter) Reset() {
 	*x = PeerVoter{}
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1285,7 @@ func (x *PeerVoter) String() string {
 func (*PeerVoter) ProtoMessage() {}
 
 func (x *PeerVoter) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1298,7 @@ func (x *PeerVoter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerVoter.ProtoReflect.Descriptor instead.
 func (*PeerVoter) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerVoter) GetId() string {
@@ -1242,7 +1319,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\x8f\x05\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xbf\x05\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1252,7 +1329,9 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06offset\x18\x06 \x01(\x04R\x06offset\x12)\n" +
 	"\x04part\x18\a \x01(\v2\x15.doozer.peer.PeerPartR\x04part\x125\n" +
 	"\bassemble\x18\b \x01(\v2\x19.doozer.peer.PeerAssembleR\bassemble\x12\x14\n" +
-	"\x05above\x18\t \x01(\x04R\x05above\x12,\n" +
+	"\x05above\x18\t \x01(\x04R\x05above\x124\n" +
+	"\brenewals\x18\n" +
+	" \x03(\v2\x18.doozer.peer.PeerRenewalR\brenewals\x12,\n" +
 	"\x05votes\x18\v \x01(\v2\x16.doozer.peer.PeerVotesR\x05votes\x128\n" +
 	"\areports\x18\f \x03(\v2\x1e.doozer.peer.PeerJournalReportR\areports\x12\x12\n" +
 	"\x04sync\x18\r \x01(\bR\x04sync\x12\x19\n" +
@@ -1272,8 +1351,12 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bJOURNALS\x10\t\x12\v\n" +
 	"\aCONFIRM\x10\n" +
 	"\x12\r\n" +
-	"\tCONFIRMED\x10\vJ\x04\b\n" +
-	"\x10\v\"\xa1\x02\n" +
+	"\tCONFIRMED\x10\v\"i\n" +
+	"\vPeerRenewal\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
+	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
+	"\x04left\x18\x03 \x01(\x04R\x04left\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\bR\x05ended\"\xa1\x02\n" +
 	"\x11PeerJournalReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x16\n" +
@@ -1383,39 +1466,41 @@ func file_internal_wire_note_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_wire_note_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_internal_wire_note_proto_goTypes = []any{
 	(PeerNote_Kind)(0),        // 0: doozer.peer.PeerNote.Kind
 	(PeerAssemble_Kind)(0),    // 1: doozer.peer.PeerAssemble.Kind
 	(*PeerNote)(nil),          // 2: doozer.peer.PeerNote
-	(*PeerJournalReport)(nil), // 3: doozer.peer.PeerJournalReport
-	(*PeerVotes)(nil),         // 4: doozer.peer.PeerVotes
-	(*PeerPart)(nil),          // 5: doozer.peer.PeerPart
-	(*PeerEra)(nil),           // 6: doozer.peer.PeerEra
-	(*PeerFile)(nil),          // 7: doozer.peer.PeerFile
-	(*PeerAssemble)(nil),      // 8: doozer.peer.PeerAssemble
-	(*PeerJournal)(nil),       // 9: doozer.peer.PeerJournal
-	(*PeerFounding)(nil),      // 10: doozer.peer.PeerFounding
-	(*PeerVoter)(nil),         // 11: doozer.peer.PeerVoter
+	(*PeerRenewal)(nil),       // 3: doozer.peer.PeerRenewal
+	(*PeerJournalReport)(nil), // 4: doozer.peer.PeerJournalReport
+	(*PeerVotes)(nil),         // 5: doozer.peer.PeerVotes
+	(*PeerPart)(nil),          // 6: doozer.peer.PeerPart
+	(*PeerEra)(nil),           // 7: doozer.peer.PeerEra
+	(*PeerFile)(nil),          // 8: doozer.peer.PeerFile
+	(*PeerAssemble)(nil),      // 9: doozer.peer.PeerAssemble
+	(*PeerJournal)(nil),       // 10: doozer.peer.PeerJournal
+	(*PeerFounding)(nil),      // 11: doozer.peer.PeerFounding
+	(*PeerVoter)(nil),         // 12: doozer.peer.PeerVoter
 }
 var file_internal_wire_note_proto_depIdxs = []int32{
 	0,  // 0: doozer.peer.PeerNote.kind:type_name -> doozer.peer.PeerNote.Kind
-	5,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
-	8,  // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
-	4,  // 3: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
-	3,  // 4: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
-	6,  // 5: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
-	7,  // 6: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
-	1,  // 7: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
-	10, // 8: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
-	9,  // 9: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
-	11, // 10: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
-	9,  // 11: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	6,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
+	9,  // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
+	3,  // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
+	5,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
+	4,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
+	7,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
+	8,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
+	1,  // 8: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
+	11, // 9: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
+	10, // 10: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
+	12, // 11: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
+	10, // 12: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_note_proto_init() }
@@ -1429,7 +1514,7 @@ func file_internal_wire_note_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_wire_note_proto_rawDesc), len(file_internal_wire_note_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

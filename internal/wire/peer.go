@@ -112,8 +112,7 @@ func AppendPeerFrame(dst []byte, f *PeerFrame) ([]byte, error) {
 }
 
 // DecodePeerFrame returns what the body of a frame holds. It shares no memory
-// with body. An unknown kind is kept as the number it is; unknown fields are gone,
-// and so are renewals: see [EncodedNotes].
+// with body. An unknown kind is kept as the number it is; unknown fields are gone.
 // The error wraps ErrCorrupt, ErrVersion or ErrLimit.
 func DecodePeerFrame(body []byte) (*PeerFrame, error) {
 	if err := checkPeerHead(body); err != nil {

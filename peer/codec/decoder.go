@@ -33,13 +33,9 @@ func (r *Received) Decode(body []byte, link Link) error {
 	return err
 }
 
-// A Decoder decodes one frame after the other. It reuses the memory of messages and renewals, so that a heartbeat costs no allocation. Its
-// zero value is ready for use.
+// A Decoder decodes one frame after the other. It reuses the memory of messages. Its zero value is ready for use.
 type Decoder struct {
 	Received // the content of the last frame, valid until the next call of Decode or Reset
-
-	frames   wire.PeerDecoder
-	renewals []Renewal // of all notes
 }
 
 // maxSpareMessages is the largest number of messages for which a Decoder keeps memory.
@@ -50,21 +46,17 @@ func (d *Decoder) Reset() {
 	if d.empty(); cap(d.Messages) > maxSpareMessages {
 		d.Messages = nil
 	}
-	if cap(d.renewals) > 2*MaxRenewals {
-		d.renewals = nil
-	}
 }
 
 func (d *Decoder) empty() {
 	clear(d.Messages)
-	clear(d.renewals)
-	d.Received, d.renewals = Received{Messages: d.Messages[:0]}, d.renewals[:0]
+	d.Received = Received{Messages: d.Messages[:0]}
 }
 
 // Decode replaces d.Received by the content of a frame, as the function Decode returns it.
 func (d *Decoder) Decode(body []byte, link Link) error {
 	d.empty()
-	f, err := d.frames.Decode(body)
+	f, err := wire.DecodePeerFrame(body)
 	if err != nil {
 		return err
 	}
@@ -83,10 +75,8 @@ func (d *Decoder) Decode(body []byte, link Link) error {
 	for _, m := range f.Messages {
 		d.take(m, ids)
 	}
-	if len(f.Notes) > 0 {
-		for k, encoded := range wire.EncodedNotes(body) {
-			d.takeNote(f.Notes[k], encoded, link)
-		}
+	for _, n := range f.Notes {
+		d.takeNote(n, link)
 	}
 	return nil
 }

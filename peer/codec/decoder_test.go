@@ -10,21 +10,20 @@ import (
 	"github.com/ha/doozerd/consensus"
 )
 
-func TestHeartbeatIsDecodedWithoutAllocation(t *testing.T) {
+func TestDecoderReusesMessages(t *testing.T) {
 	m := consensus.Message{Kind: consensus.Status, From: testLink.From, To: testLink.To, Applied: 1, Sent: 2, Echo: 3, Held: 4, RoundTrip: 5}
 	body := encode(t, testLink, m)
 	var d Decoder
-	assert.Equal(t, 0.0, testing.AllocsPerRun(10, func() {
-		d.Reset()
-		if err := d.Decode(body, testLink); err != nil {
-			t.Fatal(err)
-		}
-	}))
+	assert.Equal(t, nil, d.Decode(body, testLink))
+	memory := &d.Messages[0]
+	d.Reset()
+	assert.Equal(t, nil, d.Decode(body, testLink))
 	assert.Equal(t, Received{Messages: []consensus.Message{m}}, d.Received)
+	assert.T(t, memory == &d.Messages[0])
 }
 
 // A caller of Received.Decode may keep notes.
-func TestOnlyDecoderReusesRenewals(t *testing.T) {
+func TestNotesOutliveTheNextFrame(t *testing.T) {
 	note := func(renewals ...Renewal) Note {
 		return Note{Kind: Renewed, From: testLink.From, To: testLink.To, Renewals: renewals}
 	}
@@ -35,12 +34,4 @@ func TestOnlyDecoderReusesRenewals(t *testing.T) {
 	kept := r.Notes
 	assert.Equal(t, nil, r.Decode(encodeNote(t, second), testLink))
 	assert.Equal(t, []Note{first}, kept)
-
-	var d Decoder
-	assert.Equal(t, nil, d.Decode(encodeNote(t, first), testLink))
-	memory := &d.Notes[0].Renewals[0]
-	d.Reset()
-	assert.Equal(t, nil, d.Decode(encodeNote(t, second), testLink))
-	assert.Equal(t, []Note{second}, d.Notes)
-	assert.T(t, memory == &d.Notes[0].Renewals[0])
 }

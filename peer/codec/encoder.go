@@ -18,7 +18,6 @@ type Encoder struct {
 	messages arena[wire.PeerMessage]
 	batches  arena[wire.PeerBatch]
 	votes    arena[wire.PeerVote]
-	renewals []byte // of the last note that had some
 }
 
 // NewEncoder returns the encoder of a link. The error is that of [Link.Validate].

@@ -24,7 +24,7 @@ func (e *Encoder) AppendNote(dst []byte, n *Note) (body []byte, err error) {
 	if err := checkNote(n); err != nil {
 		return dst, err
 	}
-	f := &wire.PeerFrame{Cluster: e.link.Cluster, From: e.link.From, To: e.link.To, Notes: []*wire.PeerNote{e.note(n)}, LevelFrom: e.frame.LevelFrom}
+	f := &wire.PeerFrame{Cluster: e.link.Cluster, From: e.link.From, To: e.link.To, Notes: []*wire.PeerNote{wireNote(n)}, LevelFrom: e.frame.LevelFrom}
 	return wire.AppendPeerFrame(dst, f)
 }
 
@@ -156,7 +156,7 @@ func foundingOK(f *Founding) bool {
 	return true
 }
 
-func (e *Encoder) note(n *Note) *wire.PeerNote {
+func wireNote(n *Note) *wire.PeerNote {
 	w := &wire.PeerNote{
 		Kind:      &wireNoteKinds[n.Kind],
 		Mutations: n.Mutations,
@@ -170,9 +170,11 @@ func (e *Encoder) note(n *Note) *wire.PeerNote {
 		Round:     optional(n.Confirmation.Round),
 		Marked:    optionalFlag(n.Confirmation.Marked),
 	}
-	if len(n.Renewals) > 0 {
-		e.renewals = appendRenewals(e.renewals[:0], n.Renewals)
-		w.SetRenewals(e.renewals)
+	for _, r := range n.Renewals {
+		w.Renewals = append(w.Renewals, &wire.PeerRenewal{
+			Number: optional(r.Number), Session: optionalText(r.Session),
+			Left: optional(uint64(r.Left.Milliseconds())), Ended: optionalFlag(r.Ended),
+		})
 	}
 	for k := range n.Journals {
 		r := &n.Journals[k]
@@ -214,26 +216,6 @@ func optionalText(s string) *string {
 		return nil
 	}
 	return &s
-}
-
-func appendRenewals(encoded []byte, renewals []Renewal) []byte {
-	for _, r := range renewals {
-		encoded = wire.PeerRenewal{Number: r.Number, Session: r.Session, Left: uint64(r.Left.Milliseconds()), Ended: r.Ended}.Append(encoded)
-	}
-	return encoded
-}
-
-// renewalsOf decodes the renewals of a note. It returns false if a number in them is out of range.
-func (d *Decoder) renewalsOf(n wire.EncodedNote) (renewals []Renewal, ok bool) {
-	before := len(d.renewals)
-	for r := range n.Renewals() {
-		if r.Left > math.MaxInt32 {
-			return nil, false
-		}
-		d.renewals = append(d.renewals, Renewal{r.Number, r.Session, time.Duration(r.Left) * time.Millisecond, r.Ended})
-		renewals = d.renewals[before:]
-	}
-	return slices.Clip(renewals), true
 }
 
 func wirePart(p *Part) *wire.PeerPart {
@@ -291,16 +273,13 @@ func wireJournal(j *Journal) *wire.PeerJournal {
 }
 
 // takeNote decodes one note of a frame that came over link.
-func (d *Decoder) takeNote(w *wire.PeerNote, encoded wire.EncodedNote, link Link) {
+func (d *Decoder) takeNote(w *wire.PeerNote, link Link) {
 	kind := NoteKind(indexOf(wireNoteKinds[:], w.GetKind()))
 	if w.Kind == nil || kind == 0 {
 		d.Unknown++
 		return
 	}
 	n, ok := noteOf(w, kind)
-	if ok && (kind == Renew || kind == Renewed) {
-		n.Renewals, ok = d.renewalsOf(encoded)
-	}
 	n.From, n.To = link.From, link.To
 	if !ok || checkNote(&n) != nil {
 		d.Impossible++
@@ -315,6 +294,11 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	ok := w.GetOffset() <= math.MaxInt32
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
 	n.Confirmation = Confirmation{w.GetRound(), w.GetMarked()}
+	for _, r := range w.Renewals {
+		ok = ok && r.GetLeft() <= math.MaxInt32
+		left := time.Duration(r.GetLeft()) * time.Millisecond
+		n.Renewals = append(n.Renewals, Renewal{r.GetNumber(), r.GetSession(), left, r.GetEnded()})
+	}
 	for _, r := range w.Reports {
 		ok = ok && max(r.GetAge(), r.GetBehind(), r.GetTook()) <= math.MaxInt64/uint64(time.Millisecond)
 		n.Journals = append(n.Journals, JournalReport{
