@@ -49,10 +49,10 @@ const (
 	// MaxPeerBatches is how many batches of a log a message may hold.
 	MaxPeerBatches = 1024
 
-	// MaxPeerMutations is how many mutations a batch may hold.
+	// MaxPeerMutations is how many mutations a batch or a note may hold.
 	MaxPeerMutations = 4096
 
-	// MaxPeerIDs is how many ids a note may name in one list.
+	// MaxPeerIDs is how many ids a note may name in one list, and how many reports of journals it may hold.
 	MaxPeerIDs = 1024
 
 	// MaxPeerRenewals is how many renewals of sessions a note may hold.
@@ -183,6 +183,22 @@ var (
 		7:  {name: "part", times: 1, bytes: MaxPeerFrame, parts: peerPartParts},
 		8:  {name: "assemble", times: 1, bytes: MaxPeerFrame, parts: peerAssembleParts},
 		10: {name: "renewals", times: MaxPeerRenewals, bytes: MaxPeerFrame, parts: []part{2: {name: "session", times: 1, bytes: MaxPeerID}}},
+		11: {name: "votes", times: 1, bytes: MaxPeerFrame, parts: peerVotesParts},
+		12: {name: "reports", times: MaxPeerIDs, bytes: MaxPeerFrame, parts: peerReportParts},
+	}
+	peerVotesParts = []part{
+		1: {name: "cluster", times: 1, bytes: MaxPeerID},
+		5: {name: "messages", times: 1, bytes: MaxPeerFrame},
+		8: {name: "mutations", times: MaxPeerMutations, bytes: MaxPeerFrame},
+	}
+	peerReportParts = []part{
+		1:  {name: "name", times: 1, bytes: MaxPeerPath},
+		2:  {name: "member", times: 1, bytes: MaxPeerID},
+		6:  {name: "problem", times: 1, bytes: MaxPeerPath},
+		8:  {name: "host", times: 1, bytes: MaxPeerPath},
+		9:  {name: "hosts", times: 1, bytes: MaxPeerPath},
+		10: {name: "cluster", times: 1, bytes: MaxPeerID},
+		12: {name: "former", times: 1, bytes: MaxPeerPath},
 	}
 	peerPartParts = []part{
 		2: {name: "eras", times: MaxPeerVotes, bytes: MaxPeerFrame, parts: peerEraParts},
@@ -196,12 +212,13 @@ var (
 		4: {name: "session", times: 1, bytes: MaxPeerID},
 	}
 	peerAssembleParts = []part{
-		2: {name: "addr", times: 1, bytes: MaxPeerPath},
-		3: {name: "list", times: 1, bytes: MaxPeerList},
-		6: {name: "value", times: 1, bytes: MaxPeerFrame, parts: peerFoundingParts},
-		7: {name: "cluster", times: 1, bytes: MaxPeerID},
-		8: {name: "blocked by", times: 1, bytes: MaxPeerPath},
-		9: {name: "journal", times: 1, bytes: MaxPeerFrame, parts: peerJournalParts},
+		2:  {name: "addr", times: 1, bytes: MaxPeerPath},
+		3:  {name: "list", times: 1, bytes: MaxPeerList},
+		6:  {name: "value", times: 1, bytes: MaxPeerFrame, parts: peerFoundingParts},
+		7:  {name: "cluster", times: 1, bytes: MaxPeerID},
+		8:  {name: "blocked by", times: 1, bytes: MaxPeerPath},
+		9:  {name: "journal", times: 1, bytes: MaxPeerFrame, parts: peerJournalParts},
+		12: {name: "left", times: 1, bytes: MaxPeerID},
 	}
 	peerJournalParts = []part{
 		1: {name: "cluster", times: 1, bytes: MaxPeerID},
@@ -222,7 +239,7 @@ var (
 )
 
 // maxPartNumber is the highest field number of a part.
-const maxPartNumber = 10
+const maxPartNumber = 12
 
 // checkPeerLimits walks through an encoded PeerFrame and holds it to the limits,
 // without allocating anything.

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 func somePeerFrame() *PeerFrame {
@@ -158,6 +159,9 @@ func TestPeerLimits(t *testing.T) {
 		{"id", 1, []protowire.Number{6, 8, 6, 2, 1}},
 		{"addr", 1, []protowire.Number{6, 8, 6, 2, 2}},
 		{"cluster", 1, []protowire.Number{6, 8, 7}},
+		{"votes", 1, []protowire.Number{6, 11}},
+		{"mutations", MaxPeerMutations, []protowire.Number{6, 11, 8}},
+		{"reports", MaxPeerIDs, []protowire.Number{6, 12}},
 	} {
 		_, err := DecodePeerFrame(sealed(within(tt.most, nil, tt.numbers...)))
 		assert.Equal(t, nil, err, tt.name)
@@ -167,6 +171,26 @@ func TestPeerLimits(t *testing.T) {
 			assert.Equal(t, fmt.Sprintf("%v: more than %d %s", ErrLimit, tt.most, tt.name), err.Error())
 		}
 	}
+}
+
+// A field that the table of parts lacks would be decoded before any limit is checked.
+func TestEveryPeerFieldHasALimit(t *testing.T) {
+	var check func(m protoreflect.MessageDescriptor, parts []part)
+	check = func(m protoreflect.MessageDescriptor, parts []part) {
+		assert.T(t, len(parts) <= maxPartNumber+1, m.Name())
+		for i := range m.Fields().Len() {
+			f := m.Fields().Get(i)
+			isText := f.Kind() == protoreflect.StringKind || f.Kind() == protoreflect.BytesKind
+			switch n := int(f.Number()); {
+			case !isText && !f.IsList() && f.Message() == nil: // a number takes no memory of its own
+			case n >= len(parts) || parts[n].times == 0:
+				t.Errorf("%s has no limit", f.FullName())
+			case f.Message() != nil:
+				check(f.Message(), parts[n].parts)
+			}
+		}
+	}
+	check(new(PeerFrame).ProtoReflect().Descriptor(), peerFrameParts)
 }
 
 func TestPeerLengthLimits(t *testing.T) {

@@ -106,7 +106,8 @@ func reportsOK(reports []JournalReport) bool {
 }
 
 func votesNoteOK(v *Votes) bool {
-	return idOK(v.Cluster) && v.Above <= consensus.MaxInstance && min(v.Offset, v.Total) >= 0 && v.Rev >= 0
+	return idOK(v.Cluster) && v.Above <= consensus.MaxInstance && min(v.Offset, v.Total) >= 0 && v.Rev >= 0 &&
+		len(v.Mutations) <= wire.MaxPeerMutations
 }
 
 func partOK(p *Part) bool {
