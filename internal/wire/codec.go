@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	//lint:ignore SA1019 the library of the client protocol since 2011; only this file imports it
+	"github.com/golang/protobuf/proto"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 )
 
 // ErrMalformed reports a body that is no protobuf message. Nothing that
@@ -87,10 +88,11 @@ const (
 
 // appendFrame appends the size of m and rest more bytes, and then m.
 func appendFrame(dst []byte, m proto.Message, rest int) ([]byte, error) {
-	framed, err := proto.MarshalOptions{}.MarshalAppend(append(dst, make([]byte, headerSize)...), m)
-	if err != nil {
+	b := proto.NewBuffer(append(dst, make([]byte, headerSize)...))
+	if err := b.Marshal(m); err != nil {
 		return dst, fmt.Errorf("encoding %T: %w", m, err)
 	}
+	framed := b.Bytes()
 	size := len(framed) - len(dst) - headerSize + rest
 	if size > MaxFrame {
 		return dst, fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLong, size, MaxFrame)
