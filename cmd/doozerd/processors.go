@@ -15,11 +15,6 @@ const (
 	// this time, until there is a second processor.
 	useInterval = 50 * time.Millisecond
 
-	// noticedWork is the processor time after which a process that was not busy measures again. The first
-	// measurement after a pause includes the pause, so it takes up to two to notice a load. Time in system
-	// calls does not count: a load of many small requests is noticed after about a tenth of a second.
-	noticedWork = useInterval / 2
-
 	// highLoad is how much of one processor is used when it is no longer enough, and lowLoad when it is enough again
 	// for lowLoadFor.
 	highLoad   = 0.8
@@ -33,20 +28,17 @@ func limitProcessors() {
 		return
 	}
 	runtime.GOMAXPROCS(1)
-	awaitWork := workAlarm(noticedWork)
-	use := processorUse{at: time.Now(), time: processorTime()}
-	for {
-		awaitWork()
-		if !use.isBusy(time.Now(), processorTime()) {
-			continue
+	use, usesAll := processorUse{at: time.Now(), time: processorTime()}, false
+	for range time.Tick(useInterval) {
+		switch isBusy := use.isBusy(time.Now(), processorTime()); {
+		case isBusy == usesAll:
+		case isBusy:
+			runtime.SetDefaultGOMAXPROCS()
+			usesAll = true
+		default:
+			runtime.GOMAXPROCS(1)
+			usesAll = false
 		}
-		runtime.SetDefaultGOMAXPROCS()
-		for now := range time.Tick(useInterval) {
-			if !use.isBusy(now, processorTime()) {
-				break
-			}
-		}
-		runtime.GOMAXPROCS(1)
 	}
 }
 
