@@ -240,6 +240,14 @@ func (f *follower) watch(ctx context.Context) error {
 				break
 			}
 		}
+		if ctx.Err() != nil {
+			break // the last store takes the rest
+		}
+		if isDirty, err := f.takeNear(); err != nil { // the rest of a full backlog comes before more history
+			return err
+		} else if isDirty {
+			f.signalChange()
+		}
 	}
 	return ctx.Err()
 }

@@ -42,7 +42,7 @@ type nodeSource struct {
 	others  func(context.Context) (Source, error)
 	cluster string                  // as Describe has found it
 	arrived chan struct{}           // has an element if there may be events to take
-	open    atomic.Pointer[backlog] // nil while the recorder still reads history
+	open    atomic.Pointer[backlog] // the last one that has followed history; nil before the first
 }
 
 var errNoCluster = errors.New("the node is looking for its cluster")
@@ -86,8 +86,8 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 // historyPart is about how many bytes of history Changes yields at a time.
 const historyPart = 1 << 20
 
-// Changes yields the events of history. Later ones come to the backlog, from which Take gets them. It ends when the backlog is full: the next
-// call goes on with history.
+// Changes yields the events of history. Later ones come to the backlog, and only Take gets them, also after Changes has
+// returned. It returns when the backlog is full: take the rest, and call it again to continue with history.
 func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[]store.Event, error] {
 	return func(yield func([]store.Event, error) bool) {
 		b := &backlog{arrived: s.arrived, ended: make(chan struct{})}
@@ -106,13 +106,12 @@ func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[
 			rev = next
 		}
 		s.open.Store(b)
-		defer s.open.Store(nil)
 		s.signal()
 		select {
 		case <-b.ended:
 		case <-ctx.Done():
 		}
-		if events, err := b.take(), b.err; (len(events) == 0 || yield(events, nil)) && err != nil {
+		if err := b.end(); err != nil {
 			yield(nil, err)
 		}
 	}
@@ -154,7 +153,8 @@ func (s *nodeSource) askOthers(ctx context.Context, rev, to int64, yield func([]
 	return to + 1, nil
 }
 
-// Take returns the events that have come since the last call. Only one goroutine may record them at a time.
+// Take returns the events that have come since the last call. They are valid until the next call, so it has only one
+// caller: [follower.takeNear].
 func (s *nodeSource) Take() []store.Event {
 	if b := s.open.Load(); b != nil {
 		return b.take()
@@ -197,7 +197,7 @@ const eventOverhead = 128
 // A backlog has the events that the recorder has not taken yet.
 type backlog struct {
 	arrived chan struct{} // that of the nodeSource
-	ended   chan struct{} // is closed when no more events will come
+	ended   chan struct{} // is closed when it is full, or the store has ended the watch
 
 	mu     sync.Mutex // nobody waits for anything while he holds it
 	events []store.Event
@@ -232,15 +232,19 @@ func (b *backlog) add(events []store.Event, err error) {
 	}
 }
 
+// end makes the backlog refuse further events. It returns the error with which the store has ended the watch, if any.
+func (b *backlog) end() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isOver = true
+	return b.err
+}
+
 // take returns all events. They are valid until the next call.
 func (b *backlog) take() []store.Event {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	taken := b.events
-	if b.isOver { // the events taken before may still be in use
-		b.events = nil
-		return taken
-	}
 	clear(b.spare)
 	b.events, b.spare, b.size = b.spare[:0], taken, 0
 	return taken

@@ -1,12 +1,15 @@
 package recorder
 
 import (
+	"context"
 	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/store"
 )
 
 // A recorder in the process of its node does what one with a connection does.
@@ -61,4 +64,35 @@ func TestNodeGoesOnWhileDiskHangs(t *testing.T) {
 	c.expectSame(file)
 	revs, warnings := revsOf(t, file)
 	assert.Equal(t, []any{int(last-first) + 1, 0}, []any{len(revs), warnings})
+}
+
+// When a recorder stops, its goroutines end at the same time. None may clear the events that another one is writing.
+func TestBacklogIsIntactWhenRecorderStops(t *testing.T) {
+	c := startCluster(t, 100)
+	s := &nodeSource{node: c, arrived: make(chan struct{}, 1)}
+	ctx, stop := context.WithCancel(t.Context())
+	var paths []string
+	write := func(events []store.Event) {
+		for _, e := range events {
+			if !store.IsInCtl(e.Path) {
+				paths = append(paths, e.Path)
+			}
+		}
+	}
+	stopped, next := make(chan struct{}), c.Store().Snapshot().Rev()+1
+	go func() {
+		defer close(stopped)
+		for events := range s.Changes(ctx, next, false) {
+			taken := s.Take() // as the goroutine that stores may do at this moment
+			write(events)
+			write(taken)
+		}
+	}()
+	waitFor(t, func() bool { return s.open.Load() != nil })
+	c.set(1, "/a", "")
+	c.set(1, "/b", "")
+	stop()
+	<-stopped
+	write(s.Take())
+	assert.Equal(t, []string{"/a", "/b"}, paths)
 }

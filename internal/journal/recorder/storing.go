@@ -66,6 +66,7 @@ func (f *follower) collect(ctx context.Context) {
 }
 
 // takeNear records what has come from a node in this process. It reports whether there are changes to store.
+// It is the only consumer of the backlog, and holds f.mu for as long as it uses the events.
 func (f *follower) takeNear() (isDirty bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
