@@ -5,12 +5,14 @@
 package loader
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
@@ -165,7 +167,12 @@ func openNewest(current string) (*os.File, error) {
 	if len(parts) == 0 {
 		return nil, errNoJournal
 	}
-	return os.Open(parts[len(parts)-1])
+	for _, name := range slices.Backward(parts) { // the date in the name of a backup looks like a high rev
+		if !errors.Is(recorder.CheckSegment(context.Background(), name), recorder.ErrNoSegment) {
+			return os.Open(name)
+		}
+	}
+	return os.Open(parts[len(parts)-1]) // a backup is better than an empty cluster
 }
 
 // isTornOnly reports whether a journal lacks only an end that was never stored.

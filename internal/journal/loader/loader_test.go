@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/journal"
 )
 
 // A crash can leave only old segments. The newest is found however the path of the journal is spelled.
@@ -27,4 +29,21 @@ func TestNewestOldSegmentIsRecovered(t *testing.T) {
 			t.Errorf("%s: opened %s", path, name)
 		}
 	}
+}
+
+func TestDatedBackupIsNotTheNewestSegment(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	for suffix, rev := range map[string]int64{".12": 12, ".20261101": 7} {
+		f, err := os.Create(file + suffix)
+		assert.Equal(t, nil, err)
+		defer f.Close()
+		w, err := journal.NewWriter(f, journal.Record{Cluster: "CLUSTER"})
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, w.Write(journal.Record{Kind: journal.StateEnd, Rev: rev}))
+		assert.Equal(t, nil, w.Flush())
+	}
+	f, err := openNewest(file)
+	assert.Equal(t, nil, err)
+	defer f.Close()
+	assert.Equal(t, file+".12", f.Name())
 }

@@ -2,14 +2,12 @@ package recorder
 
 import (
 	"cmp"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/ha/doozerd/internal/localfile"
 )
@@ -62,39 +60,4 @@ func Parts(file string) ([]string, error) {
 		names = append(names, file)
 	}
 	return names, nil
-}
-
-// removeOld deletes old parts that are too old, or with which the journal is too large. It also removes a second name of the current
-// part, which a crash may leave.
-func (r *recorder) removeOld(now time.Time) {
-	parts, err := Parts(r.File)
-	if err != nil {
-		r.logFailure(err)
-		return
-	}
-	var total int64
-	current, err := os.Stat(r.File)
-	if err != nil {
-		r.logFailure(err)
-		return
-	}
-	infos := make([]fs.FileInfo, len(parts))
-	for i, name := range parts {
-		if infos[i], err = os.Stat(name); err == nil {
-			total += infos[i].Size()
-		}
-	}
-	for i, name := range parts {
-		info := infos[i]
-		if info == nil || name == r.File {
-			continue
-		}
-		if now.Sub(info.ModTime()) > r.MaxAge || total > r.MaxSize || os.SameFile(info, current) {
-			if err := os.Remove(name); err != nil {
-				r.logFailure(err)
-				return
-			}
-			total -= info.Size()
-		}
-	}
 }

@@ -1,16 +1,19 @@
 package recorder
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
 )
 
@@ -51,22 +54,71 @@ func TestJournalInParts(t *testing.T) {
 	assert.Equal(t, 2, len(entries)) // the journal and its lock
 }
 
-func TestOldPartsAreDeleted(t *testing.T) {
-	file := journalIn(t)
-	now := time.Now()
-	for i, name := range []string{".5", ".70", ".70-2", ".800", ".OTHER-5", ".new", ""} {
-		assert.Equal(t, nil, os.WriteFile(file+name, make([]byte, 100), 0o600))
-		at := now.Add(time.Duration(i-10) * time.Hour)
-		assert.Equal(t, nil, os.Chtimes(file+name, at, at))
+// writeSegment writes a file with an empty snapshot at rev, followed by records. It was last changed at a time.
+func writeSegment(t *testing.T, name string, changed time.Time, rev int64, records ...journal.Record) (size int64) {
+	t.Helper()
+	p, err := createPart(name, journal.Record{Cluster: "CLUSTER", Time: changed})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: rev, Time: changed}))
+	for _, r := range records {
+		r.Time = changed
+		assert.Equal(t, nil, p.write(r))
 	}
-	assert.Equal(t, nil, os.Link(file, file+".900")) // a crash came between the two names
-	r := &recorder{Config: Config{File: file, MaxAge: 9*time.Hour + time.Minute, MaxSize: 300, Log: func(text string) { t.Error(text) }}}
-	r.removeOld(now)
-	parts, err := Parts(file)
+	assert.Equal(t, nil, p.w.Flush())
+	p.close()
+	assert.Equal(t, nil, os.Chtimes(name, changed, changed))
+	return p.w.Size()
+}
+
+// clean applies the limits to the journal. It returns the suffixes of the files that are left, and the log.
+func clean(t *testing.T, c Config, now time.Time) (left, log []string) {
+	t.Helper()
+	c.Log = func(text string) { log = append(log, strings.ReplaceAll(text, c.File, "FILE")) }
+	r := &recorder{Config: c.withDefaults()}
+	for range 2 { // the second time has nothing new to say
+		var jobs sync.WaitGroup
+		r.removeOld(t.Context(), &jobs, now)
+		jobs.Wait()
+	}
+	entries, err := os.ReadDir(filepath.Dir(c.File))
 	assert.Equal(t, nil, err)
-	assert.Equal(t, []string{file + ".800", file}, parts)
-	_, err = os.Stat(file + ".OTHER-5")
-	assert.Equal(t, nil, err)
+	for _, e := range entries {
+		left = append(left, strings.TrimPrefix(e.Name(), filepath.Base(c.File)))
+	}
+	return left, log
+}
+
+func TestOldPartsAreDeleted(t *testing.T) {
+	file, now := journalIn(t), time.Now()
+	var size int64
+	for i, rev := range []int64{5, 70, 70, 80, 5, 90, 90} {
+		suffix := []string{".5", ".70", ".70-2", ".80", ".OTHER-5", ".new", ""}[i]
+		size = writeSegment(t, file+suffix, now.Add(time.Duration(i-10)*time.Hour), rev)
+	}
+	assert.Equal(t, nil, os.Link(file, file+".90")) // a crash came between the two names
+	left, log := clean(t, Config{File: file, MaxAge: 9*time.Hour + time.Minute, MaxSize: 3 * size}, now)
+	assert.Equal(t, []string{"", ".70-2", ".80", ".OTHER-5", ".new"}, left)
+	assert.Equal(t, []string{
+		"deleted FILE.5: its last change was more than 9h1m0s ago",
+		fmt.Sprintf("deleted FILE.70: the journal was larger than %d bytes", 3*size),
+	}, log)
+}
+
+// Operators give backups names with dates.
+func TestOnlySegmentsAreDeleted(t *testing.T) {
+	file, now := journalIn(t), time.Now()
+	old := now.Add(-40 * 24 * time.Hour)
+	writeSegment(t, file, now, 20)
+	writeSegment(t, file+".20261101", old, 7)
+	assert.Equal(t, nil, os.WriteFile(file+".1", []byte("notes of the operator, which are no journal\n"), 0o600))
+	assert.Equal(t, nil, os.Chtimes(file+".1", old, old))
+	unfinished := journal.Record{Kind: journal.Set, Rev: 9, Path: "/a", More: true}
+	writeSegment(t, file+".8", old, 8, unfinished) // as named after a crash
+	writeSegment(t, file+".9", old, 8, unfinished) // as named by a recorder that runs
+	left, log := clean(t, Config{File: file}, now)
+	assert.Equal(t, []string{"", ".1", ".20261101"}, left)
+	assert.Equal(t, 4, len(log), log)
+	assert.Equal(t, "FILE.20261101 is not deleted: it is no segment of this journal: its last rev is 7", log[3])
 }
 
 // Without hard links, the journal still begins again.

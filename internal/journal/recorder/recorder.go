@@ -105,6 +105,8 @@ type recorder struct {
 	pause   time.Duration // after the next failure
 	failure string        // the last one that was logged
 
+	retention retention
+
 	connected   bool // the present attempt has reached a server
 	endReported bool // a server knows that the journal was asked to end
 

@@ -219,7 +219,7 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 	}
 	if f.phase == recording && now.Sub(f.cleaned) > cleanInterval {
 		f.cleaned = now
-		f.removeOld(now)
+		f.removeOld(ctx, jobs, now)
 	}
 	return f.trySwitch(disk)
 }

@@ -1,0 +1,151 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/ha/doozerd/internal/journal"
+)
+
+// ErrNoSegment reports a file that only has the name of an old segment, such as a backup called FILE.20261101.
+var ErrNoSegment = errors.New("it is no segment of this journal")
+
+// CheckSegment reads a file that [Parts] has named as an old segment. It returns nil if the number in the name is the
+// last rev of the file. Otherwise, the error wraps ErrNoSegment, unless the file is damaged or cannot be read.
+func CheckSegment(ctx context.Context, name string) error {
+	match := oldSuffix().FindStringSubmatch(filepath.Ext(name))
+	if match == nil {
+		return ErrNoSegment
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	var last, complete int64 // they differ if the file ends within a transaction. Either may have given the name
+	err = eachRecord(file, func(r journal.Record) error {
+		if r.Kind == journal.File {
+			return ctx.Err()
+		}
+		if last = r.Rev; !r.More {
+			complete = r.Rev
+		}
+		return ctx.Err()
+	})
+	rev, _ := strconv.ParseInt(match[1], 10, 64)
+	switch {
+	case errors.Is(err, journal.ErrFormat):
+		return fmt.Errorf("%w: %w", ErrNoSegment, err)
+	case err != nil && !errors.As(err, new(*journal.DamageError)):
+		return err
+	case rev == last || rev == complete: // a damaged segment is named after what can be read
+		return nil
+	case err != nil:
+		return err
+	}
+	return fmt.Errorf("%w: its last rev is %d", ErrNoSegment, last)
+}
+
+// retention is what a recorder remembers between two searches for old segments.
+type retention struct {
+	mu     sync.Mutex             // held while segments are checked and deleted
+	spared map[string]fs.FileInfo // files that have failed CheckSegment. They are not read again, and their size does not count
+}
+
+// An oldFile has the name of an old segment.
+type oldFile struct {
+	name string
+	fs.FileInfo
+}
+
+// removeOld deletes old segments that are too old, or with which the journal is too large. A job does that, because
+// each is read first and no sync must wait for it.
+func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, now time.Time) {
+	old, current, err := r.listOld()
+	if err != nil {
+		r.logFailure(err)
+		return
+	}
+	if r.retention.mu.TryLock() { // otherwise, the former job still runs
+		jobs.Go(func() {
+			defer r.retention.mu.Unlock()
+			r.applyLimits(ctx, old, current.Size(), now)
+		})
+	}
+}
+
+// listOld returns the old files, the oldest first. It removes a second name of the current segment, which a crash may
+// leave. So it must not run while a new segment is published, which gives the current one a second name.
+func (r *recorder) listOld() (old []oldFile, current fs.FileInfo, err error) {
+	parts, err := Parts(r.File)
+	if err != nil {
+		return nil, nil, err
+	}
+	if current, err = os.Stat(r.File); err != nil {
+		return nil, nil, err
+	}
+	for _, name := range parts {
+		switch info, err := os.Stat(name); {
+		case err != nil || name == r.File:
+		case !os.SameFile(info, current):
+			old = append(old, oldFile{name, info})
+		default:
+			if err := os.Remove(name); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	return old, current, nil
+}
+
+// applyLimits deletes old files, the oldest first. total is the size of the current segment.
+func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total int64, now time.Time) {
+	spared := map[string]fs.FileInfo{}
+	for _, f := range old {
+		if before := r.retention.spared[f.name]; before != nil && before.ModTime().Equal(f.ModTime()) {
+			spared[f.name] = before
+		} else {
+			total += f.Size()
+		}
+	}
+	r.retention.spared = spared
+	for _, f := range old {
+		reason := r.reasonToDelete(now.Sub(f.ModTime()), total)
+		if reason == "" || spared[f.name] != nil {
+			continue
+		}
+		err := CheckSegment(ctx, f.name)
+		if err == nil {
+			err = os.Remove(f.name)
+		} else if errors.Is(err, ErrNoSegment) || errors.As(err, new(*journal.DamageError)) {
+			spared[f.name] = f.FileInfo
+		}
+		switch {
+		case err == nil:
+			r.logf("deleted %s: %s", f.name, reason)
+		case ctx.Err() != nil:
+			return
+		default:
+			r.warnf("%s is not deleted: %v", f.name, err)
+		}
+		total -= f.Size() // newer segments do not pay for a file that stays
+	}
+}
+
+// reasonToDelete says which limit an old segment exceeds, or returns "".
+func (r *recorder) reasonToDelete(age time.Duration, total int64) string {
+	switch {
+	case age > r.MaxAge:
+		return fmt.Sprintf("its last change was more than %v ago", r.MaxAge)
+	case total > r.MaxSize:
+		return fmt.Sprintf("the journal was larger than %d bytes", r.MaxSize)
+	}
+	return ""
+}
