@@ -1,11 +1,6 @@
 package client
 
-import (
-	"context"
-	"errors"
-
-	"github.com/ha/doozerd/internal/wire"
-)
+import "context"
 
 // awaitChange returns nil when the file has another rev than this one. That of a missing file is Missing.
 func (c *Client) awaitChange(ctx context.Context, path string, rev int64) error {
@@ -52,20 +47,12 @@ func (c *Client) newestBefore(ctx context.Context, glob string, rev int64) (newe
 	return newest, err
 }
 
-// isTransient reports whether the same request may succeed later: a connection was lost, or a server has found no majority in time, or is
-// no voter now.
-func isTransient(err error) bool {
-	lost, refusal := new(ConnError), new(Error)
-	return errors.Is(err, ErrTooLate) || errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrReadOnly) || errors.As(err, &lost) ||
-		errors.As(err, &refusal) && refusal.Detail == wire.DetailNoMajority
-}
-
 // retryTransient calls f again as long as it fails for a reason that may pass. Before it reports a lost connection, the client has tried to
 // find another server for some time.
 func (c *Client) retryTransient(ctx context.Context, f func() error) error {
 	for {
 		err := f()
-		if err == nil || !isTransient(err) || !sleep(ctx, c.randomTime(c.cfg.MaxBackoff/10)) {
+		if err == nil || !IsTemporary(err) || !sleep(ctx, c.randomTime(c.cfg.MaxBackoff/10)) {
 			return err
 		}
 	}

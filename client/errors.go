@@ -71,6 +71,21 @@ var (
 	ErrProtocol = errors.New("protocol violation")
 )
 
+// IsTemporary reports whether a request that failed with err may succeed later: no server was reachable, the server
+// was no voter or had no quorum, its history had moved on, or sessions were suspended. It does not
+// say whether a write was applied: see [ErrUnknownOutcome] and [ErrNotStored].
+func IsTemporary(err error) bool {
+	for _, temporary := range []error{ErrTooLate, ErrUnknownOutcome, ErrNotStored, ErrReadOnly, ErrSuspended} {
+		if errors.Is(err, temporary) {
+			return true
+		}
+	}
+	if refusal := new(Error); errors.As(err, &refusal) {
+		return refusal.Detail == wire.DetailNoMajority || refusal.Detail == wire.DetailNotRead
+	}
+	return errors.As(err, new(*ConnError))
+}
+
 // Code is an error code of the protocol.
 type Code int32
 

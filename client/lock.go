@@ -24,7 +24,8 @@ type Lock struct {
 // the owner of the session. Those who wait stand in line: each has a file in the directory PATH.line. A lock that this session holds
 // already counts as taken.
 //
-// If ctx ends first, the session leaves the line.
+// Lock waits through every error for which [IsTemporary] is true, as long as the session lives. If ctx ends first, the
+// session leaves the line.
 func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
 	return s.lock(ctx, path, []byte(s.cfg.Owner), true)
 }
@@ -143,11 +144,11 @@ func (f *lockFiles) acquire(ctx context.Context, body []byte, wait bool) (rev in
 		return f.lock.create(f.s.ctx, body)
 	}
 	// Without a line there is no such directory.
-	rev, err = f.lock.create(f.s.ctx, body, changeOf(wire.Change_CHECK, f.line, Missing))
+	rev, err = f.lock.createWhenPossible(ctx, body, changeOf(wire.Change_CHECK, f.line, Missing))
 	if err != ErrLocked {
 		return rev, err
 	}
-	place, err := f.place.create(f.s.ctx, []byte(f.s.cfg.Owner))
+	place, err := f.place.createWhenPossible(ctx, []byte(f.s.cfg.Owner))
 	if err != nil {
 		return 0, err
 	}
@@ -203,10 +204,7 @@ func (f *lockFiles) waitForLock(ctx context.Context, body []byte) (rev int64, er
 			return 0, err
 		}
 		if holder == Missing || f.lock.isLate() {
-			err := f.s.c.retryTransient(ctx, func() (err error) {
-				rev, err = f.lock.create(f.s.ctx, body, changeOf(wire.Change_DEL, f.place.path, Clobber))
-				return err
-			})
+			rev, err = f.lock.createWhenPossible(ctx, body, changeOf(wire.Change_DEL, f.place.path, Clobber))
 			if err != ErrLocked {
 				return rev, err
 			}

@@ -559,3 +559,39 @@ func sleepUntil(ctx context.Context, d time.Duration) {
 	case <-ctx.Done():
 	}
 }
+
+// Each write of a waiter may be refused: the first attempt, the place in line, and the attempt when it is first in line.
+func TestLockWaitsThroughTemporaryErrors(t *testing.T) {
+	other := func(detail string) *wire.Response {
+		return &wire.Response{ErrCode: wire.Response_OTHER.Enum(), ErrDetail: &detail}
+	}
+	for name, refusal := range map[string]*wire.Response{
+		"no voter":       {ErrCode: wire.Response_READONLY.Enum()},
+		"no quorum":      other(wire.DetailNoMajority),
+		"no disk quorum": other(wire.DetailNotStored + "2 of 3 disks are slow"),
+	} {
+		for accepted := range 3 {
+			t.Run(fmt.Sprintf("%s after %d writes", name, accepted), func(t *testing.T) {
+				onCluster(t, func(t *testing.T, cl *cluster) {
+					held, waiter := lock(t, cl.open(cl.connect())), cl.open(cl.connect())
+					const refusals = 10 // more than there are servers
+					writes := 0
+					cl.decide(func(_ string, r *wire.Request) fate {
+						if r.GetVerb() != wire.Request_TXN {
+							return fate{}
+						}
+						if writes++; writes > accepted && writes <= accepted+refusals {
+							return fate{response: &wire.Response{ErrCode: refusal.ErrCode, ErrDetail: refusal.ErrDetail}}
+						}
+						return fate{}
+					})
+					unlock := time.AfterFunc(time.Minute, func() { _ = held.Unlock(t.Context()) })
+					defer unlock.Stop()
+					l := lock(t, waiter)
+					assert.Equal(t, boundFile{l.Token(), "test", waiter.ID()}, cl.fileAt("/lock"))
+					assert.Equal(t, "/lock", cl.paths())
+				})
+			})
+		}
+	}
+}

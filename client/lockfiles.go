@@ -151,11 +151,11 @@ func (f *ownFile) create(ctx context.Context, body []byte, changes ...*wire.Chan
 		switch {
 		case err == nil:
 			return resp.GetRev(), nil
-		case errors.Is(err, ErrUnknownOutcome):
+		case errors.Is(err, ErrUnknownOutcome), errors.Is(err, ErrNotStored):
 			if !f.mayBeLate(body) {
 				f.late = append(f.late, body)
 			}
-			if ctx.Err() != nil {
+			if ctx.Err() != nil || errors.Is(err, ErrNotStored) {
 				return Missing, err
 			}
 			continue
@@ -176,6 +176,15 @@ func (f *ownFile) create(ctx context.Context, body []byte, changes ...*wire.Chan
 			return Missing, ErrLocked
 		}
 	}
+}
+
+// createWhenPossible repeats create after temporary errors, until ctx ends. A request in progress is completed.
+func (f *ownFile) createWhenPossible(ctx context.Context, body []byte, changes ...*wire.Change) (rev int64, err error) {
+	err = f.s.c.retryTransient(ctx, func() error {
+		rev, err = f.create(f.s.ctx, body, changes...)
+		return err
+	})
+	return rev, err
 }
 
 // find returns the rev of the file if it is the session's own, with this body, and not one that was given back. It removes any other

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -63,7 +64,7 @@ func nodeCommand(ts *testscript.TestScript, args []string) {
 		}
 	}
 	_, stop, err := testnode.Serve(l, p, func(n *peer.Node) server.Config {
-		s.Node, s.Desk = n, peer.Desk{Node: n}
+		s.Node, s.Desk = demotableNode{n, &stateOf(ts).isObserver}, peer.Desk{Node: n}
 		if *isIsolated {
 			s.Node, s.Desk = isolatedNode{n}, isolatedDesk{peer.Desk{Node: n}}
 		}
@@ -74,6 +75,28 @@ func nodeCommand(ts *testscript.TestScript, args []string) {
 	stateOf(ts).nodeAddr = addr
 	ts.Setenv("ADDR", addr)
 	ts.Setenv(uriVariable, "doozer:?ca="+addr)
+}
+
+// A demotableNode refuses writes while it is told to, as a member that has lost its slot.
+type demotableNode struct {
+	*peer.Node
+	isObserver *atomic.Bool
+}
+
+func (n demotableNode) Writable() bool { return !n.isObserver.Load() && n.Node.Writable() }
+
+func (n demotableNode) RenewSessions(ids []string, done func(time.Duration, error)) {
+	if !n.isObserver.Load() {
+		n.Node.RenewSessions(ids, done)
+		return
+	}
+	for range ids {
+		done(0, peer.ErrReadOnly)
+	}
+}
+
+func roleCommand(ts *testscript.TestScript, args []string) {
+	stateOf(ts).isObserver.Store(args[0] == "observer")
 }
 
 // isolatedDesk has the status of a server that has lost both others 34 seconds ago, and a third one before.

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"runtime"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -79,6 +80,7 @@ var scriptCommands = map[string]func(*testscript.TestScript, []string){
 	"prints PATTERN program [arg]...":  printsCommand,     // the same with status 0, and it must print this
 	"fails N PATTERN program [arg]...": failsCommand,      // the same with status N, and it must say this
 	"node [option]...":                 nodeCommand,       // serve a cluster of one
+	"role voter|observer":              roleCommand,       // let the nodes accept or refuse writes
 	"proxy NAME [blackhole]":           proxyCommand,      // open another address of it
 	"cut NAME":                         cutCommand,        // close this proxy and its connections
 	"connected NAME":                   connectedCommand,  // wait for the next client that connects through it
@@ -102,9 +104,10 @@ func TestScripts(t *testing.T) {
 
 // A scriptState has what one script has started.
 type scriptState struct {
-	nodeAddr  string
-	proxies   map[string]*e2e.Proxy
-	processes map[string]*process
+	nodeAddr   string
+	isObserver atomic.Bool
+	proxies    map[string]*e2e.Proxy
+	processes  map[string]*process
 }
 
 type stateKey struct{}

@@ -32,7 +32,7 @@ func Hold(ctx context.Context, cl *client.Client, config Config) error {
 	defer h.leave()
 	rev, err := h.create(ctx)
 	switch {
-	case errors.Is(err, client.ErrSuspended): // the program matters more than its file, which comes later
+	case isOutage(err) && ctx.Err() == nil: // the program matters more than its file, which comes later
 		h.LogFailure(fmt.Errorf("%s is missing: %w", h.Path, err))
 	case err != nil:
 		return console.EndOf(ctx, err)

@@ -76,7 +76,7 @@ func (j *job) waitForLock(ctx context.Context) (*client.Session, *client.Lock, e
 		waiting, cancel = context.WithTimeoutCause(ctx, j.Timeout, errTimeout)
 		defer cancel()
 	}
-	s, err := j.awaitSession(ctx, waiting, false)
+	s, err := j.awaitSession(ctx, waiting)
 	for err == nil {
 		var l *client.Lock
 		if l, err = j.lock(waiting, s); err == nil {
@@ -86,22 +86,26 @@ func (j *job) waitForLock(ctx context.Context) (*client.Session, *client.Lock, e
 		if waiting.Err() != nil || !errors.Is(err, client.ErrSessionExpired) {
 			return nil, nil, j.explainBusy(waiting, err)
 		}
-		s, err = j.awaitSession(ctx, waiting, true) // doozer was stopped, or the cluster was away
+		s, err = j.awaitSession(ctx, waiting) // doozer was stopped, or the cluster was away
 	}
 	return nil, nil, console.EndOf(ctx, err)
 }
 
-// suspendedPause is the time between two attempts to open a session while sessions are suspended.
-const suspendedPause = time.Second
+// openPause is the time between two attempts to open a session.
+const openPause = time.Second
 
-// awaitSession opens a session. While sessions are suspended, it waits until the context waiting ends. That is so with NoWait, too: nobody else
-// can get the lock, so a job of cron would run on no host. If doozer has waited in line before, it also waits while no server answers: all of
-// them may have lost power.
-func (j *job) awaitSession(ctx, waiting context.Context, wasWaiting bool) (*client.Session, error) {
+// isOutage reports whether an error will pass when the cluster has recovered. A session may expire before the answer to
+// its OPEN arrives. An empty cluster in place of the old one is no outage: it does not know who still has a lock.
+func isOutage(err error) bool {
+	return (client.IsTemporary(err) || errors.Is(err, client.ErrSessionExpired)) && !errors.Is(err, client.ErrNewCluster)
+}
+
+// awaitSession opens a session. During an outage, it waits until the context waiting ends. With NoWait, it waits only
+// while sessions are suspended: nobody else can get the lock then, so a cron job would run on no host.
+func (j *job) awaitSession(ctx, waiting context.Context) (*client.Session, error) {
 	for reason := ""; ; {
 		s, err := j.openSession(ctx)
-		noServer := errors.As(err, new(*client.ConnError)) && !errors.Is(err, client.ErrNewCluster)
-		if !errors.Is(err, client.ErrSuspended) && !(wasWaiting && noServer && !j.NoWait) {
+		if !isOutage(err) || j.NoWait && !errors.Is(err, client.ErrSuspended) {
 			return s, err
 		}
 		if reason == "" {
@@ -109,7 +113,7 @@ func (j *job) awaitSession(ctx, waiting context.Context, wasWaiting bool) (*clie
 			fmt.Fprintf(j.Console.Stderr, "Waiting: %s.\n", reason)
 		}
 		select {
-		case <-time.After(suspendedPause):
+		case <-time.After(openPause):
 		case <-waiting.Done():
 			if context.Cause(waiting) == errTimeout {
 				return nil, BusyError{fmt.Errorf("%w: nobody can get a lock: %s", errTimeout, j.explainSuspension(ctx, err))}
@@ -227,7 +231,10 @@ func SuspensionLeft(ctx context.Context, cl *client.Client) (time.Duration, erro
 // explainSuspension returns why no session can be opened, and for how long still.
 func (j *job) explainSuspension(ctx context.Context, refusal error) string {
 	text := refusal.Error()
-	if answer := new(client.Error); errors.As(refusal, &answer) && answer.Detail != "" {
+	switch answer := new(client.Error); {
+	case errors.Is(refusal, client.ErrReadOnly):
+		text = "no server that was reached is a voter (READONLY)"
+	case errors.As(refusal, &answer) && answer.Detail != "":
 		text = answer.Detail
 	}
 	if left, err := SuspensionLeft(ctx, j.client); err == nil && left > 0 {
