@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ha/doozerd/client"
@@ -204,10 +205,16 @@ func (cmd command) allowsOption(i int, word string) bool {
 		return false
 	case "FILE", "[SOURCE]", "[TARGET]":
 		_, err := os.Lstat(word)
-		return err != nil
+		return err != nil && isOption(word)
 	case "PROGRAM...":
 		_, err := exec.LookPath(word)
 		return err != nil && word != "-c" // as flock has it
 	}
 	return true
+}
+
+// isOption reports whether a word that begins with a dash names an option of any command, or ends the options.
+func isOption(word string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(word[1:], "-"), "=")
+	return word == "--" || name == "help" || defaultOptions(env{}).flags().Lookup(name) != nil
 }

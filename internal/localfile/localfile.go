@@ -22,7 +22,7 @@ var (
 	SyncAppended = syncData
 )
 
-// maxLinks is how many links in a row resolve follows, as Linux does.
+// maxLinks is how many links in a row Resolve follows, as Linux does.
 const maxLinks = 40
 
 // ResolveExisting returns the path of the file for which name stands: name itself or, if that is a link, the file to which it leads. A
@@ -31,15 +31,15 @@ const maxLinks = 40
 // The file to which a link leads must exist, because its disk may not be mounted. Data must not be taken for missing then, or begin again
 // on another disk. If name is no link, only its directory must exist.
 func ResolveExisting(name string) (string, error) {
-	file, err := resolve(name)
+	file, err := Resolve(name)
 	if err == nil && file != name && !exists(file) {
 		err = fmt.Errorf("%s is a link to %s, which does not exist: mount its disk, or create it if it is new", name, file)
 	}
 	return file, err
 }
 
-// resolve follows links. The last one may lead to a file that is missing, but whose directory exists.
-func resolve(name string) (string, error) {
+// Resolve follows links. The last one may lead to a file that is missing, but whose directory exists.
+func Resolve(name string) (string, error) {
 	file := name
 	for range maxLinks {
 		dir := filepath.Dir(file)

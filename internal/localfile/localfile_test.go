@@ -42,7 +42,7 @@ func TestResolve(t *testing.T) {
 		"down":     "disk/new", // by a link in a directory that is one
 		".":        ".",
 	} {
-		got, err := resolve(name)
+		got, err := Resolve(name)
 		assert.Equal(t, []any{want, nil}, []any{got, err}, name)
 	}
 	read, write, err := os.Pipe()
@@ -50,7 +50,7 @@ func TestResolve(t *testing.T) {
 	defer read.Close()
 	defer write.Close()
 	pipe := fmt.Sprintf("/dev/fd/%d", write.Fd())
-	got, err := resolve(pipe)
+	got, err := Resolve(pipe)
 	assert.Equal(t, nil, err)
 	_, err = os.Stat(got)
 	assert.Equal(t, nil, err)
@@ -60,11 +60,11 @@ func TestResolve(t *testing.T) {
 		"far":        "far is a link to usb/backup, whose disk may not be mounted: stat usb: no such file or directory",
 		"loop":       "open loop: too many levels of symbolic links",
 	} {
-		_, err := resolve(name)
+		_, err := Resolve(name)
 		assert.T(t, err != nil, name)
 		assert.Equal(t, want, err.Error())
 	}
-	_, err = resolve("far")
+	_, err = Resolve("far")
 	assert.T(t, errors.Is(err, fs.ErrNotExist))
 }
 

@@ -87,7 +87,7 @@ func WriteBytes(body []byte) func(io.Writer) error {
 
 // replaceable returns the file to replace, which is the target if name is a link, and its attributes, nil if it does not exist.
 func replaceable(name string) (target string, old fs.FileInfo, err error) {
-	if target, err = ResolveExisting(name); err != nil {
+	if target, err = Resolve(name); err != nil {
 		return "", nil, err
 	}
 	old, err = os.Stat(target)

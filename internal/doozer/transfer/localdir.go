@@ -27,7 +27,7 @@ func newDirectory(dir string) (string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, noLink := os.Readlink(dir); noLink == nil {
-			return localfile.ResolveExisting(dir)
+			return localfile.Resolve(dir)
 		}
 		return dir, nil
 	}
