@@ -9,6 +9,8 @@ SOAK      ?= 30m
 ROUNDS    ?= 1000
 PATIENCE  ?= 12m
 VERSION   := $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' internal/version/version.go)
+COMMIT    ?= $(shell test -e .git && git describe --always --abbrev=12 --dirty=.dirty --exclude='*' 2>/dev/null)
+STAMP      = -X github.com/ha/doozerd/internal/version.stamped=$(COMMIT)
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 PAGES     := doc/doozer.1 doc/doozerd.1
 
@@ -19,7 +21,7 @@ help: ## list what can be made
 
 # Without cgo: the same programs on every host, and a tenth less memory.
 build: ## build doozerd and doozer into bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/...
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags='$(STAMP)' -o bin/ ./cmd/...
 
 run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 127.0.0.1:8080
 	bin/doozerd -w 127.0.0.1:8080
@@ -141,11 +143,15 @@ proto-fresh:
 		{ echo "generated code was out of date: commit it"; exit 1; }; \
 	fi
 
-check: test race mutation-test fuzz ## all that is worth running before a release
+.PHONY: upgrades
+upgrades: ## upgrade a cluster from every earlier release, and back; make test leaves out one of them
+	$(GO) test -count=1 -timeout $(PATIENCE) -tags allreleases ./internal/test/e2e/cluster/upgrade
+
+check: test race mutation-test fuzz upgrades ## all that is worth running before a release
 
 dist: ## build release archives and Debian packages into dist/
 	@rm -rf dist; set -e; for p in $(PLATFORMS); do \
-		CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) build -trimpath -ldflags='-s -w' -o dist/programs/ ./cmd/...; \
+		CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) build -trimpath -ldflags='-s -w $(STAMP)' -o dist/programs/ ./cmd/...; \
 		internal/packages/build $(VERSION) $$p dist/programs dist; rm -r dist/programs; \
 	done; cd dist && sha256sum *.tar.gz *.deb > SHA256SUMS && cat SHA256SUMS
 

@@ -97,14 +97,15 @@ func versionCommand() command {
 	return command{
 		name:    "version",
 		summary: "print the version of doozer",
-		help:    "Prints the version of doozer itself, as -v does. That of each server is in status.",
-		example: "$ doozer version\ndoozer " + version.Version,
+		help: `Prints the version of doozer itself, as -v does, and behind -g its commit, if the build has
+recorded that. status has the version of each server, and with -json the commit of the one asked.`,
+		example: "$ doozer version\ndoozer " + version.Version + "-g0123456789ab",
 		run:     printVersion,
 	}
 }
 
 func printVersion(_ context.Context, c *call) error {
-	_, err := fmt.Fprintf(c.Stdout, "doozer %s\n", version.Version)
+	_, err := fmt.Fprintf(c.Stdout, "doozer %s\n", version.Full())
 	return console.AsOutputError(err)
 }
 

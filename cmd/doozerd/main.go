@@ -41,7 +41,7 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 	}
 	o.hideSecret(args)
 	if o.version {
-		_, err := fmt.Fprintln(stdout, "doozerd", version.Version)
+		_, err := fmt.Fprintln(stdout, "doozerd", version.Full())
 		return err
 	}
 	if err := o.Validate(); err != nil {

@@ -1,6 +1,6 @@
 # An image with one node. Build it in the top directory of the source:
 #
-#	docker build -f internal/packages/Dockerfile -t doozerd .
+#	docker build -f internal/packages/Dockerfile --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t doozerd .
 #
 # doozerd is made to be process 1: it handles signals, and reaps what "docker exec" leaves behind.
 
@@ -9,6 +9,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
+ARG COMMIT
 RUN make build && mkdir /empty
 
 FROM scratch

@@ -67,7 +67,7 @@ func TestArchive(t *testing.T) {
 	run(t, "tar", "-C", dir, "-xzf", archive)
 	dir = filepath.Join(dir, strings.TrimSuffix(filepath.Base(archive), ".tar.gz"))
 	for _, program := range []string{"doozerd", "doozer"} {
-		assert.Equal(t, program+" "+version.Version+"\n", run(t, filepath.Join(dir, program), "-v"))
+		assert.Equal(t, program+" "+version.Full()+"\n", run(t, filepath.Join(dir, program), "-v"))
 		run(t, "man", "-l", filepath.Join(dir, "man", program+".1"))
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {
@@ -129,10 +129,13 @@ func (d debian) install(t *testing.T, file string) string {
 	t.Helper()
 	run(t, "cp", file, d.path("doozerd.deb"))
 	defer os.Remove(d.path("doozerd.deb"))
-	return d.sh(t, "dpkg --install --force-confdef --force-confold /doozerd.deb")
+	return d.sh(t, "dpkg --install /doozerd.deb </dev/null") // a prompt makes it fail
 }
 
-const config = "/etc/doozer/doozerd.conf"
+const (
+	config   = "/etc/doozer/doozerd.conf"
+	template = "/usr/share/doozerd/doozerd.conf"
+)
 
 func TestDebianPackage(t *testing.T) {
 	d := newDebian(t)
@@ -140,7 +143,7 @@ func TestDebianPackage(t *testing.T) {
 	assert.T(t, strings.Contains(said, "Set its addresses in "+config), said)
 	assert.Equal(t, "600 root\n", d.sh(t, "stat -c '%a %U' "+config))
 	assert.Equal(t, "doozer\n", d.sh(t, "id -un doozer"))
-	assert.Equal(t, "doozerd "+version.Version+"\n", d.sh(t, "doozerd -v"))
+	assert.Equal(t, "doozerd "+version.Full()+"\n", d.sh(t, "doozerd -v"))
 	for _, file := range []string{"man/man1/doozer.1.gz", "man/man1/doozerd.1.gz", "bash-completion/completions/doozer",
 		"zsh/vendor-completions/_doozer", "fish/vendor_completions.d/doozer.fish", "doc/doozerd/copyright"} {
 		_, err := os.Stat(d.path("/usr/share/" + file))
@@ -163,13 +166,49 @@ func TestDebianPackage(t *testing.T) {
 	assert.Equal(t, "", d.sh(t, "find / -xdev -path '*doozer*'"))
 }
 
+// An unattended upgrade asks nothing. It keeps edited settings, and replaces those that nobody has edited.
+func TestUpgradeOfReleasedPackages(t *testing.T) {
+	d := newDebian(t)
+	for _, release := range []string{"ec746590", "deef122c"} {
+		old := releasedPackage(t, release)
+		for _, edited := range []bool{true, false} {
+			d.install(t, old)
+			want := template
+			if edited {
+				want = "/edited"
+				d.sh(t, "echo DOOZER_RWSECRET=ours >>"+config+"; cp "+config+" "+want)
+			}
+			d.install(t, deb)
+			assert.Equal(t, d.sh(t, "cat "+want), d.sh(t, "cat "+config), release, edited)
+			assert.Equal(t, config+" 600 root\n", d.sh(t, "stat -c '%n %a %U' /etc/doozer/*"), release, edited)
+			d.sh(t, "dpkg --purge doozerd; test ! -e /etc/doozer")
+		}
+	}
+}
+
+// releasedPackage returns a package with only the conffiles of a release.
+func releasedPackage(t *testing.T, release string) string {
+	t.Helper()
+	dir := t.TempDir()
+	run(t, "sh", "-ec", `
+		cp -R "testdata/$0" "$1/root"
+		cd "$1/root"
+		mkdir DEBIAN
+		chmod -R u=rwX,go=rX .
+		chmod 600 etc/doozer/doozerd.conf
+		find etc -type f -printf '/%p\n' >DEBIAN/conffiles
+		printf 'Package: doozerd\nVersion: 1.2.0\nArchitecture: all\nMaintainer: none\nDescription: old\n' >DEBIAN/control
+		dpkg-deb -Znone --root-owner-group --build . ../old.deb`, release, dir)
+	return filepath.Join(dir, "old.deb")
+}
+
 // nextRelease returns a package of a later release with another configuration file.
 func nextRelease(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	run(t, "dpkg-deb", "--raw-extract", deb, dir)
 	run(t, "sed", "-i", "s/^Version: .*/&+next/", filepath.Join(dir, "DEBIAN/control"))
-	run(t, "sed", "-i", "1i # The next release has another text.", filepath.Join(dir, config))
+	run(t, "sed", "-i", "1i # The next release has another text.", filepath.Join(dir, template))
 	next := filepath.Join(t.TempDir(), "next.deb")
 	run(t, "dpkg-deb", "-Znone", "--root-owner-group", "--build", dir, next)
 	return next
@@ -203,14 +242,14 @@ func checkStart(t *testing.T, d debian) {
 	} {
 		want := "78\n"
 		if v.starts {
-			want = "doozerd " + version.Version + "\n0\n"
+			want = "doozerd " + version.Full() + "\n0\n"
 		}
 		assert.Equal(t, want, d.sh(t, "/usr/lib/doozerd/start "+v.command+" -v 2>/said && echo 0 || echo $?"), v.command)
 		said, err := os.ReadFile(d.path("/said"))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, v.starts, !strings.Contains(string(said), "set DOOZERD_OPTIONS in "+config), v.command)
 	}
-	assert.Equal(t, "doozerd "+version.Version+"\n", d.sh(t, "DOOZER_BOOT_URI='doozer:?ca=B' /usr/lib/doozerd/start -l A:8046 -v"))
+	assert.Equal(t, "doozerd "+version.Full()+"\n", d.sh(t, "DOOZER_BOOT_URI='doozer:?ca=B' /usr/lib/doozerd/start -l A:8046 -v"))
 }
 
 // The programs run with nothing else than the files of the image, and as its user. Writes can wait for the disk.

@@ -7,14 +7,18 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/store"
 )
+
+var commit = version.Commit()
 
 // Status is how a node sees itself and its cluster.
 type Status struct {
 	ID       string             `json:"id"`       // of this process
 	Name     string             `json:"name"`     // name of the cluster
 	Cluster  string             `json:"cluster"`  // id of the cluster
+	Commit   string             `json:"commit"`   // of the source of this process; empty if the build did not record it
 	Writable bool               `json:"writable"` // the node accepts writes
 	Rev      int64              `json:"rev"`
 	Instance uint64             `json:"instance"`           // the last one applied
@@ -68,7 +72,7 @@ type DiskStatus struct {
 
 // Status returns the status of this node and of its cluster, whose id is given.
 func (c *Controller) Status(cluster string) *Status {
-	s := &Status{ID: c.config.ID, Name: c.config.Cluster, Cluster: cluster, Writable: c.isWritable(), Advice: append([]string{}, c.config.Advice...)}
+	s := &Status{ID: c.config.ID, Name: c.config.Cluster, Cluster: cluster, Commit: commit, Writable: c.isWritable(), Advice: append([]string{}, c.config.Advice...)}
 	if c.engine == nil {
 		s.Report("this node has not joined its cluster yet")
 		return s

@@ -27,7 +27,7 @@ var mayImport = map[string]string{
 	"peer/session":          "peer/codec store internal/ctl",
 	"peer/bootstrap":        "peer/codec peer/link store internal/succession internal/ctl",
 	"peer/codec":            "consensus store internal/wire",
-	"peer/membership":       "peer/codec consensus store internal/ctl",
+	"peer/membership":       "peer/codec consensus store internal/ctl internal/version",
 	"peer/link":             "internal/logbuf internal/socket internal/wire",
 	"server":                "store internal/logbuf internal/socket internal/wire internal/ctl",
 	"web":                   "store internal/ctl",

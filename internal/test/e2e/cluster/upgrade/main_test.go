@@ -16,17 +16,20 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
 
-// firstRelease is the commit of version 1.0.0, and secondRelease that of 1.2.0.
+// The commits of the first release, 1.0.0, and of the one before this one.
 const (
-	firstRelease  = "46ce3efb772e31ade058870445a270d0caf2381e"
-	secondRelease = "ec746590558806d6127f244fdbace0f30977479f"
+	firstRelease    = "46ce3efb772e31ade058870445a270d0caf2381e"
+	previousRelease = "deef122c83421f85f28ee849baecbd5fdfe85872"
 )
+
+// released and previous are the programs of these releases, and present those of this one.
+var released, previous, present e2e.Binaries
+
+// releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
+var releases = map[string]*e2e.Binaries{firstRelease: &released, previousRelease: &previous}
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
 const programsVar = "E2E_UPGRADE"
-
-// released and present are the programs of the first release and of this one, and second those of the one between.
-var released, second, present e2e.Binaries
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -49,7 +52,10 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	released, second, present = in(dir, "released"), in(dir, "second"), in(dir, "present")
+	for commit, programs := range releases {
+		*programs = in(dir, commit)
+	}
+	present = in(dir, "present")
 	return m.Run()
 }
 
@@ -66,30 +72,33 @@ func programs() (dir string, err error) {
 	if dir, err = os.MkdirTemp("", "doozer-upgrade-"); err != nil {
 		return "", err
 	}
-	if err = errors.Join(buildReleased(dir, firstRelease, "released"), buildReleased(dir, secondRelease, "second")); err == nil {
+	for commit := range releases {
+		err = errors.Join(err, buildReleased(dir, commit))
+	}
+	if err == nil {
 		_, err = e2e.Build(filepath.Join(dir, "present"))
 	}
 	return dir, errors.Join(err, os.Setenv(programsVar, dir))
 }
 
 // buildReleased builds the programs of a release.
-func buildReleased(dir, commit, name string) error {
+func buildReleased(dir, commit string) error {
 	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
 		return fmt.Errorf("this test builds an earlier release, commit %s, from the history, which lacks it (%w: %s): "+
 			"it needs a full clone, which git fetch --unshallow makes", commit, err, bytes.TrimSpace(out))
 	}
-	source := filepath.Join(dir, name+"-source")
+	source := filepath.Join(dir, commit+"-source")
 	script := `
 		set -e
 		mkdir "$1"
 		git -C "$(git rev-parse --show-toplevel)" archive "$0" >"$1.tar"
 		tar -xf "$1.tar" -C "$1"
 		cd "$1"
-		mkdir "../$2"
+		mkdir "../$0"
 		for program in doozerd doozer; do # go run links only once, and keeps the result in its cache
-			GOWORK=off CGO_ENABLED=0 go run -trimpath -exec cp ./cmd/$program "../$2/$program"
+			GOWORK=off CGO_ENABLED=0 go run -trimpath -exec cp ./cmd/$program "../$0/$program"
 		done`
-	if out, err := exec.Command("sh", "-c", script, commit, source, name).CombinedOutput(); err != nil {
+	if out, err := exec.Command("sh", "-c", script, commit, source).CombinedOutput(); err != nil {
 		return fmt.Errorf("building commit %s: %w\n%s", commit, err, out)
 	}
 	return nil
