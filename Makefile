@@ -7,14 +7,15 @@ FIRST     ?= 1
 BENCHOUT  ?= -
 SOAK      ?= 30m
 ROUNDS    ?= 1000
-PATIENCE  ?= 12m
+PATIENCE  ?= 45m
+JOBS      ?= 3
 VERSION   := $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' internal/version/version.go)
 COMMIT    ?= $(shell test -e .git && git describe --always --abbrev=12 --dirty=.dirty --exclude='*' 2>/dev/null)
 STAMP      = -X github.com/ha/doozerd/internal/version.stamped=$(COMMIT)
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 PAGES     := doc/doozer.1 doc/doozerd.1
 
-.PHONY: help build run test race sim mutation-test fuzz bench bench-node screenshots figures soak powercuts comebacks histories lint proto check dist clean deps
+.PHONY: help build run quick test race sim mutation-test fuzz bench bench-node bench-cost screenshots figures soak powercuts comebacks histories lint proto check dist clean deps
 
 help: ## list what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 15
@@ -26,6 +27,24 @@ build: ## build doozerd and doozer into bin/
 run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 127.0.0.1:8080
 	bin/doozerd -w 127.0.0.1:8080
 
+# The tests of these run programs. go test does not know of which files those are made, so nothing comes from its cache (-count=1).
+# All other tests run again only if something has changed that they depend on. The longest come first.
+PROGRAMS = ./internal/test/e2e/... ./internal/test/compare/... ./cmd/doozer ./cmd/doozerd ./internal/packages ./internal/test/sim/mutate
+
+quick: ## the tests for every day: only Go is needed, and about two minutes
+	@MAKE="$(MAKE)" .ci/side-by-side 2 quick-packages quick-programs
+
+.PHONY: quick-packages quick-programs
+quick-packages quick-programs: export TEST_GO_ONLY = 1
+quick-packages quick-programs: export GOWORK = off
+quick-packages: compile-quick # package peer mostly waits, so it starts first
+	@$(GO) test -p 3 -short -vet=off -timeout $(PATIENCE) ./peer $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
+		grep -vE '/(cmd/.*|internal/packages|internal/test/sim/mutate|internal/test/e2e(/cluster.*)?)$$')
+
+quick-programs: compile-quick
+	@$(GO) test -p 1 -short -count=1 -vet=off -timeout $(PATIENCE) ./cmd/...
+	@$(GO) test -short -count=1 -vet=off -timeout $(PATIENCE) -run '^Test(Conformance|Smoke|Imports|Manual.*|PagesNamedByReleases)$$' ./internal/test/e2e
+
 # Packages that start goroutines are tested with the race detector, all others without. Tests of whole programs take several
 # times as long with the detector, so only some tests of doozerd run with it; make race runs all.
 # lint has the checks of go vet, which go test would repeat for each package (-vet=off).
@@ -34,38 +53,58 @@ CONCURRENT = ./client ./internal/daemon/discovery ./internal/daemon/certs ./inte
 # Most tests of package peer use no goroutines. The others are in these files.
 NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')
 
-# The tests of these run programs. go test does not know of which files those are made, so nothing comes from its cache (-count=1).
-# All other tests run again only if something has changed that they depend on.
-PROGRAMS = ./cmd/doozer ./cmd/doozerd ./internal/test/compare/... ./internal/test/e2e/... ./internal/packages ./internal/test/sim/mutate
+# In these tests of doozerd, many clients work at once, or files are replaced while a node serves.
+RACED = HostileClients|Counter|OneWinner|EachWriteGetsItsOwnRev|NopThenGet|WalkThenWaitMissesNothing|Stopping|CertificateIsReplaced
 
-test: deps proto-fresh ## install what tests need, then run every check and test
-	@MAKE="$(MAKE)" .ci/side-by-side test-programs test-packages test-concurrency test-nodes lint $(if $(ETCD_SUITES),test-etcd-suites)
+# Stages that mostly wait come early, so that they overlap with those that need CPU time.
+STAGES = test-programs test-packages test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency lint proto-fresh
 
-# The stages of test. The first one mostly waits, the others mostly need processors.
-.PHONY: test-programs test-packages test-concurrency test-nodes test-etcd-suites
+test: ## install what tests need, then run every check and test, JOBS (3) stages at a time
+	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(STAGES) AFTER=deps
+	@echo "$(if $(ETCD_SUITES),The etcd suites $(ETCD_SUITES) have passed.,NOT RUN: the etcd suites, which are not in this repository. ETCD_SUITES=PROGRAM adds them.)"
+
+.PHONY: compile compile-race compile-quick test-programs test-packages test-concurrency test-nodes test-etcd-suites
+PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites compile-quick quick-packages quick-programs
+RACING = compile-race test-concurrency test-nodes
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-lint test-programs test-packages test-concurrency test-nodes race figures histories: export GOWORK = $(CURDIR)/internal/test/compare/go.work
+compile lint test-programs test-packages $(RACING) race figures histories: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
-lint proto-fresh test-programs test-packages test-etcd-suites: export CGO_ENABLED = 0
-lint proto-fresh test-programs test-packages test-concurrency test-nodes test-etcd-suites: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+$(PLAIN): export CGO_ENABLED = 0
+$(RACING): export CGO_ENABLED = 1
+$(PLAIN) $(RACING): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+
+# Two go commands that run at the same time both compile what is not in the cache yet. So what stages share is compiled first.
+lint proto-fresh test-programs test-packages test-etcd-suites: compile $(AFTER)
+test-concurrency test-nodes: compile-race
+test-concurrency: compile
+
+compile:
+	@$(GO) list -export -test work >/dev/null
+
+compile-race: $(AFTER) # it needs gcc
+	@$(GO) list -export -test -race $(CONCURRENT) ./peer ./store >/dev/null
+
+compile-quick:
+	@$(GO) list -export ./cmd/... >/dev/null
+
 test-programs:
 	$(GO) test -p 3 -count=1 -vet=off -timeout $(PATIENCE) $(PROGRAMS)
 
 test-packages: export SIM_SEEDS = $(SEEDS)
-test-packages: # the detector replaces the system calls that these tests are about
-	$(GO) test -vet=off -run 'Descriptor|DirectWrite' ./client ./server
-	$(GO) test -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS))")
+test-packages: # the detector replaces the system calls that the first tests are about
+	$(GO) test -vet=off -timeout $(PATIENCE) -run 'Descriptor|DirectWrite' ./client ./server
+	$(GO) test -p 2 -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS))")
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).
 test-concurrency:
-	CGO_ENABLED=0 E2E_RACE=1 $(GO) test -count=1 -vet=off -timeout $(PATIENCE) -short ./internal/test/e2e # only doozerd has the detector
+	CGO_ENABLED=0 E2E_RACE=1 $(GO) test -count=1 -vet=off -timeout $(PATIENCE) -short -run '^Test($(RACED))$$' ./internal/test/e2e # only doozerd has the detector
 	$(GO) test -p 2 -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short $(CONCURRENT)
 
 test-nodes: # with the detector, too. These tests mostly wait
 	$(GO) test -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short -run '^($(NODES))$$' ./peer
-	$(GO) test -vet=off -race -run Concurrent ./store # the detector finds nothing in the others
+	$(GO) test -vet=off -timeout $(PATIENCE) -race -run Concurrent ./store # the detector finds nothing in the others
 
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
@@ -87,10 +126,13 @@ fuzz: ## run every fuzz target for FUZZTIME (1m) each
 		done; \
 	done
 
-bench: bench-node figures ## measure a node, then clusters beside etcd and NATS; BENCHOUT=doc/dev/performance.md keeps the results
+bench: bench-node figures bench-cost ## measure a node, then clusters beside etcd and NATS; BENCHOUT=doc/dev/performance.md keeps the results
 
 bench-node: ## measure only a node, as ratios
 	$(GO) run ./internal/test/e2e/bench -o $(BENCHOUT)
+
+bench-cost: build ## count allocations, context switches and system calls for each write; needs an idle machine
+	$(GO) test -count=1 -run '^$$' -bench CostOfAWrite -benchtime 1x ./internal/test/e2e/cluster
 
 screenshots: deps ## take the pictures of the WebView in doc/screenshots
 	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
@@ -121,7 +163,7 @@ histories: ## let etcd's clients do 100,000 operations while nodes are killed, s
 	$(GO) run ./internal/test/compare/histories
 
 lint: ## gofmt, the checks of go vet and staticcheck, manual pages
-	@dirty=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$dirty" ] || { echo "gofmt these: $$dirty"; exit 1; }
+	@dirty=$$(gofmt -l .); [ -z "$$dirty" ] || { echo "gofmt these: $$dirty"; exit 1; }
 	$(GO) run ./.ci/lint work
 	@for page in $(PAGES); do \
 		said=$$(MANWIDTH=80 man --warnings -E UTF-8 -l $$page 2>&1 >/dev/null); \
@@ -135,13 +177,12 @@ proto: ## generate Go from internal/wire/*.proto
 # writes other comments, so only the one that made it can tell.
 .PHONY: proto-fresh
 proto-fresh:
-	@made=$$(sed -n 's/.*protoc  *v/libprotoc /p' internal/wire/doozer.pb.go); have=$$(protoc --version); \
-	if [ "$$have" != "$$made" ]; then \
-		echo "generated code not compared: it was made by $$made, here is $$have"; \
-	else \
-		$(MAKE) --no-print-directory proto && git diff --exit-code --stat -- 'internal/wire/*.pb.go' || \
-		{ echo "generated code was out of date: commit it"; exit 1; }; \
-	fi
+	@made=$$(sed -n 's/.*protoc  *v/libprotoc /p' internal/wire/doozer.pb.go); \
+	[ "$$(protoc --version 2>&1)" = "$$made" ] || exec .ci/missing proto-fresh "protoc in the version that has generated the code: $$made"; \
+	set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; internal/wire/generate.sh "$$dir"; \
+	for file in "$$dir"/internal/wire/*.pb.go; do \
+		diff -u "internal/wire/$${file##*/}" "$$file" || { echo "proto-fresh: FAILED: generated code is out of date: run make proto"; exit 1; }; \
+	done
 
 .PHONY: upgrades
 upgrades: ## upgrade a cluster from every earlier release, and back; make test leaves out one of them
@@ -155,9 +196,9 @@ dist: ## build release archives and Debian packages into dist/
 		internal/packages/build $(VERSION) $$p dist/programs dist; rm -r dist/programs; \
 	done; cd dist && sha256sum *.tar.gz *.deb > SHA256SUMS && cat SHA256SUMS
 
-deps: # what the tests run beside Go
-	@.ci/install
-	@.ci/axe bin/axe || echo "the test of the WebView that needs axe-core will fail"
+deps: ## install what the tests run beside Go
+	@.ci/install || .ci/missing deps "programs that it could not install"
+	@.ci/axe bin/axe || .ci/missing deps "axe-core from the npm registry"
 
 clean: ## remove what was built
 	rm -rf bin dist

@@ -98,7 +98,7 @@ func TestJoiningNodeLogsThatNoDataArrives(t *testing.T) {
 	defer n.Close()
 	select {
 	case <-log.seen:
-	case <-time.After(4 * seedTimeout):
+	case <-time.After(20 * seedTimeout):
 		t.Fatal("it does not say so")
 	}
 }

@@ -9,10 +9,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 // TestScripts runs the tests in testdata/*.test.js. They test the scripts that need no page.
 func TestScripts(t *testing.T) {
+	need.Programs(t, "node")
 	dir := t.TempDir()
 	assert.Equal(t, nil, os.CopyFS(dir, embedded))
 	assert.Equal(t, nil, os.CopyFS(dir, os.DirFS("testdata")))
@@ -26,8 +30,8 @@ func TestScripts(t *testing.T) {
 	}
 	main := filepath.Join(dir, "all.js")
 	assert.Equal(t, nil, os.WriteFile(main, []byte(all.String()), 0o600))
-	out, err := exec.Command("node", main).CombinedOutput()
+	out, err := reaper.CombinedOutput(exec.Command("node", main))
 	if err != nil {
-		t.Errorf("%v (.ci/install installs what tests need)\n%s", err, out)
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozerd/internal/boottime"
 	"github.com/ha/doozerd/internal/doozer/leased"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // runLeased runs the program in its arguments with a lease that is renewed until there is a file named over.
@@ -49,7 +50,7 @@ func condition(name string) (bool, error) {
 	if name != "root" {
 		return false, fmt.Errorf("unknown condition %q", name)
 	}
-	return os.Getuid() == 0, nil
+	return need.IsRoot()
 }
 
 // ordinary is doozer, which an ordinary user has started.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -22,6 +23,8 @@ import (
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/scripts"
+	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 // programs has the programs that the transcripts can run, besides those of the system.
@@ -34,6 +37,9 @@ var programs = map[string]func(){
 // them. So it must not import what takes long to start, such as rapid.
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "6") // -parallel comes later, and counts
+	if programs[filepath.Base(os.Args[0])] == nil {
+		reaper.Supervise()
+	}
 	testscript.Main(m, programs)
 }
 
@@ -79,6 +85,7 @@ var scriptCommands = map[string]func(*testscript.TestScript, []string){
 	"status N program [arg]...":        exitStatusCommand, // run a program; it must end with that status
 	"prints PATTERN program [arg]...":  printsCommand,     // the same with status 0, and it must print this
 	"fails N PATTERN program [arg]...": failsCommand,      // the same with status N, and it must say this
+	"needs PROGRAM...":                 needsCommand,      // skip the rest unless these are installed; unshare must also work
 	"node [option]...":                 nodeCommand,       // serve a cluster of one
 	"role voter|observer":              roleCommand,       // let the nodes accept or refuse writes
 	"proxy NAME [blackhole]":           proxyCommand,      // open another address of it
@@ -104,6 +111,7 @@ func TestScripts(t *testing.T) {
 
 // A scriptState has what one script has started.
 type scriptState struct {
+	t          testscript.T
 	nodeAddr   string
 	isObserver atomic.Bool
 	proxies    map[string]*e2e.Proxy
@@ -120,11 +128,22 @@ func setup(e *testscript.Env) error {
 		return err
 	}
 	e.Setenv("JOURNAL", journal)
-	e.Values[stateKey{}] = &scriptState{proxies: map[string]*e2e.Proxy{}, processes: map[string]*process{}}
+	e.Values[stateKey{}] = &scriptState{t: e.T(), proxies: map[string]*e2e.Proxy{}, processes: map[string]*process{}}
 	return nil
 }
 
 func stateOf(ts *testscript.TestScript) *scriptState { return ts.Value(stateKey{}).(*scriptState) }
+
+func needsCommand(ts *testscript.TestScript, programs []string) {
+	need.Programs(stateOf(ts).t, programs...)
+	if slices.Contains(programs, "unshare") {
+		options := []string{"--mount", "--pid", "--fork", "--mount-proc"}
+		if os.Getuid() != 0 {
+			options = append(options, "--map-root-user")
+		}
+		need.Namespaces(stateOf(ts).t, options...)
+	}
+}
 
 // exitStatusCommand runs a program and compares its exit status.
 func exitStatusCommand(ts *testscript.TestScript, args []string) {

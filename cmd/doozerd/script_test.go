@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -21,9 +22,13 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/scripts"
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) != "doozerd" {
+		reaper.Supervise()
+	}
 	testscript.Main(m, map[string]func(){"doozerd": main})
 }
 

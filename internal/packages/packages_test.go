@@ -17,6 +17,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/test/reaper"
 	"github.com/ha/doozerd/internal/version"
 )
 
@@ -30,6 +32,14 @@ var (
 func TestMain(m *testing.M) { os.Exit(runTests(m)) }
 
 func runTests(m *testing.M) int {
+	reaper.Supervise()
+	if _, err := exec.LookPath("dpkg-deb"); err != nil {
+		if err := need.Report("the program dpkg-deb, which builds the packages"); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		return 0
+	}
 	dir, err := os.MkdirTemp("", "doozer-packages-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -63,6 +73,7 @@ func run(t *testing.T, command string, args ...string) string {
 }
 
 func TestArchive(t *testing.T) {
+	need.Programs(t, "man")
 	dir := t.TempDir()
 	run(t, "tar", "-C", dir, "-xzf", archive)
 	dir = filepath.Join(dir, strings.TrimSuffix(filepath.Base(archive), ".tar.gz"))
@@ -109,6 +120,8 @@ type debian string
 
 func newDebian(t *testing.T) debian {
 	t.Helper()
+	need.Root(t)
+	need.Programs(t, "mmdebstrap", "chroot", "systemd-analyze")
 	const files = "../../bin/debian.tar"
 	run(t, "../../.ci/debian", files)
 	root := t.TempDir()
@@ -254,6 +267,7 @@ func checkStart(t *testing.T, d debian) {
 
 // The programs run with nothing else than the files of the image, and as its user. Writes can wait for the disk.
 func TestImage(t *testing.T) {
+	need.Root(t)
 	text, err := os.ReadFile("Dockerfile")
 	assert.Equal(t, nil, err)
 	lines := strings.Split(string(text), "\n")

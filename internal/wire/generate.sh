@@ -1,6 +1,7 @@
 #!/bin/sh
 # Makes *.pb.go from *.proto, the same on every machine: with protoc
 # 3.21.12 (Debian: protobuf-compiler) and the plugin that go.mod pins.
+# With a directory as its argument, it writes below that instead of the source.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -16,4 +17,4 @@ plugin=$(mktemp -d)
 trap 'rm -r "$plugin"' EXIT
 go build -o "$plugin/" google.golang.org/protobuf/cmd/protoc-gen-go
 protoc --plugin=protoc-gen-go="$plugin/protoc-gen-go" \
-	--go_out=. --go_opt=module=github.com/ha/doozerd internal/wire/*.proto
+	--go_out="${1:-.}" --go_opt=module=github.com/ha/doozerd internal/wire/*.proto

@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -89,7 +90,7 @@ func TestChangedIDRedials(t *testing.T) {
 func TestIPv6AndHostNames(t *testing.T) {
 	l6, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
-		t.Skip("no IPv6 here:", err)
+		need.Missing(t, "IPv6 on the loopback interface: "+err.Error())
 	}
 	a, b, c := start(t, "A"), startAt(t, "B", l6), start(t, "C")
 	_, port, _ := net.SplitHostPort(c.addr())

@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // Every second call of accept in each thread fails, and both ports go on.
 func TestAcceptFails(t *testing.T) {
+	need.Programs(t, "strace")
 	for _, errno := range []string{"ENOMEM", "ENOBUFS", "EPROTO", "ENETDOWN"} {
 		t.Run(errno, func(t *testing.T) {
 			dir := t.TempDir()

@@ -3,13 +3,13 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // axeFile is what make deps gets.
@@ -17,9 +17,10 @@ const axeFile = "../../../bin/axe/axe.min.js"
 
 // TestBrowserAxe lets axe-core look for what keeps people from reading or using a page: low contrast, controls without a name, and so on.
 func TestBrowserAxe(t *testing.T) {
+	needBrowser(t)
 	axe, err := os.ReadFile(axeFile)
 	if err != nil {
-		t.Fatalf("%v: nobody has looked at the pages. `make deps` gets axe-core from the npm registry", err)
+		need.Missing(t, "axe-core, which make deps downloads: "+err.Error())
 	}
 	s := newDurableSite(t)
 	for path, value := range map[string]string{"/app/config": `{"port":8080}`, "/app/db/host": "10.0.0.5", "/motd": "Hello.\nGood bye.\n", "/key": "\x00\xff"} {
@@ -59,9 +60,11 @@ func TestBrowserAxe(t *testing.T) {
 	}
 }
 
-// faults returns what axe-core finds by one of its rules, or by all.
+// faults returns what axe-core finds by one of its rules, or by all. It first finishes the animations, because the
+// colors of a changed row would depend on the moment.
 func (s *site) faults(rule string) []string {
 	s.t.Helper()
+	eval[bool](s, `(document.getAnimations().forEach((a) => a.finish()), true)`)
 	return eval[[]string](s, fmt.Sprintf(`axe.run({resultTypes: ["violations"], ...(%q && {runOnly: [%[1]q]})}).then((r) => r.violations.flatMap((v) =>
 		v.nodes.map((n) => v.id + ": " + n.target.join(" ") + ": " + n.failureSummary)))`, rule))
 }
@@ -69,11 +72,9 @@ func (s *site) faults(rule string) []string {
 // newDurableSite starts a node whose writes wait for its disk.
 func newDurableSite(t *testing.T) *site {
 	t.Helper()
-	l, err := net.Listen("tcp", alone)
-	assert.Equal(t, nil, err)
-	addr, file := l.Addr().String(), filepath.Join(t.TempDir(), "journal")
-	l.Close()
-	s := newSite(t, Options{Flags: []string{"-l", addr, "-a", addr, "-web-edit", "-durable", "-recover", file}}, browser.Options{})
+	addr, file := freeAddr(t), filepath.Join(t.TempDir(), "journal")
+	timeout := fmt.Sprint(Patience.Seconds()) // the first write waits until the journal has started
+	s := newSite(t, Options{Flags: []string{"-l", addr, "-a", addr, "-web-edit", "-durable", "-recover", file, "-write-timeout", timeout}}, browser.Options{})
 	journal := doozer(t, s.node, "journal", file)
 	s.must(journal.Start())
 	t.Cleanup(func() {

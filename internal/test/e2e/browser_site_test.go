@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
 	"github.com/ha/doozerd/internal/test/e2e/raw"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // The tests called TestBrowser… show the WebView in Chromium, all in one browser. No page may log an error or send a request to
@@ -27,6 +28,15 @@ var startBrowser = sync.OnceValues(func() (*browser.Browser, error) {
 // closeBrowser closes the browser if it was started.
 var closeBrowser = func() {}
 
+// needBrowser requires Chromium.
+func needBrowser(t *testing.T) {
+	t.Helper()
+	need.MoreThanGo(t)
+	if browser.Find() == "" {
+		need.Missing(t, "Chromium, which make deps installs")
+	}
+}
+
 // A site is a node with a WebView, a client, and a page that shows it.
 type site struct {
 	t    *testing.T
@@ -38,6 +48,7 @@ type site struct {
 // newSite starts a node and opens an empty page for it. The test runs beside others. It fails if the page logs an error.
 func newSite(t *testing.T, o Options, look browser.Options) *site {
 	t.Helper()
+	needBrowser(t)
 	t.Parallel()
 	o.Flags = append([]string{"-w", "127.0.0.1:0"}, o.Flags...)
 	n := startWith(t, o)
@@ -52,6 +63,7 @@ func newSite(t *testing.T, o Options, look browser.Options) *site {
 // open returns an empty page for an origin.
 func (s *site) open(origin string, look browser.Options) *browser.Page {
 	s.t.Helper()
+	needBrowser(s.t)
 	b, err := startBrowser()
 	s.must(err)
 	p, err := b.Open(origin, look)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // An etcdctl runs etcd's command line, as Debian has it, with the addresses of three nodes.
@@ -79,6 +81,7 @@ func (f *follower) interrupt() {
 
 // etcdctl writes, watches, holds a lock, leads an election and renews a lease. One of three nodes is killed meanwhile: everything goes on.
 func TestEtcdctlOutlivesANode(t *testing.T) {
+	need.Programs(t, "etcdctl")
 	t.Parallel()
 	addrs := []string{freeAddr(t), freeAddr(t), freeAddr(t)}
 	first := start(t, "-etcd", addrs[0])

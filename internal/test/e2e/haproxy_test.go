@@ -10,10 +10,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // By default, HAProxy sends OPTIONS in HTTP/1.0 without a Host header.
 func TestHAProxyHealthCheck(t *testing.T) {
+	need.Programs(t, "haproxy")
 	n := start(t, "-w", alone)
 	web := strings.Trim(strings.TrimPrefix(n.Web, "http://"), "/")
 	stats := freeAddr(t)

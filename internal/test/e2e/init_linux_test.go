@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // asProcess1 makes c the first process of a container. It inherits the orphans there.
@@ -36,6 +38,7 @@ func children(t *testing.T, process int) (n int) {
 
 // A node is process 1 of a container in which somebody runs a command that leaves a process behind.
 func TestNodeReapsOrphans(t *testing.T) {
+	need.Namespaces(t, "--pid", "--fork")
 	p := newProcess(t, nil)
 	asProcess1(p.cmd)
 	p.begin(t)
@@ -52,6 +55,7 @@ func TestNodeReapsOrphans(t *testing.T) {
 
 // A container runs a command under a lock, and the command leaves a process behind.
 func TestLockReapsOrphans(t *testing.T) {
+	need.Namespaces(t, "--pid", "--fork")
 	lock := doozer(t, start(t), "lock", "/lock/container", "sh", "-c", "setsid --fork cat; echo; exec sleep 600")
 	asProcess1(lock)
 	r, w := pipe(t)

@@ -75,7 +75,8 @@ func testUnreadFlag(t *testing.T) {
 // defaultSendTimeout is how long a client may take nothing if no flag says otherwise.
 const defaultSendTimeout = 10 * time.Second
 
-// testSendTimeoutFlag takes nothing, and sends until it cannot.
+// testSendTimeoutFlag takes nothing, and sends until it cannot. Without the flag, the node cannot disconnect it
+// before the default timeout has passed since the first request. With the flag, it needs a hundredth of that.
 func testSendTimeoutFlag(t *testing.T) {
 	n := start(t, "-send-timeout", "0.1")
 	c := dial(t, n.Addr)
@@ -83,7 +84,6 @@ func testSendTimeoutFlag(t *testing.T) {
 	begun := time.Now()
 	assert.Equal(t, nil, c.SetWriteDeadline(begun.Add(Patience)))
 	for c.Send("GET path=/a") == nil {
-		begun = time.Now() // what was sent before took as long as the machine is slow
 	}
 	assert.T(t, time.Since(begun) < defaultSendTimeout, "as long as without the flag")
 }

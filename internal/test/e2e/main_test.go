@@ -19,9 +19,6 @@ const sideBySide = 6
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if testing.Short() { // for the race detector: many clients work at once, or files are replaced while a node serves
-		_ = flag.Set("test.run", "^(TestHostileClients|TestCounter|TestOneWinner|TestEachWriteGetsItsOwnRev|TestNopThenGet|TestWalkThenWaitMissesNothing|TestStopping|TestCertificateIsReplaced)$")
-	}
 	status := RunTests(m, sideBySide, &bins)
 	closeBrowser()
 	os.Exit(status)

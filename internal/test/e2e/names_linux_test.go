@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // As Debian has it: on each host its own name is 127.0.1.1, and only the others know it by the address that it is
 // reached at.
 func TestHostnamesThatResolveToLoopback(t *testing.T) {
+	need.Namespaces(t, "--mount")
 	const hosts = 3
 	name := func(k int) string { return fmt.Sprintf("host%d.test", k) }
 	address := func(k int) string { return fmt.Sprintf("127.77.0.%d", k+1) }

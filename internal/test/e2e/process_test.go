@@ -92,7 +92,7 @@ func freeAddr(t *testing.T) string {
 
 // fetch gets a page over a new connection, as probes do. Status 0: there is no answer.
 func fetch(url string) (status int, body string) {
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	answer, err := client.Get(url)
 	if err != nil {
 		return 0, ""

@@ -8,11 +8,14 @@ import (
 	"runtime/debug"
 	"strconv"
 	"testing"
+
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 // RunTests builds the programs into bins, runs the tests of a package, and returns the exit status. So many parallel tests
 // run at once, unless -parallel was given. TestMain calls it after flag.Parse.
 func RunTests(m *testing.M, parallel int, bins *Binaries) (status int) {
+	reaper.Supervise()
 	if f := flag.Lookup("test.parallel"); f.Value.String() == strconv.Itoa(runtime.GOMAXPROCS(0)) { // the default
 		_ = f.Value.Set(strconv.Itoa(parallel))
 	}

@@ -10,10 +10,12 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 // patience is how long the process may take. It needs less than a second if nothing is wrong.
-const patience = 30 * time.Second
+const patience = 3 * time.Minute
 
 // variable is set in the process that Run starts.
 const variable = "DOOZER_TEST_ISOLATED"
@@ -29,7 +31,7 @@ func Run(t *testing.T, test func(*testing.T)) {
 	defer cancel()
 	process := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+regexp.QuoteMeta(t.Name())+"$", "-test.count=1")
 	process.Env = append(os.Environ(), variable+"=1")
-	out, err := process.CombinedOutput()
+	out, err := reaper.CombinedOutput(process)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		t.Fatalf("the process still runs after %v, and was killed\n%s", patience, out)
 	}

@@ -185,8 +185,14 @@ func countChecked(w *world, seen map[string]int) {
 	seen["fills that met another"] += int(counters.Rejected)
 }
 
+// With -short, only every shortStride-th of these seeds is simulated.
+const shortStride = 8
+
 func TestSeedsThatOnceFailed(t *testing.T) {
-	for _, seed := range onceFailed {
+	for k, seed := range onceFailed {
+		if testing.Short() && k%shortStride != 0 {
+			continue
+		}
 		if r := Run(seed, nil); r.Err != nil {
 			t.Errorf("seed %d: %v", seed, r.Err)
 		}
@@ -198,14 +204,17 @@ const runsPerDrill = 2
 
 // Each drill stands for the bugs that it has found, or that made it necessary.
 func TestDrills(t *testing.T) {
-	names := map[string]int{}
+	names, runs := map[string]int{}, runsPerDrill
+	if testing.Short() {
+		runs = 1
+	}
 	for seed, left := uint64(firstSeed), len(drills)+len(foundingDrills); left > 0; seed++ {
 		w := newWorld(seed, nil)
 		drill := w.plan.drill
-		if drill == "" || names[drill] == runsPerDrill {
+		if drill == "" || names[drill] == runs {
 			continue
 		}
-		if names[drill]++; names[drill] == runsPerDrill && (drills[drill] != nil || foundingDrills[drill] != nil) {
+		if names[drill]++; names[drill] == runs && (drills[drill] != nil || foundingDrills[drill] != nil) {
 			left--
 		}
 		if r := w.simulate(); r.Err != nil {

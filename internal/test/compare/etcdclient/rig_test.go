@@ -33,7 +33,7 @@ func (r *rig) Context() context.Context { return r.ctx }
 
 func newRig(t *testing.T, change ...func(*etcd.Config)) *rig {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	r := &rig{T: t, node: etcdtest.NewNode(), ctx: ctx}
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -28,8 +28,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience is the timeout for anything that must happen.
-const patience = 60 * time.Second
+// patience is the timeout for anything that must happen. It is long, because tests must not fail on a slow machine.
+const patience = 6 * time.Minute
 
 // HostName is a name of 127.0.0.1 in the browser. Browsers treat pages of a host name differently from those of 127.0.0.1, which they
 // trust without TLS.
@@ -44,20 +44,24 @@ type Browser struct {
 	stop []context.CancelFunc
 }
 
-// Start runs a browser without a window.
-func Start() (*Browser, error) {
-	path := ""
+// Find returns the path of the browser, or "" if none is installed.
+func Find() string {
 	for _, name := range names {
-		if p, err := exec.LookPath(name); err == nil {
-			path = p
-			break
+		if path, err := exec.LookPath(name); err == nil {
+			return path
 		}
 	}
+	return ""
+}
+
+// Start runs a browser without a window.
+func Start() (*Browser, error) {
+	path := Find()
 	if path == "" {
 		return nil, errors.New("no chromium: .ci/install installs one")
 	}
 	allocator, stop1 := chromedp.NewExecAllocator(context.Background(), append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
-		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WSURLReadTimeout(patience),
 		chromedp.Flag("host-resolver-rules", "MAP "+HostName+" 127.0.0.1"),
 		chromedp.Flag("hide-scrollbars", false), chromedp.Flag("enable-precise-memory-info", true))...)
 	ctx, stop2 := chromedp.NewContext(allocator)

@@ -5,20 +5,30 @@ import (
 	"testing"
 	"time"
 
-	"github.com/bmizerany/assert"
-
 	"github.com/ha/doozerd/client"
 )
 
-// What a write costs depends little on how busy the machine is. The limits are a third above what is usual.
-func TestCostOfAWrite(t *testing.T) {
+// What a write costs depends on how many writes share a batch, and so on scheduling. That is why this is a benchmark.
+// The limits are a third above what is usual on an idle machine.
+func BenchmarkCostOfAWrite(b *testing.B) {
 	const hosts, clients, writes = 3, 64, 200
-	t.Parallel()
-	c := newCluster(t, Options{Hosts: hosts, Flags: testFlags + " -w true"})
-	c.sh(t, "start 1 2 3")
+	c := newCluster(b, Options{Hosts: hosts, Flags: testFlags + " -w true"})
+	c.sh(b, "start 1 2 3")
+	must := func(err error) {
+		b.Helper()
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	check := func(isWithinLimit bool, per Cost) {
+		b.Helper()
+		if !isWithinLimit {
+			b.Errorf("a write costs too much: %+v", per)
+		}
+	}
 	used := func() Cost {
 		sum, err := c.Cost()
-		assert.Equal(t, nil, err)
+		must(err)
 		return sum
 	}
 	write := func() {
@@ -27,13 +37,13 @@ func TestCostOfAWrite(t *testing.T) {
 			all.Go(func() {
 				cl, err := DialDoozer(k, c.Addr(1+k%hosts))
 				if err != nil {
-					t.Error(err)
+					b.Error(err)
 					return
 				}
 				defer cl.Close()
 				for range writes {
 					if err := cl.Do(); err != nil {
-						t.Error(err)
+						b.Error(err)
 						return
 					}
 				}
@@ -48,7 +58,7 @@ func TestCostOfAWrite(t *testing.T) {
 			before := used()
 			write()
 			per := used().Per(clients*writes, before)
-			t.Logf("for a write: %.0f bytes in %.1f objects, %.2f context switches, %.2f system calls", per.Bytes, per.Objects, per.Switches, per.Calls)
+			b.Logf("for a write: %.0f bytes in %.1f objects, %.2f context switches, %.2f system calls", per.Bytes, per.Objects, per.Switches, per.Calls)
 			if try == 0 || per.Bytes < least.Bytes {
 				least = per
 			}
@@ -56,21 +66,26 @@ func TestCostOfAWrite(t *testing.T) {
 		return least
 	}
 	per := cost(3700)
-	assert.T(t, per.Bytes < 3700, per)
-	assert.T(t, per.Objects < 36, per)
-	assert.T(t, per.Switches < 1, per)
-	assert.T(t, per.Calls > 0 && per.Calls < 6, per)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(per.Bytes, "B/write")
+	b.ReportMetric(per.Objects, "allocs/write")
+	b.ReportMetric(per.Switches, "switches/write")
+	b.ReportMetric(per.Calls, "syscalls/write")
+	check(per.Bytes < 3700, per)
+	check(per.Objects < 36, per)
+	check(per.Switches < 1, per)
+	check(per.Calls > 0 && per.Calls < 6, per)
 
 	for n := 1; n <= hosts; n++ { // as a journal does
-		cl, err := c.Dial(t.Context(), n)
-		assert.Equal(t, nil, err)
+		cl, err := c.Dial(b.Context(), n)
+		must(err)
 		defer cl.Close()
 		go func() {
-			for range cl.WatchBlocks(t.Context(), "/**", client.Now, 50*time.Millisecond) {
+			for range cl.WatchBlocks(b.Context(), "/**", client.Now, 50*time.Millisecond) {
 			}
 		}()
 	}
 	per = cost(4400)
-	assert.T(t, per.Bytes < 4400, per)
-	assert.T(t, per.Objects < 37, per)
+	check(per.Bytes < 4400, per)
+	check(per.Objects < 37, per)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 var bins e2e.Binaries
@@ -16,7 +17,7 @@ func TestMain(m *testing.M) { os.Exit(RunTests(m, parallelTests, &bins)) }
 
 // newCluster makes hosts that are removed at the end of the test. If the test fails, it logs what their nodes have
 // logged.
-func newCluster(t *testing.T, o Options) *Cluster {
+func newCluster(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	c, err := New(bins, o)
 	if err != nil {
@@ -38,12 +39,12 @@ func newCluster(t *testing.T, o Options) *Cluster {
 func needHosts(t *testing.T) {
 	t.Helper()
 	if !HaveHosts() {
-		t.Skip("network namespaces are not to be had here (they take root, or user namespaces, and iproute2 and nftables): no wire can be cut")
+		need.Missing(t, missingHosts)
 	}
 }
 
 // sh runs a script with the functions of doc/firedrill.sh.
-func (c *Cluster) sh(t *testing.T, script string) string {
+func (c *Cluster) sh(t testing.TB, script string) string {
 	t.Helper()
 	out, err := c.Sh(script)
 	if err != nil {

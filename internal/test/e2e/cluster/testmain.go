@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 // RunTests is [e2e.RunTests] for a package that tests whole clusters. TestMain calls it first.
@@ -16,9 +18,21 @@ func RunTests(m *testing.M, parallel int, bins *e2e.Binaries) (status int) {
 		fmt.Println("whole clusters take minutes: they are not for -short")
 		return 0
 	}
-	if err := EnterNamespaces(); err != nil {
+	reaper.Supervise()
+	if err := EnterTestNamespaces(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return e2e.RunTests(m, parallel, bins)
+}
+
+// missingHosts is what a system lacks if [HaveHosts] is false.
+const missingHosts = "network namespaces, which take root or user namespaces, iproute2 and nftables"
+
+// EnterTestNamespaces is [EnterNamespaces] for tests. Without namespaces they leave out partitions, so it reports that.
+func EnterTestNamespaces() error {
+	if err := EnterNamespaces(); err != nil || HaveHosts() {
+		return err
+	}
+	return need.Report(missingHosts)
 }

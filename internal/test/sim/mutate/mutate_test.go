@@ -16,9 +16,16 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 const top = "../../../.."
+
+func TestMain(m *testing.M) {
+	reaper.Supervise()
+	os.Exit(m.Run())
+}
 
 // What each mutation changes is there, and the result compiles. One that does not would end a run of all mutations.
 func TestMutationsApply(t *testing.T) {

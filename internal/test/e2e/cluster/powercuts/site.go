@@ -18,7 +18,9 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A site has all hosts of a cluster. When its power fails, every process ends at once.
@@ -68,8 +70,7 @@ func newSite(c *cluster.Cluster, r *rand.Rand) (*site, error) {
 // makeDisks gives each host a disk of its own.
 func (b *site) makeDisks() error {
 	if !cluster.HaveHosts() || command("losetup", "-f") != nil {
-		fmt.Println("this system lets us mount no disks: only processes end")
-		return nil
+		return need.Report("loop devices in a mount namespace: processes are killed, but no disk loses power")
 	}
 	if err := command("mount", "--make-rshared", "/"); err != nil { // a host sees disks that are mounted after its start
 		return err
@@ -164,7 +165,7 @@ func (b *site) round() error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.Patience)
 	defer cancel()
 	if err := b.check(ctx, want); err != nil {
 		return err

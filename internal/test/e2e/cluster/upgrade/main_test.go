@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/test/reaper"
 )
 
 // The commits of the first release, 1.0.0, and of the one before this one.
@@ -37,16 +38,22 @@ func TestMain(m *testing.M) {
 		fmt.Println("an upgrade takes a minute: it is not for -short")
 		return
 	}
+	reaper.Supervise()
 	os.Exit(run(m))
 }
 
 func run(m *testing.M) int {
 	dir, err := programs()
 	if err == nil {
-		err = cluster.EnterNamespaces()
+		err = cluster.EnterTestNamespaces()
 	}
 	if dir != "" {
 		defer os.RemoveAll(dir)
+	}
+	if errors.Is(err, errNoHistory) {
+		if err = need.Report("the commits of earlier releases: use a full clone, or git fetch --unshallow"); err == nil {
+			return 0
+		}
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -81,11 +88,13 @@ func programs() (dir string, err error) {
 	return dir, errors.Join(err, os.Setenv(programsVar, dir))
 }
 
+// errNoHistory is the error in a shallow clone, in a source archive, and without git.
+var errNoHistory = errors.New("the history lacks a release")
+
 // buildReleased builds the programs of a release.
 func buildReleased(dir, commit string) error {
-	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		return fmt.Errorf("this test builds an earlier release, commit %s, from the history, which lacks it (%w: %s): "+
-			"it needs a full clone, which git fetch --unshallow makes", commit, err, bytes.TrimSpace(out))
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		return errNoHistory
 	}
 	source := filepath.Join(dir, commit+"-source")
 	script := `
