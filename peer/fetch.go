@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,12 @@ import (
 // maxSnapshots is how many snapshots are kept for other processes at once.
 const maxSnapshots = 4
 
+// Limits of the history that follows a snapshot. A node serves no client before it has all of that.
+const (
+	maxHistoryChanges = 16 << 10
+	maxHistoryBytes   = 16 << 20
+)
+
 // A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
 // costs only the memory of what has changed since.
 type source struct{ held []*servedSnapshot }
@@ -24,6 +31,9 @@ type servedSnapshot struct {
 	last       store.Event // the event that led to tree
 	founded    bool        // the cluster had its first files, which name the members
 	born, used time.Duration
+
+	undo  []store.Undo // the history of tree
+	since int64        // after which it begins
 }
 
 // onFetch sends a part of the snapshot that was asked for. If that one is not kept, it sends the first part of
@@ -34,7 +44,7 @@ func (c *Core) onFetch(n *codec.Note) {
 	}
 	h, offset := c.source.find(n.Fetch.Instance), n.Fetch.Offset
 	continues := offset > 0 && n.Fetch.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
-	if h == nil || offset > h.tree.Len() || h.position.Instance <= n.Fetch.Above && !continues {
+	if h == nil || offset > h.tree.Len()+len(h.undo) || h.position.Instance <= n.Fetch.Above && !continues {
 		h, offset = c.newest(n.Fetch.Above), 0
 	}
 	if h.position.Instance > n.Fetch.Above {
@@ -46,6 +56,7 @@ func (c *Core) onFetch(n *codec.Note) {
 		for k := range part.Content {
 			part.Content[k].Changed = 0
 		}
+		part.History = nil
 	}
 	c.note(codec.Note{Kind: codec.PartOf, To: n.From, Part: part})
 }
@@ -80,6 +91,7 @@ func (c *Core) newest(above uint64) *servedSnapshot {
 		s.held = s.held[1:]
 	}
 	h := &servedSnapshot{position: position, tree: c.store.Snapshot(), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
+	h.undo, h.since = c.store.UndoLog(maxHistoryChanges, maxHistoryBytes)
 	s.held = append(s.held, h)
 	return h
 }
@@ -92,19 +104,32 @@ func (s *source) forget(now time.Duration) {
 	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool { return now-h.used > snapshotKept })
 }
 
-// part returns the part that begins with the file at offset.
+// part returns the part that begins at offset. History follows the files, in the same part if there is room.
 func (h *servedSnapshot) part(offset int) *codec.Part {
 	p := &codec.Part{Snapshot: h.position, Rev: h.tree.Rev(), Files: h.tree.Len(), Offset: offset}
 	if offset == 0 && h.last.Op == store.Del {
 		p.Deleted = h.last.Path
 	}
 	bytes := 0
-	for e := range h.tree.Files(offset) {
+	for e := range h.tree.Files(min(offset, p.Files)) {
 		bytes += len(e.Path) + len(e.Body)
 		if len(p.Content) == codec.MaxPartFiles || bytes > codec.MaxPartBytes && len(p.Content) > 0 {
 			break
 		}
 		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed})
+	}
+	if h.since >= p.Rev {
+		return p
+	}
+	p.History = &codec.History{Since: h.since, Changes: len(h.undo)}
+	if first := offset + len(p.Content) - p.Files; first >= 0 {
+		for _, u := range h.undo[first:] {
+			bytes += u.Size()
+			if count := len(p.Content) + len(p.History.Undo); count == codec.MaxPartFiles || bytes > codec.MaxPartBytes && count > 0 {
+				break
+			}
+			p.History.Undo = append(p.History.Undo, u)
+		}
 	}
 	return p
 }
@@ -114,6 +139,7 @@ type fetching struct {
 	from        string
 	head        *codec.Part // first part of the snapshot; nil until it has arrived
 	builder     *store.Builder
+	changes     int           // of the history, so far
 	askedAt     time.Duration // when the last request was sent
 	requests    int           // number of requests since the last part arrived
 	maxRequests int           // number of requests after which the node asks another member
@@ -169,7 +195,7 @@ func (c *Core) ask() {
 	f.requests++
 	n := codec.Note{Kind: codec.FetchPart, To: f.from}
 	if f.head != nil {
-		n.Fetch = codec.Fetch{Instance: f.head.Snapshot.Instance, Offset: f.builder.Len()}
+		n.Fetch = codec.Fetch{Instance: f.head.Snapshot.Instance, Offset: f.offset()}
 	}
 	if c.engine != nil {
 		n.Fetch.Above = c.engine.LastApplied()
@@ -191,10 +217,10 @@ func (c *Core) onPart(n *codec.Note) {
 		return
 	}
 	if p.Offset == 0 && (f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance) {
-		f.head, f.builder = p, store.NewBuilder(p.Rev)
+		f.head, f.builder, f.changes = p, store.NewBuilder(p.Rev), 0
 		f.builder.Deleted(p.Deleted)
 	}
-	if f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance || p.Offset != f.builder.Len() {
+	if f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance || p.Offset != f.offset() {
 		return // repeated or late
 	}
 	if err := f.add(p); err != nil {
@@ -202,8 +228,11 @@ func (c *Core) onPart(n *codec.Note) {
 		c.fetching = nil
 		return
 	}
+	if err := f.addHistory(p); err != nil {
+		c.log.Error("a member sent an invalid history, so watches cannot resume here from an earlier rev", "from", f.from, "err", err)
+	}
 	f.requests = 0
-	if f.builder.Len() < f.head.Files {
+	if f.offset() < f.head.Length() {
 		c.ask()
 		return
 	}
@@ -213,8 +242,29 @@ func (c *Core) onPart(n *codec.Note) {
 	}
 }
 
+// offset returns where the next part begins.
+func (f *fetching) offset() int { return f.builder.Len() + f.changes }
+
+// addHistory adds the changes in a part. The snapshot can be used even after an error.
+func (f *fetching) addHistory(p *codec.Part) (err error) {
+	if p.History == nil || f.builder.Len() < f.head.Files {
+		return nil
+	}
+	if f.changes == 0 {
+		f.builder.BeginPast(p.History.Since)
+	}
+	for _, u := range p.History.Undo {
+		f.changes++
+		err = cmp.Or(err, f.builder.AddUndo(u))
+	}
+	return err
+}
+
 func (f *fetching) add(p *codec.Part) error {
-	if len(p.Content) == 0 && f.head.Files > f.builder.Len() {
+	if p.Length() != f.head.Length() || p.Files != f.head.Files {
+		return fmt.Errorf("a part of %d files, after one of %d", p.Files, f.head.Files)
+	}
+	if p.End() == p.Offset && f.head.Length() > f.offset() {
 		return fmt.Errorf("no files from %d on, of %d", p.Offset, f.head.Files)
 	}
 	for _, file := range p.Content {

@@ -121,9 +121,6 @@ func TestJoinedNodeHasEventOfItsFirstRev(t *testing.T) {
 		r.write("A", last)
 		want := r.cores["A"].Store().Last()
 		want.Time = time.Time{} // of the other node
-		if want.Op == store.Del {
-			want.Changed = 0 // a snapshot has the times of files
-		}
 		want.LogIndex = firstLogIndex(r.cores["A"].engine.LastApplied()+1) - 1 // a snapshot has all that its instance decides
 		r.kill("B")
 		r.join("C", "10.0.0.3:1", "A")
@@ -185,4 +182,22 @@ func TestRestartedProcessDoesNotFollowItsPredecessor(t *testing.T) {
 		r.until("N follows a voter", time.Second, func() bool { return n.engine != nil && n.engine.Upstream() != "" })
 		assert.NotEqual(t, ended, n.engine.Upstream())
 	}
+}
+
+// The values are so large that the history takes several parts.
+func TestJoiningNodeGetsHistory(t *testing.T) {
+	r := founded(t, 1, 1)
+	first := r.rev("A") + 1
+	for _, letter := range "abcdef" {
+		assert.Equal(t, nil, r.set("A", "/k", strings.Repeat(string(letter), codec.MaxPartBytes/2)))
+	}
+	r.observe("B", "10.0.0.2:1", "A")
+	r.observe("C", "10.0.0.3:1", "B")
+	events, _, err := r.cores["C"].Store().Events(store.MustParseGlob("/k"), first, r.rev("C"), 1<<30)
+	assert.Equal(t, nil, err)
+	letters := ""
+	for _, e := range events {
+		letters += string(e.Body[:1])
+	}
+	assert.Equal(t, "abcdef", letters)
 }

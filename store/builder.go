@@ -27,6 +27,7 @@ type Builder struct {
 	sets     int                 // number of files of this rev
 	bound    map[string][]string // the files that are bound to a session, by its id
 	deleted  string              // path deleted at this rev; "" if nothing was deleted or Deleted was not called
+	past     *past               // see BeginPast; may be nil
 	err      error               // the first error
 }
 

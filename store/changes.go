@@ -47,14 +47,18 @@ func (c *changes) add(versions []*version) {
 		return
 	}
 	for _, v := range versions {
-		v.number = c.count.Load() + 1
-		if full := v.number - int64(len(c.ring)); full >= c.oldest {
-			c.drop()
-		}
-		c.slot(v.number).Store(v)
-		c.count.Store(v.number)
-		c.lastRev = v.snapshot.rev
+		c.push(v)
 	}
+}
+
+func (c *changes) push(v *version) {
+	v.number = c.count.Load() + 1
+	if full := v.number - int64(len(c.ring)); full >= c.oldest {
+		c.drop()
+	}
+	c.slot(v.number).Store(v)
+	c.count.Store(v.number)
+	c.lastRev = v.snapshot.rev
 }
 
 func changesOutsideCtl(versions []*version) bool {

@@ -139,13 +139,19 @@ func (h *history) oldestRev() int64 {
 	return max(h.oldest, h.newest.Load().snapshot.rev-int64(len(h.ring))+1)
 }
 
-// begin makes v the newest and only version. Until it returns, a reader of an earlier version may get ErrTooLate.
-func (h *history) begin(v *version) {
+// begin makes v the newest and only version of the ring, and past the changes before it. Until it returns, a reader of an
+// earlier version may get ErrTooLate.
+func (h *history) begin(v *version, past ...*version) {
 	v.first = true
 	for i := range h.ring {
 		h.ring[i].Store(nil)
 	}
 	h.changes.clear()
+	for _, old := range past {
+		h.changes.garbage.total += old.garbage
+		old.changesMark = h.changes.garbage.total
+		h.changes.push(old)
+	}
 	h.holds.noteRestart()
 	h.oldest, h.garbage.mark = v.snapshot.rev, h.garbage.total
 	h.add([]*version{v}, true)

@@ -105,8 +105,9 @@ func (s *Store) addAll(versions []*version) Event {
 	return versions[len(versions)-1].event
 }
 
-// Install makes the version of b the newest one. History begins with that version, because the events before it are
-// unknown here. So is its own event if it was a delete and b was not told. Waits and watches that may have missed an event
+// Install makes the version of b the newest one. History begins with that version, except for the changes that b got by
+// [Builder.AddUndo]. Its own event is unknown if it was a delete and b was not told.
+// Waits and watches that may have missed an event
 // get ErrTooLate. If the version is invalid or not newer than the present one, the store does not change, and the
 // error wraps ErrBadSnapshot or ErrOldSnapshot.
 func (s *Store) Install(b *Builder) error {
@@ -117,10 +118,11 @@ func (s *Store) Install(b *Builder) error {
 	if newest := s.Snapshot().rev; v.snapshot.rev <= newest {
 		return fmt.Errorf("%w: of rev %d, at rev %d", ErrOldSnapshot, v.snapshot.rev, newest)
 	}
+	past := b.past.before(v)
 	if s.logIndex > 0 {
 		v.event.LogIndex = s.logIndex - 1
 	}
-	passed, ended, deliveries := s.replaceHistory(v)
+	passed, ended, deliveries := s.replaceHistory(v, past)
 	for _, w := range passed {
 		w.firePassed(v)
 	}
@@ -131,13 +133,13 @@ func (s *Store) Install(b *Builder) error {
 	return nil
 }
 
-// replaceHistory makes v the newest and only version. It returns the waits that may have missed an event, those that match
+// replaceHistory makes v the newest version, with only past before it. It returns the waits that may have missed an event, those that match
 // the event of v, and the deliveries for watchers of both kinds. See publish for the lock.
-func (s *Store) replaceHistory(v *version) (passed, ended []*Waiter, deliveries []delivery) {
+func (s *Store) replaceHistory(v *version, past []*version) (passed, ended []*Waiter, deliveries []delivery) {
 	s.waits.mu.Lock()
 	defer s.waits.mu.Unlock()
 	before := s.Snapshot().rev
-	s.history.begin(v)
+	s.history.begin(v, past...)
 	if v.lost {
 		return s.waits.takeUpTo(v.snapshot.rev), nil, s.waits.endWatches(1, v.snapshot.rev)
 	}
@@ -270,7 +272,7 @@ func (s *Store) At(rev int64) (*Snapshot, error) {
 }
 
 // FilesAt is like At, but it also returns versions that are not in history any more, as far as the changes outside /ctl are
-// kept. What the result has in /ctl may be older than rev. Use it only for files outside.
+// kept. What the result has in /ctl may be of another rev. Use it only for files outside.
 func (s *Store) FilesAt(rev int64) (*Snapshot, error) {
 	rev = max(rev, 1)
 	if rev > s.Snapshot().rev {

@@ -175,7 +175,7 @@ func (x *PeerAssemble_Kind) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use PeerAssemble_Kind.Descriptor instead.
 func (PeerAssemble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{7, 0}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{8, 0}
 }
 
 // PeerNote is what members say to each other beside consensus. Ids in it stand
@@ -661,7 +661,12 @@ type PeerPart struct {
 	Content  []*PeerFile            `protobuf:"bytes,6,rep,name=content" json:"content,omitempty"`
 	// In the first part: the path that was deleted at rev. No file shows that. An
 	// old sender leaves it out: then nobody can wait at that rev.
-	Deleted       *string `protobuf:"bytes,7,opt,name=deleted" json:"deleted,omitempty"`
+	Deleted *string `protobuf:"bytes,7,opt,name=deleted" json:"deleted,omitempty"`
+	// The changes outside /ctl after the rev since follow the files, the newest first. The offset counts on through them.
+	// Absent: the sender has no history to give, or is a release before 1.3.0.
+	Since         *uint64     `protobuf:"varint,8,opt,name=since" json:"since,omitempty"`
+	Changes       *uint64     `protobuf:"varint,9,opt,name=changes" json:"changes,omitempty"` // their number
+	Undo          []*PeerUndo `protobuf:"bytes,10,rep,name=undo" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -745,6 +750,96 @@ func (x *PeerPart) GetDeleted() string {
 	return ""
 }
 
+func (x *PeerPart) GetSince() uint64 {
+	if x != nil && x.Since != nil {
+		return *x.Since
+	}
+	return 0
+}
+
+func (x *PeerPart) GetChanges() uint64 {
+	if x != nil && x.Changes != nil {
+		return *x.Changes
+	}
+	return 0
+}
+
+func (x *PeerPart) GetUndo() []*PeerUndo {
+	if x != nil {
+		return x.Undo
+	}
+	return nil
+}
+
+// PeerUndo is a change, and the file that it has replaced.
+type PeerUndo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Change        *PeerFile              `protobuf:"bytes,1,opt,name=change" json:"change,omitempty"`    // without a body: the tree after the change has that
+	Deleted       *bool                  `protobuf:"varint,2,opt,name=deleted" json:"deleted,omitempty"` // the change is a delete
+	More          *bool                  `protobuf:"varint,3,opt,name=more" json:"more,omitempty"`       // the next rev belongs to the same transaction
+	Before        *PeerFile              `protobuf:"bytes,4,opt,name=before" json:"before,omitempty"`    // without a path; absent if there was no file
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerUndo) Reset() {
+	*x = PeerUndo{}
+	mi := &file_internal_wire_note_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerUndo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerUndo) ProtoMessage() {}
+
+func (x *PeerUndo) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_wire_note_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerUndo.ProtoReflect.Descriptor instead.
+func (*PeerUndo) Descriptor() ([]byte, []int) {
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PeerUndo) GetChange() *PeerFile {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *PeerUndo) GetDeleted() bool {
+	if x != nil && x.Deleted != nil {
+		return *x.Deleted
+	}
+	return false
+}
+
+func (x *PeerUndo) GetMore() bool {
+	if x != nil && x.More != nil {
+		return *x.More
+	}
+	return false
+}
+
+func (x *PeerUndo) GetBefore() *PeerFile {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
 // PeerEra names the voters from an instance on.
 type PeerEra struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -756,7 +851,7 @@ type PeerEra struct {
 
 func (x *PeerEra) Reset() {
 	*x = PeerEra{}
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -768,7 +863,7 @@ func (x *PeerEra) String() string {
 func (*PeerEra) ProtoMessage() {}
 
 func (x *PeerEra) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -781,7 +876,7 @@ func (x *PeerEra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEra.ProtoReflect.Descriptor instead.
 func (*PeerEra) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerEra) GetFrom() uint64 {
@@ -813,7 +908,7 @@ type PeerFile struct {
 
 func (x *PeerFile) Reset() {
 	*x = PeerFile{}
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +920,7 @@ func (x *PeerFile) String() string {
 func (*PeerFile) ProtoMessage() {}
 
 func (x *PeerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +933,7 @@ func (x *PeerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFile.ProtoReflect.Descriptor instead.
 func (*PeerFile) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerFile) GetPath() string {
@@ -897,7 +992,7 @@ type PeerAssemble struct {
 
 func (x *PeerAssemble) Reset() {
 	*x = PeerAssemble{}
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +1004,7 @@ func (x *PeerAssemble) String() string {
 func (*PeerAssemble) ProtoMessage() {}
 
 func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +1017,7 @@ func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAssemble.ProtoReflect.Descriptor instead.
 func (*PeerAssemble) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerAssemble) GetKind() PeerAssemble_Kind {
@@ -1034,7 +1129,7 @@ type PeerJournal struct {
 
 func (x *PeerJournal) Reset() {
 	*x = PeerJournal{}
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1141,7 @@ func (x *PeerJournal) String() string {
 func (*PeerJournal) ProtoMessage() {}
 
 func (x *PeerJournal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1154,7 @@ func (x *PeerJournal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJournal.ProtoReflect.Descriptor instead.
 func (*PeerJournal) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerJournal) GetCluster() string {
@@ -1185,7 +1280,7 @@ type PeerFounding struct {
 
 func (x *PeerFounding) Reset() {
 	*x = PeerFounding{}
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1292,7 @@ func (x *PeerFounding) String() string {
 func (*PeerFounding) ProtoMessage() {}
 
 func (x *PeerFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1305,7 @@ func (x *PeerFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFounding.ProtoReflect.Descriptor instead.
 func (*PeerFounding) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerFounding) GetCluster() string {
@@ -1273,7 +1368,7 @@ type PeerVoter struct {
 
 func (x *PeerVoter) Reset() {
 	*x = PeerVoter{}
-	mi := &file_internal_wire_note_proto_msgTypes[10]
+	mi := &file_internal_wire_note_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1380,7 @@ func (x *PeerVoter) String() string {
 func (*PeerVoter) ProtoMessage() {}
 
 func (x *PeerVoter) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[10]
+	mi := &file_internal_wire_note_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1393,7 @@ func (x *PeerVoter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerVoter.ProtoReflect.Descriptor instead.
 func (*PeerVoter) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{10}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerVoter) GetId() string {
@@ -1379,7 +1474,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x01(\fR\bmessages\x12\x10\n" +
 	"\x03rev\x18\x06 \x01(\x04R\x03rev\x12\x1b\n" +
 	"\tlog_index\x18\a \x01(\x04R\blogIndex\x12\x1c\n" +
-	"\tmutations\x18\b \x03(\fR\tmutations\"\xdb\x01\n" +
+	"\tmutations\x18\b \x03(\fR\tmutations\"\xb6\x02\n" +
 	"\bPeerPart\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12(\n" +
 	"\x04eras\x18\x02 \x03(\v2\x14.doozer.peer.PeerEraR\x04eras\x12\x10\n" +
@@ -1387,7 +1482,16 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05files\x18\x04 \x01(\x04R\x05files\x12\x16\n" +
 	"\x06offset\x18\x05 \x01(\x04R\x06offset\x12/\n" +
 	"\acontent\x18\x06 \x03(\v2\x15.doozer.peer.PeerFileR\acontent\x12\x18\n" +
-	"\adeleted\x18\a \x01(\tR\adeleted\"5\n" +
+	"\adeleted\x18\a \x01(\tR\adeleted\x12\x14\n" +
+	"\x05since\x18\b \x01(\x04R\x05since\x12\x18\n" +
+	"\achanges\x18\t \x01(\x04R\achanges\x12)\n" +
+	"\x04undo\x18\n" +
+	" \x03(\v2\x15.doozer.peer.PeerUndoR\x04undo\"\x96\x01\n" +
+	"\bPeerUndo\x12-\n" +
+	"\x06change\x18\x01 \x01(\v2\x15.doozer.peer.PeerFileR\x06change\x12\x18\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12-\n" +
+	"\x06before\x18\x04 \x01(\v2\x15.doozer.peer.PeerFileR\x06before\"5\n" +
 	"\aPeerEra\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x16\n" +
 	"\x06voters\x18\x02 \x03(\tR\x06voters\"x\n" +
@@ -1466,7 +1570,7 @@ func file_internal_wire_note_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_wire_note_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_internal_wire_note_proto_goTypes = []any{
 	(PeerNote_Kind)(0),        // 0: doozer.peer.PeerNote.Kind
 	(PeerAssemble_Kind)(0),    // 1: doozer.peer.PeerAssemble.Kind
@@ -1475,32 +1579,36 @@ var file_internal_wire_note_proto_goTypes = []any{
 	(*PeerJournalReport)(nil), // 4: doozer.peer.PeerJournalReport
 	(*PeerVotes)(nil),         // 5: doozer.peer.PeerVotes
 	(*PeerPart)(nil),          // 6: doozer.peer.PeerPart
-	(*PeerEra)(nil),           // 7: doozer.peer.PeerEra
-	(*PeerFile)(nil),          // 8: doozer.peer.PeerFile
-	(*PeerAssemble)(nil),      // 9: doozer.peer.PeerAssemble
-	(*PeerJournal)(nil),       // 10: doozer.peer.PeerJournal
-	(*PeerFounding)(nil),      // 11: doozer.peer.PeerFounding
-	(*PeerVoter)(nil),         // 12: doozer.peer.PeerVoter
+	(*PeerUndo)(nil),          // 7: doozer.peer.PeerUndo
+	(*PeerEra)(nil),           // 8: doozer.peer.PeerEra
+	(*PeerFile)(nil),          // 9: doozer.peer.PeerFile
+	(*PeerAssemble)(nil),      // 10: doozer.peer.PeerAssemble
+	(*PeerJournal)(nil),       // 11: doozer.peer.PeerJournal
+	(*PeerFounding)(nil),      // 12: doozer.peer.PeerFounding
+	(*PeerVoter)(nil),         // 13: doozer.peer.PeerVoter
 }
 var file_internal_wire_note_proto_depIdxs = []int32{
 	0,  // 0: doozer.peer.PeerNote.kind:type_name -> doozer.peer.PeerNote.Kind
 	6,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
-	9,  // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
+	10, // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
 	3,  // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
 	5,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
 	4,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
-	7,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
-	8,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
-	1,  // 8: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
-	11, // 9: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
-	10, // 10: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
-	12, // 11: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
-	10, // 12: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	8,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
+	9,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
+	7,  // 8: doozer.peer.PeerPart.undo:type_name -> doozer.peer.PeerUndo
+	9,  // 9: doozer.peer.PeerUndo.change:type_name -> doozer.peer.PeerFile
+	9,  // 10: doozer.peer.PeerUndo.before:type_name -> doozer.peer.PeerFile
+	1,  // 11: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
+	12, // 12: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
+	11, // 13: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
+	13, // 14: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
+	11, // 15: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_note_proto_init() }
@@ -1514,7 +1622,7 @@ func file_internal_wire_note_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_wire_note_proto_rawDesc), len(file_internal_wire_note_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

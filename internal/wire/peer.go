@@ -201,9 +201,14 @@ var (
 		12: {name: "former", times: 1, bytes: MaxPeerPath},
 	}
 	peerPartParts = []part{
-		2: {name: "eras", times: MaxPeerVotes, bytes: MaxPeerFrame, parts: peerEraParts},
-		6: {name: "content", times: MaxPeerFiles, bytes: MaxPeerFrame, parts: peerFileParts},
-		7: {name: "deleted", times: 1, bytes: MaxPeerPath},
+		2:  {name: "eras", times: MaxPeerVotes, bytes: MaxPeerFrame, parts: peerEraParts},
+		6:  {name: "content", times: MaxPeerFiles, bytes: MaxPeerFrame, parts: peerFileParts},
+		7:  {name: "deleted", times: 1, bytes: MaxPeerPath},
+		10: {name: "undo", times: MaxPeerFiles, bytes: MaxPeerFrame, parts: peerUndoParts},
+	}
+	peerUndoParts = []part{
+		1: {name: "change", times: 1, bytes: MaxPeerFrame, parts: peerFileParts},
+		4: {name: "before", times: 1, bytes: MaxPeerFrame, parts: peerFileParts},
 	}
 	peerEraParts  = []part{2: {name: "voters", times: MaxPeerVoters, bytes: MaxPeerID}}
 	peerFileParts = []part{

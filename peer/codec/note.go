@@ -5,6 +5,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
 )
 
 // A Note is a message between members that is not part of consensus. It may be lost, repeated or late.
@@ -95,6 +96,16 @@ type Part struct {
 	Offset   int   // index of the first file in Content
 	Content  []File
 	Deleted  string // in the first part: the path that was deleted at Rev; "" if Rev was a set, or if an older release sent this
+
+	History *History // nil if the sender gives none
+}
+
+// History has the changes outside /ctl that led to a snapshot. They follow its files, the newest first, and the offset of
+// a [Part] counts on through them.
+type History struct {
+	Since   int64        // all changes after this rev are there
+	Changes int          // their number
+	Undo    []store.Undo // those in this part
 }
 
 // A File is a file of a snapshot.

@@ -111,7 +111,7 @@ func votesNoteOK(v *Votes) bool {
 }
 
 func partOK(p *Part) bool {
-	if p.Snapshot.Instance >= consensus.MaxInstance || p.Rev < 0 || p.Offset < 0 || p.Files < p.Offset+len(p.Content) ||
+	if p.Snapshot.Instance >= consensus.MaxInstance || p.Rev < 0 || p.Offset < 0 || !p.isInRange() || !historyOK(p.History) ||
 		len(p.Deleted) > wire.MaxPeerPath || len(p.Content) > wire.MaxPeerFiles || len(p.Snapshot.Eras) == 0 || len(p.Snapshot.Eras) > wire.MaxPeerVotes {
 		return false
 	}
@@ -236,6 +236,7 @@ func wirePart(p *Part) *wire.PeerPart {
 		rev := uint64(f.Rev)
 		w.Content = append(w.Content, &wire.PeerFile{Path: &f.Path, Rev: &rev, Body: f.Body, Session: optionalText(f.Session), Changed: optional(uint64(f.Changed))})
 	}
+	putHistory(w, p.History)
 	return w
 }
 
@@ -309,7 +310,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 		})
 	}
 	if w.Part != nil {
-		ok = ok && max(w.Part.GetRev(), w.Part.GetFiles(), w.Part.GetOffset()) <= math.MaxInt64/2
+		ok = ok && max(w.Part.GetRev(), w.Part.GetFiles(), w.Part.GetOffset(), w.Part.GetChanges()) <= math.MaxInt64/2
 		n.Part = partOf(w.Part)
 	}
 	if w.Assemble != nil {
@@ -326,6 +327,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 
 func partOf(w *wire.PeerPart) *Part {
 	p := &Part{Rev: int64(w.GetRev()), Files: int(w.GetFiles()), Offset: int(w.GetOffset()), Deleted: w.GetDeleted()}
+	p.History = historyOf(w)
 	p.Snapshot.Instance = w.GetInstance()
 	for _, r := range w.Eras {
 		p.Snapshot.Eras = append(p.Snapshot.Eras, consensus.Era{From: r.GetFrom(), Voters: r.Voters})

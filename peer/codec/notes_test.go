@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
 )
 
 // aNoteOfEach returns a note of each kind, and each kind of message of an assembly.
@@ -94,6 +95,32 @@ func TestNoteSaysThatAJournalIsABackup(t *testing.T) {
 	r, err := Decode(encodeNote(t, n), testLink)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []Note{n}, r.Notes)
+}
+
+func TestPartHasHistoryAfterItsFiles(t *testing.T) {
+	undo := []store.Undo{
+		{Event: store.Event{Rev: 9, Op: store.Del, Path: "/a", Session: "S", Changed: 5}, Before: store.Event{Rev: 3, Body: []byte("x"), Session: "S", Changed: 4}},
+		{Event: store.Event{Rev: 8, Op: store.Set, More: true, Path: "/b"}},
+	}
+	for _, c := range []struct {
+		offset, changes int
+		content         []File
+		ok              bool
+	}{
+		{1, 2, []File{{Path: "/b", Rev: 8}}, true},
+		{3, 3, nil, true},
+		{0, 2, []File{{Path: "/b", Rev: 8}}, false}, // a file is missing
+		{2, 3, []File{{Path: "/b", Rev: 8}}, false},
+		{3, 2, nil, false},
+	} {
+		n := Note{Kind: PartOf, From: testLink.From, To: testLink.To, Part: &Part{
+			Snapshot: consensus.Founding("A"), Rev: 9, Files: 2, Offset: c.offset, Content: c.content, History: &History{Changes: c.changes, Undo: undo},
+		}}
+		if assert.Equal(t, c.ok, checkNote(&n) == nil, c); c.ok {
+			r, err := Decode(encodeNote(t, n), testLink)
+			assert.Equal(t, []any{[]Note{n}, nil}, []any{r.Notes, err})
+		}
+	}
 }
 
 // A later release may add fields, and put several notes into a frame.

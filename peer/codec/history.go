@@ -1,0 +1,88 @@
+package codec
+
+import (
+	"slices"
+
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
+)
+
+// Length returns the number of files and changes in all parts of the snapshot.
+func (p *Part) Length() int {
+	if p.History == nil {
+		return p.Files
+	}
+	return p.Files + p.History.Changes
+}
+
+// End returns the offset of the next part.
+func (p *Part) End() int {
+	if p.History == nil {
+		return p.Offset + len(p.Content)
+	}
+	return p.Offset + len(p.Content) + len(p.History.Undo)
+}
+
+// isInRange reports whether the part has files only before the end of the files, and changes only after it.
+func (p *Part) isInRange() bool {
+	filesEnd := p.Offset + len(p.Content)
+	switch {
+	case p.End() > p.Length():
+		return false
+	case filesEnd > p.Files:
+		return len(p.Content) == 0
+	}
+	return filesEnd == p.Files || filesEnd == p.End()
+}
+
+func historyOK(h *History) bool {
+	if h == nil {
+		return true
+	}
+	return min(h.Since, int64(h.Changes)) >= 0 && len(h.Undo) <= wire.MaxPeerFiles && !slices.ContainsFunc(h.Undo, func(u store.Undo) bool {
+		return !eventOK(&u.Event) || !eventOK(&u.Before)
+	})
+}
+
+func eventOK(e *store.Event) bool {
+	return min(e.Rev, e.Changed) >= 0 && max(len(e.Path), len(e.Session)) <= wire.MaxPeerPath && len(e.Body) <= store.MaxBody
+}
+
+func putHistory(w *wire.PeerPart, h *History) {
+	if h == nil {
+		return
+	}
+	w.Since, w.Changes = new(uint64(h.Since)), optional(uint64(h.Changes))
+	for _, u := range h.Undo {
+		undo := &wire.PeerUndo{Change: wireEvent(u.Event), Deleted: optionalFlag(u.Event.Op == store.Del), More: optionalFlag(u.Event.More)}
+		if u.Before.Rev != store.Missing {
+			undo.Before = wireEvent(u.Before)
+		}
+		w.Undo = append(w.Undo, undo)
+	}
+}
+
+func wireEvent(e store.Event) *wire.PeerFile {
+	return &wire.PeerFile{
+		Path: optionalText(e.Path), Rev: optional(uint64(e.Rev)), Body: e.Body, Session: optionalText(e.Session), Changed: optional(uint64(e.Changed)),
+	}
+}
+
+func historyOf(w *wire.PeerPart) *History {
+	if w.Since == nil {
+		return nil
+	}
+	h := &History{Since: int64(w.GetSince()), Changes: int(w.GetChanges())}
+	for _, undo := range w.Undo {
+		u := store.Undo{Event: eventOf(undo.Change), Before: eventOf(undo.Before)}
+		if u.Event.Op, u.Event.More = store.Set, undo.GetMore(); undo.GetDeleted() {
+			u.Event.Op = store.Del
+		}
+		h.Undo = append(h.Undo, u)
+	}
+	return h
+}
+
+func eventOf(f *wire.PeerFile) store.Event {
+	return store.Event{Path: f.GetPath(), Rev: int64(f.GetRev()), Body: f.GetBody(), Session: f.GetSession(), Changed: int64(f.GetChanged())}
+}
