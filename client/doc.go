@@ -104,6 +104,9 @@
 // To go on, a program forgets all revs that it holds, calls [Client.StartOver] or dials again, and
 // reads the present state.
 //
+// A new client does not know the cluster of a rev that the program has stored. Continue a watch from
+// such a rev with [Client.Resume].
+//
 // After an escape from a lost majority (see doc/repair.md), the client goes on by itself. Revs
 // from before the escape are not valid any more: a write with such a guard fails with
 // [ErrRevMismatch], a read or watch from such a rev with an error that is both [ErrTooLate] and

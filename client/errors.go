@@ -26,6 +26,7 @@ var (
 	ErrUnknownVerb = errors.New("verb unknown to the server")              // the server is older than the request
 	ErrNoSession   = errors.New("no such session")                         // the session has ended, or was marked to end
 	ErrNotStored   = errors.New("written, but not on a majority of disks") // it is in memory, and a power cut of all hosts may take it back
+	ErrUnknownRev  = errors.New("unknown rev")                             // a watch resumes at a rev that the cluster never had
 	ErrSuspended   = errors.New("sessions are suspended")                  // for 72 seconds after an escape or a recovery: try again later
 )
 
@@ -173,6 +174,8 @@ func (e *Error) otherSentinel() error {
 		return ErrBadGlob
 	case strings.HasPrefix(e.Detail, wire.DetailUnknown):
 		return ErrUnknownOutcome
+	case strings.HasPrefix(e.Detail, wire.DetailUnknownRev):
+		return ErrUnknownRev
 	case strings.HasPrefix(e.Detail, wire.DetailNotStored):
 		return ErrNotStored
 	case strings.HasPrefix(e.Detail, ctl.SessionsSuspended):

@@ -569,3 +569,21 @@ func TestHistory(t *testing.T) {
 	}
 	assert.T(t, errors.Is(last, client.ErrTooLate), last)
 }
+
+func TestResume(t *testing.T) {
+	n := startNode(t, 0)
+	c := dial(t, n.listen(""))
+	seen := n.set("/a", "1")
+	n.set("/a", "2")
+	first := func(rev int64) (client.Event, error) {
+		for ev, err := range c.Resume(t.Context(), "/a", rev) {
+			return ev, err
+		}
+		panic("the watch has ended without an error")
+	}
+	ev, err := first(seen + 1)
+	assert.Equal(t, results("2", nil), results(string(ev.Body), err))
+	_, err = first(seen + 100000)
+	wantErr(t, err, client.ErrUnknownRev)
+	wantErr(t, err, client.ErrNewCluster)
+}

@@ -32,6 +32,14 @@ func (c *Client) Watch(ctx context.Context, glob string, rev int64) iter.Seq2[Ev
 	return watch(ctx, watcher{c: c, glob: glob, next: rev})
 }
 
+// Resume is Watch for a program that continues an earlier watch, for example with a rev from a file: it has seen the rev
+// before rev. Watch waits for a rev that the cluster has not reached. Resume then ends with an error that is both
+// [ErrUnknownRev] and [ErrNewCluster], except at servers before release 1.3.0. A server that merely lags does not cause
+// that error. A new cluster that has already passed rev is not detected.
+func (c *Client) Resume(ctx context.Context, glob string, rev int64) iter.Seq2[Event, error] {
+	return watch(ctx, watcher{c: c, glob: glob, next: rev, resumes: true})
+}
+
 // watch yields the events from begin.next on. Each loop begins there.
 func watch(ctx context.Context, begin watcher) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
@@ -113,6 +121,7 @@ type watcher struct {
 	next     int64   // the first rev of which nothing is known yet
 	delay    int32   // in milliseconds: how long the server may collect events
 	indexed  bool    // events have their LogIndex
+	resumes  bool    // the cluster must have the rev before next
 	watch    *call   // the WATCH in progress, or nil
 	received []Event // of the WATCH, and not handled yet
 	refusals int     // in a row, by servers that no longer have next
@@ -166,6 +175,9 @@ func (w *watcher) events(ctx context.Context) ([]Event, error) {
 			r = requestAt(wire.Request_WATCH, w.glob, w.next)
 			if w.delay > 0 {
 				r.Delay = &w.delay
+			}
+			if w.resumes {
+				r.Resume = &w.resumes
 			}
 			if w.indexed {
 				r.Indexed = &w.indexed
@@ -329,6 +341,9 @@ func (w *watcher) await(ctx context.Context, r *wire.Request) error {
 // refused returns the error for a WATCH that the server has ended with resp.
 func (w *watcher) refused(cn *conn, resp *wire.Response) error {
 	err := responseError(resp)
+	if errors.Is(err, ErrUnknownRev) {
+		return fmt.Errorf("%w: %w", ErrNewCluster, err)
+	}
 	switch resp.GetErrCode() {
 	case wire.Response_UNKNOWN_VERB:
 		cn.lacksWatch.Store(true)

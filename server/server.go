@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/socket"
 )
 
@@ -44,6 +45,7 @@ type Server struct {
 	anonymous  access // access without a secret
 	refusedLog logbuf.Limiter
 	pinned     pinnedSnapshots
+	resumes    *resume.Checker
 
 	refused, cut atomic.Uint64
 
@@ -81,6 +83,7 @@ func New(c Config) (*Server, error) {
 		config:    c.withDefaults(),
 		secrets:   newSecrets(&c),
 		pinned:    pinnedSnapshots{node: c.Node},
+		resumes:   resume.NewChecker(c.Node.Store(), resume.CatchUp(c.Node)),
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
 	}

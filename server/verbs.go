@@ -22,6 +22,7 @@ type request struct {
 	hasOffset bool
 	hasRev    bool
 	wantsTime bool // of files
+	resumes   bool // the client has seen the rev before rev
 
 	session      string
 	moreSessions string // their ids, with a space between two
@@ -67,6 +68,7 @@ func newRequest(m *wire.Request) request {
 	if m.Verb != nil { // GetVerb returns GET if there is no verb
 		r.verb = *m.Verb
 	}
+	r.resumes = m.GetResume() && (r.verb == wire.Request_WAIT || r.verb == wire.Request_WATCH)
 	if r.verb == wire.Request_STORED {
 		r.report, r.await = wire.ReportOf(m), m.GetAwait()
 	}

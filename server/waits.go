@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/ha/doozerd/internal/wire"
@@ -136,6 +137,30 @@ func (c *conn) startPending(r *request, start func(*pendingRequest) (canceller, 
 		return
 	}
 	p.waiter = w
+	if r.resumes && r.rev > 1 {
+		p.waiter = c.checkResumed(p, w, r.rev-1)
+	}
+}
+
+// checkResumed fails p if the cluster has not reached a rev that the client has seen. It returns the new waiter of p.
+func (c *conn) checkResumed(p *pendingRequest, waiter canceller, seen int64) canceller {
+	return checkedWaiter{waiter, c.srv.resumes.Check(seen, func(newest int64) {
+		detail := fmt.Sprintf("%sthis cluster is at rev %d, and has never had rev %d", wire.DetailUnknownRev, newest, seen)
+		c.completePending(p, errorResponse(p.tag, otherError(detail)))
+		waiter.Cancel()
+	})}
+}
+
+// A checkedWaiter waits while its rev is checked.
+type checkedWaiter struct {
+	waiter      canceller
+	cancelCheck func()
+}
+
+// Cancel cancels the check and the waiter.
+func (w checkedWaiter) Cancel() bool {
+	w.cancelCheck()
+	return w.waiter.Cancel()
 }
 
 // addPending lists r. If that would exceed a limit, it returns nil and the limit.

@@ -263,3 +263,29 @@ func TestCancelRacesWithResponses(t *testing.T) {
 		client.roundTrip(req(NOP, withTag(2)), &wire.Response{Tag: ptr[int32](2)}, "nothing in between")
 	}
 }
+
+// Only a request that says that it resumes is refused, and only if the whole cluster lacks its rev.
+func TestResumeAtUnknownRev(t *testing.T) {
+	for _, verb := range []wire.Request_Verb{wire.Request_WAIT, wire.Request_WATCH} {
+		synctest.Test(t, func(t *testing.T) {
+			rig := newRig(t)
+			rig.node.set("/a", "1")
+			rig.node.hold = true
+			client := rig.pipe()
+			resume := func(r *wire.Request) { r.Resume = ptr(true) }
+			client.send(req(verb, withTag(1), withPath("/a"), withRev(4), resume))
+			synctest.Wait()
+			rig.node.set("/a", "2") // the node was behind
+			rig.node.set("/a", "3")
+			rig.node.release()
+			client.send(req(verb, withTag(2), withPath("/a"), withRev(500)), req(verb, withTag(3), withPath("/a"), withRev(5), resume))
+			client.expect(&wire.Response{Tag: ptr[int32](3), ErrCode: wire.Response_OTHER.Enum(),
+				ErrDetail: ptr("unknown rev: this cluster is at rev 3, and has never had rev 4")})
+			synctest.Wait()
+			assert.Equal(t, 2, rig.node.store.Waits())
+			rig.node.set("/a", "4")
+			got := client.receive()
+			assert.Equal(t, "1 4", fmt.Sprint(got.GetTag(), got.GetRev()))
+		})
+	}
+}

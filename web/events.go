@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 
@@ -73,10 +74,18 @@ func (v *View) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer done()
-	t := &scriptStream{View: v, sseWriter: s, glob: g, rev: last.rev + 1, clusterUnknown: resumed && last.cluster == "", isEventSource: wantsEvents(r), withTime: args.Has("time")}
+	t := &scriptStream{View: v, sseWriter: s, glob: g, rev: last.rev + 1, foreign: make(chan struct{}), isEventSource: wantsEvents(r), withTime: args.Has("time")}
 	if !v.isOwnCluster(last) {
 		t.sendTooLate(v.config.ClusterID())
 		return
+	}
+	required := last.rev
+	if !resumed { // the parameter rev may also name a future rev
+		required = resume.Implied(t.rev)
+	}
+	if last.cluster == "" {
+		cancelCheck := v.resumes.Check(required, func(int64) { close(t.foreign) })
+		defer cancelCheck()
 	}
 	ctx, cancel := v.whileSignedIn(r)
 	defer cancel()
@@ -97,11 +106,11 @@ func (v *View) revBefore(rev string) (int64, error) {
 type scriptStream struct {
 	*View
 	*sseWriter
-	glob           *store.Glob
-	rev            int64 // the next one to send
-	clusterUnknown bool  // the reader resumes at rev, and its id names no cluster
-	withTime       bool  // the reader asks for the field time
-	isEventSource  bool  // the reader reconnects by itself with the last id, so ids carry the cluster
+	glob          *store.Glob
+	rev           int64         // the next one to send
+	foreign       chan struct{} // closed if rev turns out to be from another cluster
+	withTime      bool          // the reader asks for the field time
+	isEventSource bool          // the reader reconnects by itself with the last id, so ids carry the cluster
 }
 
 // run sends events until the reader disconnects or has missed some, or the node ends.
@@ -130,7 +139,10 @@ func (t *scriptStream) follow(ctx context.Context, beats <-chan time.Time) error
 			if quiet := t.history.Delivered(); len(live) == 0 { // so no further event up to quiet matches
 				t.rev = max(t.rev, quiet+1)
 			}
-			err = t.beat(ctx)
+			err = t.sendHeartbeat()
+		case <-t.foreign:
+			t.sendTooLate(t.config.ClusterID())
+			return store.ErrTooLate
 		case <-ctx.Done():
 		}
 	}
@@ -150,26 +162,6 @@ func (t *scriptStream) catchUp(ctx context.Context, to int64) error {
 		}
 	}
 	return nil
-}
-
-// beat sends a heartbeat, or too-late to a reader that comes from another cluster.
-func (t *scriptStream) beat(ctx context.Context) error {
-	if t.isFromOtherCluster(ctx) {
-		t.sendTooLate(t.config.ClusterID())
-		return store.ErrTooLate
-	}
-	return t.sendHeartbeat()
-}
-
-// isFromOtherCluster reports whether a reader whose id names no cluster has read from
-// another one: its rev is still to come here, although the node is up to date.
-func (t *scriptStream) isFromOtherCluster(ctx context.Context) bool {
-	if !t.clusterUnknown || t.history.Snapshot().Rev() >= t.rev-1 {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	return t.config.Ready(ctx) == nil && t.history.Snapshot().Rev() < t.rev-1
 }
 
 // sendTooLate reports that events are missing. cluster is this node's, if the reader

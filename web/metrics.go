@@ -23,10 +23,12 @@ type Traffic struct {
 }
 
 func (t Traffic) reads() uint64 {
-	return t.Requests["GET"] + t.Requests["GETDIR"] + t.Requests["STAT"] + t.Requests["WALK"]
+	return t.Requests["GET"] + t.Requests["GETDIR"] + t.Requests["STAT"] + t.Requests["WALK"] + t.Requests["etcd.Range"]
 }
 
-func (t Traffic) writes() uint64 { return t.Requests["SET"] + t.Requests["DEL"] }
+func (t Traffic) writes() uint64 {
+	return t.Requests["SET"] + t.Requests["DEL"] + t.Requests["etcd.Put"] + t.Requests["etcd.DeleteRange"] + t.Requests["etcd.Txn"]
+}
 
 // Consensus has the counters of consensus. Agreement is called from any goroutine.
 type Consensus interface{ Agreement() Agreement }

@@ -70,6 +70,17 @@ func TestEventsAfterFutureRev(t *testing.T) {
 	})
 }
 
+// A script may resume with the parameter rev. It is told at once, before the new cluster can pass its rev.
+func TestEventsFromRevOfAnotherCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := viewOf(t, Config{Node: newTree(t, 10, "/a", "1"), ClusterID: thisCluster})
+		byParameter, byHeader := openPipe(t, v, "/events?rev=500"), openPipe(t, v, "/events", "Last-Event-ID", "2")
+		synctest.Wait()
+		contains(t, byParameter.text(), `data: {"rev":500,"oldest":1,"cluster":"this"}`)
+		contains(t, byHeader.text(), `data: {"rev":3,"oldest":1,"cluster":"this"}`)
+	})
+}
+
 // A page that has continued with a new cluster reconnects to that one, although its URL
 // still names the old one.
 func TestPageReconnectsToNewCluster(t *testing.T) {

@@ -40,6 +40,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 
@@ -94,6 +95,10 @@ type Config struct {
 	// should be restarted; nil if all is well. Both functions may be nil.
 	Ready func(context.Context) error
 	Live  func() error
+
+	// CatchUp returns nil when the node has everything that was decided before the call. It tells a rev of another
+	// cluster from one that only this node lacks. By default it is Ready.
+	CatchUp func(context.Context) error
 
 	// These are shown on every page: the name of the cluster, the address of the client
 	// port, and the version of the program.
@@ -162,6 +167,9 @@ func (c Config) withDefaults() Config {
 	if c.Ready == nil {
 		c.Ready = func(context.Context) error { return nil }
 	}
+	if c.CatchUp == nil {
+		c.CatchUp = c.Ready
+	}
 	if c.WrongSecret == nil {
 		c.WrongSecret = func(string) {}
 	}
@@ -193,6 +201,7 @@ type View struct {
 	journal  *journal
 	rates    *rates
 	quorum   *quorumMonitor
+	resumes  *resume.Checker
 	streams  chan struct{} // has an element for each open stream
 	handler  http.Handler
 
@@ -227,6 +236,7 @@ func New(c Config) (*View, error) {
 		journal: &journal{treeAt: c.Past, log: c.Logger},
 		rates:   newRates(c),
 		quorum:  newQuorumMonitor(c.Members),
+		resumes: resume.NewChecker(c.Node.Store(), c.CatchUp),
 		streams: make(chan struct{}, c.MaxStreams),
 
 		signouts: newSignouts(p, c.Request),

@@ -42,6 +42,7 @@ type options struct {
 	body         string
 	timeout      time.Duration // 0: none
 	json         bool
+	resume       bool
 	exec         string // empty: print the records
 	state        bool
 	template     string // a local file, or empty
@@ -100,6 +101,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.template, "template", o.template, "make the local file from the Go template in `FILE`")
 	f.StringVar(&o.check, "check", o.check, "run `CMD` by sh -c before the local file is replaced; it must succeed")
 	f.StringVar(&o.reload, "reload", o.reload, "run `CMD` by sh -c at the start and after the local file is replaced")
+	f.BoolVar(&o.resume, "resume", o.resume, "wait, watch: fail if the cluster never had the rev before that of -r")
 	f.BoolVar(&o.state, "state", o.state, "watch: begin with the files that match now")
 	f.BoolVar(&o.dryRun, "n", o.dryRun, "only print what would be changed; lock, elect: do not wait (cron: with -keep)")
 	define(f, &o.maxAge, "maxage", "journal: delete a part this `TIME` after its last change", ageText(o.maxAge), parseDuration)

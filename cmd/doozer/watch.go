@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/resume"
 )
 
 var errWaitTimeout = errors.New("wait timeout")
@@ -24,6 +25,10 @@ that rev or later. Prints it as a record: a line PATH REV set|del LEN, then the 
 and a line feed. If GLOB is the path of a directory, that means all files below it. To miss no
 change between two calls, give -r the REV of the last one + 1, or use watch.
 
+For a rev that the cluster has not reached, doozer waits. If the rev is far ahead, it warns,
+except with -t. Add -resume if -r continues an earlier call: then such a rev is from another
+cluster, and an error.
+
 In a GLOB, ? stands for one byte of a name, * for any number of them, and ** for any
 number of bytes, slashes included.
 
@@ -33,7 +38,7 @@ data.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
-		options: []string{"r", "t", "json"},
+		options: []string{"r", "resume", "t", "json"},
 		run:     func(ctx context.Context, c *call) error { return c.wait(ctx) },
 	}
 }
@@ -45,7 +50,7 @@ func (c *call) wait(ctx context.Context) error {
 			ctx, cancel = context.WithTimeoutCause(ctx, c.waitTimeout, errWaitTimeout)
 			defer cancel()
 		}
-		for ev, err := range watchFiles(ctx, cl, c.args[0], from, false) {
+		for ev, err := range c.watchFiles(ctx, cl, from, false) {
 			if err != nil {
 				return console.EndOf(ctx, err)
 			}
@@ -63,7 +68,7 @@ func watchCommand() command {
 		summary: "print every change of files that match, until it is ended",
 		help: `Prints each change of a file whose path matches GLOB, from now on or from the rev of -r on.
 Changes are printed immediately and in order, as records: see wait. If GLOB is the path
-of a directory, that means all files below it.
+of a directory, that means all files below it. For a rev in the future, and -resume, see wait.
 
 With -state, the files that match come first, as if each had just been set. So the output
 always has what a copy of these files needs. No change is missing between the two.
@@ -89,7 +94,7 @@ With -exec, the last case is no error: doozer runs CMD for each file that matche
 exists, and then for each change.`,
 		example: `$ doozer watch '/ctl/cal/*'
 $ doozer watch -state -exec 'echo "$DOOZER_PATH: $(cat)"' '/config/**'`,
-		options: []string{"r", "state", "exec", "json"},
+		options: []string{"r", "resume", "state", "exec", "json"},
 		run:     func(ctx context.Context, c *call) error { return c.watch(ctx) },
 	}
 }
@@ -102,7 +107,7 @@ func (c *call) watch(ctx context.Context) error {
 		ctx = console.UntilReaderCloses(ctx, c.Stdout)
 	}
 	err := c.withEvents(ctx, func(cl *client.Client, from int64) error {
-		events := watchFiles(ctx, cl, c.args[0], from, c.state)
+		events := c.watchFiles(ctx, cl, from, c.state)
 		if c.exec == "" {
 			return forEachFile(events, c.printEvent)
 		}
@@ -111,7 +116,7 @@ func (c *call) watch(ctx context.Context) error {
 		for errors.Is(err, client.ErrNewCluster) {
 			c.Warn("%v: going on from what is there now", err)
 			cl.StartOver()
-			err = forEachFile(watchFiles(ctx, cl, c.args[0], client.Now, true), execute)
+			err = forEachFile(c.watchFiles(ctx, cl, client.Now, true), execute)
 		}
 		return err
 	})
@@ -148,9 +153,9 @@ func (c *call) execute(ctx context.Context, ev client.Event) error {
 
 // watchFiles yields the events of the files that the argument names: of all of them as they are now and then of each change, or of the
 // changes from a rev on.
-func watchFiles(ctx context.Context, cl *client.Client, arg string, from int64, state bool) iter.Seq2[client.Event, error] {
-	glob, has, _ := paths.Subtree(arg)
-	events := cl.Watch(ctx, glob, from)
+func (c *call) watchFiles(ctx context.Context, cl *client.Client, from int64, state bool) iter.Seq2[client.Event, error] {
+	glob, has, _ := paths.Subtree(c.args[0])
+	events := c.changes(ctx, cl, glob, from)
 	if state {
 		events = cl.WatchState(ctx, glob)
 	}
@@ -160,5 +165,34 @@ func watchFiles(ctx context.Context, cl *client.Client, arg string, from int64, 
 				return
 			}
 		}
+	}
+}
+
+// changes yields the events from a rev on. Without -resume, a rev of -r may lie in the future, so a rev that looks like
+// one of another cluster causes only a warning.
+func (c *call) changes(ctx context.Context, cl *client.Client, glob string, from int64) iter.Seq2[client.Event, error] {
+	switch {
+	case c.resume:
+		return cl.Resume(ctx, glob, from)
+	case c.rev == client.Now || c.waitTimeout > 0:
+		return cl.Watch(ctx, glob, from)
+	}
+	return func(yield func(client.Event, error) bool) {
+		for ev, err := range cl.Resume(ctx, glob, from) {
+			if errors.Is(err, client.ErrUnknownRev) {
+				c.warnIfFarAhead(ctx, cl, from)
+				cl.Watch(ctx, glob, from)(yield)
+				return
+			}
+			if !yield(ev, err) {
+				return
+			}
+		}
+	}
+}
+
+func (c *call) warnIfFarAhead(ctx context.Context, cl *client.Client, from int64) {
+	if now, err := cl.Rev(ctx); err == nil && now < resume.Implied(from) {
+		c.Warn("waiting for rev %d, but this cluster is only at rev %d. If the rev is from an earlier cluster, you miss changes: use watch -state", from, now)
 	}
 }

@@ -310,6 +310,7 @@ type Request struct {
 	Ended        *bool         `protobuf:"varint,25,opt,name=ended" json:"ended,omitempty"`                                  // STORED: the journal was asked to end
 	Delay        *int32        `protobuf:"varint,23,opt,name=delay" json:"delay,omitempty"`                                  // WATCH: for how many milliseconds the server may collect events
 	Indexed      *bool         `protobuf:"varint,32,opt,name=indexed" json:"indexed,omitempty"`                              // WATCH: the client wants the log index of each event
+	Resume       *bool         `protobuf:"varint,35,opt,name=resume" json:"resume,omitempty"`                                // WAIT, WATCH: the client has seen the rev before rev, so the cluster must have it
 	// STORED, by the journal of a host whose disk counts: see package diskmark.
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
 	Hosts         *string `protobuf:"bytes,27,opt,name=hosts" json:"hosts,omitempty"`     // the list with which that node was started
@@ -453,6 +454,13 @@ func (x *Request) GetDelay() int32 {
 func (x *Request) GetIndexed() bool {
 	if x != nil && x.Indexed != nil {
 		return *x.Indexed
+	}
+	return false
+}
+
+func (x *Request) GetResume() bool {
+	if x != nil && x.Resume != nil {
+		return *x.Resume
 	}
 	return false
 }
@@ -739,7 +747,7 @@ var File_internal_wire_doozer_proto protoreflect.FileDescriptor
 
 const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\n" +
-	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xa3\x06\n" +
+	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xbb\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -755,7 +763,8 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\aproblem\x18\x18 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05ended\x18\x19 \x01(\bR\x05ended\x12\x14\n" +
 	"\x05delay\x18\x17 \x01(\x05R\x05delay\x12\x18\n" +
-	"\aindexed\x18  \x01(\bR\aindexed\x12\x12\n" +
+	"\aindexed\x18  \x01(\bR\aindexed\x12\x16\n" +
+	"\x06resume\x18# \x01(\bR\x06resume\x12\x12\n" +
 	"\x04host\x18\x1a \x01(\tR\x04host\x12\x14\n" +
 	"\x05hosts\x18\x1b \x01(\tR\x05hosts\x12\x18\n" +
 	"\acluster\x18\x1c \x01(\tR\acluster\x12\x12\n" +

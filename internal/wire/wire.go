@@ -53,6 +53,10 @@ const (
 	// it was asked to write was, or will be, written.
 	DetailUnknown = "outcome unknown: "
 
+	// DetailUnknownRev refuses a WAIT or WATCH that resumes at a rev which the
+	// cluster never had. Both revs follow.
+	DetailUnknownRev = "unknown rev: "
+
 	// DetailNoMajority says that a write has not happened and will not.
 	DetailNoMajority = "not written: no majority of the voters answered in time"
 
