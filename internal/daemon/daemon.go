@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozerd/internal/daemon/discovery"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
@@ -160,6 +161,9 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 	if err != nil {
 		return err
 	}
+	if err := d.newEtcdServer(node, times); err != nil {
+		return err
+	}
 	pages := http.NotFoundHandler()
 	if d.pages != nil { // a view takes samples and keeps former trees, also if nobody can see them
 		view, err := d.newView(node, port, times)
@@ -237,11 +241,12 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Node:      node,
 		Request:   node.Request,
 		Members:   clusterStatus{node},
-		Server:    serverCounters{port},
+		Server:    serverCounters{port, d.etcdPort.server},
 		Consensus: consensusCounters{node},
 		Latencies: times,
 		Process:   d.process,
 		Ready:     readyCheck(node),
+		CatchUp:   resume.CatchUp(node),
 		Live:      liveCheck(node, d.Fill),
 		Name:      d.Cluster,
 		ClusterID: node.Cluster,
@@ -302,9 +307,7 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 	err := d.awaitJoined(ctx, node)
 	if err == nil && ctx.Err() == nil {
 		defer d.keepJournal(node)()
-		if err := d.serveEtcd(node); err != nil {
-			return err
-		}
+		d.etcdPort.serve()
 		d.startup.switchTo(d.requireCertificate(view))
 		d.logServing()
 		d.manager.serving(d.addr, d.Cluster)

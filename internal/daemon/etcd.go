@@ -49,8 +49,8 @@ func (d *daemon) listenEtcd() error {
 	return nil
 }
 
-// serveEtcd begins to serve clients of etcd.
-func (d *daemon) serveEtcd(node *peer.Node) error {
+// newEtcdServer creates the server for clients of etcd, if there is a port for them.
+func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 	if d.etcdPort.listener == nil {
 		return nil
 	}
@@ -75,13 +75,22 @@ func (d *daemon) serveEtcd(node *peer.Node) error {
 		WrongSecret:  d.wrongSecrets.add,
 		MaxValue:     d.MaxValue,
 		MaxConns:     d.limits.etcd,
+		HasQuorum:    func() bool { return node.Status().Majority },
+		Live:         liveCheck(node, d.Fill),
+		Times:        times,
 	})
 	if err != nil {
 		return err
 	}
 	d.etcdPort.server = s
-	go s.Serve(d.etcdPort.listener)
 	return nil
+}
+
+// serve begins to serve clients of etcd.
+func (p *etcdPort) serve() {
+	if p.server != nil {
+		go p.server.Serve(p.listener)
+	}
 }
 
 // close ends the connections of clients of etcd.

@@ -1,9 +1,11 @@
 package daemon
 
 import (
+	"maps"
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/web"
@@ -11,12 +13,23 @@ import (
 
 // The types below implement the interfaces of package web with the node and the server.
 
-type serverCounters struct{ *server.Server }
+type serverCounters struct {
+	*server.Server
+	etcd *etcd.Server // nil without -etcd
+}
 
 // Traffic implements web.Server.
 func (t serverCounters) Traffic() web.Traffic {
 	s := t.Stats()
-	return web.Traffic{Conns: s.Conns, Refused: s.Refused, Cut: s.Cut, Requests: t.Requests()}
+	sum := web.Traffic{Conns: s.Conns, Refused: s.Refused, Cut: s.Cut, Requests: t.Requests()}
+	if t.etcd != nil {
+		e := t.etcd.Traffic()
+		sum.Conns += e.Conns
+		sum.Refused += e.Refused
+		sum.Cut += e.Cut
+		maps.Copy(sum.Requests, e.Requests)
+	}
+	return sum
 }
 
 // process returns the metrics of the process.

@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -130,15 +131,40 @@ func tokenOf(ctx context.Context) string {
 	return ""
 }
 
-// requiredFor returns the access that a call needs. A transaction needs more if it writes.
+// methods has the calls that this package implements, and the access that each needs. A transaction needs more if it
+// writes.
+var methods = map[string]access{
+	pb.Auth_Authenticate_FullMethodName:  mayNothing,
+	healthpb.Health_Check_FullMethodName: mayNothing,
+
+	pb.KV_Range_FullMethodName:              mayRead,
+	pb.KV_RangeStream_FullMethodName:        mayRead,
+	pb.KV_Txn_FullMethodName:                mayRead,
+	pb.Watch_Watch_FullMethodName:           mayRead,
+	pb.Lease_LeaseTimeToLive_FullMethodName: mayRead,
+	pb.Lease_LeaseLeases_FullMethodName:     mayRead,
+	pb.Cluster_MemberList_FullMethodName:    mayRead,
+	pb.Maintenance_Status_FullMethodName:    mayRead,
+	pb.Maintenance_Alarm_FullMethodName:     mayRead,
+	pb.Maintenance_HashKV_FullMethodName:    mayRead,
+	pb.Auth_AuthStatus_FullMethodName:       mayRead,
+
+	pb.KV_Put_FullMethodName:                 mayWrite,
+	pb.KV_DeleteRange_FullMethodName:         mayWrite,
+	pb.KV_Compact_FullMethodName:             mayWrite,
+	pb.Lease_LeaseGrant_FullMethodName:       mayWrite,
+	pb.Lease_LeaseRevoke_FullMethodName:      mayWrite,
+	pb.Lease_LeaseKeepAlive_FullMethodName:   mayWrite,
+	pb.Maintenance_Defragment_FullMethodName: mayWrite,
+}
+
+// requiredFor returns the access that a call needs.
 func requiredFor(method string) access {
-	switch method {
-	case pb.Auth_Authenticate_FullMethodName:
+	if required, ok := methods[method]; ok {
+		return required
+	}
+	if method == healthpb.Health_Watch_FullMethodName { // not in methods, where it would count as a watch of keys
 		return mayNothing
-	case pb.KV_Range_FullMethodName, pb.KV_Txn_FullMethodName, pb.Watch_Watch_FullMethodName,
-		pb.Lease_LeaseTimeToLive_FullMethodName, pb.Lease_LeaseLeases_FullMethodName, pb.Cluster_MemberList_FullMethodName,
-		pb.Maintenance_Status_FullMethodName, pb.Maintenance_Alarm_FullMethodName, pb.Auth_AuthStatus_FullMethodName:
-		return mayRead
 	}
 	return mayWrite
 }

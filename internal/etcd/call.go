@@ -2,10 +2,14 @@ package etcd
 
 import (
 	"context"
+	"io"
 	"slices"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -32,12 +36,32 @@ func asStreams(s grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &s
 }
 
-// handleCall checks the access of a call, and limits what it keeps in memory.
-func (s *service) handleCall(_ any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-	if err := s.auth.check(stream.Context(), requiredFor(info.FullMethod)); err != nil {
+var errNoRequest = status.Error(codes.InvalidArgument,
+	"doozerd: the stream has no valid request: check the JSON, in which keys and values must be base64")
+
+// handleCall checks the access and the quorum that a call requires, and limits what it keeps in memory.
+func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	ctx := stream.Context()
+	requests := s.requests.of(info.FullMethod)
+	requests.Add(1)
+	if err := s.auth.check(ctx, requiredFor(info.FullMethod)); err != nil {
 		return err
 	}
-	return explained(info.FullMethod, handle(s, call{stream, s.auth, connOf(stream.Context()), info.IsClientStream}))
+	if requiresLeader(ctx) {
+		if !s.config.HasQuorum() {
+			return rpctypes.ErrGRPCNoLeader
+		}
+		if info.IsClientStream || info.IsServerStream { // a write in progress may still happen, so it waits for its outcome
+			var release func()
+			ctx, release = s.quorum.whileQuorum(ctx)
+			defer release()
+		}
+	}
+	err := handle(impl, &call{ServerStream: stream, ctx: ctx, auth: s.auth, conn: connOf(ctx), long: info.IsClientStream, requests: requests})
+	if context.Cause(ctx) == rpctypes.ErrGRPCNoLeader {
+		return rpctypes.ErrGRPCNoLeader
+	}
+	return explained(info.FullMethod, err)
 }
 
 // connOf returns the connection of a call, or nil with JSON: there, a connection has one call at a time.
@@ -52,22 +76,35 @@ func connOf(ctx context.Context) *clientConn {
 
 type call struct {
 	grpc.ServerStream
+	ctx  context.Context
 	auth *authenticator
 	conn *clientConn
 	long bool // the client sends requests whenever it wants, so waiting for one must not keep others out
+
+	requests *atomic.Uint64 // the call itself counts as its first request
+	received bool
 }
 
+// Context returns the context of the call.
+func (c *call) Context() context.Context { return c.ctx }
+
 // RecvMsg receives a request.
-func (c call) RecvMsg(m any) error {
+func (c *call) RecvMsg(m any) error {
 	if c.conn != nil && !c.long {
 		if err := c.conn.receiving.Acquire(c.Context(), 1); err != nil {
 			return status.FromContextError(err).Err()
 		}
 		defer c.conn.receiving.Release(1)
 	}
-	if err := c.ServerStream.RecvMsg(m); err != nil {
+	switch err := c.ServerStream.RecvMsg(m); {
+	case err == io.EOF && !c.received && c.conn == nil: // the gateway drops a request that it cannot parse
+		return errNoRequest
+	case err != nil:
 		return err
+	case c.received:
+		c.requests.Add(1)
 	}
+	c.received = true
 	if t, ok := m.(*pb.TxnRequest); ok && !onlyReads(t) {
 		return c.auth.check(c.Context(), mayWrite)
 	}
@@ -75,7 +112,7 @@ func (c call) RecvMsg(m any) error {
 }
 
 // SendMsg sends an answer.
-func (c call) SendMsg(m any) error {
+func (c *call) SendMsg(m any) error {
 	if c.conn != nil {
 		if err := c.conn.reserve(c.Context(), proto.Size(m.(proto.Message))); err != nil {
 			return err

@@ -20,8 +20,9 @@ var errUnread = status.Error(codes.Unavailable, "doozerd: the client does not re
 type clientConn struct {
 	net.Conn
 	reader *bufio.Reader // has the first bytes, which were looked at
-	count  *atomic.Int64 // of open connections
-	once   sync.Once
+	count  *connCounters
+
+	once, cutOnce sync.Once
 
 	receiving *semaphore.Weighted // for requests that arrive
 	watches   *semaphore.Weighted
@@ -33,7 +34,7 @@ type clientConn struct {
 	room   chan struct{} // closed by the next write; nil if no answer waits for that
 }
 
-func newClientConn(conn net.Conn, count *atomic.Int64) *clientConn {
+func newClientConn(conn net.Conn, count *connCounters) *clientConn {
 	return &clientConn{Conn: conn, reader: bufio.NewReader(conn), count: count,
 		receiving: semaphore.NewWeighted(MaxReceiving), watches: semaphore.NewWeighted(MaxWatches), renewals: semaphore.NewWeighted(maxRenewals)}
 }
@@ -56,7 +57,7 @@ func (c *clientConn) Write(b []byte) (int, error) {
 
 // Close closes the connection.
 func (c *clientConn) Close() error {
-	c.once.Do(func() { c.count.Add(-1) })
+	c.once.Do(func() { c.count.open.Add(-1) })
 	return c.Conn.Close()
 }
 
@@ -91,6 +92,7 @@ func (c *clientConn) reserve(ctx context.Context, size int) error {
 		select {
 		case <-room:
 		case <-patience.C:
+			c.cutOnce.Do(func() { c.count.cut.Add(1) })
 			c.Close()
 			return errUnread
 		case <-ctx.Done():

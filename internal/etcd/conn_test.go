@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -16,7 +15,7 @@ import (
 func TestUnreadAnswersAreLimited(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
-	conn := newClientConn(ours, new(atomic.Int64))
+	conn := newClientConn(ours, new(connCounters))
 	assert.Equal(t, nil, conn.reserve(t.Context(), maxAnswer-10))
 	assert.Equal(t, nil, conn.reserve(t.Context(), 10))
 	waits := make(chan error, 1)

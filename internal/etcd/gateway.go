@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -46,11 +47,19 @@ func (g *gateway) handler() (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	limit := int64(g.service.config.maxRequest()+messageSlack) * 4 / 3 // base64
-	mux.Handle("/v3/", http.MaxBytesHandler(calls, limit))
+	v3 := http.MaxBytesHandler(calls, limit)
+	mux.Handle("/v3/", v3)
+	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the prefix of etcd 3.3
+		r = r.Clone(r.Context())
+		r.URL.Path, r.URL.RawPath = "/v3"+strings.TrimPrefix(r.URL.Path, "/v3beta"), ""
+		v3.ServeHTTP(w, r)
+	})
 	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, fmt.Sprintf(`{"etcdserver":%q,"etcdcluster":%q}`, version, version))
 	})
 	mux.HandleFunc("GET /health", g.health)
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, g.service.config.Live()) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeProbe(w, g.ready(r.Context())) })
 	return mux, nil
 }
 
@@ -84,15 +93,35 @@ func writeJSON(w http.ResponseWriter, code int, text string) {
 	fmt.Fprint(w, text)
 }
 
-// health reports whether the node can read with a majority.
-func (g *gateway) health(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), headerTimeout)
+// ready returns an error if the node cannot serve a linearizable read.
+func (g *gateway) ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if err := g.service.barrier(ctx); err != nil {
-		writeJSON(w, http.StatusServiceUnavailable, `{"health":"false","reason":"no majority answers"}`)
+	if !g.service.config.HasQuorum() || g.service.barrier(ctx) != nil {
+		return errors.New("no majority answers")
+	}
+	return nil
+}
+
+// health answers like /readyz, or with serializable=true like /livez, in JSON.
+func (g *gateway) health(w http.ResponseWriter, r *http.Request) {
+	err := g.service.config.Live()
+	if r.URL.Query().Get("serializable") != "true" {
+		err = g.ready(r.Context())
+	}
+	if err != nil {
+		writeJSON(w, http.StatusServiceUnavailable, fmt.Sprintf(`{"health":"false","reason":%q}`, err))
 		return
 	}
 	writeJSON(w, http.StatusOK, `{"health":"true","reason":""}`)
+}
+
+func writeProbe(w http.ResponseWriter, err error) {
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ok")
 }
 
 func (g *gateway) close() {

@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"errors"
 	"strconv"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -54,10 +53,19 @@ func compacted(tree *store.Snapshot) (revision, rev int64) {
 	return revision, rev
 }
 
-// pastError returns the error of etcd for one of [store.Store.FilesAt] and [store.Store.Events].
-func pastError(err error) error {
-	if errors.Is(err, store.ErrFuture) {
-		return rpctypes.ErrGRPCFutureRev
+// treeFor returns the tree that a request for a revision reads, given the newest tree. A revision of 0 or less means the
+// newest. The errors are those of etcd.
+func treeFor(s *store.Store, newest *store.Snapshot, revision int64) (*store.Snapshot, error) {
+	if revision <= 0 {
+		return newest, nil
 	}
-	return rpctypes.ErrGRPCCompacted
+	if revision > newest.Rev() {
+		return nil, rpctypes.ErrGRPCFutureRev
+	}
+	oldest, _ := compacted(newest)
+	tree, err := treeAt(s, revision)
+	if revision < oldest || err != nil {
+		return nil, rpctypes.ErrGRPCCompacted
+	}
+	return tree, nil
 }

@@ -3,10 +3,12 @@ package etcd
 import (
 	"context"
 	"errors"
+	"io"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc/status"
 )
 
 // A renewal is a request to renew a lease. Its result is valid when done is closed.
@@ -23,31 +25,51 @@ func (s *service) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	begun := make(chan *renewal, maxRenewals)
-	go s.beginRenewals(ctx, stream, begun)
-	for r := range begun {
-		<-r.done
-		if r.err != nil {
-			return r.err
-		}
-		seconds := int64((r.ttl + time.Second - 1) / time.Second)
-		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: s.headerNow(), ID: r.id, TTL: seconds}); err != nil {
-			return err
+	ended := make(chan error, 1)
+	go func() {
+		ended <- s.beginRenewals(ctx, stream, begun)
+		close(begun)
+	}()
+	for {
+		select {
+		case r, ok := <-begun:
+			if !ok {
+				return <-ended
+			}
+			if err := s.answerRenewal(stream, r); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
 		}
 	}
-	return nil
+}
+
+func (s *service) answerRenewal(stream pb.Lease_LeaseKeepAliveServer, r *renewal) error {
+	<-r.done
+	if r.err != nil {
+		return r.err
+	}
+	seconds := int64((r.ttl + time.Second - 1) / time.Second)
+	return stream.Send(&pb.LeaseKeepAliveResponse{Header: s.headerNow(), ID: r.id, TTL: seconds})
 }
 
 // beginRenewals begins a renewal for each request, until the client ends the stream or ctx ends.
-func (s *service) beginRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAliveServer, begun chan<- *renewal) {
-	defer close(begun)
+func (s *service) beginRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAliveServer, begun chan<- *renewal) error {
 	inProgress := semaphore.NewWeighted(maxRenewals)
 	if conn := connOf(ctx); conn != nil {
 		inProgress = conn.renewals
 	}
 	for {
 		request, err := stream.Recv()
-		if err != nil || inProgress.Acquire(ctx, 1) != nil {
-			return
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := inProgress.Acquire(ctx, 1); err != nil {
+			return status.FromContextError(err).Err()
 		}
 		r := &renewal{id: request.ID, done: make(chan struct{})}
 		go func() {
@@ -58,7 +80,7 @@ func (s *service) beginRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAl
 		select {
 		case begun <- r:
 		case <-ctx.Done():
-			return
+			return status.FromContextError(ctx.Err()).Err()
 		}
 	}
 }

@@ -19,6 +19,7 @@ const (
 	maxNested     = 1024     // in a transaction, with all that are in it
 	maxAnswer     = 64 << 20 // bytes; also of all answers that one connection has not read
 	keyOverhead   = 64       // about what a key takes in an answer besides its name and its value, in bytes
+	maxChunk      = 1 << 20  // bytes of keys in a fragment of a watch or a part of RangeStream, unless one key has more
 	deleteStep    = 100      // keys that one transaction deletes
 
 	// Bytes that a client may send before we read them. gRPC would let both windows grow to 16 MiB, and keeps what is in that of a stream.
@@ -42,5 +43,13 @@ const (
 	unreadTimeout    = 30 * time.Second // for which an answer waits until the client has read earlier ones
 	closeTimeout     = 2 * time.Second
 
-	progressInterval = time.Minute // between two reports of a watch that has asked for them
+	progressInterval = time.Minute           // between two reports of a watch that has asked for them
+	progressRetry    = 10 * time.Millisecond // until a requested report is tried again, while a watch sends events
+
+	probeTimeout    = 10 * time.Second // of the barrier of /readyz and /health
+	quorumInterval  = time.Second      // between two checks of the quorum, while a stream requires a leader
+	noQuorumTimeout = 3 * time.Second  // without a quorum, until such a stream is closed
+
+	advertiseInterval = 10 * time.Second       // between two checks that the tree has the URL of this node
+	advertiseRetry    = 100 * time.Millisecond // while it does not
 )

@@ -25,5 +25,6 @@ func TestManualLimits(t *testing.T) {
 		"| time for the header of a request with JSON | "+manual.Time(headerTimeout)+" |",
 		"| time without a request on a connection with JSON | "+manual.Time(idleTimeout)+" |",
 		"| time until a client whose machine has vanished is noticed | "+manual.Time(keepAlive+keepAliveTimeout)+" |")
-	manual.Says(t, "reference.md", "every "+manual.Time(progressInterval), "steps of "+manual.Number(deleteStep))
+	manual.Says(t, "reference.md", "every "+manual.Time(progressInterval), "steps of "+manual.Number(deleteStep),
+		"after "+manual.Time(noQuorumTimeout)+" without", "parts of "+manual.MiB(maxChunk), "reports version "+version)
 }

@@ -15,9 +15,7 @@ import (
 	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
-func newService(node Node) *service {
-	return &service{config: &Config{Node: node, MaxValue: 1 << 20}, store: node.Store(), hub: newHub(node.Store())}
-}
+func serviceOf(node Node) *service { return newService(Config{Node: node, MaxValue: 1 << 20}) }
 
 func opPut(key, value string) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}
@@ -51,7 +49,7 @@ func TestTransactionsAgreeWithAModel(t *testing.T) {
 	ctx := context.Background()
 	rapid.Check(t, func(t *rapid.T) {
 		node := etcdtest.NewNode()
-		s := newService(node)
+		s := serviceOf(node)
 		watching := &watch{interval: interval{from: []byte{0}, to: []byte{0}}, notify: make(chan struct{}, 1)}
 		if _, ok := s.hub.join(watching, node.Store().Snapshot().Rev()+1); !ok {
 			t.Fatal("the watch has to read from history")

@@ -16,13 +16,18 @@ import (
 
 // Node is the node that a server serves. All methods are as in package server.
 type Node interface {
+	ID() string
 	Store() *store.Store
+	Writable() bool
 	Barrier(ctx context.Context, done func(error)) error
 	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
 
 	OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error))
 	RenewSession(id string, done func(ttl time.Duration, err error))
 	EndSession(id string, done func(error))
+
+	// Request asks for a change of this node's files in /ctl. The request may be lost.
+	Request(m store.Mutation)
 
 	// Cluster returns the id of the cluster.
 	Cluster() string
@@ -54,7 +59,12 @@ func await[T any](ctx context.Context, begin func(done func(T, error))) (T, erro
 // barrier returns when this node has everything that was decided before the call.
 func (s *service) barrier(ctx context.Context) error {
 	_, err := await(ctx, func(done func(any, error)) {
-		if err := s.config.Node.Barrier(ctx, func(err error) { done(nil, err) }); err != nil {
+		begin := time.Now()
+		err := s.config.Node.Barrier(ctx, func(err error) {
+			s.config.Times.Passed(begin, err)
+			done(nil, err)
+		})
+		if err != nil {
 			done(nil, err)
 		}
 	})
@@ -67,7 +77,11 @@ func (s *service) transact(ctx context.Context, t store.Transaction) (rev int64,
 		return 0, rpctypes.ErrGRPCTooManyOps // the rest is valid
 	}
 	rev, err = await(ctx, func(done func(int64, error)) {
-		err := s.config.Node.Transact(ctx, t, func(e store.Event, err error) { done(e.Rev, cmp.Or(err, e.Err)) })
+		begin := time.Now()
+		err := s.config.Node.Transact(ctx, t, func(e store.Event, err error) {
+			s.config.Times.Wrote(begin, e.Err, err)
+			done(e.Rev, cmp.Or(err, e.Err))
+		})
 		if err != nil {
 			done(0, err)
 		}

@@ -15,6 +15,7 @@ import (
 
 // A plan is what a transaction of etcd does, given one version of the tree.
 type plan struct {
+	store   *store.Store // for ranges at a revision
 	tree    *store.Snapshot
 	read    map[string]bool // the keys that have decided something
 	writes  []write
@@ -33,8 +34,8 @@ type write struct {
 	session string
 }
 
-func newPlan(tree *store.Snapshot) *plan {
-	return &plan{tree: tree, read: map[string]bool{}, written: map[string]bool{}}
+func newPlan(s *store.Store) *plan {
+	return &plan{store: s, tree: s.Snapshot(), read: map[string]bool{}, written: map[string]bool{}}
 }
 
 // find returns the file of a key. The transaction will fail if another write comes first.
@@ -101,8 +102,7 @@ func (p *plan) operation(op *pb.RequestOp) (*pb.ResponseOp, error) {
 	switch op := op.Request.(type) {
 	case *pb.RequestOp_RequestRange:
 		answer := new(pb.ResponseOp_ResponseRange)
-		p.addRange(op.RequestRange, answer)
-		return &pb.ResponseOp{Response: answer}, nil
+		return &pb.ResponseOp{Response: answer}, p.addRange(op.RequestRange, answer)
 	case *pb.RequestOp_RequestPut:
 		resp, err := p.put(op.RequestPut)
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: resp}}, err
@@ -117,12 +117,26 @@ func (p *plan) operation(op *pb.RequestOp) (*pb.ResponseOp, error) {
 
 // addRange reads when the transaction has its revs. Read earlier, a lock had two holders: the answer would lack a write that came
 // between, and its header would say that it has it.
-func (p *plan) addRange(r *pb.RangeRequest, answer *pb.ResponseOp_ResponseRange) {
-	written := maps.Clone(p.written)
-	p.reads = append(p.reads, func(before, after *store.Snapshot) (err error) {
-		answer.ResponseRange, err = answerRange(r, view{before, after, written}.list(interval{r.Key, r.RangeEnd}), &p.size)
+//
+// A range at a revision sees no write of the transaction. If that revision is not available, nothing is written.
+func (p *plan) addRange(r *pb.RangeRequest, answer *pb.ResponseOp_ResponseRange) error {
+	past, err := treeFor(p.store, p.tree, r.Revision)
+	if err != nil {
 		return err
+	}
+	written := maps.Clone(p.written)
+	p.reads = append(p.reads, func(before, after *store.Snapshot) error {
+		v := view{before, after, written}
+		if r.Revision > 0 {
+			v = view{before: past}
+		}
+		answer.ResponseRange = answerRange(r, v.list(interval{r.Key, r.RangeEnd}))
+		if p.size += sizeOfKeys(answer.ResponseRange.Kvs...); p.size > maxAnswer {
+			return errAnswerTooLarge
+		}
+		return nil
 	})
+	return nil
 }
 
 func (p *plan) write(w write) {

@@ -19,6 +19,55 @@ var errAnswerTooLarge = status.Errorf(codes.ResourceExhausted, "doozerd: the ans
 
 // Range reads keys.
 func (s *service) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	resp, err := s.read(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if sizeOfKeys(resp.Kvs...) > maxAnswer {
+		return nil, errAnswerTooLarge
+	}
+	return resp, nil
+}
+
+// RangeStream is Range in parts, without a limit for the size. Only the last part has more than keys.
+func (s *service) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer) error {
+	resp, err := s.read(stream.Context(), r)
+	if err != nil {
+		return err
+	}
+	for {
+		n := firstChunk(resp.Kvs, func(kv *mvccpb.KeyValue) int { return sizeOfKeys(kv) })
+		if n == len(resp.Kvs) {
+			return stream.Send(&pb.RangeStreamResponse{RangeResponse: resp})
+		}
+		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: resp.Kvs[:n]}}); err != nil {
+			return err
+		}
+		resp.Kvs = resp.Kvs[n:]
+	}
+}
+
+// sizeOfKeys returns about how many bytes keys take in an answer. They may be nil.
+func sizeOfKeys(kvs ...*mvccpb.KeyValue) (size int) {
+	for _, kv := range kvs {
+		size += len(kv.GetKey()) + len(kv.GetValue()) + keyOverhead
+	}
+	return size
+}
+
+// firstChunk returns how many items at the start fit into maxChunk bytes. The first item always fits.
+func firstChunk[T any](items []T, sizeOf func(T) int) int {
+	size := 0
+	for i, item := range items {
+		if size += sizeOf(item); size > maxChunk && i > 0 {
+			return i
+		}
+	}
+	return len(items)
+}
+
+// read returns the answer to r, whose values share the memory of the store.
+func (s *service) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	if err := checkRange(r); err != nil {
 		return nil, err
 	}
@@ -27,22 +76,13 @@ func (s *service) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespo
 			return nil, err
 		}
 	}
-	tree := s.store.Snapshot()
-	now := tree.Rev()
-	if r.Revision > 0 {
-		if oldest, _ := compacted(tree); r.Revision < oldest {
-			return nil, rpctypes.ErrGRPCCompacted
-		}
-		var err error
-		if tree, err = treeAt(s.store, r.Revision); err != nil {
-			return nil, pastError(err)
-		}
-	}
-	resp, err := answerRange(r, interval{r.Key, r.RangeEnd}.list(tree), new(int))
+	now := s.store.Snapshot()
+	tree, err := treeFor(s.store, now, r.Revision)
 	if err != nil {
 		return nil, err
 	}
-	resp.Header = s.header(now)
+	resp := answerRange(r, interval{r.Key, r.RangeEnd}.list(tree))
+	resp.Header = s.header(now.Rev())
 	return resp, nil
 }
 
@@ -58,11 +98,11 @@ func checkRange(r *pb.RangeRequest) error {
 	return nil
 }
 
-// answerRange returns the answer to r, given the files of its interval. It adds the size of the answer to size, which has a limit.
-func answerRange(r *pb.RangeRequest, files []*file, size *int) (*pb.RangeResponse, error) {
+// answerRange returns the answer to r, given the files of its interval.
+func answerRange(r *pb.RangeRequest, files []*file) *pb.RangeResponse {
 	resp := &pb.RangeResponse{Count: int64(len(files))} // as in etcd, this counts what the bounds for revisions exclude
 	if r.CountOnly {
-		return resp, nil
+		return resp
 	}
 	limit := len(files)
 	if r.Limit > 0 {
@@ -87,12 +127,9 @@ func answerRange(r *pb.RangeRequest, files []*file, size *int) (*pb.RangeRespons
 		if r.KeysOnly {
 			kv.Value = nil
 		}
-		if *size += len(kv.Key) + len(kv.Value) + keyOverhead; *size > maxAnswer {
-			return nil, errAnswerTooLarge
-		}
 	}
 	resp.Kvs = kvs
-	return resp, nil
+	return resp
 }
 
 // choosesByDescription reports whether the limit of r applies to keys that are chosen or sorted by more than their names.

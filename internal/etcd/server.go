@@ -13,11 +13,12 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/test/bufconn"
 )
@@ -40,6 +41,25 @@ type Config struct {
 	MaxValue int
 	// MaxConns limits the connections. The server closes further ones at once.
 	MaxConns int
+
+	// HasQuorum reports whether the node hears a majority of the voters. Default: always.
+	HasQuorum func() bool
+	// Live returns an error if the process should be restarted. Default: never.
+	Live func() error
+	// Times is optional.
+	Times Times
+}
+
+func (c Config) withDefaults() Config {
+	c.MaxConns = cmp.Or(c.MaxConns, DefaultMaxConns)
+	c.Times = cmp.Or[Times](c.Times, noTimes{})
+	if c.HasQuorum == nil {
+		c.HasQuorum = func() bool { return true }
+	}
+	if c.Live == nil {
+		c.Live = func() error { return nil }
+	}
+	return c
 }
 
 func (c *Config) maxRequest() int { return c.MaxValue + requestSlack }
@@ -53,9 +73,10 @@ func (c *Config) port() string { return c.URL[strings.LastIndex(c.URL, ":")+1:] 
 
 // A Server serves clients of etcd.
 type Server struct {
-	config  Config
+	config  *Config
 	service *service
-	conns   atomic.Int64
+	conns   connCounters
+	health  *health.Server
 
 	grpc *grpc.Server // for clients
 	http *http.Server
@@ -67,9 +88,8 @@ type Server struct {
 
 // New returns a server. It does nothing before [Server.Serve].
 func New(c Config) (*Server, error) {
-	c.MaxConns = cmp.Or(c.MaxConns, DefaultMaxConns)
-	s := &Server{config: c, closed: make(chan struct{})}
-	s.service = &service{config: &s.config, store: c.Node.Store(), auth: newAuthenticator(&c), hub: newHub(c.Node.Store()), member: hash(c.Addr)}
+	service := newService(c)
+	s := &Server{config: service.config, service: service, health: health.NewServer(), closed: make(chan struct{})}
 	s.grpc = s.newGRPC(grpc.NumStreamWorkers(workers), grpc.MaxConcurrentStreams(maxStreams), grpc.ConnectionTimeout(helloTimeout), grpc.MaxHeaderListSize(maxHeader),
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepAlive, Timeout: keepAliveTimeout}),
@@ -91,6 +111,7 @@ func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
 	for _, d := range services {
 		g.RegisterService(asStreams(*d), s.service)
 	}
+	g.RegisterService(asStreams(healthpb.Health_ServiceDesc), s.health)
 	return g
 }
 
@@ -100,6 +121,7 @@ func (s *Server) Serve(l net.Listener) error {
 	go s.grpc.Serve(binary)
 	go s.http.Serve(text)
 	go s.json.inner.Serve(s.json.pipe)
+	go s.service.advertise(s.closed)
 	go func() {
 		<-s.closed
 		l.Close()
@@ -119,8 +141,9 @@ func (s *Server) Serve(l net.Listener) error {
 			continue
 		}
 		delay = 0
-		if s.conns.Add(1) > int64(s.config.MaxConns) {
-			s.conns.Add(-1)
+		if s.conns.open.Add(1) > int64(s.config.MaxConns) {
+			s.conns.open.Add(-1)
+			s.conns.refused.Add(1)
 			conn.Close()
 			continue
 		}
@@ -148,6 +171,7 @@ func (s *Server) sort(conn *clientConn, binary, text *queue) {
 func (s *Server) Close() {
 	s.closing.Do(func() {
 		close(s.closed)
+		s.health.Shutdown()
 		force := time.AfterFunc(closeTimeout, s.grpc.Stop)
 		defer force.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)

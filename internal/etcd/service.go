@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"hash/fnv"
-	"net"
 	"strconv"
 	"strings"
 
@@ -14,11 +13,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 
-// version is the release of etcd whose protocol this is. Clients compare it.
-const version = "3.5.0"
+// version is the release of etcd whose protocol this is. Clients compare it: from 3.5.13 on, Kubernetes
+// relies on progress reports.
+const version = "3.6.0"
 
 // A service implements the calls of etcd. Those that it lacks answer Unimplemented.
 type service struct {
@@ -34,6 +35,19 @@ type service struct {
 	auth   *authenticator
 	hub    *hub
 	member uint64 // id of this node
+
+	quorum   *quorumMonitor
+	resumes  *resume.Checker
+	requests requestCounters
+}
+
+func newService(c Config) *service {
+	c = c.withDefaults()
+	tree := c.Node.Store()
+	return &service{
+		config: &c, store: tree, auth: newAuthenticator(&c), hub: newHub(tree), member: hash(c.Addr),
+		quorum: newQuorumMonitor(c.HasQuorum), resumes: resume.NewChecker(tree, resume.CatchUp(c.Node)), requests: newRequestCounters(),
+	}
 }
 
 func hash(text string) uint64 {
@@ -85,38 +99,6 @@ func (s *service) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Com
 		}
 		return &pb.CompactionResponse{Header: s.header(last)}, nil
 	}
-}
-
-var addrGlob = store.MustParseGlob("/ctl/node/*/addr")
-
-// MemberList lists the members of the cluster. Each serves clients of etcd at the port that this one has. This one comes first:
-// clients try the first one first, and any other one may have died.
-func (s *service) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	tree := s.store.Snapshot()
-	resp := &pb.MemberListResponse{Header: s.header(tree.Rev())}
-	add := func(addr string) {
-		url := s.config.URL
-		if host, _, err := net.SplitHostPort(addr); err == nil && addr != s.config.Addr {
-			url = s.config.scheme() + net.JoinHostPort(host, s.config.port())
-		}
-		resp.Members = append(resp.Members, &pb.Member{ID: hash(addr), Name: addr, PeerURLs: []string{s.config.scheme() + addr}, ClientURLs: []string{url}})
-	}
-	add(s.config.Addr)
-	for e := range tree.All(addrGlob) {
-		if addr := string(e.Body); addr != s.config.Addr {
-			add(addr)
-		}
-	}
-	return resp, nil
-}
-
-// Status describes this node. There is no leader, so each node names itself.
-func (s *service) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	h := s.headerNow()
-	return &pb.StatusResponse{
-		Header: h, Version: version, Leader: h.MemberId, RaftTerm: h.RaftTerm, RaftIndex: uint64(h.Revision), RaftAppliedIndex: uint64(h.Revision),
-		DbSize: 1, DbSizeInUse: 1, // etcdctl divides by it
-	}, nil
 }
 
 // Alarm lists no alarms.

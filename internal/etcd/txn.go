@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"errors"
+	"iter"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -24,7 +26,7 @@ func (s *service) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, e
 // run is Txn for a valid request.
 func (s *service) run(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	for current := false; ; {
-		p := newPlan(s.store.Snapshot())
+		p := newPlan(s.store)
 		resp, err := p.add(r)
 		if !current && (err != nil || len(p.writes) == 0) {
 			// Nothing will be proposed that fails if this node is behind. A lock would seem to be taken when it is free.
@@ -123,22 +125,17 @@ func (s *service) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*p
 		}
 	}
 	all, size := new(pb.DeleteRangeResponse), 0
-	for more := true; more; {
-		step := r
-		files := interval{r.Key, r.RangeEnd}.list(s.store.Snapshot())
-		if more = len(files) > deleteStep; more {
-			step = &pb.DeleteRangeRequest{Key: r.Key, RangeEnd: files[deleteStep].key, PrevKv: r.PrevKv}
-		}
-		resp, err := s.run(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: step}}}})
+	for step := range deleteSteps(s.store.Snapshot(), r) {
+		resp, err := s.run(ctx, &pb.TxnRequest{Success: step})
 		if err != nil {
 			return nil, err
 		}
-		deleted := resp.Responses[0].GetResponseDeleteRange()
-		all.Header = deleted.Header
-		all.Deleted += deleted.Deleted
-		for _, kv := range deleted.PrevKvs {
-			if size += len(kv.Key) + len(kv.Value) + keyOverhead; size <= maxAnswer {
-				all.PrevKvs = append(all.PrevKvs, kv)
+		all.Header = resp.Header
+		for _, op := range resp.Responses {
+			deleted := op.GetResponseDeleteRange()
+			all.Deleted += deleted.Deleted
+			if size += sizeOfKeys(deleted.PrevKvs...); size <= maxAnswer {
+				all.PrevKvs = append(all.PrevKvs, deleted.PrevKvs...)
 			}
 		}
 	}
@@ -146,4 +143,28 @@ func (s *service) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*p
 		return nil, errAnswerTooLarge
 	}
 	return all, nil
+}
+
+// deleteSteps yields the operations of each transaction that r needs. For a large range they name single keys, so that
+// the range is listed once and not for each step.
+func deleteSteps(tree *store.Snapshot, r *pb.DeleteRangeRequest) iter.Seq[[]*pb.RequestOp] {
+	operation := func(r *pb.DeleteRangeRequest) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}}
+	}
+	return func(yield func([]*pb.RequestOp) bool) {
+		files := interval{r.Key, r.RangeEnd}.list(tree)
+		if len(files) <= deleteStep {
+			yield([]*pb.RequestOp{operation(r)})
+			return
+		}
+		for chunk := range slices.Chunk(files, deleteStep) {
+			step := make([]*pb.RequestOp, len(chunk))
+			for i, f := range chunk {
+				step[i] = operation(&pb.DeleteRangeRequest{Key: f.key, PrevKv: r.PrevKv})
+			}
+			if !yield(step) {
+				return
+			}
+		}
+	}
 }

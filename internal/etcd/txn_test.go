@@ -2,16 +2,19 @@ package etcd
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 
+	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
 // BenchmarkPut measures a put with the store, and without gRPC and consensus.
 func BenchmarkPut(b *testing.B) {
-	s := newService(etcdtest.NewNode())
+	s := serviceOf(etcdtest.NewNode())
 	var puts [64]pb.PutRequest
 	for k := range puts {
 		puts[k].Key, puts[k].Value = fmt.Append(nil, "/service/web/", k), make([]byte, 128)
@@ -22,4 +25,26 @@ func BenchmarkPut(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// Allocations stand for CPU time here, because they do not depend on the machine.
+func TestDeletingAPrefixIsLinear(t *testing.T) {
+	allocations := func(keys int) uint64 {
+		node := etcdtest.NewNode()
+		for i := range keys {
+			node.Set(fmt.Sprintf("%sjob%06d", etcdfile.Dir, i), "")
+		}
+		node.Set(etcdfile.Dir+"joc", "")
+		s := serviceOf(node)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		resp, err := s.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("job"), RangeEnd: []byte("joc"), PrevKv: true})
+		runtime.ReadMemStats(&after)
+		assert.Equal(t, nil, err)
+		left := interval{[]byte{0}, []byte{0}}.list(node.Store().Snapshot())
+		assert.Equal(t, []int{keys, keys, 1}, []int{int(resp.Deleted), len(resp.PrevKvs), len(left)})
+		return after.Mallocs - before.Mallocs
+	}
+	few, many := allocations(550), allocations(5500)
+	assert.T(t, many < 15*few, few, many)
 }

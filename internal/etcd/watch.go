@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 
@@ -79,6 +81,9 @@ func (w *watch) run() {
 	defer hub.leave(w)
 	progress := time.NewTicker(progressInterval)
 	defer progress.Stop()
+	unknown := make(chan int64, 1)
+	cancelCheck := w.stream.service.resumes.Check(resume.Implied(w.from), func(newest int64) { unknown <- newest })
+	defer cancelCheck()
 	for w.ctx.Err() == nil {
 		changes, ok := w.pending()
 		for i, c := range changes {
@@ -100,9 +105,12 @@ func (w *watch) run() {
 		select {
 		case <-w.ctx.Done():
 		case <-w.notify:
+		case newest := <-unknown:
+			w.stream.fromAnotherCluster(w, newest)
+			return
 		case <-progress.C:
 			if w.request.ProgressNotify {
-				w.stream.sendSynced(w.id, w.sent)
+				w.stream.reportProgress(w.id)
 			}
 		}
 	}
@@ -128,17 +136,6 @@ func (w *watch) follows() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.joined
-}
-
-// sent returns a revision up to which the client was sent everything.
-func (w *watch) sent() int64 {
-	passed := w.stream.service.hub.passed()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.joined && !w.busy && len(w.queue) == 0 {
-		return max(passed, w.next-1)
-	}
-	return w.next - 1
 }
 
 // catchUp sends changes from history, or joins the hub if there are none left. It returns false if history does not have them.
@@ -196,9 +193,24 @@ func (w *watch) send(c *change, next int64, more bool) {
 	w.stream.sending.Lock()
 	defer w.stream.sending.Unlock()
 	if len(resp.Events) > 0 && w.ctx.Err() == nil {
-		_ = w.stream.stream.Send(resp) // after an error, the stream ends
+		w.sendFragments(resp)
 	}
 	w.sentUpTo(next, more)
+}
+
+// sendFragments sends r, in fragments if it is large and the client accepts them. The caller holds stream.sending.
+func (w *watch) sendFragments(r *pb.WatchResponse) {
+	for w.request.Fragment {
+		n := firstChunk(r.Events, func(e *mvccpb.Event) int { return sizeOfKeys(e.Kv, e.PrevKv) })
+		if n == len(r.Events) {
+			break
+		}
+		if w.stream.stream.Send(&pb.WatchResponse{Header: r.Header, WatchId: r.WatchId, Events: r.Events[:n], Fragment: true}) != nil {
+			return
+		}
+		r.Events = r.Events[n:]
+	}
+	_ = w.stream.stream.Send(r) // after an error, the stream ends
 }
 
 // A watchStream has the watches that one client has created by one call.
@@ -208,8 +220,9 @@ type watchStream struct {
 	open    *semaphore.Weighted // for the watches of the connection
 	end     context.CancelCauseFunc
 
-	sending sync.Mutex
-	stream  pb.Watch_WatchServer
+	sending    sync.Mutex
+	stream     pb.Watch_WatchServer
+	halfClosed bool // the client sends no further request
 
 	mu      sync.Mutex
 	watches map[int64]*watch
@@ -230,9 +243,20 @@ func (s *service) Watch(stream pb.Watch_WatchServer) error {
 	defer end(nil)
 	requests := make(chan *pb.WatchRequest)
 	go ws.receive(ctx, requests)
+	var retryProgress <-chan time.Time
+	reportProgress := func() {
+		if retryProgress = nil; ws.reportProgress(allWatches) {
+			retryProgress = time.After(progressRetry)
+		}
+	}
 	for {
 		select {
-		case r := <-requests:
+		case r, ok := <-requests:
+			if !ok {
+				requests = nil
+				ws.halfClose()
+				continue
+			}
 			switch r := r.RequestUnion.(type) {
 			case *pb.WatchRequest_CreateRequest:
 				if w := ws.create(ctx, r.CreateRequest); w != nil {
@@ -241,11 +265,13 @@ func (s *service) Watch(stream pb.Watch_WatchServer) error {
 			case *pb.WatchRequest_CancelRequest:
 				ws.cancel(r.CancelRequest.WatchId, &pb.WatchResponse{})
 			case *pb.WatchRequest_ProgressRequest:
-				ws.sendSynced(-1, ws.sent)
+				reportProgress()
 			}
+		case <-retryProgress:
+			reportProgress()
 		case <-ctx.Done():
-			if context.Cause(ctx) == errElsewhere {
-				return errElsewhere
+			if err := context.Cause(ctx); status.Code(err) != codes.Unknown {
+				return err
 			}
 			return nil
 		}
@@ -257,10 +283,11 @@ func (s *watchStream) receive(ctx context.Context, requests chan<- *pb.WatchRequ
 	for {
 		r, err := s.stream.Recv()
 		if err == io.EOF { // a client that speaks JSON sends one request, and then only reads
+			close(requests)
 			return
 		}
 		if err != nil {
-			s.end(nil)
+			s.end(err)
 			return
 		}
 		select {
@@ -271,17 +298,28 @@ func (s *watchStream) receive(ctx context.Context, requests chan<- *pb.WatchRequ
 	}
 }
 
+// halfClose notes that the client has sent its last request.
+func (s *watchStream) halfClose() {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	s.halfClosed = true
+	s.closeIfIdle()
+}
+
+// closeIfIdle closes a stream on which nothing can happen any more. Patroni ignores that its watch was cancelled, and
+// reads the keys again only when the stream closes. The caller holds s.sending.
+func (s *watchStream) closeIfIdle() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.halfClosed && len(s.watches) == 0 {
+		s.end(nil)
+	}
+}
+
 func (s *watchStream) send(r *pb.WatchResponse) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	_ = s.stream.Send(r)
-}
-
-// sendSynced says up to which revision everything was sent. While sending is locked, nothing else changes that.
-func (s *watchStream) sendSynced(id int64, sent func() int64) {
-	s.sending.Lock()
-	defer s.sending.Unlock()
-	_ = s.stream.Send(&pb.WatchResponse{Header: s.service.header(sent()), WatchId: id})
 }
 
 // create creates a watch, and tells the client. It returns nil if the request is invalid.
@@ -327,6 +365,8 @@ func (s *watchStream) add(w *watch) (reason string) {
 	switch {
 	case !w.interval.isKey() && !w.interval.isOpen() && string(w.interval.to) <= string(w.interval.from):
 		return "etcdserver: mvcc: watcher range is empty"
+	case w.request.WatchId == allWatches:
+		return "doozerd: the watch id -1 is reserved"
 	case max(len(w.interval.from), len(w.interval.to)) > store.MaxPath: // it would stay in memory, and no key is that long
 		return status.Convert(errLongKey).Message()
 	}
@@ -347,6 +387,8 @@ func (s *watchStream) add(w *watch) (reason string) {
 
 // cancel ends a watch with a last response.
 func (s *watchStream) cancel(id int64, r *pb.WatchResponse) {
+	s.sending.Lock() // a progress report that ignores the watch must follow r
+	defer s.sending.Unlock()
 	s.mu.Lock()
 	w := s.watches[id]
 	delete(s.watches, id)
@@ -357,7 +399,8 @@ func (s *watchStream) cancel(id int64, r *pb.WatchResponse) {
 	s.open.Release(1)
 	w.cancel()
 	r.Header, r.WatchId, r.Canceled = s.service.headerNow(), id, true
-	s.send(r)
+	_ = s.stream.Send(r)
+	s.closeIfIdle()
 }
 
 // errElsewhere makes etcd's client library go on with all watches of the stream at the next member.
@@ -382,13 +425,9 @@ func (s *watchStream) tooLate(id, revision int64) {
 	s.cancel(id, &pb.WatchResponse{CompactRevision: revision, CancelReason: rpctypes.ErrCompacted.Error()})
 }
 
-// sent returns a revision up to which all watches have sent everything.
-func (s *watchStream) sent() int64 {
-	revision := s.service.hub.passed()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, w := range s.watches {
-		revision = min(revision, w.sent())
-	}
-	return revision
+// fromAnotherCluster ends a watch at a revision that this cluster never had. The protocol has no error for that, but every
+// client handles a compaction: it reads the present values, and watches from there.
+func (s *watchStream) fromAnotherCluster(w *watch, newest int64) {
+	reason := fmt.Sprintf("%v: revision %d is from another cluster, this one is at %d", rpctypes.ErrCompacted, w.from, newest)
+	s.cancel(w.id, &pb.WatchResponse{CompactRevision: newest, CancelReason: reason})
 }

@@ -13,7 +13,7 @@ import (
 // A watch that is far behind leaves the hub, and reads the other changes from history.
 func TestSlowWatchLeavesTheHub(t *testing.T) {
 	node := etcdtest.NewNode()
-	s := newService(node)
+	s := serviceOf(node)
 	slow := &watch{interval: interval{from: []byte("a")}, notify: make(chan struct{}, 1), next: 1, from: 1, joined: true}
 	_, ok := s.hub.join(slow, node.Store().Snapshot().Rev()+1)
 	assert.T(t, ok)

@@ -15,6 +15,7 @@ type Node struct {
 	mu    sync.Mutex
 	store *store.Store
 
+	Observer   bool
 	Behind     []store.Transaction // applied by the next barrier, or before the next transaction
 	OnTransact func()              // called once before the next transaction is decided
 }
@@ -28,6 +29,19 @@ func NewNode() *Node {
 
 // Store returns the store of the node.
 func (n *Node) Store() *store.Store { return n.store }
+
+// ID returns the id of the process.
+func (n *Node) ID() string { return "N" }
+
+// Writable reports whether the node is a voter.
+func (n *Node) Writable() bool { return !n.Observer }
+
+// Request applies a change of /ctl.
+func (n *Node) Request(m store.Mutation) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.store.Apply(m.Append(nil))
+}
 
 // Cluster returns the name of the cluster.
 func (n *Node) Cluster() string { return "test" }

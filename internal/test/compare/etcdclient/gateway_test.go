@@ -1,8 +1,10 @@
 package etcdclient
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -31,4 +33,60 @@ func TestErrorsWithJSON(t *testing.T) {
 	assert.Equal(t, 503, code)
 	assert.Equal(t, `{"error":{"code":14,"grpc_code":14,"http_code":503,"http_status":"Service Unavailable",`+
 		`"message":"doozerd: not renewed: the voter in charge of sessions does not answer"}}`, strings.TrimSpace(answer))
+}
+
+// stream posts a request, and returns a function that reads the next line of the answer, or "end".
+func (r *rig) stream(path, body string) (next func() string) {
+	r.Helper()
+	req, err := http.NewRequestWithContext(r.Context(), "POST", "http://"+r.addr+path, strings.NewReader(body))
+	r.must(err)
+	resp, err := http.DefaultClient.Do(req)
+	r.must(err)
+	r.Cleanup(func() { resp.Body.Close() })
+	lines := bufio.NewScanner(resp.Body)
+	return func() string {
+		r.Helper()
+		if lines.Scan() {
+			return lines.Text()
+		}
+		r.must(lines.Err())
+		return "end"
+	}
+}
+
+func (r *rig) contains(text, part string) {
+	r.Helper()
+	assert.T(r.T, strings.Contains(text, part), text, "lacks", part)
+}
+
+// Patroni ignores the field canceled. It reads its keys again only when the stream closes.
+func TestJSONWatchClosesWhenItIsCancelled(t *testing.T) {
+	r := newRig(t)
+	next := r.stream("/v3/watch", `{"create_request":{"key":"YQ=="}}`)
+	r.contains(next(), `"created"`)
+	r.put("a=1")
+	r.contains(next(), `"events"`)
+	r.node.Leap()
+	r.contains(next(), `"canceled"`)
+	assert.Equal(t, "end", next())
+
+	next = r.stream("/v3/watch", `{"create_request":{"key":"Yg==","range_end":"YQ=="}}`)
+	r.contains(next(), "range is empty")
+	assert.Equal(t, "end", next())
+}
+
+func TestJSONStreamWithInvalidRequest(t *testing.T) {
+	r := newRig(t)
+	for path, body := range map[string]string{"/v3/watch": `{"create_request":{"key":"not in base64"}}`, "/v3/lease/keepalive": `{"ID":`} {
+		code, answer := r.post(path, body, "")
+		assert.Equal(t, http.StatusBadRequest, code, path)
+		r.contains(answer, "no valid request")
+	}
+}
+
+func TestPrefixOfOlderReleases(t *testing.T) {
+	r := newRig(t)
+	r.put("a=1")
+	_, answer := r.post("/v3beta/kv/range", `{"key":"YQ=="}`, "")
+	r.contains(answer, `"MQ=="`)
 }

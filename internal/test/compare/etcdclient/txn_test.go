@@ -187,3 +187,29 @@ func TestFilesOfOtherPrograms(t *testing.T) {
 	_, err := r.client.Put(t.Context(), "d", "")
 	assert.T(t, strings.Contains(fmt.Sprint(err), "somebody has put a directory at the place of a key"), err)
 }
+
+// The STM of etcd's library reads its snapshot in this way.
+func TestTxnReadsAtARevision(t *testing.T) {
+	r := newRig(t)
+	old := r.put("a=old")
+	next := r.put("a=new")
+	at := func(revision int64, value string) string {
+		resp, err := r.client.Txn(r.Context()).Then(clientv3.OpPut("a", value), clientv3.OpGet("a", clientv3.WithRev(revision))).Commit()
+		if err != nil {
+			return err.Error()
+		}
+		return pairsOf(resp.Responses[1].GetResponseRange().Kvs...)
+	}
+	assert.Equal(t, "a=new", at(next, "1"))
+	assert.Equal(t, "a=old", at(old, "2"))
+	assert.Equal(t, "etcdserver: mvcc: required revision is a future revision", at(next+1000, "refused"))
+	_, err := r.client.Compact(r.Context(), next)
+	r.must(err)
+	assert.Equal(t, "etcdserver: mvcc: required revision has been compacted", at(old, "refused"))
+	assert.Equal(t, "a=2", r.get("a"))
+	_, err = r.client.Txn(r.Context()).Else(clientv3.OpGet("a", clientv3.WithRev(old))).Commit()
+	r.must(err) // only the branch that runs counts
+
+	r.node.Behind = []store.Transaction{{{Op: store.Set, Path: etcdfile.Dir + "a", Guard: store.Clobber, Body: []byte("elsewhere")}}}
+	assert.Equal(t, "a=elsewhere", at(r.node.Store().Snapshot().Rev()+1, "3"))
+}

@@ -157,3 +157,112 @@ func TestHubRests(t *testing.T) {
 	r.server.Close() // waits for the watch
 	assert.Equal(t, 0, r.node.Store().Waits())
 }
+
+// rawWatch opens a stream with one watch.
+func (r *rig) rawWatch(c *pb.WatchCreateRequest) pb.Watch_WatchClient {
+	r.Helper()
+	stream, err := pb.NewWatchClient(r.client.ActiveConnection()).Watch(r.Context())
+	r.must(err)
+	r.create(stream, c)
+	return stream
+}
+
+func (r *rig) create(stream pb.Watch_WatchClient, c *pb.WatchCreateRequest) {
+	r.Helper()
+	r.must(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: c}}))
+	resp := r.receive(stream)
+	assert.T(r.T, resp.Created && !resp.Canceled, resp)
+}
+
+func (r *rig) receive(stream pb.Watch_WatchClient) *pb.WatchResponse {
+	r.Helper()
+	resp, err := stream.Recv()
+	r.must(err)
+	return resp
+}
+
+var progressRequest = &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+
+// The client would resume after the report, and get events from before its start.
+func TestNoProgressBeforeTheStartOfAWatch(t *testing.T) {
+	r := newRig(t)
+	stream := r.rawWatch(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: r.put("a=1") + 10})
+	r.must(stream.Send(progressRequest))
+	r.create(stream, &pb.WatchCreateRequest{Key: []byte("b")}) // requests are answered in order
+}
+
+// While keys change, a report follows all events up to its revision, and none beyond it, on every watch of the stream.
+func TestProgressIsInOrderWithEvents(t *testing.T) {
+	r := newRig(t)
+	first := r.put("a=0 b=0")
+	for range 50 {
+		r.put("a=0 b=0")
+	}
+	stream := r.rawWatch(&pb.WatchCreateRequest{Key: []byte("a")})
+	r.must(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{Key: []byte("b"), StartRevision: first}}}))
+	const writes = 200
+	go func() {
+		for range writes {
+			r.node.Set(etcdfile.Dir+"a", "")
+			r.node.Set(etcdfile.Dir+"b", "")
+			if stream.Send(progressRequest) != nil {
+				return
+			}
+		}
+	}()
+	var reported, newest int64
+	for events := 0; events < 51+2*writes || reported < newest; {
+		resp := r.receive(stream)
+		switch revision := resp.Header.Revision; {
+		case len(resp.Events) > 0:
+			assert.T(t, revision > reported, "a report has overtaken an event", reported, revision)
+			events, newest = events+1, max(newest, revision)
+		case !resp.Created:
+			assert.T(t, revision >= newest, "a report is behind an event", revision, newest)
+			reported = revision
+		}
+	}
+}
+
+func TestWatchInFragments(t *testing.T) {
+	r := newRig(t)
+	for i := range 3 {
+		r.put(fmt.Sprint("k", i, "=", strings.Repeat("x", 600<<10)))
+	}
+	request := func(fragment bool) *pb.WatchCreateRequest {
+		return &pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true, Fragment: fragment}
+	}
+	parts, whole := r.rawWatch(request(true)), r.rawWatch(request(false))
+	_, err := r.client.Delete(r.Context(), "k", clientv3.WithPrefix())
+	r.must(err)
+	for i := range 3 {
+		resp := r.receive(parts)
+		assert.Equal(t, fmt.Sprint(1, " k", i, " ", i < 2), fmt.Sprint(len(resp.Events), " ", string(resp.Events[0].Kv.Key), " ", resp.Fragment))
+	}
+	assert.Equal(t, 3, len(r.receive(whole).Events))
+}
+
+func TestWatchAtARevisionOfAnotherCluster(t *testing.T) {
+	r := newRig(t)
+	now := r.put("a=1")
+	resp := <-r.client.Watch(r.Context(), "a", clientv3.WithRev(now+500))
+	assert.Equal(t, "etcdserver: mvcc: required revision has been compacted", fmt.Sprint(resp.Err()))
+	assert.Equal(t, now, resp.CompactRevision)
+
+	soon := r.watch("a", clientv3.WithRev(now+4)) // waits, as in etcd
+	r.put("a=2")
+	r.put("a=3")
+	assert.Equal(t, "put a=3", r.next(soon))
+}
+
+func TestWatchAtARevisionThatOnlyThisMemberLacks(t *testing.T) {
+	r := newRig(t)
+	for i := range 500 {
+		r.node.Behind = append(r.node.Behind, store.Transaction{{Op: store.Set, Path: etcdfile.Dir + "a", Guard: store.Clobber, Body: fmt.Append(nil, i)}})
+	}
+	watch := r.watch("a", clientv3.WithRev(r.node.Store().Snapshot().Rev()+500))
+	assert.Equal(t, "put a=499", r.next(watch))
+	r.put("a=later")
+	assert.Equal(t, "put a=later", r.next(watch))
+}
