@@ -29,14 +29,20 @@ var errUnconfirmed error = timeoutError(wire.DetailUnknown + "no quorum of the d
 type diskQuorum struct {
 	own *ownMark // nil until the mark has been read
 
-	round   uint64                        // the last one that was sent
-	sentAt  time.Duration                 // when
-	isDue   bool                          // a request needs the next round
-	answers map[string]codec.Confirmation // the newest, by host
+	round   uint64                // the last one that was sent
+	sentAt  time.Duration         // when
+	isDue   bool                  // a request needs the next round
+	answers map[string]hostAnswer // the newest, by host
 	waits   []roundWait
 
 	confirmed   uint64        // a round that was confirmed
 	confirmedAt time.Duration // when; or when no confirmation was needed
+}
+
+// A hostAnswer is a confirmation, and when it has arrived.
+type hostAnswer struct {
+	codec.Confirmation
+	at time.Duration
 }
 
 // An ownMark is what the disk of this host has promised.
@@ -143,9 +149,9 @@ func (c *Core) noteConfirmation(host string, answer codec.Confirmation) {
 		return
 	}
 	if q.answers == nil {
-		q.answers = map[string]codec.Confirmation{}
+		q.answers = map[string]hostAnswer{}
 	}
-	q.answers[host] = answer
+	q.answers[host] = hostAnswer{answer, c.now}
 	if answer.Round > q.confirmed && c.isConfirmed(answer.Round) {
 		q.confirmed, q.confirmedAt = answer.Round, c.now
 	}
@@ -209,9 +215,30 @@ func (c *Core) tickDiskQuorum() {
 	}
 }
 
-// addDiskQuorum reports in the status that there is no confirmation.
+// addMissingDisks reports the disk hosts that do not confirm. Their disks count toward the size of the quorum even if
+// other hosts have taken their slots.
+func (c *Core) addMissingDisks(s *membership.Status) {
+	lists, _ := c.diskLists()
+	missing := slices.DeleteFunc(lists.All(), func(host string) bool {
+		answer, ok := c.quorum.answers[host]
+		return ok && c.now-answer.at < confirmSilence
+	})
+	if len(missing) == 0 {
+		return
+	}
+	text := "the list of disks has hosts that do not answer: " + membership.Printable(strings.Join(missing, ", "))
+	s.Trouble = append(s.Trouble, text)
+	s.Problems = append(s.Problems, membership.Problem{Text: text, Steps: []membership.Step{
+		{Text: "start doozerd there. If a host was replaced, restart the others with the new -a list, one after the other"},
+	}})
+}
+
+// addDiskQuorum reports in the status that disk hosts are missing, or that there is no confirmation.
 func (c *Core) addDiskQuorum(s *membership.Status) {
 	if !c.lacksDiskQuorum() {
+		if c.needsDiskQuorum() && c.Writable() { // only voters ask
+			c.addMissingDisks(s)
+		}
 		return
 	}
 	const text = "writes, locks and linearizable reads fail, because no quorum of the disk hosts is in this cluster"

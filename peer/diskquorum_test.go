@@ -117,3 +117,15 @@ func TestEscapeGivesUpTheListOfDisks(t *testing.T) {
 	assert.Equal(t, "", r.file("A", ctl.DisksPath))
 	assert.Equal(t, nil, r.barrier("A"))
 }
+
+// All slots are taken, but one more failure would stop the writes.
+func TestDiskOfReplacedHostIsAProblem(t *testing.T) {
+	r := durable(t)
+	r.observe("D", "10.0.0.4:1", "A")
+	assert.Equal(t, []string{}, r.cores["A"].Status().Trouble)
+	r.cores["C"].Leave()
+	r.until("C has left", 10*time.Second, r.cores["C"].Left)
+	r.kill("C")
+	r.run(confirmSilence)
+	assert.Equal(t, []string{"the list of disks has hosts that do not answer: 10.0.0.3:1"}, r.cores["A"].Status().Trouble)
+}

@@ -120,7 +120,7 @@ func TestJoinedNodeHasEventOfItsFirstRev(t *testing.T) {
 		r.run(time.Second)
 		r.write("A", last)
 		want := r.cores["A"].Store().Last()
-		want.Time = time.Time{} // of the other node
+		want.Time = time.Time{}                                                // of the other node
 		want.LogIndex = firstLogIndex(r.cores["A"].engine.LastApplied()+1) - 1 // a snapshot has all that its instance decides
 		r.kill("B")
 		r.join("C", "10.0.0.3:1", "A")

@@ -4,7 +4,8 @@ import "fmt"
 
 // A leap leads to the next multiple of LeapSize. Suppose that two stores continue separately from one version, and
 // one of them leaps. Their revs differ from then on, unless the other makes more than LeapSize revs. JavaScript
-// represents integers exactly up to 2^53, which is enough for two million leaps.
+// represents integers exactly up to 2^53, which is enough for two million leaps. A recovery leaps up to 256 times, so
+// that may be as few as 8,192 recoveries.
 const LeapSize = 1 << 32
 
 // lastLeap is the largest rev to leap to. A snapshot can have LeapSize revs more.

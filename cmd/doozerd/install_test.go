@@ -59,6 +59,7 @@ func TestInstallationExamples(t *testing.T) {
 		{"doc/run.md", settings},
 		{"doc/run.md", `(?s) doozerd (-listen .*?)\n\n`},
 		{"internal/packages/root/etc/doozer/doozerd.conf", settings},
+		{"doc/compose.yml", `(?s) command: >-\n(.*?) ports:`},
 		{"doc/kubernetes.yml", `(?s) args:\n(.*?) #disk volumeMounts:`},
 	} {
 		text, err := os.ReadFile("../../" + v.file)
