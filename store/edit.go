@@ -55,7 +55,7 @@ func (d *edit) inDir(dir *entry, path string) *entry {
 	}
 	d.copied += dir.sub.copyCost()
 	if sub.entryCount != dir.sub.entryCount {
-		d.copied += dir.sub.namesCost(name)
+		d.copied += sub.namesCost(name) // dir.sub may have been changed in place
 	}
 	return &entry{rev: Dir, sub: sub}
 }

@@ -200,3 +200,19 @@ func TestBodiesInMutations(t *testing.T) {
 		assert.Equal(t, len(body) == len(long), isPart("/a", m))
 	}
 }
+
+// A run changes its nodes in place, so nothing may read the directory as it was before a change.
+func TestRunEmptiesLargeDirectory(t *testing.T) {
+	s := New(1000)
+	var sets, dels [][]byte
+	for k := range 3 * fanout {
+		path := fmt.Sprintf("/dir/%03d", k)
+		sets = append(sets, Mutation{Op: Set, Path: path, Guard: Clobber}.Append(nil))
+		dels = append(dels, Mutation{Op: Del, Path: path, Guard: Clobber}.Append(nil))
+	}
+	s.ApplyAll(sets)
+	slices.Reverse(dels)
+	s.ApplyAll(dels)
+	assert.Equal(t, int64(0), s.Snapshot().Size())
+	assert.Equal(t, nil, s.Check())
+}
