@@ -79,16 +79,22 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 		return nil, err
 	}
 	b := &recoveryBuilder{Builder: store.NewBuilder(rev), rev: rev, now: now.UnixMilli(), former: j}
+	var otherName error
 	for e, err := range files {
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		if !membership.IsNamed(e, name) {
-			return nil, fmt.Errorf("%w: %s", ErrOtherName, membership.Printable(string(e.Body)))
+		case !membership.IsNamed(e, name):
+			otherName = fmt.Errorf("%w: %s", ErrOtherName, membership.Printable(string(e.Body)))
+		case membership.ListsVoterOf(e.Path, name): // any client may have overwritten /ctl/name
+			otherName = nil
 		}
 		if err := b.take(e, name); err != nil {
 			return nil, err
 		}
+	}
+	if otherName != nil {
+		return nil, otherName
 	}
 	if err := b.addOwn(""); err != nil {
 		return nil, err

@@ -133,13 +133,23 @@ func TestClientsCannotBreakRecovery(t *testing.T) {
 	for _, m := range []store.Mutation{
 		setting(ctl.DisksPath, "oops"), setting(ctl.DisksPath+"/x", ""), {Op: store.Del, Path: ctl.DisksPath},
 		setting(ctl.OriginPath, "X 5\n"), setting(ctl.OriginPath+"/x", ""), {Op: store.Del, Path: ctl.OriginPath},
-		setting("/ctl/name", "other"),
 	} {
 		assert.T(t, membership.CheckClientWrite(tree, m) != nil, m.Path)
 	}
-	for _, m := range []store.Mutation{setting("/ctl/name", DefaultCluster), setting("/ctl/originals", "")} {
+	for _, m := range []store.Mutation{setting("/ctl/name", "other"), setting("/ctl/originals", "")} {
 		assert.Equal(t, nil, membership.CheckClientWrite(tree, m))
 	}
+}
+
+func TestRecoveryAfterClientOverwroteTheName(t *testing.T) {
+	s := store.New(1)
+	s.Apply(setting("/ctl/name", "mine").Append(nil))
+	s.Apply(setting("/ctl/ns/local/A", "a:1").Append(nil))
+	j := codec.Journal{Cluster: "K", Rev: s.Snapshot().Rev()}
+	_, err := NewRecovery(j, "local", time.Now(), eachFile(s.Snapshot()))
+	assert.Equal(t, nil, err)
+	_, err = NewRecovery(j, "other", time.Now(), eachFile(s.Snapshot()))
+	assert.T(t, errors.Is(err, ErrOtherName), err)
 }
 
 // Journals of earlier releases may have anything in these files.

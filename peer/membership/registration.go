@@ -40,6 +40,9 @@ func isFounded(tree *store.Snapshot) bool {
 // IsNamed reports whether e can be a file of a cluster of this name. Only one file tells the name.
 func IsNamed(e store.Event, name string) bool { return e.Path != namePath || string(e.Body) == name }
 
+// ListsVoterOf reports whether the file at path is the entry of a voter of a cluster of this name, in /ctl/ns.
+func ListsVoterOf(path, name string) bool { return strings.HasPrefix(path, nsDirs+name+"/") }
+
 // IsOfMembers reports whether the file at path is about the members of a cluster of this name. When they have all ended, the
 // file means nothing any more.
 func IsOfMembers(path, name string) bool {
@@ -144,14 +147,6 @@ func blocksSessions(path string) bool {
 	return path+"/" == store.SessionDir
 }
 
-// breaksRecovery reports whether m changes a file that the next recovery relies on.
-func breaksRecovery(s *store.Snapshot, m store.Mutation) bool {
-	if m.Path == namePath {
-		return m.Op == store.Set && string(m.Body) != bodyOf(s, namePath)
-	}
-	return ctl.IsOfRecovery(m.Path)
-}
-
 // CheckClientWrite returns a forbiddenError if m changes a session or what recovery relies on, or would register a
 // process that is no member in s. Only a process registers itself. A client might do it by restoring a copy of /ctl: the
 // process would count as a voter, never answer, and so take away the majority.
@@ -162,7 +157,7 @@ func CheckClientWrite(s *store.Snapshot, m store.Mutation) error {
 	if strings.HasPrefix(m.Path, store.SessionDir) || m.Path == store.SuspendedPath || m.Path == ctl.TTLLimitPath || m.Op == store.Set && blocksSessions(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s: a client opens a session, and marks it to end it", m.Path))
 	}
-	if breaksRecovery(s, m) {
+	if ctl.IsOfRecovery(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s, because recovery relies on it", m.Path))
 	}
 	if m.Op != store.Set || !strings.HasPrefix(m.Path, nodeDirs) || !addrGlob.Match(m.Path) || revOf(s, m.Path) != store.Missing {
