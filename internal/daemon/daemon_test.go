@@ -70,8 +70,9 @@ func appendTo(t *testing.T, before string) func(*client.Client) {
 	return func(cl *client.Client) {
 		body, _, err := cl.Get(t.Context(), "/a", client.Now)
 		assert.Equal(t, []any{before, nil}, []any{string(body), err})
-		rev, err := cl.Set(t.Context(), "/a", client.Clobber, []byte(before+"x"))
+		_, err = cl.Set(t.Context(), "/a", client.Clobber, []byte(before+"x"))
 		for tries := 0; errors.Is(err, client.ErrNotStored) && tries < 10; tries++ { // a disk may be slow
+			var rev int64
 			rev, err = cl.Rev(t.Context())
 			assert.Equal(t, nil, err)
 			err = cl.Sync(t.Context(), rev)

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 )
@@ -57,20 +56,19 @@ func TestDirectConnectionCarriesEverything(t *testing.T) {
 }
 
 func TestDirectConnectionHasDeadlines(t *testing.T) {
-	ours, _ := pair(t)
+	ours, theirs := pair(t)
 	buf := make([]byte, 1<<20)
 	assert.Equal(t, nil, ours.SetReadDeadline(Past))
 	_, err := ours.Read(buf)
 	assert.T(t, errors.Is(err, os.ErrDeadlineExceeded), err)
-	assert.Equal(t, nil, ours.SetWriteDeadline(time.Now().Add(50*time.Millisecond)))
-	written := 0
-	for err = nil; err == nil; { // nobody reads
-		var n int
-		n, err = ours.Write(buf)
-		written += n
-	}
+	go func() { // the deadline passes while the write waits
+		theirs.Read(make([]byte, 1))
+		ours.SetWriteDeadline(Past)
+	}()
+	buf = make([]byte, 64<<20) // more than the kernel buffers
+	written, err := ours.Write(buf)
 	assert.T(t, errors.Is(err, os.ErrDeadlineExceeded), err)
-	assert.T(t, written > 0 && written%len(buf) > 0, "the part that was written counts: ", written)
+	assert.T(t, written > 0 && written < len(buf), "the part that was written counts: ", written)
 }
 
 func TestEndOfDirectConnection(t *testing.T) {

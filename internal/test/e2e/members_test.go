@@ -189,7 +189,7 @@ func testJoinsLostMajority(t *testing.T) {
 	newest := ask(t, c, "REV").Rev
 	assert.Equal(t, `rev=1 value="local"`, call(t, at, "GET path=/ctl/name rev=%d", newest))
 	first := int64(1)
-	for ask(t, at, "STAT path=/ rev=%d", first).Err != 0 {
+	for ask(t, at, "STAT path=/ctl rev=%d", first).Err != 0 {
 		first++
 	}
 	for rev := first; rev <= newest; rev++ {
