@@ -15,6 +15,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -175,7 +176,7 @@ func TestGreetingOfOtherClusterNamesAddress(t *testing.T) {
 	c := r.cores["A"]
 	s := &running{environment: &environment{log: c.log}, core: c}
 	greet := func(cluster string, isMember bool) (logged bool) {
-		s.logGreeting(&codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.2:1", List: "10.0.0.1:1", Journal: &codec.Journal{Cluster: cluster, Memory: isMember}})
+		s.logGreeting(recovery.Classify(&codec.Note{Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.2:1", List: "10.0.0.1:1", Journal: &codec.Journal{Cluster: cluster, Memory: isMember}}}))
 		return strings.Contains(r.logs["A"].String(), `option="-a 10.0.0.2:1"`)
 	}
 	assert.T(t, !greet(c.Cluster(), true), "a member of this cluster")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
@@ -39,7 +40,8 @@ type Core struct {
 	journals  journalTable
 	disks     disks
 	quorum    diskQuorum
-	regroup   regrouping
+	regroup   *recovery.Machine
+	tail      logTail // once this node has left a lost cluster
 	joinedAt  time.Time
 
 	rosterChanges uint64
@@ -79,7 +81,7 @@ func (c *Core) Store() *store.Store { return c.store }
 func (c *Core) Joined() bool { return c.engine != nil && c.members.Founding() == nil }
 
 // Writable reports whether the node accepts proposals, which is true for a current voter.
-func (c *Core) Writable() bool { return c.Joined() && c.engine.Writable() && !c.regroup.stopped }
+func (c *Core) Writable() bool { return c.Joined() && c.engine.Writable() && !c.isFenced() }
 
 // Tick sets the time, by any clock that does not go back. Call it before every turn of the loop, and when
 // NextTick says so. A step longer than FillDelay counts as FillDelay: while the loop of this node did not run,
@@ -96,8 +98,8 @@ func (c *Core) Tick(now time.Duration) {
 	if c.engine == nil {
 		return
 	}
-	c.tickRegrouping()
-	if c.regroup.stopped {
+	c.act(c.regroup.Tick())
+	if c.isFenced() {
 		return
 	}
 	c.engine.Tick(c.now)
@@ -120,7 +122,7 @@ func (c *Core) Tick(now time.Duration) {
 
 // NextTick returns how long after the last Tick the next one is due, if nothing else happens.
 func (c *Core) NextTick() time.Duration {
-	if c.engine == nil || c.regroup.stopped || c.members.IsLeaving() || c.members.Founding() != nil {
+	if !c.takesPart() || c.members.IsLeaving() || c.members.Founding() != nil {
 		return c.config.FillDelay / 4
 	}
 	return min(c.engine.NextTick(), max(c.pulse.at-c.now, 0), c.sessions.NextTick(), c.disks.nextTick(c.raw))
@@ -128,7 +130,7 @@ func (c *Core) NextTick() time.Duration {
 
 // Step handles a message of consensus. m.From must be the proved sender, a member of this cluster.
 func (c *Core) Step(m consensus.Message) {
-	if c.engine == nil || c.regroup.stopped || c.isTooOld(m.From) || c.isKeptOut(m.From) {
+	if !c.takesPart() || c.isTooOld(m.From) || c.isKeptOut(m.From) {
 		return
 	}
 	c.members.Heard(m.From)
@@ -137,7 +139,10 @@ func (c *Core) Step(m consensus.Message) {
 
 // Take handles a note. It returns false if the note is not for this node. n.From must be the proved sender, a
 // member of this cluster.
-func (c *Core) Take(n codec.Note) bool {
+func (c *Core) Take(n codec.Note) bool { return c.take(n, recovery.Classify(&n)) }
+
+// take is Take for a note whose Assemble, if it has one, is classified.
+func (c *Core) take(n codec.Note, m recovery.Message) bool {
 	if n.To != c.config.ID {
 		return false
 	}
@@ -150,7 +155,7 @@ func (c *Core) Take(n codec.Note) bool {
 	case codec.PartOf:
 		c.onPart(&n)
 	case codec.Assembling:
-		c.onAssembling(&n)
+		c.act(c.regroup.Take(m))
 	case codec.VotesOf:
 		c.onVotes(&n)
 	case codec.Journals:
@@ -168,13 +173,13 @@ func (c *Core) Take(n codec.Note) bool {
 // Met says that the process at addr, which this node dialled, proved to be id.
 func (c *Core) Met(addr, id string) {
 	c.members.Met(addr, id)
-	c.metContact(addr, id)
+	c.regroup.Met(addr, id)
 }
 
 // Refused says that this node dialled addr and the host answered that nobody listens there.
 func (c *Core) Refused(addr string) {
 	c.members.Refused(addr)
-	c.refusedContact(addr)
+	c.regroup.Refused(addr)
 }
 
 // Lost says that the remote kernel closed the link to id. The process has probably ended.
@@ -185,14 +190,14 @@ func (c *Core) Lost(id string) {
 	if c.engine != nil {
 		c.members.Lost(id)
 		c.engine.Suspect(id)
-		c.regroup.lookAt = c.now
+		c.regroup.CheckSoon()
 	}
 }
 
 // Ready makes progress as far as possible without other members, applies what was decided, and returns what is
 // to be sent. Call it after every turn of the loop.
 func (c *Core) Ready() Output {
-	for c.engine != nil && !c.regroup.stopped && (c.advance() || c.sendRound()) {
+	for c.takesPart() && (c.advance() || c.sendRound()) {
 	}
 	c.members.SendForward()
 	c.sessions.Flush()
@@ -254,7 +259,7 @@ func (c *Core) apply(d consensus.Decision) {
 	voters := c.members.Refresh()
 	c.engine.Applied(d.Instance, voters)
 	if voters != nil {
-		c.rememberAddrs()
+		c.regroup.RememberAddrs()
 	}
 	if now := c.engine.Writable(); now != wasVoter {
 		c.members.Promoted(d.Instance+c.engine.Window()-1, now)
@@ -300,17 +305,14 @@ func (c *Core) Majority() bool { return c.members.Majority() }
 // mayEscape returns an error if the cluster may only be slow, so that a mistake loses no data.
 func (c *Core) mayEscape() error {
 	switch {
-	case !c.Joined() || c.regroup.stopped: // other hosts may have its votes already, and create the next cluster with them
+	case !c.Joined() || c.isFenced(): // other hosts may have its votes already, and create the next cluster with them
 		return ErrReadOnly
 	case c.members.HearsVoter() && !c.members.Decides():
 		return ErrHearsVoter
 	case c.Majority():
 		return ErrMajority
-	}
-	for _, k := range c.regroup.contacts {
-		if k.stoppedAt > 0 && k.answers(c.now) && c.now-k.stoppedAt < goesOnWithin {
-			return errRegroups
-		}
+	case c.regroup.OthersRecover():
+		return errRegroups
 	}
 	if id := c.members.BetterSurvivor(); id != "" {
 		return fmt.Errorf("%w: %s", ErrFormerVoter, c.members.Named(id))

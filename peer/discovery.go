@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -65,12 +65,15 @@ func (s *attaching) next() (stage, error) {
 		return joinCluster(s.environment, *s.member, func() stage { return newAttaching(s.environment, s.addrs, true) })
 	case s.founders != nil && len(s.without) == len(s.addrs):
 		return assemble(s.environment, s.founders)
-	case s.former != nil && (len(s.without) == len(s.addrs) || s.overdue) && len(s.addrs) < codec.MaxAssembly: // the next cluster has ended before this node got its data
+	case s.mayFound() && (len(s.without) == len(s.addrs) || s.overdue): // the next cluster has ended before this node got its data
 		return assemble(s.environment, append(s.addrs, s.config.Addr))
 	default:
 		return nil, s.err
 	}
 }
+
+// mayFound reports whether this node has the data of a lost cluster, and fits into a list with the other hosts.
+func (s *attaching) mayFound() bool { return s.former != nil && len(s.addrs) < codec.MaxAssembly }
 
 func (s *attaching) tick(now time.Duration) {
 	if !s.started {
@@ -90,7 +93,7 @@ func (s *attaching) tick(now time.Duration) {
 		if !s.again && s.allFailed() && now-s.since >= startedTogether {
 			s.err = s.failure()
 		}
-	case s.former != nil && len(s.addrs) < codec.MaxAssembly: // it may have the only copy of the data
+	case s.mayFound(): // it may have the only copy of the data
 	case s.allFailed():
 		s.err = s.failure()
 	default:
@@ -123,7 +126,7 @@ func (s *attaching) met(addr string, other link.Remote) {
 	if s.former != nil {
 		other.Addr = addr
 		s.router.setAddr(other)
-		s.router.note(s.former.offerData(other.ID))
+		s.router.note(s.former.regroup.Offer(other.ID))
 	}
 }
 
@@ -132,10 +135,10 @@ func (s *attaching) met(addr string, other link.Remote) {
 func (s *attaching) receive(from link.Remote, r codec.Received) {
 	s.router.markActive(from)
 	for _, note := range r.Notes {
-		if note.Kind == codec.Assembling && note.Assemble.Kind == codec.AssembleGreet {
+		if m := recovery.Classify(&note); note.Kind == codec.Assembling && m.Greets() {
 			answer := codec.Assemble{Kind: codec.AssembleGreeted, Addr: s.config.Addr}
 			s.router.note(codec.Note{Kind: codec.Assembling, From: s.config.ID, To: note.From, Assemble: &answer})
-			if hosts := strings.Fields(note.Assemble.List); note.Assemble.Left != "" && slices.Contains(hosts, s.config.Addr) {
+			if hosts := m.Hosts(); m.Role == recovery.Survivor && slices.Contains(hosts, s.config.Addr) {
 				s.founders = hosts
 			}
 		}
@@ -207,7 +210,7 @@ func assemble(e *environment, addrs []string) (stage, error) {
 		return nil, err
 	}
 	if e.former != nil { // the assembly may be over before their links are open again
-		for _, p := range e.former.answeringHosts() {
+		for _, p := range e.former.regroup.AnsweringHosts() {
 			if !slices.Contains(addrs, p.Addr) {
 				a.Met(p.Addr, p.ID, "")
 			}
@@ -283,7 +286,7 @@ func (s *assembling) tick(now time.Duration) {
 		with := s.router.unregistered()
 		hosts := slices.Concat(addrs, s.hosts)
 		if s.former != nil {
-			hosts = append(hosts, s.former.otherHosts()...)
+			hosts = append(hosts, s.former.regroup.OtherHosts()...)
 		}
 		if s.dialled != nil && !slices.Equal(addrs, s.dialled) { // the processes at new addresses say who they are only when a link is opened
 			s.dial(s.dialled)
@@ -338,7 +341,7 @@ func (s *assembling) readJournal() {
 	select {
 	case done := <-s.read:
 		if r := done.Recovery; r != nil && r.Journal.Memory {
-			if s.former.regroup.tail = r.tail; s.surroundings.ReadJournal != nil {
+			if s.former.tail = r.tail; s.surroundings.ReadJournal != nil {
 				s.memory, s.read = r, s.surroundings.ReadJournal()
 				return
 			}
@@ -383,10 +386,10 @@ func (s *assembling) withDisk(memory *Recovery, done JournalResult) *Recovery {
 			s.log.Warn("the disk of this host does not count when the next cluster is created", "cause", done.Err)
 		}
 		disk.release()
-	case succession.IsNewer(&memory.Journal, &disk.Journal):
+	case recovery.IsNewer(&memory.Journal, &disk.Journal):
 		memory.Disk, disk.Disk = disk.Disk, nil
 		disk.release()
-	case succession.IsNewer(&disk.Journal, &memory.Journal):
+	case recovery.IsNewer(&disk.Journal, &memory.Journal):
 		return disk
 	default:
 		s.log.Error("the journal of this host belongs to another cluster", "has", &disk.Journal, "memory", &memory.Journal)
@@ -403,7 +406,8 @@ type storing struct {
 
 // storeFirst stores what the assembly wants to have on the disk. The loop does not wait for that.
 func (s *assembling) storeFirst() {
-	if first := s.assembly.FirstToStore(); s.storing == nil && first > 0 && s.recovery != nil && s.recovery.Disk != nil {
+	hasDisk := s.recovery != nil && s.recovery.Disk != nil
+	if first := s.assembly.FirstToStore(); s.storing == nil && first > 0 && hasDisk {
 		job, disk := &storing{first, make(chan error, 1)}, s.recovery.Disk
 		s.storing = job
 		s.run(func() { job.done <- disk.Raise(first) })

@@ -75,7 +75,7 @@ func (s *running) readMark() {
 // markDisk looks at the mark from time to time, on another goroutine.
 func (s *running) markDisk() {
 	m := &s.marking
-	if s.config.Journal == "" || !s.isMember || !s.core.Joined() || s.core.regroup.alone {
+	if s.config.Journal == "" || !s.isMember || !s.core.Joined() || s.core.lacksQuorum() {
 		return
 	}
 	if m.result != nil {

@@ -124,7 +124,7 @@ func (c *Core) sendRound() bool {
 
 // confirmation returns the answer of this host to a round, or false if it must not confirm.
 func (c *Core) confirmation(round uint64) (codec.Confirmation, bool) {
-	if c.quorum.own == nil || c.hasPromisedLaterEpoch() || !c.Joined() || c.regroup.stopped {
+	if c.quorum.own == nil || c.hasPromisedLaterEpoch() || !c.Joined() || c.isFenced() {
 		return codec.Confirmation{}, false
 	}
 	return codec.Confirmation{Round: round, Marked: c.quorum.own.isMarked}, true
@@ -138,7 +138,7 @@ func (c *Core) onConfirm(n *codec.Note) {
 
 func (c *Core) onConfirmed(n *codec.Note) {
 	if n.Confirmation.Round <= c.quorum.round {
-		c.noteConfirmation(c.addrOf(n.From), n.Confirmation)
+		c.noteConfirmation(c.regroup.AddrOf(n.From), n.Confirmation)
 	}
 }
 

@@ -71,7 +71,7 @@ func (notStoredError) Timeout() bool { return true }
 func (c *Core) Sync(rev int64, done func(error)) {
 	d := &c.disks
 	switch newest := c.store.Snapshot().Rev(); {
-	case !c.Joined() || c.regroup.stopped:
+	case !c.Joined() || c.isFenced():
 		done(ErrNoMajority)
 		return
 	case rev/store.LeapSize < newest/store.LeapSize:

@@ -211,7 +211,7 @@ func (n *Node) NoteStored(journal string, rev int64) {
 func (n *Node) Tree() (cluster string, tree *store.Snapshot) {
 	done := make(chan struct{})
 	n.withCore(func(c *Core) {
-		if !c.regroup.stopped {
+		if !c.isFenced() {
 			cluster, tree = c.cluster, c.store.Snapshot()
 		}
 		close(done)

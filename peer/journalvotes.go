@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -18,11 +19,11 @@ func (t *logTail) missingAfter(rev int64, logIndex uint64) [][]byte {
 
 // answerJournal sends a part of the mutations that a journal lacks.
 func (c *Core) answerJournal(n *codec.Note) {
-	missing := c.regroup.tail.missingAfter(n.Votes.Rev, n.Votes.LogIndex)
+	missing := c.tail.missingAfter(n.Votes.Rev, n.Votes.LogIndex)
 	answer := &codec.Votes{Cluster: c.cluster, Rev: n.Votes.Rev, Offset: min(n.Votes.Offset, len(missing)), Total: len(missing)}
 	bytes := 0
 	for _, m := range missing[answer.Offset:] {
-		if bytes += len(m); len(answer.Mutations) == maxVotesInPart || bytes > codec.MaxPartBytes && len(answer.Mutations) > 0 {
+		if bytes += len(m); len(answer.Mutations) == recovery.MaxVotesInPart || bytes > codec.MaxPartBytes && len(answer.Mutations) > 0 {
 			break
 		}
 		answer.Mutations = append(answer.Mutations, m)
@@ -37,6 +38,14 @@ type missingVotes struct {
 	complete  bool
 	askAt     time.Duration
 	added     <-chan JournalResult // nil until they are complete
+}
+
+// awaits reports whether the next part comes from this process, at this offset. v may be nil.
+func (v *missingVotes) awaits(from string, offset int) bool {
+	if v == nil || v.complete {
+		return false
+	}
+	return from == v.from && offset == len(v.mutations)
 }
 
 // addVotes adds to the journal of this host what the votes decide after it, if the assembly wants to go on from there.
@@ -54,7 +63,7 @@ func (s *assembling) addVotes() {
 	case v.added != nil:
 		s.takeAdded()
 	case from == s.config.ID:
-		v.mutations, v.complete = s.former.regroup.tail.missingAfter(r.Journal.Rev, r.Journal.LogIndex), true
+		v.mutations, v.complete = s.former.tail.missingAfter(r.Journal.Rev, r.Journal.LogIndex), true
 	case !v.complete && s.now >= v.askAt:
 		s.askForVotes()
 	}
@@ -66,14 +75,14 @@ func (s *assembling) addVotes() {
 
 func (s *assembling) askForVotes() {
 	v, j := s.votes, &s.recovery.Journal
-	v.askAt = s.now + askContacts
+	v.askAt = s.now + recovery.PollEvery
 	s.router.note(codec.Note{Kind: codec.VotesOf, From: s.config.ID, To: v.from, Votes: &codec.Votes{Cluster: j.Cluster, Rev: j.Rev, LogIndex: j.LogIndex, Offset: len(v.mutations)}})
 }
 
 // takeVotes handles a part of the answer.
 func (s *assembling) takeVotes(n *codec.Note) {
 	v, part := s.votes, n.Votes
-	if v == nil || v.complete || n.From != v.from || part.Rev != s.recovery.Journal.Rev || part.Offset != len(v.mutations) {
+	if !v.awaits(n.From, part.Offset) || part.Rev != s.recovery.Journal.Rev {
 		return
 	}
 	v.mutations = append(v.mutations, part.Mutations...)

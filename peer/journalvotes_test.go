@@ -135,7 +135,7 @@ func TestJournalAndVotesTogether(t *testing.T) {
 		r.kill("A", "B")
 		r.order = []string{"C"}
 		delete(r.cut, "C")
-		c.stop()
+		fence(c)
 
 		addrs := []string{"10.0.0.1:1", "10.0.0.3:1"}
 		beside := map[bool]*Recovery{row.besideNew: journal}
@@ -187,7 +187,7 @@ func TestSurvivingDataIsPreparedAgain(t *testing.T) {
 	assert.Equal(t, nil, r.set("A", "/x", "x"))
 	r.overhear = nil
 	r.kill("A", "B")
-	c.stop()
+	fence(c)
 	prepare := c.survivingData()
 	first, err := prepare()
 	assert.Equal(t, nil, err)

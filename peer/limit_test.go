@@ -62,7 +62,7 @@ func TestSuspensionAfterRegrouping(t *testing.T) {
 		c := r.cores["C"]
 		r.kill("A", "B")
 		row.change(r, c)
-		c.stop()
+		fence(c)
 		recovery, err := c.survivingData()()
 		assert.Equal(t, nil, err)
 		f := codec.Founding{Cluster: "NEXT", Voters: []codec.Voter{{ID: "C", Addr: "10.0.0.3:1"}}, Slots: 3, Source: "C", Journal: &recovery.Journal}

@@ -134,7 +134,7 @@ func (c *Core) propose(p proposal) {
 		c.out.answered.add(p.answer(store.Event{}, ErrReadOnly))
 		return
 	}
-	if c.regroup.stopped {
+	if c.isFenced() {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
 	}

@@ -240,12 +240,6 @@ func originAfter(origin, cluster string, rev int64) []byte {
 	return ctl.ParseOrigin([]byte(origin)).With(cluster, rev).Append(nil)
 }
 
-// originOf returns the content of /ctl/origin, as it can be sent to other processes.
-func originOf(tree *store.Snapshot) string {
-	body, _, _ := tree.Get(ctl.OriginPath)
-	return ctl.ValidOrigin(body)
-}
-
 // entersCluster says that the data of the cluster is about to be readable. Clients must never see it together with the id of a former
 // cluster.
 func (c *Core) entersCluster() {

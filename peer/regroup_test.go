@@ -2,7 +2,6 @@ package peer
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,12 +9,22 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
+
+// fence lets a voter lose its links, and another survivor ask for its votes.
+func fence(c *Core) {
+	for _, id := range c.engine.Voters() {
+		if id != c.config.ID {
+			c.Lost(id)
+		}
+	}
+	c.Take(codec.Note{Kind: codec.VotesOf, From: "SURVIVOR", To: c.config.ID, Votes: &codec.Votes{Cluster: c.cluster}})
+}
 
 // Nobody else is at the address of the node itself, so no contact says that the last process there has ended.
 func TestSuccessorSeesThatClusterIsLost(t *testing.T) {
@@ -23,7 +32,7 @@ func TestSuccessorSeesThatClusterIsLost(t *testing.T) {
 	r.kill("A")
 	r.join("C", "10.0.0.1:1", "B")
 	r.until("C has the data", 5*time.Second, func() bool { return r.cores["C"].Joined() })
-	assert.T(t, r.cores["C"].isLost())
+	assert.T(t, r.cores["C"].regroup.IsLost())
 }
 
 // The only voter is restarted, and joins an observer. It began to serve clients a moment before it missed the majority, and answered READONLY.
@@ -47,7 +56,7 @@ func TestVoterThatHasJoinedHasNotLeft(t *testing.T) {
 	r.cores["A"].Take(codec.Note{Kind: codec.Assembling, From: "C", To: "A", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.3:1"}})
 	r.join("C", "10.0.0.3:1", "A")
 	r.until("C is a voter", 5*time.Second, r.areVoters("A", "B", "C"))
-	assert.T(t, r.cores["A"].lives("C"))
+	assert.T(t, r.cores["A"].regroup.Lives("C"))
 }
 
 // The voters from before a change still decide for a while. One that has ended is no longer registered then.
@@ -57,7 +66,7 @@ func TestFormerVoterCountsAsEnded(t *testing.T) {
 	r.join("D", "10.0.0.3:1", "A")
 	r.until("C is no member", 10*time.Second, func() bool { return !isRegistered(r.cores["A"].Store().Snapshot(), "C") })
 	r.kill("B")
-	r.until("A needs C or B", 5*time.Second, r.cores["A"].isLost)
+	r.until("A needs C or B", 5*time.Second, r.cores["A"].regroup.IsLost)
 }
 
 // addBriefVoter lets a give a slot to a process X at addr, and delete its registration in the next turn.
@@ -68,7 +77,9 @@ func (r *rig) addBriefVoter(a *Core, addr string) {
 	submit(setting(slotPath(3), "X"))
 	r.turn()
 	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
-	a.regroup.lookAt = a.now + time.Second // or the regular look might find the address by chance
+	config := recovery.Config{ID: a.config.ID, Addr: a.config.Addr, CheckEvery: time.Minute}
+	a.regroup = recovery.New(config, coreView{a}) // or the regular check might find the address by chance
+	a.regroup.Tick()
 	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
 	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
 }
@@ -80,7 +91,7 @@ func TestAddressOfBriefVoterIsKnown(t *testing.T) {
 	r := founded(t, 3, 3)
 	a := r.cores["A"]
 	r.addBriefVoter(a, addr)
-	assert.Equal(t, addr, a.addrOf("X"))
+	assert.Equal(t, addr, a.regroup.AddrOf("X"))
 }
 
 // In one turn, a late founder applies the first files of the cluster, the registration of a voter, and its deletion.
@@ -95,7 +106,7 @@ func TestLateFounderKnowsAddressOfBriefVoter(t *testing.T) {
 	r.cut["C"] = false
 	r.until("C has caught up", time.Second, func() bool { return c.store.Snapshot().Rev() >= a.store.Snapshot().Rev() })
 	assert.T(t, !c.Joined(), "C must catch up in one turn")
-	assert.Equal(t, addr, c.addrOf("X"))
+	assert.Equal(t, addr, c.regroup.AddrOf("X"))
 }
 
 // A member that has joined lately may not know where the former voters were. It stops when a survivor that has stopped asks for its votes.
@@ -103,90 +114,19 @@ func TestMembersStopTogether(t *testing.T) {
 	r := founded(t, 3, 3)
 	ask := codec.Note{Kind: codec.VotesOf, From: "A", To: "B", Votes: &codec.Votes{Cluster: r.cores["B"].Cluster()}}
 	r.cores["B"].Take(ask)
-	assert.T(t, !r.cores["B"].regroup.stopped) // it has a majority
+	assert.T(t, !r.cores["B"].isFenced()) // it has a majority
 	r.kill("A", "C")
-	r.until("B is alone", 5*time.Second, func() bool { return !r.cores["B"].hasMajority() })
+	r.until("B is alone", 5*time.Second, r.cores["B"].lacksQuorum)
 	r.cores["B"].Take(ask)
-	assert.T(t, r.cores["B"].regroup.stopped)
-}
-
-// Each condition under which a member leaves its cluster counts: see mayStop. Without any change, B to E have ended, and other processes
-// run in their places.
-func TestConditionsOfRegrouping(t *testing.T) {
-	const b, c, silent = "10.0.0.2:1", "10.0.0.3:1", "10.0.0.6:1"
-	for _, row := range []struct {
-		what   string
-		stops  bool
-		change func(a *Core)
-	}{
-		{"all others have ended", true, func(*Core) {}},
-		{"a majority answers", false, func(a *Core) { a.regroup.contacts[b].id, a.regroup.contacts[c].id = "B", "C" }},
-		{"two voters are silent", false, func(a *Core) {
-			a.config.Attach = nil
-			a.regroup.contacts[b], a.regroup.contacts[c] = &contact{id: "B"}, &contact{id: "C"}
-		}},
-		{"a host that may have a say is silent", false, func(a *Core) { a.config.Attach = append(a.config.Attach, silent) }},
-		{"a member that joined later has dialled", false, func(a *Core) { a.hailed(link.Remote{ID: "LATER", Addr: silent, Cluster: a.Cluster()}) }},
-		{"a process without a cluster has dialled", true, func(a *Core) { a.hailed(link.Remote{ID: "NEW", Addr: silent}) }},
-		{"most founders do not answer", false, func(a *Core) {
-			for _, k := range a.regroup.contacts {
-				*k = contact{refusedSince: 1}
-			}
-		}},
-		{"a member has a majority", false, func(a *Core) { a.regroup.contacts[b].id, a.regroup.contacts[b].hasMajority = "B", true }},
-		{"a member of another cluster was just met", false, func(a *Core) { a.metElsewhere(b, "B") }}, // seed 820052437
-		{"a member of another cluster was met some time ago", true, func(a *Core) { a.metElsewhere(b, "B"); a.regroup.contacts[b].awaitUntil = a.now }},
-		{"a host that is no member yet has newer data", false, func(a *Core) { a.regroup.contacts[b].rev = a.store.Snapshot().Rev() + 1 }},
-		{"a former member has newer data, and needs this host", true, func(a *Core) {
-			a.regroup.contacts[b].rev, a.regroup.contacts[b].hasLeft = a.store.Snapshot().Rev()+1, true
-			a.regroup.claim.Hosts = a.foundingHosts()
-		}},
-		{"a former member has newer data, and does not need this host", false, func(a *Core) { // seed 100845
-			a.regroup.contacts[b].rev, a.regroup.contacts[b].hasLeft = a.store.Snapshot().Rev()+1, true
-		}},
-		{"a survivor has applied more", false, func(a *Core) {
-			a.regroup.contacts[b].id = "B"
-			a.engine.Step(consensus.Message{Kind: consensus.Status, From: "B", To: "A", Applied: a.engine.LastApplied() + 1})
-		}},
-	} {
-		r := founded(t, 5, 5)
-		a := r.cores["A"]
-		a.regroup.contacts = map[string]*contact{}
-		for k := 1; k <= 5; k++ {
-			addr := fmt.Sprintf("10.0.0.%d:1", k)
-			a.config.Attach = append(a.config.Attach, addr)
-			if addr != a.config.Addr {
-				a.regroup.contacts[addr] = &contact{id: "NEW", answeredAt: a.now}
-			}
-		}
-		a.now += endedAfter
-		for _, k := range a.regroup.contacts {
-			k.answeredAt = a.now
-		}
-		row.change(a)
-		assert.Equal(t, row.stops, a.mayStop(), row.what)
-	}
-}
-
-// A voter has ended if nobody listens at its address for a while, and no process has dialled from there.
-func TestVoterThatOnlyRefusesLives(t *testing.T) {
-	const b = "10.0.0.2:1"
-	a := founded(t, 2, 2).cores["A"]
-	a.regroup.contacts = nil
-	a.Refused(b)
-	assert.T(t, a.lives("B"))
-	a.now += endedAfter
-	assert.T(t, !a.lives("B"))
-	a.hailed(link.Remote{ID: "B", Addr: b})
-	assert.T(t, a.lives("B"))
-	a.now += time.Hour // silence proves nothing
-	assert.T(t, a.lives("B"))
+	assert.T(t, r.cores["B"].isFenced())
 }
 
 // A node has all that was decided only if no majority can do without it.
 func TestSurvivorOfTwoIsComplete(t *testing.T) {
-	for n, complete := range map[int]bool{1: true, 2: true, 3: false, 5: false} {
-		assert.Equal(t, complete, founded(t, n, n).cores["A"].isComplete(), n)
+	for n, complete := range map[int]bool{2: true, 3: false, 5: false} {
+		a := founded(t, n, n).cores["A"]
+		fence(a)
+		assert.Equal(t, complete, a.regroup.Complete(), n)
 	}
 }
 
@@ -198,45 +138,11 @@ func TestSurvivorThatKnowsOldVotersIsNotComplete(t *testing.T) {
 		a := r.cores["A"]
 		a.Propose(setting(path, "").Append(nil), func(store.Event, error) {})
 		a.Ready()
-		assert.Equal(t, complete, a.isComplete(), path) // or it waits for no silent host
-		a.stop()
+		fence(a)
 		data, err := a.survivingData()()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, complete, data.Journal.Complete, path)
 	}
-}
-
-// A voter that was asked to stop greets the others. One of these may know only older voters, and must not take the cluster for lost.
-func TestGreetingOfMemberWithMajority(t *testing.T) {
-	a := founded(t, 3, 3).cores["A"]
-	for _, row := range []struct {
-		what  string
-		has   bool
-		greet codec.Assemble
-	}{
-		{"a member with a majority", true, codec.Assemble{Leaving: true, Journal: &codec.Journal{Cluster: a.Cluster(), Memory: true}}},
-		{"a member without one", false, codec.Assemble{NoMajority: true, Journal: &codec.Journal{Cluster: a.Cluster(), Memory: true}}},
-		{"a former member", false, codec.Assemble{Left: a.Cluster(), Journal: &codec.Journal{Cluster: a.Cluster(), Memory: true}}},
-		{"a new process with a journal", false, codec.Assemble{Journal: &codec.Journal{Cluster: a.Cluster()}}},
-		{"a new process", false, codec.Assemble{}},
-	} {
-		row.greet.Kind, row.greet.Addr = codec.AssembleGreet, "10.0.0.2:1"
-		a.Take(codec.Note{Kind: codec.Assembling, From: "B", To: "A", Assemble: &row.greet})
-		assert.Equal(t, row.has, a.regroup.contacts["10.0.0.2:1"].hasMajority, row.what)
-	}
-}
-
-// A host that had no majority some seconds ago may have one now.
-func TestAnswersFromBeforeAreForgotten(t *testing.T) {
-	r := founded(t, 3, 3)
-	a := r.cores["A"]
-	a.metContact("10.0.0.2:1", "B").answeredAt = a.now
-	a.Lost("B")
-	a.Lost("C")
-	a.now += time.Millisecond
-	a.tickRegrouping()
-	assert.T(t, a.regroup.alone)
-	assert.T(t, !a.regroup.contacts["10.0.0.2:1"].answers(a.now))
 }
 
 // The last voter that has the newest data must not end before another one has it.
@@ -249,20 +155,9 @@ func TestVoterStaysUntilOthersHaveData(t *testing.T) {
 	}
 	rev := a.store.Snapshot().Rev()
 	answer(rev - 1)
-	assert.T(t, !a.othersStay())
+	assert.T(t, !a.regroup.OthersStay())
 	answer(rev)
-	assert.T(t, a.othersStay())
-}
-
-// A survivor without which nothing can have been decided needs no votes of silent ones.
-func TestVotesOfSilentSurvivors(t *testing.T) {
-	for n, done := range map[int]bool{2: true, 3: false} {
-		a := founded(t, n, n).cores["A"]
-		a.metContact("10.0.0.2:1", "B")
-		a.stop()
-		a.collectVotes(true)
-		assert.Equal(t, done, a.regroup.done, n)
-	}
+	assert.T(t, a.regroup.OthersStay())
 }
 
 type noLinks struct{}
@@ -396,35 +291,13 @@ func TestStatusBetweenClusters(t *testing.T) {
 	}
 }
 
-// All members must find the same hosts, whatever list each was started with.
-func TestHostsThatFoundNextCluster(t *testing.T) {
-	const a, b, c, old, spare = "10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "10.0.0.8:1", "10.0.0.9:1"
-	for _, row := range []struct {
-		what   string
-		voters int
-		list   []string
-		hosts  []string
-	}{
-		{"no list", 3, nil, []string{a, b, c}},
-		{"only addresses to attach to", 3, []string{b, spare}, []string{a, b, c}},
-		{"the list of all voters", 3, []string{c, b, a}, []string{a, b, c}},
-		{"a list from before a host was replaced", 3, []string{a, b, old}, []string{a, b, c}},
-		{"a list from before the cluster has grown", 3, []string{a, old}, []string{a, b, c}},
-		{"a host of the list has lost its slot", 2, []string{a, b, c}, []string{a, b, c}},
-	} {
-		core := founded(t, row.voters, 3).cores["A"]
-		core.config.Attach = row.list
-		assert.Equal(t, row.hosts, core.foundingHosts(), row.what)
-	}
-}
-
 // Seed 60006361: an operator has emptied all slots, so the last voters go on.
 func TestLastVotersFoundNextClusterWithoutSlots(t *testing.T) {
 	r := founded(t, 2, 2)
 	r.demote("A", "A", "B")
 	a := r.cores["A"]
 	r.until("no slot names a voter", time.Second, func() bool { return len(a.members.SlotHosts()) == 0 })
-	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, a.foundingHosts())
+	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, a.regroup.Founders())
 }
 
 // Voters may evict each other, so that the last one is not registered. If it has ended, the next process on its host cannot know where it was.
@@ -438,7 +311,7 @@ func TestMembersFoundNextClusterWithoutRegisteredVoter(t *testing.T) {
 		a.Propose(store.Mutation{Op: store.Del, Path: "/ctl/node/" + id + "/addr", Guard: store.Clobber}.Append(nil), func(store.Event, error) {})
 	}
 	r.until("no voter is registered", time.Second, func() bool { return len(a.members.Hosts()) == 1 })
-	assert.Equal(t, []string{observer}, a.hostsWithoutSlots())
+	assert.Equal(t, []string{observer}, a.regroup.Founders())
 }
 
 // Otherwise the others would wait for this member, and this member for another cluster.
@@ -457,13 +330,13 @@ func TestObserverFoundsClusterWithFormerMembers(t *testing.T) {
 		{"10.0.0.1:1 " + addr, c.Cluster(), true},
 	} {
 		c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "C", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", List: row.list, Left: row.left}})
-		assert.Equal(t, row.founds, slices.Contains(c.foundingHosts(), addr), row)
+		assert.Equal(t, row.founds, slices.Contains(c.regroup.Founders(), addr), row)
 	}
 	r.run(time.Second) // with a majority
-	assert.T(t, !slices.Contains(c.foundingHosts(), addr))
+	assert.T(t, !slices.Contains(c.regroup.Founders(), addr))
 	later := codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", List: "10.0.0.1:1 " + addr, Left: "LATER", Journal: &codec.Journal{Cluster: "LATER", Origin: c.Cluster() + " 5\n", Memory: true}}
 	c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "C", Assemble: &later}) // it has gone on with the data of this cluster
-	assert.T(t, slices.Contains(c.foundingHosts(), addr))
+	assert.T(t, slices.Contains(c.regroup.Founders(), addr))
 }
 
 // Its host was one of two that had just founded the next cluster, when its process was killed. The other founder needs this host, and there is
@@ -504,7 +377,7 @@ func TestMemberThatHasDialledBeforeMayBeTheLastVoter(t *testing.T) {
 	e.noteHail(link.Remote{ID: "LAST", Addr: last, Cluster: r.cores["A"].Cluster()})
 	s, err := joinCluster(e, link.Remote{ID: "A", Addr: "10.0.0.1:1", Cluster: r.cores["A"].Cluster()}, nil)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, []string{last}, s.(*running).core.silentHosts())
+	assert.Equal(t, []string{last}, s.(*running).core.regroup.SilentHosts())
 }
 
 // Until it is registered, it does not serve clients. But it may soon be the last one that has the data.
@@ -534,17 +407,6 @@ func TestProcessThatJoinsAnswersMember(t *testing.T) {
 	}
 }
 
-// All hosts of the list may have been away for so long that they are not registered any more. Then nobody there knows this cluster.
-func TestVotersDialForgottenHostsOfTheirList(t *testing.T) {
-	r := founded(t, 2, 2)
-	r.observe("C", "10.0.0.3:1", "A")
-	for id, dials := range map[string][]string{"A": {"10.0.0.9:1"}, "C": nil} {
-		c := r.cores[id]
-		c.config.Attach = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.9:1"}
-		assert.Equal(t, dials, c.hostsToDial(), id)
-	}
-}
-
 // Seed 135440353: a link had outlasted a long silence, so it did not tell again who was at its other end.
 func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
 	late := link.Remote{ID: "LATE", Addr: "10.0.0.9:1"}
@@ -552,7 +414,9 @@ func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
 	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
 	e.connect(noLinks{})
 	s := &running{environment: e, core: r.cores["A"]}
-	s.core.regroup.alone, late.Cluster = true, s.core.Cluster()
+	r.kill("B")
+	r.until("A has no quorum", 5*time.Second, s.core.lacksQuorum)
+	late.Cluster = s.core.Cluster()
 	s.met(late.Addr, late)
 	s.router.now += 2 * activeFor
 	s.link()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -117,7 +118,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	}
 	for _, from := range e.hailers {
 		if from.Cluster == c.Cluster() {
-			c.hailed(from)
+			c.regroup.Hailed(from.Addr, from.ID, from.Cluster)
 		}
 	}
 	for addr, id := range e.dialled {
@@ -134,7 +135,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 func (s *running) tellLevel(id string) { s.core.Supports(id, int(s.linkVersions[id])) }
 
 func (s *running) next() (stage, error) {
-	if s.core.mayLeaveLostCluster() {
+	if s.core.regroup.Phase().MayLeave() {
 		return s.leaveLostCluster()
 	}
 	if s.err != nil || !s.cannotJoin {
@@ -147,7 +148,7 @@ func (s *running) next() (stage, error) {
 
 // leaveLostCluster continues without a cluster, and with the data of the lost one.
 func (s *running) leaveLostCluster() (stage, error) {
-	hosts, others := s.core.foundingHosts(), s.core.otherHosts() // survivingData makes this node the only voter
+	hosts, others := s.core.regroup.Founders(), s.core.regroup.OtherHosts() // survivingData makes this node the only voter
 	s.former, s.survivingData = s.core, s.core.survivingData()
 	s.setClusterID(codec.Unfounded)
 	s.memberOf.Store(new(string))
@@ -158,14 +159,14 @@ func (s *running) leaveLostCluster() (stage, error) {
 		return newAttaching(s.environment, others, true), nil
 	}
 	next, err := assemble(s.environment, hosts)
-	if successor := s.core.regroup.successor; err == nil && successor.ID != "" { // it need not be on one of the hosts, and another cluster would be a second one
-		return joinCluster(s.environment, successor, next.(*assembling).resume)
+	if successor := s.core.regroup.Successor(); err == nil && successor.ID != "" { // it need not be on one of the hosts, and another cluster would be a second one
+		return joinCluster(s.environment, link.Remote{ID: successor.ID, Addr: successor.Addr, Cluster: successor.Cluster}, next.(*assembling).resume)
 	}
 	return next, err
 }
 
 func (s *running) tick(now time.Duration) {
-	if s.former == nil && !s.core.regroup.alone && len(s.interim.proposals) > 0 { // the majority is back
+	if s.former == nil && !s.core.lacksQuorum() && len(s.interim.proposals) > 0 { // the majority is back
 		s.takeHeld()
 	}
 	s.tickHeld()
@@ -178,7 +179,7 @@ func (s *running) tick(now time.Duration) {
 			s.memberOf.Store(&memberOf)
 		}
 	}
-	if regroups := s.core.lacksQuorum(); regroups != s.regroups {
+	if regroups := s.core.regroup.Searches(); regroups != s.regroups {
 		s.regroups, s.linkAt = regroups, now
 	}
 	if s.linkedChanges != s.core.members.Changes() || s.router.changed || now >= s.linkAt {
@@ -221,7 +222,7 @@ func (s *running) unreachable(addr string, err error) {
 	}
 	if r := new(link.Refusal); errors.As(err, &r) {
 		if errors.Is(r, link.ErrCluster) && r.Proven {
-			s.core.metElsewhere(addr, r.Other.ID)
+			s.core.regroup.MetElsewhere(addr, r.Other.ID)
 		}
 		if !r.Proven || errors.Is(r, link.ErrVersion) || errors.Is(r, link.ErrCluster) {
 			s.core.members.RefusedBy(addr, link.Remedy(r))
@@ -272,19 +273,19 @@ func (s *running) met(addr string, other link.Remote) {
 		s.checkFounder(addr, other.ID)
 	} else {
 		s.founderEnded(addr)
-		s.core.metElsewhere(addr, other.ID)
+		s.core.regroup.MetElsewhere(addr, other.ID)
 	}
 	if ours || s.core.seesOtherCluster() {
 		s.router.markActive(link.Remote{ID: other.ID, Addr: addr})
 		s.core.Met(addr, other.ID)
-		s.core.noteMember(addr, other.Cluster)
+		s.core.regroup.MetMember(addr, other.Cluster)
 	}
 }
 
 func (s *running) hailed(from link.Remote) {
 	s.tellLevel(from.ID)
 	s.loseSeedsAt(from.Addr, from.ID)
-	s.core.hailed(from)
+	s.core.regroup.Hailed(from.Addr, from.ID, from.Cluster)
 }
 
 func (s *running) refused(r *link.Refusal) {
@@ -295,8 +296,8 @@ func (s *running) refused(r *link.Refusal) {
 }
 
 // logGreeting logs a greeting from a member of another cluster. A member without a majority dials as if it had no cluster, so it is not refused.
-func (s *running) logGreeting(m *codec.Assemble) {
-	if m.Kind == codec.AssembleGreet && !isAssembling(m) && m.Journal != nil && m.Journal.Memory && m.Journal.Cluster != s.core.Cluster() {
+func (s *running) logGreeting(m recovery.Message) {
+	if cluster := m.GreetsFrom(); cluster != "" && cluster != s.core.Cluster() {
 		s.logExpectedBy(m.Addr)
 	}
 }
@@ -347,21 +348,17 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 		if note.Kind == codec.PartOf {
 			s.partAt = s.core.raw
 		}
-		if m := note.Assemble; m != nil {
+		m := recovery.Classify(&note)
+		if m.Role != 0 {
 			s.logGreeting(m)
-			if m.Left == s.core.Cluster() || isAssembling(m) && s.core.raw-s.partAt > lateNotes {
+			if m.Left == s.core.Cluster() || m.Assembles() && s.core.raw-s.partAt > lateNotes {
 				s.core.loseSeed(from.ID) // it has left the cluster
 			}
 		}
-		if !s.core.Take(note) {
+		if !s.core.take(note, m) {
 			s.frameStats.impossible.Add(1)
 		}
 	}
-}
-
-// isAssembling reports whether m comes from a process that looks for a cluster itself, and not from a member.
-func isAssembling(m *codec.Assemble) bool {
-	return m.Kind == codec.AssembleGreet && m.List != "" && (m.Left != "" || m.Journal == nil || !m.Journal.Memory)
 }
 
 func (s *running) request(m store.Mutation) {
@@ -371,7 +368,7 @@ func (s *running) request(m store.Mutation) {
 }
 
 func (s *running) sessions() *session.Keeper {
-	if !s.core.Joined() || s.core.regroup.stopped {
+	if !s.core.Joined() || s.core.isFenced() {
 		return nil
 	}
 	return s.core.Sessions()
@@ -404,7 +401,11 @@ func (s *running) escape() error {
 // processes that have sent something and are no members yet.
 func (s *running) link() {
 	s.linkedChanges, s.linkAt = s.core.members.Changes(), s.core.raw+relinkInterval
-	with := append(s.core.unregisteredHosts(), s.router.unregistered()...)
+	var with []link.Peer
+	for _, p := range s.core.regroup.ToDial() {
+		with = append(with, link.Peer{ID: p.ID, Addr: p.Addr})
+	}
+	with = append(with, s.router.unregistered()...)
 	if s.core.engine == nil {
 		for _, id := range s.core.seeds {
 			with = append(with, link.Peer{ID: id, Addr: s.router.addrs[id]})
@@ -436,10 +437,10 @@ func (s *running) isCurrent() bool {
 		s.joinedAt = max(s.now, 1)
 	}
 	c := s.core
-	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.regroup.alone {
+	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.lacksQuorum() {
 		return true
 	}
-	return s.now-s.joinedAt > registrationWait && (!c.mayRegroup() || !c.isLost())
+	return s.now-s.joinedAt > registrationWait && (!c.regroup.Enabled() || !c.regroup.IsLost())
 }
 
 func (s *running) flush() {
@@ -454,7 +455,7 @@ func (s *running) flush() {
 	}
 	s.core.sessions.Sent()
 	s.queue.release(o.answered)
-	if s.former == nil && !s.core.regroup.stopped { // between two clusters, this node keeps writes for the next one
+	if s.former == nil && !s.core.isFenced() { // between two clusters, this node keeps writes for the next one
 		s.canWrite.Store(s.core.Writable() || s.core.waitsForMajority())
 	}
 	if s.core.Joined() && !s.isMember && s.isCurrent() {

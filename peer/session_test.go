@@ -42,7 +42,7 @@ func TestSessionRequestsAreAnsweredInLostCluster(t *testing.T) {
 		assert.Equal(t, ErrNoMajority, err)
 		answers++
 	})
-	c.stop()
+	fence(c)
 	assert.Equal(t, 1, answers)
 	assert.T(t, (&running{core: c}).sessions() == nil) // nobody would answer there
 }

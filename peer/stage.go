@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
@@ -188,7 +189,7 @@ func (e *environment) noteHail(from link.Remote) {
 	if from.Cluster == "" || *e.memberOf.Load() != "" {
 		return
 	}
-	if e.hailers == nil || len(e.hailers) >= maxContacts {
+	if e.hailers == nil || len(e.hailers) >= recovery.MaxContacts {
 		e.hailers = map[string]link.Remote{}
 	}
 	e.hailers[from.Addr] = from
@@ -200,7 +201,7 @@ func (e *environment) noteMet(addr, id string) {
 	if *e.memberOf.Load() != "" {
 		return
 	}
-	if e.dialled == nil || len(e.dialled) >= maxContacts {
+	if e.dialled == nil || len(e.dialled) >= recovery.MaxContacts {
 		e.dialled = map[string]string{}
 	}
 	e.dialled[addr] = id

@@ -80,6 +80,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		level:     level{supported: map[string]int{}},
 		pulse:     pulse{at: config.Pulse},
 	}
+	c.regroup = newRegrouping(c)
 	c.members = membership.New(membership.Config{
 		ID:        config.ID,
 		Addr:      config.Addr,
@@ -95,9 +96,9 @@ func newCore(config Config, cluster string) (*Core, error) {
 			c.submit(proposal{mutation: mutation, done: done})
 		},
 		Send:       func(n codec.Note) { c.out.Notes = append(c.out.Notes, n) },
-		HasEnded:   func(id string) bool { return !c.lives(id) },
-		OthersStay: c.othersStay,
-		IsLeaving:  c.isLeaving,
+		HasEnded:   func(id string) bool { return !c.regroup.Lives(id) },
+		OthersStay: c.regroup.OthersStay,
+		IsLeaving:  c.regroup.IsLeaving,
 		HasJournal: c.hasJournal,
 		Fetch:      func(from string) bool { return c.fetchFrom(from, isolatedTries) },
 	}, c.store)

@@ -417,12 +417,15 @@ func TestFormerVoterEscapesBeforeNewOne(t *testing.T) {
 		assert.T(t, strings.Contains(fmt.Sprint(core.Status().Trouble), "let A at 10.0.0.1:1 escape"), core.Status().Trouble)
 	}
 	assert.Equal(t, nil, a.mayEscape())
-	k := a.metContact("10.0.0.14:1", "D")
+	a.Met("10.0.0.14:1", "D")
 	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.cluster}}) // seeds 810005328 and 513461656: D is about to create the next cluster
 	assert.Equal(t, errRegroups, a.mayEscape())
-	k.stoppedAt -= goesOnWithin // seed 820049000: it misses hosts that are gone for good
+	a.now += time.Minute // seed 820049000: it misses hosts that are gone for good
+	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.cluster}})
 	assert.Equal(t, nil, a.mayEscape())
-	a.stop() // seed 800002538: it has begun to leave the lost cluster, and others may have its votes
+	a.Take(codec.Note{Kind: codec.Assembling, From: "E", To: "A", Assemble: &codec.Assemble{
+		Kind: codec.AssembleMember, Addr: "10.0.0.15:1", Cluster: "NEXT", Journal: &codec.Journal{Cluster: "NEXT", Origin: a.cluster + " 5\n"},
+	}}) // seed 800002538: it has begun to leave the lost cluster, and others may have its votes
 	assert.Equal(t, ErrReadOnly, a.mayEscape())
 }
 

@@ -1,9 +1,7 @@
 package peer
 
 import (
-	"maps"
 	"math"
-	"slices"
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
@@ -13,9 +11,8 @@ import (
 // survivingData returns a function that prepares the data of the lost cluster for the next one. That may take some seconds, so it can run
 // on another goroutine. Call survivingData once.
 func (c *Core) survivingData() func() (*Recovery, error) {
-	r := &c.regroup
-	for _, id := range slices.Sorted(maps.Keys(r.adopted)) {
-		c.engine.Adopt(r.adopted[id].messages)
+	for _, votes := range c.regroup.Adopted() {
+		c.engine.Adopt(votes)
 	}
 	tail := c.closeLog()
 	mutations := tail.mutations()
@@ -24,7 +21,7 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 	if written.IsZero() {
 		written = c.joinedAt
 	}
-	j := codec.Journal{Cluster: c.cluster, Time: written.UnixMilli(), Memory: true, Complete: r.complete, Slots: c.members.Slots()}
+	j := codec.Journal{Cluster: c.cluster, Time: written.UnixMilli(), Memory: true, Complete: c.regroup.Complete(), Slots: c.members.Slots()}
 	contact := c.contactOf(mutations)
 	return func() (*Recovery, error) {
 		now, tree := c.config.Time(), before
@@ -45,16 +42,6 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 		}
 		return r, err
 	}
-}
-
-// offerData returns a note for a process that looks for a cluster: this node is not in its list, and has left a lost cluster with the data.
-// If no host of the list has data that is as new, they must not begin without this node.
-func (c *Core) offerData(to string) codec.Note {
-	tree := c.store.Snapshot()
-	return codec.Note{Kind: codec.Assembling, From: c.config.ID, To: to, Assemble: &codec.Assemble{
-		Kind: codec.AssembleGreet, Addr: c.config.Addr, Left: c.cluster,
-		Journal: &codec.Journal{Cluster: c.cluster, Rev: tree.Rev(), Origin: originOf(tree), Memory: true},
-	}}
 }
 
 // A logTail is the end of the log of a lost cluster, which this node had not applied. The votes of the last members decide it.

@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozerd/peer/bootstrap"
 )
 
-// Times of a node. Those of its links, of the membership and of an assembly are in the packages below.
+// Times of a node. Those of its links, of the membership, of recovery and of an assembly are in their packages.
 //
 // The three settings, from the shortest to the longest:
 //
@@ -29,14 +29,10 @@ import (
 // A member:
 //
 //	statusInterval         0.25 s      the published status is renewed
-//	askContacts            0.3 s       without a majority, the node asks the other hosts how they are
 //	DefaultPulse           1 s         the applied file is written
 //	confirmInterval        1 s         a voter of a durable cluster asks the disk hosts for a confirmation
 //	confirmSilence         3 s         it has got none: it reports that, and looks for a later epoch
 //	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
-//	endedAfter             2 s         nobody listens at the address of a process: it has ended, unless it dials somebody
-//	contactSilence         2 s         a host that has said nothing for longer is silent
-//	goesOnWithin           10 s        once a member has stopped in a lost cluster, the next one is created within this time, unless hosts are missing
 //	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet, unless its cluster is lost
 //	relinkInterval         10 s        links that nobody needs are closed
 //	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it
@@ -60,13 +56,9 @@ const (
 	attachTimeout   = 30 * time.Second
 
 	statusInterval   = 250 * time.Millisecond
-	askContacts      = 300 * time.Millisecond
 	confirmInterval  = time.Second
 	confirmSilence   = 3 * time.Second
 	snapshotFresh    = time.Second
-	endedAfter       = 2 * time.Second
-	contactSilence   = 2 * time.Second
-	goesOnWithin     = 10 * time.Second
 	registrationWait = 2 * time.Second
 	relinkInterval   = 10 * time.Second
 	snapshotKept     = 30 * time.Second

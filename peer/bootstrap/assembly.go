@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -219,7 +220,23 @@ func NewAssembly(c AssemblyConfig) (*Assembly, error) {
 }
 
 // hasEnded reports whether process id, which was at this address, has ended: nobody listens there any more, or another process does.
-func (l *candidate) hasEnded(id string) bool { return l.presence == vacant || l.id != "" && l.id != id }
+func (l *candidate) hasEnded(id string) bool {
+	return recovery.HasEnded(id, l.id, l.presence == vacant)
+}
+
+// hasData reports whether a process is present, and has shown data.
+func (l *candidate) hasData() bool { return l.id != "" && l.journal.HasData() }
+
+// isOther reports whether another process is present at l.
+func (a *Assembly) isOther(l candidate) bool { return l.id != "" && l.id != a.config.ID }
+
+// isSurvivor reports whether this process has left a lost cluster.
+func (a *Assembly) isSurvivor() bool { return a.config.Left != "" }
+
+// hasAccepted reports whether this process has accepted the founding of a cluster.
+func (a *Assembly) hasAccepted(cluster string) bool {
+	return a.accepted.value != nil && a.accepted.value.Cluster == cluster
+}
 
 // Result returns the outcome, or nil as long as there is none.
 func (a *Assembly) Result() *Outcome { return a.result }
@@ -233,7 +250,7 @@ func (a *Assembly) Resume() {
 	for k := range a.candidates {
 		if l := &a.candidates[k]; l.addr != a.config.Addr {
 			*l = candidate{addr: l.addr}
-		} else if a.config.Recover || a.config.Left != "" {
+		} else if a.config.Recover || a.isSurvivor() {
 			l.journal = nil // the caller may have something else now
 		}
 	}
@@ -277,7 +294,7 @@ func (a *Assembly) Hailed(addr, id, cluster string) {
 		return
 	}
 	a.send(id, codec.Assemble{Kind: codec.AssembleGreet})
-	if a.config.Left == "" {
+	if !a.isSurvivor() {
 		a.noteUnlisted(addr, id, cluster)
 	}
 }
@@ -349,7 +366,7 @@ func (a *Assembly) member(via, cluster string) {
 		return
 	}
 	a.result = &Outcome{Cluster: cluster, Via: via}
-	if v := a.accepted.value; v != nil && v.Cluster == cluster && v.Has(a.config.ID) {
+	if v := a.accepted.value; a.hasAccepted(cluster) && v.Has(a.config.ID) {
 		a.result = &Outcome{Found: v, Via: via}
 		a.logRecovery(v)
 	}
@@ -376,8 +393,13 @@ func (a *Assembly) Tick(now time.Duration) {
 		a.resend()
 	case a.ballot > 0:
 		a.resend()
-	case a.mayPropose():
-		a.prepare()
+	default:
+		if a.settle(); a.mayPropose() {
+			a.prepare()
+		}
+	}
+	if a.result == nil {
+		a.logWait(outsiderJournal) // also while another reason comes first
 	}
 	a.greet()
 }
@@ -392,8 +414,10 @@ func (a *Assembly) greet() {
 	a.greetAt = a.now + ResendEvery
 	a.greetUnlisted()
 	a.greetOutsiders()
+	asksAll := a.isBlocked() || a.accepted.value != nil
 	for _, l := range a.candidates {
-		if l.id != "" && l.id != a.config.ID && (l.listMatch != sameList || a.isBlocked() || a.accepted.value != nil || l.journal == nil && a.recovers()) {
+		hasNews := l.listMatch != sameList || l.journal == nil && a.recovers()
+		if a.isOther(l) && (asksAll || hasNews) {
 			a.send(l.id, codec.Assemble{Kind: codec.AssembleGreet})
 		}
 	}
@@ -415,46 +439,61 @@ func (a *Assembly) list() string { return strings.Join(a.Addrs(), " ") }
 
 // Take handles a note of another process that takes part, or of a member that was asked.
 func (a *Assembly) Take(n codec.Note) {
-	m := n.Assemble
-	if a.result != nil || n.Kind != codec.Assembling || m == nil || n.To != a.config.ID {
+	m := recovery.Classify(&n)
+	isOurs := n.Kind == codec.Assembling && m.Role != 0 && n.To == a.config.ID
+	if !isOurs || a.result != nil {
 		return
 	}
-	a.noteOutsider(n.From, m)
-	if m.Kind == codec.AssembleMember {
-		switch {
-		case m.Cluster == a.config.Left:
-			a.metFormerCluster(n.From, m)
-		case a.at(m.Addr) == nil && a.config.Left == "" && m.Journal.HasData():
-			a.unlistedAnswered(n.From, m)
-		case a.mayJoin(m):
-			a.member(n.From, m.Cluster)
+	a.noteOutsider(m)
+	if m.Role == recovery.Member {
+		a.takeMember(m)
+		return
+	}
+	a.takeList(m)
+	if l := a.at(m.Addr); l != nil {
+		a.takeListed(l, m)
+	} else {
+		a.takeUnlisted(m)
+	}
+}
+
+// takeMember handles the answer of a member that has a quorum.
+func (a *Assembly) takeMember(m recovery.Message) {
+	switch {
+	case m.Cluster == a.config.Left:
+		a.metFormerCluster(m)
+	case a.at(m.Addr) == nil && !a.isSurvivor() && m.Journal.HasData():
+		a.unlistedAnswered(m)
+	case a.mayJoin(m):
+		a.member(m.From, m.Cluster)
+	}
+}
+
+// takeUnlisted handles any other message of a process that is not in the list.
+func (a *Assembly) takeUnlisted(m recovery.Message) {
+	switch {
+	case m.Role == recovery.Survivor && m.Journal.HasData():
+		a.takeOffer(m)
+	case !m.InMemory():
+		a.listMismatch(m)
+	case !a.isSurvivor(): // the member may have dialled this process before the assembly began
+		a.unlistedAnswered(m)
+		if m.Greets() { // it stays in a lost cluster while this host is silent
+			a.onGreet(m.From, m.Assemble)
 		}
-		return
+	case m.Greets():
+		a.Hailed(m.Addr, m.From, m.Journal.Cluster)
 	}
-	a.takeList(n.From, m)
-	l := a.at(m.Addr)
-	if l == nil {
-		switch hasData := m.Journal != nil && m.Journal.Memory; {
-		case m.Journal.HasData() && m.Left != "":
-			a.takeOffer(n.From, m)
-		case !hasData:
-			a.listMismatch(n.From, m)
-		case a.config.Left == "": // it may have dialled this process before the assembly began
-			a.unlistedAnswered(n.From, m)
-			if m.Kind == codec.AssembleGreet { // it stays in a lost cluster while this host is silent
-				a.onGreet(n.From, m)
-			}
-		case m.Kind == codec.AssembleGreet:
-			a.Hailed(m.Addr, n.From, m.Journal.Cluster)
-		}
-		return
-	}
-	a.processAt(l, n.From)
+}
+
+// takeListed handles any other message of a process of the list.
+func (a *Assembly) takeListed(l *candidate, m recovery.Message) {
+	a.processAt(l, m.From)
 	a.setBlockedBy(l, m.BlockedBy)
 	if l.left = m.Left; m.Journal != nil {
 		l.journal = m.Journal
 	}
-	if isGreeting(m) {
+	if isGreeting(m.Assemble) {
 		l.ballotsOver = max(l.ballotsOver, m.Ballot)
 	}
 	if a.waitsFor(l, m) {
@@ -466,35 +505,43 @@ func (a *Assembly) Take(n codec.Note) {
 		return
 	case a.list():
 		l.listMatch = sameList
-		delete(a.mismatches, n.From)
+		delete(a.mismatches, m.From)
 	default:
 		l.listMatch = otherList
-		a.listMismatch(n.From, m)
+		a.listMismatch(m)
 		return
 	}
-	if m.Value != nil && !a.isValid(m.Value) && !(m.Kind == codec.AssemblePromise && isPlausible(m.Value)) {
-		a.logOnce(slog.LevelError, n.From, "ignored a proposal for a new cluster: its voters do not match this list of addresses", "addr", m.Addr, "voters", m.Value.Voters)
+	if !a.hasValidValue(m.Assemble) {
+		a.logOnce(slog.LevelError, m.From, "ignored a proposal for a new cluster: its voters do not match this list of addresses", "addr", m.Addr, "voters", m.Value.Voters)
 		return
 	}
 	if handle := assembleHandlers[m.Kind]; handle != nil {
-		handle(a, n.From, m)
+		handle(a, m.From, m.Assemble)
 	}
+}
+
+// hasValidValue reports whether the founding in m, if any, fits the list. A promise may have one of another list.
+func (a *Assembly) hasValidValue(m *codec.Assemble) bool {
+	if m.Value == nil || a.isValid(m.Value) {
+		return true
+	}
+	return m.Kind == codec.AssemblePromise && isPlausible(m.Value)
 }
 
 // listMismatch handles a note of a process that has another list. Processes take over the lists of others, so the log names only a difference
 // that stays.
-func (a *Assembly) listMismatch(from string, m *codec.Assemble) {
-	if m.Kind == codec.AssembleGreet {
-		a.onGreet(from, m)
+func (a *Assembly) listMismatch(m recovery.Message) {
+	if m.Greets() {
+		a.onGreet(m.From, m.Assemble)
 	}
-	first, known := a.mismatches[from]
+	first, known := a.mismatches[m.From]
 	if !known && len(a.mismatches) < maxWarned {
-		a.mismatches[from] = a.now
+		a.mismatches[m.From] = a.now
 	}
 	if !known || m.List == "" || a.now-first < warnTime {
 		return
 	}
-	a.logOnce(slog.LevelError, from, "another process was started with another list of addresses: start all of them with the same list",
+	a.logOnce(slog.LevelError, m.From, "another process was started with another list of addresses: start all of them with the same list",
 		"addr", m.Addr, "its", m.List, "ours", a.list())
 }
 

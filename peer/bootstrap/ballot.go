@@ -10,54 +10,57 @@ import (
 
 // This file is the Paxos of an Assembly.
 
-// mayPropose reports whether this process may begin a ballot: the state of every address is known, a majority is
-// present, and it is the turn of this process.
-func (a *Assembly) mayPropose() bool {
-	for _, l := range a.candidates {
-		if a.outOfReach(l) {
-			a.warnUnreachable(l)
-			a.majoritySince = 0 // gives members that are not in the list time to dial this process again
-			return false
-		}
-	}
-	present := a.present()
-	if present < a.majority() {
-		a.warnFewHosts()
-	}
-	if present < a.majority() || a.listsDiffer() || a.isBlocked() {
+// settle starts the timer after which this process may propose, once the state of every address is known and a quorum
+// is present. An interruption resets it, which gives members that are not in the list time to dial this process again.
+func (a *Assembly) settle() {
+	if a.logWait(beforeSettling) {
 		a.majoritySince = 0
-		return false
+		return
 	}
 	if a.majoritySince == 0 {
 		a.majoritySince = max(a.now, 1)
 		a.retryAt = a.now + a.settleTime() + a.proposeDelay()
 	}
-	return a.now >= a.retryAt && !a.awaitsJournal()
+	a.logWait(beforePrepare)
 }
 
-// outOfReach reports whether the address may still belong to a member that has the data. That is so while nobody
-// has answered there and the patience is not over, and as long as there is a blocker.
-func (a *Assembly) outOfReach(l candidate) bool {
-	return l.presence == untried || l.presence == silent && (l.blocks || a.now-l.since < a.config.Patience && !a.isComplete())
-}
+// mayPropose reports whether this process may begin a ballot.
+func (a *Assembly) mayPropose() bool { return a.majoritySince > 0 && !a.mustWait(beforePrepare) }
 
-// listsDiffer reports whether a process that is present has another list, or has not had the time to send its
-// list.
-func (a *Assembly) listsDiffer() bool {
-	return slices.ContainsFunc(a.candidates, func(l candidate) bool {
-		return l.id != "" && (l.listMatch == otherList || l.listMatch == unknownList && a.now-l.since < listTime)
-	})
-}
-
-// warnUnreachable logs once that an address keeps the cluster from being founded.
-func (a *Assembly) warnUnreachable(l candidate) {
-	if l.presence != silent || l.blocks || a.warned[l.addr] {
-		return
+// reachTimeout is how long the address may still belong to a member that has the data.
+func (a *Assembly) reachTimeout(l *candidate) timeout {
+	switch {
+	case l.presence == occupied || l.presence == vacant:
+	case l.presence == untried || l.blocks:
+		return forever
+	case !a.isComplete():
+		return timeout{l.since, a.config.Patience}
 	}
-	a.warned[l.addr] = true
-	a.config.Logger.Warn("an address of the list is out of reach: a member with the data may be there, so no new cluster is created yet",
-		"addr", l.addr, "cause", l.cause, "for", a.config.Patience)
+	return timeout{}
 }
+
+func (a *Assembly) outOfReach(l *candidate) bool { return a.reachTimeout(l).runs(a.now) }
+
+// listTimeout is how long the list of a process that is present counts as different.
+func (a *Assembly) listTimeout(l *candidate) timeout {
+	switch {
+	case l.id == "":
+	case l.listMatch == otherList:
+		return forever
+	case l.listMatch == unknownList:
+		return timeout{l.since, listTime}
+	}
+	return timeout{}
+}
+
+func (a *Assembly) minorityWaits() []wait {
+	if a.present() < a.majority() {
+		return []wait{{timeout: forever}}
+	}
+	return nil
+}
+
+func (a *Assembly) turnWaits() []wait { return []wait{{timeout: timeout{limit: a.retryAt}}} }
 
 func (a *Assembly) majority() int { return len(a.candidates)/2 + 1 }
 
@@ -113,7 +116,7 @@ func (a *Assembly) ask() {
 		return
 	}
 	for _, l := range a.candidates {
-		if l.id == "" || l.id == a.config.ID {
+		if !a.isOther(l) {
 			continue
 		}
 		m := codec.Assemble{Kind: codec.AssemblePrepare, Ballot: a.ballot}
@@ -185,7 +188,8 @@ func (a *Assembly) addPromise(addr string, accepted ballotValue) {
 // present or as many as promised within settleTime.
 func (a *Assembly) propose() {
 	n := len(a.promises)
-	if n < a.majority() || a.listsDiffer() || a.isBlocked() || n < a.present() && a.now < a.startedAt+settleTime {
+	morePromisesDue := n < a.present() && a.now < a.startedAt+settleTime
+	if n < a.majority() || morePromisesDue || a.mustWait(beforePropose) {
 		return
 	}
 	if a.chosen == nil {
@@ -230,44 +234,45 @@ func (a *Assembly) choose() *codec.Founding {
 			f.Voters = append(f.Voters, codec.Voter{ID: l.id, Addr: l.addr})
 		}
 	}
-	if len(f.Voters) < a.majority() || a.awaitsPromise() || a.awaitsJournal() || !a.chooseJournal(f) {
+	if len(f.Voters) < a.majority() {
+		return nil
+	}
+	a.startPromiseTimers()
+	if a.logWait(beforeChoose) || !a.chooseJournal(f) {
 		return nil
 	}
 	f.Cluster = a.config.NewCluster()
 	return f
 }
 
-// awaitsPromise reports whether a process owes its promise, and the patience is not over. It may have learned a
-// founding that the others accepted and then forgot, because they were restarted. Other messages of such a
-// process prove nothing: it may not receive ours. One that has gone out of reach since its promise cannot take part, and may have the newest data.
-func (a *Assembly) awaitsPromise() bool {
-	awaited := false
-	for i := range a.candidates {
-		l := &a.candidates[i]
-		if _, promised := a.promises[l.addr]; promised && l.id != "" || l.presence == vacant || l.listMatch == noList || l.id == "" && !a.outOfReach(*l) {
-			continue
-		}
-		if l.awaitingPromise == 0 {
-			l.awaitingPromise = max(a.now, 1)
-		}
-		if a.now-l.awaitingPromise < a.config.Patience && (a.hasAll(*l) || !a.isComplete()) {
-			a.warnNoPromise(l)
-			awaited = true
-		}
+// owesPromise reports whether a process may have learned a founding that the others accepted and then forgot, because
+// they were restarted. Other messages of such a process prove nothing: it may not receive ours. One that has become
+// unreachable since its promise cannot take part, and may have the newest data.
+func (a *Assembly) owesPromise(l *candidate) bool {
+	if l.presence == vacant || l.listMatch == noList {
+		return false
 	}
-	return awaited
+	if l.id == "" {
+		return a.outOfReach(l)
+	}
+	_, promised := a.promises[l.addr]
+	return !promised
 }
 
-// warnNoPromise logs once that a missing promise keeps the cluster from being founded.
-func (a *Assembly) warnNoPromise(l *candidate) {
-	if l.id == "" {
-		a.warnUnreachable(*l)
-		return
+func (a *Assembly) startPromiseTimers() {
+	for k := range a.candidates {
+		if l := &a.candidates[k]; l.awaitingPromise == 0 && a.owesPromise(l) {
+			l.awaitingPromise = max(a.now, 1)
+		}
 	}
-	if a.now-l.awaitingPromise >= warnTime {
-		a.logOnce(slog.LevelWarn, l.id, "a process of the list does not answer: it may be a member with the data, so no new cluster is created yet",
-			"addr", l.addr, "id", l.id, "for", a.config.Patience)
+}
+
+// promiseTimeout is how long a promise is waited for. If a process has all data, only its own promise is.
+func (a *Assembly) promiseTimeout(l *candidate) timeout {
+	if a.owesPromise(l) && (a.hasAll(*l) || !a.isComplete()) {
+		return timeout{l.awaitingPromise, a.config.Patience}
 	}
+	return timeout{}
 }
 
 // isObsolete reports whether founding f can no longer be decided: a voter of f is gone, and all its other voters
@@ -352,7 +357,7 @@ func (a *Assembly) learn() {
 		a.result = &Outcome{Cluster: a.value.Cluster, Via: a.value.Voters[0].ID}
 	}
 	for _, l := range a.candidates {
-		if l.id != "" && l.id != a.config.ID {
+		if a.isOther(l) {
 			a.send(l.id, codec.Assemble{Kind: codec.AssembleMember, Cluster: a.value.Cluster})
 		}
 	}

@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"cmp"
 	"log/slog"
 	"slices"
 	"time"
@@ -98,19 +97,32 @@ func (a *Assembly) DialledSelf(addr string) {
 }
 
 // blocker returns the address of a blocker that this process has met, or "".
-func (a *Assembly) blocker() string {
-	if k := slices.IndexFunc(a.candidates, func(l candidate) bool { return l.blocks || l.cluster != "" }); k >= 0 {
-		return a.candidates[k].addr
-	}
-	if a.inboundBlocker.heardAt > 0 && a.now-a.inboundBlocker.heardAt < a.config.Patience {
-		return a.inboundBlocker.addr
-	}
-	return cmp.Or(a.unlistedWithData(), a.awaitedOutsider())
-}
+func (a *Assembly) blocker() string { return a.awaited(blockers) }
 
 // isBlocked reports whether this process, or another one of the list, knows of a blocker.
-func (a *Assembly) isBlocked() bool {
-	return a.blocker() != "" || slices.ContainsFunc(a.candidates, func(l candidate) bool { return l.id != "" && l.blockedBy != "" })
+func (a *Assembly) isBlocked() bool { return a.mustWait(blocked) }
+
+func (a *Assembly) memberTimeout(l *candidate) timeout {
+	if l.blocks || l.cluster != "" {
+		return forever
+	}
+	return timeout{}
+}
+
+func (a *Assembly) inboundWaits() []wait {
+	if b := &a.inboundBlocker; b.heardAt > 0 && b.addr != "" {
+		return []wait{{b.addr, timeout{b.heardAt, a.config.Patience}}}
+	}
+	return nil
+}
+
+func (a *Assembly) reportedWaits() (waits []wait) {
+	for _, l := range a.candidates {
+		if l.id != "" && l.blockedBy != "" {
+			waits = append(waits, wait{l.blockedBy, forever})
+		}
+	}
+	return waits
 }
 
 // setBlockedBy records which blocker another process of the list has reported.

@@ -58,7 +58,9 @@ func (a *Assembly) startsFromBackup(f *codec.Founding) bool {
 // mayCountLater reports whether this process should look again at a disk on which it has found nothing. The disk may have been mounted
 // meanwhile, and be the one that is missing. Data that was shown stays: a founding may name this process as its source.
 func (a *Assembly) mayCountLater() bool {
-	return a.config.Recover && !a.own().journal.Counts && !a.own().journal.HasData() && a.now-a.shownAt >= lookAgainTime && slices.ContainsFunc(a.candidates, func(l candidate) bool {
+	own := a.own().journal
+	foundNothing := a.config.Recover && !own.Counts && !own.HasData()
+	return foundNothing && a.now-a.shownAt >= lookAgainTime && slices.ContainsFunc(a.candidates, func(l candidate) bool {
 		return l.journal != nil && l.journal.Disks != ""
 	})
 }
@@ -72,8 +74,8 @@ func (a *Assembly) counts(f *codec.Founding, host string) bool {
 // mayAccept reports whether this process may accept f. If its disk has to store something before, FirstToStore returns that.
 func (a *Assembly) mayAccept(f *codec.Founding) bool {
 	own := a.own().journal
-	switch v := a.accepted.value; {
-	case v != nil && v.Cluster == f.Cluster: // the disk has stored it then, and may have been replaced since
+	switch {
+	case a.hasAccepted(f.Cluster): // the disk has stored it then, and may have been replaced since
 		return true
 	case own == nil: // it is still being read
 		return false
@@ -116,7 +118,8 @@ func (a *Assembly) isRefused(f *codec.Founding) bool {
 	return slices.ContainsFunc(f.Voters, func(v codec.Voter) bool {
 		l := a.at(v.Addr)
 		accepted, promised := a.promises[v.Addr]
-		return promised && l != nil && l.id == v.ID && l.journal != nil && refuses(v.ID, l.journal, f) &&
-			(accepted.value == nil || accepted.value.Cluster != f.Cluster)
+		hasShown := l != nil && l.id == v.ID && l.journal != nil
+		hasNotAccepted := promised && (accepted.value == nil || accepted.value.Cluster != f.Cluster)
+		return hasShown && hasNotAccepted && refuses(v.ID, l.journal, f)
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -130,18 +130,18 @@ func TestLaterClusterIsNewer(t *testing.T) {
 	first.Origin, second.Origin = "FORMER 50\n", "FORMER 40\n"
 	f, _ := withJournals(t, first, second, first, first, onDisk("FORMER", 60, 0)).proposedAfterStoring()
 	assert.Equal(t, "B", f.Source)
-	assert.T(t, !succession.IsNewer(&first, &second))
+	assert.T(t, !recovery.IsNewer(&first, &second))
 }
 
 // Votes of the last members may have decided something else than their cluster did, so a disk with more than these members counts.
 func TestDiskIsNewerThanVotes(t *testing.T) {
 	memory, disk := onDisk("FORMER", 60, 0), onDisk("FORMER", 55, 0)
 	memory.Memory, memory.Known = true, 50
-	assert.Equal(t, []bool{false, true}, []bool{succession.IsNewer(&memory, &disk), succession.IsNewer(&disk, &memory)})
+	assert.Equal(t, []bool{false, true}, []bool{recovery.IsNewer(&memory, &disk), recovery.IsNewer(&disk, &memory)})
 	disk.Rev = 50
-	assert.Equal(t, []bool{true, true}, []bool{succession.IsNewer(&memory, &disk), succession.IsNewer(&disk, &memory)})
+	assert.Equal(t, []bool{true, true}, []bool{recovery.IsNewer(&memory, &disk), recovery.IsNewer(&disk, &memory)})
 	memory.Complete, disk.Rev = true, 55
-	assert.T(t, succession.IsNewer(&memory, &disk))
+	assert.T(t, recovery.IsNewer(&memory, &disk))
 }
 
 // A release that knows nothing of disks may propose a founding. It could begin without the newest data.

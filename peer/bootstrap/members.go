@@ -3,11 +3,9 @@ package bootstrap
 import (
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -41,12 +39,12 @@ func (a *Assembly) setMember(l *candidate, cluster string) {
 }
 
 // waitsFor handles what a note says about the cluster of its sender. It reports whether this process has to wait for it.
-func (a *Assembly) waitsFor(l *candidate, m *codec.Assemble) bool {
-	switch v := a.accepted.value; {
-	case m.NoMajority && m.Journal != nil && v != nil && v.Cluster == m.Journal.Cluster: // it has learned the founding, and may need this voter
-		a.member(l.id, v.Cluster)
+func (a *Assembly) waitsFor(l *candidate, m recovery.Message) bool {
+	switch {
+	case m.Role == recovery.StrandedMember && a.hasAccepted(m.Journal.Cluster): // it has learned the founding, and may need this voter
+		a.member(l.id, m.Journal.Cluster)
 		return true
-	case m.NoMajority && m.Journal != nil:
+	case m.Role == recovery.StrandedMember:
 		a.setMember(l, m.Journal.Cluster)
 		l.goesOnSince = 0
 		if !l.waits {
@@ -54,52 +52,58 @@ func (a *Assembly) waitsFor(l *candidate, m *codec.Assemble) bool {
 			a.logOnce(slog.LevelInfo, "waits "+l.id, "a member has the data, and its cluster has no majority: waiting for it", "addr", l.addr)
 		}
 		return true
-	case m.List != "" && (m.Kind != codec.AssembleGreet || m.Left != ""): // it has left its cluster
+	case m.List != "" && (!m.Greets() || m.Role == recovery.Survivor): // it has left its cluster
 		a.setMember(l, "")
 	}
 	return l.cluster != ""
 }
 
-// joinsMember ends the assembly if a member has not said that this process should wait, or if it has waited long enough. A
-// process whose journal may have more than the member does not join.
+// joinsMember ends the assembly if there is a member of the list to join.
 func (a *Assembly) joinsMember() bool {
-	for _, l := range a.candidates {
-		limit := answerTime
-		if l.waits {
-			limit = observeTime
-		}
-		if l.cluster == "" || l.cluster == a.config.Left || l.lacks || a.now-l.metAt < limit || l.waits && (a.config.Left != "" || a.own().journal == nil || !a.includedBy(&l)) {
-			continue
-		}
-		a.member(l.id, l.cluster)
-		return true
+	k := slices.IndexFunc(a.candidates, a.isJoinable)
+	if k >= 0 {
+		a.member(a.candidates[k].id, a.candidates[k].cluster)
 	}
-	return false
+	return k >= 0
+}
+
+// isJoinable reports whether l is a member that has not said that this process should wait, or for which it has waited
+// long enough. A process whose data may be newer than that of the member does not join.
+func (a *Assembly) isJoinable(l candidate) bool {
+	switch {
+	case l.cluster == "" || l.cluster == a.config.Left || l.lacks:
+		return false
+	case !l.waits:
+		return a.now-l.metAt >= answerTime
+	}
+	return a.now-l.metAt >= observeTime && !a.isSurvivor() && a.includedBy(l.journal)
 }
 
 // metFormerCluster handles a member that reports a majority of the cluster that this process has left. If it has done so for observeTime,
 // and has newer data, that cluster goes on, and the outcome names it. An earlier report proves nothing: an observer notices the end of the
 // majority some seconds later.
-func (a *Assembly) metFormerCluster(from string, m *codec.Assemble) {
+func (a *Assembly) metFormerCluster(m recovery.Message) {
 	l, own := a.at(m.Addr), a.own().journal
-	if a.config.Left == "" || l == nil || l.id != from || own == nil || m.Journal == nil || m.Journal.Rev <= own.Rev {
+	isListed := l != nil && l.id == m.From
+	isAhead := own != nil && m.Journal != nil && m.Journal.Rev > own.Rev
+	if !a.isSurvivor() || !isListed || !isAhead {
 		return
 	}
 	if l.goesOnSince == 0 {
 		l.goesOnSince = max(a.now, 1)
 	}
 	if a.now-l.goesOnSince >= observeTime {
-		a.result = &Outcome{Cluster: m.Cluster, Via: from}
+		a.result = &Outcome{Cluster: m.Cluster, Via: m.From}
 	}
 }
 
 // mayJoin reports whether this process may join the cluster of a member. If this process has data of a lost cluster in memory, the
 // other cluster must go on from there. Otherwise both have data that the other one lacks, and a person has to decide.
-func (a *Assembly) mayJoin(m *codec.Assemble) bool {
-	if v := a.accepted.value; v != nil && v.Cluster == m.Cluster {
+func (a *Assembly) mayJoin(m recovery.Message) bool {
+	if a.hasAccepted(m.Cluster) {
 		return true // it begins with the data of this process, or of another one that was newer
 	}
-	if a.config.Left == "" || m.Cluster == a.config.Left || m.Journal != nil && ctl.ParseOrigin([]byte(m.Journal.Origin)).Has(a.config.Left) {
+	if !a.isSurvivor() || m.Cluster == a.config.Left || m.Succeeds(a.config.Left) {
 		return true
 	}
 	if l := a.at(m.Addr); l != nil && l.cluster == m.Cluster {
@@ -110,36 +114,43 @@ func (a *Assembly) mayJoin(m *codec.Assemble) bool {
 	return false
 }
 
-// includedBy reports whether a member has all that the journal of this process has.
-func (a *Assembly) includedBy(l *candidate) bool {
+// includedBy reports whether this process has read its journal, and the data of a member has all that it has.
+func (a *Assembly) includedBy(data *codec.Journal) bool {
 	own := a.own().journal
-	return !own.HasData() || l.journal.HasData() && succession.IsNewer(l.journal, own)
+	return own != nil && covers(data, own)
 }
 
 // takeList takes over the list of a process that has the data of a former cluster in memory, if its claim outranks that of this process. The
 // list names the hosts of the voters, and these may have changed since this process got its own list.
-func (a *Assembly) takeList(from string, m *codec.Assemble) {
-	if from == a.listFrom.ID {
+func (a *Assembly) takeList(m recovery.Message) {
+	if m.From == a.listFrom.ID {
 		a.listAt = a.now
 	}
-	if !m.Journal.HasData() || !m.Journal.Memory && m.Left == "" || m.NoMajority || m.List == "" || m.List == a.list() {
+	claims := (m.Role == recovery.Survivor || m.Role == recovery.LeavingMember) && m.Journal.HasData()
+	if !claims || m.List == a.list() {
 		return
 	}
-	theirs := succession.Claim{Data: m.Journal, Hosts: strings.Fields(m.List)}
-	if !slices.Contains(theirs.Hosts, a.config.Addr) || len(theirs.Hosts) > codec.MaxAssembly || a.config.Left != "" && (a.own().journal == nil || a.othersMayFound()) || !theirs.Outranks(a.claim(false)) {
+	theirs := m.Claim()
+	fits := slices.Contains(theirs.Hosts, a.config.Addr) && len(theirs.Hosts) <= codec.MaxAssembly
+	keepsList := a.isSurvivor() && (a.own().journal == nil || a.othersMayFound())
+	if !fits || keepsList || !theirs.Outranks(a.claim(false)) {
 		return
 	}
 	a.config.Logger.Info("taking over the list of addresses of a process that has the data", "addr", m.Addr, "list", m.List, "before", a.list())
 	a.setList(theirs.Hosts)
-	a.listFrom, a.listData, a.listAt = codec.Voter{ID: from, Addr: m.Addr}, m.Journal, a.now
+	a.listFrom, a.listData, a.listAt = codec.Voter{ID: m.From, Addr: m.Addr}, m.Journal, a.now
 }
 
 // claim returns the list, and the newest data of the survivors that have the same list, or of all disks, too. The data that the list
 // came from counts also if its process is not in the list.
-func (a *Assembly) claim(disks bool) succession.Claim {
-	c := succession.Claim{Data: a.listData, Hosts: a.Addrs()}
+func (a *Assembly) claim(disks bool) recovery.Claim {
+	c := recovery.Claim{Data: a.listData, Hosts: a.Addrs()}
 	for _, l := range a.candidates {
-		if l.id != "" && l.listMatch == sameList && l.journal.HasData() && (l.journal.Memory || l.left != "" || disks) && (c.Data == nil || !succession.IsNewer(c.Data, l.journal)) {
+		if !l.hasData() || l.listMatch != sameList {
+			continue
+		}
+		counts := disks || l.journal.Memory || l.left != ""
+		if counts && (c.Data == nil || !recovery.IsNewer(c.Data, l.journal)) {
 			c.Data = l.journal
 		}
 	}
@@ -158,12 +169,12 @@ func (a *Assembly) returnToList() {
 	case l != nil && !l.hasEnded(a.listFrom.ID):
 		return
 	}
-	if a.config.Left != "" { // this process claims the list itself now
+	if a.isSurvivor() { // this process claims the list itself now
 		a.listFrom, a.listData = codec.Voter{}, nil
 		return
 	}
 	if slices.ContainsFunc(a.candidates, func(l candidate) bool {
-		return a.outOfReach(l) || l.id != "" && l.listMatch == unknownList && a.now-l.since < listTime
+		return a.outOfReach(&l) || l.listMatch == unknownList && a.listTimeout(&l).runs(a.now)
 	}) {
 		return // it may have the data, too
 	}
@@ -204,10 +215,17 @@ func (a *Assembly) setList(addrs []string) {
 // without asking this process again. A process that has ended cannot, nor one that still assembles and has said that the ballot is over.
 func (a *Assembly) othersMayFound() bool {
 	f := a.accepted.value
-	return f != nil && slices.ContainsFunc(append([]codec.Voter{a.acceptedFrom}, f.Voters...), func(v codec.Voter) bool {
-		l := a.at(v.Addr)
-		return v.ID != a.config.ID && (l == nil || !l.hasEnded(v.ID) && (l.id == "" || l.cluster != "" || l.ballotsOver < a.accepted.ballot))
-	})
+	return f != nil && (a.mayLearn(a.acceptedFrom) || slices.ContainsFunc(f.Voters, a.mayLearn))
+}
+
+// mayLearn is othersMayFound for one process.
+func (a *Assembly) mayLearn(v codec.Voter) bool {
+	l := a.at(v.Addr)
+	if v.ID == a.config.ID || l == nil {
+		return v.ID != a.config.ID
+	}
+	gaveUp := l.id != "" && l.cluster == "" && l.ballotsOver >= a.accepted.ballot
+	return !l.hasEnded(v.ID) && !gaveUp
 }
 
 // Addrs returns the addresses of the list, which may have changed since the assembly began.

@@ -207,7 +207,7 @@ func TestOneOfTwoListsCounts(t *testing.T) {
 		m.SetJournal(*memoryOf("LOST", 7))
 		offer := codec.Assemble{Kind: codec.AssembleGreet, Addr: "z:1", List: row.theirs, Left: "LOST", Journal: memoryOf("LOST", 7)}
 		m.Take(codec.Note{Kind: codec.Assembling, From: "Z", To: "A", Assemble: &offer})
-		assert.Equal(t, row.waits, m.awaitsOffer(), row.theirs)
+		assert.Equal(t, row.waits, m.mustWait(offeredData), row.theirs)
 	}
 }
 

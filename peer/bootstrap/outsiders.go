@@ -1,11 +1,10 @@
 package bootstrap
 
 import (
-	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -49,15 +48,15 @@ func (a *Assembly) setOutsider(addr, id string) *outsider {
 }
 
 // noteOutsider records what a note says of the journal of its sender. A member has none that counts, nor has a process that only attaches.
-func (a *Assembly) noteOutsider(from string, m *codec.Assemble) {
+func (a *Assembly) noteOutsider(m recovery.Message) {
 	for k := range a.outsiders {
-		if o := &a.outsiders[k]; o.id == from && o.addr != m.Addr { // another name of its host
+		if o := &a.outsiders[k]; o.id == m.From && o.addr != m.Addr { // another name of its host
 			o.journal = &codec.Journal{}
 		}
 	}
-	switch o := a.setOutsider(m.Addr, from); {
+	switch o := a.setOutsider(m.Addr, m.From); {
 	case o == nil:
-	case m.Kind == codec.AssembleMember || m.List == "" || m.Journal != nil && m.Journal.Memory:
+	case m.Role == recovery.Member || m.List == "" || m.InMemory():
 		o.journal = &codec.Journal{}
 	case m.Journal != nil:
 		o.journal = m.Journal
@@ -66,46 +65,57 @@ func (a *Assembly) noteOutsider(from string, m *codec.Assemble) {
 
 // hasSurvivorsList reports whether the list comes from a process that has left a lost cluster.
 func (a *Assembly) hasSurvivorsList() bool {
-	return a.config.Left != "" || a.listFrom.ID != "" || len(a.config.Others) > 0
+	return a.isSurvivor() || a.listFrom.ID != "" || len(a.config.Others) > 0
 }
 
 // greetOutsiders asks for their journals. The greeting of a survivor also keeps them from founding a cluster without its data.
 func (a *Assembly) greetOutsiders() {
+	if !a.hasSurvivorsList() || a.own().journal == nil {
+		return
+	}
 	for _, o := range a.outsiders {
-		if o.id != "" && a.at(o.addr) == nil && a.hasSurvivorsList() && a.own().journal != nil {
+		if o.id != "" && a.at(o.addr) == nil {
 			a.send(o.id, codec.Assemble{Kind: codec.AssembleGreet})
 		}
 	}
 }
 
-// awaitedOutsider returns the address of an outsider whose journal is the newest, or may be; "" if there is none.
-func (a *Assembly) awaitedOutsider() string {
+// outsiderWaits returns the outsiders whose journals are the newest, or may be.
+func (a *Assembly) outsiderWaits() (waits []wait) {
 	if !a.hasSurvivorsList() {
-		return ""
+		return nil
 	}
 	for _, o := range a.outsiders {
-		mayShow := o.journal == nil && a.now-o.since < a.config.Patience && (o.id != "" && !a.isComplete() || o.expected && a.recovers())
-		if a.at(o.addr) == nil && mayShow || a.hasNewest(o) {
-			if a.now-o.since >= warnTime {
-				a.logOnce(slog.LevelWarn, "journal "+o.addr, "a host that was not a voter may have the newest journal: no cluster is created yet", "addr", o.addr, "for", a.config.Patience)
-			}
-			return o.addr
+		switch {
+		case a.hasNewest(o):
+			waits = append(waits, wait{o.addr, timeout{o.since, noLimit}})
+		case o.journal != nil || a.at(o.addr) != nil:
+		case o.id != "" && !a.isComplete(), o.expected && a.recovers():
+			waits = append(waits, wait{o.addr, timeout{o.since, a.config.Patience}})
 		}
 	}
-	return ""
+	return waits
 }
 
 // hasNewest reports whether an outsider has data that is missing in the list, and the list has room for it. The journal of an unrelated
 // cluster does not count.
 func (a *Assembly) hasNewest(o outsider) bool {
+	fits := a.at(o.addr) == nil && len(a.candidates) < codec.MaxAssembly
+	if !fits || !a.isMissing(o.journal) {
+		return false
+	}
 	data := a.claim(true).Data
-	return a.at(o.addr) == nil && len(a.candidates) < codec.MaxAssembly && a.isMissing(o.journal) && data != nil && succession.IsNewer(o.journal, data)
+	return data != nil && recovery.IsNewer(o.journal, data)
 }
 
 // addOutsider adds the host with the newest journal to the list, once the hosts of the list have shown theirs.
 func (a *Assembly) addOutsider() {
 	own, k := a.own().journal, slices.IndexFunc(a.outsiders, a.hasNewest)
-	if k < 0 || a.config.Left == "" || !own.HasData() || !succession.IsNewer(own, a.claim(false).Data) || a.awaitsJournal() || a.othersMayFound() {
+	if k < 0 || !a.isSurvivor() {
+		return
+	}
+	leads := own.HasData() && recovery.IsNewer(own, a.claim(false).Data)
+	if !leads || a.logWait(noJournal) || a.othersMayFound() {
 		return
 	}
 	a.config.Logger.Info("adding a host to the list of addresses: it has the newest journal", "addr", a.outsiders[k].addr, "data", a.outsiders[k].journal)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -28,14 +28,18 @@ import (
 // NeedsJournal reports whether this process needs to know its own journal now. It does not as long as it may find a member to
 // join, unless a process with another list may wait for the journal.
 func (a *Assembly) NeedsJournal() bool {
-	return a.result == nil && (a.own().journal == nil || a.mayCountLater()) && (a.config.Left != "" || a.present() >= a.majority() || len(a.mismatches) > 0 || a.offer.id != "")
+	if a.result != nil || a.own().journal != nil && !a.mayCountLater() {
+		return false
+	}
+	othersMayWait := len(a.mismatches) > 0 || a.offer.id != ""
+	return a.isSurvivor() || a.present() >= a.majority() || othersMayWait
 }
 
 // SetJournal says what the journal of this process has, and tells it to the others.
 func (a *Assembly) SetJournal(j codec.Journal) {
 	a.own().journal, a.shownAt = &j, a.now
 	for _, l := range a.candidates {
-		if l.id != "" && l.id != a.config.ID {
+		if a.isOther(l) {
 			a.send(l.id, codec.Assemble{Kind: codec.AssembleGreeted})
 		}
 	}
@@ -57,47 +61,32 @@ func (a *Assembly) isComplete() bool { return slices.ContainsFunc(a.candidates, 
 
 // hasAll reports whether l is such a process. It no longer counts once it has owed a promise for longer than the patience.
 func (a *Assembly) hasAll(l candidate) bool {
-	return l.id != "" && l.journal.HasData() && l.journal.Complete && (l.awaitingPromise == 0 || a.now-l.awaitingPromise < a.config.Patience)
+	overdue := l.awaitingPromise != 0 && a.now-l.awaitingPromise >= a.config.Patience
+	return l.hasData() && l.journal.Complete && !overdue
 }
 
-// awaitsJournal reports whether a host may still show a journal.
-func (a *Assembly) awaitsJournal() bool {
-	if !a.recovers() {
-		return false
+// journalTimeout is how long a host may still show a journal. For an unreachable one, reachTimeout has counted that.
+func (a *Assembly) journalTimeout(l *candidate) timeout {
+	hasAnswered := l.journal != nil || l.listMatch == noList
+	switch {
+	case !a.recovers():
+	case l.addr == a.config.Addr && l.journal == nil:
+		return forever
+	case l.presence == vacant, l.presence == occupied && !hasAnswered:
+		return timeout{l.since, a.config.Patience}
 	}
-	for _, l := range a.candidates {
-		switch {
-		case l.addr == a.config.Addr:
-			if l.journal == nil {
-				return true
-			}
-			continue
-		case l.presence == vacant:
-		case l.presence != occupied: // outOfReach has counted the patience
-			continue
-		case l.journal != nil || l.listMatch == noList:
-			continue
-		}
-		if a.now-l.since < a.config.Patience {
-			if a.now-l.since < warnTime {
-				return true
-			}
-			a.logOnce(slog.LevelWarn, "journal "+l.addr, "a host of the list has not shown its journal, which may have newer data: no cluster is created yet",
-				"addr", l.addr, "for", a.config.Patience)
-			return true
-		}
-	}
-	return false
+	return timeout{}
 }
 
 // survivorOf returns a process that has left a lost cluster, and knows what its votes decide; nil if there is none.
 func (a *Assembly) survivorOf(cluster string) (best *candidate) {
 	for k := range a.candidates {
 		l := &a.candidates[k]
-		if l.id == a.config.ID && l.left == cluster {
+		switch {
+		case l.left != cluster:
+		case l.id == a.config.ID:
 			return l
-		}
-		if l.id != "" && l.left == cluster && l.journal.HasData() && (best == nil || succession.IsBetter(l.journal, best.journal)) {
+		case l.hasData() && (best == nil || recovery.IsBetter(l.journal, best.journal)):
 			best = l
 		}
 	}
@@ -114,16 +103,17 @@ func (a *Assembly) lacksVotes(j *codec.Journal) bool {
 // other data is better. Call [Assembly.SetJournal] when they are added.
 func (a *Assembly) VotesFrom() string {
 	own := a.own().journal
-	if a.result != nil || !a.lacksVotes(own) || slices.ContainsFunc(a.candidates, func(l candidate) bool { return l.journal.HasData() && succession.IsBetter(l.journal, own) }) {
+	if a.result != nil || !a.lacksVotes(own) || slices.ContainsFunc(a.candidates, func(l candidate) bool { return l.journal.HasData() && recovery.IsBetter(l.journal, own) }) {
 		return ""
 	}
 	return a.survivorOf(own.Cluster).id
 }
 
 // includes reports whether f leaves out no data of a journal, which may be nil.
-func includes(f *codec.Founding, j *codec.Journal) bool {
-	return !j.HasData() || f.Journal.HasData() && succession.IsNewer(f.Journal, j)
-}
+func includes(f *codec.Founding, j *codec.Journal) bool { return covers(f.Journal, j) }
+
+// covers reports whether a has all the data of b. Both may be nil.
+func covers(a, b *codec.Journal) bool { return !b.HasData() || a.HasData() && recovery.IsNewer(a, b) }
 
 // includesOwnJournal reports whether this process may accept f.
 func (a *Assembly) includesOwnJournal(f *codec.Founding) bool {
@@ -141,9 +131,9 @@ func (a *Assembly) chooseJournal(f *codec.Founding) bool {
 		case l.journal != nil && l.journal.Damaged:
 			damaged = l
 		case !l.journal.HasData():
-		case newest == nil || succession.IsBetter(l.journal, newest.journal):
+		case newest == nil || recovery.IsBetter(l.journal, newest.journal):
 			newest = l
-		case !succession.IsNewer(newest.journal, l.journal):
+		case !recovery.IsNewer(newest.journal, l.journal):
 			a.logOnce(slog.LevelError, l.journal.Cluster, "two hosts have journals of different clusters, so no cluster is created: move the wrong file away and start that host again",
 				"addr", newest.addr, "has", newest.journal, "other", l.addr, "which has", l.journal)
 			return false

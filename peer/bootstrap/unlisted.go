@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/succession"
+	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -49,14 +49,14 @@ func (a *Assembly) noteUnlisted(addr, id, cluster string) *unlistedMember {
 }
 
 // unlistedAnswered records what a member has said that is not in the list.
-func (a *Assembly) unlistedAnswered(from string, m *codec.Assemble) {
-	if v := a.accepted.value; v != nil && v.Cluster == m.Journal.Cluster { // accepted with another list; it has learned the founding, and may need this voter
-		a.member(from, v.Cluster)
+func (a *Assembly) unlistedAnswered(m recovery.Message) {
+	if a.hasAccepted(m.Journal.Cluster) { // with another list; it has learned the founding, and may need this voter
+		a.member(m.From, m.Journal.Cluster)
 		return
 	}
-	u := a.noteUnlisted(m.Addr, from, m.Journal.Cluster)
-	u.answered, u.hasMajority, u.data, u.heardAt = true, !m.NoMajority, m.Journal, a.now
-	u.regroups = m.NoMajority && slices.Contains(strings.Fields(m.List), m.Addr)
+	u, stranded := a.noteUnlisted(m.Addr, m.From, m.Journal.Cluster), m.Role == recovery.StrandedMember
+	u.answered, u.hasMajority, u.data, u.heardAt = true, !stranded, m.Journal, a.now
+	u.regroups = stranded && slices.Contains(m.Hosts(), m.Addr)
 }
 
 // greetUnlisted repeats the question to members that have not answered. It also asks the process with the last offer: that may have joined
@@ -90,54 +90,56 @@ func (a *Assembly) joinsUnlisted() bool {
 	return true
 }
 
-// unlistedWithData returns the address of a process that is not in the list and has data which is missing here, or "". No cluster is founded
-// before it takes part, or this process joins it.
-func (a *Assembly) unlistedWithData() string {
-	if a.awaitsOffer() {
-		return a.offer.addr
+// unlistedWaits returns the members that are not in the list and may have data which is missing here. No cluster is
+// founded before they take part, or this process joins them.
+func (a *Assembly) unlistedWaits() (waits []wait) {
+	if a.othersMayFound() {
+		return nil
 	}
 	for _, m := range a.unlisted {
-		if !a.othersMayFound() && (a.now-m.since < answerTime && (!m.answered || a.isMissing(m.data)) || a.needsVotesOf(m)) {
-			return m.addr
+		if !m.answered || a.isMissing(m.data) {
+			waits = append(waits, wait{m.addr, timeout{m.since, answerTime}})
+		}
+		if a.needsVotesOf(m) {
+			waits = append(waits, wait{m.addr, timeout{m.since, a.config.Patience}})
 		}
 	}
-	return ""
+	return waits
 }
 
 // needsVotesOf reports whether a member is about to leave its lost cluster, and its votes may have more than the newest journal of that.
 func (a *Assembly) needsVotesOf(m *unlistedMember) bool {
-	return m.regroups && a.now-m.heardAt < offerTime && a.now-m.since < a.config.Patience && slices.ContainsFunc(a.candidates, func(l candidate) bool {
-		return l.id != "" && l.journal.HasData() && l.journal.Cluster == m.cluster
+	return m.regroups && a.now-m.heardAt < offerTime && slices.ContainsFunc(a.candidates, func(l candidate) bool {
+		return l.hasData() && l.journal.Cluster == m.cluster
 	})
 }
 
-// awaitsOffer reports whether the process with the last offer must take part, or the hosts of its list create the cluster.
-func (a *Assembly) awaitsOffer() bool {
-	o := &a.offer
-	switch {
+// offerWaits returns the process with the last offer, if it must take part, or the hosts of its list create the cluster.
+func (a *Assembly) offerWaits() []wait {
+	switch o := &a.offer; {
 	case !o.isCurrent(a):
-		return false
 	case o.journal == nil: // it was asked whether it has an offer
-		return a.now-o.heardAt < answerTime
+		return []wait{{o.addr, timeout{o.heardAt, answerTime}}}
+	case a.isMissing(o.journal), recovery.Claim{Data: o.journal, Hosts: strings.Fields(o.list)}.Outranks(a.claim(true)):
+		return []wait{{o.addr, timeout{o.heardAt, offerTime}}}
 	}
-	return a.isMissing(o.journal) || succession.Claim{Data: o.journal, Hosts: strings.Fields(o.list)}.Outranks(a.claim(true))
+	return nil
 }
 
 // isMissing reports whether j has data that no process of the list has.
 func (a *Assembly) isMissing(j *codec.Journal) bool {
-	return j.HasData() && !slices.ContainsFunc(a.candidates, func(l candidate) bool { return l.id != "" && l.journal.HasData() && succession.IsNewer(l.journal, j) })
+	return j.HasData() && !slices.ContainsFunc(a.candidates, func(l candidate) bool { return l.hasData() && recovery.IsNewer(l.journal, j) })
 }
 
 // bestUnlisted returns the member to join, or nil if there is none yet. Without a majority, a member may belong to a cluster that another one
 // has gone on from. So this process waits a moment for others, and does not join if its own journal is newer, or not read yet.
 func (a *Assembly) bestUnlisted() (best *unlistedMember) {
-	own := a.own().journal
 	for _, m := range a.unlisted {
-		switch waited := a.now - m.since; {
-		case !m.answered && waited < answerTime, m.answered && !m.hasMajority && waited < settleTime:
+		switch waited, stranded := a.now-m.since, m.answered && !m.hasMajority; {
+		case !m.answered && waited < answerTime, stranded && waited < settleTime:
 			return nil
-		case m.answered && !m.hasMajority && (own == nil || own.HasData() && !succession.IsNewer(m.data, own)):
-		case best == nil || !best.data.HasData() || m.data.HasData() && succession.IsNewer(m.data, best.data):
+		case stranded && !a.includedBy(m.data):
+		case best == nil || covers(m.data, best.data):
 			best = m
 		}
 	}
@@ -167,16 +169,16 @@ func (a *Assembly) askAgain() {
 	}
 }
 
-func (a *Assembly) takeOffer(from string, m *codec.Assemble) {
-	if o := &a.offer; o.id != from && o.isCurrent(a) && o.journal != nil && !succession.IsNewer(m.Journal, o.journal) {
+func (a *Assembly) takeOffer(m recovery.Message) {
+	if o := &a.offer; o.id != m.From && o.isCurrent(a) && !covers(m.Journal, o.journal) {
 		return
 	}
-	a.offer = offer{m.Addr, from, m.List, m.Journal, a.now}
-	if a.unlistedWithData() == m.Addr {
-		a.logOnce(slog.LevelInfo, "offer "+from, "a process that is not in the list has data which is missing here: waiting for it", "addr", m.Addr, "data", m.Journal)
+	a.offer = offer{m.Addr, m.From, m.List, m.Journal, a.now}
+	if a.awaited(offeredData|unlistedData) == m.Addr {
+		a.logOnce(slog.LevelInfo, "offer "+m.From, "a process that is not in the list has data which is missing here: waiting for it", "addr", m.Addr, "data", m.Journal)
 	}
-	if m.Kind == codec.AssembleGreet && m.List != "" {
-		a.onGreet(from, m)
+	if m.Assembles() {
+		a.onGreet(m.From, m.Assemble)
 	}
 }
 

@@ -1,4 +1,4 @@
-package succession
+package recovery
 
 import (
 	"cmp"
@@ -33,7 +33,10 @@ func IsBetter(a, b *codec.Journal) bool {
 	if !IsNewer(a, b) || !IsNewer(b, a) {
 		return IsNewer(a, b)
 	}
-	return a.Rev > b.Rev || a.Rev == b.Rev && a.Memory && (!b.Memory || a.Time < b.Time)
+	if a.Rev != b.Rev {
+		return a.Rev > b.Rev
+	}
+	return a.Memory && (!b.Memory || a.Time < b.Time)
 }
 
 // isFromLater reports whether the cluster of a is later than that of b, although it has not gone on from there. Then the cluster of b has

@@ -1,6 +1,4 @@
-// Package succession has the rules that decide which hosts create the next cluster after a lost one, and with which data. All processes must
-// find the same, from what they say to each other. The package only compares: package bootstrap waits, asks and decides.
-package succession
+package recovery
 
 import (
 	"cmp"
