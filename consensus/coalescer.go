@@ -29,9 +29,16 @@ func (c *coalescer) add(inst *instance, m Message) {
 
 func (c *coalescer) canExtend(inst *instance, m *Message) bool {
 	g := &c.message
-	return g.Kind == m.Kind && g.Ballot == m.Ballot && c.voters == inst.voters && g.Owner == inst.owner() &&
-		g.Batch.Noop() && m.Batch.Noop() && inst.number == g.Range.Hi-1+uint64(len(inst.voters.ids)) &&
-		c.size+m.size() <= MaxMessageSize
+	sameReply := g.Kind == m.Kind && g.Ballot == m.Ballot
+	noBatches := g.Batch.Noop() && m.Batch.Noop()
+	return sameReply && noBatches && c.isFollowedBy(inst, m)
+}
+
+// isFollowedBy reports whether inst is the next instance of the same owner, and the message has room for m.
+func (c *coalescer) isFollowedBy(inst *instance, m *Message) bool {
+	g := &c.message
+	sameOwner := c.voters == inst.voters && g.Owner == inst.owner()
+	return sameOwner && inst.number == g.Range.Hi-1+uint64(len(inst.voters.ids)) && c.size+m.size() <= MaxMessageSize
 }
 
 // size returns the size of the batch and the votes in m.
@@ -47,7 +54,8 @@ func (m *Message) size() int {
 func (c *coalescer) flush() {
 	m := c.message
 	c.message = Message{}
-	if m.Kind == 0 || c.sentCount == MaxReplies || c.sentCount > 0 && c.sentSize+c.size > MaxReplySize {
+	overLimit := c.sentCount == MaxReplies || c.sentCount > 0 && c.sentSize+c.size > MaxReplySize
+	if m.Kind == 0 || overLimit {
 		return
 	}
 	c.sentCount++

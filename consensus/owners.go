@@ -30,7 +30,8 @@ func (e *Engine) checkOwners() {
 		if w.revocation != nil {
 			e.continueRevocation(w)
 		}
-		if inst := e.firstUndecided(w); inst != nil && w.revocation == nil && e.now >= w.retryAt && e.revocationDue(w, inst) {
+		mayStart := w.revocation == nil && e.now >= w.retryAt
+		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) {
 			e.revoke(w, inst)
 		}
 	}
@@ -86,10 +87,10 @@ func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 		ifAlive /= 2 // we know that our suggestion was sent and not decided
 	}
 	delay := order * timeout / 2
-	return quiet >= (order+1)*stall ||
-		silent && waited >= timeout+delay ||
-		waited >= ifAlive+delay ||
-		near && order == 0
+	stalled := quiet >= (order+1)*stall
+	overdue := silent && waited >= timeout+delay || waited >= ifAlive+delay
+	early := near && order == 0
+	return stalled || overdue || early
 }
 
 // untilRevocation returns how long it is until the first owner that we wait for may be revoked, at most FillDelay.
@@ -97,7 +98,8 @@ func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 func (e *Engine) untilRevocation() time.Duration {
 	until := e.cfg.FillDelay
 	for _, w := range e.owners {
-		if w.peer == nil || w.revocation != nil || w.first <= e.decidedUpTo || w.first > e.requiredUpTo {
+		blocks := w.first > e.decidedUpTo && w.first <= e.requiredUpTo
+		if w.peer == nil || w.revocation != nil || !blocks {
 			continue
 		}
 		if due := max(w.since+e.stallTime(w.peer), w.retryAt); due > e.now {

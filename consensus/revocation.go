@@ -117,10 +117,15 @@ func (ri *revokedInstance) noteVote(ballot uint64, value Batch) {
 	}
 }
 
+// isRevoking reports whether a revocation in progress concerns r. w may be nil.
+func (w *ownerWatch) isRevoking(r Range) bool {
+	return w != nil && w.revocation != nil && w.revocation.concerns(r)
+}
+
 // onPromise counts a promise for exactly the instances that it names.
 func (e *Engine) onPromise(m *Message) {
 	w := e.ownerWatchOf(m.Owner)
-	if w == nil || w.revocation == nil || w.revocation.ballot != m.Ballot || !w.revocation.concerns(m.Range) {
+	if !w.isRevoking(m.Range) || w.revocation.ballot != m.Ballot {
 		return // an answer to an earlier revocation, whose ballot may have been the same for other instances
 	}
 	r := w.revocation
@@ -210,7 +215,7 @@ func (e *Engine) resendRevocation(r *revocation, voter int) {
 // voter is, too, and we back off.
 func (e *Engine) onReject(m *Message) {
 	e.skipPrepared(m)
-	if w := e.ownerWatchOf(m.Owner); w != nil && w.revocation != nil && m.Ballot > w.revocation.ballot && w.revocation.concerns(m.Range) {
+	if w := e.ownerWatchOf(m.Owner); w.isRevoking(m.Range) && m.Ballot > w.revocation.ballot {
 		e.backOff(w, m.Ballot)
 	}
 }

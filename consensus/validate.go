@@ -27,7 +27,8 @@ var protocol = [kinds]struct {
 
 // isValid reports whether m violates no rule that we can check.
 func (e *Engine) isValid(m *Message) bool {
-	if m.To != e.id || m.From == e.id || m.From == "" || m.Kind >= kinds || protocol[m.Kind].handle == nil {
+	fromPeer := m.To == e.id && m.From != e.id && m.From != ""
+	if !fromPeer || m.Kind >= kinds || protocol[m.Kind].handle == nil {
 		return false
 	}
 	rule := &protocol[m.Kind]
@@ -69,7 +70,8 @@ func noCheck(*Engine, *Message) bool { return true }
 
 // isOwnersSuggestion reports whether the sender suggests its own batch at its own instance, and does not skip that.
 func isOwnersSuggestion(_ *Engine, m *Message) bool {
-	return m.Range.single() && m.Ballot == 0 && m.Owner == m.From && m.Batch.Proposer == m.From && !m.Skip.contains(m.Range.Lo)
+	byOwner := m.Ballot == 0 && m.Owner == m.From && m.Batch.Proposer == m.From
+	return byOwner && m.Range.single() && !m.Skip.contains(m.Range.Lo)
 }
 
 func hasSkip(_ *Engine, m *Message) bool { return !m.Skip.empty() }

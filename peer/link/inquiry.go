@@ -29,7 +29,9 @@ type inquiry struct {
 // inquire asks it, and returns the answer with the cause.
 func (o *outgoing) inquire(cause error) error {
 	q := inquiry{outgoing: o, cause: cause}
-	if r := new(Refusal); errors.As(cause, &r) && r.Other.ID != "" || errors.Is(cause, ErrTimeout) || o.ctx.Err() != nil {
+	r := new(Refusal)
+	identified := errors.As(cause, &r) && r.Other.ID != ""
+	if identified || errors.Is(cause, ErrTimeout) || o.ctx.Err() != nil {
 		return cause
 	}
 	own := o.t.config.dialTLS()

@@ -49,7 +49,8 @@ func dialBy(ctx context.Context, d *net.Dialer, addr string, each time.Duration)
 
 // isForeign reports whether addr could not be dialled because this host has no IPv6.
 func isForeign(addr string, err error) bool {
-	return addr[0] == '[' && (errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT))
+	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
+	return addr[0] == '[' && noRoute
 }
 
 // resolve returns the IP addresses of addr, each with its port.

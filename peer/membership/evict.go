@@ -225,7 +225,8 @@ func (c *Controller) replaceRestarted(v *view) {
 	}
 	for _, old := range v.roster.members {
 		id := c.idAtAddr[old.addr]
-		if id == "" || id == old.id || old.id == c.config.ID || !c.isSuccessor(v, id, old) || !c.myTurn(v, 0) {
+		restarted := id != "" && id != old.id && old.id != c.config.ID
+		if !restarted || !c.isSuccessor(v, id, old) || !c.myTurn(v, 0) {
 			continue
 		}
 		if l, ok := v.roster.slotOf(old.id); ok {

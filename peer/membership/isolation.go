@@ -41,7 +41,10 @@ func (c *Controller) findCurrentMembers(v *view) {
 // be older than their successors.
 func (c *Controller) isIsolated(v *view) bool {
 	alone := len(v.voters) == 1 && v.voter
-	return c.founding == nil && !alone && (!c.HearsVoter() || c.othersEnded(v) || c.engine.MajoritySilence() >= isolatedAfter)
+	if c.founding != nil || alone {
+		return false
+	}
+	return !c.HearsVoter() || c.othersEnded(v) || c.engine.MajoritySilence() >= isolatedAfter
 }
 
 // othersEnded reports whether all other voters have ended: another process or none is at their address, or they have deleted their

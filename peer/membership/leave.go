@@ -68,7 +68,8 @@ func (c *Controller) lastCopyTime() time.Duration {
 func (c *Controller) staysFor(d time.Duration) bool {
 	l := &c.leaving
 	stayed := min(c.raw-l.askedAtRaw, 2*(c.now-l.askedAt))
-	return stayed < d || stayed < maxLeaveWhileJoining && l.joiningAt > 0 && c.raw-l.joiningAt < joiningPause
+	anotherJoins := l.joiningAt > 0 && c.raw-l.joiningAt < joiningPause
+	return stayed < d || anotherJoins && stayed < maxLeaveWhileJoining
 }
 
 // IsLeaving reports whether this node was asked to stop.
@@ -155,7 +156,9 @@ func (c *Controller) takeTurnToLeave(v *view) bool {
 // forgetTurns deletes leavingPath when the voter that it names has left.
 func (c *Controller) forgetTurns(v *view) {
 	rev := revOf(v.tree, leavingPath)
-	if v.voter && !c.leaving.on && rev > store.Missing && !slices.Contains(v.voters, bodyOf(v.tree, leavingPath)) && c.myTurn(v, 0) {
+	stays := v.voter && !c.leaving.on
+	hasLeft := rev > store.Missing && !slices.Contains(v.voters, bodyOf(v.tree, leavingPath))
+	if stays && hasLeft && c.myTurn(v, 0) {
 		c.Request(store.Mutation{Op: store.Del, Path: leavingPath, Guard: rev})
 	}
 }
@@ -170,7 +173,9 @@ func (c *Controller) successor(v *view) (best consensus.Peer) {
 	applied := c.engine.LastApplied() - min(c.engine.LastApplied(), c.engine.Window())
 	for p := range c.engine.Peers() {
 		_, named := v.roster.slotOf(p.ID)
-		if !p.Voter && !named && p.Silence < idleSilence*c.config.FillDelay && p.Applied >= applied && IsRegistered(v.tree, p.ID) && !c.config.IsLeaving(p.ID) {
+		isObserver := !p.Voter && !named && IsRegistered(v.tree, p.ID)
+		keepsUp := p.Silence < idleSilence*c.config.FillDelay && p.Applied >= applied
+		if isObserver && keepsUp && !c.config.IsLeaving(p.ID) {
 			best, applied = p, p.Applied
 		}
 	}
@@ -274,7 +279,8 @@ func (c *Controller) hasEnded(v *view, id string) bool {
 func (c *Controller) isReplaced(v *view, id string) bool {
 	addr := bodyOf(v.tree, nodePath(id, addrFile))
 	found, dialled := c.idAtAddr[addr]
-	return dialled && found != id || addr == c.config.Addr && id != c.config.ID
+	bySelf := addr == c.config.Addr && id != c.config.ID
+	return bySelf || dialled && found != id
 }
 
 // isGone reports whether the remote kernel closed the link to id.

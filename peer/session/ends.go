@@ -46,7 +46,9 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 		id := strings.TrimPrefix(f.Path, store.SessionDir)
 		e := c.session(id, f.Rev, f.Body, k.now)
 		e.seen = k.now
-		if (suspended || k.now-e.renewed >= patience(e.file.TTL)) && revs < maxEndRevs && (e.ending == 0 || k.now-e.ending >= endRetry) {
+		expired := suspended || k.now-e.renewed >= patience(e.file.TTL)
+		proposed := e.ending != 0 && k.now-e.ending < endRetry
+		if expired && !proposed && revs < maxEndRevs {
 			files, _ := tree.SessionFiles(id)
 			revs += 1 + len(files)
 			k.end(c, id, e)
