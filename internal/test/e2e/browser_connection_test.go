@@ -112,14 +112,16 @@ func TestBrowserSlowLine(t *testing.T) {
 	s.set("/slow/000", "")
 	s.show("/slow")
 	line.isSlow.Store(true)
-	for !eval[bool](s, `/^\d+ s behind$/.test(document.querySelector("#state").textContent)`) {
+	// One look checks both texts: the page catches up as soon as the writes stop, so a second look may come too late.
+	const saysBehind = `/^\d+ s behind$/.test(document.querySelector("#state").textContent) &&
+		/^This page is \d+ s behind/.test(document.querySelector("#banner").textContent)`
+	for !eval[bool](s, saysBehind) {
 		var requests []string
 		for i := range 100 {
 			requests = append(requests, fmt.Sprintf("SET path=/slow/%03d rev=-1 value=%q", i, strings.Repeat("long value ", 20)))
 		}
 		s.many(requests)
 	}
-	s.wait(`/^This page is \d+ s behind/.test(document.querySelector("#banner").textContent)`)
 	line.isSlow.Store(false)
 	s.same("/slow")
 }
