@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
+	"sort"
 	"strings"
 	"text/template"
 
@@ -17,7 +19,8 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// sources are the files of the store from which a local file is made.
+// sources are the files of the store from which a local file is made, in directory order. A template may call a
+// function for each of them, so no function may look at more files than it needs.
 type sources []client.Event
 
 // render returns the output of the template t, or without one the body of the only source.
@@ -84,12 +87,22 @@ func (s source) Value() string { return s.Body }
 // absolute adds the slash that paths of other programs lack.
 func absolute(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
+// from returns the sources that are not before a path.
+func (s sources) from(path string) sources {
+	i, _ := slices.BinarySearchFunc(s, path, func(ev client.Event, path string) int { return store.ComparePaths(ev.Path, path) })
+	return s[i:]
+}
+
+// withPrefix returns the sources whose paths begin with a prefix. They are next to each other.
+func (s sources) withPrefix(prefix string) sources {
+	s = s.from(prefix)
+	return s[:sort.Search(len(s), func(i int) bool { return !strings.HasPrefix(s[i].Path, prefix) })]
+}
+
 func (s sources) get(path string) (string, error) {
 	path = absolute(path)
-	for _, ev := range s {
-		if ev.Path == path {
-			return sourceOf(ev).Body, nil
-		}
+	if from := s.from(path); len(from) > 0 && from[0].Path == path {
+		return sourceOf(from[0]).Body, nil
 	}
 	return "", fmt.Errorf("no %s among the files that match", path)
 }
@@ -101,7 +114,17 @@ func (s sources) files(arg string) ([]source, error) {
 		arg = strings.TrimSuffix(arg, "/") // a directory
 	}
 	_, has, isPath := paths.Subtree(arg)
-	if !isPath {
+	var candidates sources
+	switch {
+	case arg == "/":
+		candidates = s
+	case isPath:
+		if candidates = s.withPrefix(arg + "/"); len(candidates) == 0 {
+			candidates = s.from(arg)
+			candidates = candidates[:min(len(candidates), 1)]
+		}
+	default:
+		candidates = s.withPrefix(arg[:strings.IndexAny(arg+"*", "*?")])
 		glob, err := store.ParseGlob(arg)
 		if err != nil {
 			return nil, err
@@ -109,7 +132,7 @@ func (s sources) files(arg string) ([]source, error) {
 		has = glob.Match
 	}
 	var found []source
-	for _, ev := range s {
+	for _, ev := range candidates {
 		if has(ev.Path) {
 			found = append(found, sourceOf(ev))
 		}
@@ -119,9 +142,13 @@ func (s sources) files(arg string) ([]source, error) {
 
 // in returns the sources that are entries of a directory.
 func (s sources) in(dir string) (found []source) {
-	for _, ev := range s {
-		if path.Dir(ev.Path) == path.Clean(absolute(dir)) {
-			found = append(found, sourceOf(ev))
+	prefix := paths.Join(path.Clean(absolute(dir)), "")
+	for s = s.withPrefix(prefix); len(s) > 0; {
+		name, _, isDir := strings.Cut(s[0].Path[len(prefix):], "/")
+		if isDir {
+			s = s[len(s.withPrefix(prefix+name+"/")):]
+		} else {
+			found, s = append(found, sourceOf(s[0])), s[1:]
 		}
 	}
 	return found
