@@ -85,6 +85,9 @@ type Config struct {
 	Journal string
 	Hosts   []string
 
+	// MaxValue is the value limit of the server in front of this node, in bytes, for [Desk.Status]. 0: it is not reported.
+	MaxValue int
+
 	// Durable makes each write of a client wait until a majority of the disks has it, except for files that are bound to a session.
 	Durable bool
 

@@ -311,7 +311,9 @@ func (d Desk) Status() []byte {
 	case <-d.Node.done:
 		s = d.Node.Status()
 	}
-	text, err := json.Marshal(s)
+	told := *s // others may read s
+	told.MaxValue = d.Node.config.MaxValue
+	text, err := json.Marshal(&told)
 	if err != nil {
 		panic("peer: broken: a status cannot be told: " + err.Error())
 	}

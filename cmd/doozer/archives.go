@@ -22,7 +22,7 @@ import (
 // transfer returns what copies files for this call. That is worth all processors.
 func (c *call) transfer() transfer.Transfer {
 	runtime.SetDefaultGOMAXPROCS()
-	return transfer.Transfer{Console: c.Console, Connect: c.withClient, Rev: c.rev, DryRun: c.dryRun, Partial: c.partial}
+	return transfer.Transfer{Console: c.Console, Connect: c.withClient, Rev: c.rev, DryRun: c.dryRun, Partial: c.partial, Format: c.format}
 }
 
 func backupCommand() command {
@@ -79,30 +79,42 @@ func importCommand() command {
 		summary: "copy local files, or the output of export, to a directory",
 		help: `Copies all files in and below the local directory SOURCE to the directory PATH. A link to a
 file counts as that file. What is left out is printed on standard error: links to directories,
-and what is no regular file. SOURCE may also be a file, or - for standard input:
+and what is no regular file. SOURCE may also be a file, or - for standard input, and may be
+compressed with gzip. It is the output of export -json, or has one of these formats:
 
-  - the output of export -json, even if it is compressed with gzip,
-  - the output of "etcdctl get --prefix PREFIX -w json" or of "consul kv export",
-  - another JSON object: each object in it becomes a directory, and each other value a file, or
-  - lines NAME=VALUE, as in a file .env: each becomes a file.
+  dotenv       lines NAME=VALUE, as in a file .env
+  json, yaml   an object or a mapping
+  toml, ini    tables or sections
+  properties   Java properties
+  etcd         the output of "etcdctl get --prefix PREFIX -w json"
+  consul       the output of "consul kv export"
+  pairs        a JSON list like [{"key": "port", "value": "8080"}]
 
-A key of etcd or Consul becomes a file: its slashes separate the names of directories. /etcd/kv
-takes any key: there, clients of doozerd -etcd find it. Left out are keys with a lease, locks and
-folders.
+Without -format, the extension or the content decides, and standard error names the format. If
+that is not certain, nothing is written. An object, a table or a section becomes a directory, and
+each other value a file, as it is written: no, 010 and 1.10 stay so. A list becomes JSON. import
+never runs a command and never reads the environment. Where programs read a line differently,
+it warns or refuses.
 
-First, all names are checked: if the store cannot have some of them, they are listed and nothing is
-written, or with -partial only the others. On a terminal, it asks. Files that already have the
-right content are not written again, so after a failure just repeat the command. Files that are
-only in the store stay. /ctl, which belongs to the servers, is left out. Up to 256 files, of 1 MiB
-together, appear at the same moment, if all servers have release 1.2.0 or later.
+The slashes in a key separate the names of directories. /etcd/kv takes any key: there, clients of
+doozerd -etcd find it. Left out are keys with a lease, and the locks and folders of Consul.
+
+First, all names and sizes are checked: if the store cannot have some files, they are listed and
+nothing is written, or with -partial only the others. On a terminal, it asks.
+
+Files that already have the right content are not written again, so after a failure just repeat
+the command. Files that are only in the store stay. /ctl, which belongs to the servers, is left
+out. Up to 256 files, of 1 MiB together, appear at the same moment, if all servers have release
+1.2.0 or later.
 
 With -n, it only prints what it would write.`,
 		example: `$ doozer import / copy
 $ doozer import -n /config copy/config
 set /config/app.conf
 $ doozer import /env/web .env
+$ doozer import -format ini /config/db my.cnf
 $ etcdctl get --prefix "" -w json | doozer import /etcd/kv`,
-		options: []string{"n", "partial"},
+		options: []string{"n", "partial", "format"},
 		run:     func(ctx context.Context, c *call) error { return c.importFiles(ctx) },
 	}
 }

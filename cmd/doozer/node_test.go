@@ -25,6 +25,7 @@ import (
 //	-id ID            its id
 //	-rw, -ro SECRET   its secrets
 //	-history N        how many revs it keeps
+//	-max-value N      its value limit, which it reports only then
 //	-isolated         say that there is no majority for 34 s
 //	-recovered        go on from a journal
 //	-tls              use TLS; the certificate, for the name "doozer.test",
@@ -38,12 +39,14 @@ func nodeCommand(ts *testscript.TestScript, args []string) {
 	f.IntVar(&p.History, "history", 0, "")
 	f.StringVar(&s.RWSecret, "rw", "", "")
 	f.StringVar(&s.ROSecret, "ro", "", "")
+	f.IntVar(&s.MaxValue, "max-value", 0, "")
 	isRecovered := f.Bool("recovered", false, "")
 	formerBackup := f.String("former", "", "") // with -recovered: a backup of the cluster before
 	isIsolated := f.Bool("isolated", false, "")
 	useTLS := f.Bool("tls", false, "")
 	tlsClients := f.Bool("tlsclients", false, "")
 	ts.Check(f.Parse(args))
+	p.MaxValue = s.MaxValue
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	ts.Check(err)

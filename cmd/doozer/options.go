@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/journal/recorder"
 )
@@ -53,7 +54,8 @@ type options struct {
 	dryRun       bool
 	deleteOthers bool
 	partial      bool
-	directory    bool // del -r
+	format       foreign.Format // empty: detect it
+	directory    bool           // del -r
 	maxAge       time.Duration
 	maxSize      int64
 	journalFile  string // empty: the history of the cluster
@@ -111,7 +113,8 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.until, "until", o.until, "log: end at this `TIME`")
 	f.BoolVar(&o.diff, "diff", o.diff, "log: print what each change has changed")
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")
-	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad names")
+	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
+	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)
 	f.BoolVar(&o.once, "once", o.once, "render once, then end")
 	define(f, &o.collect, "collect", "render: after a change, wait this `TIME` for others", o.collect.String(), parseDuration)
 	f.BoolVar(&o.tls.on, "tls", o.tls.on, "use TLS; each of the next four options implies it")

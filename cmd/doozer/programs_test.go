@@ -43,7 +43,7 @@ func runLeased() {
 	os.Exit(report(ctx, e, err))
 }
 
-func init() { programs["ordinary"], programs["foreign"] = ordinary, foreign }
+func init() { programs["ordinary"], programs["foreign"] = ordinary, otherUser }
 
 // condition is [root]: only root can prepare a program that changes its user.
 func condition(name string) (bool, error) {
@@ -62,8 +62,8 @@ func ordinary() {
 	main()
 }
 
-// foreign becomes root, as sudo does, and ends when somebody writes to the file pipe.
-func foreign() {
+// otherUser becomes root, as sudo does, and ends when somebody writes to the file pipe.
+func otherUser() {
 	if err := syscall.Setuid(0); err != nil {
 		panic(err)
 	}

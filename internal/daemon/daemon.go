@@ -192,6 +192,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		Cluster:      d.Cluster,
 		Hostname:     hostname(),
 		Version:      version.Version,
+		MaxValue:     d.MaxValue,
 		ID:           d.id,
 		NS:           ns,
 		History:      d.Hist,

@@ -33,6 +33,7 @@ type Status struct {
 	Journals []JournalStatus    `json:"journals,omitempty"` // that follow this node, sorted by name
 	Disks    []DiskStatus       `json:"disks,omitempty"`    // that keep writes after a power cut, sorted by host; none if nobody has waited for them
 	OnDisks  int64              `json:"onDisks,omitempty"`  // a majority of the disks has everything up to this rev
+	MaxValue int                `json:"maxValue,omitempty"` // the largest value that this server accepts, in bytes; 0 if unknown
 	Counters consensus.Counters `json:"counters"`           // of consensus
 }
 

@@ -55,6 +55,13 @@ func (c Copy) Encode() ([]byte, error) {
 // ErrNoCopy reports a file that does not have a copyHeader.
 var ErrNoCopy = errors.New("it does not begin as a copy that export has made")
 
+// IsCopy reports whether a text begins with a copyHeader. The path in that may be cut off.
+func IsCopy(start []byte) bool {
+	var header copyHeader
+	err := json.NewDecoder(bytes.NewReader(start)).Decode(&header)
+	return header.Doozer == copyFormat || err != nil && bytes.HasPrefix(start, []byte(`{"doozer":"`+copyFormat+`"`))
+}
+
 // DecodeCopy reads the output of [Copy.Encode].
 func DecodeCopy(r io.Reader) (c Copy, err error) {
 	d := json.NewDecoder(input.ValidText(r))

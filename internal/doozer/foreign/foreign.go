@@ -1,18 +1,17 @@
-// Package foreign finds files in what other programs print: etcdctl, consul, anything that writes JSON, and files .env. The value of each key
-// becomes a file.
+// Package foreign finds files in the formats of other programs: .env, JSON, YAML, TOML, INI, Java properties, and what
+// etcdctl and consul print. The value of each key becomes a file, as it is written.
+//
+// It must not run a command, read the environment or open a file: the result depends only on the text. Where programs
+// disagree about a text, it warns or refuses, and names the line.
 package foreign
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
+	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
@@ -20,212 +19,221 @@ import (
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 )
 
+// Limits of a source. The manual lists them.
+const (
+	maxJSONSize   = 256 << 20 // bytes of JSON, which may be the dump of a whole store
+	maxDotenvSize = 16 << 20  // bytes of a .env file
+	maxConfigSize = 2 << 20   // bytes of the other formats. A YAML parser needs up to 100 times as much memory
+	maxDepth      = 100       // levels of nesting
+	maxFiles      = 1_000_000
+	maxAliased    = 100_000  // YAML values that are reached through an alias
+	maxExpansion  = 32 << 20 // bytes that YAML aliases, or references in a .env file, add
+	maxPathBytes  = 128 << 20
+)
+
 // A File is a file to be written to the store.
 type File struct {
 	Path string
 	Body []byte
+	Line int // of its key in the source; 0 if there is none
 }
 
-// errNoValues reports a text that Read cannot read.
-var errNoValues = errors.New("it is no copy that export has made, no JSON object, and has no lines NAME=VALUE")
+// A Format is the name of a format, as -format takes it.
+type Format string
 
-// Read returns the files that text describes, below the directory dir: the output of etcdctl or consul, another JSON object, or lines
-// NAME=VALUE as in a file .env. warn tells the user what is left out.
-func Read(text io.Reader, dir string, warn func(format string, args ...any)) ([]File, error) {
-	raw, err := io.ReadAll(input.ValidText(text))
-	if err != nil {
-		return nil, err
-	}
-	switch start := bytes.TrimSpace(raw); {
-	case bytes.HasPrefix(start, []byte("{")):
-		var object map[string]json.RawMessage
-		if json.Unmarshal(start, &object) == nil && isEtcdOutput(object) {
-			return readEtcdOutput(start, dir, warn)
-		}
-		return readObject(start, dir)
-	case bytes.HasPrefix(start, []byte("[")):
-		return readConsulExport(start, dir, warn)
-	}
-	return readVariables(strings.ReplaceAll(string(raw), "\r\n", "\n"), dir)
-}
-
-// readObject returns the files of a JSON object. An object in it is a directory. A string is the content of a file, and the content of
-// the other files is JSON.
-func readObject(raw []byte, dir string) (files []File, err error) {
-	var object map[string]json.RawMessage
-	if err := json.Unmarshal(raw, &object); err != nil {
-		return nil, fmt.Errorf("it is no valid JSON object: %w", err)
-	}
-	if object["path"] != nil && object["rev"] != nil && object["len"] != nil {
-		return nil, errors.New("it is what -json prints for a file: write only its body")
-	}
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		path, value := paths.Join(dir, name), object[name]
-		if value[0] == '{' {
-			below, err := readObject(value, path)
-			if err != nil {
-				return nil, err
-			}
-			files = append(files, below...)
-			continue
-		}
-		var body bytes.Buffer
-		var text string
-		if json.Unmarshal(value, &text) == nil && value[0] == '"' {
-			body.WriteString(text)
-		} else if err := json.Compact(&body, value); err != nil {
-			return nil, err
-		}
-		files = append(files, File{path, body.Bytes()})
-	}
-	return files, nil
-}
-
-// lazily compiles a regular expression when it is first used: each run of doozer would pay for it otherwise.
-func lazily(expr string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
-}
-
-var (
-	variable     = lazily(`^\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)=\s*(.*?)\s*$`)
-	singleQuoted = lazily(`^'([^']*)'(?:\s+#.*)?$`)
-	doubleQuoted = lazily(`^"((?:[^"\\]|\\.)*)"(?:\s+#.*)?$`)
-	comment      = lazily(`(?:^|\s+)#.*$`)
-	reference    = lazily(`(?:^|[^\\])(\$\{\w+)`)
-	unescape     = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\$`, `$`, "\\`", "`", `\n`, "\n")
-)
-
-// readVariables returns a file for each line NAME=VALUE.
-func readVariables(text, dir string) (files []File, err error) {
-	for i, line := range strings.Split(text, "\n") {
-		if comment().ReplaceAllString(strings.TrimSpace(line), "") == "" {
-			continue
-		}
-		match := variable().FindStringSubmatch(line)
-		if match == nil && len(files) == 0 {
-			return nil, errNoValues
-		}
-		if match == nil {
-			return nil, fmt.Errorf("line %d is not NAME=VALUE", i+1)
-		}
-		value, err := variableValue(match[2])
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
-		}
-		files = append(files, File{paths.Join(dir, match[1]), []byte(value)})
-	}
-	if len(files) == 0 {
-		return nil, errNoValues
-	}
-	return files, nil
-}
-
-// variableValue returns the value that a text behind NAME= stands for.
-func variableValue(text string) (string, error) {
-	if match := singleQuoted().FindStringSubmatch(text); match != nil {
-		return match[1], nil
-	}
-	value := comment().ReplaceAllString(text, "")
-	if match := doubleQuoted().FindStringSubmatch(text); match != nil {
-		value = match[1]
-	} else if strings.HasPrefix(text, `"`) || strings.HasPrefix(text, "'") {
-		return "", errors.New("a quote is not closed on this line, or something follows it")
-	}
-	if name := reference().FindStringSubmatch(value); name != nil {
-		return "", fmt.Errorf("%s} is not replaced here: write its value, or put a text in single quotes", name[1])
-	}
-	if strings.HasPrefix(text, `"`) {
-		value = unescape.Replace(value)
-	}
-	return value, nil
-}
-
-// An etcdOutput is what etcdctl get -w json prints.
-type etcdOutput struct {
-	Keys []struct {
-		Key, Value []byte
-		Lease      json.Number
-	} `json:"kvs"`
-	Count json.Number // of all keys, even if Keys lacks some
-}
-
-// isEtcdOutput reports whether an object is one. All that etcdctl prints has a header with the id of the cluster.
-func isEtcdOutput(object map[string]json.RawMessage) bool {
-	var header map[string]json.RawMessage
-	return json.Unmarshal(object["header"], &header) == nil && header["cluster_id"] != nil
-}
-
-func readEtcdOutput(raw []byte, dir string, warn func(string, ...any)) (files []File, err error) {
-	var out etcdOutput
-	if err := json.Unmarshal(raw, &out); err != nil {
-		return nil, fmt.Errorf("it is not what etcdctl get -w json prints: %w", err)
-	}
-	if len(out.Keys) == 0 {
-		return nil, errors.New("etcdctl has printed no keys: use etcdctl get --prefix PREFIX -w json")
-	}
-	if all := out.Count.String(); all != "" && all != fmt.Sprint(len(out.Keys)) {
-		return nil, fmt.Errorf("it has %d of %s keys: leave out --limit", len(out.Keys), all)
-	}
-	empty := true
-	for _, k := range out.Keys {
-		empty = empty && len(k.Value) == 0
-		if k.Lease != "" && k.Lease != "0" {
-			warn("%s is left out: it has a lease, which belongs to a running program", console.Printable(string(k.Key)))
-			continue
-		}
-		files = append(files, fileOfKey(dir, k.Key, k.Value))
-	}
-	if empty {
-		warn("all values are empty, as etcdctl prints them with --keys-only")
-	}
-	return files, nil
-}
-
-// A consulKey is one of the keys that consul kv export prints.
-type consulKey struct {
-	Key   *string
-	Flags uint64
-	Value []byte
-}
-
-// These flags mark the locks and semaphores of Consul.
+// The formats.
 const (
-	consulLock      = 0x2ddccbc058a50c18
-	consulSemaphore = 0xe0f69a2baa414de0
+	Dotenv     Format = "dotenv"
+	JSON       Format = "json"
+	YAML       Format = "yaml"
+	TOML       Format = "toml"
+	INI        Format = "ini"
+	Properties Format = "properties"
+	Etcd       Format = "etcd"   // etcdctl get -w json
+	Consul     Format = "consul" // consul kv export
+	Pairs      Format = "pairs"  // a JSON list of objects with a key and a value in plain text
 )
 
-func readConsulExport(raw []byte, dir string, warn func(string, ...any)) (files []File, err error) {
-	var keys []consulKey
-	wrongType := new(json.UnmarshalTypeError)
-	switch err := json.Unmarshal(raw, &keys); {
-	case errors.As(err, &wrongType):
-		return nil, errNoValues
-	case err != nil:
-		return nil, fmt.Errorf("it is no valid output of consul kv export: %w", err)
-	case len(keys) == 0:
-		return nil, errors.New("consul has printed no keys")
-	}
-	for _, k := range keys {
-		switch {
-		case k.Key == nil:
-			return nil, errNoValues
-		case k.Flags == consulLock || k.Flags == consulSemaphore:
-			warn("%s is left out: it is a lock, which belongs to a running program", console.Printable(*k.Key))
-		case strings.HasSuffix(*k.Key, "/") && len(k.Value) == 0:
-			warn("%s is left out: it is a folder", console.Printable(*k.Key))
-		default:
-			files = append(files, fileOfKey(dir, []byte(*k.Key), k.Value))
-		}
-	}
-	return files, nil
+type parser struct {
+	format  Format
+	maxSize int
+	parse   func(*reader, []byte) error
 }
 
-// fileOfKey returns the file for a key of another store. Each slash in the key separates names. In the directory of the keys of etcd's
-// clients, the file gets the name under which they find the key.
-func fileOfKey(dir string, key, value []byte) File {
-	path := paths.Join(dir, strings.TrimPrefix(string(key), "/"))
-	if dir+"/" == etcdfile.Dir {
-		path = etcdfile.Dir + etcdfile.Name(key)
+var parsers = []parser{
+	{Dotenv, maxDotenvSize, (*reader).dotenv},
+	{JSON, maxJSONSize, (*reader).json},
+	{YAML, maxConfigSize, (*reader).yaml},
+	{TOML, maxConfigSize, (*reader).toml},
+	{INI, maxConfigSize, (*reader).ini},
+	{Properties, maxConfigSize, (*reader).properties},
+	{Etcd, maxJSONSize, (*reader).etcd},
+	{Consul, maxJSONSize, (*reader).consul},
+	{Pairs, maxJSONSize, (*reader).pairs},
+}
+
+// FormatNames lists the formats for people.
+const FormatNames = "dotenv, json, yaml, toml, ini, properties, etcd, consul or pairs"
+
+// ParseFormat returns the format with this name.
+func ParseFormat(name string) (Format, error) {
+	format := Format(strings.ToLower(name))
+	if other, ok := extensions["."+string(format)]; ok {
+		format = other
 	}
-	return File{path, value}
+	if parserOf(format).parse == nil {
+		return "", errors.New("write " + FormatNames)
+	}
+	return format, nil
+}
+
+func parserOf(format Format) parser {
+	if i := slices.IndexFunc(parsers, func(p parser) bool { return p.format == format }); i >= 0 {
+		return parsers[i]
+	}
+	return parser{}
+}
+
+// A Source describes a text.
+type Source struct {
+	Name   string // of its file, which may tell the format
+	Format Format // "": detect it
+	Dir    string // of the store, for the files
+}
+
+// A Result is what a text has.
+type Result struct {
+	Format   Format // "" if it could not be detected
+	Files    []File
+	Warnings []string // what is left out, or may mean something else
+}
+
+// MaxSize returns the limit for a text that begins like this. A format may have a lower one, which Read checks.
+func MaxSize(start []byte) int {
+	if start = bytes.TrimSpace(start); len(start) == 0 || start[0] == '{' || start[0] == '[' {
+		return maxJSONSize
+	}
+	return maxDotenvSize
+}
+
+// Read returns the files that a text describes. With an error, the result has only the format.
+func (s Source) Read(text []byte) (Result, error) {
+	if s.Format != "" {
+		return s.readAs(s.Format, text)
+	}
+	formats, err := detect(s.Name, text)
+	if err != nil {
+		return Result{}, err
+	}
+	return s.readAsAny(formats, text)
+}
+
+func (s Source) readAs(format Format, text []byte) (Result, error) {
+	p := parserOf(format)
+	r := reader{dir: s.Dir, isNamed: s.Format != "", Result: Result{Format: format}}
+	var err error
+	switch {
+	case len(text) > p.maxSize:
+		err = fmt.Errorf("it is larger than %d MiB, the limit for %s", p.maxSize>>20, format)
+	case bytes.IndexByte(text, 0) >= 0:
+		err = errorAt(lineAt(text, bytes.IndexByte(text, 0)), "it has a zero byte, so it is no text")
+	case format != Properties && !utf8.Valid(text):
+		err = errorAt(lineAt(text, firstInvalid(text)), "%w", input.ErrEncoding)
+	default:
+		err = p.parse(&r, text)
+	}
+	if err != nil {
+		return Result{Format: format}, err
+	}
+	return r.Result, nil
+}
+
+func firstInvalid(text []byte) (offset int) {
+	for offset < len(text) {
+		c, size := utf8.DecodeRune(text[offset:])
+		if c == utf8.RuneError && size == 1 {
+			break
+		}
+		offset += size
+	}
+	return offset
+}
+
+// A reader collects the files of one text.
+type reader struct {
+	Result
+	dir       string
+	isNamed   bool // the user has named the format
+	pathBytes int
+}
+
+// add adds the file for a key. Each slash in the key separates names. In the directory of the keys of etcd's clients, the
+// file gets the name under which they find the key.
+func (r *reader) add(key string, body []byte, line int) error {
+	path := paths.Join(r.dir, key)
+	if r.dir+"/" == etcdfile.Dir {
+		path = etcdfile.Dir + etcdfile.Name([]byte(key))
+	}
+	switch r.pathBytes += len(path); {
+	case len(r.Files) == maxFiles:
+		return errorAt(line, "it has more than %d values, the limit", maxFiles)
+	case r.pathBytes > maxPathBytes:
+		return errorAt(line, "its paths have more than %d MiB together, the limit", maxPathBytes>>20)
+	}
+	r.Files = append(r.Files, File{path, body, line})
+	return nil
+}
+
+// addStored adds the file for a key of another store, which may begin with a slash.
+func (r *reader) addStored(key string, body []byte, line int) error {
+	if r.dir+"/" != etcdfile.Dir {
+		key = strings.TrimPrefix(key, "/")
+	}
+	return r.add(key, body, line)
+}
+
+func (r *reader) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+func errorAt(line int, format string, args ...any) error {
+	return fmt.Errorf("line %d: %w", line, fmt.Errorf(format, args...))
+}
+
+func tooDeep(line int) error {
+	return errorAt(line, "it is nested more than %d deep, the limit", maxDepth)
+}
+
+var errNoValues = errors.New("it has no values")
+
+// maxExcerpt is how many bytes of a key a message has. Messages never have values, which may be secrets.
+const maxExcerpt = 80
+
+func excerpt(key string) string { return console.Printable(key[:min(len(key), maxExcerpt)]) }
+
+func lineAt(text []byte, offset int) int {
+	return 1 + bytes.Count(text[:min(max(offset, 0), len(text))], []byte("\n"))
+}
+
+// A lineCounter finds the lines of growing offsets in linear time.
+type lineCounter struct {
+	text          []byte
+	offset, ended int
+}
+
+func (c *lineCounter) at(offset int) int {
+	if offset > c.offset {
+		c.ended += bytes.Count(c.text[c.offset:offset], []byte("\n"))
+		c.offset = offset
+	}
+	return c.ended + 1
+}
+
+// withLineFeeds returns text with the line ends of Unix. A lone CR ends a line only in a text that has no other line ends.
+func withLineFeeds(text []byte) string {
+	s := strings.ReplaceAll(string(text), "\r\n", "\n")
+	if !strings.Contains(strings.TrimRight(s, "\n"), "\n") {
+		s = strings.ReplaceAll(s, "\r", "\n")
+	}
+	return s
 }

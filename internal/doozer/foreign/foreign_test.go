@@ -6,50 +6,260 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/manual"
 )
 
-// What Read returns: a line for each file, then the warnings and the error.
-func TestRead(t *testing.T) {
-	const noValues = "error: it is no copy that export has made, no JSON object, and has no lines NAME=VALUE\n"
-	for _, c := range []struct{ text, want string }{
-		{"# Variables of a service\nPORT=8080\r\n\nexport HOST='a b'\nEMPTY=\nSPACES=two words\n", "/d/PORT \"8080\"\n/d/HOST \"a b\"\n/d/EMPTY \"\"\n/d/SPACES \"two words\"\n"},
-		{`KEY="-----BEGIN\nabc\$x\"\\"`, `/d/KEY "-----BEGIN\nabc$x\"\\"` + "\n"},
-		{"PASSWORD=pa$$wo#rd' # a comment\nSINGLE='${HOST} \\n'", "/d/PASSWORD \"pa$$wo#rd'\"\n/d/SINGLE \"${HOST} \\\\n\"\n"},
-		{"HOST=a\nURL=http://${HOST}/", "error: line 2: ${HOST} is not replaced here: write its value, or put a text in single quotes\n"},
-		{"KEY=\"one\ntwo\"", "error: line 1: a quote is not closed on this line, or something follows it\n"},
-		{"A=b\nc d", "error: line 2 is not NAME=VALUE\n"},
-		{"c d", noValues},
+// An example has a text, and what Read finds: the files as NAME=VALUE with | between them. " ! " and the start of a warning
+// may follow for each warning. For an error, it is "error: " and its start.
+type example struct{ text, want string }
 
-		{`{"name": "it's \"x\"\n", "db": {"port": 5432, "tls": true, "options": {}}, "hosts": ["a", "b"], "none": null}`,
-			`/d/db/port "5432"` + "\n" + `/d/db/tls "true"` + "\n" + `/d/hosts "[\"a\",\"b\"]"` + "\n" + `/d/name "it's \"x\"\n"` + "\n" + `/d/none "null"` + "\n"},
-		{`{"a": 1, "b`, "error: it is no valid JSON object: unexpected end of JSON input\n"},
-		{`{"path":"/a","rev":1,"len":1,"body":"x"}`, "error: it is what -json prints for a file: write only its body\n"},
-		{`{"header": "x", "kvs": [1]}`, "/d/header \"x\"\n/d/kvs \"[1]\"\n"},
-
-		{`{"header":{"cluster_id":1},"kvs":[{"key":"L2Jpbg==","value":"eAD/"},{"key":"Y29uZmlnL3BvcnQ=","value":"ODA4MA=="},{"key":"L2xlYWRlcg==","value":"YQ==","lease":3501164556685115143}],"count":3}`,
-			"/d/bin \"x\\x00\\xff\"\n/d/config/port \"8080\"\nwarning: /leader is left out: it has a lease, which belongs to a running program\n"},
-		{`{"header":{"cluster_id":1},"kvs":[{"key":"YQ=="}],"count":1}`, "/d/a \"\"\nwarning: all values are empty, as etcdctl prints them with --keys-only\n"},
-		{`{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":true,"count":5}`, "error: it has 1 of 5 keys: leave out --limit\n"},
-		{`{"header":{"cluster_id":1}}`, "error: etcdctl has printed no keys: use etcdctl get --prefix PREFIX -w json\n"},
-		{`{"header":{"cluster_id":1},"kvs":[{"key":"/a b"}],"count":1}`, "error: it is not what etcdctl get -w json prints: illegal base64 data at input byte 2\n"},
-
-		{`[{"key":"app/","flags":0,"value":""},{"key":"app/port","flags":42,"value":"ODA4MA=="},{"key":"job/.lock","flags":3304740253564472344,"value":""}]`,
-			"/d/app/port \"8080\"\nwarning: app/ is left out: it is a folder\nwarning: job/.lock is left out: it is a lock, which belongs to a running program\n"},
-		{`[{"key": "a`, "error: it is no valid output of consul kv export: unexpected end of JSON input\n"},
-		{`[]`, "error: consul has printed no keys\n"},
-		{`[{"name": "a"}]`, noValues},
-		{`[1, 2]`, noValues},
-	} {
-		var warnings strings.Builder
-		files, err := Read(strings.NewReader(c.text), "/d", func(format string, args ...any) { fmt.Fprintf(&warnings, "warning: "+format+"\n", args...) })
-		var got strings.Builder
-		for _, f := range files {
-			fmt.Fprintf(&got, "%s %q\n", f.Path, f.Body)
+func check(t *testing.T, s Source, examples []example) {
+	t.Helper()
+	for _, e := range examples {
+		result, err := s.Read([]byte(e.text))
+		var files []string
+		for _, f := range result.Files {
+			files = append(files, strings.TrimPrefix(f.Path, s.Dir+"/")+"="+string(f.Body))
 		}
-		got.WriteString(warnings.String())
+		got, want := append([]string{strings.Join(files, "|")}, result.Warnings...), strings.Split(e.want, " ! ")
 		if err != nil {
-			fmt.Fprintln(&got, "error:", err)
+			got[0] = "error: " + err.Error()
 		}
-		assert.Equal(t, c.want, got.String(), c.text)
+		for i := range min(len(got), len(want)) {
+			if isMessage := i > 0 || strings.HasPrefix(want[0], "error: "); isMessage && strings.HasPrefix(got[i], want[i]) {
+				got[i] = want[i]
+			}
+		}
+		if text := strings.Join(got, " ! "); text != e.want {
+			t.Errorf("%.200q:\n got %.300q\nwant %q", e.text, text, e.want)
+		}
 	}
+}
+
+// These values are those of release 1.2.0.
+func TestDotenvAsReleased(t *testing.T) {
+	check(t, Source{Dir: "/d"}, []example{
+		{"# Variables of a service\nPORT=8080\r\n\nexport HOST='a b'\nEMPTY=\nSPACES=two words\n", `PORT=8080|HOST=a b|EMPTY=|SPACES=two words`},
+		{`KEY="-----BEGIN\nabc\$x\"\\"`, "KEY=-----BEGIN\nabc$x\"\\"},
+		{"PASSWORD=pa$$wo#rd' # a comment\nSINGLE='${HOST} \\n'", `PASSWORD=pa$$wo#rd'|SINGLE=${HOST} \n ! line 1: PASSWORD keeps a $`},
+		{"HASH=$2a$10$abc\nPRICE=5$\nP=pa$word", `HASH=$2a$10$abc|PRICE=5$|P=pa$word ! line 1: HASH keeps a $ ! line 3: P keeps a $`},
+		{"DIR=C:\\temp\\\nQ=\"C:\\temp\"", `DIR=C:\temp\|Q=C:\temp ! line 1: DIR keeps a backslash ! line 2: Q keeps a backslash`},
+		{`DSN=host=db user=x`, `DSN=host=db user=x ! line 1: DSN has the rest of the line`},
+		{"OPTS=-Da=b -Dc=d\nJ={\"a\": 1}\nA= # none\n  b.c-d=  x  ", `OPTS=-Da=b -Dc=d|J={"a": 1}|A=|b.c-d=x`},
+		{"export=1\nexported=2", `export=1|exported=2`},
+	})
+}
+
+func TestDotenv(t *testing.T) {
+	check(t, Source{Dir: "/d"}, []example{
+		{"A=#1a7f5c\nB=a#b\nC=#fff # white", `A=#1a7f5c|B=a#b|C=#fff`},
+		{`A= #fff`, `A= ! line 1: A is empty`},
+		{`A=# none`, `error: line 1: # may be the value of A`},
+		{"export MIN=2 MAX=9\nexport A= B='x y' C=\"z\" # all\nexport MIN", `MIN=2|MAX=9|A=|B=x y|C=z`},
+		{"export A=two words\nexport B=1;", `A=two words|B=1; ! line 1: A has the rest ! line 2: B keeps ;`},
+		{"ZONE=west\rRACK=4\r", `ZONE=west|RACK=4`},
+		{"A=1\nB=2\rC=3\n", `A=1|B=2|C=3`},
+		{"A=\"one\r\n[two]\r\n# three\"\r\nB='x\ny'\nC=\"a\\\nb\"", "A=one\n[two]\n# three|B=x\ny|C=ab"},
+		{"A = 4\nB\t=\t'x'\n2FA=on", `A=4|B=x|2FA=on`},
+		{"A=1\nB=2\nA=3", `A=3|B=2`},
+		{"A='it'\\''s'\nB='it'\"'\"'s'", `A=it's|B=it's`},
+		{"H=db\nU=pg://$H/x\nV=\"${H}1\"\nH=$H.$H", `H=db.db|U=pg://db/x|V=db1 ! line 2: U gets the value of H ! line 3: V gets ! line 4: H gets`},
+		{"A=1\nB=$HOME/bin", `error: line 2: $HOME is not set above`},
+		{"A=\"x\n${later}\"\nlater=1", `error: line 2: ${later} is not set above`},
+		{`A=${B:-x}`, `error: line 1: import replaces only ${NAME}`},
+		{`A=$(date)`, `error: line 1: A has a command`},
+		{"A=`date`", `error: line 1: A has a command`},
+		{"A=1\nB=\"x\nC=2", `error: line 2: the quote of B is never closed`},
+		{"A=\"x\nB=\"y\"", `error: line 2: something follows the value of A`},
+		{"A=b\nc d", `error: line 2: it is not like NAME=VALUE`},
+		{"A=b\nexport B", `error: line 2: it is not like NAME=VALUE`},
+		{"A=b\nB=\xf6", `error: line 2: its text is not in UTF-8`},
+		{"A=b\nB=\u0000", `error: line 2: it has a zero byte`},
+	})
+}
+
+func TestJSON(t *testing.T) {
+	check(t, Source{Dir: "/d"}, []example{
+		{`{"name": "it's \"x\"", "db": {"port": 5432, "tls": true, "options": {}}, "hosts": ["a", "b"], "none": null}`, `db/port=5432|db/tls=true|hosts=["a","b"]|name=it's "x"|none=null`},
+		{`{"v": 1.10, "big": 12345678901234567890, "a": {"x": 1}, "a": {"y": 2}, "p/q": ""}`, `a/y=2|big=12345678901234567890|p/q=|v=1.10`},
+		{`{"header": "x", "kvs": [1]}`, `header=x|kvs=[1]`},
+		{"{\"a\": 1,\n\"b", `error: line 2: it is no valid JSON: unexpected end`},
+		{"{\n\"a\": 1,\n}", `error: line 3: it is no valid JSON`},
+		{"{\"a\": 1}\n{\"a\": 2}", `error: line 2: it is no valid JSON`},
+		{`{"path":"/a","rev":1,"len":1,"body":"x"}`, `error: line 1: it is what -json prints for a file`},
+		{`[1, 2]`, `error: line 1: an element of the list`},
+		{"[{\"key\": \"a\", \"value\": \"x\"},\n{\"name\": \"a\"}]", `error: line 2: an element of the list`},
+		{`[]`, `error: line 1: the list has no keys`},
+	})
+}
+
+func TestOtherStores(t *testing.T) {
+	check(t, Source{Dir: "/d"}, []example{
+		{`{"header":{"cluster_id":1},"kvs":[{"key":"L2Jpbg==","value":"eAA="},{"key":"YS9i"},{"key":"L2xlYWRlcg==","value":"YQ==","lease":3501164556685115143}],"count":3}`, "bin=x\u0000|a/b= ! /leader is left out: it has a lease"},
+		{`{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","value":"MQ==","lease":"0"}],"count":"1"}`, `a=1`},
+		{`{"header":{"cluster_id":1},"kvs":[{"key":"YQ=="}],"count":1}`, `error: line 1: all values are empty`},
+		{`{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":true,"count":5}`, `error: line 1: it has 1 of 5 keys: leave out --limit`},
+		{`{"header":{"cluster_id":1}}`, `error: line 1: etcdctl has printed no keys`},
+		{"{\"header\":{\"cluster_id\":1},\"kvs\":[\n{\"key\":\"/a b\"}],\"count\":1}", `error: line 2: it is not what etcdctl get -w json prints: illegal base64`},
+		{`[{"key":"app/","flags":0,"value":""},{"key":"app/port","flags":42,"value":"ODA4MA=="},{"key":"job/.lock","flags":3304740253564472344,"value":""}]`, `app/port=8080 ! app/ is left out: it is a folder ! job/.lock is left out: it is a lock`},
+		{`[{"LockIndex":0,"Key":"a","Flags":0,"Value":"MQ=="},{"Key":"b","Flags":0,"Value":null}]`, `a=1|b=`},
+		{`[{"key":"a","flags":0,"value":"no base64"}]`, `error: line 1: the value of a is not base64`},
+		{`[{"key":"port","value":"8080"},{"key":"tls","value":"true"}]`, `error: line 1: the values may be plain text, or base64`},
+		{`[{"key":"port","value":"8080"},{"key":"/db/host","value":"db.example"},{"key":"n","value":[1]}]`, `port=8080|db/host=db.example|n=[1]`},
+		{"[{\"key\":\"a\",\"value\":5},\n{\"key\":\"b\",\"val\":5}]", `error: line 2: b has no value`},
+	})
+}
+
+func TestYAML(t *testing.T) {
+	check(t, Source{Dir: "/d", Name: "a.yml"}, []example{
+		{"a: no\nb: 010\nc: 1.10\nd: 2026-01-02\ne: ~\nf:\ng: '0x1F' # hex\non: 1e3", `a=no|b=010|c=1.10|d=2026-01-02|e=~|f=|g=0x1F|on=1e3`},
+		{"---\r\ndb:\r\n  motd: |\r\n    one\r\n    two\r\n  note: >-\r\n    a\r\n    b\r\n---\r\n", "db/motd=one\ntwo\n|db/note=a b"},
+		{"l: [no, 010, 1.10, '5', true, <a>]\nm:\n- {b: 1, a: }\n- []", `l=["no","010",1.10,"5",true,"<a>"]|m=[{"a":null,"b":1},[]]`},
+		{"x: &x {a: 1, b: 1}\ny: &y {b: 2, c: 2}\nz:\n  a: 0\n  <<: [*x, *y]", `x/a=1|x/b=1|y/b=2|y/c=2|z/a=0|z/b=1|z/c=2`},
+		{"a: !!binary aGk=\nb: !!str 5", `a=hi|b=5`},
+		{"a: 1\nb: !vault x", `error: line 2: the tag !vault`},
+		{"a: 1\nb: 2\na: 3", `error: line 3: a is in line 1 already`},
+		{"a: 1\n---\na: 2", `error: line 3: a second document begins`},
+		{"a: 1\nb: {{ name }}", `error: line 2: a key is no text`},
+		{"a: 1\nb: *none", `error: line 2: unknown anchor`},
+		{`a: b: c`, `error: line 1: mapping values are not allowed`},
+		{"a: 1\nb: c: d", `error: line 2: mapping values are not allowed`},
+		{"- a\n- b", `error: line 1: it is no mapping`},
+		{"a: &a\n  b: *a", `error: line 1: it is nested more than 100 deep`},
+		{`# nothing`, `error: it has no values`},
+	})
+}
+
+func TestTOML(t *testing.T) {
+	check(t, Source{Dir: "/d", Name: "a.toml"}, []example{
+		{"v = 1.10\nn = 1_000\nh = 0x1F\nt = 1979-05-27 07:32:00Z\ns = \"a\\tb\" # tab\nr = 'C:\\d'", "h=0x1F|n=1_000|r=C:\\d|s=a\tb|t=1979-05-27 07:32:00Z|v=1.10"},
+		{"[a.b]\nc.d = true\n\"e.f\" = {g = 1}\n[a]\nm = \"\"\"\none\ntwo\"\"\"", "a/b/c/d=true|a/b/e.f/g=1|a/m=one\ntwo"},
+		{"l = [\n 1.10, # one\n 0o17, \"x\",\n]\n[[s]]\nn = 1\n[s.t]\nu = 2\n[[s]]\nn = 2", `l=[1.10,"0o17","x"]|s=[{"n":1,"t":{"u":2}},{"n":2}]`},
+		{"a = 1\nb = 2\na = 3", `error: line 3: `},
+		{"[a]\nb = 1\n[a]\nc = 1", `error: line 3: `},
+		{"a = 1\n[[a]]", `error: line 2: `},
+		{"a = 1\nb = word", `error: line 2: `},
+		{"a = 1\nb = 010", `error: line 2: `},
+	})
+}
+
+func TestINI(t *testing.T) {
+	check(t, Source{Dir: "/d", Name: "a.ini"}, []example{
+		{"top = 010\n; note\n[db]\nhost: a.example\nurl = http://a/#b;c\ncolor = #fff\nname = \"a ; b\"\nskip-networking\nnone =\n[a.b] ; note\nv=no", `a.b/v=no|db/color=#fff|db/host=a.example|db/name=a ; b|db/none=|db/skip-networking=|db/url=http://a/#b;c|top=010`},
+		{"[remote \"origin\"]\n\turl = a\n\tfetch = b\n[core]\n\tpath = %(home)s", `core/path=%(home)s|remote/origin/fetch=b|remote/origin/url=a`},
+		{"[o]\nneeds =\n  a>=1\n  b\ntext = one\n  two", "o/needs=a>=1\nb|o/text=one\ntwo"},
+		{"[a]\nb = 1 ; one\nc = C:\\d\\", `a/b=1|a/c=C:\d\ ! line 2: b ends before a comment ! line 3: c keeps the backslash`},
+		{"[a]\nb = 1\n  c = 2", `error: line 3: it may be a key, or continue line 2`},
+		{"[a]\nb = 1\n[a]\nb = 2", `error: line 4: b is in line 2 already`},
+		{"[a]\nb = `date`", `error: line 2: the value of b begins with a backtick`},
+		{"[a]\n!includedir /etc", `error: line 2: it is not like NAME = VALUE`},
+		{"[a\nb = 1", `error: line 1: it is not like [SECTION]`},
+	})
+}
+
+func TestProperties(t *testing.T) {
+	check(t, Source{Dir: "/d", Name: "a.properties"}, []example{
+		{"# a \\\n! b\na.b = 010\nc:no\nd 1.10\ne\nf=\"x\" # y\ng=${a.b}\nc=yes", `a.b=010|c=yes|d=1.10|e=|f="x" # y|g=${a.b}`},
+		{"a = one, \\\r\n    #two\r\nb=C:\\\\d\\\\\r\nu=https\\://x\r\nk\\=1=2", `a=one, #two|b=C:\d\|k=1=2|u=https://x`},
+		{`a=\u00f6\ud83d\ude00\\ud83d\t`, "a=ö😀\\ud83d\t"},
+		{"a=1\nb=Gr\xf6sse", "a=1|b=Grösse ! line 2 is not in UTF-8"},
+		{"a=1\nb=C:\\users", `error: line 2: \u needs four`},
+		{"a=1\n=2", `error: line 2: it is not like NAME=VALUE`},
+	})
+}
+
+// Nested names become one key.
+func TestKeysForEtcd(t *testing.T) {
+	check(t, Source{Dir: "/etcd/kv"}, []example{
+		{`{"proxy":{"port":"80"},"/a b":1}`, `:a%20b=1|proxy:port=80`},
+		{"a:\n  b: 1", `a:b=1`},
+		{"[a]\nb=x", `a:b=x`},
+		{`JOB=1`, `JOB=1`},
+		{`[{"key":"/a/b","flags":0,"value":"MQ=="}]`, `:a:b=1`},
+	})
+}
+
+func TestDetection(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		want       Format
+	}{
+		{"-", "# note\nA=b: c", Dotenv},
+		{".env.local", "A=1", Dotenv},
+		{"-", "# note\nurl: http://a/?b=c", YAML},
+		{"-", "---\na: 1", YAML},
+		{"A.YAML.gz", "{a: 1}", YAML},
+		{"a.yaml", `{"a": 1}`, JSON},
+		{"-", "[server]\nport=80", TOML},
+		{"-", "[server]\nhost=db", INI},
+		{"my.cnf", "top=a\n[server]\nhost=db", INI},
+		{"a.properties", "a=1", Properties},
+	} {
+		result, err := Source{Name: c.name, Dir: "/d"}.Read([]byte(c.text))
+		assert.Equal(t, []any{c.want, nil}, []any{result.Format, err}, c.text)
+	}
+	check(t, Source{Dir: "/d"}, []example{
+		{"\nGET /index.html 200", "error: line 2: its format is not recognized"},
+		{"<a>\n</a>", "error: line 1: its format is not recognized"},
+		{"[a]\nb = 1\nc = \"x\\ty\"", "error: line 3: it has other values as toml than as ini"},
+		{"[a]\nb c", "error: it is valid in none of the formats that it resembles:\n  as toml: line 2: "},
+	})
+}
+
+// -format settles what is not certain.
+func TestNamedFormat(t *testing.T) {
+	const list = `[{"key":"a","value":"MQ=="}]`
+	for format, e := range map[Format]example{
+		Pairs:      {list, "a=MQ=="},
+		Consul:     {list, "a=1"},
+		Etcd:       {`{"header":{"cluster_id":1},"kvs":[{"key":"YQ=="}],"count":1}`, "a="},
+		JSON:       {`{"header":{"cluster_id":1},"path":1,"rev":2,"len":3}`, "header/cluster_id=1|len=3|path=1|rev=2"},
+		Properties: {"a b", "a=b"},
+	} {
+		check(t, Source{Name: "a.yaml", Dir: "/d", Format: format}, []example{e})
+	}
+	for _, p := range parsers {
+		format, err := ParseFormat(strings.ToUpper(string(p.format)))
+		assert.Equal(t, []any{p.format, nil}, []any{format, err})
+		assert.T(t, strings.Contains(FormatNames, string(format)), format)
+	}
+	_, err := ParseFormat("xml")
+	assert.NotEqual(t, nil, err)
+}
+
+func TestLimits(t *testing.T) {
+	nested := func(open, inner, end string, depth int) string {
+		return strings.Repeat(open, depth) + inner + strings.Repeat(end, depth)
+	}
+	aliases, references := "a0: &a0 [x, x]\n", "A0=xx\n"
+	for i := range 40 {
+		aliases += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+		references += fmt.Sprintf("A%d=${A%d}${A%[2]d}\n", i+1, i)
+	}
+	const deep = "error: line 1: it is nested more than 100 deep"
+	deepest := strings.Repeat("a/", maxDepth-1) + "a=1"
+	for format, examples := range map[Format][]example{
+		JSON: {{nested(`{"a":`, "1", "}", maxDepth), deepest}, {nested(`{"a":`, "1", "}", maxDepth+1), deep}, {nested(`{"a":`, "1", "}", 20000), deep}},
+		YAML: {
+			{nested("{a: ", "1", "}", maxDepth), deepest}, {nested("{a: ", "1", "}", maxDepth+1), deep},
+			{aliases, "error: line 15: aliases expand to more than 100000 values"},
+			{"a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 40) + "]", "error: line 2: aliases expand"},
+			{strings.Repeat("#", maxConfigSize+1), "error: it is larger than 2 MiB"},
+		},
+		TOML: {
+			{strings.Repeat("a.", maxDepth-1) + "a=1", deepest}, {strings.Repeat("a.", maxDepth) + "a=1", deep},
+			{"[" + strings.Repeat("a.", maxDepth) + "a]", deep}, {"a=" + nested("[", "", "]", 5000), deep},
+		},
+		Dotenv: {{references, "error: line 25: references expand to more than 32 MiB"}},
+	} {
+		check(t, Source{Dir: "/d", Format: format}, examples)
+	}
+}
+
+func TestManualLimits(t *testing.T) {
+	manual.Says(t, "reference.md",
+		fmt.Sprintf("| %d MiB |", maxJSONSize>>20), fmt.Sprintf("| `.env` | %d MiB |", maxDotenvSize>>20),
+		fmt.Sprintf("properties | %d MiB |", maxConfigSize>>20), fmt.Sprintf("| %d levels |", maxDepth),
+		fmt.Sprintf("add | %d MiB |", maxExpansion>>20), fmt.Sprintf("together | %d MiB |", maxPathBytes>>20))
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 
 	"github.com/ha/doozerd/internal/doozer/console"
@@ -23,13 +24,27 @@ type File struct {
 }
 
 // Open opens a local file, or standard input for "-".
-func Open(ctx context.Context, con console.Console, name string) (in *File, err error) {
+func Open(ctx context.Context, con console.Console, name string) (*File, error) {
+	return OpenAtMost(ctx, con, name, noLimit)
+}
+
+const noLimit = math.MaxInt64 - 1
+
+// ErrTooLarge reports a file that exceeds a limit of its reader.
+var ErrTooLarge = errors.New("it is too large")
+
+func tooLarge(limit int64) error {
+	return fmt.Errorf("%w: the limit is %d MiB", ErrTooLarge, limit>>20)
+}
+
+// OpenAtMost is like Open, but refuses a pipe with more than limit bytes, whose copy could fill the disk.
+func OpenAtMost(ctx context.Context, con console.Console, name string, limit int64) (in *File, err error) {
 	in = &File{}
 	if name == Stdio {
 		announceStdin(con)
-		in.file, err = keep(ctx, con.Stdin)
+		in.file, err = keep(ctx, con.Stdin, limit)
 	} else {
-		in.file, err = openRereadable(ctx, name)
+		in.file, err = openRereadable(ctx, name, limit)
 	}
 	if err == nil {
 		err = in.detectGzip()
@@ -51,7 +66,7 @@ type rereadable interface {
 }
 
 // openRereadable opens a file. It copies what can be read only once, such as the output of a program.
-func openRereadable(ctx context.Context, name string) (rereadable, error) {
+func openRereadable(ctx context.Context, name string, limit int64) (rereadable, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -61,7 +76,7 @@ func openRereadable(ctx context.Context, name string) (rereadable, error) {
 		return f, nil
 	case err == nil && !info.IsDir():
 		defer f.Close()
-		return keep(ctx, f)
+		return keep(ctx, f, limit)
 	case err == nil:
 		err = errors.New("it is a directory: import restores what export has written there")
 		fallthrough
@@ -87,7 +102,7 @@ func WithPath(ctx context.Context, con console.Console, name string, f func(path
 	if _, err := in.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	plain, err := keep(ctx, in)
+	plain, err := keep(ctx, in, noLimit)
 	if err != nil {
 		return NameError(name, in.Explain(err))
 	}
@@ -100,18 +115,30 @@ func WithPath(ctx context.Context, con console.Console, name string, f func(path
 }
 
 // keep copies r to a temporary file, or to memory where there is no place for one, as in a container. It also returns when ctx ends.
-func keep(ctx context.Context, r io.Reader) (rereadable, error) {
+func keep(ctx context.Context, r io.Reader, limit int64) (rereadable, error) {
 	f, err := os.CreateTemp("", "doozer-")
 	if err != nil {
-		all, err := console.Until(ctx, func() ([]byte, error) { return io.ReadAll(r) })
+		all, err := console.Until(ctx, func() ([]byte, error) {
+			var b bytes.Buffer
+			_, err := copyAtMost(&b, r, limit)
+			return b.Bytes(), err
+		})
 		return inMemory{bytes.NewReader(all)}, err
 	}
-	_, err = console.Until(ctx, func() (int64, error) { return io.Copy(f, r) })
+	_, err = console.Until(ctx, func() (int64, error) { return copyAtMost(f, r, limit) })
 	if err != nil {
 		_ = tempFile{f}.Close()
 		return nil, err
 	}
 	return tempFile{f}, nil
+}
+
+func copyAtMost(w io.Writer, r io.Reader, limit int64) (int64, error) {
+	n, err := io.Copy(w, io.LimitReader(r, limit+1))
+	if n > limit {
+		err = tooLarge(limit)
+	}
+	return n, err
 }
 
 type inMemory struct{ *bytes.Reader }
@@ -182,6 +209,30 @@ func (in *File) Text() (*bufio.Reader, error) {
 		_, err = in.Seek(0, io.SeekStart)
 	}
 	return plainText(in), err
+}
+
+// TextSize returns the size of the text without keeping it in memory, or ErrTooLarge.
+func (in *File) TextSize(limit int) (int64, error) {
+	text, err := in.Text()
+	if err != nil {
+		return 0, err
+	}
+	return copyAtMost(io.Discard, text, int64(limit))
+}
+
+// AllText returns the text, or ErrTooLarge.
+func (in *File) AllText(limit int) ([]byte, error) {
+	size, err := in.TextSize(limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := in.Text()
+	if err != nil {
+		return nil, err
+	}
+	all := make([]byte, size)
+	_, err = io.ReadFull(text, all)
+	return all, err
 }
 
 // Read reads what follows.

@@ -20,8 +20,8 @@ const Stdio = "-"
 // maxBody is the longest body that a request can hold. The limit of the server is usually far lower.
 const maxBody = wire.MaxFrame - wire.FrameSlack
 
-// displayName returns the name of a local file for messages.
-func displayName(name string) string {
+// DisplayName returns the name of a local file for messages.
+func DisplayName(name string) string {
 	if name == Stdio {
 		return "standard input"
 	}
@@ -33,7 +33,7 @@ func NameError(name string, err error) error {
 	if errors.As(err, new(*fs.PathError)) {
 		return err
 	}
-	return fmt.Errorf("%s: %w", displayName(name), err)
+	return fmt.Errorf("%s: %w", DisplayName(name), err)
 }
 
 // Body reads a body from a local file, or from standard input for "-". Since that may block, it also returns when ctx ends.
@@ -67,7 +67,7 @@ func Text(ctx context.Context, con console.Console, name string) (string, error)
 		return "", NameError(name, err)
 	}
 	if !utf8.ValidString(text) {
-		con.Warn("%s is not in UTF-8: its bytes stay as they are", displayName(name))
+		con.Warn("%s is not in UTF-8: its bytes stay as they are", DisplayName(name))
 	}
 	return text, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/doozer/console"
 )
 
 func encode16(order binary.AppendByteOrder, text string) (encoded []byte) {
@@ -52,10 +55,10 @@ func TestImportOfForms(t *testing.T) {
 		for form, encode := range forms {
 			source := filepath.Join(t.TempDir(), form)
 			assert.Equal(t, nil, os.WriteFile(source, encode(text), 0o600))
-			files, err := Transfer{}.readFile(t.Context(), source, "/store")
+			files, err := Transfer{Console: console.Console{Stderr: io.Discard}}.readFile(t.Context(), source, "/store")
 			if problem := problems[form]; problem != "" {
 				assert.T(t, err != nil, form)
-				assert.Equal(t, source+": "+problem, err.Error())
+				assert.T(t, strings.HasPrefix(err.Error(), source+": ") && strings.HasSuffix(err.Error(), ": "+problem), err)
 				continue
 			}
 			assert.Equal(t, nil, err, form)

@@ -3,61 +3,77 @@ package transfer
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/parallel"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
-// A sourceFile is a local file to be written to the store.
+// A sourceFile is a local file, or a value in one, to be written to the store.
 type sourceFile struct {
 	path string
+	line int // in the source; 0 if it has none
 	body func() ([]byte, error)
 }
 
-// Import copies the files of a source to the directory dir: a local directory, a copy that Export has made, or what another program has printed.
+// An importer is one run of Import.
+type importer struct {
+	Transfer
+	dir, source string
+	unfit       console.Problems // files that the store cannot have
+}
+
+// Import copies the files of a source to the directory dir: a local directory, a copy that Export has made, or a file of
+// another program. It checks all files before it writes the first one.
 func (t Transfer) Import(ctx context.Context, dir, source string) error {
 	if paths.IsCtl(dir) {
 		return paths.ErrCtl
 	}
 	t.asks = !t.Partial && !t.DryRun && source != input.Stdio && t.Console.Terminal.Stdin && t.Console.Terminal.Stderr
-	files, err := t.readSource(ctx, dir, source)
+	im := importer{Transfer: t, dir: dir, source: source}
+	files, err := im.readSource(ctx)
 	if err != nil {
 		return err
 	}
 	return t.Connect(ctx, func(ctx context.Context, cl *client.Client) error {
-		p, err := t.planImport(ctx, cl, files)
+		p, err := im.plan(ctx, cl, files)
 		switch {
 		case err != nil:
 			return err
 		case t.DryRun:
-			return t.print(p)
+			return t.print(p.plan)
 		}
-		return t.count(p, t.change(ctx, cl, p))
+		if err := p.tryLargest(ctx, cl); err != nil {
+			return err
+		}
+		return t.count(p.plan, t.change(ctx, cl, p.plan))
 	})
 }
 
-// readSource returns the files of the source. If the store cannot have some of them, it asks on a terminal whether to leave them out, and returns an
-// error otherwise.
-func (t Transfer) readSource(ctx context.Context, dir, source string) (files []sourceFile, err error) {
-	var unfit console.Problems
-	if source != input.Stdio && isDirectory(source) {
-		files, err = t.readDirectory(source, dir)
-	} else {
-		files, err = t.readFile(ctx, source, dir)
+// readSource returns the files of the source whose names the store can have.
+func (im *importer) readSource(ctx context.Context) (files []sourceFile, err error) {
+	switch isLocalDir := im.source != input.Stdio && isDirectory(im.source); {
+	case isLocalDir && im.Format != "":
+		return nil, fmt.Errorf("%s is a directory, whose files are copied as they are: leave out -format", im.source)
+	case isLocalDir:
+		files, err = im.readDirectory(im.source, im.dir)
+	default:
+		files, err = im.readFile(ctx, im.source, im.dir)
 	}
 	if err != nil {
 		return nil, err
@@ -69,9 +85,9 @@ func (t Transfer) readSource(ctx context.Context, dir, source string) (files []s
 		case paths.IsCtl(f.path):
 			return true
 		case err != nil:
-			unfit.Add(f.path, err.Error())
+			im.refuse(f, err.Error())
 		case wasThere:
-			unfit.Add(f.path, "it is there twice")
+			im.refuse(f, "it is there twice")
 		}
 		there[f.path] = true
 		return err != nil || wasThere
@@ -79,30 +95,60 @@ func (t Transfer) readSource(ctx context.Context, dir, source string) (files []s
 	files = slices.DeleteFunc(files, func(f sourceFile) bool {
 		for dir := parent(f.path); dir != ""; dir = parent(dir) {
 			if there[dir] {
-				unfit.Add(f.path, dir+" is a file, too")
+				im.refuse(f, dir+" is a file, too")
 				return true
 			}
 		}
 		return false
 	})
-	if len(unfit) > 0 && t.asks {
+	if i := slices.IndexFunc(files, isHiddenFromEtcd); i >= 0 {
+		im.Console.Warn("clients of etcd will not find %s: each of their keys is one file directly in %s", files[i].path, etcdfile.Dir)
+	}
+	return files, im.settleUnfit(ctx)
+}
+
+func isHiddenFromEtcd(f sourceFile) bool {
+	name, isBelow := strings.CutPrefix(f.path, etcdfile.Dir)
+	if !isBelow {
+		return false
+	}
+	_, isKey := etcdfile.Key(name)
+	return !isKey
+}
+
+// refuse notes that the store cannot have a file.
+func (im *importer) refuse(f sourceFile, why string) {
+	if f.line > 0 {
+		why += " (" + im.place(f) + ")"
+	}
+	im.unfit.Add(f.path, why)
+}
+
+func (im *importer) place(f sourceFile) string {
+	return fmt.Sprintf("%s, line %d", input.DisplayName(im.source), f.line)
+}
+
+// settleUnfit returns an error if the store cannot have some files, unless the user wants to leave them out.
+func (im *importer) settleUnfit(ctx context.Context) error {
+	unfit := im.unfit
+	im.unfit = nil
+	switch {
+	case len(unfit) == 0:
+		return nil
+	case im.asks:
 		left := make([]string, len(unfit))
 		for i, problem := range unfit {
 			left[i] = "leave out " + problem
 		}
-		return files, t.Console.Confirm(ctx, left, "nothing was written")
-	}
-	if t.Partial {
+		return im.Console.Confirm(ctx, left, "nothing was written")
+	case im.Partial:
 		for _, problem := range unfit {
-			t.Console.Warn("left out: %s", problem)
+			im.Console.Warn("left out: %s", problem)
 		}
-		return files, nil
+		return nil
 	}
-	if err := unfit.Err("nothing was written, because the store cannot have these files"); err != nil {
-		err = unfitError{err}
-		return nil, console.Advise(err, "To copy the others: "+t.importLine(dir, source, true))
-	}
-	return files, nil
+	err := unfitError{unfit.Err("nothing was written, because the store cannot have these files")}
+	return console.Advise(err, "To copy the others: "+im.importLine(im.dir, im.source, true))
 }
 
 // importLine returns the command that imports a source.
@@ -114,12 +160,16 @@ func (t Transfer) importLine(dir, source string, partial bool) string {
 	if partial {
 		words = append(words, "-partial")
 	}
+	if t.Format != "" {
+		words = append(words, "-format", string(t.Format))
+	}
 	return shell.Line(append(words, dir, source))
 }
 
 // ImportLine returns the command that imports as much of a local source as the store can have.
 func (t Transfer) ImportLine(ctx context.Context, dir, source string) string {
-	_, err := t.readSource(ctx, dir, source)
+	t.Console.Stderr = io.Discard // the command itself will say what there is to say
+	_, err := (&importer{Transfer: t, dir: dir, source: source}).readSource(ctx)
 	return t.importLine(dir, source, errors.As(err, new(unfitError)))
 }
 
@@ -134,85 +184,49 @@ func isDirectory(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// readFile reads the files that a local file describes.
-func (t Transfer) readFile(ctx context.Context, name, dir string) (files []sourceFile, err error) {
-	in, err := input.Open(ctx, t.Console, name)
-	if err != nil {
-		return nil, input.NameError(name, err)
-	}
-	defer in.Close()
-	found, err := readCopy(in, dir)
-	if errors.Is(err, archive.ErrNoCopy) {
-		found, err = t.readForeign(in, dir)
-	}
-	if err != nil {
-		return nil, input.NameError(name, in.Explain(err))
-	}
-	for _, f := range found {
-		files = append(files, sourceFile{f.Path, func() ([]byte, error) { return f.Body, nil }})
-	}
-	return files, nil
+// An importPlan is what Import has to write.
+type importPlan struct {
+	plan
+	trial sourceFile // the largest file, if it may exceed a limit that the server does not report
 }
 
-func readCopy(in *input.File, dir string) (files []foreign.File, err error) {
-	text, err := in.Text()
-	if err != nil {
-		return nil, err
+// tryLargest writes the trial alone, so that a refusal leaves the store as it was.
+func (p importPlan) tryLargest(ctx context.Context, cl *client.Client) error {
+	if p.trial.path == "" {
+		return nil
 	}
-	copied, err := archive.DecodeCopy(text)
-	if err != nil {
-		return nil, err
+	body, err := p.trial.body()
+	if err == nil {
+		_, err = cl.Set(ctx, p.trial.path, client.Clobber, body)
 	}
-	for _, ev := range copied.Files {
-		name, ok := paths.Below(copied.Dir, ev.Path)
-		if !ok {
-			return nil, fmt.Errorf("%s is not in %s", ev.Path, copied.Dir)
-		}
-		files = append(files, foreign.File{Path: paths.Join(dir, name), Body: ev.Body})
-	}
-	return files, nil
+	return console.WithPath(p.trial.path, err)
 }
 
-func (t Transfer) readForeign(in *input.File, dir string) ([]foreign.File, error) {
-	if isJournal(in) {
-		return nil, errors.New("it is a backup or a journal: write it back with restore")
-	}
-	text, err := in.Text()
+// plan returns a plan to set the files whose content differs from the store's. It finds what would stop that halfway.
+func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceFile) (p importPlan, err error) {
+	sizes, err := im.compare(ctx, cl, files)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
-	return foreign.Read(text, dir, t.Console.Warn)
-}
-
-func isJournal(in *input.File) bool {
-	if _, err := in.Seek(0, io.SeekStart); err != nil {
-		return false
-	}
-	_, err := journal.NewReader(in)
-	return err == nil
-}
-
-// planImport returns a plan to set the files whose content differs from the store's.
-func (t Transfer) planImport(ctx context.Context, cl *client.Client, files []sourceFile) (p plan, err error) {
-	progress := t.Console.StartProgress("compared", len(files))
-	defer progress.End()
-	differs := make([]bool, len(files))
-	err = parallel.Each(len(files), func(i int) error {
-		defer progress.Step()
-		want, err := files[i].body()
-		if err != nil {
-			return err
-		}
-		body, rev, err := cl.Get(ctx, files[i].path, client.Now)
-		differs[i] = rev == client.Missing || !bytes.Equal(body, want)
-		return console.WithPath(files[i].path, err)
-	})
+	limit, largest := valueLimit(ctx, cl), 0
 	var changed []sourceFile
 	for i, f := range files {
-		if differs[i] {
+		switch {
+		case sizes[i] == unchanged:
+		case limit > 0 && sizes[i] > limit:
+			im.refuse(f, fmt.Sprintf("it is larger than %d bytes, the limit of doozerd -max-value", limit))
+		default:
 			changed = append(changed, f)
 			p.set = append(p.set, storedFile{f.path, client.Clobber})
+			if sizes[i] > largest {
+				largest, p.trial = sizes[i], f
+			}
 		}
+	}
+	if limit > 0 || largest <= wire.DefaultMaxValue {
+		p.trial = sourceFile{}
+	} else if im.DryRun {
+		im.Console.Warn("%s has %d bytes. The server does not report its limit, which is %d by default", p.trial.path, largest, wire.DefaultMaxValue)
 	}
 	p.bodies = func(yield func([]byte, error) bool) {
 		for _, f := range changed {
@@ -221,5 +235,68 @@ func (t Transfer) planImport(ctx context.Context, cl *client.Client, files []sou
 			}
 		}
 	}
-	return p, err
+	if err := im.checkDirectories(ctx, cl, changed); err != nil {
+		return p, err
+	}
+	return p, im.settleUnfit(ctx)
+}
+
+// unchanged is in the place of a size if the store has the file already.
+const unchanged = -1
+
+// compare returns the size of each file that has to be written.
+func (im *importer) compare(ctx context.Context, cl *client.Client, files []sourceFile) ([]int, error) {
+	progress := im.Console.StartProgress("compared", len(files))
+	defer progress.End()
+	sizes := make([]int, len(files))
+	return sizes, parallel.Each(len(files), func(i int) error {
+		defer progress.Step()
+		want, err := files[i].body()
+		if err != nil {
+			return err
+		}
+		body, rev, err := cl.Get(ctx, files[i].path, client.Now)
+		if sizes[i] = len(want); rev != client.Missing && bytes.Equal(body, want) {
+			sizes[i] = unchanged
+		}
+		return im.blame(files[i], err)
+	})
+}
+
+// checkDirectories returns ErrNotDir if the store has a file where one of these needs a directory.
+func (im *importer) checkDirectories(ctx context.Context, cl *client.Client, files []sourceFile) error {
+	needs := map[string]sourceFile{}
+	for _, f := range files {
+		for dir := parent(f.path); dir != "" && needs[dir].path == ""; dir = parent(dir) {
+			needs[dir] = f
+		}
+	}
+	dirs := slices.Sorted(maps.Keys(needs))
+	return parallel.Each(len(dirs), func(i int) error {
+		rev, _, err := cl.Stat(ctx, dirs[i], client.Now)
+		if err == nil && rev > client.Missing {
+			err = &client.Error{Code: client.NotDir}
+		}
+		return im.blame(needs[dirs[i]], err)
+	})
+}
+
+// blame adds to an error which file it is about.
+func (im *importer) blame(f sourceFile, err error) error {
+	switch {
+	case f.line > 0 && errors.Is(err, client.ErrIsDir):
+		return console.Explain(err, f.path, "the store has a directory here, so nothing was written ("+im.place(f)+")")
+	case f.line > 0 && errors.Is(err, client.ErrNotDir):
+		return console.Explain(err, f.path, "a part of this path is a file in the store, so nothing was written ("+im.place(f)+")")
+	}
+	return console.WithPath(f.path, err)
+}
+
+// valueLimit returns the largest value that the server accepts, or 0 if it is too old to report that.
+func valueLimit(ctx context.Context, cl *client.Client) int {
+	var status membership.Status
+	if text, err := cl.Status(ctx); err != nil || json.Unmarshal(text, &status) != nil {
+		return 0
+	}
+	return status.MaxValue
 }

@@ -129,7 +129,7 @@ func (t Transfer) readDirectory(local, dir string) (files []sourceFile, err erro
 				return fs.SkipDir
 			}
 		case !entry.IsDir():
-			files = append(files, sourceFile{paths.Join(dir, name), func() ([]byte, error) {
+			files = append(files, sourceFile{path: paths.Join(dir, name), body: func() ([]byte, error) {
 				return input.ReadFile(filepath.Join(local, filepath.FromSlash(name)))
 			}})
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/parallel"
 )
 
@@ -24,6 +25,7 @@ type Transfer struct {
 	Rev     int64                                                                    // of the state to read; client.Now: the present one
 	DryRun  bool                                                                     // only print what would change
 	Partial bool                                                                     // leave out what cannot be copied
+	Format  foreign.Format                                                           // of the source of an import; "": detect it
 	asks    bool                                                                     // ask whether to do that
 }
 

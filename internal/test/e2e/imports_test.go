@@ -22,7 +22,7 @@ const module = "github.com/ha/doozerd/"
 // cmd → peer, server, web, client → consensus, store, wire.
 var mayImport = map[string]string{
 	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon",
-	"cmd/doozer":            "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume",
+	"cmd/doozer":            "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign",
 	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/localfile internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/recovery",
 	"peer/session":          "peer/codec store internal/ctl",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
@@ -76,7 +76,7 @@ var mayImport = map[string]string{
 	"internal/doozer/paths":        "store",
 	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile",
 	"internal/doozer/shell":        "internal/doozer/console",
-	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl",
+	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire",
 
 	"internal/test/sim/simulate": "internal/test/sim",
 	"internal/test/sim/mutate":   "",
@@ -105,6 +105,7 @@ github.com/anishathalye/porcupine github.com/bmizerany/assert github.com/chromed
 github.com/grpc-ecosystem/grpc-gateway/v2 github.com/kr/pretty github.com/prometheus/client_golang github.com/rogpeppe/go-internal
 go.etcd.io/etcd/api/v3 golang.org/x/net golang.org/x/sync golang.org/x/sys golang.org/x/text google.golang.org/grpc
 github.com/golang/protobuf google.golang.org/protobuf pgregory.net/rapid
+github.com/magiconair/properties github.com/pelletier/go-toml/v2 go.yaml.in/yaml/v3 gopkg.in/ini.v1
 
 github.com/BurntSushi/toml github.com/beorn7/perks github.com/cespare/xxhash/v2 github.com/go-json-experiment/json
 github.com/kr/text github.com/munnerz/goautoneg github.com/prometheus/client_model

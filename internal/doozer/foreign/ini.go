@@ -1,0 +1,118 @@
+package foreign
+
+import (
+	"strings"
+
+	"gopkg.in/ini.v1"
+)
+
+// ini reads sections and keys. The library gets one line at a time, because it reports no line numbers, and does not tell
+// a continued value from an indented key.
+func (r *reader) ini(text []byte) error {
+	root := newTable(1)
+	section := ""
+	var last iniValue
+	number := 0
+	for line := range strings.Lines(withLineFeeds(text)) {
+		number++
+		content := strings.TrimSpace(line)
+		indent := len(line) - len(strings.TrimLeft(line, " \t"))
+		var err error
+		switch {
+		case content == "" || content[0] == '#' || content[0] == ';':
+		case last.node != nil && indent > last.indent:
+			err = last.extend(content, number)
+		case content[0] == '[':
+			last.finish()
+			section, err = iniSection(content, number)
+		default:
+			last.finish()
+			last.indent = indent
+			last.node, err = r.iniKey(root, section, content, number)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	last.finish()
+	return r.addDocument(root)
+}
+
+// An iniValue is a value that may continue on lines with more indentation, as in Python's configparser.
+type iniValue struct {
+	node   *node
+	indent int // of its key
+	more   []string
+}
+
+func (v *iniValue) extend(content string, line int) error {
+	if v.node.kind == bare || v.node.text != "" && (strings.Contains(content, "=") || strings.HasSuffix(v.node.text, `\`)) {
+		return errorAt(line, "it may be a key, or continue line %d: indent keys equally, or write the value on one line", v.node.line)
+	}
+	v.more = append(v.more, content)
+	return nil
+}
+
+func (v *iniValue) finish() {
+	if len(v.more) > 0 {
+		v.node.text = strings.TrimPrefix(v.node.text+"\n"+strings.Join(v.more, "\n"), "\n")
+	}
+	*v = iniValue{}
+}
+
+// iniSection returns the prefix of the keys in a section. [remote "origin"] has two names, as in git.
+func iniSection(content string, line int) (string, error) {
+	if !isSection(content) || strings.HasPrefix(content, "[[") {
+		return "", errorAt(line, "it is not like [SECTION]")
+	}
+	name, _, _ := strings.Cut(content[1:], "]")
+	name = strings.TrimSpace(name)
+	if first, second, found := strings.Cut(name, ` "`); found && strings.HasSuffix(second, `"`) {
+		name = first + "/" + strings.TrimSuffix(second, `"`)
+	}
+	if name == "" || len(name) > maxSection {
+		return "", errorAt(line, "the name of a section must have 1 to %d bytes", maxSection)
+	}
+	return name + "/", nil
+}
+
+// maxSection limits what each key of a section repeats.
+const maxSection = 256
+
+// iniKey adds the key of a line to the table. A key without a value, such as skip-networking, is an empty bare node.
+func (r *reader) iniKey(t *node, section, content string, line int) (*node, error) {
+	name, n := content, &node{line: line, kind: bare}
+	if strings.ContainsAny(content, "= \t:") {
+		file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, IgnoreContinuation: true}, []byte(content))
+		if err != nil || len(file.Section("").Keys()) != 1 {
+			return nil, errorAt(line, "it is not like NAME = VALUE")
+		}
+		key := file.Section("").Keys()[0]
+		name, n = key.Name(), &node{line: line, text: key.Value()}
+		if err := r.checkINIValue(content, name, n); err != nil {
+			return nil, err
+		}
+	}
+	if earlier := t.table[section+name]; earlier != nil && (earlier.text != n.text || n.text == "") {
+		return nil, errorAt(line, "%s is in line %d already, and programs disagree about which value counts", excerpt(name), earlier.line)
+	}
+	t.table[section+name] = n
+	return n, nil
+}
+
+// checkINIValue finds what programs read differently.
+func (r *reader) checkINIValue(content, name string, n *node) error {
+	written := strings.TrimSpace(content[strings.IndexAny(content, "=:")+1:])
+	switch {
+	case strings.HasPrefix(written, "`"):
+		return errorAt(n.line, "the value of %s begins with a backtick, which programs disagree about: put it in quotes", excerpt(name))
+	case strings.HasSuffix(written, `\`):
+		r.warn(`line %d: %s keeps the backslash at its end, which some programs take for a continuation`, n.line, excerpt(name))
+	case strings.HasPrefix(written, `"`), strings.HasPrefix(written, "'"):
+	case written != n.text:
+		r.warn("line %d: %s ends before a comment, which some programs keep in the value", n.line, excerpt(name))
+	case strings.HasPrefix(written, ";"), strings.HasPrefix(written, "# "), strings.Contains(written, "\t;"), strings.Contains(written, "\t#"):
+		r.warn("line %d: %s keeps what some programs take for a comment", n.line, excerpt(name))
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+package foreign
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// detectJSON returns the format of a valid JSON object or list.
+func detectJSON(text []byte) (Format, error) {
+	if bytes.TrimSpace(text)[0] == '{' {
+		var out struct {
+			Header struct {
+				ClusterID json.RawMessage `json:"cluster_id"`
+			}
+		}
+		if json.Unmarshal(text, &out) == nil && out.Header.ClusterID != nil { // all that etcdctl prints has that
+			return Etcd, nil
+		}
+		return JSON, nil
+	}
+	isConsul, isBase64, first := true, true, 0
+	err := eachPair(text, func(p pair, line int) error {
+		if first == 0 {
+			first = line
+		}
+		isConsul = isConsul && (p.Flags != nil || p.Namespace != nil)
+		isBase64 = isBase64 && (p.Value == nil || p.Value[0] != '[' && json.Unmarshal(p.Value, new([]byte)) == nil)
+		return nil
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case isConsul:
+		return Consul, nil
+	case isBase64:
+		return "", errorAt(first, "the values may be plain text, or base64 as Consul writes it: give -format pairs or -format consul")
+	}
+	return Pairs, nil
+}
+
+// A pair is an element of a list of keys and values. Only Consul prints the other fields.
+type pair struct {
+	Key       *string
+	Value     json.RawMessage
+	Flags     *uint64
+	Namespace *string
+}
+
+// eachPair calls f for each element of a list, which must not be empty.
+func eachPair(text []byte, f func(p pair, line int) error) error {
+	c, err := openJSON(text)
+	if err != nil {
+		return err
+	}
+	first, line := c.peek()
+	if first != '[' {
+		return errorAt(line, "it is no JSON list of keys and values")
+	}
+	isEmpty := true
+	err = c.each(func(_ string, line int) error {
+		var p pair
+		if isEmpty = false; c.Decode(&p) != nil || p.Key == nil {
+			return errorAt(line, `an element of the list is not like {"key": ..., "value": ...}. To store the list as one file, use put`)
+		}
+		return f(p, line)
+	})
+	if err == nil && isEmpty {
+		err = errorAt(line, "the list has no keys")
+	}
+	return err
+}
+
+func (r *reader) pairs(text []byte) error {
+	return eachPair(text, func(p pair, line int) error {
+		if p.Value == nil {
+			return errorAt(line, "%s has no value", excerpt(*p.Key))
+		}
+		return r.addStored(*p.Key, []byte(jsonBody(p.Value)), line)
+	})
+}
+
+// These flags mark the locks and semaphores of Consul.
+const (
+	consulLock      = 0x2ddccbc058a50c18
+	consulSemaphore = 0xe0f69a2baa414de0
+)
+
+func (r *reader) consul(text []byte) error {
+	return eachPair(text, func(p pair, line int) error {
+		var value []byte
+		if p.Value != nil && json.Unmarshal(p.Value, &value) != nil {
+			return errorAt(line, "the value of %s is not base64, as consul kv export writes it. For plain text, give -format pairs", excerpt(*p.Key))
+		}
+		switch {
+		case p.Flags != nil && (*p.Flags == consulLock || *p.Flags == consulSemaphore):
+			r.warn("%s is left out: it is a lock, which belongs to a running program", excerpt(*p.Key))
+		case strings.HasSuffix(*p.Key, "/") && len(value) == 0:
+			r.warn("%s is left out: it is a folder", excerpt(*p.Key))
+		default:
+			return r.addStored(*p.Key, value, line)
+		}
+		return nil
+	})
+}
+
+// etcd reads what etcdctl get -w json prints.
+func (r *reader) etcd(text []byte) error {
+	c, err := openJSON(text)
+	if err != nil {
+		return err
+	}
+	const other = "it is not what etcdctl get -w json prints"
+	first, line := c.peek()
+	if first != '{' {
+		return errorAt(line, other)
+	}
+	keys, hasValues := 0, false
+	readKey := func(_ string, line int) error {
+		var k struct {
+			Key, Value []byte
+			Lease      json.Number
+		}
+		if err := c.Decode(&k); err != nil {
+			return errorAt(line, other+": %w", err)
+		}
+		keys, hasValues = keys+1, hasValues || len(k.Value) > 0
+		if k.Lease != "" && k.Lease != "0" {
+			r.warn("%s is left out: it has a lease, which belongs to a running program", excerpt(string(k.Key)))
+			return nil
+		}
+		return r.addStored(string(k.Key), k.Value, line)
+	}
+	count := "" // of all keys, even if the list lacks some
+	err = c.each(func(field string, _ int) error {
+		if first, _ := c.peek(); field == "kvs" && first == '[' {
+			return c.each(readKey)
+		}
+		var raw json.RawMessage
+		err := c.Decode(&raw)
+		if err == nil && field == "count" {
+			count = jsonBody(raw)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case keys == 0:
+		return errorAt(line, "etcdctl has printed no keys: use etcdctl get --prefix PREFIX -w json")
+	case count != "" && count != fmt.Sprint(keys):
+		return errorAt(line, "it has %d of %s keys: leave out --limit", keys, excerpt(count))
+	case !hasValues && !r.isNamed:
+		return errorAt(line, "all values are empty, as etcdctl prints them with --keys-only: leave that out. If they really are, give -format etcd")
+	}
+	return nil
+}

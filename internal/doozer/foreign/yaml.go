@@ -1,0 +1,154 @@
+package foreign
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"io"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// yaml reads one document that is a mapping. It uses the syntax tree, because decoding would turn no into false and 1.10
+// into 1.1.
+func (r *reader) yaml(text []byte) error {
+	var root *yaml.Node
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document yaml.Node
+		err := d.Decode(&document)
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return yamlError(err, text)
+		}
+		switch n := document.Content[0]; {
+		case n.Kind == yaml.ScalarNode && n.Value == "": // only a separator
+		case root != nil:
+			return errorAt(n.Line, "a second document begins: import each into a directory of its own")
+		case n.Kind != yaml.MappingNode:
+			return errorAt(n.Line, "it is no mapping, so its values have no names. To store it as one file, use put")
+		default:
+			root = n
+		}
+	}
+	if root == nil {
+		return errNoValues
+	}
+	t, err := new(yamlConverter).convert(root, 1)
+	if err != nil {
+		return err
+	}
+	return r.addDocument(t)
+}
+
+// yamlError adds the line where the library leaves it out: for the first line, an unknown anchor and a control character.
+func yamlError(err error, text []byte) error {
+	cause := strings.TrimPrefix(err.Error(), "yaml: ")
+	if strings.HasPrefix(cause, "line ") {
+		return errors.New(cause)
+	}
+	offset := 0
+	if _, rest, found := strings.Cut(cause, "unknown anchor '"); found {
+		name, _, _ := strings.Cut(rest, "'")
+		offset = bytes.Index(text, []byte("*"+name))
+	} else if strings.Contains(cause, "control characters") {
+		offset = bytes.IndexFunc(text, func(c rune) bool { return c < ' ' && !strings.ContainsRune("\t\r\n", c) || c >= 0x7f && c < 0xa0 })
+	}
+	return errorAt(lineAt(text, offset), "%s", cause)
+}
+
+// A yamlConverter expands aliases, within limits.
+type yamlConverter struct {
+	aliasLine     int // of the outermost alias that is being expanded, or 0
+	values, bytes int // that aliases have added
+}
+
+func (c *yamlConverter) convert(n *yaml.Node, depth int) (*node, error) {
+	if c.aliasLine != 0 {
+		if c.values, c.bytes = c.values+1, c.bytes+len(n.Value); c.values > maxAliased || c.bytes > maxExpansion {
+			return nil, errorAt(c.aliasLine, "aliases expand to more than %d values or %d MiB, the limit", maxAliased, maxExpansion>>20)
+		}
+	}
+	switch {
+	case n.Kind == yaml.AliasNode:
+		if c.aliasLine == 0 {
+			c.aliasLine = n.Line
+			defer func() { c.aliasLine = 0 }()
+		}
+		return c.convert(n.Alias, depth)
+	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.Tag, "!!"):
+		return nil, errorAt(n.Line, "the tag %s has a meaning only for another program: write the value", excerpt(n.Tag))
+	case n.Kind == yaml.ScalarNode:
+		return yamlScalar(n)
+	case depth > maxDepth: // so is an alias inside of its anchor
+		return nil, tooDeep(n.Line)
+	case n.Kind == yaml.MappingNode:
+		return c.mapping(n, depth)
+	}
+	l := &node{line: n.Line, kind: list}
+	for _, item := range n.Content {
+		converted, err := c.convert(item, depth+1)
+		if err != nil {
+			return nil, err
+		}
+		l.items = append(l.items, converted)
+	}
+	return l, nil
+}
+
+func yamlScalar(n *yaml.Node) (*node, error) {
+	s := &node{line: n.Line, text: n.Value}
+	switch {
+	case n.Tag == "!!binary":
+		body, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(n.Value), ""))
+		if err != nil {
+			return nil, errorAt(n.Line, "!!binary: %w", err)
+		}
+		s.text = string(body)
+	case n.Style&^yaml.TaggedStyle == 0 && n.Tag != "!!str":
+		s.kind = bare
+	}
+	return s, nil
+}
+
+// mapping converts a mapping. Its own keys override those that << merges, and an earlier merge overrides a later one.
+func (c *yamlConverter) mapping(n *yaml.Node, depth int) (*node, error) {
+	t := newTable(n.Line)
+	var merged []*node
+	for i := 0; i < len(n.Content); i += 2 {
+		key, err := c.convert(n.Content[i], depth+1)
+		if err != nil {
+			return nil, err
+		}
+		value, err := c.convert(n.Content[i+1], depth+1)
+		if err != nil {
+			return nil, err
+		}
+		value.line = key.line
+		switch isMerge := n.Content[i].Tag == "!!merge"; {
+		case key.kind == list || key.kind == table:
+			return nil, errorAt(key.line, "a key is no text. Put a value like {{ name }} in quotes")
+		case isMerge && value.kind == list:
+			merged = append(merged, value.items...)
+		case isMerge:
+			merged = append(merged, value)
+		case t.table[key.text] != nil:
+			return nil, errorAt(key.line, "%s is in line %d already", excerpt(key.text), t.table[key.text].line)
+		default:
+			t.table[key.text] = value
+		}
+	}
+	for _, m := range merged {
+		if m.kind != table {
+			return nil, errorAt(m.line, "<< merges only mappings")
+		}
+		for name, value := range m.table {
+			if t.table[name] == nil {
+				t.table[name] = value
+			}
+		}
+	}
+	return t, nil
+}

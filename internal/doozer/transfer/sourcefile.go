@@ -1,0 +1,103 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/ha/doozerd/internal/doozer/archive"
+	"github.com/ha/doozerd/internal/doozer/foreign"
+	"github.com/ha/doozerd/internal/doozer/input"
+	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/journal"
+)
+
+const (
+	// maxSourceSize limits any file that Import reads, in bytes, after it is decompressed. Package foreign has lower limits.
+	maxSourceSize = 1 << 30
+
+	// startSize is how many bytes of a file tell whether it is a copy, and which limit it has.
+	startSize = 4 << 10
+
+	// maxWarnings is how many warnings about one file are printed.
+	maxWarnings = 100
+)
+
+// readFile reads the files that a local file describes.
+func (t Transfer) readFile(ctx context.Context, name, dir string) (files []sourceFile, err error) {
+	in, err := input.OpenAtMost(ctx, t.Console, name, maxSourceSize)
+	if err != nil {
+		return nil, input.NameError(name, err)
+	}
+	defer in.Close()
+	found, err := t.parse(in, name, dir)
+	if err != nil {
+		return nil, input.NameError(name, in.Explain(err))
+	}
+	files = make([]sourceFile, len(found))
+	for i, f := range found {
+		files[i] = sourceFile{f.Path, f.Line, func() ([]byte, error) { return found[i].Body, nil }}
+	}
+	return files, nil
+}
+
+func (t Transfer) parse(in *input.File, name, dir string) ([]foreign.File, error) {
+	if isJournal(in) {
+		return nil, errors.New("it is a backup or a journal: write it back with restore")
+	}
+	text, err := in.Text()
+	if err != nil {
+		return nil, err
+	}
+	start, _ := text.Peek(startSize) // an error comes again
+	if t.Format == "" && archive.IsCopy(start) {
+		return readCopy(in, dir)
+	}
+	all, err := in.AllText(foreign.MaxSize(start))
+	if err != nil {
+		return nil, err
+	}
+	result, err := foreign.Source{Name: name, Format: t.Format, Dir: dir}.Read(all)
+	if t.Format == "" && result.Format != "" {
+		t.Console.Warn("%s is read as %s; -format names another format", input.DisplayName(name), result.Format)
+	}
+	for i, warning := range result.Warnings {
+		if i == maxWarnings {
+			t.Console.Warn("and %d more warnings", len(result.Warnings)-i)
+			break
+		}
+		t.Console.Warn("%s: %s", input.DisplayName(name), warning)
+	}
+	return result.Files, err
+}
+
+func readCopy(in *input.File, dir string) (files []foreign.File, err error) {
+	if _, err := in.TextSize(maxSourceSize); errors.Is(err, input.ErrTooLarge) { // DecodeCopy says more about other errors
+		return nil, fmt.Errorf("%w: copy it with backup and restore", err)
+	}
+	text, err := in.Text()
+	if err != nil {
+		return nil, err
+	}
+	copied, err := archive.DecodeCopy(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, ev := range copied.Files {
+		name, ok := paths.Below(copied.Dir, ev.Path)
+		if !ok {
+			return nil, fmt.Errorf("%s is not in %s", ev.Path, copied.Dir)
+		}
+		files = append(files, foreign.File{Path: paths.Join(dir, name), Body: ev.Body})
+	}
+	return files, nil
+}
+
+func isJournal(in *input.File) bool {
+	if _, err := in.Seek(0, io.SeekStart); err != nil {
+		return false
+	}
+	_, err := journal.NewReader(in)
+	return err == nil
+}
