@@ -19,6 +19,7 @@ var parts = []report.Part{
 	{Name: "watch", Title: "Watches", Measure: measureWatch},
 	{Name: "txn", Title: "Transactions", Measure: measureTxn},
 	{Name: "listing", Title: "Listings through the Go client", Measure: measureListings},
+	{Name: "walks", Title: "Commands that walk a directory, beside a steady writer", Measure: measureWalks},
 	{Name: "web", Title: "The WebView", Measure: measureWeb},
 }
 
