@@ -91,9 +91,15 @@ content BODY, for example the address of the master. wait and watch tell others 
 changes. It may also be the TEXT of -body. If only a program follows PATH, BODY is the name of this
 host. In all other ways, elect is like lock.
 
+With -check, this host is a candidate only while the health check CMD passes (see hold). If the
+master becomes unhealthy, it resigns: PROGRAM is stopped as for a lost lock, and another host takes
+over. If CMD tests PROGRAM itself, add -startup TIME. Then the checks begin with PROGRAM, and the
+first one must pass within TIME.
+
 ` + lockHelp,
-		example: `$ doozer elect /db/master 10.0.0.5:3306 ./promote.sh`,
-		options: []string{"n", "t", "ttl", "body"},
+		example: `$ doozer elect /db/master 10.0.0.5:3306 ./promote.sh
+$ doozer elect -check 'mysqladmin ping' /db/master 10.0.0.5:3306 ./promote.sh`,
+		options: []string{"n", "t", "ttl", "body", "check", "interval", "startup"},
 		run: func(ctx context.Context, c *call) error {
 			body, program := c.args[1], c.args[2:]
 			err := c.runJob(ctx, job.Lock, []byte(body), program)
@@ -122,6 +128,11 @@ empty, or has the TEXT of -body. A TEXT like 10.0.0.7:8080 may also stand before
 For a service that runs already, give its process id instead of PROGRAM. Then the file is there
 until that process ends, which doozer itself never ends.
 
+With -check, the file is there only while the health check CMD passes. CMD runs every 2 seconds
+(-interval), and fails if it takes longer than that, or than 2 seconds if that is more. One success
+creates the file, and 3 failures in a row delete it. PROGRAM starts at once, with the token 0, and
+keeps running.
+
 The file excludes nobody, so PROGRAM goes on if the cluster is away. Then, or if somebody deletes
 the file, doozer creates it again as soon as possible. If somebody ends the session (see unlock),
 PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124. When PROGRAM ends, or doozer
@@ -129,9 +140,10 @@ is killed, all processes of its process group are killed.
 
 ` + programHelp,
 		example: `$ doozer hold /service/web/10.0.0.7:8080 ./web
+$ doozer hold -check 'curl -fsS localhost:8080/health' /service/web/10.0.0.7:8080 ./web
 $ doozer hold /service/web/7 10.0.0.7:8080 ./web
 $ doozer hold /service/db/10.0.0.7:5432 $(pgrep -o postgres)`,
-		options: []string{"body", "ttl"},
+		options: []string{"body", "ttl", "check", "interval"},
 		run: func(ctx context.Context, c *call) error {
 			program := c.args[1:]
 			if !c.given["body"] && startsWithText(program) {
@@ -214,6 +226,9 @@ func (c *call) explainNoProgram(words []string, err error) error {
 
 // runJob runs a program as [job.Lock] or [job.Hold] does.
 func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Client, job.Config) error, body []byte, program []string) error {
+	if err := c.validateCheck(); err != nil {
+		return statusError{error: err, status: exitBadCall}
+	}
 	program = withShell(program)
 	if err := findProgram(program); err != nil {
 		return err
@@ -228,6 +243,7 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		Body:     body,
 		Program:  c.prepare(program),
 		TTL:      c.ttl,
+		Check:    job.Check{Line: c.check, Interval: c.interval, Startup: c.startup},
 		Console:  c.Console,
 		Watchdog: append([]string{watchdogCommand().name}, c.tls.args()...),
 		Limited:  c.limited,
@@ -235,6 +251,19 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		Timeout:  c.waitTimeout,
 		Keep:     c.keep,
 	}))
+}
+
+// validateCheck returns an error if the options of a health check do not fit together.
+func (c *call) validateCheck() error {
+	switch {
+	case c.given["check"] && strings.TrimSpace(c.check) == "":
+		return errors.New("-check is empty: give a command that fails if the service is unhealthy")
+	case c.check == "" && (c.given["interval"] || c.given["startup"]):
+		return errors.New("-interval and -startup need -check")
+	case c.interval == 0:
+		return errors.New("-interval must be more than 0")
+	}
+	return nil
 }
 
 // withStatus gives an error of a job its exit status.

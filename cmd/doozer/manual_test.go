@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/doozer/job"
 	"github.com/ha/doozerd/internal/doozer/render"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/test/manual"
@@ -56,9 +57,11 @@ func (cmd command) synopsisWithOptions() string {
 
 func TestManualLimits(t *testing.T) {
 	manual.Says(t, "reference.md",
-		"| a command of `-check` or `-reload` | "+manual.Time(render.CommandLimit)+" | It is ended, and counts as failed. After "+
+		"| a command of `render -check` or `-reload` | "+manual.Time(render.CommandLimit)+" | It is ended, and counts as failed. After "+
 			manual.Time(shell.Patience)+", standard error says that it still runs |",
-		"| until `render` tries again after a failure | "+manual.Time(render.RetryInterval)+" | |")
+		"| until `render` tries again after a failure | "+manual.Time(render.RetryInterval)+" | |",
+		"| "+manual.Time(job.DefaultInterval)+" (`-interval`) |", "at least "+manual.Time(job.MinCheckTimeout)+" |",
+		fmt.Sprintf("| failed health checks in a row | %d |", job.MaxFailures))
 }
 
 // The examples of the usage are valid command lines.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/foreign"
+	"github.com/ha/doozerd/internal/doozer/job"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/journal/recorder"
 )
@@ -48,7 +49,10 @@ type options struct {
 	state        bool
 	template     string // a local file, or empty
 	check        string
+	interval     time.Duration
+	startup      time.Duration
 	reload       string
+	empty        bool
 	once         bool
 	collect      time.Duration
 	dryRun       bool
@@ -73,7 +77,8 @@ type options struct {
 // defaultOptions returns the options of an empty command line. The URIs come from the environment.
 func defaultOptions(e env) *options {
 	o := &options{uri: defaultURI, bootURI: asURI(shell.Getenv(e.environ, bootVariable)), rev: client.Now, ttl: defaultTTL,
-		maxAge: recorder.DefaultMaxAge, maxSize: recorder.DefaultMaxSize, given: map[string]bool{}}
+		interval: job.DefaultInterval,
+		maxAge:   recorder.DefaultMaxAge, maxSize: recorder.DefaultMaxSize, given: map[string]bool{}}
 	if uri := shell.Getenv(e.environ, uriVariable); uri != "" {
 		o.uri = asURI(uri)
 	}
@@ -92,7 +97,7 @@ func (o *options) flags() *flag.FlagSet {
 	define(f, &o.bootURI, "b", "the `URI` of the DzNS, which finds a cluster by its name; overrides "+bootVariable, o.bootURI, parseURI)
 	define(f, &o.rev, "r", "read the state at this `REV`, or wait or watch from it on; -1: now", strconv.FormatInt(o.rev, 10), parseRev)
 	f.BoolVar(&o.latest, "latest", o.latest, "get: read what the whole cluster has agreed on until now")
-	define(f, &o.waitTimeout, "t", "how long to wait: a `TIME` like 5 (seconds), 300ms or 1m30s; 0s: no limit", o.waitTimeout.String(), parseDuration)
+	define(f, &o.waitTimeout, "t", "how long to wait: a `TIME` like 5 (seconds) or 1m30s; 0s: no limit", o.waitTimeout.String(), parseDuration)
 	define(f, &o.ttl, "ttl", "how long a dead holder keeps its file: a `TIME` from 3s to 60s", o.ttl.String(), parseDuration)
 	define(f, &o.keep, "keep", "lock: keep it for this `TIME` at least; in cron, less than the period", o.keep.String(), parseDuration)
 	f.StringVar(&o.body, "body", o.body, "hold and elect: the `TEXT` in the file")
@@ -101,7 +106,10 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.sync, "sync", o.sync, "add, put, set and txn: end when most hosts have the change on disk")
 	f.StringVar(&o.exec, "exec", o.exec, "run `CMD` by sh -c for each change instead of printing it")
 	f.StringVar(&o.template, "template", o.template, "make the local file from the Go template in `FILE`")
-	f.StringVar(&o.check, "check", o.check, "run `CMD` by sh -c before the local file is replaced; it must succeed")
+	f.StringVar(&o.check, "check", o.check, "run `CMD` by sh -c to check a new local file, or the health of a service")
+	define(f, &o.interval, "interval", "hold, elect: the `TIME` between two checks", o.interval.String(), parseDuration)
+	define(f, &o.startup, "startup", "elect: -check tests PROGRAM, which has this `TIME` to pass", o.startup.String(), parseDuration)
+	f.BoolVar(&o.empty, "empty", o.empty, "render: also replace the local file if no file matches")
 	f.StringVar(&o.reload, "reload", o.reload, "run `CMD` by sh -c at the start and after the local file is replaced")
 	f.BoolVar(&o.resume, "resume", o.resume, "wait, watch: fail if the cluster never had the rev before that of -r")
 	f.BoolVar(&o.state, "state", o.state, "watch: begin with the files that match now")

@@ -16,17 +16,23 @@ func renderCommand() command {
 FILE as a whole, with the same mode and owner. With -, each new content goes to standard output.
 FILE stays as it is, and standard error says why, if
 
-  - no file of the store matches,
+  - no file of the store matches (-empty renders the template then, or else an empty FILE),
   - the template or -check fails, or
   - the cluster cannot be reached.
 
 With -template, a Go template (text/template) makes FILE from all files that match GLOB, or are
 below that directory, as of one rev. Line ends at the end of a body are left out.
   {{get "/web/port"}}            the body of a file; it is an error if that is missing
+  {{get "/web/port" "80"}}       the same with a default for a missing file
   {{range files "/web/hosts"}}   the files of a directory or a GLOB, in order, until {{end}}:
                                  {{.Path}}, {{.Name}}, {{.Body}}, {{.Rev}}
+  {{.Body | default "none"}}     a default for an empty text, or for null
+  {{split ":" .Body}}            a list of the parts; {{join "," LIST}} makes a text again
+  {{(parseJSON .Body).port}}     a field of JSON; it is an error if that is missing
+  {{index (parseJSON .Body) "weight" | default 1}}    a field that may be missing
+  {{toJSON .Body}}               a value as JSON
   {{sh .Body}}                   quotes a text as one word for sh
-  {{key "web/port"}}, {{ls "web/hosts"}}, {{.Key}} and {{.Value}} work as in consul-template.
+  key, keyOrDefault, ls, .Key and .Value work as in consul-template.
 
 -check runs before FILE is replaced, and must succeed. It gets the new content on its
 standard input and in the file $DOOZER_FILE, which has the extension of FILE. -reload runs at the
@@ -40,7 +46,7 @@ With -collect 5s, FILE is replaced at most every 5 seconds, however many service
 $ doozer render -template hosts.tmpl -reload 'nginx -s reload' /web /etc/nginx/hosts.conf
 $ doozer render -check 'nginx -t -c "$DOOZER_FILE"' -reload 'nginx -s reload' \
     /web/nginx.conf /etc/nginx/nginx.conf`,
-		options: []string{"template", "check", "reload", "once", "collect"},
+		options: []string{"template", "check", "reload", "once", "collect", "empty"},
 		run:     func(ctx context.Context, c *call) error { return c.render(ctx) },
 	}
 }
@@ -70,6 +76,7 @@ func (c *call) render(ctx context.Context) error {
 		Check:    c.check,
 		Reload:   c.reload,
 		Once:     c.once,
+		Empty:    c.empty,
 		Collect:  c.collect,
 		Console:  c.Console,
 		Command:  c.shell,

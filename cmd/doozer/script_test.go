@@ -18,6 +18,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/ha/doozerd/internal/doozer/job"
 	"github.com/ha/doozerd/internal/doozer/render"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/localfile"
@@ -30,7 +31,7 @@ import (
 // programs has the programs that the transcripts can run, besides those of the system.
 var programs = map[string]func(){
 	"doozer": main, "dz": main, "fast-retry": fastRetry, "leased": runLeased, "unsynced": unsynced, "unlinked": unlinked, "mounted": mounted,
-	"impatient": impatient,
+	"impatient": impatient, "patient": patient,
 }
 
 // TestMain lets more scripts run at once than there are processors, because they mostly wait. This program is also each doozer in
@@ -74,9 +75,15 @@ func mounted() {
 	main()
 }
 
-// impatient is doozer with a short time for the commands of render.
+// impatient is doozer with a short time for the commands of render, and for health checks.
 func impatient() {
-	shell.Patience, render.CommandLimit = time.Millisecond, time.Second
+	shell.Patience, render.CommandLimit, job.MinCheckTimeout = time.Millisecond, time.Second, 100*time.Millisecond
+	main()
+}
+
+// patient is doozer with health checks that do not time out on a busy machine.
+func patient() {
+	job.MinCheckTimeout = time.Hour
 	main()
 }
 

@@ -54,6 +54,7 @@ Examples:
   Elect a master           doozer elect /db/master 10.0.0.5:3306 ./db.sh
   Find the master          doozer get /db/master
   Register a service       doozer hold /service/web/10.0.0.7:8080 ./web
+  Only while it is healthy doozer hold -check 'curl -fsS localhost:8080' /service/web/7 ./web
   One that runs already    doozer hold /service/db/10.0.0.7:5432 $(pgrep -o postgres)
   Update a local file      doozer render -template TMPL -reload 'nginx -s reload' /web nginx.conf
   What TMPL may have       {{get "/web/port"}} {{range files "/web/hosts"}}{{.Body}} {{end}}

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/leased"
+	"github.com/ha/doozerd/store"
 )
 
 // holdPause is the time after which hold tries again to create its file.
@@ -23,14 +24,18 @@ type heldFile struct {
 	*job
 	console.FailureLog
 	session *client.Session // nil: none
-	ended   chan struct{}   // closed when somebody has ended the session
+	health  *monitor
+	ended   chan struct{} // closed when somebody has ended the session
 }
 
-// Hold runs a program, and sets its file whenever that is missing. The errors are those of [leased.Run].
+// Hold runs a program, and sets its file whenever that is missing and the service is healthy.
+// The errors are those of [leased.Run].
 func Hold(ctx context.Context, cl *client.Client, config Config) error {
 	h := heldFile{job: &job{config, cl}, FailureLog: console.FailureLog{Stderr: config.Console.Stderr}, ended: make(chan struct{})}
 	defer h.leave()
-	rev, err := h.create(ctx)
+	h.health = h.startMonitor(h.Check)
+	defer h.health.stop()
+	rev, err := h.begin(ctx)
 	switch {
 	case isOutage(err) && ctx.Err() == nil: // the program matters more than its file, which comes later
 		h.LogFailure(fmt.Errorf("%s is missing: %w", h.Path, err))
@@ -74,14 +79,33 @@ func (h *heldFile) forgetSession() {
 	}
 }
 
-// create sets the file. It opens a session before, unless there is one.
-func (h *heldFile) create(ctx context.Context) (rev int64, err error) {
-	if h.session == nil || h.session.Context().Err() != nil {
-		s, err := h.openSession(ctx)
-		if err != nil {
-			return client.Missing, err
-		}
+// begin creates the file, unless that has to wait for a check. The program may have to run before the check can pass.
+func (h *heldFile) begin(ctx context.Context) (rev int64, err error) {
+	if h.Check.Line == "" {
+		return h.create(ctx)
+	}
+	if store.CheckPath(h.Path) != nil {
+		return client.Missing, &client.Error{Code: client.BadPath}
+	}
+	return client.Missing, h.ensureSession(ctx)
+}
+
+// ensureSession opens a session, unless there is one.
+func (h *heldFile) ensureSession(ctx context.Context) error {
+	if h.session != nil && h.session.Context().Err() == nil {
+		return nil
+	}
+	s, err := h.openSession(ctx)
+	if err == nil {
 		h.session = s
+	}
+	return err
+}
+
+// create sets the file.
+func (h *heldFile) create(ctx context.Context) (rev int64, err error) {
+	if err := h.ensureSession(ctx); err != nil {
+		return client.Missing, err
 	}
 	err = h.Limited(ctx, func(ctx context.Context) error {
 		rev, err = h.session.Set(ctx, h.Path, client.Clobber, h.Body)
@@ -90,16 +114,49 @@ func (h *heldFile) create(ctx context.Context) (rev int64, err error) {
 	return rev, err
 }
 
-// keep creates the file again whenever it is missing, until ctx ends or somebody ends the session.
+// keep makes the file follow the health of the service, until ctx ends or somebody ends the session.
 func (h *heldFile) keep(ctx context.Context) {
+	for hasFailed := false; ctx.Err() == nil && !h.wasEnded(); {
+		p := h.health.phase()
+		switch {
+		case p.failure != nil:
+			h.Console.Warn("%s is not registered: %v", h.Path, p.failure)
+			hasFailed = true
+		case hasFailed:
+			h.Console.Warn("%s is registered: -check passes", h.Path)
+		}
+		during, stop := p.bound(ctx)
+		h.keepPhase(during, p.isHealthy)
+		stop()
+	}
+	if h.wasEnded() {
+		close(h.ended)
+	}
+}
+
+// wasEnded reports whether somebody has ended the session.
+func (h *heldFile) wasEnded() bool {
+	return h.session != nil && errors.Is(context.Cause(h.session.Context()), client.ErrNoSession)
+}
+
+// keepPhase creates the file whenever it is missing or, for an unhealthy service, deletes it whenever it is there.
+func (h *heldFile) keepPhase(ctx context.Context, isHealthy bool) {
+	isDue := h.Check.Line != "" // a file that is there may be that of a predecessor
 	for ctx.Err() == nil {
-		err := h.awaitLoss(ctx)
-		if h.session != nil && errors.Is(context.Cause(h.session.Context()), client.ErrNoSession) {
-			close(h.ended)
+		var err error
+		doubt := "may be missing"
+		switch {
+		case !isHealthy:
+			err, doubt = h.withdraw(ctx), "may still be there"
+		case !isDue:
+			err = h.awaitLoss(ctx)
+		}
+		if h.wasEnded() {
 			return
 		}
-		if err == nil {
+		if err == nil && isHealthy && ctx.Err() == nil {
 			_, err = h.create(ctx)
+			isDue = isDue && err != nil
 		}
 		if errors.Is(err, client.ErrNewCluster) {
 			h.forgetSession()
@@ -112,12 +169,33 @@ func (h *heldFile) keep(ctx context.Context) {
 			h.LogFailure(nil)
 			continue
 		}
-		h.LogFailure(fmt.Errorf("%s may be missing: %w", h.Path, err))
+		h.LogFailure(fmt.Errorf("%s %s: %w", h.Path, doubt, err))
 		select {
 		case <-time.After(holdPause):
 		case <-ctx.Done():
 		}
 	}
+}
+
+// withdraw deletes the file whenever it is bound to the session: a write with an unknown outcome may still create it. A
+// file of another session stays. It returns when the session has ended.
+func (h *heldFile) withdraw(ctx context.Context) error {
+	if err := h.ensureSession(ctx); err != nil { // without one, unlock could not end the program
+		return err
+	}
+	lives := h.session.Context()
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(lives, stop)()
+	for ev, err := range h.client.WatchState(watching, h.Path) {
+		if err == nil && ev.IsSet() && ev.Session == h.session.ID() {
+			err = h.Limited(watching, func(ctx context.Context) error { return h.client.Del(ctx, h.Path, ev.Rev) })
+		}
+		if lives.Err() == nil && err != nil && !errors.Is(err, client.ErrRevMismatch) { // after a mismatch, an event follows
+			return err
+		}
+	}
+	return nil
 }
 
 // awaitLoss returns nil when the file is missing or the session has ended.

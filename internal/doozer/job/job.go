@@ -42,6 +42,7 @@ type Config struct {
 	Body     []byte    // of the file; nil: the name of the holder
 	Program  *exec.Cmd // gets more variables
 	TTL      time.Duration
+	Check    Check
 	Console  console.Console
 	Watchdog []string // the arguments with which this program calls [leased.Watch]; the id of a session may follow
 

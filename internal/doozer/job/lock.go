@@ -33,22 +33,54 @@ func Lock(ctx context.Context, cl *client.Client, config Config) error {
 	if j.Body == nil {
 		j.Body = []byte(j.owner())
 	}
-	s, l, err := j.waitForLock(ctx)
+	waiting := ctx
+	if j.Timeout > 0 {
+		var cancel context.CancelFunc
+		waiting, cancel = context.WithTimeoutCause(ctx, j.Timeout, errTimeout)
+		defer cancel()
+	}
+	before := j.Check
+	if before.Startup > 0 {
+		before.Line = "" // it cannot pass without the program
+	}
+	m := j.startMonitor(before)
+	defer m.stop()
+	t, healthy, err := j.campaign(ctx, waiting, m)
 	if err != nil {
 		return err
 	}
-	defer j.endSession(s)
+	return j.serve(ctx, t, healthy)
+}
+
+// serve runs the program until it exits, the lock is lost, or the service is unhealthy. It frees the lock only after
+// the program has exited.
+func (j *job) serve(ctx context.Context, t term, healthy phase) error {
+	defer j.endSession(t.session)
+	held := t.lock.Context()
+	serving, resign := context.WithCancelCause(held)
+	defer resign(nil)
+	defer context.AfterFunc(healthy, func() { resign(context.Cause(healthy)) })()
+	if j.Check.Startup > 0 {
+		m := j.startMonitor(j.Check)
+		defer m.stop()
+		go j.superviseStartup(serving, m, resign)
+	}
 	taken := time.Now()
 	defer func() {
-		if l.Context().Err() == nil {
-			j.keepUntil(ctx, taken.Add(j.Keep), l.Context().Done())
+		if held.Err() == nil {
+			j.keepUntil(ctx, taken.Add(j.Keep), held.Done())
 		}
 	}()
-	return j.run(ctx, l.Token(), s, leased.Lease{
-		Remaining: s.Remaining,
-		Lost:      l.Context().Done(),
-		Cause:     func() error { return j.lostError(context.Cause(l.Context())) },
-		Watchdog:  append(j.Watchdog, s.ID()),
+	return j.run(ctx, t.lock.Token(), t.session, leased.Lease{
+		Remaining: t.session.Remaining,
+		Lost:      serving.Done(),
+		Cause: func() error {
+			if held.Err() == nil && serving.Err() != nil {
+				return fmt.Errorf("this host resigns from %s, so the program was stopped: %w", j.Path, context.Cause(serving))
+			}
+			return j.lostError(context.Cause(held))
+		},
+		Watchdog: append(j.Watchdog, t.session.ID()),
 	})
 }
 
@@ -68,14 +100,8 @@ func (j *job) keepUntil(ctx context.Context, end time.Time, lost <-chan struct{}
 	}
 }
 
-// waitForLock returns a session that has the lock. Timeout limits the waiting, but not what comes before.
-func (j *job) waitForLock(ctx context.Context) (*client.Session, *client.Lock, error) {
-	waiting := ctx
-	if j.Timeout > 0 {
-		var cancel context.CancelFunc
-		waiting, cancel = context.WithTimeoutCause(ctx, j.Timeout, errTimeout)
-		defer cancel()
-	}
+// waitForLock returns a session that has the lock. The context waiting limits the waiting, but not what comes before.
+func (j *job) waitForLock(ctx, waiting context.Context) (*client.Session, *client.Lock, error) {
 	s, err := j.awaitSession(ctx, waiting)
 	for err == nil {
 		var l *client.Lock
@@ -118,7 +144,7 @@ func (j *job) awaitSession(ctx, waiting context.Context) (*client.Session, error
 			if context.Cause(waiting) == errTimeout {
 				return nil, BusyError{fmt.Errorf("%w: nobody can get a lock: %s", errTimeout, j.explainSuspension(ctx, err))}
 			}
-			return nil, ctx.Err()
+			return nil, waiting.Err()
 		}
 	}
 }

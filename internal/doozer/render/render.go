@@ -35,6 +35,7 @@ type Config struct {
 	Check    string // a command that must succeed before File is replaced, or ""
 	Reload   string // a command that runs at the start and after each replacement, or ""
 	Once     bool   // end when File is up to date
+	Empty    bool   // replace File also if no file matches
 	Collect  time.Duration
 
 	Console console.Console
@@ -175,7 +176,10 @@ func (r *Renderer) templateLines() string {
 func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 	file := r.File
 	body, err := r.sources.render(r.template)
-	if r.isDirectory {
+	if len(r.sources) == 0 && !r.Empty {
+		err = r.noMatch()
+	}
+	if r.isDirectory && (r.template == nil || !r.Empty) {
 		err = fmt.Errorf("%s is a directory: name one file, or give a -template, which can read all of them", r.Glob)
 		err = console.Advise(err, r.templateLines())
 	}
@@ -189,6 +193,15 @@ func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 		return fmt.Errorf("%s stays as it is: %w", file, err)
 	}
 	return cmp.Or(r.runReload(ctx), err)
+}
+
+// noMatch returns the error for an empty list of sources.
+func (r *Renderer) noMatch() error {
+	err := errors.New("no file of the store matches")
+	if r.template == nil {
+		return err
+	}
+	return console.Advise(err, "It may list services that are gone. To render the empty list, add -empty.")
 }
 
 // printOnce writes body to standard output, unless that has it already.

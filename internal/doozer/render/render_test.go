@@ -65,11 +65,11 @@ func TestSearchOfSources(t *testing.T) {
 		assert.Equal(t, want, names(s.in(dir)), dir)
 	}
 	for _, path := range all {
-		body, err := s.get(path)
+		body, err := s.get(path, nil)
 		assert.Equal(t, []any{path, nil}, []any{body, err})
 	}
 	for _, path := range []string{"/a", "/a/ba", "/z"} {
-		_, err := s.get(path)
+		_, err := s.get(path, nil)
 		assert.NotEqual(t, nil, err, path)
 	}
 }

@@ -3,7 +3,6 @@ package render
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -26,15 +25,18 @@ type sources []client.Event
 // render returns the output of the template t, or without one the body of the only source.
 func (s sources) render(t *template.Template) ([]byte, error) {
 	switch {
-	case len(s) == 0:
-		return nil, errors.New("no file of the store matches")
 	case t != nil:
 		var text bytes.Buffer
 		err := t.Execute(&text, noData(nil))
 		if err != nil && strings.Contains(err.Error(), ": can't ") {
 			err = console.Advise(err, templateAdvice)
 		}
+		if err != nil && strings.Contains(err.Error(), "map has no entry for key") {
+			err = console.Advise(err, `For a field that may be missing: {{index (parseJSON .Body) "weight" | default 1}}`)
+		}
 		return text.Bytes(), err
+	case len(s) == 0:
+		return nil, nil
 	case len(s) > 1:
 		return nil, fmt.Errorf("%d files of the store match: name one of them, or give a -template", len(s))
 	}
@@ -55,15 +57,16 @@ func (r *Renderer) parseTemplate(ctx context.Context) (*template.Template, error
 	if err != nil {
 		return nil, fmt.Errorf("-template: %w", err)
 	}
-	get := func(path string) (string, error) { return r.sources.get(path) }
-	t, err := template.New(path.Base(r.Template)).Option("missingkey=error").Funcs(template.FuncMap{
+	get := func(path string, fallback ...any) (string, error) { return r.sources.get(path, fallback) }
+	t, err := template.New(path.Base(r.Template)).Option("missingkey=error").Funcs(valueFunctions).Funcs(template.FuncMap{
 		"get":   get,
 		"sh":    shell.Quote,
 		"files": func(glob string) ([]source, error) { return r.sources.files(glob) },
 
 		// consul-template has these.
-		"key": get,
-		"ls":  func(dir string) []source { return r.sources.in(dir) },
+		"key":          get,
+		"keyOrDefault": func(path string, fallback any) (string, error) { return get(path, fallback) },
+		"ls":           func(dir string) []source { return r.sources.in(dir) },
 	}).Parse(text)
 	if err != nil && strings.Contains(err.Error(), "not defined") {
 		err = console.Advise(err, templateAdvice+": see "+r.Console.Name+" help render")
@@ -99,10 +102,17 @@ func (s sources) withPrefix(prefix string) sources {
 	return s[:sort.Search(len(s), func(i int) bool { return !strings.HasPrefix(s[i].Path, prefix) })]
 }
 
-func (s sources) get(path string) (string, error) {
+// get returns the body of a source. If it is missing, the result is the fallback, of which there may be one.
+func (s sources) get(path string, fallback []any) (string, error) {
+	if len(fallback) > 1 {
+		return "", fmt.Errorf("%d defaults: give at most one", len(fallback))
+	}
 	path = absolute(path)
 	if from := s.from(path); len(from) > 0 && from[0].Path == path {
 		return sourceOf(from[0]).Body, nil
+	}
+	if len(fallback) == 1 {
+		return fmt.Sprint(fallback[0]), nil
 	}
 	return "", fmt.Errorf("no %s among the files that match", path)
 }

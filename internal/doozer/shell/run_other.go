@@ -2,7 +2,10 @@
 
 package shell
 
-import "os/exec"
+import (
+	"errors"
+	"os/exec"
+)
 
 // Without process groups only the shell itself is ended, by its context.
 
@@ -11,3 +14,5 @@ func startSession(*exec.Cmd) {}
 func killSession(*exec.Cmd) {}
 
 func runChild(cmd *exec.Cmd) error { return cmd.Run() }
+
+func startProbe(*exec.Cmd) (kill func(), err error) { return nil, errors.ErrUnsupported }

@@ -64,3 +64,26 @@ func reapOrphans() {
 		}
 	}
 }
+
+// startProbe starts a [probeScript] in a session of its own, and returns the function that ends it.
+func startProbe(cmd *exec.Cmd) (kill func(), err error) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	group := cmd.Process.Pid
+	go func() {
+		_ = cmd.Wait() // fails if another goroutine has reaped it
+		// As process 1 of a container, doozer inherits the rest of the group.
+		for {
+			if _, err := syscall.Wait4(-group, nil, 0, nil); err != nil && err != syscall.EINTR {
+				return
+			}
+		}
+	}()
+	return func() { stdin.Close() }, nil
+}

@@ -69,7 +69,7 @@ var mayImport = map[string]string{
 	"internal/doozer/console":      "",
 	"internal/doozer/foreign":      "internal/doozer/console internal/doozer/input internal/doozer/paths internal/etcd/etcdfile",
 	"internal/doozer/input":        "internal/doozer/console internal/wire",
-	"internal/doozer/job":          "client internal/doozer/console internal/doozer/leased internal/doozer/shell internal/ctl",
+	"internal/doozer/job":          "client internal/doozer/console internal/doozer/leased internal/doozer/shell internal/ctl store",
 	"internal/doozer/leased":       "internal/boottime internal/doozer/console",
 	"internal/doozer/oneprocessor": "",
 	"internal/doozer/parallel":     "",
