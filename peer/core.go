@@ -285,6 +285,9 @@ func (c *Core) Status() *membership.Status {
 	if s.Level = store.LevelMutation; c.level.from != 0 {
 		s.Level = store.LevelTransaction
 	}
+	if c.hasUsers() {
+		s.Level = levelUsers
+	}
 	if c.engine != nil {
 		if words := c.describeLevel(); words != "" {
 			s.Advice = append(s.Advice, words)

@@ -27,11 +27,12 @@ import (
 //  4. Each frame says where the new level begins. So a process that has its data from a member of the first release
 //     knows it before it learns such an instance.
 //
-// Every member applies a transaction in an instance below as a failure, as the first release does.
+// Every member applies a transaction in an instance below as a failure, as the first release does. For level 3,
+// see users.go.
 type level struct {
 	from            uint64         // first instance of LevelTransaction; 0 if it is not known to begin anywhere
 	supported       map[string]int // the level that other processes support, by id
-	anyOld          bool           // one of them does not support LevelTransaction
+	anyOld          bool           // one of them does not support all levels
 	anyWithoutLimit bool           // one of them does not support the limit of ttls
 	waiting         []proposal     // that need LevelTransaction
 	since           time.Duration  // when the first of these arrived
@@ -72,7 +73,7 @@ func (c *Core) Supports(id string, level int) {
 		})
 	}
 	c.level.supported[id] = level
-	c.level.anyOld = c.level.anyOld || level < store.LevelTransaction
+	c.level.anyOld = c.level.anyOld || level < linksWithUsers
 	c.level.anyWithoutLimit = c.level.anyWithoutLimit || level < linksWithLimit
 }
 
@@ -95,16 +96,16 @@ func (c *Core) LearnLevel(from uint64) bool {
 
 // isTooOld reports whether this node must not exchange messages with process id.
 func (c *Core) isTooOld(id string) bool {
-	if c.level.from == 0 || !c.level.anyOld {
+	if !c.level.anyOld {
 		return false
 	}
 	level, known := c.level.supported[id]
-	return known && level < store.LevelTransaction
+	return known && level < c.minLinks()
 }
 
 // dropTooOld removes the messages and notes to processes that do not support the level of the cluster.
 func (c *Core) dropTooOld(o *Output) {
-	if c.level.from != 0 && c.level.anyOld {
+	if c.level.anyOld && c.minLinks() > 0 {
 		o.Messages = slices.DeleteFunc(o.Messages, func(m consensus.Message) bool { return c.isTooOld(m.To) })
 		o.Notes = slices.DeleteFunc(o.Notes, func(n codec.Note) bool { return c.isTooOld(n.To) })
 	}
@@ -241,6 +242,9 @@ func (c *Core) tickLevel() {
 
 // describeLevel returns advice for the operator about the level, or "".
 func (c *Core) describeLevel() string {
+	if c.hasUsers() {
+		return fmt.Sprintf("level %d: the cluster has users, so members need release %s or later", levelUsers, usersRelease)
+	}
 	if c.level.from != 0 {
 		return fmt.Sprintf("level %d: members need release %s or later", store.LevelTransaction, levelRelease)
 	}

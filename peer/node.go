@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -98,13 +100,21 @@ func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Ev
 	if err := membership.CheckClientWrite(n.store.Snapshot(), m); err != nil {
 		return err
 	}
-	return n.queue.put(ctx, proposal{mutation: m.Append(nil), done: done, waits: n.mustWait(store.Change{Op: m.Op, Path: m.Path, Session: m.Session})})
+	e := access.EnvelopeOf(ctx)
+	encoded := m.Append(e.Append(make([]byte, 0, e.Size()+mutationOverhead+len(m.Path)+len(m.Body))))
+	return n.queue.put(ctx, proposal{
+		mutation: encoded, done: done, grants: m.Op == store.Set && ctl.IsOfAccess(m.Path),
+		waits: n.mustWait(store.Change{Op: m.Op, Path: m.Path, Session: m.Session}),
+	})
 }
+
+// mutationOverhead is enough bytes for the operation, the guard and the lengths of most mutations.
+const mutationOverhead = 12
 
 // Transact proposes a transaction. It works like Propose. If a member is too old for transactions, done gets an error with a
 // method Forbidden that names this member, and nothing happens.
 func (n *Node) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
-	return n.queue.put(ctx, proposal{mutation: t.Append(nil), done: done, waits: n.mustWait(t...)})
+	return n.queue.put(ctx, proposal{mutation: t.Append(access.EnvelopeOf(ctx).Append(nil)), done: done, waits: n.mustWait(t...)})
 }
 
 // Barrier calls done when everything that was decided anywhere before the call has been applied here. It changes

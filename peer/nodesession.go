@@ -5,14 +5,20 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/session"
+	"github.com/ha/doozerd/store"
 )
 
 // This file passes requests about sessions to the loop. It implements the interface SessionNode of package server.
 
 // OpenSession creates a session, see [session.Keeper.Open].
 func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error)) {
-	s := ctl.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
-	n.withSessions(func(k *session.Keeper) { k.Open(id, s, done) }, func(err error) { done(0, err) })
+	n.OpenSessionAs(nil, id, ctl.Session{TTL: ttl, Owner: owner, Addr: addr}, done)
+}
+
+// OpenSessionAs is OpenSession with the envelope of a client.
+func (n *Node) OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error)) {
+	s.Since = time.Now()
+	n.withSessions(func(k *session.Keeper) { k.OpenAs(by, id, s, done) }, func(err error) { done(0, err) })
 }
 
 // RenewSession renews a session, see [session.Keeper.Renew].
@@ -31,13 +37,19 @@ func (n *Node) RenewSessions(ids []string, done func(ttl time.Duration, err erro
 }
 
 // EndSession ends a session at once, see [session.Keeper.End].
-func (n *Node) EndSession(id string, done func(error)) {
-	n.withSessions(func(k *session.Keeper) { k.End(id, done) }, done)
+func (n *Node) EndSession(id string, done func(error)) { n.EndSessionAs(nil, id, done) }
+
+// EndSessionAs is EndSession with the envelope of a client.
+func (n *Node) EndSessionAs(by *store.Envelope, id string, done func(error)) {
+	n.withSessions(func(k *session.Keeper) { k.EndAs(by, id, done) }, done)
 }
 
 // MarkSession makes a session end after its ttl, see [session.Keeper.Mark].
-func (n *Node) MarkSession(id string, done func(error)) {
-	n.withSessions(func(k *session.Keeper) { k.Mark(id, done) }, done)
+func (n *Node) MarkSession(id string, done func(error)) { n.MarkSessionAs(nil, id, done) }
+
+// MarkSessionAs is MarkSession with the envelope of a client.
+func (n *Node) MarkSessionAs(by *store.Envelope, id string, done func(error)) {
+	n.withSessions(func(k *session.Keeper) { k.MarkAs(by, id, done) }, done)
 }
 
 // A sessionRequest waits for the loop. The loop calls use, or fail if the node has not joined a cluster.

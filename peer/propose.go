@@ -60,6 +60,7 @@ type proposal struct {
 	waits    bool   // the answer waits until a majority of the disks has the change
 	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see diskquorum.go
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
+	grants   bool   // it sets a user or a role
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
 }
 
@@ -137,6 +138,12 @@ func (c *Core) propose(p proposal) {
 	if c.isFenced() {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
+	}
+	if p.grants {
+		if err := c.checkUsersSupported(); err != nil {
+			c.out.answered.add(p.answer(store.Event{}, err))
+			return
+		}
 	}
 	if p.confirms = true; !p.waits && c.needsDiskQuorum() {
 		p.round = c.quorum.nextRound() // beside consensus, so it costs no further round trip

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"sync/atomic"
@@ -27,6 +28,8 @@ type router struct {
 	full       []*outbox
 	body       []byte
 	levelFrom  uint64 // Core.LevelFrom; in all frames
+
+	versions map[string]uint32 // of the links that processes speak, by id
 
 	sendMessages func(to link.Peer, cluster string, levelFrom uint64, messages []consensus.Message) // of Surroundings, or nil
 }
@@ -114,6 +117,7 @@ func (r *router) send(messages []consensus.Message) {
 // flush sends the messages in b, in as many frames as they need.
 func (r *router) flush(b *outbox) {
 	b.encoder.SetLevelFrom(r.levelFrom)
+	b.encoder.SetUnwrap(r.versions[b.id] < linksWithUsers)
 	rest := b.messages
 	if r.sendMessages != nil {
 		r.sendMessages(link.Peer{ID: b.id, Addr: r.addrs[b.id]}, r.outboxesOf, r.levelFrom, rest)
@@ -123,7 +127,7 @@ func (r *router) flush(b *outbox) {
 		body, taken, err := b.encoder.Append(r.body[:0], rest)
 		if err == nil || len(body) > 0 {
 			r.deliver(b.id, body)
-		} else {
+		} else if !errors.Is(err, codec.ErrPermit) { // usual until the handshake, and consensus repeats the message
 			r.log.Error("a message cannot be sent", "to", b.id, "err", err)
 		}
 		rest = rest[taken:]
@@ -185,6 +189,7 @@ func (r *router) note(n codec.Note) {
 	if n.Kind == codec.Assembling || n.Kind == codec.VotesOf || r.outboxesOf == codec.Unfounded { // it may go to another cluster
 		e, _ = codec.NewEncoder(codec.Link{Cluster: codec.Unfounded, From: r.id, To: n.To}) // the ids are those of the outbox
 	}
+	e.SetUnwrap(r.versions[n.To] < linksWithUsers)
 	body, err := e.AppendNote(r.body[:0], &n)
 	if err != nil {
 		r.log.Error("a note cannot be sent", "to", n.To, "err", err)

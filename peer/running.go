@@ -445,9 +445,9 @@ func (s *running) isCurrent() bool {
 
 func (s *running) flush() {
 	o := s.core.Ready()
-	if from := s.core.LevelFrom(); from != s.router.levelFrom {
-		s.router.levelFrom = from
-		s.minLinkVersion.Store(store.LevelTransaction)
+	s.router.levelFrom = s.core.LevelFrom()
+	if least := s.core.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithUsers {
+		s.minLinkVersion.Store(uint32(least))
 	}
 	s.router.send(o.Messages)
 	for _, note := range o.Notes {

@@ -173,13 +173,13 @@ func (e *environment) run(work func()) {
 func (e *environment) connect(links Links) {
 	e.surroundings.Links = links
 	e.router = newRouter(e.config.ID, &e.cluster, links, e.log)
-	e.router.sendMessages = e.surroundings.SendMessages
+	e.router.sendMessages, e.router.versions = e.surroundings.SendMessages, e.linkVersions
 }
 
 // setVersion records which version of links a process speaks. It tells which level the process supports.
 func (e *environment) setVersion(p link.Remote) {
 	if len(e.linkVersions) >= maxSupported {
-		clear(e.linkVersions)
+		maps.DeleteFunc(e.linkVersions, func(id string, _ uint32) bool { return e.router.addrs[id] == "" })
 	}
 	e.linkVersions[p.ID] = p.Version
 }

@@ -18,10 +18,12 @@ var (
 	ErrSessionFull = errors.New("too many files are bound to the session")
 	// ErrSessionInUse means that files are bound to the session. Only a transaction can delete it, with these.
 	ErrSessionInUse = errors.New("files are bound to the session")
+	// ErrRevoked means that the [Permit] of the mutation does not hold any more.
+	ErrRevoked = errors.New("permission denied")
 	// ErrBadTransaction means that a transaction cannot be proposed. The error that wraps it says why.
 	ErrBadTransaction = errors.New("bad transaction")
 
-	failures = []error{ErrNotDir, ErrRevMismatch, ErrIsDir, ErrBadMutation, ErrNoSession, ErrSessionFull, ErrSessionInUse}
+	failures = []error{ErrNotDir, ErrRevMismatch, ErrIsDir, ErrBadMutation, ErrNoSession, ErrSessionFull, ErrSessionInUse, ErrRevoked}
 )
 
 // Errors of reads and waits.

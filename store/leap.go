@@ -46,7 +46,7 @@ func (s *Store) Leap(last [][]byte) {
 	for _, m := range last {
 		judged := before.nextAll(turn{}, m)
 		before = &judged[len(judged)-1].snapshot
-		s.addAll(s.Snapshot().repeat(turn{changed: s.changed}, judged))
+		s.addAll(s.signed(s.Snapshot().repeat(turn{changed: s.changed}, judged), m))
 	}
 }
 

@@ -61,10 +61,10 @@ func (m Mutation) Append(dst []byte) []byte {
 	return append(dst, m.Body...)
 }
 
-// DecodeMutation decodes a mutation. The Body is a part of b. An error wraps ErrBadMutation: b is not what Append
+// DecodeMutation decodes a mutation, and skips its envelope. The Body is a part of b. An error wraps ErrBadMutation: b is not what Append
 // makes of a mutation with a valid operation, path and body.
 func DecodeMutation(b []byte) (Mutation, error) {
-	d := mutationDecoder{rest: b}
+	d := mutationDecoder{rest: open(b).content}
 	version, op := d.byte(), Op(d.byte())
 	guard := d.varint()
 	path := string(d.bytes(d.uvarint()))

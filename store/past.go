@@ -21,7 +21,10 @@ type Undo struct {
 }
 
 // Size returns about how many bytes u takes in a message.
-func (u *Undo) Size() int { return len(u.Event.Path) + len(u.Before.Body) }
+func (u *Undo) Size() int {
+	user, addr := u.Event.Author.Texts()
+	return len(u.Event.Path) + len(u.Before.Body) + len(user) + len(addr)
+}
 
 // UndoLog returns all changes outside /ctl after the rev since, the newest first. It has whole transactions, within
 // maxChanges and maxBytes. Only the writer may call it.
@@ -35,7 +38,7 @@ func (s *Store) UndoLog(maxChanges, maxBytes int) (log []Undo, since int64) {
 		if IsInCtl(e.Path) && !e.More && (len(log) == 0 || !log[len(log)-1].Event.More) {
 			continue // history began with it, and it is no part of a transaction
 		}
-		u := Undo{Event: Event{Rev: e.Rev, Op: e.Op, More: e.More, Path: e.Path, Session: e.Session, Changed: e.Changed}}
+		u := Undo{Event: Event{Rev: e.Rev, Op: e.Op, More: e.More, Path: e.Path, Session: e.Session, Changed: e.Changed, Author: e.Author}}
 		if !IsInCtl(e.Path) {
 			before, ok := changed[e.Path]
 			if !ok {

@@ -36,7 +36,7 @@ func (s *Store) applyRun(mutations [][]byte) {
 			v = &block[i]
 		}
 		*v = before.snapshot.next(now, m)
-		v.before = before
+		v.before, v.event.Author = before, s.authors.of(m)
 		versions = append(versions, v)
 		before = v
 	}

@@ -19,6 +19,7 @@ type Store struct {
 	changed  int64     // of the next events: see Event.Changed
 	logIndex uint64    // of the next mutation; 0 if it is unknown
 	lastRun  int64     // its number
+	authors  authors
 	versions []*version
 	events   []Event // the result of ApplyAll
 }
@@ -89,7 +90,7 @@ func (s *Store) ApplyAll(mutations [][]byte) []Event {
 			n++
 		}
 		if n == 0 {
-			s.events = append(s.events, s.addAll(s.Snapshot().nextAll(s.nextRun(), mutations[0])))
+			s.events = append(s.events, s.addAll(s.signed(s.Snapshot().nextAll(s.nextRun(), mutations[0]), mutations[0])))
 			n = 1
 		} else {
 			s.applyRun(mutations[:n])
@@ -189,7 +190,7 @@ func (s *Store) addVersions(versions []*version, transaction bool) (ended []ende
 
 // nextAll returns the versions after s that an encoded mutation or transaction makes. If that fails, it is one version.
 func (s *Snapshot) nextAll(now turn, mutation []byte) []*version {
-	if LevelOf(mutation) != LevelTransaction {
+	if LevelOf(mutation) != LevelTransaction || !s.permits(mutation) {
 		v := s.next(now, mutation)
 		return []*version{&v}
 	}
@@ -221,6 +222,9 @@ func bodyToKeep(body, mutation []byte) []byte {
 
 // next returns the version after s. It has the result of the mutation, or the reason of its failure in /ctl/err.
 func (s *Snapshot) next(now turn, mutation []byte) version {
+	if !s.permits(mutation) {
+		return s.failure(now, ErrRevoked)
+	}
 	m, err := DecodeMutation(mutation)
 	if err != nil {
 		return s.failure(now, ErrBadMutation) // the same text for all of them

@@ -185,7 +185,7 @@ func (t Transaction) Append(dst []byte) []byte {
 // DecodeTransaction decodes a transaction. The bodies are parts of b. An error wraps ErrBadMutation: b is not what Append
 // makes of a valid transaction.
 func DecodeTransaction(b []byte) (Transaction, error) {
-	d := mutationDecoder{rest: b}
+	d := mutationDecoder{rest: open(b).content}
 	if version := d.byte(); version != transactionVersion {
 		return nil, fmt.Errorf("%w: version %d", ErrBadMutation, version)
 	}
@@ -221,9 +221,9 @@ const (
 )
 
 // LevelOf returns the level of an encoded mutation. Bytes that encode none have level 1: every release fails in the same
-// way.
+// way. An envelope does not count.
 func LevelOf(mutation []byte) int {
-	if len(mutation) > 0 && mutation[0] == transactionVersion {
+	if content := open(mutation).content; len(content) > 0 && content[0] == transactionVersion {
 		return LevelTransaction
 	}
 	return LevelMutation

@@ -1,130 +1,65 @@
 package web
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
-	"crypto/subtle"
+	"context"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozerd/internal/access"
 )
 
 // maxSignin limits the size of a sign-in form, in bytes.
 const maxSignin = 64 << 10
 
-// An access level. Each level includes the ones below it.
-type access int
-
-const (
-	mayNothing access = iota
-	mayRead
-	mayWrite
-)
-
-// An authenticator knows the secrets of the cluster, and which browsers are signed in.
+// An authenticator knows which browsers are signed in.
 type authenticator struct {
-	secrets       []secret
-	anonymous     access // level without a secret
-	withheld      func() (reading, writing bool)
-	hosts         []string
-	fullName      func() string
-	onWrongSecret func(from string)
-	isRevoked     func(session) bool // whether the reader signed out
-}
-
-// A secret is kept as a digest only.
-type secret struct {
-	digest [sha256.Size]byte // all digests have one length, so comparing takes constant time
-	access access
-	key    []byte // signs the sessions that this secret began
+	*access.Authority
+	hosts     []string
+	fullName  func() string
+	isRevoked func(session) bool // whether the reader signed out
 }
 
 func newAuthenticator(c Config) *authenticator {
-	g := &authenticator{hosts: c.Hosts, fullName: c.FullName, withheld: c.Withheld, onWrongSecret: c.WrongSecret, isRevoked: func(session) bool { return false }}
-	g.add(mayRead, append([]string{c.ROSecret}, c.OldROSecrets...))
-	g.add(mayWrite, append([]string{c.RWSecret}, c.OldRWSecrets...))
-	return g
+	authority := access.New(access.Config{
+		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
+		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: c.CatchUp, Verify: c.VerifyClient,
+	})
+	return &authenticator{Authority: authority, hosts: c.Hosts, fullName: c.FullName, isRevoked: func(session) bool { return false }}
 }
 
-// add adds secrets that grant level a. An empty one grants it to everybody.
-func (g *authenticator) add(a access, secrets []string) {
-	for _, text := range secrets {
-		if text == "" {
-			g.anonymous = max(g.anonymous, a)
-			continue
-		}
-		s := secret{digest: sha256.Sum256([]byte(text)), access: a}
-		// The key is derived from the secret. So a session survives a restart, is
-		// valid at every member, and ends when the secret is no longer accepted.
-		mac := hmac.New(sha256.New, s.digest[:])
-		mac.Write([]byte("doozerd web session"))
-		s.key = mac.Sum(nil)
-		g.secrets = append(g.secrets, s)
+// check returns the credential for a secret or a token. It reports a wrong one with the address that sent it.
+func (g *authenticator) check(secret, from string) access.Credential {
+	c := g.BySecret(secret)
+	if c.IsZero() && g.HasSecrets() {
+		g.Refused(from)
 	}
+	return c
 }
 
-// anonymousAccess returns the access level of a request without a secret.
-func (g *authenticator) anonymousAccess() access {
-	if g.withheld == nil {
-		return g.anonymous
-	}
-	switch reading, writing := g.withheld(); {
-	case reading:
-		return mayNothing
-	case writing:
-		return min(g.anonymous, mayRead)
-	}
-	return g.anonymous
-}
-
-// matchSecret returns the secret that equals guess, or nil. If several do, it is the
-// one with the highest access. The time that it takes does not depend on guess.
-func (g *authenticator) matchSecret(guess string) (found *secret) {
-	sum := sha256.Sum256([]byte(guess))
-	for k := range g.secrets {
-		s := &g.secrets[k]
-		if subtle.ConstantTimeCompare(sum[:], s.digest[:]) == 1 && (found == nil || found.access < s.access) {
-			found = s
-		}
-	}
-	return found
-}
-
-// accessBySecret returns the access that guess grants. It reports a wrong secret with
-// the address that sent it.
-func (g *authenticator) accessBySecret(guess, from string) access {
-	if s := g.matchSecret(guess); s != nil {
-		return max(g.anonymousAccess(), s.access)
-	}
-	if len(g.secrets) > 0 {
-		g.onWrongSecret(from)
-	}
-	return g.anonymousAccess()
-}
-
-// accessOf returns the access of r. A request proves a secret by a session cookie, as
-// the password of HTTP Basic with any user name, or as a bearer token.
-func (g *authenticator) accessOf(r *http.Request) access {
-	a := max(g.anonymousAccess(), g.sessionOf(r).access)
+// callerOf returns who has sent r. A request proves that by a certificate, by a session cookie, or by a secret or token:
+// as the password of HTTP Basic with any user name, or as a bearer token.
+func (g *authenticator) callerOf(r *http.Request) *access.Caller {
+	shown := []access.Credential{g.ByCertificate(r.TLS), g.sessionOf(r).credential}
 	if _, password, ok := r.BasicAuth(); ok {
-		a = max(a, g.accessBySecret(password, r.RemoteAddr))
+		shown = append(shown, g.check(password, r.RemoteAddr))
 	}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		a = max(a, g.accessBySecret(token, r.RemoteAddr))
+		shown = append(shown, g.check(token, r.RemoteAddr))
 	}
-	return a
+	return g.Caller(r.RemoteAddr, shown...)
 }
 
-// requireRead answers requests that may not read the tree: a browser gets the sign-in
-// page, a script the status 401. It passes on the others.
+// requireRead answers requests that may read nothing: a browser gets the sign-in
+// page, a script the status 401. It passes on the others, with their caller.
 func (v *View) requireRead(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case v.auth.accessOf(r) >= mayRead:
-			next.ServeHTTP(w, r)
+		switch caller := v.auth.callerOf(r); {
+		case caller.Rights().ReadsAny():
+			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, caller)))
 		case isPage(r):
 			v.showSigninForm(w, r, signinForm{Next: r.URL.RequestURI()})
 		default:
@@ -171,16 +106,17 @@ func (v *View) showSigninForm(w http.ResponseWriter, r *http.Request, f signinFo
 func (v *View) signin(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxSignin)
 	f := signinForm{Next: r.PostFormValue("next"), Write: r.PostFormValue("write") != ""}
-	s := v.auth.matchSecret(r.PostFormValue("secret"))
-	if s == nil {
-		v.auth.onWrongSecret(r.RemoteAddr)
+	shown := v.auth.BySecret(r.PostFormValue("secret"))
+	if shown.IsZero() {
+		v.auth.Refused(r.RemoteAddr)
 	}
-	if s == nil || s.access <= v.auth.anonymousAccess() || f.Write && s.access < mayWrite {
+	rights := v.auth.Caller(r.RemoteAddr, shown).Rights()
+	if isUseless := rights.Level() <= v.auth.Anonymous() && rights.User() == ""; isUseless || f.Write && !rights.WritesAny() {
 		f.Wrong = true
 		v.showSigninForm(w, r, f)
 		return
 	}
-	setSession(w, r, s.newCookie(time.Now().Add(sessionLength)), sessionLength)
+	setSession(w, r, newCookie(shown, time.Now().Add(sessionLength)), sessionLength)
 	redirect(w, r, localPath(f.Next))
 }
 
@@ -196,7 +132,7 @@ func localPath(next string) string {
 // website could read the tree through a visitor's browser: see [Config.Hosts]. It is
 // not needed where reading requires a secret.
 func (g *authenticator) checkHost(next http.Handler) http.Handler {
-	if g.anonymous == mayNothing {
+	if g.IsClosed() {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/access"
 )
 
 func TestSecrets(t *testing.T) {
@@ -56,19 +58,19 @@ func TestSecrets(t *testing.T) {
 func TestOldSecrets(t *testing.T) {
 	for _, c := range []struct {
 		oldRW, oldRO []string
-		everyone     access
-		by           map[string]access
+		everyone     access.Level
+		by           map[string]access.Level
 	}{
-		{nil, nil, mayNothing, map[string]access{"w": mayWrite, "w0": mayNothing, "r": mayRead, "r0": mayNothing}},
-		{[]string{"w0"}, []string{"r0"}, mayNothing, map[string]access{"w": mayWrite, "w0": mayWrite, "r": mayRead, "r0": mayRead}},
-		{[]string{"r"}, []string{"w"}, mayNothing, map[string]access{"w": mayWrite, "r": mayWrite}},
-		{nil, []string{""}, mayRead, map[string]access{"w": mayWrite, "r": mayRead, "": mayRead}},
-		{[]string{""}, nil, mayWrite, map[string]access{"w": mayWrite, "r": mayWrite, "x": mayWrite}},
+		{nil, nil, access.None, map[string]access.Level{"w": access.Admin, "w0": access.None, "r": access.Reader, "r0": access.None}},
+		{[]string{"w0"}, []string{"r0"}, access.None, map[string]access.Level{"w": access.Admin, "w0": access.Admin, "r": access.Reader, "r0": access.Reader}},
+		{[]string{"r"}, []string{"w"}, access.None, map[string]access.Level{"w": access.Admin, "r": access.Admin}},
+		{nil, []string{""}, access.Reader, map[string]access.Level{"w": access.Admin, "r": access.Reader, "": access.Reader}},
+		{[]string{""}, nil, access.Admin, map[string]access.Level{"w": access.Admin, "r": access.Admin, "x": access.Admin}},
 	} {
-		g := newAuthenticator(Config{RWSecret: "w", ROSecret: "r", OldRWSecrets: c.oldRW, OldROSecrets: c.oldRO, WrongSecret: func(string) {}})
-		assert.Equal(t, c.everyone, g.anonymousAccess())
+		g := newAuthenticator(Config{Node: newTree(t, 1), RWSecret: "w", ROSecret: "r", OldRWSecrets: c.oldRW, OldROSecrets: c.oldRO, WrongSecret: func(string) {}})
+		assert.Equal(t, c.everyone, g.Anonymous())
 		for secret, want := range c.by {
-			assert.Equal(t, want, g.accessBySecret(secret, ""), secret)
+			assert.Equal(t, want, g.Caller("", g.BySecret(secret)).Rights().Level(), secret)
 		}
 	}
 }
@@ -78,32 +80,32 @@ func TestWithheldAccess(t *testing.T) {
 	for _, c := range []struct {
 		rw               string
 		reading, writing bool
-		everyone         access
+		everyone         access.Level
 	}{
-		{"", false, false, mayWrite},
-		{"", false, true, mayRead},
-		{"", true, true, mayNothing},
-		{"w", false, true, mayRead},
-		{"w", true, true, mayNothing},
+		{"", false, false, access.Admin},
+		{"", false, true, access.Reader},
+		{"", true, true, access.None},
+		{"w", false, true, access.Reader},
+		{"w", true, true, access.None},
 	} {
 		withheld := func() (reading, writing bool) { return c.reading, c.writing }
 		v := viewOf(t, Config{Node: newTree(t, 10), RWSecret: c.rw, Withheld: withheld})
-		assert.Equal(t, c.everyone, v.auth.anonymousAccess())
-		assert.Equal(t, c.everyone == mayNothing, get(v, "/").Code == http.StatusUnauthorized)
+		assert.Equal(t, c.everyone, v.auth.Anonymous())
+		assert.Equal(t, c.everyone == access.None, get(v, "/").Code == http.StatusUnauthorized)
 		if c.rw != "" {
-			assert.Equal(t, mayWrite, v.auth.accessBySecret("w", ""))
+			assert.Equal(t, access.Admin, v.auth.Caller("", v.auth.BySecret("w")).Rights().Level())
 		}
 	}
 }
 
 func TestHigherAccessOfTwoSecretsCounts(t *testing.T) {
-	g := newAuthenticator(Config{RWSecret: "w", ROSecret: "r"})
+	g := newAuthenticator(Config{Node: newTree(t, 1), RWSecret: "w", ROSecret: "r"})
 	for _, kind := range []string{"Bearer r", "Basic " + base64.StdEncoding.EncodeToString([]byte("any:r"))} {
-		for shown, level := range map[string]access{"r": mayRead, "w": mayWrite} {
+		for shown, level := range map[string]access.Level{"r": access.Reader, "w": access.Admin} {
 			r := httptest.NewRequest("GET", "/", nil)
 			r.Header.Set("Authorization", kind)
-			r.AddCookie(&http.Cookie{Name: cookieName(r), Value: g.matchSecret(shown).newCookie(time.Now().Add(time.Hour))})
-			assert.Equal(t, level, g.accessOf(r), kind)
+			r.AddCookie(&http.Cookie{Name: cookieName(r), Value: newCookie(g.BySecret(shown), time.Now().Add(time.Hour))})
+			assert.Equal(t, level, g.callerOf(r).Rights().Level(), kind)
 		}
 	}
 }

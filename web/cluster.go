@@ -135,7 +135,7 @@ type clusterView struct {
 // status answers with the data of the cluster page.
 func (v *View) status(w http.ResponseWriter, r *http.Request) {
 	s := v.config.Members.Status()
-	rev := v.history.Snapshot().Rev()
+	rev := v.history.Rev()
 	view := clusterView{
 		Status: Status{
 			Members: sortMembers(s.Members, rev), Trouble: append([]string{}, s.Trouble...),

@@ -138,7 +138,7 @@ func versionOf(e *store.Event) *version {
 // tree of a moment before, or one from the journal beside this node. If there is none, it is the oldest that this node has.
 func (v *View) treeAt(at time.Time) (*store.Snapshot, time.Time) {
 	first := int64(0) // the first change after the time
-	for e := range v.history.LastChanges(v.history.Snapshot().Rev()) {
+	for e := range v.history.LastChanges(v.history.Rev()) {
 		if e.Time.IsZero() {
 			break
 		}
@@ -155,12 +155,12 @@ func (v *View) treeAt(at time.Time) (*store.Snapshot, time.Time) {
 	}
 	tree, from := v.moments.treeAt(at)
 	if tree != nil && !from.After(at) {
-		return tree, from
+		return v.history.View(tree), from
 	}
 	if older, since := v.journal.read(at); older != nil && (tree == nil || since.Before(from)) {
-		return older, since
+		return v.history.View(older), since
 	}
-	return tree, from
+	return v.history.View(tree), from
 }
 
 // timeOfFile returns when a file was set. All nodes know that, unless an earlier release has set it.

@@ -58,7 +58,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	switch {
 	case v.config.Writer == nil:
 		return fail(http.StatusForbidden, "this page is for reading: doozerd was started without -web-edit")
-	case v.auth.accessOf(r) < mayWrite:
+	case !v.rights.WritesAny():
 		return fail(http.StatusForbidden, "to write, sign in with the secret for writing")
 	case kind != "application/json":
 		return fail(http.StatusUnsupportedMediaType, "the body must be application/json")

@@ -92,7 +92,7 @@ func (v *View) endSession(ctx context.Context, path string) (int, editAnswer) {
 		return http.StatusConflict, editAnswer{Error: "there is no such session"}
 	}
 	return v.await(ctx, func(_ context.Context, done func(store.Event, error)) error {
-		writer.EndSession(id, func(err error) { done(store.Event{Rev: v.history.Snapshot().Rev()}, err) })
+		writer.EndSession(id, func(err error) { done(store.Event{Rev: v.history.Rev()}, err) })
 		return nil
 	})
 }

@@ -96,7 +96,7 @@ func (v *View) events(w http.ResponseWriter, r *http.Request) {
 // newest if rev is empty.
 func (v *View) revBefore(rev string) (int64, error) {
 	if rev == "" {
-		return v.history.Snapshot().Rev(), nil
+		return v.history.Rev(), nil
 	}
 	first, err := strconv.ParseInt(rev, 10, 64)
 	return first - 1, err
@@ -174,7 +174,7 @@ func (t *scriptStream) sendTooLate(cluster string) {
 	}{t.rev, t.history.oldestRev(), cluster})
 	id := ""
 	if t.isEventSource { // when it reconnects by itself, it continues here and gets no second too-late
-		id = t.positionAt(t.history.Snapshot().Rev()).String()
+		id = t.positionAt(t.history.Rev()).String()
 	}
 	_ = t.send(id, "too-late", data) // the stream ends in any case
 }

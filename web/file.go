@@ -175,7 +175,7 @@ func eventViewOf(e store.Event) eventView {
 // eventAt answers with the event of a rev.
 func (v *View) eventAt(w http.ResponseWriter, r *http.Request) {
 	rev, err := strconv.ParseInt(r.URL.Query().Get("rev"), 10, 64)
-	if err != nil || rev < 1 || rev > v.history.Snapshot().Rev() {
+	if err != nil || rev < 1 || rev > v.history.Rev() {
 		http.Error(w, errRevUnavailable.Error(), http.StatusGone)
 		return
 	}

@@ -138,12 +138,15 @@ func (h history) frameBetween(rev int64, to *store.Snapshot) *frame {
 		}
 	}
 	paths := make(map[string]bool)
-	for r := rev + 1; r <= to.Rev(); r++ {
-		e, err := h.event(r)
+	for next := rev + 1; next <= to.Rev(); {
+		events, after, err := h.Events(allFiles, next, to.Rev(), eventsAtOnce)
 		if err != nil {
 			return allFrame(rev, to.Rev())
 		}
-		paths[e.Path] = true
+		for _, e := range events {
+			paths[e.Path] = true
+		}
+		next = after
 	}
 	return newFrame(from, to, paths, maxOwnFrameFiles)
 }

@@ -67,7 +67,7 @@ func TestFramesReproduceTree(t *testing.T) {
 	names := []string{"a", "b", "c", ".", ".."}
 	for range 4 {
 		s := store.New(5000)
-		p := history{s}
+		p := historyOf(s)
 		m := mirrorOf(t, emptyTree)
 		for range 12 {
 			size := []int{1, 3, 30, 600}[r.IntN(4)]
@@ -91,7 +91,7 @@ func TestFramesReproduceTree(t *testing.T) {
 
 func TestFrameKinds(t *testing.T) {
 	tr := newTree(t, 5000)
-	p := history{tr.store}
+	p := historyOf(tr.store)
 	tr.set("/a/b", "1")
 	f := p.frameBetween(0, tr.store.Snapshot())
 	assert.Equal(t, 2, len(f.Rows))
@@ -112,5 +112,5 @@ func TestFrameKinds(t *testing.T) {
 	assert.Equal(t, maxChangedFiles, len(c.paths))
 	assert.T(t, newFrame(emptyTree, c.to, c.paths, MaxFrameFiles).All)
 	short := newTree(t, 3, slices.Repeat([]string{"/a", "x"}, 9)...)
-	assert.T(t, history{short.store}.frameBetween(2, short.store.Snapshot()).All)
+	assert.T(t, historyOf(short.store).frameBetween(2, short.store.Snapshot()).All)
 }

@@ -3,20 +3,18 @@ package web
 import (
 	"sort"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/store"
 )
 
-// history reads the versions and events that the store keeps, and watches for new ones.
-type history struct{ *store.Store }
+// history reads the versions and events that the store keeps, and watches for new ones. It has only what a client may see.
+type history struct{ access.Tree }
+
+// historyOf returns all that any page may show of a store.
+func historyOf(s *store.Store) history { return history{access.DataTree(s)} }
 
 // allFiles matches every file.
 var allFiles = store.MustParseGlob("/**")
-
-// event returns the event of an applied rev that has one. The error is store.ErrTooLate.
-func (h history) event(rev int64) (e store.Event, err error) {
-	_, err = h.Wait(allFiles, rev, func(found store.Event, _ error) { e = found })
-	return e, err
-}
 
 // lastChange returns the last change outside /ctl up to a rev, or the zero event if it is unknown.
 func (h history) lastChange(rev int64) store.Event {
@@ -85,19 +83,17 @@ func (h history) filesAt(rev int64, p string) (*store.Snapshot, error) {
 
 // oldestFilesRev returns the oldest rev at which the files outside /ctl can be read.
 func (h history) oldestFilesRev() int64 {
-	return 1 + int64(sort.Search(int(h.Snapshot().Rev()-1), func(i int) bool {
-		_, err := h.FilesAt(1 + int64(i))
-		return err == nil
+	return 1 + int64(sort.Search(int(h.Rev()-1), func(i int) bool {
+		return h.HasFiles(1 + int64(i))
 	}))
 }
 
 // oldestRev returns the oldest rev in history.
 func (h history) oldestRev() int64 {
-	newest := h.Snapshot().Rev()
+	newest := h.Rev()
 	first := max(1, newest-store.MaxHistory+1)
 	n := sort.Search(int(newest-first), func(i int) bool {
-		_, err := h.At(first + int64(i))
-		return err == nil
+		return h.Has(first + int64(i))
 	})
 	return first + int64(n)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func TestHubKeepsLimitedFrames(t *testing.T) {
-	h := newHub(history{store.New(10)})
+	h := newHub(historyOf(store.New(10)))
 	for rev := range int64(2 * maxKeptFrames) {
 		h.add(&frame{From: rev, To: rev + 1}, h.history.Snapshot())
 	}

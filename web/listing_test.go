@@ -59,7 +59,7 @@ func TestOldRevs(t *testing.T) {
 
 func TestOldestRev(t *testing.T) {
 	tr := newTree(t, 7)
-	p := history{tr.store}
+	p := historyOf(tr.store)
 	assert.Equal(t, int64(1), p.oldestRev())
 	for i := range 30 {
 		tr.set("/a", "x")

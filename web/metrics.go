@@ -191,7 +191,7 @@ func (g *gauges) Describe(chan<- *prometheus.Desc) {}
 func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 	s, c := scrape(ch), g.config
 	s.gauge(descInfo, 1, c.Version, c.Node.ID(), c.Name, c.Addr)
-	s.gauge(descRev, float64(g.history.Snapshot().Rev()))
+	s.gauge(descRev, float64(g.history.Rev()))
 	s.gauge(descOldest, float64(g.history.oldestRev()))
 	s.gauge(descWaits, float64(g.history.Waits()))
 	s.gauge(descStreams, float64(len(g.streams)))

@@ -95,7 +95,7 @@ func TestChangesSinceATimeOfTheJournal(t *testing.T) {
 // The trees of a week are few, and have a limited size even if everything changes all the time.
 func TestMomentsAreLimited(t *testing.T) {
 	tr := newTree(t, 10)
-	m := &moments{history: history{tr.store}}
+	m := &moments{history: historyOf(tr.store)}
 	now := time.Unix(0, 0)
 	trees := func() (n, kept int) {
 		for _, t := range m.all {

@@ -66,7 +66,7 @@ func (v *View) bootAt(now *store.Snapshot, r *http.Request) boot {
 	b := boot{
 		ClusterID: v.config.ClusterID(), Name: v.config.Name, Node: v.config.Node.ID(), Addr: v.config.Addr, Version: v.config.Version,
 		Rev: now.Rev(), Oldest: v.history.oldestFilesRev(), At: r.URL.Query().Get("rev"),
-		Edit: v.config.Writer != nil, MayWrite: v.auth.accessOf(r) >= mayWrite, SignedIn: v.auth.sessionOf(r).access > mayNothing,
+		Edit: v.config.Writer != nil, MayWrite: v.rights.WritesAny(), SignedIn: v.auth.sessionOf(r).isValid(),
 		Open: v.openTo(r),
 	}
 	if last := v.history.lastChange(now.Rev()); !last.When().IsZero() {

@@ -26,7 +26,7 @@ type recentChanges struct {
 func (v *View) recent(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
 	dir := cmp.Or(args.Get("dir"), "/")
-	rev, err := strconv.ParseInt(cmp.Or(args.Get("rev"), strconv.FormatInt(v.history.Snapshot().Rev(), 10)), 10, 64)
+	rev, err := strconv.ParseInt(cmp.Or(args.Get("rev"), strconv.FormatInt(v.history.Rev(), 10)), 10, 64)
 	var at time.Time
 	if err == nil && args.Has("at") {
 		at, err = time.Parse(time.RFC3339, args.Get("at"))
@@ -38,7 +38,7 @@ func (v *View) recent(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	c := recentChanges{Rev: min(rev, v.history.Snapshot().Rev()), Changes: []eventView{}}
+	c := recentChanges{Rev: min(rev, v.history.Rev()), Changes: []eventView{}}
 	for e := range v.history.lastIn(dir, c.Rev) {
 		if at.IsZero() || !e.Time.After(at) { // clocks may be set back
 			c.Changes = append(c.Changes, eventViewOf(e))

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ha/doozerd/internal/access"
 )
 
 // sessionLength is how long a browser stays signed in.
@@ -22,21 +24,32 @@ const sessionLength = 7 * 24 * time.Hour
 //	EXPIRY.RANDOM.SIGNATURE
 //
 // EXPIRY is in seconds since 1970, and SIGNATURE is made with the key of the secret that the reader
-// has given. Cookies of the first release have no RANDOM part. The zero session grants nothing.
+// has given. For a user, RANDOM ends with a tilde and its name. Cookies of the first release have no
+// RANDOM part. The zero session grants nothing.
 type session struct {
 	id      string
 	expires int64 // in seconds since 1970
-	access  access
+
+	credential access.Credential
 }
 
-// newCookie returns the cookie of a new session with the access of s.
-func (s *secret) newCookie(end time.Time) (cookie string) {
+func (s session) isValid() bool { return !s.credential.IsZero() }
+
+// cookiePurpose derives the key of cookies from a secret. So a session survives a restart, is valid at every member, and
+// ends when the secret is no longer accepted.
+const cookiePurpose = "doozerd web session"
+
+// newCookie returns the cookie of a new session.
+func newCookie(c access.Credential, end time.Time) (cookie string) {
 	text := strconv.FormatInt(end.Unix(), 10) + "." + rand.Text()
-	return text + "." + s.sign(text)
+	if hint := c.Hint(); hint != "" {
+		text += "~" + hint
+	}
+	return text + "." + sign(c.Key(cookiePurpose), text)
 }
 
-func (s *secret) sign(text string) string {
-	mac := hmac.New(sha256.New, s.key)
+func sign(key []byte, text string) string {
+	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(text))
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
@@ -48,16 +61,11 @@ const sessionIDLength = 16
 // session if the cookie is invalid or has expired.
 func (g *authenticator) parseCookie(cookie string, now time.Time) session {
 	text, signature := cookie[:max(0, strings.LastIndexByte(cookie, '.'))], cookie[strings.LastIndexByte(cookie, '.')+1:]
-	found := session{}
-	for k := range g.secrets {
-		s := &g.secrets[k]
-		if hmac.Equal([]byte(signature), []byte(s.sign(text))) {
-			found.access = max(found.access, s.access)
-		}
-	}
+	_, hint, _ := strings.Cut(text, "~")
+	found := session{credential: g.ByKey(hint, cookiePurpose, func(key []byte) bool { return hmac.Equal([]byte(signature), []byte(sign(key, text))) })}
 	end, rest, _ := strings.Cut(cookie, ".")
 	found.expires, _ = strconv.ParseInt(end, 10, 64)
-	if found.access == mayNothing || now.Unix() >= found.expires {
+	if !found.isValid() || now.Unix() >= found.expires {
 		return session{}
 	}
 	found.id = rest[:min(len(rest), sessionIDLength)]
@@ -71,7 +79,7 @@ func (g *authenticator) sessionOf(r *http.Request) session {
 		return session{}
 	}
 	s := g.parseCookie(cookie.Value, time.Now())
-	if s.access > mayNothing && g.isRevoked(s) {
+	if s.isValid() && g.isRevoked(s) {
 		return session{}
 	}
 	return s
@@ -93,23 +101,25 @@ func setSession(w http.ResponseWriter, r *http.Request, cookie string, length ti
 
 // signout ends the session in every browser tab, and for every copy of its cookie.
 func (v *View) signout(w http.ResponseWriter, r *http.Request) {
-	if s := v.auth.sessionOf(r); s.access > mayNothing {
+	if s := v.auth.sessionOf(r); s.isValid() {
 		v.signouts.signOut(r.Context(), s)
 	}
 	setSession(w, r, "", -time.Second)
 	redirect(w, r, "/")
 }
 
-// whileSignedIn returns a context that ends with the request or with its session.
+// whileSignedIn returns a context that ends with the request, with its session, or when its user loses a right.
 func (v *View) whileSignedIn(r *http.Request) (context.Context, context.CancelFunc) {
+	ctx, release := v.caller.UntilLoss(r.Context(), v.rights)
 	s := v.auth.sessionOf(r)
-	if s.access == mayNothing {
-		return r.Context(), func() {}
+	if !s.isValid() {
+		return ctx, release
 	}
-	ctx, cancel := context.WithDeadline(r.Context(), time.Unix(s.expires, 0))
+	ctx, cancel := context.WithDeadline(ctx, time.Unix(s.expires, 0))
 	stop := v.signouts.cancelOnSignout(s, cancel)
 	return ctx, func() {
 		stop()
 		cancel()
+		release()
 	}
 }

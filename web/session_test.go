@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/access"
 )
 
 func TestSignin(t *testing.T) {
@@ -83,14 +85,14 @@ func TestSessionCookieOfTLSIsSecure(t *testing.T) {
 }
 
 func TestForgedSessions(t *testing.T) {
-	g := newAuthenticator(Config{RWSecret: "w", ROSecret: "r"})
+	g := newAuthenticator(Config{Node: newTree(t, 1), RWSecret: "w", ROSecret: "r"})
 	now := time.Now()
-	good := g.matchSecret("r").newCookie(now.Add(time.Hour))
-	assert.Equal(t, mayRead, g.parseCookie(good, now).access)
-	assert.Equal(t, mayNothing, g.parseCookie(good, now.Add(2*time.Hour)).access)
+	good := newCookie(g.BySecret("r"), now.Add(time.Hour))
+	assert.Equal(t, access.Reader, g.Caller("", g.parseCookie(good, now).credential).Rights().Level())
+	assert.Equal(t, access.None, g.Caller("", g.parseCookie(good, now.Add(2*time.Hour)).credential).Rights().Level())
 	signature := good[strings.LastIndex(good, ".")+1:]
 	for _, bad := range []string{"", ".", "9999999999.", "9999999999." + signature, good + "A", good[:len(good)-2]} {
-		assert.Equal(t, mayNothing, g.parseCookie(bad, now).access, bad)
+		assert.Equal(t, access.None, g.Caller("", g.parseCookie(bad, now).credential).Rights().Level(), bad)
 	}
 }
 

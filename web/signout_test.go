@@ -69,7 +69,7 @@ func TestSessionsOfTheFirstRelease(t *testing.T) {
 	tr := newTree(t, 10)
 	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r", Request: tr.apply})
 	end := fmt.Sprint(time.Now().Add(time.Hour).Unix())
-	cookie := "doozer-8000=" + end + "." + v.auth.matchSecret("r").sign(end)
+	cookie := "doozer-8000=" + end + "." + sign(v.auth.BySecret("r").Key("doozerd web session"), end)
 	assert.Equal(t, http.StatusOK, get(v, "/", "Cookie", cookie).Code)
 	request(v, "POST", "/_/signout", "", "Cookie", cookie)
 	assert.Equal(t, http.StatusUnauthorized, get(v, "/", "Cookie", cookie).Code)

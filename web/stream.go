@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/ha/doozerd/internal/access"
 )
 
 const (
@@ -135,7 +137,7 @@ func (v *View) stream(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	v.frames.subscribe()
 	defer v.frames.unsubscribe()
-	p := &pageStream{View: v, sseWriter: s, rev: v.resumeAt(r), access: v.auth.accessOf(r), signedIn: v.auth.sessionOf(r).access > mayNothing}
+	p := &pageStream{View: v, sseWriter: s, rev: v.resumeAt(r), signedIn: v.auth.sessionOf(r).isValid()}
 	ctx, cancel := v.whileSignedIn(r)
 	defer cancel()
 	p.run(ctx)
@@ -151,7 +153,7 @@ func (v *View) resumeAt(r *http.Request) int64 {
 	}
 	p.cluster = cmp.Or(p.cluster, args.Get("cluster"))
 	if err != nil || p.rev < 0 || p.cluster != v.config.ClusterID() {
-		return v.history.Snapshot().Rev()
+		return v.history.Rev()
 	}
 	return p.rev
 }
@@ -164,7 +166,6 @@ type pageStream struct {
 	sent *clusterHealth // the last one that was sent
 	late bool           // the last frame was sent late, so the page is behind
 
-	access   access
 	signedIn bool
 }
 
@@ -177,7 +178,7 @@ func (p *pageStream) run(ctx context.Context) error {
 	}
 	beats := time.NewTicker(heartbeatInterval)
 	defer beats.Stop()
-	for {
+	for ctx.Err() == nil {
 		f, more := p.nextFrame()
 		if f != nil {
 			if err := p.sendFrame(f); err != nil {
@@ -203,6 +204,7 @@ func (p *pageStream) run(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+	return ctx.Err()
 }
 
 func (p *pageStream) sendHello() error {
@@ -210,8 +212,8 @@ func (p *pageStream) sendHello() error {
 	p.sent, _ = p.quorum.state()
 	data, err := json.Marshal(hello{
 		ClusterID: p.config.ClusterID(), Node: p.config.Node.ID(), Addr: p.config.Addr,
-		Rev: max(p.history.Snapshot().Rev(), p.rev), Oldest: p.history.oldestFilesRev(), Cut: p.sent.lost(), Problems: p.sent.present(),
-		MayWrite: p.access >= mayWrite, SignedIn: p.signedIn, At: streamClock(),
+		Rev: max(p.history.Rev(), p.rev), Oldest: p.history.oldestFilesRev(), Cut: p.sent.lost(), Problems: p.sent.present(),
+		MayWrite: p.rights.WritesAny(), SignedIn: p.signedIn, At: streamClock(),
 	})
 	if err != nil {
 		return err
@@ -246,8 +248,11 @@ func (p *pageStream) sendFrame(f *frame) error {
 // when there may be one.
 func (p *pageStream) nextFrame() (*frame, <-chan struct{}) {
 	shared, to, changed := p.frames.frameAfter(p.rev)
-	if to != nil {
-		return p.history.frameBetween(p.rev, to), nil
+	switch {
+	case to != nil:
+		return p.history.frameBetween(p.rev, p.history.View(to)), nil
+	case shared != nil && p.caller.Rights().Level() < access.Reader: // shared frames have the files of all users
+		return p.history.frameBetween(p.rev, p.history.Snapshot()), nil
 	}
 	return shared, changed
 }

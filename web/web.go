@@ -32,6 +32,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"html/template"
@@ -40,6 +41,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -120,6 +122,10 @@ type Config struct {
 	// WrongSecret is called with the address of each browser or script that sends a wrong
 	// secret. It must not block, and may be nil.
 	WrongSecret func(from string)
+
+	// VerifyClient checks the certificates of a client, unless the TLS handshake has done that. A verified certificate can
+	// name a user. It may be nil.
+	VerifyClient func([]*x509.Certificate) error
 
 	// Hosts are the names by which browsers may reach this server, besides IP addresses and
 	// localhost. Requests for other names are refused while reading needs no secret.
@@ -205,8 +211,12 @@ type View struct {
 	streams  chan struct{} // has an element for each open stream
 	handler  http.Handler
 
+	// Only in the copy that a [handler] gets: the client, and its rights when the request arrived.
+	caller *access.Caller
+	rights *access.Rights
+
 	cancel context.CancelFunc
-	work   sync.WaitGroup
+	work   *sync.WaitGroup
 }
 
 // New returns a view. The error is that of [Config.Validate]. A stream ends with the
@@ -224,9 +234,10 @@ func New(c Config) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := history{c.Node.Store()}
+	p := historyOf(c.Node.Store())
 	v := &View{
 		config:  c,
+		work:    new(sync.WaitGroup),
 		auth:    newAuthenticator(c),
 		assets:  files,
 		pages:   pages,
@@ -278,24 +289,26 @@ func (v *View) routes() http.Handler {
 	named.HandleFunc("POST /_/signout", v.signout)
 
 	read := http.NewServeMux()
-	read.HandleFunc("GET /_/list", v.list)
-	read.HandleFunc("GET /_/file", v.file)
-	read.HandleFunc("GET /_/raw", v.raw)
-	read.HandleFunc("GET /_/history", v.fileHistory)
-	read.HandleFunc("GET /_/find", v.find)
-	read.HandleFunc("GET /_/event", v.eventAt)
-	read.HandleFunc("GET /_/recent", v.recent)
-	read.HandleFunc("GET /_/changes", v.changesSince)
-	read.HandleFunc("GET /_/stream", v.stream)
-	read.HandleFunc("GET /_/status", v.status)
-	read.HandleFunc("GET /_/cluster", v.clusterPage)
+	read.Handle("GET /_/list", v.serve((*View).list))
+	read.Handle("GET /_/file", v.serve((*View).file))
+	read.Handle("GET /_/raw", v.serve((*View).raw))
+	read.Handle("GET /_/history", v.serve((*View).fileHistory))
+	read.Handle("GET /_/find", v.serve((*View).find))
+	read.Handle("GET /_/event", v.serve((*View).eventAt))
+	read.Handle("GET /_/recent", v.serve((*View).recent))
+	read.Handle("GET /_/changes", v.serve((*View).changesSince))
+	read.Handle("GET /_/stream", v.serve((*View).stream))
+	read.Handle("GET /_/status", v.serve((*View).status))
+	read.Handle("GET /_/cluster", v.serve((*View).clusterPage))
 	read.HandleFunc("GET /_/", http.NotFound)
-	read.HandleFunc("POST /_/edit", v.edit)
-	read.HandleFunc("GET /events", v.events)
-	read.Handle("GET /metrics", v.metrics())
-	read.HandleFunc("GET /{path...}", v.treePage)
+	read.Handle("POST /_/edit", v.serve((*View).edit))
+	read.Handle("GET /events", v.serve((*View).events))
+	read.Handle("GET /metrics", v.serve(wholeNode(v.metrics())))
+	read.Handle("GET /{path...}", v.serve((*View).treePage))
 	if v.config.Profile {
-		profile(read)
+		profiles := http.NewServeMux()
+		profile(profiles)
+		read.Handle("GET /debug/pprof/", v.serve(wholeNode(profiles)))
 	}
 	named.Handle("/", v.requireRead(read))
 	open.Handle("/", v.auth.checkHost(named))

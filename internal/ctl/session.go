@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
 	"strings"
@@ -30,6 +31,7 @@ type Session struct {
 	Owner  string        // who has opened it, in its own words
 	Addr   string        // from which it was opened
 	Since  time.Time     // when
+	User   string        // to whom it belongs; "" if it was opened with a secret, or without
 	Marked bool          // somebody wants it to end: it is not renewed
 }
 
@@ -42,10 +44,19 @@ func NewSessionID() string { return rand.Text() }
 // Append appends the content of the file to dst: a name and a value on each line.
 func (s Session) Append(dst []byte) []byte {
 	dst = fmt.Appendf(dst, "ttl %v\nowner %s\naddr %s\nsince %s\n", s.TTL, oneLine(s.Owner), oneLine(s.Addr), s.Since.UTC().Format(time.RFC3339))
+	if s.User != "" {
+		dst = fmt.Appendf(dst, "user %s\n", oneLine(s.User))
+	}
 	if s.Marked {
 		dst = append(dst, "marked\n"...)
 	}
 	return dst
+}
+
+// IsSessionOf reports whether the session with this file belongs to a user. It is faster than ParseSession.
+func IsSessionOf(body []byte, user string) bool {
+	_, rest, ok := bytes.Cut(body, []byte("\nuser "))
+	return ok && len(rest) > len(user) && string(rest[:len(user)]) == user && rest[len(user)] == '\n'
 }
 
 // oneLine replaces control characters, so that an owner cannot add lines to the file.
@@ -75,6 +86,8 @@ func ParseSession(body []byte) Session {
 			s.Addr = value
 		case "since":
 			s.Since, _ = time.Parse(time.RFC3339, value)
+		case "user":
+			s.User = value
 		case "marked":
 			s.Marked = true
 		}

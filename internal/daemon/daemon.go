@@ -266,6 +266,9 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Withheld:     node.Withheld,
 		WrongSecret:  d.wrongSecrets.add,
 	}
+	if d.TLSCA != "" {
+		c.VerifyClient = d.tls.Verify
+	}
 	if d.WebEdit {
 		c.Writer = node
 	}

@@ -15,7 +15,7 @@ import (
 // The keys are files in the directory of package etcdfile. The directory of descriptions comes first in the order of the tree: where
 // a lease ends with its keys, the last change is that of a value.
 const (
-	descriptionDir = "/etcd/about/"
+	descriptionDir = etcdfile.AboutDir
 
 	// movedPath is a file that changes when a key gets its other name.
 	movedPath = "/etcd/moved"

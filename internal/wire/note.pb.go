@@ -900,8 +900,11 @@ type PeerFile struct {
 	Rev   *uint64                `protobuf:"varint,2,opt,name=rev" json:"rev,omitempty"`
 	Body  []byte                 `protobuf:"bytes,3,opt,name=body" json:"body,omitempty"`
 	// To which the file is bound. Only members that know sessions get files that have one.
-	Session       *string `protobuf:"bytes,4,opt,name=session" json:"session,omitempty"`
-	Changed       *uint64 `protobuf:"varint,5,opt,name=changed" json:"changed,omitempty"` // when the file was set, in milliseconds since 1970; absent if the sender does not know it
+	Session *string `protobuf:"bytes,4,opt,name=session" json:"session,omitempty"`
+	Changed *uint64 `protobuf:"varint,5,opt,name=changed" json:"changed,omitempty"` // when the file was set, in milliseconds since 1970; absent if the sender does not know it
+	// Of a change in an undo log: its author.
+	User          *string `protobuf:"bytes,6,opt,name=user" json:"user,omitempty"`
+	Addr          *string `protobuf:"bytes,7,opt,name=addr" json:"addr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -969,6 +972,20 @@ func (x *PeerFile) GetChanged() uint64 {
 		return *x.Changed
 	}
 	return 0
+}
+
+func (x *PeerFile) GetUser() string {
+	if x != nil && x.User != nil {
+		return *x.User
+	}
+	return ""
+}
+
+func (x *PeerFile) GetAddr() string {
+	if x != nil && x.Addr != nil {
+		return *x.Addr
+	}
+	return ""
 }
 
 // PeerAssemble is what processes say to each other before there is a cluster.
@@ -1494,13 +1511,15 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06before\x18\x04 \x01(\v2\x15.doozer.peer.PeerFileR\x06before\"5\n" +
 	"\aPeerEra\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x16\n" +
-	"\x06voters\x18\x02 \x03(\tR\x06voters\"x\n" +
+	"\x06voters\x18\x02 \x03(\tR\x06voters\"\xa0\x01\n" +
 	"\bPeerFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x04R\x03rev\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\fR\x04body\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x18\n" +
-	"\achanged\x18\x05 \x01(\x04R\achanged\"\xeb\x03\n" +
+	"\achanged\x18\x05 \x01(\x04R\achanged\x12\x12\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\x12\x12\n" +
+	"\x04addr\x18\a \x01(\tR\x04addr\"\xeb\x03\n" +
 	"\fPeerAssemble\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.doozer.peer.PeerAssemble.KindR\x04kind\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +

@@ -215,6 +215,8 @@ var (
 		1: {name: "path", times: 1, bytes: MaxPeerPath},
 		3: {name: "body", times: 1, bytes: MaxPeerFrame},
 		4: {name: "session", times: 1, bytes: MaxPeerID},
+		6: {name: "user", times: 1, bytes: MaxPeerPath},
+		7: {name: "addr", times: 1, bytes: MaxPeerPath},
 	}
 	peerAssembleParts = []part{
 		2:  {name: "addr", times: 1, bytes: MaxPeerPath},

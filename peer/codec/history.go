@@ -63,8 +63,10 @@ func putHistory(w *wire.PeerPart, h *History) {
 }
 
 func wireEvent(e store.Event) *wire.PeerFile {
+	user, addr := e.Author.Texts()
 	return &wire.PeerFile{
 		Path: optionalText(e.Path), Rev: optional(uint64(e.Rev)), Body: e.Body, Session: optionalText(e.Session), Changed: optional(uint64(e.Changed)),
+		User: optionalText(user), Addr: optionalText(addr),
 	}
 }
 
@@ -84,5 +86,8 @@ func historyOf(w *wire.PeerPart) *History {
 }
 
 func eventOf(f *wire.PeerFile) store.Event {
-	return store.Event{Path: f.GetPath(), Rev: int64(f.GetRev()), Body: f.GetBody(), Session: f.GetSession(), Changed: int64(f.GetChanged())}
+	return store.Event{
+		Path: f.GetPath(), Rev: int64(f.GetRev()), Body: f.GetBody(), Session: f.GetSession(), Changed: int64(f.GetChanged()),
+		Author: store.NewAuthor(f.GetUser(), f.GetAddr()),
+	}
 }

@@ -159,6 +159,6 @@ var remedies = []struct {
 	{ErrSecret, "start the process without a cluster again, with the secret of the other or with both (NEW--or--OLD). If the other has none, introduce the first one with SECRET--or-none"},
 	{ErrName, "start the process without a cluster again, with the -c of the other, or without the other in its list"},
 	{ErrWindow, "start the process without a cluster again, in the release of the other"},
-	{ErrVersion, "start the process without a cluster again, in the release of the other: a cluster that has used transactions needs release 1.2.0 or later"},
+	{ErrVersion, "start the process without a cluster again, in the release of the other: a cluster that has used transactions needs release 1.2.0 or later, and one with users 1.3.0"},
 	{ErrTLS, "start the process without a cluster again: with -tlscert if the other has that, or else without. To introduce TLS host by host, add -tlsplain"},
 }

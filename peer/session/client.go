@@ -83,6 +83,11 @@ func (k *Keeper) askAgain() {
 
 // Open creates a session. done gets the rev of its file.
 func (k *Keeper) Open(id string, s ctl.Session, done func(rev int64, err error)) {
+	k.OpenAs(nil, id, s, done)
+}
+
+// OpenAs is Open for a client. Its envelope may be nil.
+func (k *Keeper) OpenAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error)) {
 	tree := k.config.Store.Snapshot()
 	_, count := tree.Stat(sessionsDir)
 	switch {
@@ -96,17 +101,23 @@ func (k *Keeper) Open(id string, s ctl.Session, done func(rev int64, err error))
 	if s.TTL > ctl.DefaultTTL {
 		done = k.onceUnlimited(id, done)
 	}
-	k.propose(done, store.Change{Op: store.Set, Path: store.SessionDir + id, Guard: store.Missing, Body: s.Append(nil)})
+	k.proposeAs(by, done, store.Change{Op: store.Set, Path: store.SessionDir + id, Guard: store.Missing, Body: s.Append(nil)})
 }
 
 // End ends a session at once. Only its owner may ask for that, after it has stopped to use what the session holds. It
 // succeeds if there is no such session.
-func (k *Keeper) End(id string, done func(error)) {
-	k.propose(func(_ int64, err error) { done(err) }, store.Change{Op: store.Del, Path: store.SessionDir + id, Guard: store.Clobber})
+func (k *Keeper) End(id string, done func(error)) { k.EndAs(nil, id, done) }
+
+// EndAs is End for a client. Its envelope may be nil.
+func (k *Keeper) EndAs(by *store.Envelope, id string, done func(error)) {
+	k.proposeAs(by, func(_ int64, err error) { done(err) }, store.Change{Op: store.Del, Path: store.SessionDir + id, Guard: store.Clobber})
 }
 
 // Mark makes a session end after its ttl. The error may be ErrNoSession.
-func (k *Keeper) Mark(id string, done func(error)) {
+func (k *Keeper) Mark(id string, done func(error)) { k.MarkAs(nil, id, done) }
+
+// MarkAs is Mark for a client. Its envelope may be nil.
+func (k *Keeper) MarkAs(by *store.Envelope, id string, done func(error)) {
 	body, rev, err := k.config.Store.Snapshot().Get(store.SessionDir + id)
 	if err != nil || rev == store.Missing {
 		done(ErrNoSession)
@@ -114,9 +125,9 @@ func (k *Keeper) Mark(id string, done func(error)) {
 	}
 	s := ctl.ParseSession(body)
 	s.Marked = true
-	k.propose(func(_ int64, err error) {
+	k.proposeAs(by, func(_ int64, err error) {
 		if errors.Is(err, store.ErrRevMismatch) { // it has ended, or somebody else has marked it
-			k.Mark(id, done)
+			k.MarkAs(by, id, done)
 			return
 		}
 		done(err)
@@ -125,7 +136,11 @@ func (k *Keeper) Mark(id string, done func(error)) {
 
 // propose proposes changes of sessions. done gets the last rev, or why nothing has changed, or why that is not known.
 func (k *Keeper) propose(done func(int64, error), changes ...store.Change) {
-	k.config.Propose(store.Transaction(changes).Append(nil), func(e store.Event, err error) {
+	k.proposeAs(nil, done, changes...)
+}
+
+func (k *Keeper) proposeAs(by *store.Envelope, done func(int64, error), changes ...store.Change) {
+	k.config.Propose(store.Transaction(changes).Append(by.Append(nil)), func(e store.Event, err error) {
 		done(e.Rev, cmp.Or(err, e.Err))
 	})
 }

@@ -13,6 +13,9 @@ import (
 // Dir is the path of the directory, with a slash at its end.
 const Dir = "/etcd/kv/"
 
+// AboutDir has the descriptions of keys, in files with the same names.
+const AboutDir = "/etcd/about/"
+
 // OtherName ends the second name of a key. Only a new file can be free of a session to which the old one was bound. So a key
 // that loses its lease gets the name that it does not have, in one transaction.
 const OtherName = "%"

@@ -1,0 +1,218 @@
+package access
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/subtle"
+	"crypto/tls"
+	"crypto/x509"
+	"strings"
+
+	"github.com/ha/doozerd/store"
+)
+
+// A Level is what a secret of the cluster allows. Each includes the ones before it.
+type Level int
+
+// The levels.
+const (
+	None   Level = iota
+	Reader       // reads everything but users and roles
+	Admin        // reads and writes everything
+)
+
+// Config configures an [Authority]. Only Store is required.
+type Config struct {
+	Store *store.Store
+
+	// RWSecret gives the level Admin, and ROSecret Reader. The old ones do the same. An empty one gives its level to
+	// everybody.
+	RWSecret, ROSecret         string
+	OldRWSecrets, OldROSecrets []string
+
+	// Withheld reports what clients need a secret for although none is set here.
+	Withheld func() (reading, writing bool)
+
+	// WrongSecret is called with the address of each client that shows a wrong secret, token or password.
+	WrongSecret func(from string)
+
+	// CatchUp returns nil when Store has everything that was decided before the call.
+	CatchUp func(context.Context) error
+
+	// Verify checks a chain of certificates that the TLS handshake has not verified.
+	Verify func([]*x509.Certificate) error
+}
+
+// An Authority knows the secrets of a node and the users of its cluster. Any goroutine may use it.
+type Authority struct {
+	config    Config
+	secrets   []Credential
+	anonymous Level
+	accounts  accounts
+	hashing   chan struct{} // has an element while a password is checked
+}
+
+// New returns an authority.
+func New(c Config) *Authority {
+	a := &Authority{config: c, hashing: make(chan struct{}, 1)}
+	a.addSecrets(Admin, append([]string{c.RWSecret}, c.OldRWSecrets...))
+	a.addSecrets(Reader, append([]string{c.ROSecret}, c.OldROSecrets...))
+	return a
+}
+
+func (a *Authority) addSecrets(level Level, secrets []string) {
+	for _, text := range secrets {
+		if text == "" {
+			a.anonymous = max(a.anonymous, level)
+		} else {
+			a.secrets = append(a.secrets, Credential{level: level, digest: sha256.Sum256([]byte(text))})
+		}
+	}
+}
+
+// HasSecrets reports whether any secret is set at this node.
+func (a *Authority) HasSecrets() bool { return len(a.secrets) > 0 }
+
+// IsClosed reports whether this node always needs a credential for reading.
+func (a *Authority) IsClosed() bool { return a.anonymous == None }
+
+// Anonymous returns the level that everybody has now.
+func (a *Authority) Anonymous() Level {
+	if a.config.Withheld == nil || a.anonymous == None {
+		return a.anonymous
+	}
+	switch reading, writing := a.config.Withheld(); {
+	case reading:
+		return None
+	case writing:
+		return min(a.anonymous, Reader)
+	}
+	return a.anonymous
+}
+
+// A Credential is what a client has proved: a secret, or that it is a user. The zero Credential proves nothing.
+type Credential struct {
+	level  Level
+	digest [sha256.Size]byte // keys are derived from it
+	user   string            // the path of its file
+	proof  string            // what the client knew: User.proof, or byCertificate
+}
+
+const byCertificate = "certificate"
+
+// proof changes with the token and the password of u. It is "" if there is neither.
+func (u *User) proof() string { return u.Token + u.Password }
+
+// IsZero reports whether c proves nothing.
+func (c Credential) IsZero() bool { return c.level == None && c.user == "" }
+
+// BySecret returns the credential for a secret of the cluster or the token of a user. If it is neither, the result is
+// zero. The time of the comparisons does not depend on the text.
+func (a *Authority) BySecret(text string) (found Credential) {
+	digest := sha256.Sum256([]byte(text))
+	for _, s := range a.secrets {
+		if subtle.ConstantTimeCompare(digest[:], s.digest[:]) == 1 && found.level < s.level {
+			found = s
+		}
+	}
+	if end := strings.LastIndexByte(text, '-'); found.IsZero() && end > 0 {
+		if u := a.account(UserDir + text[:end]); u != nil && isSame(hashOf(text), u.Token) {
+			return a.credentialsOf(u)[0]
+		}
+	}
+	return found
+}
+
+// ByPassword is BySecret for clients that also name a user. It accepts the password of that user, too. Only one password is
+// checked at a time, so that wrong ones cannot take all CPUs.
+func (a *Authority) ByPassword(ctx context.Context, name, password string) Credential {
+	found := a.BySecret(password)
+	if !found.IsZero() || CheckName(name) != nil {
+		return found
+	}
+	u := a.account(UserPath(name))
+	if u == nil || u.Password == "" {
+		return Credential{}
+	}
+	select {
+	case a.hashing <- struct{}{}:
+		defer func() { <-a.hashing }()
+	case <-ctx.Done():
+		return Credential{}
+	}
+	if !u.hasPassword(password) {
+		return Credential{}
+	}
+	return a.credentialsOf(u)[0]
+}
+
+// ByCertificate returns the credential for the verified certificate of a connection, which may be nil. It counts whenever
+// a user has its common name and accepts certificates.
+func (a *Authority) ByCertificate(state *tls.ConnectionState) Credential {
+	if state == nil || len(state.PeerCertificates) == 0 {
+		return Credential{}
+	}
+	name := state.PeerCertificates[0].Subject.CommonName
+	if CheckName(name) != nil {
+		return Credential{}
+	}
+	if len(state.VerifiedChains) == 0 && (a.config.Verify == nil || a.config.Verify(state.PeerCertificates) != nil) {
+		return Credential{}
+	}
+	return Credential{user: UserPath(name), proof: byCertificate}
+}
+
+// Refused reports that the client at an address has shown a wrong secret.
+func (a *Authority) Refused(from string) {
+	if a.config.WrongSecret != nil {
+		a.config.WrongSecret(from)
+	}
+}
+
+// credentialsOf returns the credentials for the token or password of u, one for each secret for writing. That secret is a
+// part of the key, so that a backup is not enough to derive it.
+func (a *Authority) credentialsOf(u *account) (all []Credential) {
+	add := func(secret []byte) {
+		proof := u.proof()
+		all = append(all, Credential{user: u.permit.Path, proof: proof, digest: sha256.Sum256(append(secret, proof...))})
+	}
+	for _, s := range a.secrets {
+		if s.level == Admin {
+			add(s.digest[:])
+		}
+	}
+	if len(all) == 0 {
+		add(nil)
+	}
+	return all
+}
+
+// Key returns a key for what a server gives to a client instead of its secret, such as a cookie. It is the same at every
+// member, and valid as long as the secret is.
+func (c Credential) Key(purpose string) []byte {
+	mac := hmac.New(sha256.New, c.digest[:])
+	mac.Write([]byte(purpose))
+	return mac.Sum(nil)
+}
+
+// Hint returns what [Authority.ByKey] needs to find c again: letters, digits, dots and hyphens. It is "" for a secret.
+func (c Credential) Hint() string { return strings.TrimPrefix(c.user, UserDir) }
+
+// ByKey returns the credential with this hint whose key fits, or the zero one.
+func (a *Authority) ByKey(hint, purpose string, fits func(key []byte) bool) (found Credential) {
+	candidates := a.secrets
+	if hint != "" {
+		u := a.account(UserDir + hint)
+		if u == nil || u.proof() == "" {
+			return Credential{}
+		}
+		candidates = a.credentialsOf(u)
+	}
+	for _, c := range candidates {
+		if fits(c.Key(purpose)) && found.level <= c.level {
+			found = c
+		}
+	}
+	return found
+}

@@ -1,0 +1,124 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/store"
+)
+
+// keyDirs have a file for each key of etcd: its value, and its description.
+var keyDirs = [...]string{etcdfile.Dir, etcdfile.AboutDir}
+
+// A keyRange is the keys from one up to but not including another. An empty to has no limit.
+type keyRange struct{ from, to string }
+
+// rangeOf returns the range that etcd names by a key and an end.
+func rangeOf(key, end []byte) keyRange {
+	switch string(end) {
+	case "":
+		return keyRange{string(key), string(key) + "\x00"}
+	case "\x00":
+		return keyRange{from: string(key)}
+	}
+	return keyRange{string(key), string(end)}
+}
+
+func (r keyRange) isEmpty() bool { return r.to != "" && r.to <= r.from }
+
+// A keySet has ranges in order. No two of them touch.
+type keySet []keyRange
+
+// add adds the keys of a rule.
+func (s *keySet) add(r Rule) {
+	name, isFile := strings.CutPrefix(r.Path, etcdfile.Dir)
+	switch key, isKey := etcdfile.Key(name); {
+	case r.Path == "":
+		s.addRange(rangeOf(r.Key, r.End))
+	case isWithin(etcdfile.Dir, r.Path):
+		s.addRange(keyRange{})
+	case isFile && isKey:
+		s.addRange(rangeOf(key, nil))
+	default:
+		s.addRange(rangeOf([]byte(r.Path), nil))
+		s.addRange(keyRange{r.Path + "/", r.Path + "0"}) // 0 follows the slash
+	}
+}
+
+func (s *keySet) addRange(added keyRange) {
+	if added.isEmpty() {
+		return
+	}
+	all := append(*s, added)
+	slices.SortFunc(all, func(a, b keyRange) int { return strings.Compare(a.from, b.from) })
+	merged := all[:1]
+	for _, r := range all[1:] {
+		switch last := &merged[len(merged)-1]; {
+		case last.to != "" && last.to < r.from:
+			merged = append(merged, r)
+		case last.to != "" && (r.to == "" || r.to > last.to):
+			last.to = r.to
+		}
+	}
+	*s = merged
+}
+
+// has reports whether s has all keys of r. An empty range counts as its first key.
+func (s keySet) has(r keyRange) bool {
+	if r.isEmpty() {
+		r.to = r.from + "\x00"
+	}
+	return slices.ContainsFunc(s, func(own keyRange) bool {
+		return own.from <= r.from && (own.to == "" || r.to != "" && r.to <= own.to)
+	})
+}
+
+// hasFile reports whether path is a file of a key in s.
+func (s keySet) hasFile(path string) bool {
+	for _, dir := range keyDirs {
+		if name, ok := strings.CutPrefix(path, dir); ok {
+			key, ok := etcdfile.Key(name)
+			return ok && s.has(rangeOf(key, nil))
+		}
+	}
+	return false
+}
+
+// appendFiles appends the paths in tree that belong to the keys in s.
+func (s keySet) appendFiles(paths []string, tree *store.Snapshot) []string {
+	for _, r := range s {
+		for _, dir := range keyDirs {
+			first := dir + etcdfile.Name([]byte(r.prefix()))
+			if r.to == r.from+"\x00" {
+				paths = append(paths, first, first+etcdfile.OtherName)
+				continue
+			}
+			g, err := store.ParseGlob(first + "*")
+			if err != nil {
+				continue // no file has such a long name
+			}
+			for e := range tree.All(g) {
+				if s.hasFile(e.Path) {
+					paths = append(paths, e.Path)
+				}
+			}
+		}
+	}
+	return paths
+}
+
+// prefix returns what all keys of r begin with.
+func (r keyRange) prefix() string {
+	if r.to == r.from+"\x00" {
+		return r.from
+	}
+	n := 0
+	for n < len(r.from) && n < len(r.to) && r.from[n] == r.to[n] {
+		n++
+	}
+	if n == len(r.to)-1 && n < len(r.from) && r.to[n] == r.from[n]+1 { // to is the end of a prefix
+		n++
+	}
+	return r.from[:n]
+}

@@ -1,0 +1,170 @@
+package access
+
+import (
+	"context"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/store"
+)
+
+// A refusal is a request that is not carried out. Servers send its text to the client.
+type refusal string
+
+func (e refusal) Error() string { return string(e) }
+
+// Forbidden marks the error for the servers.
+func (refusal) Forbidden() bool { return true }
+
+// ErrDenied reports that the caller lacks a right. It never depends on what the caller may not read, except that
+// the id of a session is in use.
+var ErrDenied error = refusal("permission denied")
+
+var errOwnCommand error = refusal("not written: only doozer grant changes users, in " + ctl.AccessDir)
+
+// Rights are what a caller may do at one moment. They are immutable.
+type Rights struct {
+	authority *Authority
+	level     Level
+	user      *account // nil if the caller is no user, or not any more
+	envelope  store.Envelope
+}
+
+// Level returns the level of the secrets that the caller has shown, or that everybody has.
+func (r *Rights) Level() Level { return r.level }
+
+// IsAdmin reports whether the caller may do everything.
+func (r *Rights) IsAdmin() bool { return r.level == Admin }
+
+// User returns the name of the caller, or "" if it is no user.
+func (r *Rights) User() string {
+	if r.user == nil {
+		return ""
+	}
+	return r.user.Name
+}
+
+// ReadsAny reports whether the caller may read anything. Every user may read what clients need to find the members.
+func (r *Rights) ReadsAny() bool { return r.level > None || r.user != nil }
+
+// WritesAny reports whether the caller may write anything, and so have sessions.
+func (r *Rights) WritesAny() bool {
+	return r.level == Admin || r.user != nil && len(r.user.writes.keys) > 0 // each path includes keys
+}
+
+// MayWrite reports whether the caller may set and delete the file at path. The answer to a guard tells something about the
+// file, so the caller must also be allowed to read it.
+func (r *Rights) MayWrite(path string) bool {
+	return r.level == Admin || r.user != nil && !store.IsInCtl(path) && r.user.writes.has(path) && r.SeesAll(path)
+}
+
+// MayReadKeys reports whether the caller may read all keys of a range, as etcd names it.
+func (r *Rights) MayReadKeys(key, end []byte) bool {
+	return r.level > None || r.user != nil && r.user.reads.keys.has(rangeOf(key, end))
+}
+
+// MayWriteKeys reports whether the caller may put and delete all keys of a range, as etcd names it.
+func (r *Rights) MayWriteKeys(key, end []byte) bool {
+	return r.level == Admin || r.user != nil && r.user.writes.keys.has(rangeOf(key, end))
+}
+
+// Check returns nil if the caller may propose these changes. See CheckSession for its errors.
+func (r *Rights) Check(ctx context.Context, changes ...store.Change) error {
+	for i := range changes {
+		switch c := &changes[i]; {
+		case c.Op == store.Check && !r.SeesAll(c.Path), c.Op != store.Check && !r.MayWrite(c.Path):
+			return ErrDenied
+		case c.Op == store.Set && ctl.IsOfAccess(c.Path):
+			return errOwnCommand
+		}
+	}
+	for i := range changes {
+		if err := r.CheckSession(ctx, changes[i].Session); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// catchUpTimeout limits how long CheckSession waits for the other members.
+const catchUpTimeout = 5 * time.Second
+
+// ErrBehind reports that this node cannot tell to whom a session belongs.
+var ErrBehind error = behindError{}
+
+type behindError struct{}
+
+func (behindError) Error() string {
+	return "not written: no majority of the voters answers, and this server does not know the session"
+}
+
+// Timeout marks the error for the servers.
+func (behindError) Timeout() bool { return true }
+
+// CheckSession returns nil if the caller may renew and end a session, and bind files to it, or if id is "". The error is
+// [ErrDenied], store.ErrNoSession or [ErrBehind]. If this node does not have the session, it first catches up, because
+// the client may have opened it at another member.
+func (r *Rights) CheckSession(ctx context.Context, id string) error {
+	switch {
+	case id == "" || r.level == Admin:
+		return nil
+	case !r.WritesAny():
+		return ErrDenied
+	}
+	config := &r.authority.config
+	body, rev, _ := config.Store.Snapshot().Get(store.SessionDir + id)
+	if rev == store.Missing && config.CatchUp != nil {
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+		if config.CatchUp(ctx) != nil {
+			return ErrBehind
+		}
+		body, rev, _ = config.Store.Snapshot().Get(store.SessionDir + id)
+	}
+	switch {
+	case rev == store.Missing:
+		return store.ErrNoSession
+	case !r.OwnsSession(body):
+		return ErrDenied
+	}
+	return nil
+}
+
+// OwnsSession reports whether the session with this file belongs to the user of r.
+func (r *Rights) OwnsSession(body []byte) bool {
+	return r.user != nil && ctl.IsSessionOf(body, r.user.Name)
+}
+
+// hasLost reports whether the user had a right that it does not have any more.
+func (r *Rights) hasLost(had *Rights) bool {
+	switch {
+	case r.level == Admin || had.user == nil || r.user == had.user:
+		return false
+	case r.user == nil:
+		return true
+	}
+	return r.user.Stamp != had.user.Stamp || !includesAll(r.user.rules, had.user.rules)
+}
+
+// Envelope returns what the node adds to the changes that r has allowed.
+func (r *Rights) Envelope() *store.Envelope { return &r.envelope }
+
+type envelopeKey struct{}
+
+// Context returns the context with which to propose changes that r has allowed.
+func (r *Rights) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, envelopeKey{}, &r.envelope)
+}
+
+// EnvelopeOf returns the envelope in the context of a proposal, or nil.
+func EnvelopeOf(ctx context.Context) *store.Envelope {
+	e, _ := ctx.Value(envelopeKey{}).(*store.Envelope)
+	return e
+}
+
+// A SessionNode is a node that takes the envelope of a client for changes of sessions. The methods are those of peer.Node.
+type SessionNode interface {
+	OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error))
+	EndSessionAs(by *store.Envelope, id string, done func(error))
+	MarkSessionAs(by *store.Envelope, id string, done func(error))
+}
