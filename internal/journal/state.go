@@ -36,7 +36,40 @@ type State struct {
 	Damage error
 
 	in      io.ReadSeeker
-	changed map[string]Record // the last change of each path since the state with which the file begins
+	changed map[string]change // the last change of each path since the state with which the file begins
+}
+
+// A change is a Set or a Del. If the file can be read at any offset, a Set stays there. Otherwise a recovery would have each
+// changed value in memory twice.
+type change struct {
+	at     Mark
+	size   uint32  // of the record in the file; 0 for a Del
+	record *Record // nil if it stays in the file
+}
+
+func (s *State) newChange(record Record, at Mark, end int64) change {
+	if record.Kind == Del {
+		return change{}
+	}
+	c := change{at: at, size: uint32(end - at.Offset)}
+	if _, ok := s.in.(io.ReaderAt); !ok {
+		c.record = new(record)
+	}
+	return c
+}
+
+// read returns the record of a Set. It uses the buffers of r.
+func (s *State) read(c change, r *Reader) (Record, error) {
+	if c.record != nil {
+		return *c.record, nil
+	}
+	r.in.Reset(io.NewSectionReader(s.in.(io.ReaderAt), c.at.Offset, int64(c.size)))
+	r.sum, r.offset, r.rev = c.at.sum, c.at.Offset, 0
+	record, err := r.Next()
+	if errors.Is(err, io.EOF) {
+		err = &DamageError{Offset: c.at.Offset, Torn: true, cause: io.ErrUnexpectedEOF}
+	}
+	return record, err
 }
 
 // ReadState reads and checks the file up to rev, and returns the state at rev or the newest one before it. It never returns a
@@ -57,9 +90,14 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 		return nil, err
 	}
 	r.skipsFiles = true // Files reads them again
-	s := &State{Header: r.Header(), in: in, changed: map[string]Record{}}
-	var group []Record // a transaction whose end has not come yet
+	s := &State{Header: r.Header(), in: in, changed: map[string]change{}}
+	type pathChange struct {
+		path string
+		change
+	}
+	var group []pathChange // a transaction whose end has not come yet
 	for {
+		at := r.Mark()
 		record, err := r.Next()
 		switch damage := new(DamageError); {
 		case r.last < StateEnd && errors.Is(err, io.EOF):
@@ -79,11 +117,11 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 			return s, nil
 		}
 		if record.Kind == Set || record.Kind == Del {
-			if group = append(group, record); record.More {
+			if group = append(group, pathChange{record.Path, s.newChange(record, at, r.Offset())}); record.More {
 				continue
 			}
-			for _, change := range group {
-				s.changed[change.Path] = change
+			for _, c := range group {
+				s.changed[c.path] = c.change
 			}
 			s.Changes += len(group)
 			group = group[:0]
@@ -112,12 +150,17 @@ func (s *State) Files() iter.Seq2[store.Event, error] {
 			return
 		}
 		changed := slices.SortedFunc(maps.Keys(s.changed), store.ComparePaths)
+		changes := ReadFrom(nil, Mark{})
 		// yieldUpTo yields the changed files up to path.
 		yieldUpTo := func(path string) bool {
 			for len(changed) > 0 && (path == "" || store.ComparePaths(changed[0], path) <= 0) {
 				c := s.changed[changed[0]]
 				changed = changed[1:]
-				if c.Kind == Set && !yield(eventOf(c), nil) {
+				if c.size == 0 {
+					continue
+				}
+				record, err := s.read(c, changes)
+				if !yield(eventOf(record), err) || err != nil {
 					return false
 				}
 			}
