@@ -27,6 +27,7 @@ var (
 	ErrNoSession   = errors.New("no such session")                         // the session has ended, or was marked to end
 	ErrNotStored   = errors.New("written, but not on a majority of disks") // it is in memory, and a power cut of all hosts may take it back
 	ErrUnknownRev  = errors.New("unknown rev")                             // a watch resumes at a rev that the cluster never had
+	ErrNoSpace     = errors.New("over quota")                              // the write adds data, and the cluster has no room for it
 	ErrSuspended   = errors.New("sessions are suspended")                  // for 72 seconds after an escape or a recovery: try again later
 )
 
@@ -73,10 +74,10 @@ var (
 )
 
 // IsTemporary reports whether a request that failed with err may succeed later: no server was reachable, the server
-// was no voter or had no quorum, its history had moved on, or sessions were suspended. It does not
-// say whether a write was applied: see [ErrUnknownOutcome] and [ErrNotStored].
+// was no voter or had no quorum, its history had moved on, the cluster was full, or sessions were suspended. It does
+// not say whether a write was applied: see [ErrUnknownOutcome] and [ErrNotStored].
 func IsTemporary(err error) bool {
-	for _, temporary := range []error{ErrTooLate, ErrUnknownOutcome, ErrNotStored, ErrReadOnly, ErrSuspended} {
+	for _, temporary := range []error{ErrTooLate, ErrUnknownOutcome, ErrNotStored, ErrReadOnly, ErrNoSpace, ErrSuspended} {
 		if errors.Is(err, temporary) {
 			return true
 		}
@@ -178,6 +179,8 @@ func (e *Error) otherSentinel() error {
 		return ErrUnknownRev
 	case strings.HasPrefix(e.Detail, wire.DetailNotStored):
 		return ErrNotStored
+	case strings.HasPrefix(e.Detail, wire.DetailNoSpace):
+		return ErrNoSpace
 	case strings.HasPrefix(e.Detail, ctl.SessionsSuspended):
 		return ErrSuspended
 	}

@@ -22,6 +22,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $value }} problems"
           description: "doozer status and the cluster page of its WebView (/_/cluster) list them."
+      - alert: DoozerdQuotaAlmostFull
+        expr: doozerd_stored_bytes / doozerd_quota_bytes >= 0.8
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the data at {{ $labels.instance }} takes {{ $value | humanizePercentage }} of the quota"
+          description: "At the quota, writes that add data are refused. Delete files, or restart the nodes one by one with more memory or a higher -quota."
       - alert: DoozerdMemberSilent
         expr: doozerd_member_silence_seconds > 15
         labels: {severity: ticket}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
@@ -33,7 +34,7 @@ const (
 	MaxProposals = 16 << 10
 
 	// MaxProposalBytes is the maximum size of their encoded mutations. A larger mutation is accepted when
-	// nothing else waits.
+	// nothing else waits. The limit is lower if [Config.Memory] is small.
 	MaxProposalBytes = 64 << 20
 )
 
@@ -55,6 +56,18 @@ type Config struct {
 
 	History int           // number of revs that stay readable; 0 means DefaultHistory
 	Pulse   time.Duration // interval between writes to the applied file; 0 means DefaultPulse
+
+	// Memory is how many bytes the node may use. History, the log and the queues get shares of it. 0 means that
+	// history is limited in revs only.
+	Memory int64
+
+	// Quota limits the stored bytes: see [store.Snapshot.Size]. Above the lowest quota of all members, the node refuses
+	// the writes of clients that add data. 0 means that this node has none.
+	Quota int64
+
+	// QuotaExempt matches files that clients may write regardless, up to MaxExemptBytes. The slots of voters and the
+	// files of a DzNS always are.
+	QuotaExempt []*store.Glob
 
 	// FillDelay is the silence after which the instances of a voter are revoked; 0 means DefaultFillDelay.
 	FillDelay time.Duration
@@ -150,6 +163,9 @@ func (c Config) Validate() error {
 	if c.History < 0 || c.History > store.MaxHistory {
 		return fmt.Errorf("history of %d revs: must be 1 to %d", c.History, store.MaxHistory)
 	}
+	if c.Memory < 0 || c.Quota < 0 {
+		return fmt.Errorf("memory of %d bytes and quota of %d bytes: must not be negative", c.Memory, c.Quota)
+	}
 	for _, d := range []struct {
 		name  string
 		value time.Duration
@@ -190,6 +206,7 @@ func (c Config) withDefaults() Config {
 		c.ID = codec.NewID()
 	}
 	c.History = cmp.Or(c.History, DefaultHistory)
+	c.Engine.RetainBytes = cmp.Or(c.Engine.RetainBytes, int(memory.AtMost(c.shares().Log(), consensus.DefaultRetainBytes)))
 	c.Pulse = cmp.Or(c.Pulse, DefaultPulse)
 	c.FillDelay = cmp.Or(c.FillDelay, DefaultFillDelay)
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
@@ -204,4 +221,11 @@ func (c Config) withDefaults() Config {
 		c.Logger = slog.Default()
 	}
 	return c
+}
+
+func (c *Config) shares() memory.Total { return memory.Total(c.Memory) }
+
+func (c *Config) newStore() *store.Store {
+	m := c.shares()
+	return store.NewLimited(c.History, store.Limits{HistoryBytes: m.History(), HeldBytes: m.Snapshots(), TreeBytes: m.Quota()})
 }

@@ -364,7 +364,8 @@ func (c *Core) Escape(cluster string) {
 	former := c.cluster
 	c.cluster = cluster
 	c.members.Escape()
-	c.source, c.fetching = source{}, nil // they name former voters
+	c.source.forgetAll() // they name former voters
+	c.fetching = nil
 	c.engine.Escape()
 	c.withdraw(c.proposals.lastTag)
 	c.endWaiting(ErrNoMajority)

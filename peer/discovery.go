@@ -238,6 +238,7 @@ func (s *assembling) next() (stage, error) {
 	}
 	s.recovery.release()
 	s.memory.release()
+	defer s.discardData()
 	if s.read != nil {
 		s.unread = append(s.unread, s.read)
 		s.read = nil
@@ -251,6 +252,14 @@ func (s *assembling) next() (stage, error) {
 	via := s.outcome.Via
 	member := link.Remote{ID: via, Addr: s.router.addrs[via], Cluster: s.outcome.Cluster}
 	return joinCluster(s.environment, member, s.resume)
+}
+
+// discardData frees the data that this host has offered. The next stage keeps this one, in order to resume it, and then the
+// data is read again.
+func (s *assembling) discardData() {
+	s.recovery.discard()
+	s.memory.discard()
+	s.votes = nil
 }
 
 // endFormer ends this node, because the cluster that it has left goes on, and has newer data. The members count this process as ended, and

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -21,13 +22,13 @@ const (
 )
 
 // A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
-// costs only the memory of what has changed since.
+// costs only the memory of what has changed since. If that is too much, the store revokes it, and the fetch starts again.
 type source struct{ held []*servedSnapshot }
 
 // A servedSnapshot is sent in parts to the processes that ask for it.
 type servedSnapshot struct {
 	position   consensus.Snapshot
-	tree       *store.Snapshot
+	tree       *store.Hold
 	last       store.Event // the event that led to tree
 	founded    bool        // the cluster had its first files, which name the members
 	born, used time.Duration
@@ -42,9 +43,10 @@ func (c *Core) onFetch(n *codec.Note) {
 	if c.engine == nil || !c.Joined() && !c.foundsWith(n.From) || c.members.Escaping() || n.Fetch.Offset < 0 {
 		return
 	}
+	c.source.forget(c.now)
 	h, offset := c.source.find(n.Fetch.Instance), n.Fetch.Offset
 	continues := offset > 0 && n.Fetch.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
-	if h == nil || offset > h.tree.Len()+len(h.undo) || h.position.Instance <= n.Fetch.Above && !continues {
+	if h == nil || offset > h.files().Len()+len(h.undo) || h.position.Instance <= n.Fetch.Above && !continues {
 		h, offset = c.newest(n.Fetch.Above), 0
 	}
 	if h.position.Instance > n.Fetch.Above {
@@ -88,10 +90,11 @@ func (c *Core) newest(above uint64) *servedSnapshot {
 		}
 	}
 	if len(s.held) == maxSnapshots {
-		s.held = s.held[1:]
+		s.held[0].tree.Release()
+		s.held = slices.Delete(s.held, 0, 1)
 	}
-	h := &servedSnapshot{position: position, tree: c.store.Snapshot(), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
-	h.undo, h.since = c.store.UndoLog(maxHistoryChanges, maxHistoryBytes)
+	h := &servedSnapshot{position: position, tree: c.store.Hold(c.store.Snapshot()), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
+	h.undo, h.since = c.store.UndoLog(maxHistoryChanges, int(memory.AtMost(c.config.shares().Log(), maxHistoryBytes)))
 	s.held = append(s.held, h)
 	return h
 }
@@ -99,19 +102,38 @@ func (c *Core) newest(above uint64) *servedSnapshot {
 // lastEra returns the instance from which the newest voters vote.
 func lastEra(s consensus.Snapshot) uint64 { return s.Eras[len(s.Eras)-1].From }
 
-// forget drops the snapshots that nobody fetches any more.
+// forget drops the snapshots that nobody fetches any more, and those that were revoked.
 func (s *source) forget(now time.Duration) {
-	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool { return now-h.used > snapshotKept })
+	s.drop(func(h *servedSnapshot) bool { return now-h.used > snapshotKept || h.files() == nil })
+}
+
+func (s *source) forgetAll() { s.drop(func(*servedSnapshot) bool { return true }) }
+
+func (s *source) drop(unwanted func(*servedSnapshot) bool) {
+	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool {
+		if !unwanted(h) {
+			return false
+		}
+		h.tree.Release()
+		return true
+	})
+}
+
+// files returns the tree, or nil if the store has revoked it. Only applying a change does that.
+func (h *servedSnapshot) files() *store.Snapshot {
+	tree, _ := h.tree.Snapshot()
+	return tree
 }
 
 // part returns the part that begins at offset. History follows the files, in the same part if there is room.
 func (h *servedSnapshot) part(offset int) *codec.Part {
-	p := &codec.Part{Snapshot: h.position, Rev: h.tree.Rev(), Files: h.tree.Len(), Offset: offset}
+	tree := h.files()
+	p := &codec.Part{Snapshot: h.position, Rev: tree.Rev(), Files: tree.Len(), Offset: offset}
 	if offset == 0 && h.last.Op == store.Del {
 		p.Deleted = h.last.Path
 	}
 	bytes := 0
-	for e := range h.tree.Files(min(offset, p.Files)) {
+	for e := range tree.Files(min(offset, p.Files)) {
 		bytes += len(e.Path) + len(e.Body)
 		if len(p.Content) == codec.MaxPartFiles || bytes > codec.MaxPartBytes && len(p.Content) > 0 {
 			break
@@ -219,6 +241,7 @@ func (c *Core) onPart(n *codec.Note) {
 	if p.Offset == 0 && (f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance) {
 		f.head, f.builder, f.changes = p, store.NewBuilder(p.Rev), 0
 		f.builder.Deleted(p.Deleted)
+		f.builder.Reuse(c.store.Snapshot())
 	}
 	if f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance || p.Offset != f.offset() {
 		return // repeated or late

@@ -68,8 +68,8 @@ func (s *assembling) addVotes() {
 		s.askForVotes()
 	}
 	if v.complete && v.added == nil {
-		now := s.config.Time()
-		v.added = s.prepare(func() (*Recovery, error) { return r.withVotes(v.mutations, now) })
+		now, data := s.config.Time(), *r // the loop may discard r meanwhile
+		v.added = s.prepare(func() (*Recovery, error) { return data.withVotes(v.mutations, now) })
 	}
 }
 

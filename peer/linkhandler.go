@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -107,6 +108,7 @@ func (h *linkHandler) ReceiveMessage(from link.Remote, cluster string, levelFrom
 func (h *linkHandler) Met(addr string, found link.Remote) {
 	h.pass(func(s stage) {
 		h.setVersion(found)
+		h.quota.met(found)
 		h.noteMet(addr, found.ID)
 		s.met(addr, found)
 	})
@@ -114,6 +116,7 @@ func (h *linkHandler) Met(addr string, found link.Remote) {
 func (h *linkHandler) Hailed(from link.Remote) {
 	h.pass(func(s stage) {
 		h.setVersion(from)
+		h.quota.met(from)
 		h.noteHail(from)
 		s.hailed(from)
 	})
@@ -152,6 +155,8 @@ func (n *Node) openLinks() (err error) {
 		CurrentTLS:    c.CurrentTLS,
 		PlainToo:      c.PlainToo,
 		Asks:          c.Asks,
+		Quota:         c.Quota,
+		MaxQueueBytes: int(memory.AtMost(c.shares().LinkQueue(), link.DefaultMaxQueueBytes)),
 		Compared:      h.compared,
 		Refused:       h.Refused,
 		MaxHandshakes: c.MaxHandshakes,

@@ -95,17 +95,16 @@ func (n *Node) Ready() bool { return n.hasJoined() }
 // not happen; or [ErrOutcomeUnknown].
 //
 // If Propose returns an error, the mutation does not happen and done is never called. The error is that of ctx,
-// [ErrClosed], or one with a method Forbidden if clients may not make this change.
+// [ErrClosed], or one with a method Forbidden if clients may not make this change. It also has a method NoSpace if the
+// reason is the quota.
 func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error {
 	if err := membership.CheckClientWrite(n.store.Snapshot(), m); err != nil {
 		return err
 	}
 	e := access.EnvelopeOf(ctx)
 	encoded := m.Append(e.Append(make([]byte, 0, e.Size()+mutationOverhead+len(m.Path)+len(m.Body))))
-	return n.queue.put(ctx, proposal{
-		mutation: encoded, done: done, grants: m.Op == store.Set && ctl.IsOfAccess(m.Path),
-		waits: n.mustWait(store.Change{Op: m.Op, Path: m.Path, Session: m.Session}),
-	})
+	p := proposal{mutation: encoded, done: done, grants: m.Op == store.Set && ctl.IsOfAccess(m.Path)}
+	return n.write(ctx, p, store.Change{Op: m.Op, Path: m.Path, Body: m.Body, Session: m.Session})
 }
 
 // mutationOverhead is enough bytes for the operation, the guard and the lengths of most mutations.
@@ -114,7 +113,26 @@ const mutationOverhead = 12
 // Transact proposes a transaction. It works like Propose. If a member is too old for transactions, done gets an error with a
 // method Forbidden that names this member, and nothing happens.
 func (n *Node) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
-	return n.queue.put(ctx, proposal{mutation: t.Append(access.EnvelopeOf(ctx).Append(nil)), done: done, waits: n.mustWait(t...)})
+	return n.write(ctx, proposal{mutation: t.Append(access.EnvelopeOf(ctx).Append(nil)), done: done}, t...)
+}
+
+// write queues a client's mutation, which makes these changes, if the quota allows it.
+func (n *Node) write(ctx context.Context, p proposal, changes ...store.Change) error {
+	room, err := n.quota.reserve(n.store, changes...)
+	if err != nil {
+		return err
+	}
+	p.waits, p.growth = n.mustWait(changes...), room.bytes
+	if done := p.done; room.bytes > 0 {
+		p.done = func(e store.Event, err error) {
+			room.release()
+			done(e, err)
+		}
+	}
+	if err = n.queue.put(ctx, p); err != nil {
+		room.release()
+	}
+	return err
 }
 
 // Barrier calls done when everything that was decided anywhere before the call has been applied here. It changes

@@ -18,7 +18,16 @@ func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, don
 // OpenSessionAs is OpenSession with the envelope of a client.
 func (n *Node) OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error)) {
 	s.Since = time.Now()
-	n.withSessions(func(k *session.Keeper) { k.OpenAs(by, id, s, done) }, func(err error) { done(0, err) })
+	room, err := n.quota.reserve(n.store, store.Change{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)})
+	if err != nil {
+		done(0, err)
+		return
+	}
+	opened := func(rev int64, err error) {
+		room.release()
+		done(rev, err)
+	}
+	n.withSessions(func(k *session.Keeper) { k.OpenAs(by, id, s, opened) }, func(err error) { opened(0, err) })
 }
 
 // RenewSession renews a session, see [session.Keeper.Renew].

@@ -377,7 +377,7 @@ func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q := newQueue()
+				q := newQueue(MaxProposalBytes)
 				p := proposal{mutation: make([]byte, c.size)}
 				for range c.count {
 					assert.Equal(t, nil, q.put(t.Context(), p))
@@ -399,7 +399,7 @@ func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {
 
 func TestCloseUnblocksWaitingProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQueue()
+		q := newQueue(MaxProposalBytes)
 		p := proposal{mutation: make([]byte, MaxProposalBytes)}
 		assert.Equal(t, nil, q.put(t.Context(), p))
 		put := make(chan error, 1)
@@ -413,7 +413,7 @@ func TestCloseUnblocksWaitingProposals(t *testing.T) {
 }
 
 func TestQueueKeepsOrder(t *testing.T) {
-	q := newQueue()
+	q := newQueue(MaxProposalBytes)
 	for round := range 3 {
 		for i := range 5 {
 			assert.Equal(t, nil, q.put(t.Context(), proposal{mutation: []byte{byte(round), byte(i)}}))

@@ -61,6 +61,7 @@ type proposal struct {
 	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see diskquorum.go
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
 	grants   bool   // it sets a user or a role
+	growth   int64  // what the change adds to the size of the store; 0 if that is unknown
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
 }
 
@@ -242,8 +243,9 @@ func (c *Core) abandonUpTo(tag uint64, err error) {
 type queue struct {
 	ready chan struct{} // holds a token if there may be proposals to take
 
-	count *semaphore.Weighted
-	bytes *semaphore.Weighted
+	count    *semaphore.Weighted
+	bytes    *semaphore.Weighted
+	maxBytes int64
 
 	mu       sync.Mutex
 	closed   bool
@@ -252,17 +254,18 @@ type queue struct {
 	spare    []proposal // memory of the slice taken before, to be reused
 }
 
-func newQueue() *queue {
+func newQueue(maxBytes int64) *queue {
 	return &queue{
-		ready: make(chan struct{}, 1),
-		count: semaphore.NewWeighted(MaxProposals),
-		bytes: semaphore.NewWeighted(MaxProposalBytes),
+		ready:    make(chan struct{}, 1),
+		count:    semaphore.NewWeighted(MaxProposals),
+		bytes:    semaphore.NewWeighted(maxBytes),
+		maxBytes: maxBytes,
 	}
 }
 
 // put adds p. It blocks until there is room. It returns the error of ctx, or ErrClosed, if p was not added.
 func (q *queue) put(ctx context.Context, p proposal) error {
-	p.held = weight{count: 1, bytes: min(int64(len(p.mutation)), MaxProposalBytes)}
+	p.held = weight{count: 1, bytes: min(max(int64(len(p.mutation)), p.growth), q.maxBytes)}
 	if err := q.acquire(ctx, p.held); err != nil {
 		return err
 	}

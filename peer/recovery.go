@@ -17,14 +17,15 @@ import (
 // A Recovery is the data of a former cluster, read from a journal. A new cluster can go on with it: see package bootstrap.
 type Recovery struct {
 	Journal codec.Journal
-	Disk    Disk           // of this host; nil if it does not count
-	File    io.Closer      // the journal, if its files may be read again: see addVotes; otherwise nil
-	files   treeFiles      // of the former cluster
-	name    string         // of the new one
-	tree    *store.Builder // nil once a store has it
-	changed int64          // when the newest file of the former cluster was changed, in milliseconds since 1970; 0 if it is unknown
-	contact time.Duration  // see [Core.contactOf]
-	tail    logTail        // of data in memory
+	Disk    Disk            // of this host; nil if it does not count
+	File    io.Closer       // the journal, if its files may be read again: see addVotes; otherwise nil
+	files   treeFiles       // of the former cluster
+	name    string          // of the new one
+	tree    *store.Builder  // nil once a store has it
+	built   *store.Snapshot // its files, whose values another tree can share
+	changed int64           // when the newest file of the former cluster was changed, in milliseconds since 1970; 0 if it is unknown
+	contact time.Duration   // see [Core.contactOf]
+	tail    logTail         // of data in memory
 }
 
 // treeFiles are the files of a tree, in directory order.
@@ -57,6 +58,13 @@ func (r *Recovery) release() {
 	}
 }
 
+// discard frees the data, which is as large as the store. r may be nil.
+func (r *Recovery) discard() {
+	if r != nil {
+		r.files, r.tree, r.built = nil, nil, nil
+	}
+}
+
 // ErrOtherName reports the journal of a cluster that has another name.
 var ErrOtherName = errors.New("the journal belongs to a cluster of another name")
 
@@ -69,16 +77,17 @@ var ErrOtherName = errors.New("the journal belongs to a cluster of another name"
 var NewRecovery func(j codec.Journal, name string, now time.Time, files iter.Seq2[store.Event, error]) (*Recovery, error) = recoveryOfFiles
 
 func recoveryOfFiles(j codec.Journal, name string, now time.Time, files iter.Seq2[store.Event, error]) (*Recovery, error) {
-	return newRecovery(j, name, now, 0, files)
+	return newRecovery(j, name, now, 0, files, nil)
 }
 
-// newRecovery is NewRecovery for files whose newest change is known, or 0.
-func newRecovery(j codec.Journal, name string, now time.Time, changed int64, files treeFiles) (*Recovery, error) {
+// newRecovery is NewRecovery for files whose newest change is known, or 0. It shares equal values with similar, unless that is nil.
+func newRecovery(j codec.Journal, name string, now time.Time, changed int64, files treeFiles, similar *store.Snapshot) (*Recovery, error) {
 	rev, err := firstRev(j.Rev, cmp.Or(changed, j.Time), now)
 	if err != nil {
 		return nil, err
 	}
 	b := &recoveryBuilder{Builder: store.NewBuilder(rev), rev: rev, now: now.UnixMilli(), former: j}
+	b.Reuse(similar)
 	var otherName error
 	for e, err := range files {
 		switch {
@@ -108,13 +117,17 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 			return nil, err
 		}
 	}
+	built, err := b.Snapshot()
+	if err != nil {
+		return nil, err
+	}
 	b.former.First = rev
-	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, changed: changed}, nil
+	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed}, nil
 }
 
 // withVotes returns the same data after the mutations that the votes of the last members decide. It reads the files of the journal again.
 func (r *Recovery) withVotes(mutations [][]byte, now time.Time) (*Recovery, error) {
-	s, err := scratchStore(r.Journal.Rev, r.files)
+	s, err := scratchStore(r.Journal.Rev, r.files, r.built)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +138,7 @@ func (r *Recovery) withVotes(mutations [][]byte, now time.Time) (*Recovery, erro
 	tree := s.Snapshot()
 	j := r.Journal
 	j.Known, j.Rev = j.Rev, tree.Rev()
-	return newRecovery(j, r.name, now, r.changed, eachFile(tree))
+	return newRecovery(j, r.name, now, r.changed, eachFile(tree), tree)
 }
 
 // newestChange returns when the newest file was changed, in milliseconds since 1970.
@@ -146,9 +159,10 @@ func eachFile(tree *store.Snapshot) treeFiles {
 	}
 }
 
-// scratchStore returns a store with these files, as of rev, that nobody else reads.
-func scratchStore(rev int64, files treeFiles) (*store.Store, error) {
+// scratchStore returns a store with these files, as of rev, that nobody else reads. It shares equal values with similar.
+func scratchStore(rev int64, files treeFiles, similar *store.Snapshot) (*store.Store, error) {
 	b := store.NewBuilder(rev)
+	b.Reuse(similar)
 	for e, err := range files {
 		if err == nil {
 			err = b.Add(e)

@@ -205,7 +205,12 @@ func (s *running) warnNoData() {
 
 func (s *running) nextTick() time.Duration { return s.core.NextTick() }
 
-func (s *running) status() *membership.Status { return s.clientRules.compare(s.core.Status()) }
+func (s *running) status() *membership.Status {
+	status := s.clientRules.compare(s.core.Status())
+	s.quota.review(status, s.store.Snapshot().Size())
+	return status
+}
+
 func (s *running) propose(p proposal) {
 	if s.former != nil || s.core.waitsForMajority() {
 		s.hold(p)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
@@ -82,6 +83,7 @@ type environment struct {
 	log          *slog.Logger
 	store        *store.Store
 	queue        *queue
+	quota        *quota
 
 	frameStats  frameStats
 	clientRules clientRules
@@ -120,8 +122,9 @@ func newEnvironment(c Config) *environment {
 	e := &environment{
 		config: c,
 		log:    c.Logger,
-		store:  store.New(c.History),
-		queue:  newQueue(),
+		store:  c.newStore(),
+		queue:  newQueue(memory.AtMost(c.shares().Proposals(), MaxProposalBytes)),
+		quota:  newQuota(&c),
 		joined: make(chan struct{}),
 
 		linkVersions: map[string]uint32{},

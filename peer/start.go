@@ -67,7 +67,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 	}
 	config = config.withDefaults()
 	if config.store == nil {
-		config.store = store.New(config.History)
+		config.store = config.newStore()
 	}
 	c := &Core{
 		journals:  journalTable{marks: map[string]*journalProgress{}},

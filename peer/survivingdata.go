@@ -14,6 +14,7 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 	for _, votes := range c.regroup.Adopted() {
 		c.engine.Adopt(votes)
 	}
+	c.source.forgetAll()
 	tail := c.closeLog()
 	mutations := tail.mutations()
 	before := c.store.Snapshot()
@@ -27,7 +28,7 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 		now, tree := c.config.Time(), before
 		j.Known = tree.Rev()
 		if len(mutations) > 0 {
-			s, err := scratchStore(tree.Rev(), eachFile(tree))
+			s, err := scratchStore(tree.Rev(), eachFile(tree), tree)
 			if err != nil {
 				return nil, err
 			}
@@ -36,7 +37,7 @@ func (c *Core) survivingData() func() (*Recovery, error) {
 			tree = s.Snapshot()
 		}
 		j.Rev = tree.Rev()
-		r, err := newRecovery(j, c.config.Cluster, now, newestChange(before), eachFile(tree))
+		r, err := newRecovery(j, c.config.Cluster, now, newestChange(before), eachFile(tree), tree)
 		if err == nil {
 			r.contact, r.tail = contact(tree), tail
 		}

@@ -160,6 +160,10 @@ type Config struct {
 	// minimum if that is more.
 	MaxUnread int
 
+	// Memory is how many bytes the node may use. All clients together get a share of it for their waiting
+	// requests, and one for what they have not read. 0 means that only the limits of each connection apply.
+	Memory int64
+
 	// WriteTimeout limits how long a client may read nothing of a response before the server cuts
 	// the connection, and how long the last responses may take when a connection ends. Default:
 	// [DefaultWriteTimeout].
@@ -192,6 +196,7 @@ func (c Config) validateLimits() error {
 		{"waiting requests", int64(c.MaxWaits)},
 		{"writes in progress", int64(c.MaxWrites)},
 		{"unread bytes", int64(c.MaxUnread)},
+		{"memory", c.Memory},
 		{"write timeout", int64(c.WriteTimeout)},
 	} {
 		if limit.value < 0 {

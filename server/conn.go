@@ -91,6 +91,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 		nc:        nc,
 		tcp:       socket.PlainTCP(nc),
 		in:        wire.NewReader(nc, s.config.MaxValue+wire.FrameSlack),
+		pending:   pendingRequests{memory: &s.waitMemory},
 		unblocked: make(chan struct{}, 1),
 		tryWriter: socket.NewTryWriter(nc),
 	}
@@ -117,6 +118,7 @@ func (c *conn) serve() {
 	c.shutdown(time.Now().Add(c.config().WriteTimeout))
 	c.dropPending()
 	c.flushAll()
+	c.releaseUnread()
 	c.close()
 }
 

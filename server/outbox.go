@@ -33,6 +33,7 @@ type outbox struct {
 	queue     *responseList // nil if empty
 	behind    []*watch      // for which the writer reads in turn
 	size      int           // bytes of all responses that are not written
+	excess    int           // the part of size that counts for the memory of the server
 	hasWriter bool          // a goroutine has the role of writing
 	broken    bool          // nothing can be written any more
 }
@@ -86,12 +87,35 @@ func (c *conn) enqueue(r response) {
 		return
 	}
 	c.outbox.add(r)
-	if c.outbox.size > c.config().MaxUnread {
+	if c.outbox.size > c.config().MaxUnread || !c.countUnread() {
 		c.abort()
 		c.srv.cut.Add(1)
 		return
 	}
 	c.startWriter()
+}
+
+// countUnread counts the responses beyond those that a client that reads may have. It returns false if they have
+// grown, and the server has no memory for that. The caller holds c.mu.
+func (c *conn) countUnread() bool {
+	o := &c.outbox
+	excess := max(0, o.size-c.config().minUnreadLimit())
+	switch more := int64(excess - o.excess); {
+	case more < 0:
+		c.srv.unreadMemory.Release(-more)
+	case more > 0 && !c.srv.unreadMemory.Take(more):
+		return false
+	}
+	o.excess = excess
+	return true
+}
+
+// releaseUnread is called when nothing is written any more.
+func (c *conn) releaseUnread() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.srv.unreadMemory.Release(int64(c.outbox.excess))
+	c.outbox.excess = 0
 }
 
 // startWriter starts a job that writes, unless a goroutine has the role of writing. The caller holds
@@ -208,6 +232,9 @@ func (c *conn) noteWritten(responses []response) {
 			releaseCollected(responses[i].value)
 			responses[i].value = nil
 		}
+	}
+	if c.outbox.excess > 0 {
+		c.countUnread()
 	}
 	if c.outbox.size <= pauseUnread {
 		c.unblockReader()

@@ -23,7 +23,8 @@ type pinnedSnapshots struct {
 }
 
 type pinnedSnapshot struct {
-	snapshot           *store.Snapshot
+	rev                int64
+	hold               *store.Hold
 	pinnedAt, lastRead time.Time
 }
 
@@ -37,8 +38,11 @@ func (p *pinnedSnapshots) at(rev int64, lists bool) (*store.Snapshot, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if pin := p.find(max(rev, 1)); pin != nil {
-		pin.lastRead = time.Now()
-		return pin.snapshot, nil
+		if held, err := pin.hold.Snapshot(); err == nil {
+			pin.lastRead = time.Now()
+			return held, nil
+		}
+		return s, err // the store has revoked it
 	}
 	if err == nil && lists {
 		p.pin(s)
@@ -48,7 +52,7 @@ func (p *pinnedSnapshots) at(rev int64, lists bool) (*store.Snapshot, error) {
 
 func (p *pinnedSnapshots) find(rev int64) *pinnedSnapshot {
 	for _, pin := range p.pins {
-		if pin.snapshot.Rev() == rev {
+		if pin.rev == rev {
 			return pin
 		}
 	}
@@ -58,7 +62,7 @@ func (p *pinnedSnapshots) find(rev int64) *pinnedSnapshot {
 // pin pins s, if there is room or another snapshot can be replaced.
 func (p *pinnedSnapshots) pin(s *store.Snapshot) {
 	now := time.Now()
-	pin := &pinnedSnapshot{snapshot: s, pinnedAt: now, lastRead: now}
+	pin := &pinnedSnapshot{rev: s.Rev(), hold: p.node.Store().Hold(s), pinnedAt: now, lastRead: now}
 	if len(p.pins) < maxPinned {
 		p.pins = append(p.pins, pin)
 		if len(p.pins) == 1 {
@@ -67,8 +71,9 @@ func (p *pinnedSnapshots) pin(s *store.Snapshot) {
 		return
 	}
 	if i := p.replaceable(now); i >= 0 {
-		p.pins[i] = pin
+		p.pins[i], pin = pin, p.pins[i]
 	}
+	pin.hold.Release()
 }
 
 // replaceable returns the index of the snapshot to replace: the least recently read one that is
@@ -79,7 +84,7 @@ func (p *pinnedSnapshots) replaceable(now time.Time) int {
 		if best >= 0 && !pin.lastRead.Before(p.pins[best].lastRead) {
 			continue
 		}
-		if _, err := p.node.Store().At(pin.snapshot.Rev()); err == nil || now.Sub(pin.lastRead) > pinInUse {
+		if _, err := p.node.Store().At(pin.rev); err == nil || now.Sub(pin.lastRead) > pinInUse {
 			best = i
 		}
 	}
@@ -92,7 +97,11 @@ func (p *pinnedSnapshots) unpinExpired() {
 	defer p.mu.Unlock()
 	now := time.Now()
 	p.pins = slices.DeleteFunc(p.pins, func(pin *pinnedSnapshot) bool {
-		return now.Sub(pin.lastRead) >= pinIdleTimeout || now.Sub(pin.pinnedAt) >= maxPinAge
+		expired := now.Sub(pin.lastRead) >= pinIdleTimeout || now.Sub(pin.pinnedAt) >= maxPinAge
+		if expired {
+			pin.hold.Release()
+		}
+		return expired
 	})
 	if len(p.pins) > 0 {
 		time.AfterFunc(pinCheckInterval, p.unpinExpired)

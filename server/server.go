@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/socket"
 )
@@ -46,6 +47,8 @@ type Server struct {
 	refusedLog logbuf.Limiter
 	pinned     pinnedSnapshots
 	resumes    *resume.Checker
+
+	waitMemory, unreadMemory memory.Budget // see Config.Memory
 
 	refused, cut atomic.Uint64
 
@@ -87,6 +90,7 @@ func New(c Config) (*Server, error) {
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
 	}
+	s.waitMemory.Limit, s.unreadMemory.Limit = memory.Total(c.Memory).Watches(), memory.Total(c.Memory).Unread()
 	s.anonymous = s.secrets.grants(nil)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.workers = newWorkerPool(s.ctx)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -20,12 +21,21 @@ type pendingRequest struct {
 	prev, next *pendingRequest // with the same tag
 }
 
+// waitOverhead is about the memory of a pending request without its path, here and in the store, in bytes.
+const waitOverhead = 1024
+
+// assuredWaits is how many requests may wait on a connection even if other clients have used up the memory for that.
+const assuredWaits = 8
+
+func (p *pendingRequest) cost() int64 { return int64(waitOverhead + p.length) }
+
 // A canceller is what makes a request wait: a *store.Waiter or a *watch.
 type canceller interface{ Cancel() bool }
 
 // pendingRequests holds the pending requests of a connection. Those with the same tag are in the
 // order of their arrival.
 type pendingRequests struct {
+	memory *memory.Budget // of all connections
 	tags   map[tag]*tagQueue
 	count  int
 	length int // of all paths, in bytes
@@ -52,6 +62,7 @@ func (w *pendingRequests) add(p *pendingRequest) {
 	p.listed = true
 	w.count++
 	w.length += p.length
+	w.memory.Add(p.cost())
 }
 
 func (w *pendingRequests) remove(p *pendingRequest) {
@@ -72,6 +83,7 @@ func (w *pendingRequests) remove(p *pendingRequest) {
 	}
 	w.count--
 	w.length -= p.length
+	w.memory.Release(p.cost())
 }
 
 // sendCollected sends what the watches have collected, because the connection is to end. A journal must get the last changes.
@@ -128,7 +140,7 @@ func (c *conn) startPending(r *request, start func(*pendingRequest) (canceller, 
 	t := r.tag
 	p, limit := c.addPending(r)
 	if p == nil {
-		c.respond(errorResponse(t, otherError("too many waiting requests: the limit is "+limit+" on one connection")))
+		c.respond(errorResponse(t, otherError("too many waiting requests: the limit is "+limit)))
 		return
 	}
 	w, err := start(p)
@@ -170,9 +182,11 @@ func (c *conn) addPending(r *request) (p *pendingRequest, limit string) {
 	defer c.mu.Unlock()
 	switch {
 	case c.pending.count >= c.config().MaxWaits:
-		return nil, strconv.Itoa(c.config().MaxWaits)
+		return nil, strconv.Itoa(c.config().MaxWaits) + " on one connection"
 	case c.pending.length+p.length > maxPendingPaths:
-		return nil, strconv.Itoa(maxPendingPaths) + " bytes of paths"
+		return nil, strconv.Itoa(maxPendingPaths) + " bytes of paths on one connection"
+	case c.pending.count >= assuredWaits && c.srv.waitMemory.IsUsedUp():
+		return nil, memory.Format(c.srv.waitMemory.Limit) + " of memory for all clients"
 	}
 	c.claimWriter() // the response may be available at once
 	c.pending.add(p)

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -44,13 +46,14 @@ type watch struct {
 	conn    *conn
 	request *pendingRequest
 	glob    *store.Glob
+	state   *store.Hold // the files with which the watch begins; nil if it begins at a rev
 
 	// Used by the goroutine that begins the watch, and then only by the writer.
-	files     *store.Snapshot // the state, until all its files are written
-	rank      int             // of the next file
-	deadline  time.Time       // for the files
-	wantsTime bool            // of the files
-	next, to  int64           // the revs to read from history
+	inState   bool      // files of the state are still to be written
+	rank      int       // of the next file
+	deadline  time.Time // for the files
+	wantsTime bool      // of the files
+	next, to  int64     // the revs to read from history
 
 	delay   time.Duration // 0: each event is sent at once
 	indexed bool          // the client wants log indexes
@@ -78,7 +81,7 @@ func startWatch(c *conn, r *request) error {
 		defer c.mu.Unlock()
 		p.watch = w
 		if s := w.register(from); !hasRev {
-			w.files, w.deadline = s, time.Now().Add(maxStateTime)
+			w.state, w.inState, w.deadline = c.node.Store().Hold(s), true, time.Now().Add(maxStateTime)
 			w.next = w.to + 1
 		}
 		if w.mustRead() {
@@ -98,7 +101,7 @@ func (w *watch) register(from int64) *store.Snapshot {
 	return s
 }
 
-func (w *watch) mustRead() bool { return w.files != nil || w.next <= w.to }
+func (w *watch) mustRead() bool { return w.inState || w.next <= w.to }
 
 // fallBehind lets the connection's writer read for w. The caller holds conn.mu.
 func (w *watch) fallBehind() {
@@ -228,7 +231,7 @@ func (w *watch) hold(shared *sharedEvents) {
 	if !w.behind {
 		w.fallBehind()
 	}
-	if c.held+shared.size > c.config().MaxUnread/heldShare {
+	if c.held+shared.size > c.config().MaxUnread/heldShare || !shared.acquire(&c.srv.unreadMemory) {
 		w.watcher.Cancel()
 		w.missed = shared.first
 		return
@@ -274,7 +277,7 @@ func (w *watch) nextPart() *responseList {
 
 // read adds files of the state, or events in history, to part.
 func (w *watch) read(part *responseList) error {
-	if w.files != nil {
+	if w.inState {
 		return w.readFiles(part)
 	}
 	if w.next > w.to {
@@ -294,11 +297,12 @@ func (w *watch) read(part *responseList) error {
 }
 
 func (w *watch) readFiles(part *responseList) error {
-	if time.Now().After(w.deadline) {
+	files, err := w.state.Snapshot()
+	if err != nil || time.Now().After(w.deadline) {
 		return store.ErrTooLate
 	}
 	size := 0
-	for rank, e := range w.files.From(w.glob, w.rank) {
+	for rank, e := range files.From(w.glob, w.rank) {
 		r := watchResponse(w.request.tag, e, false)
 		r.flags |= wire.FlagState
 		if !w.wantsTime {
@@ -310,8 +314,9 @@ func (w *watch) readFiles(part *responseList) error {
 			return nil
 		}
 	}
-	part.responses = append(part.responses, positionResponse(w.request.tag, w.files.Rev()))
-	w.files = nil
+	part.responses = append(part.responses, positionResponse(w.request.tag, files.Rev()))
+	w.inState = false
+	w.state.Release()
 	return nil
 }
 
@@ -324,7 +329,7 @@ func (w *watch) takeHeld(part *responseList) {
 			part.responses = append(part.responses, r)
 		}
 		size += shared.size
-		w.conn.held -= shared.size
+		w.release(shared)
 		w.held[0] = nil // else the array would keep it alive
 		w.held = w.held[1:]
 	}
@@ -349,17 +354,39 @@ func (w *watch) end() {
 	w.watcher.Cancel()
 	w.collected = nil
 	for _, shared := range w.held {
-		w.conn.held -= shared.size
+		w.release(shared)
 	}
 	w.held = nil
+	if w.state != nil {
+		w.state.Release()
+	}
+}
+
+// release is called for events that the watch no longer holds. The caller holds conn.mu.
+func (w *watch) release(shared *sharedEvents) {
+	w.conn.held -= shared.size
+	if shared.holders.Add(-1) == 0 {
+		w.conn.srv.unreadMemory.Release(int64(shared.size))
+	}
 }
 
 // sharedEvents are the events of one delivery, encoded once for all watches.
 type sharedEvents struct {
 	events      []store.Event
-	first, last int64      // revs of the first and the last event
-	responses   []response // without tags
-	size        int        // bytes that the responses take
+	first, last int64        // revs of the first and the last event
+	responses   []response   // without tags
+	size        int          // bytes that the responses take
+	holders     atomic.Int32 // number of watches that hold them
+}
+
+// acquire adds a holder, unless there is no memory for that. The events count once, however many watches hold them.
+// Calls for the same events are not concurrent.
+func (e *sharedEvents) acquire(b *memory.Budget) bool {
+	if e.holders.Add(1) == 1 && !b.Take(int64(e.size)) {
+		e.holders.Add(-1)
+		return false
+	}
+	return true
 }
 
 // encode returns events as w wants them. Journals do not share theirs: they are few, and most of the time they collect events.

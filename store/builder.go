@@ -43,6 +43,9 @@ func NewBuilder(rev int64) *Builder {
 // Len returns the number of files added.
 func (b *Builder) Len() int { return b.files }
 
+// Size returns the size of what was added: see [Snapshot.Size].
+func (b *Builder) Size() int64 { return b.size }
+
 // Add adds the file e.Path with e.Rev, e.Changed, e.Session and a copy of e.Body. It ignores the other fields of e. Files must be
 // added in directory order. An error wraps ErrBadSnapshot: a tree of this rev cannot have the file, or not in this place.
 // After an error, every further call of Add and the Install return the same error.

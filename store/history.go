@@ -61,6 +61,7 @@ func newHistory(length int, limits Limits) *history {
 	h.garbage.limit = cmp.Or(limits.HistoryBytes, math.MaxInt64)
 	h.changes.garbage.limit = h.garbage.limit
 	h.holds.limit = cmp.Or(limits.HeldBytes, math.MaxInt64)
+	h.holds.treeBytes = limits.TreeBytes
 	h.oldest = 1
 	v := &version{snapshot: Snapshot{root: emptyDir()}}
 	h.changes.add([]*version{v})
@@ -88,6 +89,9 @@ func (h *history) add(versions []*version, transaction bool) {
 	}
 	newest := versions[len(versions)-1]
 	h.newest.Store(newest)
+	if h.holds.any.Load() {
+		h.holds.revoke(newest.snapshot.size)
+	}
 	h.changes.trim(newest.snapshot.rev - int64(len(h.ring)) + 1)
 }
 

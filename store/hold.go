@@ -11,8 +11,9 @@ import (
 // every file in memory that has been overwritten or deleted since. If that exceeds [Limits.HeldBytes], the store revokes
 // the oldest holds.
 type Hold struct {
-	holds *holds
-	held  *heldVersion // nil after Release
+	holds    *holds
+	held     *heldVersion // nil if the hold was released or revoked
+	snapshot *Snapshot    // likewise. Other holds of the same rev may have other parts of the tree
 }
 
 // Hold holds a snapshot that the store has just returned. The caller must not keep the snapshot itself, and must call
@@ -23,10 +24,10 @@ func (s *Store) Hold(snapshot *Snapshot) *Hold { return s.history.holds.add(snap
 func (h *Hold) Snapshot() (*Snapshot, error) {
 	h.holds.mu.Lock()
 	defer h.holds.mu.Unlock()
-	if h.held == nil || h.held.snapshot == nil {
+	if h.held == nil {
 		return nil, ErrTooLate
 	}
-	return h.held.snapshot, nil
+	return h.snapshot, nil
 }
 
 // Release ends the hold. Any goroutine may call it, also more than once.
@@ -35,10 +36,10 @@ func (h *Hold) Release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := h.held
-	if h.held = nil; v == nil {
+	if h.held, h.snapshot = nil, nil; v == nil {
 		return
 	}
-	if v.readers--; v.readers == 0 && v.snapshot != nil {
+	if delete(v.readers, h); len(v.readers) == 0 {
 		i, _ := s.search(v.rev)
 		s.remove(i)
 	}
@@ -46,9 +47,8 @@ func (h *Hold) Release() {
 
 // A heldVersion is shared by all holds of one rev.
 type heldVersion struct {
-	rev      int64
-	snapshot *Snapshot // nil if it was revoked
-	readers  int
+	rev, size int64
+	readers   map[*Hold]bool
 
 	retained int64 // size of its files that are no longer in history
 	charged  int64 // the part of retained that no older held version has, or more
@@ -56,8 +56,8 @@ type heldVersion struct {
 
 // holds counts the memory that only held versions keep. A file that several of them have is charged to the oldest.
 type holds struct {
-	limit int64
-	any   atomic.Bool // there are versions; spares the writer the lock
+	limit, treeBytes int64       // see Limits
+	any              atomic.Bool // there are versions; spares the writer the lock
 
 	mu       sync.Mutex
 	versions []*heldVersion // the oldest first
@@ -73,18 +73,22 @@ func (s *holds) add(snapshot *Snapshot) *Hold {
 	defer s.mu.Unlock()
 	i, found := s.search(snapshot.rev)
 	if !found {
-		s.versions = slices.Insert(s.versions, i, &heldVersion{rev: snapshot.rev, snapshot: snapshot})
+		s.versions = slices.Insert(s.versions, i, &heldVersion{rev: snapshot.rev, readers: map[*Hold]bool{}})
 		s.any.Store(true)
 	}
-	s.versions[i].readers++
-	return &Hold{s, s.versions[i]}
+	v := s.versions[i]
+	h := &Hold{s, v, snapshot}
+	v.readers[h], v.size = true, max(v.size, snapshot.size)
+	return h
 }
 
 // remove forgets the i-th version. The next one takes over its charge, as far as it may have the same files.
 func (s *holds) remove(i int) {
 	v := s.versions[i]
 	s.charged -= v.charged
-	v.snapshot = nil
+	for h := range v.readers {
+		h.held, h.snapshot = nil, nil
+	}
 	if s.versions = slices.Delete(s.versions, i, i+1); i < len(s.versions) {
 		next := s.versions[i]
 		s.charge(next, min(v.charged, next.retained-next.charged))
@@ -113,7 +117,6 @@ func (s *holds) noteEvicted(v *version) {
 		held.retained += v.replaced.size
 	}
 	s.charge(s.versions[first], v.replaced.size)
-	s.revoke()
 }
 
 // noteRestart counts all files, because history begins again with a tree that may share none of them.
@@ -121,14 +124,16 @@ func (s *holds) noteRestart() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, v := range s.versions {
-		v.retained = v.snapshot.size
+		v.retained = v.size
 		s.charge(v, v.retained-v.charged)
 	}
-	s.revoke()
 }
 
-func (s *holds) revoke() {
-	for s.charged > s.limit {
+// revoke revokes the oldest versions while they have no room beside a tree of this size.
+func (s *holds) revoke(treeSize int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for unused := max(s.treeBytes-treeSize, 0); s.charged-unused > s.limit; {
 		s.remove(0)
 	}
 }

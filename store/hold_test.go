@@ -80,3 +80,24 @@ func TestHoldOfFormerHistoryCountsInFull(t *testing.T) {
 	s.Leap(nil)
 	assert.T(t, !isHeld(h))
 }
+
+func TestHoldsUseWhatTheTreeDoesNot(t *testing.T) {
+	s := checked(t, NewLimited(1, Limits{HeldBytes: 1, TreeBytes: 10_000}))
+	s.Apply(setOfSize("/a", 4000))
+	h := s.Hold(s.Snapshot())
+	s.Apply(setOfSize("/a", 4000))
+	s.Apply(setOfSize("/b", 0))
+	assert.T(t, isHeld(h))
+	s.Apply(setOfSize("/b", 4000))
+	assert.T(t, !isHeld(h))
+}
+
+// Readers with different rights hold different parts of one version.
+func TestHoldReturnsItsOwnSnapshot(t *testing.T) {
+	s := storeOf(t, "/a")
+	whole, part := s.Snapshot(), &Snapshot{rev: s.Snapshot().rev, root: emptyDir()}
+	for _, want := range []*Snapshot{part, whole, part} {
+		got, err := s.Hold(want).Snapshot()
+		assert.T(t, got == want, err)
+	}
+}

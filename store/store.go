@@ -32,6 +32,10 @@ type Limits struct {
 
 	// HeldBytes is about how much memory all snapshots in a [Hold] may take once they have left history.
 	HeldBytes int64
+
+	// TreeBytes is the memory that is set aside for the newest version. It is no limit: what that version does not use
+	// is added to HeldBytes.
+	TreeBytes int64
 }
 
 // New returns an empty store at rev 0 that retains this many revs. It panics if history is not between 1 and
@@ -356,6 +360,9 @@ func (s *Store) findNewOrAdd(w *Waiter, seen int64) (*version, error) {
 
 // History returns how many revs the store retains at most.
 func (s *Store) History() int { return len(s.history.ring) }
+
+// HistoryBytes returns [Limits.HistoryBytes], or the largest int64 if there is no limit.
+func (s *Store) HistoryBytes() int64 { return s.history.garbage.limit }
 
 // Waits returns the number of waits and watches in progress.
 func (s *Store) Waits() int {

@@ -34,6 +34,9 @@ type Status struct {
 	Disks    []Disk    `json:"disks,omitempty"`    // that keep writes after a power cut; none if nobody waits for them
 	OnDisks  int64     `json:"onDisks,omitempty"`  // most disks have everything up to this rev
 
+	Size  int64 `json:"size,omitempty"`  // the stored bytes
+	Quota int64 `json:"quota,omitempty"` // their limit; 0 if there is none
+
 	// Problems has the problems with what helps, the most urgent first. Without them, the pages show Trouble.
 	Problems []Problem `json:"problems"`
 	Former   []Member  `json:"former"` // voters that are gone, while nobody has their slots
@@ -140,6 +143,7 @@ func (v *View) status(w http.ResponseWriter, r *http.Request) {
 		Status: Status{
 			Members: sortMembers(s.Members, rev), Trouble: append([]string{}, s.Trouble...),
 			Advice: append(append([]string{}, s.Advice...), quorumAdvice(s)...), CutOff: s.CutOff,
+			Size: s.Size, Quota: s.Quota,
 			Journals: s.Journals, Disks: s.Disks, OnDisks: s.OnDisks, Problems: problemsOf(s), Former: append([]Member{}, s.Former...),
 		},
 		Rev: rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),

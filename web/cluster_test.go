@@ -114,7 +114,7 @@ func allMetrics(t *testing.T) string {
 	}
 	v := viewOf(t, Config{
 		Node: newTree(t, 10, "/a", "1"), Server: c, Consensus: c, Latencies: times, Process: process, Name: "n", Addr: "a", Version: "v",
-		Members: fixedStatus{Members: []Member{{ID: "A", Role: Voter, Applied: 5, Lag: 3, RoundTrip: time.Millisecond, Silence: time.Second}}, Journals: []Journal{{Name: "db1:/j", Stored: 9}}},
+		Members: fixedStatus{Members: []Member{{ID: "A", Role: Voter, Applied: 5, Lag: 3, RoundTrip: time.Millisecond, Silence: time.Second}}, Quota: 1 << 30, Journals: []Journal{{Name: "db1:/j", Stored: 9}}},
 	})
 	return get(v, "/metrics").Body.String()
 }

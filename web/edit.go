@@ -146,6 +146,8 @@ func (v *View) await(ctx context.Context, begin func(context.Context, func(store
 		decided <- outcome{e, err}
 	})
 	switch {
+	case isNoSpace(err):
+		return http.StatusInsufficientStorage, editAnswer{Error: err.Error()}
 	case isForbidden(err):
 		return http.StatusForbidden, editAnswer{Error: err.Error()}
 	case err != nil:
@@ -178,4 +180,10 @@ func unavailable(err error) string {
 func isForbidden(err error) bool {
 	var f interface{ Forbidden() bool }
 	return errors.As(err, &f) && f.Forbidden()
+}
+
+// isNoSpace reports whether the change exceeds the quota.
+func isNoSpace(err error) bool {
+	var f interface{ NoSpace() bool }
+	return errors.As(err, &f) && f.NoSpace()
 }

@@ -123,6 +123,7 @@ func (h *hub) run(ctx context.Context) {
 func (h *hub) follow(ctx context.Context) {
 	pending, from, stop := h.watch()
 	defer stop()
+	defer h.restart(nil) // or the last version would stay in memory until the next page is opened
 	h.restart(from)
 	for followed := true; followed; followed, _ = h.isFollowed() {
 		select {

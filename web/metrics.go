@@ -146,6 +146,9 @@ var (
 	descWaits   = desc("waits", "Pending waits, with those of the WebView.")
 	descStreams = desc("web_streams", "Pages and scripts that follow the tree.")
 
+	descStored = desc("stored_bytes", "Size of all files, as the quota counts it.")
+	descQuota  = desc("quota_bytes", "The lowest quota of all members. Above it, writes that add data are refused.")
+
 	descConns    = desc("connections", "Open client connections.")
 	descRefused  = desc("connections_refused_total", "Client connections closed at once, because there were too many.")
 	descCut      = desc("connections_cut_total", "Client connections closed because the client did not read.")
@@ -193,6 +196,7 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 	s.gauge(descInfo, 1, c.Version, c.Node.ID(), c.Name, c.Addr)
 	s.gauge(descRev, float64(g.history.Rev()))
 	s.gauge(descOldest, float64(g.history.oldestRev()))
+	s.gauge(descStored, float64(c.Node.Store().Snapshot().Size()))
 	s.gauge(descWaits, float64(g.history.Waits()))
 	s.gauge(descStreams, float64(len(g.streams)))
 	if c.Server != nil {
@@ -261,6 +265,9 @@ func (s scrape) status(cluster Status) {
 	}
 	s.gauge(descTrouble, float64(len(cluster.Trouble)))
 	s.problems(cluster)
+	if cluster.Quota > 0 {
+		s.gauge(descQuota, float64(cluster.Quota))
+	}
 	for _, j := range cluster.Journals {
 		s.gauge(descJournalStored, float64(j.Stored), j.Name)
 		s.gauge(descJournalBehind, j.Behind.Seconds(), j.Name)

@@ -34,8 +34,23 @@ const (
 type moment struct {
 	at   time.Time
 	rev  int64
-	tree *store.Snapshot // nil if it was dropped
-	kept int             // about the bytes that only this tree has, compared with the next one
+	tree *store.Hold // nil if it was dropped
+	kept int         // about the bytes that only this tree has, compared with the next one
+}
+
+// files returns the tree, or nil if it was dropped. The store revokes it when too much has changed since.
+func (t *moment) files() (tree *store.Snapshot) {
+	if t.tree != nil {
+		tree, _ = t.tree.Snapshot()
+	}
+	return tree
+}
+
+func (t *moment) drop() {
+	if t.tree != nil {
+		t.tree.Release()
+	}
+	t.tree, t.kept = nil, 0
 }
 
 // moments remember the tree of the last week beyond the history of the store. Trees share what is the same in both, so they
@@ -49,6 +64,7 @@ type moments struct {
 
 // run adds a moment every momentInterval, until ctx ends.
 func (m *moments) run(ctx context.Context) {
+	defer m.forgetAll()
 	m.add(time.Now())
 	t := time.NewTicker(momentInterval)
 	defer t.Stop()
@@ -78,26 +94,39 @@ func (m *moments) add(now time.Time) {
 			last.rev = tree.Rev()
 			return
 		}
-		last.kept = keptBy(last.tree, tree)
+		last.kept = keptBy(last.files(), tree)
 	}
-	m.all = append(m.all, moment{at: now, rev: tree.Rev(), tree: tree})
-	m.all = m.all[max(0, len(m.all)-maxMoments):]
+	m.all = append(m.all, moment{at: now, rev: tree.Rev(), tree: m.history.Hold(tree)})
+	m.keepLast(maxMoments)
 	m.thinOut(now)
+}
+
+// keepLast forgets all but the last n moments. The caller holds m.mu.
+func (m *moments) keepLast(n int) {
+	for ; len(m.all) > n; m.all = m.all[1:] {
+		m.all[0].drop()
+	}
+}
+
+func (m *moments) forgetAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keepLast(0)
 }
 
 // thinOut drops the trees that are closer to each other than their age requires, and then the oldest ones that have no room.
 func (m *moments) thinOut(now time.Time) {
 	var with []int // the moments with a tree
 	for i := range m.all {
-		if m.all[i].tree != nil {
+		if m.all[i].files() != nil {
 			with = append(with, i)
 		}
 	}
 	for k := 1; k+1 < len(with); k++ {
 		before, this, after := &m.all[with[k-1]], &m.all[with[k]], &m.all[with[k+1]]
 		if after.at.Sub(before.at) <= now.Sub(after.at)/momentSpacing {
-			this.tree, this.kept = nil, 0
-			before.kept = keptBy(before.tree, after.tree)
+			this.drop()
+			before.kept = keptBy(before.files(), after.files())
 			with = slices.Delete(with, k, k+1)
 			k--
 		}
@@ -105,7 +134,7 @@ func (m *moments) thinOut(now time.Time) {
 	sum := 0
 	for _, i := range slices.Backward(with) {
 		if sum += m.all[i].kept; sum > maxMomentBytes {
-			m.all[i].tree, m.all[i].kept = nil, 0
+			m.all[i].drop()
 		}
 	}
 }
@@ -115,8 +144,8 @@ func (m *moments) treeAt(at time.Time) (tree *store.Snapshot, from time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.all {
-		if t.tree != nil && (tree == nil || !t.at.After(at)) {
-			tree, from = t.tree, t.at
+		if files := t.files(); files != nil && (tree == nil || !t.at.After(at)) {
+			tree, from = files, t.at
 		}
 	}
 	return tree, from
@@ -135,6 +164,9 @@ func (m *moments) timeOf(rev int64) time.Time {
 
 // keptBy returns about how many bytes an old tree occupies beside a newer one.
 func keptBy(old, newer *store.Snapshot) (sum int) {
+	if old == nil || newer == nil { // revoked
+		return 0
+	}
 	for d := range differences(old, newer, allFiles) {
 		if d.before != nil {
 			sum += len(d.before.Body) + len(d.before.Path) + fileOverhead

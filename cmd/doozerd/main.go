@@ -47,6 +47,7 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 	if err := o.Validate(); err != nil {
 		return err
 	}
+	o.Memory = limitMemory()
 	setGCPercent()
 	go limitProcessors()
 	o.Reload = surviveTerminal()

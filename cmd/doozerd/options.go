@@ -77,6 +77,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.TLSClients, "tlsclients", false, "serve only clients with a certificate signed by -tlsca")
 	f.BoolVar(&o.TLSPlain, "tlsplain", false, "also serve and use connections without TLS, while you introduce TLS or give it up")
 	f.BoolVar(&o.TLSBoot, "tlsboot", false, "use TLS for the DzNS of -b, too")
+	sizeVar(f, &o.Quota, "quota", "refuse to store more than `SIZE`, such as 512MiB (default: up to 40 % of the memory)")
 	countVar(f, &o.MaxValue, "max-value", server.MaxMaxValue, "refuse values of more than `N` bytes")
 	countVar(f, &o.MaxConns, "max-conns", maxCount, "refuse more than `N` client connections at once")
 	countVar(f, &o.MaxWaits, "max-waits", maxCount, "refuse more than `N` waiting requests on one connection")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -77,6 +78,17 @@ func countVar(f *flag.FlagSet, n *int, name string, most int, help string) {
 		return n, nil
 	}
 	f.Var(checked[int]{n, parse, strconv.Itoa}, name, help)
+}
+
+// sizeVar defines a flag that takes a number of bytes, with or without a unit. It has no default.
+func sizeVar(f *flag.FlagSet, size *int64, name, help string) {
+	format := func(n int64) string {
+		if n == 0 {
+			return ""
+		}
+		return strconv.FormatInt(n, 10)
+	}
+	f.Var(checked[int64]{size, memory.Parse, format}, name, help)
 }
 
 // choiceVar defines a flag that takes one of the words. The first one is the default.

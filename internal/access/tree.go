@@ -44,6 +44,9 @@ func (t Tree) View(s *store.Snapshot) *store.Snapshot {
 // Snapshot returns the visible part of the newest version.
 func (t Tree) Snapshot() *store.Snapshot { return t.View(t.store.Snapshot()) }
 
+// Hold keeps a version readable that t has just returned.
+func (t Tree) Hold(s *store.Snapshot) *store.Hold { return t.store.Hold(s) }
+
 // Rev returns the newest rev.
 func (t Tree) Rev() int64 { return t.store.Snapshot().Rev() }
 

@@ -57,6 +57,10 @@ type Config struct {
 	MaxValue, MaxConns, MaxWaits, MaxUnread int
 	SendTimeout                             time.Duration
 
+	// Memory is how many bytes the node may use; 0 means no limit. Quota limits the stored bytes; 0 means a share of
+	// Memory.
+	Memory, Quota int64
+
 	NotifySocket string            // see serviceManager
 	Reload       <-chan os.Signal  // each value reloads the certificate files; may be nil
 	Serving      func(addr string) // called with the client address when a node starts to serve; may be nil

@@ -19,8 +19,10 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/daemon/discovery"
+	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/peer"
@@ -173,6 +175,7 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 		defer view.Close()
 		pages = view
 	}
+	d.warnOfHighQuota(d.log)
 	d.limits.warnOfFewFiles(d.log, d.MaxConns)
 	return d.serveUntilEnd(ctx, node, port, pages)
 }
@@ -195,6 +198,9 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		MaxValue:     d.MaxValue,
 		ID:           d.id,
 		NS:           ns,
+		Memory:       d.Memory,
+		Quota:        d.quota(),
+		QuotaExempt:  etcd.QuotaExempt,
 		History:      d.Hist,
 		Pulse:        d.Pulse,
 		FillDelay:    d.Fill,
@@ -232,6 +238,7 @@ func (d *daemon) newServer(node *peer.Node, times *web.Latencies) (*server.Serve
 		MaxConns:        d.limits.clients,
 		MaxUnidentified: d.limits.unidentified,
 		MaxWaits:        d.MaxWaits,
+		Memory:          d.Memory,
 		MaxUnread:       d.MaxUnread,
 		WriteTimeout:    d.SendTimeout,
 	})
@@ -273,7 +280,9 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		c.Writer = node
 	}
 	if d.Recover != "" {
-		c.Past = func(at time.Time) (*store.Snapshot, time.Time, error) { return recorder.TreeAt(d.Recover, at) }
+		c.Past = func(at time.Time) (*store.Snapshot, time.Time, error) {
+			return recorder.TreeAt(d.Recover, at, memory.Total(d.Memory).Past())
+		}
 	}
 	return web.New(c)
 }

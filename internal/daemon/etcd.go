@@ -74,6 +74,8 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 		Withheld:     node.Withheld,
 		WrongSecret:  d.wrongSecrets.add,
 		MaxValue:     d.MaxValue,
+		Memory:       d.Memory,
+		Quota:        node.Quota,
 		MaxConns:     d.limits.etcd,
 		HasQuorum:    func() bool { return node.Status().Majority },
 		Live:         liveCheck(node, d.Fill),

@@ -1,11 +1,13 @@
 package daemon
 
 import (
+	"cmp"
 	"log/slog"
 	"math"
 	"syscall"
 
 	"github.com/ha/doozerd/internal/etcd"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/server"
 )
@@ -62,5 +64,16 @@ func (c connLimits) warnOfFewFiles(log *slog.Logger, maxConns int) {
 	if c.clients < maxConns {
 		log.Warn("too few open files are allowed for -max-conns: raise the limit (ulimit -n), or lower -max-conns",
 			"files", maxFiles(), "clients", c.clients, "max-conns", maxConns)
+	}
+}
+
+// quota returns the limit of the stored bytes, or 0 if there is none.
+func (o *Config) quota() int64 { return cmp.Or(o.Quota, memory.Total(o.Memory).Quota()) }
+
+// warnOfHighQuota warns if -quota allows more data than is safe in the memory of the process.
+func (o *Config) warnOfHighQuota(log *slog.Logger) {
+	if safe := memory.Total(o.Memory).Quota(); safe > 0 && o.Quota > safe {
+		log.Warn("-quota is too high for the memory of this process: the node may crash before it refuses writes",
+			"quota", memory.Format(o.Quota), "default", memory.Format(safe), "memory", memory.Format(o.Memory))
 	}
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,7 +73,7 @@ type clusterStatus struct{ *peer.Node }
 // Status implements web.Cluster.
 func (n clusterStatus) Status() web.Status {
 	s := n.Node.Status()
-	status := web.Status{CutOff: !s.Majority}
+	status := web.Status{CutOff: !s.Majority, Size: s.Size, Quota: s.Quota}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, memberOf(m, s))
 	}
@@ -88,7 +89,10 @@ func (n clusterStatus) Status() web.Status {
 		status.Former = append(status.Former, web.Member{ID: g.ID, Addr: g.Addr, Role: web.Gone, Slot: g.Slot, Lag: -1, Silence: g.For})
 	}
 	for _, words := range s.Advice {
-		status.Advice = append(status.Advice, sentence(words))
+		repeats := func(p web.Problem) bool { return strings.HasPrefix(sentence(words), strings.TrimSuffix(p.Text, ".")) }
+		if !slices.ContainsFunc(status.Problems, repeats) {
+			status.Advice = append(status.Advice, sentence(words))
+		}
 	}
 	return status
 }

@@ -26,9 +26,10 @@ const (
 	streamWindow = 64 << 10
 	connWindow   = 1 << 20
 
-	maxQueue     = 1 << 20 // bytes of changes that wait for one watch
-	historyStep  = 1 << 20 // bytes of changes that a watch reads from history at once
-	maxElsewhere = 8       // times that a client asks for changes that this node lacks, until it hears that nobody has them
+	watchOverhead = 8 << 10 // about the bytes of a watch, with the stack of its goroutine
+	maxQueue      = 1 << 20 // bytes of changes that wait for one watch
+	historyStep   = 1 << 20 // bytes of changes that a watch reads from history at once
+	maxElsewhere  = 8       // times that a client asks for changes that this node lacks, until it hears that nobody has them
 
 	// requestSlack is how many bytes a request may have besides the values, as in etcd.
 	requestSlack = 512 << 10

@@ -23,6 +23,7 @@ func (s *service) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse
 	if resp.Leader == 0 {
 		resp.Errors = []string{rpctypes.ErrNoLeader.Error()}
 	}
+	s.addQuota(resp)
 	return resp, nil
 }
 

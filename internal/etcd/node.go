@@ -104,6 +104,7 @@ func (s *service) transact(ctx context.Context, t store.Transaction) (rev int64,
 // nodeError returns the error of a node as one of gRPC.
 func nodeError(err error) error {
 	var timeout interface{ Timeout() bool }
+	var quota interface{ NoSpace() bool }
 	switch {
 	case err == nil:
 		return nil
@@ -111,6 +112,8 @@ func nodeError(err error) error {
 		return err
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return rpctypes.ErrGRPCTimeout
+	case errors.As(err, &quota) && quota.NoSpace():
+		return rpctypes.ErrGRPCNoSpace // clients compare the text, so the status has the limit and the remedy
 	}
 	return status.Error(codes.Unavailable, "doozerd: "+err.Error())
 }

@@ -42,6 +42,11 @@ type Config struct {
 	// MaxConns limits the connections. The server closes further ones at once.
 	MaxConns int
 
+	// Memory is how many bytes the node may use. The watches of all clients get a share of it. 0 means no limit.
+	Memory int64
+	// Quota returns the limit of the stored bytes, or 0 if there is none. It may be nil.
+	Quota func() int64
+
 	// HasQuorum reports whether the node hears a majority of the voters. Default: always.
 	HasQuorum func() bool
 	// Live returns an error if the process should be restarted. Default: never.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -39,6 +40,8 @@ type service struct {
 	quorum   *quorumMonitor
 	resumes  *resume.Checker
 	requests requestCounters
+
+	watchMemory memory.Budget
 }
 
 func newService(c Config) *service {
@@ -47,6 +50,7 @@ func newService(c Config) *service {
 	return &service{
 		config: &c, store: tree, auth: newAuthenticator(&c), hub: newHub(tree), member: hash(c.Addr),
 		quorum: newQuorumMonitor(c.HasQuorum), resumes: resume.NewChecker(tree, resume.CatchUp(c.Node)), requests: newRequestCounters(),
+		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()},
 	}
 }
 
@@ -99,14 +103,6 @@ func (s *service) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Com
 		}
 		return &pb.CompactionResponse{Header: s.header(last)}, nil
 	}
-}
-
-// Alarm lists no alarms.
-func (s *service) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	if r.Action != pb.AlarmRequest_GET {
-		return nil, status.Error(codes.Unimplemented, "doozerd: it has no alarms")
-	}
-	return &pb.AlarmResponse{Header: s.headerNow()}, nil
 }
 
 // Authenticate returns the token for a secret, which is the password of any user name.

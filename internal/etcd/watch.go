@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -237,7 +238,11 @@ func (s *service) Watch(stream pb.Watch_WatchServer) error {
 	}
 	ctx, end := context.WithCancelCause(stream.Context())
 	ws := &watchStream{service: s, conn: conn, open: open, end: end, stream: stream, watches: map[int64]*watch{}, lastID: -1}
-	defer func() { open.Release(int64(len(ws.watches))) }()
+	defer func() {
+		for _, w := range ws.watches {
+			ws.release(w)
+		}
+	}()
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer end(nil)
@@ -381,8 +386,23 @@ func (s *watchStream) add(w *watch) (reason string) {
 	if !s.open.TryAcquire(1) {
 		return "doozerd: too many watches on one connection"
 	}
+	if !s.service.watchMemory.Take(w.cost()) {
+		s.open.Release(1)
+		return "doozerd: too many watches: those of all clients may take " + memory.Format(s.service.watchMemory.Limit) + " of memory"
+	}
 	s.watches[w.id] = w
 	return ""
+}
+
+// release frees the room that add has taken for w.
+func (s *watchStream) release(w *watch) {
+	s.open.Release(1)
+	s.service.watchMemory.Release(w.cost())
+}
+
+// cost returns about how much memory an idle watch takes, in bytes.
+func (w *watch) cost() int64 {
+	return int64(watchOverhead + 2*len(w.interval.from) + len(w.interval.to) + 4*len(w.request.Filters))
 }
 
 // cancel ends a watch with a last response.
@@ -396,7 +416,7 @@ func (s *watchStream) cancel(id int64, r *pb.WatchResponse) {
 	if w == nil {
 		return
 	}
-	s.open.Release(1)
+	s.release(w)
 	w.cancel()
 	r.Header, r.WatchId, r.Canceled = s.service.headerNow(), id, true
 	_ = s.stream.Send(r)

@@ -252,6 +252,7 @@ type PeerHello struct {
 	Member        *bool                  `protobuf:"varint,11,opt,name=member" json:"member,omitempty"`  // it is a member of a cluster; absent: a release that does not say
 	Failure       *string                `protobuf:"bytes,12,opt,name=failure" json:"failure,omitempty"` // the dialer wants no link, which has failed for this reason, but an answer
 	Again         *bool                  `protobuf:"varint,13,opt,name=again" json:"again,omitempty"`    // the dialer has another secret to prove if this one is refused
+	Quota         *int64                 `protobuf:"varint,14,opt,name=quota" json:"quota,omitempty"`    // the stored bytes that it has room for; absent: no limit, or a release that does not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +378,13 @@ func (x *PeerHello) GetAgain() bool {
 	return false
 }
 
+func (x *PeerHello) GetQuota() int64 {
+	if x != nil && x.Quota != nil {
+		return *x.Quota
+	}
+	return 0
+}
+
 var File_internal_wire_link_proto protoreflect.FileDescriptor
 
 const file_internal_wire_link_proto_rawDesc = "" +
@@ -404,7 +412,7 @@ const file_internal_wire_link_proto_rawDesc = "" +
 	"\bPeerAsks\x12\x14\n" +
 	"\x05write\x18\x01 \x03(\fR\x05write\x12\x12\n" +
 	"\x04read\x18\x02 \x03(\fR\x04read\x12 \n" +
-	"\vcertificate\x18\x03 \x03(\fR\vcertificate\"\xc3\x02\n" +
+	"\vcertificate\x18\x03 \x03(\fR\vcertificate\"\xd9\x02\n" +
 	"\tPeerHello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -421,7 +429,8 @@ const file_internal_wire_link_proto_rawDesc = "" +
 	" \x01(\rR\x06window\x12\x16\n" +
 	"\x06member\x18\v \x01(\bR\x06member\x12\x18\n" +
 	"\afailure\x18\f \x01(\tR\afailure\x12\x14\n" +
-	"\x05again\x18\r \x01(\bR\x05againB%Z#github.com/ha/doozerd/internal/wire"
+	"\x05again\x18\r \x01(\bR\x05again\x12\x14\n" +
+	"\x05quota\x18\x0e \x01(\x03R\x05quotaB%Z#github.com/ha/doozerd/internal/wire"
 
 var (
 	file_internal_wire_link_proto_rawDescOnce sync.Once

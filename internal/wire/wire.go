@@ -60,6 +60,9 @@ const (
 	// DetailNoMajority says that a write has not happened and will not.
 	DetailNoMajority = "not written: no majority of the voters answered in time"
 
+	// DetailNoSpace is followed by the quota, and by what helps.
+	DetailNoSpace = "not written: over quota: "
+
 	// DetailNotStored is followed by what keeps a write from being stored on a
 	// majority of the disks.
 	DetailNotStored = "written, but not on a majority of disks: "

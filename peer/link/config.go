@@ -40,6 +40,9 @@ type Config struct {
 	// it determines who votes on an instance.
 	Window uint32
 
+	// Quota is passed on to other processes: see Remote.
+	Quota int64
+
 	// MinVersion, if it is set, returns the least version of the protocol that other processes must speak; 0 means
 	// any. It is called for each handshake.
 	MinVersion func() uint32

@@ -244,7 +244,7 @@ func (h *handshake) session(seals *sealer) *session {
 func (h *handshake) hello(target Peer) *wire.PeerHello {
 	nonce := make([]byte, wire.PeerNonceSize)
 	rand.Read(nonce) // never fails
-	return &wire.PeerHello{
+	hello := &wire.PeerHello{
 		MinVersion: proto.Uint32(h.config.minVersion()),
 		MaxVersion: proto.Uint32(maxVersion),
 		Nonce:      nonce,
@@ -258,6 +258,10 @@ func (h *handshake) hello(target Peer) *wire.PeerHello {
 		Member:     proto.Bool(h.own != ""),
 		Again:      proto.Bool(h.again),
 	}
+	if h.config.Quota > 0 {
+		hello.Quota = &h.config.Quota
+	}
+	return hello
 }
 
 // checkHello checks what the other side says about itself. Both sides come to the same result.
@@ -270,7 +274,7 @@ func (h *handshake) checkHello(m *wire.PeerHandshake) error {
 		return h.refusal(ErrProtocol, "no hello")
 	}
 	version, least := min(hello.GetMaxVersion(), maxVersion), h.config.minVersion()
-	h.other, h.member = Remote{ID: hello.GetId(), Addr: hello.GetAddr(), Version: version}, membershipOf(hello)
+	h.other, h.member = Remote{ID: hello.GetId(), Addr: hello.GetAddr(), Version: version, Quota: hello.GetQuota()}, membershipOf(hello)
 	common := slices.DeleteFunc(slices.Clone(h.secrets), func(s string) bool { return hello.GetSecret() != (s != "") })
 	switch c := h.config; {
 	case h.other.ID == c.ID:

@@ -35,6 +35,7 @@ type Remote struct {
 	Addr    string // at which others reach it
 	Cluster string // id of its cluster; "" if it had none yet
 	Version uint32 // the newest version of the protocol that both sides speak
+	Quota   int64  // the stored bytes that it has room for; 0 if it does not say
 }
 
 // A Handler receives frames and events. Its methods are called from many goroutines, and must not call Close. A

@@ -34,6 +34,8 @@ type Status struct {
 	Disks    []DiskStatus       `json:"disks,omitempty"`    // that keep writes after a power cut, sorted by host; none if nobody has waited for them
 	OnDisks  int64              `json:"onDisks,omitempty"`  // a majority of the disks has everything up to this rev
 	MaxValue int                `json:"maxValue,omitempty"` // the largest value that this server accepts, in bytes; 0 if unknown
+	Size     int64              `json:"size,omitempty"`     // the stored bytes
+	Quota    int64              `json:"quota,omitempty"`    // the lowest one of all members, in bytes; 0 if there is none
 	Counters consensus.Counters `json:"counters"`           // of consensus
 }
 

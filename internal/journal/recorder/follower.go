@@ -29,6 +29,9 @@ const (
 
 	// stateRetry is the time after which a state is taken again that could not be written.
 	stateRetry = 10 * time.Minute
+
+	// outpacedRetry is the same after errOutpaced.
+	outpacedRetry = 5 * time.Second
 )
 
 var (

@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -70,17 +71,42 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 			yield(store.Event{}, errChanging)
 			return
 		}
-		count := 0
-		for e := range tree.Files(0) {
-			if count++; count%filesAtOnce == 0 {
-				runtime.Gosched()
-			}
-			if err := ctx.Err(); !yield(e, err) || err != nil {
+		rev, files, held := tree.Rev(), tree.Len(), s.node.Store().Hold(tree)
+		defer held.Release()
+		for next := 0; next < files; runtime.Gosched() {
+			part, err := filesFrom(held, next)
+			if err = cmp.Or(ctx.Err(), err); err != nil {
+				yield(store.Event{}, err)
 				return
 			}
+			for _, e := range part {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			next += len(part)
 		}
-		yield(store.Event{Rev: tree.Rev()}, nil)
+		yield(store.Event{Rev: rev}, nil)
 	}
+}
+
+// errOutpaced means that the node had no memory to keep a state until it was written.
+var errOutpaced = errors.New("clients change the files faster than the disk stores them")
+
+// filesFrom returns some files from a rank on. The caller does not keep the whole tree in memory while it waits for the disk.
+func filesFrom(held *store.Hold, rank int) ([]store.Event, error) {
+	tree, err := held.Snapshot()
+	if err != nil {
+		return nil, errOutpaced
+	}
+	part, size := make([]store.Event, 0, filesAtOnce), 0
+	for e := range tree.Files(rank) {
+		part = append(part, e)
+		if size += len(e.Body); len(part) == filesAtOnce || size >= historyPart {
+			break
+		}
+	}
+	return part, nil
 }
 
 // historyPart is about how many bytes of history Changes yields at a time.
@@ -90,7 +116,7 @@ const historyPart = 1 << 20
 // returned. It returns when the backlog is full: take the rest, and call it again to continue with history.
 func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[]store.Event, error] {
 	return func(yield func([]store.Event, error) bool) {
-		b := &backlog{arrived: s.arrived, ended: make(chan struct{})}
+		b := &backlog{arrived: s.arrived, ended: make(chan struct{}), limit: int(min(maxBacklog, s.node.Store().HistoryBytes()))}
 		watcher, now := s.node.Store().Watch(allFiles, rev, b.add)
 		defer watcher.Cancel()
 		for rev <= now.Rev() {
@@ -189,6 +215,7 @@ func (s *nodeSource) AwaitSync(ctx context.Context, r *wire.JournalReport) (want
 func (s *nodeSource) Close() error { return nil }
 
 // maxBacklog is the maximum size of the events that wait for a recorder, in bytes. They share their values with the history of the node.
+// If that is smaller, so is the backlog.
 const maxBacklog = 16 << 20
 
 // eventOverhead is about the memory of an event besides its path and its body, in bytes.
@@ -196,6 +223,7 @@ const eventOverhead = 128
 
 // A backlog has the events that the recorder has not taken yet.
 type backlog struct {
+	limit   int           // of size
 	arrived chan struct{} // that of the nodeSource
 	ended   chan struct{} // is closed when it is full, or the store has ended the watch
 
@@ -217,7 +245,7 @@ func (b *backlog) add(events []store.Event, err error) {
 	for i := range events {
 		b.size += eventOverhead + len(events[i].Path) + len(events[i].Body)
 	}
-	if err != nil || b.size > maxBacklog && len(b.events) > 0 {
+	if err != nil || b.size > b.limit && len(b.events) > 0 {
 		b.isOver, b.err = true, err
 		close(b.ended)
 		return

@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -96,6 +97,9 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 		n.err = f.publish(n)
 	}
 	f.successor, f.isBuilding, f.buildAfter = nil, false, time.Now().Add(stateRetry)
+	if errors.Is(n.err, errOutpaced) { // the current part grows fast
+		f.buildAfter = time.Now().Add(outpacedRetry)
+	}
 	if n.err != nil {
 		n.discard()
 		if f.phase == collecting {

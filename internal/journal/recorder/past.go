@@ -14,14 +14,15 @@ import (
 const MaxPast = 256 << 20
 
 // TreeAt returns the newest tree at or before a time that a journal has, and its time. Without one, it returns the oldest tree of the
-// journal, and nil if there is no journal. The journal may be written meanwhile.
-func TreeAt(file string, at time.Time) (tree *store.Snapshot, from time.Time, err error) {
+// journal, and nil if there is no journal. The journal may be written meanwhile. maxSize limits
+// the size of the tree in bytes, unless it is 0.
+func TreeAt(file string, at time.Time, maxSize int64) (tree *store.Snapshot, from time.Time, err error) {
 	parts, err := Parts(file)
 	if err != nil {
 		return nil, from, err
 	}
 	for _, name := range slices.Backward(parts) {
-		older, begin, err := treeOfPart(name, at)
+		older, begin, err := treeOfPart(name, at, maxSize)
 		if err != nil {
 			return tree, from, fmt.Errorf("%s: %w", name, err)
 		}
@@ -32,7 +33,7 @@ func TreeAt(file string, at time.Time) (tree *store.Snapshot, from time.Time, er
 	return tree, from, nil
 }
 
-func treeOfPart(name string, at time.Time) (tree *store.Snapshot, from time.Time, err error) {
+func treeOfPart(name string, at time.Time, maxSize int64) (tree *store.Snapshot, from time.Time, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, from, err
@@ -56,6 +57,9 @@ func treeOfPart(name string, at time.Time) (tree *store.Snapshot, from time.Time
 		}
 		if err := b.Add(e); err != nil {
 			return nil, from, err
+		}
+		if maxSize > 0 && b.Size() > maxSize {
+			return nil, from, fmt.Errorf("the tree is too large for the page: the limit is %d bytes. Use doozer log -since", maxSize)
 		}
 	}
 	s := store.New(1)

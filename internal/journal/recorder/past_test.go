@@ -32,7 +32,7 @@ func writePart(t *testing.T, name string, begin time.Time, rev int64, texts ...s
 
 func TestTreeAtATime(t *testing.T) {
 	file := journalIn(t)
-	tree, _, err := TreeAt(file, time.Now())
+	tree, _, err := TreeAt(file, time.Now(), 0)
 	assert.T(t, tree == nil && err == nil)
 	begin := time.UnixMilli(1e12)
 	writePart(t, file+".12", begin, 10, "a", "b", "c")
@@ -42,7 +42,7 @@ func TestTreeAtATime(t *testing.T) {
 		text        string
 	}{{-9, 0, "a"}, {0, 0, "a"}, {1.5, 1, "b"}, {4, 2, "c"}, {5, 5, "d"}, {99, 6, "e"}} {
 		hours := func(h float64) time.Time { return begin.Add(time.Duration(h * float64(time.Hour))) }
-		tree, from, err := TreeAt(file, hours(row.hours))
+		tree, from, err := TreeAt(file, hours(row.hours), 0)
 		assert.Equal(t, nil, err, row.hours)
 		body, _, err := tree.Get("/a")
 		assert.Equal(t, []any{row.text, nil, true}, []any{string(body), err, from.Equal(hours(row.from))}, row.hours)

@@ -1,0 +1,75 @@
+// Package memory divides the memory of a node among the things that clients can make grow: the stored data, history,
+// queues and watches. The shares add up to less than the whole, which leaves room for the garbage collector.
+//
+// It must not look at the system. The daemon finds out how much memory there is.
+package memory
+
+import "sync/atomic"
+
+// Total is the memory that a node may use, in bytes. 0 means no limit, and then each share is 0, too.
+type Total int64
+
+// smallReserve is what a small node needs besides its trees. Most of it is for frames and buffers of fixed sizes.
+const smallReserve = 80 << 20
+
+// Quota is the default limit of the stored data. It is less than half, because a node that has fallen behind keeps its
+// tree until it has fetched a newer one.
+func (t Total) Quota() int64 { return min(int64(t)/5*2, max((int64(t)-smallReserve)/2, int64(t)/8)) }
+
+// History is for older versions of the tree.
+func (t Total) History() int64 { return int64(t) / 16 }
+
+// Snapshots is for versions that listings, backups and joining members still read after they have left history.
+// They also get the part of Quota that the data does not use.
+func (t Total) Snapshots() int64 { return int64(t) / 16 }
+
+// Log is for the decisions that are kept for members that are behind.
+func (t Total) Log() int64 { return int64(t) / 32 }
+
+// Proposals is for the writes in progress. Other voters do not know of them, so each voter can exceed the quota by as
+// much.
+func (t Total) Proposals() int64 { return int64(t) / 64 }
+
+// LinkQueue is for the frames that wait for one other member.
+func (t Total) LinkQueue() int64 { return int64(t) / 64 }
+
+// Watches is for the waits and watches of all clients of one protocol.
+func (t Total) Watches() int64 { return int64(t) / 32 }
+
+// Unread is for the events and responses that wait for slow clients.
+func (t Total) Unread() int64 { return int64(t) / 32 }
+
+// Past is for the tree that the WebView reads from a journal.
+func (t Total) Past() int64 { return int64(t) / 8 }
+
+// AtMost returns a share, but not more than most. No limit counts as most.
+func AtMost(share, most int64) int64 {
+	if share == 0 {
+		return most
+	}
+	return min(share, most)
+}
+
+// A Budget counts the use of a share by any number of goroutines. The zero value has no limit.
+type Budget struct {
+	Limit int64 // in bytes; 0 means none
+	used  atomic.Int64
+}
+
+// Take counts n bytes, unless that exceeds the limit.
+func (b *Budget) Take(n int64) bool {
+	if b.used.Add(n) > b.Limit && b.Limit > 0 {
+		b.used.Add(-n)
+		return false
+	}
+	return true
+}
+
+// Add counts n bytes regardless of the limit.
+func (b *Budget) Add(n int64) { b.used.Add(n) }
+
+// Release returns n bytes.
+func (b *Budget) Release(n int64) { b.used.Add(-n) }
+
+// IsUsedUp reports whether the limit is reached.
+func (b *Budget) IsUsedUp() bool { return b.Limit > 0 && b.used.Load() >= b.Limit }
