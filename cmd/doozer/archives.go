@@ -152,12 +152,18 @@ just repeat the command. Up to 256 files, of 1 MiB together, change at the same 
 Files that are only in the cluster stay, unless -delete is given. /ctl, which belongs to the
 servers, and the files of sessions are never changed.
 
-If FILE is damaged or not complete, nothing is written. -partial restores what is intact.`,
+If FILE is damaged or not complete, nothing is written. -partial restores what is intact.
+
+With -etcd, PATH is a prefix of etcd keys. To take back a mistake, undo is simpler.`,
 		example: `$ doozer restore -n backup /config
 set /config/app.conf
 $ doozer restore backup /config`,
-		options: []string{"r", "n", "delete", "partial"},
+		options: []string{"r", "n", "delete", "partial", "etcd"},
 		run: func(ctx context.Context, c *call) error {
+			if c.etcd {
+				keys := transfer.Restore{Transfer: c.transfer(), File: c.args[0], DeleteOthers: c.deleteOthers}
+				return keys.RunKeys(ctx, strings.Join(c.args[1:], ""))
+			}
 			path := "/"
 			if len(c.args) > 1 {
 				path = c.args[1]

@@ -59,6 +59,7 @@ func commands() []command {
 		statusCommand(),
 		touchCommand(),
 		txnCommand(),
+		undoCommand(),
 		unlockCommand(),
 		versionCommand(),
 		waitCommand(),
@@ -111,7 +112,7 @@ func (cmd command) subject(args []string) string {
 }
 
 // directoryCommands take the path of a directory, where a slash at the end is usual.
-var directoryCommands = []string{"del -r", "export", "find", "import", "inspect", "log", "ls", "render", "restore", "show", "stat", "wait", "watch"}
+var directoryCommands = []string{"del -r", "export", "find", "import", "inspect", "log", "ls", "render", "restore", "show", "stat", "undo", "wait", "watch"}
 
 // trimSlashes removes the slash at the end of directories.
 func (cmd command) trimSlashes(args []string) {

@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/parallel"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/store"
@@ -50,12 +51,13 @@ start.
 
 -since begins at a TIME, and -until ends before one: 2026-12-21, 2026-12-21T02:40, 02:40, yesterday,
 today, 3h or 2d.
--diff prints what each change has changed.`,
+-diff prints what each change has changed. undo takes changes back.
+With -etcd, GLOB is a prefix of etcd keys, and the lines have keys instead of paths.`,
 		example: `$ doozer log -journal /var/lib/doozer/journal -since yesterday -diff '/config/**'
 2026-12-21 02:40:13  4711  /config/port  5
     -8080
     +8081`,
-		options: []string{"journal", "since", "until", "diff", "json"},
+		options: []string{"journal", "since", "until", "diff", "json", "etcd"},
 		run:     func(ctx context.Context, c *call) error { return c.log(ctx) },
 	}
 }
@@ -66,7 +68,10 @@ func (c *call) log(ctx context.Context) error {
 		wanted = c.args[0]
 	}
 	glob, matches, isPath := paths.Subtree(wanted)
-	if !isPath {
+	if c.etcd {
+		keys := paths.EtcdPrefix(strings.Join(c.args, ""))
+		glob, matches = keys.Glob, keys.Has
+	} else if !isPath {
 		parsed, err := store.ParseGlob(glob)
 		if err != nil {
 			err = fmt.Errorf("%s is no glob: %w", glob, err)
@@ -183,6 +188,7 @@ func (c *call) explainJournal(file string, since time.Time) error {
 // A logObject is a change in JSON.
 type logObject struct {
 	eventObject
+	Key    string           `json:"key,omitempty"`    // with -etcd
 	Before *archive.Content `json:"before,omitempty"` // with -diff: what the file was, if there was one
 }
 
@@ -192,11 +198,14 @@ func (c *call) printChange(out io.Writer, change recorder.Change) error {
 	if change.Kind == journal.Del {
 		object.Op, length = "del", "deleted"
 	}
+	if c.etcd {
+		object.Key, _ = etcdfile.KeyAt(change.Path)
+	}
 	var text []byte
 	if !change.Time.IsZero() {
 		text = change.Time.Local().AppendFormat(text, time.DateTime+"  ")
 	}
-	text = fmt.Appendf(text, "%d  %s  %s\n", change.Rev, change.Path, length)
+	text = fmt.Appendf(text, "%d  %s  %s\n", change.Rev, c.nameOf(change.Path), length)
 	if c.diff {
 		if change.Was {
 			before := archive.ContentOf(change.Before)
@@ -326,6 +335,9 @@ func (c *call) logLine(file string) string {
 	}
 	if c.diff {
 		words = append(words, "-diff")
+	}
+	if c.etcd {
+		words = append(words, "-etcd")
 	}
 	return shell.Line(append(words, c.args...))
 }

@@ -88,8 +88,10 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	}
 	args = cmd.addBody(o, args)
 	args = cmd.takeTemplate(o, args)
-	cmd.sortFirst(args)
-	cmd.trimSlashes(args)
+	if !o.etcd { // a prefix of keys is any text
+		cmd.sortFirst(args)
+		cmd.trimSlashes(args)
+	}
 	switch {
 	case err != nil:
 		return nil, badOption(err, name, words)

@@ -156,7 +156,6 @@ func (cmd command) correction(e env, o *options, args []string) string {
 
 // What does a job that is no command of doozer, or has other arguments there.
 const (
-	undelete   = "doozer export -json -r REV PATH FILE; doozer restore FILE"
 	metrics    = "http://HOST:8000/metrics, which doozerd serves"
 	serverHelp = "doozerd -h"
 	addMember  = "to run doozerd -l NEW:8046 -a NEW:8046 -a MEMBER:8046 on a new host, which takes the place of one that has ended"
@@ -177,7 +176,7 @@ var otherNames = map[string]string{
 	"write": "put", "kv put": "doozer put PATH VALUE",
 	"kv import": "import", "kv export": "export",
 	"history": "log", "changes": "log", "diff": "log", "audit": "log", "events": "log",
-	"undelete": undelete, "undo": undelete,
+	"undelete": "undo", "revert": "undo", "rollback": "undo",
 	"metrics": metrics, "prometheus": metrics,
 	"tls": serverHelp, "secret": serverHelp, "security": serverHelp, "upgrade": serverHelp, "join": serverHelp,
 	"auth": serverHelp, "user": serverHelp, "role": serverHelp, "acl": serverHelp, "addauth": serverHelp,

@@ -66,6 +66,7 @@ type options struct {
 	since, until string
 	sync         bool
 	diff         bool
+	etcd         bool
 	help         bool
 	version      bool
 	tls          tlsOptions
@@ -116,10 +117,11 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.dryRun, "n", o.dryRun, "only print what would be changed; lock, elect: do not wait (cron: with -keep)")
 	define(f, &o.maxAge, "maxage", "journal: delete a part this `TIME` after its last change", ageText(o.maxAge), parseDuration)
 	define(f, &o.maxSize, "maxsize", "journal: delete the oldest parts if all have more than this `SIZE`", sizeText(o.maxSize), parseSize)
-	f.StringVar(&o.journalFile, "journal", o.journalFile, "log: read the journal `FILE`; overrides "+journalVariable)
-	f.StringVar(&o.since, "since", o.since, "log: begin at this `TIME`, such as yesterday, 02:40 or 3h")
+	f.StringVar(&o.journalFile, "journal", o.journalFile, "log, undo: read the journal `FILE`; overrides "+journalVariable)
+	f.StringVar(&o.since, "since", o.since, "log, undo: begin at this `TIME`, such as yesterday, 02:40 or 3h")
 	f.StringVar(&o.until, "until", o.until, "log: end at this `TIME`")
 	f.BoolVar(&o.diff, "diff", o.diff, "log: print what each change has changed")
+	f.BoolVar(&o.etcd, "etcd", o.etcd, "log, restore, undo: select etcd keys by a prefix instead of a path")
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")
 	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
 	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)

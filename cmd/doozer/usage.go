@@ -24,7 +24,7 @@ const usageTail = `
 Environment:
   DOOZER_URI       the cluster, unless -a is given
   DOOZER_BOOT_URI  the DzNS, unless -b is given
-  DOOZER_JOURNAL   the journal for log, unless -journal is given
+  DOOZER_JOURNAL   the journal for log and undo, unless -journal is given
   DOOZER_RWSECRET  the secret, as for doozerd, unless the URI has one; or else DOOZER_ROSECRET
   DOOZER_TLSCA     the value of -tlsca; so each option for TLS has a variable
 A URI is 'HOST:PORT,HOST:PORT&sk=SECRET', or in full 'doozer:?ca=HOST:PORT&ca=HOST:PORT&sk=SECRET'.
@@ -62,6 +62,7 @@ Examples:
   Change two at these revs doozer txn 'set /a 12 x' 'set /b 15 y'
   Back up, and restore     doozer backup FILE; doozer restore FILE
   What has changed         doozer log -since yesterday -diff
+  Undo the last 10 minutes doozer undo /config 10m
   Copy files, .env, JSON   doozer import /config FILE
   Delete a directory       doozer del -r /config
   Name hosts and a secret  export DOOZER_URI='db1:8046,db2:8046&sk=SECRET'

@@ -319,7 +319,6 @@ const defaultHistory = 2000
 // tellUndo says how to get the files of an earlier rev back, if the server still has that rev.
 func (c *call) tellUndo(ctx context.Context, cl *client.Client, rev int64) {
 	if _, _, err := cl.Stat(ctx, c.args[0], rev); err == nil {
-		fmt.Fprintf(c.Stderr, "To get them back, before %d other changes: %[2]s export -json -r %[3]d %[4]s undo-%[3]d.json; %[2]s restore undo-%[3]d.json\n",
-			defaultHistory, c.Name, rev, c.args[0])
+		fmt.Fprintf(c.Stderr, "To get them back, before %d other changes: %s undo %s %d\n", defaultHistory, c.Name, c.args[0], rev)
 	}
 }

@@ -16,11 +16,8 @@ import (
 // a lease ends with its keys, the last change is that of a value.
 const (
 	descriptionDir = etcdfile.AboutDir
-
-	// movedPath is a file that changes when a key gets its other name.
-	movedPath = "/etcd/moved"
-	// compactedPath is a file with the revision of the last compaction.
-	compactedPath = "/etcd/compacted"
+	movedPath      = etcdfile.MovedPath
+	compactedPath  = etcdfile.CompactedPath
 )
 
 var valueGlob = store.MustParseGlob(etcdfile.Dir + "*")

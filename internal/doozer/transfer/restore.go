@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -22,6 +23,23 @@ type Restore struct {
 	File         string // a backup, or another file that [archive.Open] reads
 	Path         string // of the file or the directory to restore
 	DeleteOthers bool   // that only the cluster has
+
+	keyPrefix *string // only the etcd keys with this prefix are restored; nil: all files
+}
+
+// RunKeys is Run for the etcd keys that begin with a prefix. It ignores Path.
+func (r Restore) RunKeys(ctx context.Context, prefix string) error {
+	r.Path, r.keyPrefix = strings.TrimSuffix(etcdfile.Dir, "/"), &prefix
+	return r.Run(ctx)
+}
+
+// selection returns the files to restore.
+func (r Restore) selection() paths.Selection {
+	if r.keyPrefix != nil {
+		return paths.EtcdPrefix(*r.keyPrefix)
+	}
+	glob, has, _ := paths.Subtree(r.Path)
+	return paths.Selection{Glob: glob, Has: has}
 }
 
 // ErrAbsent means that a local file has nothing at the path.
@@ -65,6 +83,8 @@ func (r Restore) restore(ctx context.Context, cl *client.Client, s *archive.Stat
 	switch {
 	case err != nil:
 		return err
+	case p.found == 0 && r.keyPrefix != nil:
+		return input.NameError(r.File, fmt.Errorf("%w key with the prefix %s", ErrAbsent, console.Printable(*r.keyPrefix)))
 	case p.found == 0 && r.Path != "/":
 		return input.NameError(r.File, fmt.Errorf("%w %s", ErrAbsent, r.Path))
 	case r.DryRun:
@@ -90,7 +110,8 @@ type restorePlan struct {
 // compare compares the files in and below the path with those of the cluster. Both come in directory order, so neither side
 // must fit into memory.
 func (r Restore) compare(ctx context.Context, cl *client.Client, s *archive.State) (*restorePlan, error) {
-	next, stop := iter.Pull2(filesBelow(ctx, cl, r.Path))
+	selected := r.selection()
+	next, stop := iter.Pull2(selectedFiles(ctx, cl, selected))
 	defer stop()
 	present, err, more := next()
 	m := planner{keepOthers: !r.DeleteOthers}
@@ -106,6 +127,9 @@ func (r Restore) compare(ctx context.Context, cl *client.Client, s *archive.Stat
 		}
 		previous = file.Path
 		if _, isBelow := paths.Below(r.Path, file.Path); !isBelow && file.Path != r.Path {
+			continue
+		}
+		if r.keyPrefix != nil && !selected.Has(file.Path) {
 			continue
 		}
 		for more && err == nil && store.ComparePaths(present.Path, file.Path) < 0 {
@@ -133,12 +157,11 @@ func (r Restore) compare(ctx context.Context, cl *client.Client, s *archive.Stat
 	return &m.plan, m.unfit.Err("nothing was restored, because the cluster cannot have these files")
 }
 
-// filesBelow yields the file dir, or all files below it, outside of /ctl.
-func filesBelow(ctx context.Context, cl *client.Client, dir string) iter.Seq2[client.Event, error] {
-	glob, has, _ := paths.Subtree(dir)
+// selectedFiles yields the files that the cluster has of a selection.
+func selectedFiles(ctx context.Context, cl *client.Client, s paths.Selection) iter.Seq2[client.Event, error] {
 	return func(yield func(client.Event, error) bool) {
-		for ev, err := range cl.WatchState(ctx, glob) { // unlike Walk, it tells the sessions
-			if err == nil && ev.IsStateEnd() || (err != nil || has(ev.Path)) && !yield(ev, err) {
+		for ev, err := range cl.WatchState(ctx, s.Glob) { // unlike Walk, it tells the sessions
+			if err == nil && ev.IsStateEnd() || (err != nil || s.Has(ev.Path)) && !yield(ev, err) {
 				return
 			}
 		}

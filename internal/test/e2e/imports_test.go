@@ -22,7 +22,7 @@ const module = "github.com/ha/doozerd/"
 // cmd → peer, server, web, client → consensus, store, wire.
 var mayImport = map[string]string{
 	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory",
-	"cmd/doozer":            "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign",
+	"cmd/doozer":            "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile",
 	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/localfile internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/recovery internal/access internal/memory",
 	"peer/session":          "peer/codec store internal/ctl",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
@@ -30,7 +30,7 @@ var mayImport = map[string]string{
 	"peer/membership":       "peer/codec consensus store internal/ctl internal/version",
 	"peer/link":             "internal/logbuf internal/socket internal/wire",
 	"server":                "store internal/logbuf internal/socket internal/wire internal/ctl internal/resume internal/memory",
-	"web":                   "store internal/ctl internal/resume internal/access",
+	"web":                   "store internal/ctl internal/resume internal/access internal/undo internal/etcd/etcdfile",
 	"client":                "store internal/boottime internal/socket internal/wire internal/ctl",
 	"consensus":             "",
 	"store":                 "",
@@ -62,12 +62,13 @@ var mayImport = map[string]string{
 	"internal/resume":           "store",
 	"internal/recovery":         "consensus internal/ctl peer/codec peer/membership store",
 	"internal/memory":           "",
+	"internal/undo":             "store internal/etcd/etcdfile",
 	"internal/secret":           "",
 
 	"internal/daemon/discovery": "client store internal/socket",
 	"internal/test/testnode":    "peer server store",
 
-	"internal/doozer/archive":      "client store internal/doozer/console internal/doozer/input internal/journal",
+	"internal/doozer/archive":      "client store internal/doozer/console internal/doozer/input internal/journal internal/journal/recorder",
 	"internal/doozer/console":      "",
 	"internal/doozer/foreign":      "internal/doozer/console internal/doozer/input internal/doozer/paths internal/etcd/etcdfile",
 	"internal/doozer/input":        "internal/doozer/console internal/wire",
@@ -75,10 +76,10 @@ var mayImport = map[string]string{
 	"internal/doozer/leased":       "internal/boottime internal/doozer/console",
 	"internal/doozer/oneprocessor": "",
 	"internal/doozer/parallel":     "",
-	"internal/doozer/paths":        "store",
+	"internal/doozer/paths":        "store internal/etcd/etcdfile",
 	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile",
 	"internal/doozer/shell":        "internal/doozer/console",
-	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire",
+	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/etcd/etcdfile",
 
 	"internal/test/sim/simulate": "internal/test/sim",
 	"internal/test/sim/mutate":   "",

@@ -1,0 +1,208 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/doozer/archive"
+	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/store"
+)
+
+func undoCommand() command {
+	return command{
+		name:    "undo",
+		args:    []string{"PATH", "[WHEN]"},
+		summary: "put a file or directory back as it was at a time or rev",
+		help: `Puts the file or directory PATH back as it was at WHEN: a rev, or a time such as 10m (ago), 02:40,
+yesterday or 2026-12-21T02:40. -r REV and -since TIME mean the same. Files that were created since
+then are deleted. Without WHEN, it undoes the last change: one write, one transaction, or deletions
+within a second of each other. With -etcd, PATH is a prefix of etcd keys.
+
+It prints the difference first. On a terminal, it then asks; with -n, it stops there. If one of the
+files changes after that, nothing is written, and the exit status is 1. Up to 256 files, of 1 MiB
+together, change in one transaction. More take several, and a conflict stops the rest.
+
+The old state comes from the server's history. If it is older, it comes from the right segment of a
+journal: that of -journal or DOOZER_JOURNAL, or else one that follows the server on this host.
+/ctl and the files of sessions, such as locks, are never changed.`,
+		example: `$ doozer undo /config 10m
+set /config/port
+    -8081
+    +8080
+This puts 1 file back as of rev 4710.
+Continue? [y/N] y
+1 file put back as of rev 4710.
+$ doozer undo -etcd /apisix/routes/ 02:40`,
+		options: []string{"r", "since", "n", "journal", "etcd"},
+		run:     func(ctx context.Context, c *call) error { return c.undo(ctx) },
+	}
+}
+
+func (c *call) undo(ctx context.Context) error {
+	files, err := c.undoSelection()
+	if err != nil {
+		return err
+	}
+	at, err := c.undoMoment()
+	if err != nil {
+		return statusError{error: err, status: exitBadCall}
+	}
+	cl, err := c.dialLimited(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	var past *archive.Past
+	var now []store.Event
+	err = c.limited(ctx, func(ctx context.Context) error { // -timeout does not limit the time to answer the question
+		if past, err = (pastFinder{c, cl, files}).find(ctx, at); err == nil {
+			now, err = readFiles(ctx, cl, files, client.Now)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	plan := undo.Plan(past.Files, now)
+	if len(plan) == 0 {
+		c.Warn("nothing to undo: %s is as it was at rev %d. Without WHEN, undo takes back the last change", c.args[0], past.Rev)
+		return nil
+	}
+	if err := c.Show(c.Stdout, c.undoDiff(plan)); err != nil || c.dryRun {
+		return err
+	}
+	question := fmt.Sprintf("This puts %s back as of rev %d.", countFiles(len(plan)), past.Rev)
+	if err := c.Confirm(ctx, []string{question}, "nothing was changed"); err != nil {
+		return err
+	}
+	if err := c.limited(ctx, func(ctx context.Context) error { return c.applyUndo(ctx, cl, plan) }); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.Stderr, "%s put back as of rev %d.\n", countFiles(len(plan)), past.Rev)
+	return nil
+}
+
+func countFiles(n int) string {
+	if n == 1 {
+		return "1 file"
+	}
+	return fmt.Sprintf("%d files", n)
+}
+
+// undoSelection returns the files that the first argument names.
+func (c *call) undoSelection() (paths.Selection, error) {
+	glob, has, isPath := paths.Subtree(c.args[0])
+	switch {
+	case c.etcd:
+		return paths.EtcdPrefix(c.args[0]), nil
+	case paths.IsCtl(c.args[0]):
+		return paths.Selection{}, paths.ErrCtl
+	case !isPath:
+		return paths.Selection{}, &client.Error{Code: client.BadPath}
+	}
+	return paths.Selection{Glob: glob, Has: has}, nil
+}
+
+// undoMoment returns the moment that the user has named, or nil for the one before the last change.
+func (c *call) undoMoment() (*archive.Moment, error) {
+	when, rev := c.since, c.rev
+	hasArgument := len(c.args) > 1
+	if hasArgument && (when != "" || rev != client.Now) || when != "" && rev != client.Now {
+		return nil, errors.New("give only one of WHEN, -r and -since")
+	}
+	if hasArgument {
+		n, err := strconv.ParseInt(c.args[1], 10, 64)
+		if err != nil {
+			when = cmp.Or(c.args[1], " ") // an empty variable must not mean the last change
+		} else {
+			rev = n
+		}
+	}
+	switch {
+	case when != "":
+		t, err := parseSince(when, time.Now())
+		if err == nil && t.After(time.Now()) {
+			err = fmt.Errorf("%s is in the future", when)
+		}
+		return &archive.Moment{Time: t}, err
+	case rev == client.Now && !hasArgument:
+		return nil, nil
+	case rev < 1:
+		return nil, fmt.Errorf("there is no rev %d: the first is 1", rev)
+	}
+	return &archive.Moment{Rev: rev}, nil
+}
+
+// undoDiff returns what a plan would change.
+func (c *call) undoDiff(plan []undo.Change) []byte {
+	var text bytes.Buffer
+	for _, change := range plan {
+		var before, after []byte
+		verb := "del"
+		if change.Now != nil {
+			before = change.Now.Body
+		}
+		if change.Past != nil {
+			verb, after = "set", change.Past.Body
+		}
+		fmt.Fprintln(&text, verb, c.nameOf(change.Path))
+		for _, line := range diffBodies(before, after) {
+			fmt.Fprintln(&text, "   ", line)
+		}
+	}
+	return text.Bytes()
+}
+
+// nameOf returns a path or, with -etcd, its key.
+func (c *call) nameOf(path string) string {
+	if key, ok := etcdfile.KeyAt(path); ok && c.etcd {
+		return console.Printable(key)
+	}
+	return path
+}
+
+func (c *call) applyUndo(ctx context.Context, cl *client.Client, plan []undo.Change) error {
+	done := 0
+	for _, t := range undo.Transactions(plan) {
+		txn := cl.Txn()
+		for _, change := range t {
+			switch {
+			case change.Op == store.Del:
+				txn.Del(change.Path, change.Guard)
+			case change.Exact:
+				txn.Replace(change.Path, change.Guard, change.Body)
+			default:
+				txn.Set(change.Path, change.Guard, change.Body)
+			}
+		}
+		if _, err := txn.Commit(ctx); err != nil {
+			if done > 0 {
+				c.Warn("%d of %d files were put back", done, len(plan))
+			}
+			return c.explainUndo(err)
+		}
+		done += len(t)
+	}
+	return nil
+}
+
+func (c *call) explainUndo(err error) error {
+	failed := new(client.ChangeError)
+	switch {
+	case !errors.As(err, &failed):
+		return err
+	case isMismatch(err):
+		return console.Advise(err, c.nameOf(failed.Path)+": somebody has changed it meanwhile. Repeat the command to see the new difference.")
+	}
+	return console.WithPath(c.nameOf(failed.Path), err)
+}

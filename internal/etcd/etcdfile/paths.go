@@ -1,0 +1,37 @@
+package etcdfile
+
+import "strings"
+
+// The files with metadata, besides those in AboutDir.
+const (
+	// MovedPath is a file that changes when a key gets its other name.
+	MovedPath = "/etcd/moved"
+	// CompactedPath is a file with the revision of the last compaction.
+	CompactedPath = "/etcd/compacted"
+)
+
+// IsMetadata reports whether the file at a path describes keys.
+func IsMetadata(path string) bool {
+	return strings.HasPrefix(path, AboutDir) || path == MovedPath || path == CompactedPath
+}
+
+// KeyAt returns the key of the file at a path, or false if that is no file of a key.
+func KeyAt(path string) (string, bool) {
+	name, ok := strings.CutPrefix(path, Dir)
+	if !ok {
+		return "", false
+	}
+	key, ok := Key(name)
+	return string(key), ok
+}
+
+// FirstPath returns the path with the first name of a key. Any other path stays as it is.
+func FirstPath(path string) string {
+	if _, ok := KeyAt(path); ok {
+		return strings.TrimSuffix(path, OtherName)
+	}
+	return path
+}
+
+// PrefixGlob returns the glob for the files of all keys that begin with a prefix.
+func PrefixGlob(prefix string) string { return Dir + Name([]byte(prefix)) + "*" }

@@ -1,0 +1,108 @@
+package undo
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	"pgregory.net/rapid"
+
+	"github.com/ha/doozerd/store"
+)
+
+var everything = store.MustParseGlob("/**")
+
+func files(s *store.Store) []store.Event { return slices.Collect(s.Snapshot().All(everything)) }
+
+func values(s *store.Store) map[string]string {
+	found := map[string]string{}
+	for _, f := range files(s) {
+		if !store.IsInCtl(f.Path) {
+			found[f.Path] = string(f.Body)
+		}
+	}
+	return found
+}
+
+func write(s *store.Store, op store.Op, path, body string) {
+	m := store.Mutation{Op: op, Path: path, Guard: store.Clobber}
+	if op == store.Set {
+		m.Body = []byte(body)
+	}
+	s.Apply(m.Append(nil))
+}
+
+func TestPlanRestoresAnyTree(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := store.New(1)
+		scramble := func() {
+			for range rapid.IntRange(0, 20).Draw(t, "writes") {
+				op := rapid.SampledFrom([]store.Op{store.Set, store.Del}).Draw(t, "op")
+				write(s, op, rapid.StringMatching(`(/[ab]){1,3}`).Draw(t, "path"), rapid.StringMatching(`[xy]?`).Draw(t, "body"))
+			}
+		}
+		scramble()
+		past, want := files(s), values(s)
+		scramble()
+		for _, txn := range Transactions(Plan(past, files(s))) {
+			if err := txn.Validate(); err != nil {
+				t.Fatal(err)
+			}
+			s.Apply(txn.Append(nil))
+		}
+		if got := values(s); fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	})
+}
+
+func TestLaterWritesAreNeverOverwritten(t *testing.T) {
+	for _, later := range []struct {
+		op   store.Op
+		path string
+	}{{store.Set, "/changed"}, {store.Del, "/changed"}, {store.Set, "/deleted"}, {store.Set, "/new"}} {
+		s := store.New(1)
+		write(s, store.Set, "/changed", "old")
+		write(s, store.Set, "/deleted", "old")
+		past := files(s)
+		write(s, store.Set, "/changed", "bad")
+		write(s, store.Del, "/deleted", "")
+		write(s, store.Set, "/new", "bad")
+		all := Transactions(Plan(past, files(s)))
+		write(s, later.op, later.path, "later")
+		want := values(s)
+		assert.Equal(t, 1, len(all))
+		assert.NotEqual(t, nil, s.Apply(all[0].Append(nil)).Err, later)
+		assert.Equal(t, want, values(s))
+	}
+}
+
+func TestExemptFilesAndSecondNames(t *testing.T) {
+	file := func(path, body, session string, rev int64) store.Event {
+		return store.Event{Path: path, Body: []byte(body), Session: session, Rev: rev}
+	}
+	past := []store.Event{
+		file("/ctl/x", "", "", 1), file("/etcd/about/a", "1", "", 2), file("/etcd/kv/a", "old", "", 3),
+		file("/freed", "", "S", 4), file("/taken", "", "", 5),
+	}
+	now := []store.Event{
+		file("/etcd/kv/a%", "new", "", 6), file("/etcd/kv/b", "1", "", 7), file("/etcd/kv/b%", "2", "", 8),
+		file("/etcd/moved", "", "", 9), file("/held", "", "T", 10), file("/taken", "x", "T", 11),
+	}
+	assert.Equal(t, []store.Transaction{{
+		{Op: store.Del, Path: "/etcd/kv/b", Guard: 7, Exact: true},
+		{Op: store.Del, Path: "/etcd/kv/b%", Guard: 8, Exact: true},
+		{Op: store.Set, Path: "/etcd/kv/a%", Guard: 6, Exact: true, Body: []byte("old")},
+	}}, Transactions(Plan(past, now)))
+}
+
+func TestLargePlansAreSplit(t *testing.T) {
+	var many []store.Event
+	for i := range store.MaxChanges + 1 {
+		many = append(many, store.Event{Path: fmt.Sprint("/", i), Rev: 1})
+	}
+	assert.Equal(t, 2, len(Transactions(Plan(many, nil))))
+	large := []store.Event{{Path: "/a", Body: make([]byte, MaxBytes+1)}, {Path: "/b", Body: []byte("x")}}
+	assert.Equal(t, 2, len(Transactions(Plan(large, nil))))
+}
