@@ -70,13 +70,13 @@ func (v *View) requireRead(next http.Handler) http.Handler {
 
 // isPage reports whether a browser will show the answer to r as a page.
 func isPage(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
+	return r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") && !strings.HasPrefix(r.URL.Path, filesRoute)
 }
 
 // unauthorized answers 401. Requests from the scripts of a page (/_/...) get no
 // WWW-Authenticate header: it would make the browser open its own password dialog.
 func unauthorized(w http.ResponseWriter, r *http.Request) {
-	if !strings.HasPrefix(r.URL.Path, "/_/") {
+	if !strings.HasPrefix(r.URL.Path, "/_/") || strings.HasPrefix(r.URL.Path, filesRoute) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="doozerd", charset="UTF-8"`)
 	}
 	http.Error(w, "any user name, and a secret of this cluster as the password", http.StatusUnauthorized)

@@ -143,12 +143,14 @@ func TestMetrics(t *testing.T) {
 // The dashboard and the alert rules in doc/ use existing metrics only, and reference.md
 // lists each metric.
 func TestDocumentedMetricsExist(t *testing.T) {
+	disks := fixedStatus{Disks: []Disk{{Host: "a:8046"}}, Journals: []Journal{{Name: "a:/journal"}}}
 	metrics := allMetrics(t)
+	withDisks := get(viewOf(t, Config{Node: newTree(t, 10), Members: disks}), "/metrics").Body.String()
 	problems, err := promlint.New(strings.NewReader(metrics)).Lint()
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 0, len(problems), problems)
 	there := make(map[string]bool)
-	for _, line := range strings.Split(metrics, "\n") {
+	for _, line := range strings.Split(metrics+withDisks, "\n") {
 		if name, kind, ok := strings.Cut(strings.TrimPrefix(line, "# TYPE "), " "); ok && strings.HasPrefix(line, "# TYPE ") {
 			there[name] = true
 			if kind == "histogram" {

@@ -6,7 +6,6 @@ import (
 	"iter"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/store"
@@ -76,7 +75,8 @@ type changeSet struct {
 // A fileChange has a file before and after.
 type fileChange struct {
 	Path   string   `json:"path"`
-	Time   string   `json:"time,omitempty"` // of its last change: see timeOf
+	Time   string   `json:"time,omitempty"`   // of its last change: see timeOf
+	Secret bool     `json:"secret,omitempty"` // see looksSecret
 	Before *version `json:"before,omitempty"`
 	After  *version `json:"after,omitempty"`
 }
@@ -89,7 +89,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	since, err := time.Parse(time.RFC3339, r.URL.Query().Get("since"))
-	g, globErr := store.ParseGlob(strings.TrimSuffix(dir, "/") + "/**")
+	g, globErr := store.ParseGlob(globBelow(dir))
 	if err = cmp.Or(err, globErr); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -106,7 +106,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 	}
 	var found []difference
 	for d := range differences(old, now, g) {
-		if !store.IsInCtl(d.path()) || store.IsInCtl(dir) {
+		if (!store.IsInCtl(d.path()) || store.IsInCtl(dir)) && !isHiddenIn(dir, d.path()) {
 			if d.after != nil {
 				last[d.path()] = d.after.Rev
 			}
@@ -121,7 +121,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 			at = v.timeOfFile(*d.after)
 		}
 		set.Changes = append(set.Changes, fileChange{
-			Path: d.path(), Time: at, Before: versionOf(d.before), After: versionOf(d.after),
+			Path: d.path(), Time: at, Secret: looksSecret(d.path()), Before: versionOf(d.before), After: versionOf(d.after),
 		})
 	}
 	sendJSON(w, r, http.StatusOK, set)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/ha/doozerd/store"
@@ -28,6 +29,7 @@ const (
 //	set, del  a file
 //	copy      Source to Path: a file, or a directory with all that is in it
 //	deltree   a directory with all that is in it
+//	undo      put a file or a directory back as it was at the time Since, or at the rev From
 //	end       the session of a client, whose file is at Path
 type editRequest struct {
 	Op    string `json:"op"`
@@ -37,6 +39,8 @@ type editRequest struct {
 	From  int64  `json:"from"` // if not 0, set the value that the file had at this rev
 
 	Source string `json:"source"`
+	Since  string `json:"since"`
+	Plan   string `json:"plan"` // see undoPreview
 }
 
 // An editAnswer is the outcome of an edit.
@@ -74,6 +78,12 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	switch e.Op {
 	case "copy", "deltree":
 		return v.editMany(r.Context(), &e)
+	case "undo":
+		target := undoTarget{path: e.Path, since: e.Since}
+		if e.From != 0 {
+			target.rev = strconv.FormatInt(e.From, 10)
+		}
+		return v.undo(r.Context(), target, e.Plan)
 	case "end":
 		return v.endSession(r.Context(), e.Path)
 	}
@@ -112,7 +122,7 @@ func (e *editRequest) mutation(maxValue int) (store.Mutation, error) {
 	case "del":
 		m.Op = store.Del
 	default:
-		return m, errors.New("op must be set, del, copy, deltree or end")
+		return m, errors.New("op must be set, del, copy, deltree, undo or end")
 	}
 	if len(m.Body) > maxValue {
 		return m, fmt.Errorf("value too large: the limit is %d bytes", maxValue)

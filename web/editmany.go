@@ -73,13 +73,18 @@ func filesOf(snap *store.Snapshot, p string) func(func(store.Event) bool) {
 
 // editMany proposes the changes of [editRequest.transaction].
 func (v *View) editMany(ctx context.Context, e *editRequest) (int, editAnswer) {
-	writer, ok := v.config.Writer.(transactor)
-	if !ok {
-		return http.StatusForbidden, editAnswer{Error: "this node changes only one file at a time"}
-	}
 	t, err := e.transaction(v.history.Snapshot())
 	if err != nil {
 		return http.StatusConflict, editAnswer{Error: err.Error()}
+	}
+	return v.transact(ctx, t)
+}
+
+// transact proposes t and waits for the outcome.
+func (v *View) transact(ctx context.Context, t store.Transaction) (int, editAnswer) {
+	writer, ok := v.config.Writer.(transactor)
+	if !ok {
+		return http.StatusForbidden, editAnswer{Error: "this node changes only one file at a time"}
 	}
 	return v.await(ctx, func(ctx context.Context, done func(store.Event, error)) error { return writer.Transact(ctx, t, done) })
 }

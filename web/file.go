@@ -16,6 +16,7 @@ type fileView struct {
 	Rev      int64  `json:"rev"` // of the file; 0: missing, -2: a directory
 	Size     int    `json:"size"`
 	IsText   bool   `json:"text"`
+	Secret   bool   `json:"secret,omitempty"` // see looksSecret
 	preview         // longer than in a row
 	bindings        // if the request asks for them
 
@@ -29,6 +30,7 @@ func fileAt(snap *store.Snapshot, p string) *fileView {
 		f.preview = previewOf(body, MaxShown, MaxHexShown)
 		f.IsText = !f.Hex
 	}
+	f.Secret = looksSecret(p)
 	return f
 }
 
@@ -68,13 +70,9 @@ func (v *View) raw(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no such file", http.StatusNotFound)
 		return
 	}
-	kind := "application/octet-stream"
-	if isText(body) {
-		kind = "text/plain; charset=utf-8"
-	}
 	w.Header().Set("Doozer-Rev", strconv.FormatInt(rev, 10))
 	w.Header().Set("Content-Disposition", "inline; filename*=UTF-8''"+url.QueryEscape(base(p))) // for saving the file
-	send(w, r, http.StatusOK, kind, body)
+	send(w, r, http.StatusOK, kindOf(body), body)
 }
 
 // A version is the file after one event.

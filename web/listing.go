@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"sort"
 	"strconv"
+	"strings"
 
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -33,12 +35,13 @@ const (
 
 // A row is a directory entry. Its JSON names are short because there are many rows.
 type row struct {
-	Name  string `json:"n"`
-	Dir   bool   `json:"d,omitempty"`
-	Count int    `json:"k,omitempty"` // of a directory: number of entries
-	Rev   int64  `json:"r,omitempty"` // of a file: its rev
-	Size  int    `json:"s,omitempty"` // of a file: length of the body
-	Bound string `json:"b,omitempty"` // of a file: the session to which it is bound
+	Name   string `json:"n"`
+	Dir    bool   `json:"d,omitempty"`
+	Count  int    `json:"k,omitempty"` // of a directory: number of entries
+	Rev    int64  `json:"r,omitempty"` // of a file: its rev
+	Size   int    `json:"s,omitempty"` // of a file: length of the body
+	Bound  string `json:"b,omitempty"` // of a file: the session to which it is bound
+	Masked bool   `json:"m,omitempty"` // of a file: the value looks like a secret, so there is no preview
 	preview
 }
 
@@ -55,7 +58,9 @@ func rowAt(snap *store.Snapshot, p, name string) *row {
 	if err != nil {
 		return nil
 	}
-	return &row{Name: name, Rev: rev, Size: n, Bound: snap.SessionOf(p), preview: previewOf(body, MaxPreview, MaxHexPreview)}
+	r := fileRow(p, name, rev, body)
+	r.Bound = snap.SessionOf(p)
+	return r
 }
 
 // A listing has a range of a directory's entries, in order.
@@ -84,16 +89,16 @@ func listAt(snap *store.Snapshot, dir string, first int) *listing {
 
 // initialListings returns the listings that a new page shows open: dir, and the
 // directories below it, level by level, as long as all rows together are at most MaxOpen.
-// /ctl, the directory of the servers, stays closed.
+// /ctl, the directory of the servers, stays closed. So does the metadata of etcd keys.
 func initialListings(snap *store.Snapshot, dir string) []*listing {
-	lists := []*listing{listAt(snap, dir, 0)}
+	lists := []*listing{listForPage(snap, dir)}
 	room := MaxOpen - len(lists[0].Rows)
 	for i := 0; i < len(lists); i++ {
 		for _, r := range lists[i].Rows {
 			p := join(lists[i].Dir, r.Name)
-			if r.Dir && r.Count <= room && p != "/ctl" {
+			if r.Dir && r.Count <= room && p != "/ctl" && p+"/" != etcdfile.AboutDir {
 				room -= r.Count
-				lists = append(lists, listAt(snap, p, 0))
+				lists = append(lists, listForPage(snap, p))
 			}
 		}
 	}
@@ -104,12 +109,15 @@ func join(dir, name string) string {
 	if dir == "/" {
 		return "/" + name
 	}
+	if isKeyDir(dir) {
+		return strings.TrimSuffix(dir, "*") + name
+	}
 	return dir + "/" + name
 }
 
 // list answers with rows of a directory. The parameter first is the offset of the first row; instead, near may be a name, which gets
 // rows around it. If the request is from a page that follows the tree (live) and its rev has left history, it gets the newest version.
-// The rows have no sessions unless the request asks for them (sessions).
+// The rows have no sessions unless the request asks for them (sessions). With keys, etcd keys form a tree.
 func (v *View) list(w http.ResponseWriter, r *http.Request) {
 	if q := r.URL.Query(); q.Has("live") {
 		if _, err := v.snapshotAt(q.Get("rev"), q.Get("dir")); err != nil {
@@ -126,10 +134,15 @@ func (v *View) list(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "first must be a number that is not negative", http.StatusBadRequest)
 		return
 	}
-	if near := r.URL.Query().Get("near"); near != "" {
-		first = uint64(max(0, rankOf(snap, dir, near)-MaxRows/2))
+	var l *listing
+	switch near := r.URL.Query().Get("near"); {
+	case isKeyDir(dir), dir == keysRoot && r.URL.Query().Has("keys"):
+		l = listKeys(snap, dir, int(first), near)
+	case near != "":
+		l = listAt(snap, dir, max(0, rankOf(snap, dir, near)-MaxRows/2))
+	default:
+		l = listAt(snap, dir, int(first))
 	}
-	l := listAt(snap, dir, int(first))
 	if !r.URL.Query().Has("sessions") {
 		for _, row := range l.Rows {
 			row.Bound = ""
@@ -152,7 +165,7 @@ func rankOf(snap *store.Snapshot, dir, name string) int {
 func (v *View) snapshotAndPath(w http.ResponseWriter, r *http.Request, field string) (*store.Snapshot, string, bool) {
 	args := r.URL.Query() // FormValue would read a body
 	p := args.Get(field)
-	if err := store.CheckPath(p); err != nil {
+	if err := store.CheckPath(p); err != nil && !(field == "dir" && isKeyDir(p)) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return nil, "", false
 	}

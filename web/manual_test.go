@@ -35,3 +35,8 @@ func TestManualChanges(t *testing.T) {
 	manual.Says(t, "reference.md", "up to a minute before", "a tenth of the age", "older than a week", "than what fits into 32 MB")
 	assert.Equal(t, []any{time.Minute, 10, 7 * 24 * 60, 32 << 20}, []any{momentInterval, momentSpacing, maxMoments, maxMomentBytes})
 }
+
+func TestManualLimitsOfPages(t *testing.T) {
+	manual.Says(t, "reference.md", "| entries of a directory in one response | "+manual.Number(MaxEntries)+" |",
+		"| rows on the page of locks | "+manual.Number(MaxHeld)+" |", "| files in one undo of the WebView | "+manual.Number(MaxChanged)+" |")
+}

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/ha/doozerd/store"
 )
 
 // Server has the counters of the client port. Traffic is called from any goroutine.
@@ -140,11 +142,13 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descInfo    = desc("info", "1; the labels say what this is.", "version", "id", "cluster", "addr")
-	descRev     = desc("rev", "The newest rev applied here. Its rate is the rate of changes.")
-	descOldest  = desc("history_oldest_rev", "The oldest rev that can be read here.")
-	descWaits   = desc("waits", "Pending waits, with those of the WebView.")
-	descStreams = desc("web_streams", "Pages and scripts that follow the tree.")
+	descInfo     = desc("info", "1; the labels say what this is.", "version", "id", "cluster", "addr")
+	descRev      = desc("rev", "The newest rev applied here. It jumps at a recovery.")
+	descChanges  = desc("changes_total", "Changes applied here. The jump of the rev at a recovery does not count.")
+	descSessions = desc("sessions", "Sessions of clients in the cluster, with the leases of etcd.")
+	descOldest   = desc("history_oldest_rev", "The oldest rev that can be read here.")
+	descWaits    = desc("waits", "Pending waits, with those of the WebView.")
+	descStreams  = desc("web_streams", "Pages and scripts that follow the tree.")
 
 	descStored = desc("stored_bytes", "Size of all files, as the quota counts it.")
 	descQuota  = desc("quota_bytes", "The lowest quota of all members. Above it, writes that add data are refused.")
@@ -195,6 +199,8 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 	s, c := scrape(ch), g.config
 	s.gauge(descInfo, 1, c.Version, c.Node.ID(), c.Name, c.Addr)
 	s.gauge(descRev, float64(g.history.Rev()))
+	s.counter(descChanges, g.rates.changesTotal())
+	s.gauge(descSessions, float64(sessionsIn(g.history.Snapshot())))
 	s.gauge(descOldest, float64(g.history.oldestRev()))
 	s.gauge(descStored, float64(c.Node.Store().Snapshot().Size()))
 	s.gauge(descWaits, float64(g.history.Waits()))
@@ -209,6 +215,13 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 		s.process(c.Process())
 	}
 	s.status(c.Members.Status())
+}
+
+func sessionsIn(snap *store.Snapshot) int {
+	if rev, n := snap.Stat(parent(store.SessionDir)); rev == store.Dir {
+		return n
+	}
+	return 0
 }
 
 // A scrape sends the values of one moment.

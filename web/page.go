@@ -33,8 +33,9 @@ type boot struct {
 	At     string `json:"at"`     // the rev asked for; empty: the newest
 	Gone   bool   `json:"gone"`   // that rev is not in history
 
-	Path string `json:"path"` // empty on the cluster page
-	Bad  string `json:"bad"`  // why it is not a valid path
+	Path string `json:"path"`           // empty unless the page shows the tree
+	Page string `json:"page,omitempty"` // "locks" for that page
+	Bad  string `json:"bad"`            // why it is not a valid path
 
 	Edit     bool `json:"edit"`     // the WebView allows editing
 	MayWrite bool `json:"mayWrite"` // this reader may write
@@ -78,7 +79,7 @@ func (v *View) bootAt(now *store.Snapshot, r *http.Request) boot {
 func (v *View) sendPage(w http.ResponseWriter, r *http.Request, status int, b boot) {
 	s := pageData{
 		Name: v.config.Name, Addr: v.config.Addr, Version: v.config.Version, Hash: v.assets.hash, Root: rootFrom(r),
-		Title: cmp.Or(b.Path, "cluster"), Boot: b, Plain: &listing{},
+		Title: cmp.Or(b.Path, b.Page, "cluster"), Boot: b, Plain: &listing{},
 	}
 	if len(b.Lists) > 0 {
 		s.Plain = b.Lists[0]
@@ -90,7 +91,7 @@ func (v *View) sendPage(w http.ResponseWriter, r *http.Request, status int, b bo
 func (v *View) fill(b *boot, r *http.Request, snap *store.Snapshot) int {
 	var err error
 	if b.Path, err = treePath(r); err == nil {
-		err = store.CheckPath(b.Path)
+		err = checkDir(b.Path)
 	}
 	if err != nil {
 		b.Bad = err.Error()
@@ -103,7 +104,7 @@ func (v *View) fill(b *boot, r *http.Request, snap *store.Snapshot) int {
 		}
 	}
 	dir := b.Path
-	if rev, _ := snap.Stat(dir); rev != store.Dir {
+	if rev, _ := snap.Stat(dir); rev != store.Dir && !isKeyDir(dir) {
 		b.File = fileAt(snap, b.Path)
 		b.File.bindings = bindingsAt(snap, b.Path)
 		b.File.Time = v.timeAt(snap, b.Path)

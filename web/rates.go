@@ -30,6 +30,9 @@ type rates struct {
 
 	mu   sync.Mutex
 	ring []sample // the oldest first
+
+	countedRev int64  // up to which changes are counted
+	changes    uint64 // since the node got its first tree
 }
 
 func newRates(c Config) *rates {
@@ -60,10 +63,28 @@ func (r *rates) sample(now time.Time) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.count()
 	r.ring = append(r.ring, s)
 	if len(r.ring) > samples+1 {
 		r.ring = r.ring[1:]
 	}
+}
+
+// count adds the changes up to the newest rev. The first tree of a node is no change. The caller holds r.mu.
+func (r *rates) count() {
+	rev := r.config.Node.Store().Snapshot().Rev()
+	if r.countedRev > 0 {
+		r.changes += uint64(max(0, revsBetween(r.countedRev, rev)))
+	}
+	r.countedRev = rev
+}
+
+// changesTotal returns how many changes the node has applied since it got its first tree.
+func (r *rates) changesTotal() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.count()
+	return r.changes
 }
 
 // A series has the points of the plots, per second, the oldest first.

@@ -32,7 +32,7 @@ func (v *View) recent(w http.ResponseWriter, r *http.Request) {
 		at, err = time.Parse(time.RFC3339, args.Get("at"))
 	}
 	if err == nil && dir != "/" {
-		err = store.CheckPath(dir)
+		err = checkDir(dir)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -66,9 +66,9 @@ func (h history) lastIn(dir string, rev int64) iter.Seq[store.Event] {
 			}
 			return
 		}
-		below := strings.TrimSuffix(dir, "/") + "/"
+		below := strings.TrimRight(globBelow(dir), "*")
 		for e := range h.LastChanges(rev) {
-			if strings.HasPrefix(e.Path, below) && !yield(e) {
+			if strings.HasPrefix(e.Path, below) && !isHiddenIn(dir, e.Path) && !yield(e) {
 				return
 			}
 		}

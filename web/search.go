@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -27,7 +28,7 @@ func (s *searchResult) add(r *row) bool {
 }
 
 // find answers with the files that match a glob, or with what matches a text (see [words]), also in values if the parameter values is
-// given. The name in a row is the whole path.
+// given. The name in a row is the whole path. With keys, a glob also matches etcd keys, and their metadata is left out.
 func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
 	text := args.Get("text")
@@ -52,9 +53,15 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	inHistory := snap.Rev() >= v.history.oldestRev()
 	files := func(yield func(store.Event) bool) {
 		for e := range snap.All(g) {
+			if args.Has("keys") && isHiddenIn(parent(g.Prefix()), e.Path) {
+				continue
+			}
 			if (inHistory || !store.IsInCtl(e.Path)) && !yield(e) { // /ctl is not as it was at this rev
 				return
 			}
+		}
+		if args.Has("keys") && text == "" {
+			keysMatching(snap, g)(yield)
 		}
 	}
 	f := searchResult{Rev: snap.Rev(), Text: text, Files: []*row{}}
@@ -72,7 +79,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 }
 
 func rowOf(e store.Event) *row {
-	return &row{Name: e.Path, Rev: e.Rev, Size: len(e.Body), preview: previewOf(e.Body, MaxPreview, MaxHexPreview)}
+	return fileRow(e.Path, e.Path, e.Rev, e.Body)
 }
 
 // words match texts that contain each of them, in any order. Case does not matter, and - and _ are the same.
@@ -106,6 +113,9 @@ func (w words) find(snap *store.Snapshot, files func(func(store.Event) bool), va
 			last, inMatch = dir, len(w.without(dir)) == 0
 		}
 		missing := w.without(e.Path)
+		if key, ok := etcdfile.KeyAt(e.Path); ok {
+			missing = missing.without(key)
+		}
 		matches := len(missing) == 0 && !inMatch
 		if values && !matches && isText(e.Body) {
 			matches = len(missing) > 0 && len(missing.without(string(e.Body))) == 0 || inMatch && len(w.without(string(e.Body))) == 0

@@ -12,6 +12,8 @@
 //	/?path=PATH  the same, for paths that a browser would change (/a/../b) and
 //	             those that this list has (/events, everything in /_)
 //	/_/cluster   the members and the problems of the cluster
+//	/_/locks     the locks, masters and registered services
+//	/_/files/PATH  a file or a directory for programs: GET, PUT and DELETE with plain bodies
 //	/_/...       requests of the pages' scripts: see routes
 //	/events      each change, for scripts
 //	/metrics     for Prometheus
@@ -38,6 +40,9 @@ import (
 	"html/template"
 	"log/slog"
 	"net/http"
+	"path"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -300,6 +305,12 @@ func (v *View) routes() http.Handler {
 	read.Handle("GET /_/stream", v.serve((*View).stream))
 	read.Handle("GET /_/status", v.serve((*View).status))
 	read.Handle("GET /_/cluster", v.serve((*View).clusterPage))
+	read.Handle("GET /_/locks", v.serve((*View).locksPage))
+	read.Handle("GET /_/held", v.serve((*View).held))
+	read.Handle("GET /_/undo", v.serve((*View).previewUndo))
+	read.Handle("GET /_/files/{path...}", v.serve((*View).getFile))
+	read.Handle("PUT /_/files/{path...}", v.serve((*View).writeFile))
+	read.Handle("DELETE /_/files/{path...}", v.serve((*View).writeFile))
 	read.HandleFunc("GET /_/", http.NotFound)
 	read.Handle("POST /_/edit", v.serve((*View).edit))
 	read.Handle("GET /events", v.serve((*View).events))
@@ -349,20 +360,33 @@ func withHeaders(next http.Handler) http.Handler {
 // allowed lists the methods of every path.
 const allowed = "GET, HEAD, OPTIONS"
 
-func listMethods(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Allow", allowed)
+func methodsOf(r *http.Request) string {
+	if strings.HasPrefix(r.URL.Path, filesRoute) {
+		return fileMethods
+	}
+	return allowed
+}
+
+func listMethods(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Allow", methodsOf(r))
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// checkMethod refuses methods that no path supports.
+func hasEmptyOrDotName(p string) bool { return path.Clean(p) != strings.TrimSuffix(p, "/") }
+
+// checkMethod refuses methods that the path does not support.
 func checkMethod(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.Method {
-		case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodOptions:
+		methods := methodsOf(r)
+		switch {
+		case strings.HasPrefix(r.URL.Path, filesRoute) && hasEmptyOrDotName(r.URL.Path):
+			// The mux would redirect to another file. An empty variable in a script must not make it write there.
+			http.Error(w, "the path has an empty name, . or ..: for such names, use "+filesRoute+"?path=PATH", http.StatusBadRequest)
+		case slices.Contains(strings.Split(methods, ", "), r.Method), r.Method == http.MethodPost && methods == allowed:
 			next.ServeHTTP(w, r)
 		default:
-			w.Header().Set("Allow", allowed)
-			http.Error(w, "only GET and HEAD, and POST where a page needs it", http.StatusMethodNotAllowed)
+			w.Header().Set("Allow", methods)
+			http.Error(w, "to write a file, send PUT or DELETE to "+filesRoute+"PATH", http.StatusMethodNotAllowed)
 		}
 	})
 }

@@ -6,6 +6,7 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -22,8 +23,7 @@ type Change struct {
 	Now, Past *store.Event
 }
 
-// Plan compares the same selection of files in two states. It returns the deletions first, because a file may be in
-// the way of a directory. Each half is in directory order.
+// Plan compares the same selection of files in two states. The result is [Sorted].
 //
 // Files of sessions are left alone: a restored lock would have no owner. So are /ctl and the metadata of etcd keys.
 func Plan(past, now []store.Event) []Change {
@@ -35,7 +35,7 @@ func Plan(past, now []store.Event) []Change {
 		}
 		return pairs[first]
 	}
-	var deletions, writes []Change
+	var plan []Change
 	for i := range past {
 		if c := pairOf(past[i].Path); c.Past == nil || c.Past.Rev < past[i].Rev {
 			c.Past = &past[i]
@@ -47,23 +47,32 @@ func Plan(past, now []store.Event) []Change {
 		}
 	}
 	for _, c := range pairs {
-		switch {
-		case c.isExempt() || c.isVoid():
-		case c.Past == nil:
-			deletions = append(deletions, *c)
-		default:
-			writes = append(writes, *c)
+		if !c.isExempt() && !c.isVoid() {
+			plan = append(plan, *c)
 		}
 	}
 	for i := range now { // an older file of a deleted key would become its value
 		if c := pairOf(now[i].Path); c.Past == nil && c.Now != &now[i] && !c.isExempt() {
-			deletions = append(deletions, Change{Path: now[i].Path, Now: &now[i]})
+			plan = append(plan, Change{Path: now[i].Path, Now: &now[i]})
 		}
 	}
-	byPath := func(a, b Change) int { return store.ComparePaths(a.Path, b.Path) }
-	slices.SortFunc(deletions, byPath)
-	slices.SortFunc(writes, byPath)
-	return append(deletions, writes...)
+	return Sorted(plan)
+}
+
+// Sorted sorts changes as a plan has them. Deletions come first, because a file may be in the way of a directory. Each
+// half is in directory order.
+func Sorted(plan []Change) []Change {
+	slices.SortFunc(plan, func(a, b Change) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), store.ComparePaths(a.Path, b.Path))
+	})
+	return plan
+}
+
+func (c Change) rank() int {
+	if c.Past == nil {
+		return 0
+	}
+	return 1
 }
 
 // IsExempt reports whether undo never changes the file at a path.

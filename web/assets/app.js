@@ -14,6 +14,9 @@ import {newFile, copy, deleteTree} from "./edit.js";
 import {Finder} from "./find.js";
 import {ChangeList} from "./changes.js";
 import {ClusterPage} from "./cluster.js";
+import {LocksPage} from "./locks.js";
+import {revealed} from "./masks.js";
+import {undo} from "./undo.js";
 
 const boot = JSON.parse(document.getElementById("boot").textContent);
 
@@ -21,7 +24,7 @@ const query = new URLSearchParams(location.search);
 
 // The current view. rev is null for the newest one.
 const view = {
-  page: boot.path === "" ? "cluster" : "tree",
+  page: boot.path === "" ? boot.page ?? "cluster" : "tree",
   root: "/",
   file: null,
   rev: boot.at === "" || boot.gone ? null : Number(boot.at),
@@ -40,6 +43,7 @@ const layout = new Layout({
   boot, view, go,
   onNew: () => newFile(view.root, (path) => go({rev: null, file: path})),
   onCopy: () => copy(view.root, (path) => go({root: path, file: null})),
+  onUndo: () => undo(view.root, {rev: view.rev}, boot.name, () => go({rev: null})),
   onDelete: () => deleteTree(view.root, page.stream.rev, boot.name, () => go({root: parentOf(view.root), file: null})),
 });
 const banner = new Banner({boot, page, onFile: (path) => go({file: path, rev: null}), onCluster: () => go({page: "cluster"})});
@@ -63,10 +67,13 @@ const finder = new Finder({
 const changes = new ChangeList({
   root: () => view.root,
   onOpen: (path) => go({file: path}),
+  mayUndo: (path) => layout.mayUndo(path),
+  onUndo: (path, when, onDone) => undo(path, when, boot.name, onDone),
   onSpan: (since) => go({since, rev: null, find: ""}),
 });
 const cluster = new ClusterPage((text) => page.stream.problems.find((p) => p.text === text)?.since);
-layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, cluster.element)});
+const locks = new LocksPage((path) => go({file: path, rev: null}));
+layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, cluster.element, locks.element)});
 
 // allow updates the controls to the reader's access, which may have changed in another tab.
 function allow(access) {
@@ -79,7 +86,7 @@ function allow(access) {
 // Navigation.
 
 function urlOfView() {
-  if (view.page === "cluster") return urlOf("/_/cluster");
+  if (view.page !== "tree") return urlOf("/_/" + view.page);
   const {find, since} = view;
   return hrefOf(view.file ?? view.root, view.rev, {...find && {find}, ...find && view.values && {values: 1}, ...since && {since}});
 }
@@ -106,11 +113,14 @@ addEventListener("popstate", (event) => {
 
 function show(before) {
   layout.draw();
-  if (view.page === "tree") cluster.stop();
-  else cluster.start();
+  for (const [name, other] of Object.entries({cluster, locks})) {
+    if (view.page === name) other.start();
+    else other.stop();
+  }
   if (before.rev !== view.rev || before.root !== view.root) begin([]);
   if (view.file === null) panel.hide();
   else if (before.file !== view.file || before.rev !== view.rev || panel.path !== view.file) panel.show(view.file);
+  if (view.file !== null && revealed.has(view.file)) panel.draw(); // its mask in the tree was clicked
   tree.shown = view.file;
   if (view.file !== null) tree.selected = view.file;
   time.draw();
@@ -154,6 +164,7 @@ page.stream = new Stream({
   onFrame: (frame) => {
     banner.follow(frame);
     page.stream.rev = frame.to;
+    layout.fitRev(frame.to);
     if (view.rev === null && model) model.apply(frame);
     panel.follow(frame);
     finder.follow(frame);
@@ -165,6 +176,7 @@ page.stream = new Stream({
     page.oldest = hello.oldest;
     allow(hello);
     layout.name(hello);
+    layout.fitRev(hello.rev);
     if (other) startOver(hello);
   },
   onState: () => {
@@ -229,6 +241,7 @@ addEventListener("keydown", (e) => {
 // Start with the data in the page.
 
 allow(boot);
+layout.fitRev(boot.rev);
 if (boot.path !== "" && boot.bad === "") {
   view.root = boot.lists[0].dir;
   view.file = boot.file ? boot.path : null;

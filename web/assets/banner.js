@@ -1,6 +1,7 @@
 // What every page says about its connection and the cluster: a short state at the top, and below it the one thing that matters most.
 import {el, renew, inPage, isPointedAt, announce} from "./dom.js";
 import {number, clock, moment} from "./text.js";
+import {titled} from "./keys.js";
 import {hrefOf, join, urlOf, here} from "./paths.js";
 
 const tolerable = 3; // seconds by which the page may be behind
@@ -66,7 +67,7 @@ export class Banner {
 
   lastChange() {
     const {told} = this;
-    return told && el("span", {class: "last"}, " Last change " + moment(told.at) + ": ", el("a", {href: hrefOf(told.path), onclick: inPage(() => this.onFile(told.path))}, told.path));
+    return told && el("span", {class: "last"}, " Last change " + moment(told.at) + ": ", el("a", {href: hrefOf(told.path), onclick: inPage(() => this.onFile(told.path))}, ...titled(told.path)));
   }
 
   follow({rows = []}) {

@@ -2,7 +2,9 @@
 import {el, icon, renew, inPage, isPointedAt, announce} from "./dom.js";
 import {count, timeOf, localTime} from "./text.js";
 import {ask} from "./server.js";
-import {hrefOf, isBelow, join} from "./paths.js";
+import {hrefOf, isBelow, isKeyDir, join, keysRoot} from "./paths.js";
+import {titled, titleOf} from "./keys.js";
+import {covered} from "./masks.js";
 import {valueBox} from "./value.js";
 import {difference} from "./versions.js";
 
@@ -20,8 +22,8 @@ export function startOf(span, now = Date.now()) {
 
 export class ChangeList {
   // onSpan gets the span that the reader chooses, or null to close the list.
-  constructor({root, onOpen, onSpan}) {
-    Object.assign(this, {root, onOpen});
+  constructor({root, onOpen, onSpan, mayUndo, onUndo}) {
+    Object.assign(this, {root, onOpen, mayUndo, onUndo});
     this.whole = new Set(); // long values that the reader has unfolded
     this.span = null;
     this.button = el("button", {class: "quiet-button", id: "changes-button", "aria-label": "Changes", title: "What has changed?", onclick: () => onSpan(this.span ? null : usualSpan)}, icon("changes"), el("span", {class: "wide"}, "Changes"));
@@ -30,11 +32,12 @@ export class ChangeList {
     this.choice.addEventListener("change", () => onSpan(this.choice.value));
     this.from.addEventListener("change", () => this.from.value && onSpan(this.from.value));
     this.newer = el("button", {class: "action", id: "newer", hidden: true, onclick: () => this.load()}, "Show newer changes");
+    this.undoAll = el("button", {class: "action", id: "undo-all", hidden: true, onclick: () => this.undo(this.root())}, icon("back"), "Undo all…");
     this.title = el("b");
     this.list = el("ol", {class: "versions"});
     this.about = el("p", {class: "cut"});
     this.element = el("section", {class: "changes", "aria-label": "Changes", hidden: true},
-      el("p", {class: "found-title"}, this.title, " ", this.choice, " ", this.from, " ", this.newer), this.list, this.about);
+      el("p", {class: "found-title"}, this.title, " ", this.choice, " ", this.from, " ", this.undoAll, " ", this.newer), this.list, this.about);
   }
 
   show(span) {
@@ -64,6 +67,7 @@ export class ChangeList {
   // follow loads the list again after a frame. While the reader points at it, nothing moves: a button offers to load it.
   follow({all, dirs = [], rows = []}) {
     const isOther = (path) => !isBelow(path + "/", "/ctl") && isBelow(path, this.root());
+    all ||= isKeyDir(this.root()) && dirs.some(({d}) => d === keysRoot);
     if (this.span === null || this.timer || !all && !dirs.some(({d}) => isOther(d + "/")) && !rows.some(({d, n}) => isOther(join(d, n)))) return;
     this.timer = setTimeout(() => {
       this.timer = 0;
@@ -74,7 +78,9 @@ export class ChangeList {
 
   draw({since, more, changes}, dir, wanted) {
     const known = new Date(since || Date.now());
-    const title = (more ? "More than " : "") + count(changes.length, "file has", "files have") + " changed" + (dir === "/" ? "" : " in " + dir);
+    const title = (more ? "More than " : "") + count(changes.length, "file has", "files have") + " changed" + (dir === "/" ? "" : " in " + titleOf(dir));
+    this.since = known.toISOString();
+    this.undoAll.hidden = changes.length === 0 || !this.mayUndo(dir);
     this.title.textContent = title;
     announce(title);
     this.from.value = localTime(known).slice(0, 16);
@@ -82,6 +88,8 @@ export class ChangeList {
     this.about.textContent = (known - wanted > 60000 ? "This node and its journal have nothing older. Other nodes may: see doozer log. " : "") +
       (dir === "/" ? "Files in /ctl are left out." : "");
   }
+
+  undo(path) { this.onUndo(path, {since: this.since}, () => this.load()); }
 
   // box shows the value of a new or deleted file, and what has no lines to compare.
   box(path, v) {
@@ -91,11 +99,12 @@ export class ChangeList {
     }});
   }
 
-  change({path, time, before, after}, i) {
+  change({path, secret, time, before, after}, i) {
     const what = !before ? "created" : !after ? "deleted" : "changed";
     return el("li", {class: "version", "data-key": path},
-      el("div", {class: "version-top"}, el("a", {href: hrefOf(path), onclick: inPage(() => this.onOpen(path))}, path),
-        el("span", {class: after ? "what" : "what del"}, what), time && el("span", {class: "when"}, timeOf(time))),
-      el("details", {open: i < unfolded}, el("summary", {}, before && after ? "changes" : "value"), difference(this, {...after ?? before, rev: path}, after && before)));
+      el("div", {class: "version-top"}, el("a", {href: hrefOf(path), onclick: inPage(() => this.onOpen(path))}, ...titled(path)),
+        el("span", {class: after ? "what" : "what del"}, what), time && el("span", {class: "when"}, timeOf(time)),
+        this.mayUndo(path) && el("button", {class: "link", "data-key": "undo", onclick: () => this.undo(path)}, "undo…")),
+      el("details", {open: i < unfolded}, el("summary", {}, before && after ? "changes" : "value"), covered(path, secret, () => difference(this, {...after ?? before, rev: path}, after && before))));
   }
 }

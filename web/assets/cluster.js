@@ -32,6 +32,7 @@ export class ClusterPage {
   }
 
   draw(s) {
+    s.disks &&= s.disks.map((d) => ({...d, problem: d.problem || hostProblem(d, s)}));
     renew(this.element, this.health(s), plots(s.rates), members(s), s.disks && disks(s), facts(s));
   }
 
@@ -153,12 +154,18 @@ const diskColumns = [
   ["Disk of", (d) => d.host, "addr"],
   ["On disk", (d) => d.stored === 0 ? unknown : number(d.stored), "num", "Everything up to this rev is on the disk."],
   ["Fsync", (d) => d.syncNs === 0 ? unknown : duration(d.syncNs / second), "num", "How long the disk took last to store changes."],
-  ["State", (d) => el("span", {class: d.problem ? "late" : "alive"}, d.problem || "keeps up"), "heard"],
+  ["State", (d) => el("span", {class: d.problem ? "late" : d.stored ? "alive" : "quiet"}, d.problem || (d.stored ? "keeps up" : "no report yet")), "heard"],
 ];
+
+// hostProblem says so if the node beside a disk is down. The server waits for half a minute before it misses the journal.
+export function hostProblem({host}, {members, former}) {
+  const nodes = [...members, ...former].filter((m) => m.addr === host);
+  return nodes.length > 0 && nodes.every((m) => m.role === "gone" || isLate(m)) ? "its node is unreachable" : undefined;
+}
 
 const disks = (s) => table(diskColumns, s.disks, (d) => d.host);
 
-function table(columns, rows, key) {
+export function table(columns, rows, key) {
   return el("div", {class: "table"}, el("table", {},
     el("thead", {}, el("tr", {}, ...columns.map(([title, , kind, about]) => el("th", {class: kind, scope: "col", title: about ?? null}, title)))),
     el("tbody", {}, ...rows.map((r) => el("tr", {"data-key": key(r), class: r.self ? "self" : ""}, ...columns.map(([title, cell, kind]) => el("td", {class: kind, "data-title": title}, cell(r))))))));

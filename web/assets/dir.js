@@ -2,6 +2,8 @@
 //
 // Rows are as the server sends them: the type row in web/listing.go explains their fields.
 
+import {isKeyDir} from "./paths.js";
+
 const news = 1500; // milliseconds; a row that changes more often is not highlighted each time
 
 // lowerBound returns the index of the first row that is not before name.
@@ -31,6 +33,7 @@ export class Dir {
     this.valid = true; // false: the rows may be out of date, and must be loaded again
     this.loading = false;
     this.notBefore = 0; // time of the next request at the earliest
+    if (isKeyDir(path)) Object.assign(this, {count: Math.min(total, 1), valid: false}); // its row counts keys, not entries
   }
 
   row(i) {

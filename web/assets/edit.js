@@ -3,7 +3,7 @@
 import {el, note} from "./dom.js";
 import {number, count} from "./text.js";
 import {ask} from "./server.js";
-import {urlOf} from "./paths.js";
+import {urlOf, stemOf} from "./paths.js";
 import {difference} from "./versions.js";
 import {merge} from "./merge.js";
 import {doubtOf} from "./check.js";
@@ -172,7 +172,7 @@ function openDialog(title, ...content) {
 }
 
 // askToConfirm asks before something at a path is lost. The dialog also names the cluster.
-function askToConfirm({title, path, cluster, details, label, onConfirm}) {
+export function askToConfirm({title, path, cluster, details, label, onConfirm}) {
   const dialog = openDialog(title, el("p", {class: "path"}, path, el("span", {class: "quiet"}, " in " + cluster)), ...details,
     el("div", {class: "actions"},
       el("button", {class: "action danger main", "data-key": "confirm", onclick: () => {
@@ -183,7 +183,7 @@ function askToConfirm({title, path, cluster, details, label, onConfirm}) {
 }
 
 // change sends an edit, and returns why it failed, or null.
-async function change(request) {
+export async function change(request) {
   try {
     const answer = await fetch(urlOf("/_/edit"), {method: "POST", headers: {"Content-Type": "application/json"}, body: JSON.stringify(request)});
     const {error} = await answer.json();
@@ -211,7 +211,7 @@ function askPath(title, proposal, onPath) {
 }
 
 // newFile asks for a path. The panel offers to create the file there.
-export const newFile = (dir, onPath) => askPath("New file", dir === "/" ? "/" : dir + "/", onPath);
+export const newFile = (dir, onPath) => askPath("New file", stemOf(dir), onPath);
 
 // copy asks for a path, and copies a file or a directory to it.
 export function copy(source, onCopied) {

@@ -2,7 +2,9 @@
 import {el, icon, renew, inPage, copyText, note} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
 import {ask, Failure} from "./server.js";
-import {hrefOf, parentOf, nameOf, join, urlOf, here} from "./paths.js";
+import {hrefOf, parentOf, nameOf, join, urlOf, here, isKey, keysRoot} from "./paths.js";
+import {titled} from "./keys.js";
+import {covered, revealed} from "./masks.js";
 import {valueBox, layout, hexLines} from "./value.js";
 import {versionList} from "./versions.js";
 import {Editor, copy, sessionDir} from "./edit.js";
@@ -37,6 +39,7 @@ export class FilePanel {
   }
 
   show(path, given = null) {
+    if (path !== this.path) revealed.delete(this.path);
     this.path = path;
     this.element.hidden = false;
     this.file = this.problem = this.turn = null;
@@ -53,6 +56,7 @@ export class FilePanel {
   }
 
   hide() {
+    revealed.delete(this.path);
     this.path = this.turn = this.historyTurn = null;
     this.element.hidden = true;
   }
@@ -67,7 +71,7 @@ export class FilePanel {
   // isTouched reports whether a frame may have changed the file, its session, or the line of those who wait for it.
   isTouched({all, dirs = [], rows = []}) {
     const {session, line} = this.file || {};
-    const above = parentOf(this.path), lineDir = this.path + ".line";
+    const above = isKey(this.path) ? keysRoot : parentOf(this.path), lineDir = this.path + ".line";
     const related = new Set([this.path, ...session ? [sessionDir + session.id, ...session.files || []] : []]);
     return all || dirs.some(({d}) => session || d === above || d === lineDir) || rows.some(({d, n, now}) =>
       related.has(join(d, n)) || session && now?.b === session.id || d === lineDir && (line || now?.b));
@@ -142,7 +146,7 @@ export class FilePanel {
     const up = parentOf(this.path);
     return el("header", {class: "panel-top"},
       el("button", {class: "quiet-button close", "data-key": "close", title: "Close (Esc)", "aria-label": "Close", onclick: () => this.onClose()}, icon("close")),
-      el("h2", {}, el("span", {class: "above"}, up === "/" ? "/" : up + "/"), nameOf(this.path)));
+      isKey(this.path) ? el("h2", {title: this.path}, ...titled(this.path)) : el("h2", {}, el("span", {class: "above"}, up === "/" ? "/" : up + "/"), nameOf(this.path)));
   }
 
   body(file) {
@@ -177,7 +181,7 @@ export class FilePanel {
       addr && ["Address", addr],
       session && time && path !== sessionDir + session.id && ["Held since", day(time)],
       since && ["Session since", day(since)],
-      others.length > 0 && [others.length < files.length ? "Other files" : "Files", el("ul", {}, ...others.map((path) => el("li", {"data-key": path}, this.link(path, path))))],
+      others.length > 0 && [others.length < files.length ? "Other files" : "Files", el("ul", {}, ...others.map((path) => el("li", {"data-key": path}, this.link(path, ...titled(path)))))],
       line && ["Waiting", el("ol", {}, ...line.map((s) => el("li", {"data-key": s.id}, this.owner(s), " ", el("span", {class: "quiet"}, s.addr)))),
         waiting > line.length && "and " + number(waiting - line.length) + " more"],
     ].filter(Boolean);
@@ -186,7 +190,7 @@ export class FilePanel {
 
   owner({id, owner}) { return this.link(sessionDir + id, owner || id); }
 
-  link(path, text) { return el("a", {href: hrefOf(path, this.rev()), onclick: inPage(() => this.onOpen(path))}, text); }
+  link(path, ...text) { return el("a", {href: hrefOf(path, this.rev()), onclick: inPage(() => this.onOpen(path))}, ...text); }
 
   tabButton(name, label) {
     const chosen = this.tab === name;
@@ -214,7 +218,7 @@ export class FilePanel {
       }),
       ...this.changers(file));
     const cut = file.c && el("p", {class: "cut"}, "Only the beginning is shown. ", el("a", {href: link}, "All " + bytes(file.size)));
-    return el("div", {class: "value-tab", role: "tabpanel"}, actions, this.box("value", file, this.raw), cut);
+    return el("div", {class: "value-tab", role: "tabpanel"}, actions, covered(this.path, file.secret, () => this.box("value", file, this.raw)), cut);
   }
 
   // box shows a value. key identifies it within the panel.

@@ -2,7 +2,8 @@
 import {el, announce, inPage} from "./dom.js";
 import {number, count, bytes} from "./text.js";
 import {ask} from "./server.js";
-import {hrefOf, join} from "./paths.js";
+import {hrefOf, join, keysRoot} from "./paths.js";
+import {titled} from "./keys.js";
 import {oneLine} from "./tree.js";
 
 // queryOf returns what to ask the server. A path or a text with a wildcard is a glob. A path with a slash at its end matches everything
@@ -60,7 +61,7 @@ export class Finder {
     clearTimeout(this.timer);
     this.timer = 0;
     try {
-      const found = await ask("/_/find", this.rev() === null ? query : {...query, rev: this.rev()});
+      const found = await ask("/_/find", {...query, keys: 1, ...this.rev() !== null && {rev: this.rev()}});
       if (query === this.query) this.draw(found);
     } catch (e) {
       if (query !== this.query) return;
@@ -73,7 +74,7 @@ export class Finder {
   follow(frame) {
     if (this.query === null || this.timer || this.rev() !== null) return;
     const matches = matcher(this.query);
-    const touched = !frame.rows || frame.rows.some(({d, n, now}) => !(now && now.d) && matches(join(d, n)));
+    const touched = !frame.rows || frame.rows.some(({d, n, now}) => !(now && now.d) && (d === keysRoot || matches(join(d, n))));
     if (touched) this.timer = setTimeout(() => this.search(), this.query.values ? restForValues : restFor);
   }
 
@@ -97,11 +98,12 @@ export class Finder {
   }
 
   makeItem(path) {
-    const link = el("a"), value = el("span"), size = el("span", {class: "size"}), rev = el("span", {class: "rev"});
+    const slash = document.createTextNode("");
+    const link = el("a", {}, ...titled(path), slash), value = el("span"), size = el("span", {class: "size"}), rev = el("span", {class: "rev"});
     const item = el("li", {}, link, value, size, rev);
     item.path = path;
     item.fill = (f) => {
-      link.textContent = path + (f.d ? "/" : "");
+      slash.data = f.d ? "/" : "";
       link.href = hrefOf(path, this.rev());
       link.onclick = inPage(() => this.onOpen(path, f.d));
       value.className = "value" + (f.x ? " hex" : "") + (f.s || f.d ? "" : " none");

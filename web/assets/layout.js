@@ -1,19 +1,21 @@
 // The parts around the tree: the top of the page, the path, and the foot.
 import {el, icon, renew, inPage} from "./dom.js";
 import {memory} from "./memory.js";
-import {hrefOf, join, urlOf} from "./paths.js";
+import {hrefOf, join, urlOf, namesBelow, isKey} from "./paths.js";
+import {labelOf, titleOf} from "./keys.js";
 
 // A Layout has the parts of every page that depend on where the reader is, and on what they may do.
 export class Layout {
-  constructor({boot, view, go, onNew, onCopy, onDelete}) {
+  constructor({boot, view, go, onNew, onCopy, onDelete, onUndo}) {
     Object.assign(this, {boot, view, go});
     this.search = el("input", {type: "search", id: "search", placeholder: "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
-    this.tabs = [["Tree", "tree", "/"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
+    this.tabs = [["Tree", "tree", "/"], ["Locks", "locks", "/_/locks"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
       el("a", {href: urlOf(path), class: "tab", "data-page": page, onclick: inPage(() => go({page}))}, title));
     this.crumbs = el("nav", {class: "crumbs", "aria-label": "Path"});
     this.newButton = boot.edit && el("button", {class: "quiet-button", id: "new-file", "aria-label": "New file", title: "New file", onclick: onNew}, icon("plus"), el("span", {class: "wide"}, "New file"));
     const tool = (id, title, picture, onclick) => el("button", {class: "quiet-button", id, "aria-label": title, title, onclick}, icon(picture));
     this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
+    this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Put this directory back as it is shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
     this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button"}, "Sign out"));
     this.addr = el("span", {id: "node"});
     this.id = el("span", {class: "id"});
@@ -30,7 +32,7 @@ export class Layout {
         el("label", {class: "search"}, icon("search"), this.search, el("kbd", {}, "/")),
         el("div", {class: "right"}, banner.state, themeButton(), this.signOut)),
       banner.element,
-      el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.dirTools, this.newButton, changes.button, time.button)),
+      el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.undoButton, this.dirTools, this.newButton, changes.button, time.button)),
       time.element, main,
       el("footer", {}, el("span", {}, "doozerd " + boot.version), this.addr, this.id, boot.open && el("b", {class: "open"}, boot.open)),
       el("p", {id: "note", role: "status"}), el("p", {id: "announced", class: "offscreen", role: "status"}));
@@ -40,6 +42,12 @@ export class Layout {
   name({addr, node}) {
     this.addr.textContent = addr;
     this.id.textContent = node;
+  }
+
+  // fitRev makes room for the digits of a rev. After a recovery, it has 10 to 16.
+  fitRev(rev) {
+    const digits = String(rev).length;
+    if (digits !== this.digits) document.documentElement.style.setProperty("--digits", this.digits = digits);
   }
 
   // allow shows what the reader may do.
@@ -52,20 +60,24 @@ export class Layout {
 
   draw() {
     const {view, boot} = this, isTree = view.page === "tree";
-    document.title = (isTree ? view.file ?? view.root : "cluster") + " · " + boot.name + " · doozer";
+    document.title = (isTree ? titleOf(view.file ?? view.root) : view.page) + " · " + boot.name + " · doozer";
     for (const tab of this.tabs) tab.setAttribute("aria-current", tab.dataset.page === view.page ? "page" : "false");
-    document.body.classList.toggle("on-cluster", !isTree);
+    document.body.classList.toggle("on-cluster", view.page === "cluster");
+    document.body.classList.toggle("on-locks", view.page === "locks");
+    this.undoButton.hidden = view.rev === null || !this.mayUndo(view.root);
     document.body.classList.toggle("with-file", isTree && view.file !== null);
     document.body.classList.toggle("past", view.rev !== null);
-    if (this.dirTools) this.dirTools.hidden = !this.mayWrite || view.rev !== null || /^\/(ctl(\/.*)?)?$/.test(view.root);
+    if (this.dirTools) this.dirTools.hidden = !this.mayWrite || view.rev !== null || isKey(view.root) || /^\/(ctl(\/.*)?)?$/.test(view.root);
     const parts = [this.crumb("/", "/")];
     let path = "";
-    for (const name of view.root.split("/").filter(Boolean)) {
+    for (const name of namesBelow("/", view.root)) {
       path = join(path || "/", name);
-      parts.push(el("span", {class: "slash", "aria-hidden": "true"}, parts.length > 1 ? "/" : ""), this.crumb(path, name));
+      parts.push(el("span", {class: "slash", "aria-hidden": "true"}, parts.length > 1 ? "/" : ""), this.crumb(path, labelOf(path)));
     }
     renew(this.crumbs, ...parts);
   }
+
+  mayUndo(path) { return Boolean(this.boot.edit && this.mayWrite) && !/^\/ctl(\/|$)/.test(path); }
 
   crumb(path, text) {
     const {view, go} = this;

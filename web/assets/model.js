@@ -2,7 +2,8 @@
 // listing that was requested at an older rev is updated by the frames that have arrived since. This file draws nothing.
 import {Dir, lowerBound, mark} from "./dir.js";
 import {ask} from "./server.js";
-import {parentOf, nameOf, join, isBelow} from "./paths.js";
+import {parentOf, nameOf, join, isBelow, isKeyDir, namesBelow} from "./paths.js";
+import {asKeyTree} from "./keys.js";
 
 // A Model has the directories below a root.
 export class Model {
@@ -34,10 +35,9 @@ export class Model {
   // find returns the Dir of a path if it is open.
   find(path) {
     if (path === this.root.path) return this.root;
-    const above = this.root.path === "/" ? "/" : this.root.path + "/";
-    if (!path.startsWith(above)) return null;
+    if (!isBelow(path, this.root.path)) return null;
     let dir = this.root;
-    for (const name of path.slice(above.length).split("/")) {
+    for (const name of namesBelow(this.root.path, path)) {
       dir = dir.open.get(name);
       if (!dir) return null;
     }
@@ -131,7 +131,7 @@ export class Model {
       const i = dir.indexOf(name);
       if (i >= 0 && !dir.row(i).d) dir.open.delete(name);
     }
-    for (const kid of dir.kids()) if (kid.dir.count !== (dir.row(kid.at).k || 0)) kid.dir.valid = false;
+    for (const kid of dir.kids()) if (!isKeyDir(kid.dir.path) && kid.dir.count !== (dir.row(kid.at).k || 0)) kid.dir.valid = false;
     this.unfoldKnown(dir, page.rows);
     if (!dir.valid) this.pause(dir, 150); // it changes faster than it loads
     this.changed();
@@ -141,7 +141,7 @@ export class Model {
   async reach(path) {
     for (let dir = this.root; dir;) {
       if (!isBelow(path, dir.path)) return -1;
-      const name = path.slice(dir.path === "/" ? 1 : dir.path.length + 1).split("/")[0];
+      const [name] = namesBelow(dir.path, path);
       if (!dir.valid || dir.indexOf(name) < 0) await this.load(dir, 0, name);
       const i = dir.indexOf(name);
       if (i < 0) return -1;
@@ -176,7 +176,7 @@ export class Model {
     this.pendingLists++;
     try {
       const rev = this.rev;
-      const query = {dir: dir.path, ...near === null ? {first} : {near}, rev, sessions: 1};
+      const query = {dir: dir.path, ...near === null ? {first} : {near}, rev, sessions: 1, keys: 1};
       if (!this.frozen) query.live = 1;
       const list = await ask("/_/list", query);
       if (list.rev !== rev) dir.valid = false; // the rev has left history meanwhile: start again
@@ -194,11 +194,13 @@ export class Model {
 
   // apply updates the model by a frame.
   apply(frame) {
+    frame = asKeyTree(frame);
     const at = Date.now();
     const fits = frame.from === this.rev && !frame.all;
     if (this.pendingLists > 0) this.framesMeanwhile.push(fits ? frame : {...frame, all: true});
     this.rev = frame.to;
     if (!fits) this.each((dir) => dir.valid = false);
+    if (frame.allKeys) this.each((dir) => dir.valid &&= !isKeyDir(dir.path));
     for (const {d, k} of frame.dirs || []) {
       const dir = this.find(d);
       if (dir) dir.valid = false;
@@ -246,7 +248,7 @@ export class Model {
 
 // applyToPage updates a part of a listing by one frame. If the result is unknown, page.fits becomes false.
 function applyToPage(page, list, frame) {
-  const touched = (frame.dirs || []).some(({d}) => d === list.dir);
+  const touched = (frame.dirs || []).some(({d}) => d === list.dir) || frame.allKeys && isKeyDir(list.dir);
   if (frame.all || touched || frame.from < list.rev) page.fits = false;
   for (const {d, n, was, now} of frame.rows || []) {
     if (d !== list.dir) continue;

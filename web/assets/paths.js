@@ -1,9 +1,40 @@
 // Paths in the tree, and their URLs.
 
-export const parentOf = (path) => path.slice(0, path.lastIndexOf("/")) || "/";
-export const nameOf = (path) => path.slice(path.lastIndexOf("/") + 1);
-export const join = (dir, name) => (dir === "/" ? "" : dir) + "/" + name;
-export const isBelow = (path, dir) => path.startsWith(dir === "/" ? "/" : dir + "/");
+// The files of etcd keys are in one directory, and a colon in a name is a slash in the key. Here they form a tree, as in
+// web/keys.go: /etcd/kv/:service:pg:leader is the entry leader of the key directory /etcd/kv/:service:pg:*.
+export const keysRoot = "/etcd/kv";
+
+// isKey reports whether a path is that of a key, or of a key directory below keysRoot.
+export const isKey = (path) => path.startsWith(keysRoot + "/") && path.lastIndexOf("/") === keysRoot.length;
+export const isKeyDir = (path) => path === keysRoot || isKey(path) && path.endsWith("*");
+
+// nameAt returns where the last name of a path begins.
+function nameAt(path) {
+  let at = path.lastIndexOf("/") + 1;
+  if (!isKey(path)) return at;
+  const last = path.length - (path.endsWith("*") ? 2 : 1); // a colon there belongs to the name, and so does one at its beginning
+  for (let colon; (colon = path.indexOf(":", at + 1)) >= 0 && colon < last;) at = colon + 1;
+  return at;
+}
+
+// stemOf returns how the paths below a directory begin.
+export const stemOf = (dir) => dir === "/" ? "/" : isKey(dir) && dir.endsWith("*") ? dir.slice(0, -1) : dir + "/";
+
+export function parentOf(path) {
+  const stem = path.slice(0, nameAt(path));
+  return stem.endsWith(":") ? stem + "*" : stem.slice(0, -1) || "/";
+}
+
+export const nameOf = (path) => path.slice(nameAt(path));
+export const join = (dir, name) => stemOf(dir) + name;
+export const isBelow = (path, dir) => path.startsWith(stemOf(dir)) && !(dir.endsWith("*") && (path === dir || path === stemOf(dir)));
+
+// namesBelow returns the names that lead from a directory to a path below it.
+export function namesBelow(dir, path) {
+  const names = [];
+  for (; path !== dir && path !== "/"; path = parentOf(path)) names.unshift(nameOf(path));
+  return names;
+}
 
 // root is the path of the WebView's URL: empty, unless a proxy has the WebView below a path.
 const root = new URL("../../..", import.meta.url).pathname.slice(0, -1);

@@ -23,3 +23,10 @@ export const timeOf = (text) => /T\d\d:\d\d:/.test(text) ? moment(new Date(text)
 
 // localTime returns the value of an input for a time.
 export const localTime = (date) => new Date(date - 60000 * date.getTimezoneOffset()).toISOString().slice(0, 19);
+
+// age returns a number of milliseconds in its largest unit.
+export function age(milliseconds) {
+  const seconds = Math.max(0, milliseconds / 1000);
+  const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
+  return Math.floor(seconds / size) + " " + unit;
+}

@@ -2,6 +2,7 @@
 import {el, icon, renew, inPage, isPointedAt, note} from "./dom.js";
 import {number, timeOf, localTime} from "./text.js";
 import {ask} from "./server.js";
+import {titled} from "./keys.js";
 import {hrefOf} from "./paths.js";
 
 const settleFor = 60; // milliseconds after which the page follows the slider
@@ -93,7 +94,7 @@ export class TimeBar {
     if (!e || this.told !== rev) return;
     this.when.textContent = e.time ? timeOf(e.time) : "";
     const did = e.error ? "a change failed: " + e.error : e.del ? "deleted " : "set ";
-    this.what.replaceChildren(did, e.error ? "" : el("a", {href: hrefOf(e.path, rev), onclick: inPage(() => this.go({file: e.path}))}, e.path));
+    this.what.replaceChildren(did, e.error ? "" : el("a", {href: hrefOf(e.path, rev), onclick: inPage(() => this.go({file: e.path}))}, ...titled(e.path)));
   }
 
   // list shows the changes before the current rev. While the tree changes, it asks once a second, but not while the reader points at them.
@@ -117,6 +118,6 @@ export class TimeBar {
   change({rev, path, del, time}) {
     return el("li", {"data-key": rev},
       el("span", {class: "when"}, time ? timeOf(time) : "rev " + number(rev)), el("span", {}, del ? "deleted" : "set"),
-      el("a", {href: hrefOf(path, rev), onclick: inPage(() => this.go({rev, file: path}))}, path));
+      el("a", {href: hrefOf(path, rev), onclick: inPage(() => this.go({rev, file: path}))}, ...titled(path)));
   }
 }

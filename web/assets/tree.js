@@ -1,7 +1,9 @@
 // The rows of the tree. Only visible rows have elements; the others only add to the height.
 import {el, icon} from "./dom.js";
 import {number, count, bytes} from "./text.js";
-import {hrefOf, join} from "./paths.js";
+import {hrefOf, join, isKeyDir} from "./paths.js";
+import {labelOf, titleOf} from "./keys.js";
+import {dots, revealed} from "./masks.js";
 
 const around = 6; // rows to draw beyond the visible ones
 const hotFor = 2600; // milliseconds for which a change is highlighted
@@ -171,7 +173,8 @@ export class Tree {
     if (row.d) e.setAttribute("aria-expanded", open);
     else e.removeAttribute("aria-expanded");
     this.markBound(line, !!row.b);
-    set(line.link, row.n);
+    set(line.link, labelOf(line.path));
+    line.link.title = titleOf(line.path);
     line.link.href = hrefOf(line.path, this.hrefRev());
     this.fillCells(line, row);
     this.heat(line, row, now);
@@ -186,9 +189,9 @@ export class Tree {
   }
 
   fillCells(line, row) {
-    const text = row.d ? count(row.k || 0, "entry", "entries") : oneLine(row);
+    const text = !row.d ? oneLine(row) : isKeyDir(line.path) ? count(row.k || 0, "etcd key", "etcd keys") : count(row.k || 0, "entry", "entries");
     set(line.value, text);
-    line.value.className = "value" + (row.x ? " hex" : "") + (!row.d && !row.s ? " none" : "");
+    line.value.className = "value" + (row.x ? " hex" : "") + (row.m ? " masked" : "") + (!row.d && !row.s ? " none" : "");
     set(line.size, row.d ? "" : bytes(row.s || 0));
     set(line.rev, row.d ? "" : number(row.r));
   }
@@ -221,6 +224,7 @@ export class Tree {
     event.preventDefault();
     this.selected = line.path;
     const {dir, row} = line.place;
+    if (row.m && event.target === line.value) revealed.add(line.path);
     if (!row.d) this.onOpen(line.path);
     else if (event.target === line.link) return this.onOpen(line.path, true); // as the URL of the link says
     else this.toggle(dir, row);
@@ -312,6 +316,7 @@ const set = (e, text) => {
 // oneLine returns the value in one line, for a row.
 export function oneLine(row) {
   if (!row.s) return "empty";
+  if (row.m) return dots;
   const more = row.c ? " …" : "";
   if (row.x) return row.t.replace(/../g, "$& ").trim() + more;
   return row.t.replace(/\s+/g, " ").trim() + more;

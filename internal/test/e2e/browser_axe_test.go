@@ -41,6 +41,7 @@ func TestBrowserAxe(t *testing.T) {
 			{"editor", open, "/motd", `[data-key="edit"]`, "textarea"},
 			{"changes", open, "/?since=1h", "", ".changes .what"},
 			{"status", open, "/_/cluster", "", `td[data-title="Fsync"]`},
+			{"locks", open, "/_/locks", "", ".locks h2"},
 			{"sign-in", closed, "/", "", ".signin"},
 		} {
 			s.page = page.in

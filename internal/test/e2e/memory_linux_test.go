@@ -184,7 +184,7 @@ func TestMemoryCap(t *testing.T) {
 		_, err := cl.Set(ctx, path, client.Clobber, value)
 		return err
 	}
-	var large []string // paths of the large files
+	var large []string              // paths of the large files
 	makeRoom := func(bytes int64) { // until the data is so far below the quota
 		awaitStatus(t, first, "room", func(s *membership.Status) bool {
 			for missing := s.Size + bytes - s.Quota; missing > 0; missing -= int64(len(largeValue)) {

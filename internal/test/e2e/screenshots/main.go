@@ -68,7 +68,12 @@ var screenshots = []screenshot{
 	{name: "file", path: "/app/web/config", window: laptop, flags: edit},
 	{name: "history", path: "/app/web/config", window: laptop, prepare: clicks(`[data-key="tab-history"]`, ".diff")},
 	{name: "time", path: "/?rev=20", window: laptop, prepare: waits(".happened a")},
-	{name: "changes", path: "/", window: laptop, prepare: changes},
+	{name: "changes", path: "/", window: laptop, flags: edit, prepare: changes},
+	{name: "undo", path: "/app?rev=20", window: laptop, flags: edit, prepare: clicks("#undo-dir", "dialog[open]")},
+	{name: "etcd", path: "/", window: laptop, prepare: keys},
+	{name: "locks", path: "/_/locks", window: laptop, prepare: locks},
+	{name: "phone-locks", path: "/_/locks", window: phone, prepare: locks},
+	{name: "recovered", path: "/", window: laptop, prepare: recovered},
 	{name: "binary", path: "/keys/signing", window: laptop},
 	{name: "search", path: "/", window: laptop, prepare: types("#search", "/**/config", ".found li")},
 	{name: "cluster", path: "/_/cluster", window: laptop, prepare: three},
@@ -90,21 +95,21 @@ var screenshots = []screenshot{
 
 // A scene is the node and the page of a picture.
 type scene struct {
-	bins     e2e.Binaries
-	browser  *browser.Browser
-	node     *e2e.Node
-	page     *browser.Page
-	conn     *raw.Conn
-	more     []*e2e.Node
-	journals []*exec.Cmd
-	dir      string // of the journals
+	bins    e2e.Binaries
+	browser *browser.Browser
+	node    *e2e.Node
+	page    *browser.Page
+	conn    *raw.Conn
+	more    []*e2e.Node
+	clients []*exec.Cmd // journals, and holders of locks
+	dir     string      // of the journals
 }
 
 func (s *scene) end() {
 	for _, n := range s.more {
 		n.Kill()
 	}
-	for _, j := range s.journals {
+	for _, j := range s.clients {
 		_ = j.Process.Kill()
 		_ = j.Wait()
 	}

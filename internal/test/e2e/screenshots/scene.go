@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -20,6 +21,7 @@ var files = [][2]string{
 	{"/app/api/config", `{"listen":":9090","pool":32,"timeout":"5s"}`},
 	{"/app/api/replicas", "5"},
 	{"/app/api/feature.search", "on"},
+	{"/app/api/db_password", "example"},
 	{"/keys/signing", "\x00\x01\x9a\xf3PEM-less key, binary\x00\xde\xad\xbe\xef" + strings.Repeat("\x17\x2a\xfe\x80", 24)},
 	{"/lock/deploy", "10.0.3.17:5120"},
 	{"/lock/migrate", ""},
@@ -200,7 +202,7 @@ func conflict(s *scene) error {
 	return waits(".choice")(s)
 }
 
-// disks shows three hosts whose writes wait for their disks. The journal of one of them has ended.
+// disks shows three hosts whose writes wait for their disks. One of them has crashed.
 func disks(s *scene) error {
 	dir, err := os.MkdirTemp("", "disks-")
 	if err != nil {
@@ -229,7 +231,7 @@ func disks(s *scene) error {
 		if err := j.Start(); err != nil {
 			return err
 		}
-		s.journals = append(s.journals, j)
+		s.clients = append(s.clients, j)
 	}
 	for range addrs {
 		if err := <-started; err != nil {
@@ -253,13 +255,8 @@ func disks(s *scene) error {
 	if err := s.page.WaitFor(`document.querySelectorAll('td[data-title="Fsync"]').length === 3 && !document.querySelector(".late")`); err != nil {
 		return err
 	}
-	if err := s.journals[2].Process.Kill(); err != nil {
+	if err := errors.Join(s.clients[2].Process.Kill(), s.more[2].Kill()); err != nil {
 		return err
 	}
-	for range 2 { // the others wait for half a minute before they miss a journal
-		if err = waits("td .late")(s); err == nil {
-			break
-		}
-	}
-	return err
+	return waits(`td[data-title="State"] .late`)(s)
 }

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/ha/doozerd/internal/test/e2e"
+)
+
+// keys shows keys of etcd's clients.
+func keys(s *scene) error {
+	for _, f := range [][2]string{
+		{":apisix:routes:1", `{"uri":"/shop/*","upstream_id":"7"}`},
+		{":service:pg:config", `{"ttl":30,"loop_wait":10}`},
+		{":service:pg:leader", "pg1"},
+		{":service:pg:members:pg1", `{"role":"primary","state":"running"}`},
+		{":service:pg:members:pg2", `{"role":"replica","state":"running"}`},
+		{":service:pg:replication_password", "example"},
+	} {
+		if err := set(s.conn, "/etcd/kv/"+f[0], f[1]); err != nil {
+			return err
+		}
+	}
+	return errors.Join(s.page.Go("/etcd"), clicks(`[data-path$=":leader"]`, ".panel .body")(s))
+}
+
+// locks runs programs that hold and wait for locks.
+func locks(s *scene) error {
+	for _, args := range [][]string{
+		{"lock", "/lock/nightly"}, {"lock", "/lock/nightly"}, {"lock", "/lock/nightly"},
+		{"elect", "/db/master", "10.0.0.5:5432"}, {"elect", "/db/master", "10.0.0.6:5432"},
+		{"hold", "/service/api/1", "10.0.1.1:9090"}, {"hold", "/service/api/2", "10.0.1.2:9090"},
+	} {
+		job := exec.Command(s.bins.Doozer, append(append([]string{"-a", s.node.Addr}, args...), "sleep", "600")...)
+		if err := job.Start(); err != nil {
+			return err
+		}
+		s.clients = append(s.clients, job)
+	}
+	return s.page.WaitFor(`document.querySelectorAll(".waiters li").length === 3 && document.querySelectorAll(".locks tbody tr").length === 4`)
+}
+
+// recovered shows a node that has started from a backup, and so has large revs.
+func recovered(s *scene) (err error) {
+	if s.dir, err = os.MkdirTemp("", "backup-"); err != nil {
+		return err
+	}
+	backup := filepath.Join(s.dir, "backup")
+	if out, err := exec.Command(s.bins.Doozer, "-a", s.node.Addr, "backup", backup).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	n, err := s.bins.Start(e2e.Options{Flags: []string{"-c", "prod", "-w", "127.0.0.1:0", "-recover", backup}})
+	if err != nil {
+		return err
+	}
+	s.more = append(s.more, n)
+	if s.page, err = s.browser.Open(n.Web, laptop); err != nil {
+		return err
+	}
+	return errors.Join(s.page.Go("/"), waits("#state.live")(s))
+}

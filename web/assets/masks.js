@@ -1,0 +1,16 @@
+// Values that look like secrets stay off the screen until the reader clicks. The server says which ones they are.
+import {el} from "./dom.js";
+
+export const dots = "••••••••";
+
+// revealed has the paths whose values the reader has asked for.
+export const revealed = new Set();
+
+// covered returns what draw returns or, for a secret, a button that shows it.
+export function covered(path, isSecret, draw) {
+  if (!isSecret || revealed.has(path)) return draw();
+  return el("button", {type: "button", class: "mask", "aria-label": "Show the secret value", onclick: (event) => {
+    revealed.add(path);
+    event.currentTarget.replaceWith(draw());
+  }}, dots + " ", el("span", {}, "Click to show"));
+}

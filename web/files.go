@@ -1,0 +1,291 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/store"
+)
+
+const (
+	// filesRoute begins the URL of a file for programs: plain bodies instead of pages.
+	filesRoute = "/_/files/"
+
+	// fileMethods are the methods of these URLs.
+	fileMethods = "GET, HEAD, PUT, DELETE, OPTIONS"
+
+	// MaxEntries limits the entries of a directory in one response for programs.
+	MaxEntries = 10000
+)
+
+// A directory is the listing for programs.
+type directory struct {
+	Path    string  `json:"path"`
+	Entries []entry `json:"entries"`
+	More    bool    `json:"more,omitempty"` // there are more than MaxEntries: continue after the last name
+}
+
+// An entry is a file with its rev and its length, or a directory with the number of its entries.
+type entry struct {
+	Name string `json:"name"`
+	Dir  bool   `json:"dir"`
+	Rev  int64  `json:"rev,omitempty"`
+	Len  int    `json:"len"`
+}
+
+// filePath returns the path that a request names. If that is invalid, it responds and returns false.
+func filePath(w http.ResponseWriter, r *http.Request) (string, bool) {
+	p, err := treePath(r)
+	if err == nil {
+		err = store.CheckPath(p)
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	}
+	return p, err == nil
+}
+
+func etagOf(rev int64) string { return fmt.Sprintf(`"%d"`, rev) }
+
+// getFile responds with the body of a file, or with the entries of a directory.
+func (v *View) getFile(w http.ResponseWriter, r *http.Request) {
+	p, ok := filePath(w, r)
+	if !ok {
+		return
+	}
+	if !v.rights.MayLook(p) {
+		http.Error(w, "permission denied", http.StatusForbidden)
+		return
+	}
+	args := r.URL.Query()
+	if _, err := strconv.ParseUint(args.Get("rev"), 10, 63); err != nil && args.Has("rev") {
+		http.Error(w, "rev must be a number", http.StatusBadRequest)
+		return
+	}
+	if args.Has("latest") && !v.catchUp(w, r) {
+		return
+	}
+	snap, err := v.snapshotAt(args.Get("rev"), p)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusGone)
+		return
+	}
+	body, rev, err := snap.Get(p)
+	kind, etag := kindOf(body), etagOf(rev)
+	switch {
+	case err != nil || p == "/":
+		body, _ = json.Marshal(directoryAt(snap, p, args.Get("after"))) // cannot fail for plain values
+		body = append(body, '\n')
+		kind, etag = "application/json", fmt.Sprintf(`"d%.12x"`, sha256.Sum256(body))
+	case rev == store.Missing:
+		http.Error(w, "no such file or directory", http.StatusNotFound)
+		return
+	}
+	w.Header().Set("Content-Type", kind)
+	w.Header().Set("ETag", etag)
+	w.Header().Set("Doozer-Tree-Rev", strconv.FormatInt(snap.Rev(), 10))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+}
+
+// kindOf returns a content type that no browser runs.
+func kindOf(body []byte) string {
+	if isText(body) {
+		return "text/plain; charset=utf-8"
+	}
+	return "application/octet-stream"
+}
+
+func directoryAt(snap *store.Snapshot, dir, after string) directory {
+	d := directory{Path: dir, Entries: []entry{}}
+	for i := rankOf(snap, dir, after+"\x00"); ; i++ {
+		name, err := snap.Entry(dir, i)
+		if d.More = err == nil && len(d.Entries) == MaxEntries; err != nil || d.More {
+			return d
+		}
+		rev, n := snap.Stat(join(dir, name))
+		d.Entries = append(d.Entries, entry{Name: name, Dir: rev == store.Dir, Rev: max(rev, 0), Len: n})
+	}
+}
+
+// catchUp waits until this node has every write that was acknowledged before. If it cannot, it responds and returns false.
+func (v *View) catchUp(w http.ResponseWriter, r *http.Request) bool {
+	ctx, cancel := context.WithTimeout(r.Context(), editTimeout)
+	defer cancel()
+	err := v.config.CatchUp(ctx)
+	if err != nil {
+		http.Error(w, "this node cannot reach a quorum: "+err.Error(), http.StatusServiceUnavailable)
+	}
+	return err == nil
+}
+
+// writeFile sets or deletes a file. [http.CrossOriginProtection] has refused requests from pages of other sites.
+func (v *View) writeFile(w http.ResponseWriter, r *http.Request) {
+	p, ok := filePath(w, r)
+	if !ok || !v.mayWriteFile(w, r, p) {
+		return
+	}
+	conditions, err := conditionsOf(r)
+	if err == nil && hasOtherArguments(r.URL.Query()) {
+		err = errors.New("a write has no parameter but path: for a condition, use If-Match")
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	c := store.Change{Op: store.Del, Path: p, Guard: store.Clobber}
+	if r.Method == http.MethodPut {
+		c.Op = store.Set
+		if c.Body, ok = v.readValue(w, r); !ok {
+			return
+		}
+	}
+	// A response that depends on the file must not come from a stale tree.
+	if (conditions.exist() || c.Op == store.Del) && !v.catchUp(w, r) {
+		return
+	}
+	status, a := v.changeFile(r.Context(), c, conditions)
+	if a.Error != "" {
+		http.Error(w, a.Error, status)
+		return
+	}
+	if c.Op == store.Set {
+		w.Header().Set("ETag", etagOf(a.Rev))
+	}
+	w.Header().Set("Doozer-Tree-Rev", strconv.FormatInt(a.Rev, 10))
+	w.WriteHeader(status)
+}
+
+// hasOtherArguments catches ?rev=N, which a client would take for a guard.
+func hasOtherArguments(args url.Values) bool {
+	args.Del("path")
+	return len(args) > 0
+}
+
+// mayWriteFile responds and returns false if the write cannot succeed. The answer does not depend on the file.
+func (v *View) mayWriteFile(w http.ResponseWriter, r *http.Request, p string) bool {
+	now, _ := v.quorum.state()
+	switch {
+	case v.config.Writer == nil:
+		http.Error(w, "this server is read-only: doozerd was started without -web-edit", http.StatusForbidden)
+	case !v.rights.WritesAny() && r.Header.Get("Authorization") == "" && v.rights.User() == "":
+		unauthorized(w, r)
+	case !v.rights.MayWrite(p):
+		http.Error(w, "permission denied", http.StatusForbidden)
+	case now.lost() != nil:
+		http.Error(w, "nothing can be written now, because there is no quorum", http.StatusServiceUnavailable)
+	case r.Header.Get("Content-Range") != "":
+		http.Error(w, "a part of a file cannot be written", http.StatusBadRequest)
+	case r.Header.Get("Content-Encoding") != "":
+		http.Error(w, "the body is stored as it is: send it without Content-Encoding", http.StatusUnsupportedMediaType)
+	default:
+		return true
+	}
+	return false
+}
+
+func (v *View) readValue(w http.ResponseWriter, r *http.Request) ([]byte, bool) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(v.config.MaxValue)))
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		http.Error(w, fmt.Sprintf("value too large: the limit is %d bytes", v.config.MaxValue), http.StatusRequestEntityTooLarge)
+	case err != nil:
+		http.Error(w, "the body is incomplete: "+err.Error(), http.StatusBadRequest)
+	}
+	return body, err == nil
+}
+
+// maxAttempts limits how often a conditional write is proposed. A further attempt is needed only if the file has
+// changed and the condition still holds, as If-Match: * does.
+const maxAttempts = 5
+
+// changeFile proposes a change with the rev for which the conditions hold as its guard.
+func (v *View) changeFile(ctx context.Context, c store.Change, conditions conditions) (status int, a editAnswer) {
+	for range maxAttempts {
+		rev, _ := v.history.Snapshot().Stat(c.Path)
+		switch {
+		case rev == store.Dir || c.Path == "/":
+			return http.StatusConflict, editAnswer{Error: store.ErrIsDir.Error()}
+		case rev == store.Missing && c.Op == store.Del:
+			return http.StatusNotFound, editAnswer{Error: "no such file"}
+		case !conditions.hold(rev):
+			return http.StatusPreconditionFailed, editAnswer{Error: describeRev(rev)}
+		case conditions.exist():
+			c.Guard = rev
+		}
+		if c.Exact = c.Guard > store.Missing && !store.IsInCtl(c.Path); c.Exact { // /ctl has no transactions
+			status, a = v.transact(ctx, store.Transaction{c})
+		} else {
+			status, a = v.propose(ctx, store.Mutation{Op: c.Op, Path: c.Path, Guard: c.Guard, Body: c.Body})
+		}
+		switch {
+		case status == http.StatusOK && rev == store.Missing:
+			return http.StatusCreated, a
+		case status == http.StatusOK:
+			return http.StatusNoContent, a
+		case a.Error != store.ErrRevMismatch.Error():
+			return status, a
+		}
+	}
+	return status, a
+}
+
+func describeRev(rev int64) string {
+	if rev == store.Missing {
+		return "there is no such file"
+	}
+	return "the file has the ETag " + etagOf(rev)
+}
+
+// conditions are the entity tags of If-Match and If-None-Match. A list is nil without its header.
+type conditions struct{ match, noneMatch []string }
+
+func conditionsOf(r *http.Request) (c conditions, err error) {
+	if c.match, err = entityTags(r, "If-Match"); err == nil {
+		c.noneMatch, err = entityTags(r, "If-None-Match")
+	}
+	return c, err
+}
+
+// entityTags parses a header. It also accepts a rev without quotes, which a shell often removes.
+func entityTags(r *http.Request, header string) (tags []string, err error) {
+	for _, line := range r.Header.Values(header) {
+		for tag := range strings.SplitSeq(line, ",") {
+			tag = strings.TrimSpace(tag)
+			if rev, err := strconv.ParseInt(tag, 10, 64); err == nil {
+				tag = etagOf(rev)
+			}
+			if opaque := strings.TrimPrefix(tag, "W/"); tag != "*" && !isQuoted(opaque) {
+				return nil, fmt.Errorf(`%s must be * or entity tags such as "12"`, header)
+			}
+			tags = append(tags, tag)
+		}
+	}
+	return tags, nil
+}
+
+func isQuoted(text string) bool { return len(text) >= 2 && text[0] == '"' && text[len(text)-1] == '"' }
+
+func (c conditions) exist() bool { return c.match != nil || c.noneMatch != nil }
+
+// hold reports whether the conditions hold for a file with this rev. A weak tag counts only in If-None-Match.
+func (c conditions) hold(rev int64) bool {
+	names := func(tags []string, weak string) bool {
+		for _, tag := range tags {
+			if rev != store.Missing && (tag == "*" || strings.TrimPrefix(tag, weak) == etagOf(rev)) {
+				return true
+			}
+		}
+		return false
+	}
+	return (c.match == nil || names(c.match, "")) && !names(c.noneMatch, "W/")
+}

@@ -1,0 +1,157 @@
+package web
+
+import (
+	"cmp"
+	"iter"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/store"
+)
+
+// MaxHeld limits the rows on the page of locks, masters and services.
+const MaxHeld = 1000
+
+// A holding is a file that is bound to a session: a lock, a master or a registered service.
+type holding struct {
+	Kind    string           `json:"kind"`
+	File    *row             `json:"file"` // its name is the whole path
+	Holder  *clientSession   `json:"holder"`
+	Since   string           `json:"since,omitempty"` // when the file was set
+	Line    []*clientSession `json:"line,omitempty"`  // the first MaxWaiting of those who wait
+	Waiting int              `json:"waiting"`
+}
+
+// The kinds of holdings.
+const (
+	kindLock    = "lock"
+	kindMaster  = "master"
+	kindService = "service"
+)
+
+// holdings is the data of the page.
+type holdings struct {
+	Rev  int64     `json:"rev"`
+	All  []holding `json:"all"`
+	More bool      `json:"more"` // there are more than MaxHeld; services are left out first
+}
+
+// held responds with the locks, masters and services.
+func (v *View) held(w http.ResponseWriter, r *http.Request) {
+	snap := v.history.Snapshot()
+	sendJSON(w, r, http.StatusOK, holdingsOf(snap, v.boundFiles(snap)))
+}
+
+// locksPage responds with their page.
+func (v *View) locksPage(w http.ResponseWriter, r *http.Request) {
+	b := v.bootAt(v.history.Snapshot(), r)
+	b.Page = "locks"
+	v.sendPage(w, r, http.StatusOK, b)
+}
+
+var sessionFiles = store.MustParseGlob(store.SessionDir + "*")
+
+// boundFiles yields the files of sessions. A user may read files of sessions that are not its own, so its part of the
+// tree is searched instead.
+func (v *View) boundFiles(snap *store.Snapshot) iter.Seq[store.Event] {
+	return func(yield func(store.Event) bool) {
+		if v.rights.Level() < access.Reader {
+			for f := range snap.All(allFiles) {
+				if f.Session != "" && !yield(f) {
+					return
+				}
+			}
+			return
+		}
+		for session := range snap.All(sessionFiles) {
+			paths, _ := snap.SessionFiles(base(session.Path))
+			for _, p := range paths {
+				if f, err := snap.File(p); err == nil && f.Session != "" && !yield(f) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// A queue is a bound file with the files of those who wait for it, the next one first.
+type queue struct {
+	file    store.Event
+	waiters []store.Event
+	kind    string
+}
+
+func holdingsOf(snap *store.Snapshot, files iter.Seq[store.Event]) holdings {
+	queues := queuesOf(files)
+	for i := range queues {
+		queues[i].kind = queues[i].guessKind(snap)
+	}
+	slices.SortFunc(queues, func(a, b queue) int { // lock < master < service
+		return cmp.Or(cmp.Compare(a.kind, b.kind), store.ComparePaths(a.file.Path, b.file.Path))
+	})
+	h := holdings{Rev: snap.Rev(), All: []holding{}, More: len(queues) > MaxHeld}
+	for _, q := range queues[:min(len(queues), MaxHeld)] {
+		one := holding{Kind: q.kind, File: rowOf(q.file), Holder: clientSessionAt(snap, q.file.Session), Since: timeText(q.file.When()), Waiting: len(q.waiters)}
+		for _, waiter := range q.waiters[:min(len(q.waiters), MaxWaiting)] {
+			one.Line = append(one.Line, clientSessionAt(snap, waiter.Session))
+		}
+		h.All = append(h.All, one)
+	}
+	return h
+}
+
+// queuesOf groups files by the lock that they are for. Waiters of the Go client have files in a directory beside the
+// lock. With etcd's recipes, all have a key below one prefix, and the oldest key has the lock.
+func queuesOf(files iter.Seq[store.Event]) (queues []queue) {
+	lines, recipes := map[string][]store.Event{}, map[string][]store.Event{}
+	for f := range files {
+		lock, isInLine := strings.CutSuffix(parent(f.Path), lineSuffix)
+		switch prefix, isRecipe := recipePrefix(f); {
+		case etcdfile.IsMetadata(f.Path):
+		case isInLine && base(f.Path) == f.Session:
+			lines[lock] = append(lines[lock], f)
+		case isRecipe:
+			recipes[prefix] = append(recipes[prefix], f)
+		default:
+			queues = append(queues, queue{file: f})
+		}
+	}
+	byAge := func(a, b store.Event) int { return cmp.Compare(a.Rev, b.Rev) }
+	for i := range queues {
+		queues[i].waiters = slices.SortedFunc(slices.Values(lines[queues[i].file.Path]), byAge)
+	}
+	for _, keys := range recipes {
+		slices.SortFunc(keys, byAge)
+		queues = append(queues, queue{file: keys[0], waiters: keys[1:]})
+	}
+	return queues
+}
+
+// recipePrefix returns the name of an etcd lock or election, if f is the key of a contender: that ends in its lease.
+func recipePrefix(f store.Event) (string, bool) {
+	key, isKey := etcdfile.KeyAt(f.Path)
+	prefix, endsInLease := strings.CutSuffix(key, "/"+strings.TrimLeft(f.Session, "0"))
+	return prefix, isKey && endsInLease
+}
+
+var masterName = regexp.MustCompile(`(?i)(master|leader|primary|elect(ion|ed)?)%?$`)
+
+// guessKind tells the kinds apart. The store does not record which call has created a file. A lock has the name of its
+// holder as its body, and nobody waits for a service. A master without a standby is known only by its name.
+func (q queue) guessKind(snap *store.Snapshot) string {
+	session, _, _ := snap.Get(store.SessionDir + q.file.Session)
+	body := string(q.file.Body)
+	_, isRecipe := recipePrefix(q.file)
+	switch {
+	case isRecipe && body == "", body != "" && body == ctl.ParseSession(session).Owner:
+		return kindLock
+	case isRecipe, len(q.waiters) > 0, masterName.MatchString(q.file.Path):
+		return kindMaster
+	}
+	return kindService
+}

@@ -1,0 +1,38 @@
+package web
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+)
+
+// A mask keeps a value off the screen until the reader asks for it. It is no access control.
+var (
+	secretParts = []string{"password", "passwd", "passphrase", "secret", "token", "credential", "apikey", "accesskey", "privatekey"}
+	secretEnds  = []string{"key", "pass", "pwd", "pw", "dsn"} // as the last word of a name
+	secretDirs  = []string{"secret", "secrets", "passwords", "credentials", "tokens"}
+)
+
+// looksSecret reports whether the path of a file, or its etcd key, suggests that the value is a secret.
+func looksSecret(p string) bool {
+	if key, ok := etcdfile.KeyAt(p); ok {
+		p = key
+	}
+	names := strings.Split(strings.ToLower(p), "/")
+	name := names[len(names)-1]
+	lastWord := name[1+strings.LastIndexFunc(name, func(r rune) bool { return r < unicode.MaxASCII && !unicode.IsLetter(r) }):]
+	return slices.Contains(secretEnds, lastWord) ||
+		slices.ContainsFunc(secretParts, func(part string) bool { return strings.Contains(name, part) }) ||
+		slices.ContainsFunc(names, func(dir string) bool { return slices.Contains(secretDirs, dir) })
+}
+
+// fileRow returns the row of a file. A row never has the value of a secret, so lists and frames do not carry it.
+func fileRow(p, name string, rev int64, body []byte) *row {
+	r := &row{Name: name, Rev: rev, Size: len(body), Masked: len(body) > 0 && looksSecret(p)}
+	if !r.Masked {
+		r.preview = previewOf(body, MaxPreview, MaxHexPreview)
+	}
+	return r
+}
