@@ -89,3 +89,25 @@ func TestHelpOfEachCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpFitsOnOneScreen(t *testing.T) {
+	var out bytes.Buffer
+	terminal := console.Console{Name: "doozer", Stdout: &out, Terminal: console.Terminals{Stdout: true}}
+	assert.Equal(t, 0, run(t.Context(), env{Console: terminal, args: []string{"help"}}))
+	lines := strings.Split(out.String(), "\n")
+	assert.T(t, len(lines) <= 24, out.String())
+	for _, line := range lines {
+		assert.T(t, len(line) <= 80, line)
+	}
+	for _, cmd := range commands() {
+		name, _, _ := strings.Cut(cmd.name, " ")
+		assert.T(t, cmd.hidden || slices.Contains(strings.Fields(out.String()), name), name)
+	}
+	for _, g := range jobGroups {
+		words := strings.Fields(g.example)
+		if _, exists := lookup(words[0]); exists {
+			_, err := parse(env{Console: terminal, args: words})
+			assert.Equal(t, nil, err, g.example)
+		}
+	}
+}

@@ -13,8 +13,9 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 )
 
-const usageHead = `Use: doozer [options] <command> [options] [args]
+const usageLine = "Use: doozer [options] <command> [options] [args]\n"
 
+const usageHead = `
 Reads, writes and watches the files of a doozerd cluster.
 
 Options, anywhere before a PROGRAM:
@@ -77,8 +78,11 @@ https://github.com/ha/doozerd.
 `
 
 // writeUsage prints how doozer is used.
-func writeUsage(w io.Writer) error {
-	var text bytes.Buffer
+func writeUsage(w io.Writer) error { return writeUsageAfter(w, []byte(usageLine)) }
+
+// writeUsageAfter prints the usage with another beginning.
+func writeUsageAfter(w io.Writer, beginning []byte) error {
+	text := *bytes.NewBuffer(beginning)
 	text.WriteString(usageHead)
 	writeOptions(&text, "", func(*flag.Flag) bool { return true })
 	text.WriteString(usageTail)
@@ -166,17 +170,24 @@ func helpCommand() command {
 	return command{
 		name:       "help",
 		args:       []string{"[COMMAND]"},
-		summary:    "show the help of a command, or this text",
-		help:       "Explains COMMAND, with an example. Without COMMAND, it lists all commands and options.\nCOMMAND is one of\n",
+		summary:    "show the help of a command, or all commands by job",
+		help:       "Explains COMMAND, with an example. Without COMMAND, it lists the commands by job. Unless the output\nis a terminal, all that -h prints follows.\nCOMMAND is one of\n",
 		appendHelp: writeCommands,
 		example:    `$ doozer help wait`,
 		run:        printHelp,
 	}
 }
 
-// printHelp prints the help of the command that the argument names, or the usage.
+// printHelp prints the help of the command that the argument names, or the usage. The command help begins with an
+// overview, and on a terminal stops there: the rest would push it off the screen.
 func printHelp(_ context.Context, c *call) error {
-	if len(c.args) == 0 {
+	switch {
+	case len(c.args) > 0:
+	case c.command == "help" && c.Terminal.Stdout:
+		return c.Show(c.Stdout, overview())
+	case c.command == "help":
+		return console.AsOutputError(writeUsageAfter(c.Stdout, overview()))
+	default:
 		return console.AsOutputError(writeUsage(c.Stdout))
 	}
 	cmd, ok := lookup(c.args[0])

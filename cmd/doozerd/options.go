@@ -64,7 +64,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.Durable, "durable", false, "answer writes when most hosts of -a have them on disk, in their journals")
 	f.StringVar(&o.Web, "w", "", "serve the WebView and /metrics on `ADDR` (host:port); false: neither")
 	f.Var((*repeated)(&o.WebName), "web-name", "let browsers use this host `NAME` for the WebView, such as a proxy's; may be repeated")
-	f.BoolVar(&o.WebEdit, "web-edit", false, "let users edit the tree in the WebView")
+	f.BoolVar(&o.WebEdit, "web-edit", false, "allow writes in the WebView, and by HTTP at /_/files/PATH")
 	f.BoolVar(&o.WebProf, "web-pprof", false, "serve profiles of the process at /debug/pprof/ of the WebView")
 	f.StringVar(&o.Etcd, "etcd", "", "also serve clients of etcd v3, on `ADDR` (host:port)")
 	secondsVar(f, &o.Pulse, "pulse", "write the node's rev to its applied file every `S` seconds")
