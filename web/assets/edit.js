@@ -5,6 +5,7 @@ import {number, count} from "./text.js";
 import {ask} from "./server.js";
 import {urlOf, stemOf} from "./paths.js";
 import {difference} from "./versions.js";
+import {revealed} from "./masks.js";
 import {merge} from "./merge.js";
 import {doubtOf} from "./check.js";
 
@@ -27,6 +28,7 @@ export class Editor {
   get draft() { return this.panel.rev() === null ? this.drafts.get(this.panel.path) ?? null : null; }
 
   begin(file) {
+    revealed.add(this.panel.path); // the form shows it anyway
     this.drafts.set(this.panel.path, {from: file, text: file.t || "", sent: null, saving: false, problem: null});
     this.panel.draw();
     this.panel.element.querySelector("textarea").focus();
