@@ -80,11 +80,14 @@ func contentTypeOf(name string) string {
 	return "application/octet-stream"
 }
 
+// onDemand are the scripts that app.js imports only when the reader needs them.
+var onDemand = []string{"locks.js", "undo.js"}
+
 // modules returns the scripts that app.js imports, so that the page can preload them.
 func (a *assets) modules() []string {
 	var names []string
 	for name := range a.files {
-		if path.Ext(name) == ".js" && name != "app.js" {
+		if path.Ext(name) == ".js" && name != "app.js" && !slices.Contains(onDemand, name) {
 			names = append(names, name)
 		}
 	}

@@ -14,9 +14,7 @@ import {newFile, copy, deleteTree} from "./edit.js";
 import {Finder} from "./find.js";
 import {ChangeList} from "./changes.js";
 import {ClusterPage} from "./cluster.js";
-import {LocksPage} from "./locks.js";
 import {revealed} from "./masks.js";
-import {undo} from "./undo.js";
 
 const boot = JSON.parse(document.getElementById("boot").textContent);
 
@@ -35,6 +33,10 @@ const view = {
 
 // What the parts of the page have in common.
 const page = {view, stream: null, oldest: boot.oldest};
+
+// Few readers need these scripts, so they are loaded on demand: see onDemand in web/assets.go.
+const unreachable = () => note("This cannot be loaded: the server is down, or was upgraded. Reload the page.");
+const undo = (...args) => import("./undo.js").then((script) => script.undo(...args), unreachable);
 
 const folds = new Folds("folds " + boot.name);
 let model = null;
@@ -72,8 +74,9 @@ const changes = new ChangeList({
   onSpan: (since) => go({since, rev: null, find: ""}),
 });
 const cluster = new ClusterPage((text) => page.stream.problems.find((p) => p.text === text)?.since);
-const locks = new LocksPage((path) => go({file: path, rev: null}));
-layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, cluster.element, locks.element)});
+const locksElement = el("section", {class: "locks", "aria-label": "Locks, masters and services", tabindex: "0"});
+let locks = null;
+layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, cluster.element, locksElement)});
 
 // allow updates the controls to the reader's access, which may have changed in another tab.
 function allow(access) {
@@ -113,10 +116,10 @@ addEventListener("popstate", (event) => {
 
 function show(before) {
   layout.draw();
-  for (const [name, other] of Object.entries({cluster, locks})) {
-    if (view.page === name) other.start();
-    else other.stop();
-  }
+  if (view.page === "cluster") cluster.start();
+  else cluster.stop();
+  if (view.page === "locks") import("./locks.js").then(startLocks, unreachable);
+  else locks?.stop();
   if (before.rev !== view.rev || before.root !== view.root) begin([]);
   if (view.file === null) panel.hide();
   else if (before.file !== view.file || before.rev !== view.rev || panel.path !== view.file) panel.show(view.file);
@@ -133,6 +136,11 @@ function show(before) {
   if (view.file !== null && !isListing && (wasListing || view.file !== before.file)) tree.unfoldTo(view.file);
   banner.draw(tree.behind());
   tree.draw();
+}
+
+function startLocks({LocksPage}) {
+  locks ??= new LocksPage(locksElement, (path) => go({file: path, rev: null}));
+  if (view.page === "locks") locks.start();
 }
 
 // begin creates the model for the current view.

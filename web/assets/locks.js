@@ -18,9 +18,8 @@ const kinds = [
 ];
 
 export class LocksPage {
-  constructor(onOpen) {
-    this.onOpen = onOpen;
-    this.element = el("section", {class: "locks", "aria-label": "Locks, masters and services", tabindex: "0"});
+  constructor(element, onOpen) {
+    Object.assign(this, {element, onOpen});
   }
 
   start() {

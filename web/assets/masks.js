@@ -9,8 +9,8 @@ export const revealed = new Set();
 // covered returns what draw returns or, for a secret, a button that shows it.
 export function covered(path, isSecret, draw) {
   if (!isSecret || revealed.has(path)) return draw();
-  return el("button", {type: "button", class: "mask", "aria-label": "Show the secret value", onclick: (event) => {
+  return el("button", {type: "button", class: "mask", onclick: (event) => {
     revealed.add(path);
     event.currentTarget.replaceWith(draw());
-  }}, dots + " ", el("span", {}, "Click to show"));
+  }}, el("b", {"aria-hidden": "true"}, dots + " "), el("span", {}, "Show the secret"));
 }

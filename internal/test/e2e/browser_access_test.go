@@ -116,7 +116,7 @@ func (s *site) signInAndOut() {
 	s.page.Errors()
 
 	// Every part of the page has the right URLs.
-	s.must(s.page.Click(".tab:nth-child(2)"))
+	s.must(s.page.Click(`.tab[data-page="cluster"]`))
 	s.wait(`document.querySelector("tbody .id")`)
 	s.must(s.page.Click(".brand"))
 	s.wait(rowOf("/ctl"))

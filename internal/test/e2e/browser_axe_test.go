@@ -51,7 +51,8 @@ func TestBrowserAxe(t *testing.T) {
 			}
 			s.wait(fmt.Sprintf(`document.querySelector(%q)`, page.then))
 			eval[bool](s, string(axe)+"; true")
-			assert.Equal(t, []string{}, s.faults(""), page.name, size)
+			faults := s.faults("")
+			assert.Equal(t, []string{}, faults, page.name, size, faults)
 			s.must(s.page.Darken(true))
 			assert.Equal(t, []string{}, s.faults("color-contrast"), page.name, size, "dark")
 			eval[bool](s, `(document.body.append(document.createElement("input")), true)`)
