@@ -53,6 +53,10 @@ type Event struct {
 	// LogIndex is the place of the change in the log of the cluster, for journals. It is 0 if it is unknown. Only WatchBlocks tells it.
 	LogIndex uint64
 
+	// User and Addr say who has made the change, and from where. Only History and WatchBlocks tell them. Both are empty for
+	// changes by the cluster itself or through a server of an earlier release. User is empty for an anonymous client.
+	User, Addr string
+
 	// Time is when the file was changed, in milliseconds, by the clock of the server that took the
 	// change. All servers tell the same. It is zero if the server does not know it, and for events of
 	// Wait.
@@ -232,7 +236,7 @@ func eventOf(p *wire.Response) Event {
 		Rev: p.GetRev(), Path: p.GetPath(), Body: p.GetValue(),
 		Flags: p.GetFlags() & (FlagSet | FlagDel | FlagState),
 		More:  p.GetFlags()&wire.FlagMore != 0, Session: p.GetSession(), Time: timeOf(p),
-		LogIndex: p.GetLogIndex(),
+		LogIndex: p.GetLogIndex(), User: p.GetUser(), Addr: p.GetAddr(),
 	}
 }
 
@@ -248,7 +252,7 @@ func decodedEvent(e *wire.Event) Event {
 	ev := Event{
 		Rev: e.Rev, Path: e.Path, Body: e.Value,
 		Flags: e.Flags & (FlagSet | FlagDel | FlagState | FlagStateEnd),
-		More:  e.Flags&wire.FlagMore != 0, Session: e.Session, LogIndex: e.LogIndex,
+		More:  e.Flags&wire.FlagMore != 0, Session: e.Session, LogIndex: e.LogIndex, User: e.User, Addr: e.Addr,
 	}
 	if e.Time != 0 {
 		ev.Time = time.UnixMilli(e.Time)

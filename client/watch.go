@@ -74,7 +74,9 @@ func (c *Client) History(ctx context.Context, glob string, rev int64) iter.Seq2[
 		newest, err := c.Rev(ctx)
 		for err == nil && w.next <= newest { // after the last event, the server sends its position
 			var ev Event
-			ev, err = w.receive(ctx, requestAt(wire.Request_WATCH, glob, w.next))
+			r := requestAt(wire.Request_WATCH, glob, w.next)
+			r.Authors = new(true)
+			ev, err = w.receive(ctx, r)
 			if errors.Is(err, errRepeat) {
 				err = nil
 				continue
@@ -120,7 +122,7 @@ type watcher struct {
 	glob     string
 	next     int64   // the first rev of which nothing is known yet
 	delay    int32   // in milliseconds: how long the server may collect events
-	indexed  bool    // events have their LogIndex
+	indexed  bool    // events have their LogIndex and their author
 	resumes  bool    // the cluster must have the rev before next
 	watch    *call   // the WATCH in progress, or nil
 	received []Event // of the WATCH, and not handled yet
@@ -180,7 +182,7 @@ func (w *watcher) events(ctx context.Context) ([]Event, error) {
 				r.Resume = &w.resumes
 			}
 			if w.indexed {
-				r.Indexed = &w.indexed
+				r.Indexed, r.Authors = &w.indexed, &w.indexed
 			}
 		}
 		err := w.await(ctx, r)

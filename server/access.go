@@ -1,74 +1,192 @@
 package server
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
 )
 
-// access is the set of operations that a connection may do, as bits.
-type access uint8
+// This file applies the decisions of package access to the verbs.
 
-const (
-	mayRead access = 1 << iota
-	mayWrite
-)
-
-// allows reports whether the client has this access now.
-func (c *conn) allows(required access) bool {
-	return access(c.access.Load())&required != 0 || c.srv.anonymousAccess()&required != 0
+func newAuthority(c *Config) *access.Authority {
+	return access.New(access.Config{
+		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
+		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: resume.CatchUp(c.Node),
+	})
 }
 
-// anonymousAccess returns the access of clients that have shown no secret.
-func (s *Server) anonymousAccess() access {
-	if s.config.Withheld == nil || s.anonymous == 0 {
-		return s.anonymous
+var denied = otherError(wire.DetailPermission)
+
+// rights returns what the client may do now. Any goroutine may call it after the first request.
+func (c *conn) rights() *access.Rights { return c.caller.Load().Rights() }
+
+// identifyCaller sets the caller before the first request, when the TLS handshake is complete.
+func (c *conn) identifyCaller() {
+	var state *tls.ConnectionState
+	if secure := socket.TLS(c.nc); secure != nil {
+		state = new(secure.ConnectionState())
 	}
-	switch reading, writing := s.config.Withheld(); {
-	case reading:
-		return 0
-	case writing:
-		return s.anonymous &^ mayWrite
-	}
-	return s.anonymous
+	authority := c.srv.authority
+	c.setCaller(authority.Caller(c.nc.RemoteAddr().String(), authority.ByCertificate(state)))
 }
 
-// secrets holds digests of the secrets in use; there are several while the operator changes them.
-// Digests have one length, so that the time of a comparison reveals nothing about a secret.
-type secrets struct {
-	rw, ro [][sha256.Size]byte
+// setCaller replaces the caller. Only the reader calls it.
+func (c *conn) setCaller(caller *access.Caller) {
+	c.forgetCaller()
+	c.caller.Store(caller)
+	c.stopLossWatch = caller.OnLoss(caller.Rights(), c.denyPending)
 }
 
-func newSecrets(c *Config) secrets {
-	return secrets{rw: digests(c.RWSecret, c.OldRWSecrets), ro: digests(c.ROSecret, c.OldROSecrets)}
+func (c *conn) forgetCaller() {
+	if c.stopLossWatch != nil {
+		c.stopLossWatch()
+	}
 }
 
-func digests(secret string, old []string) [][sha256.Size]byte {
-	all := [][sha256.Size]byte{sha256.Sum256([]byte(secret))}
-	for _, s := range old {
-		all = append(all, sha256.Sum256([]byte(s)))
+// grantAccess adds the access of the given secret or token to that of the connection.
+func grantAccess(c *conn, r *request) error {
+	authority := c.srv.authority
+	granted := authority.Anonymous() > access.None || r.rights.User() != ""
+	if len(r.value) > 0 {
+		shown := authority.BySecret(string(r.value))
+		if granted = !shown.IsZero(); granted {
+			c.setCaller(c.caller.Load().With(shown))
+		} else {
+			authority.Refused(c.nc.RemoteAddr().String())
+		}
 	}
-	return all
+	if granted {
+		c.respond(response{tag: r.tag})
+	} else {
+		c.respond(errorResponse(r.tag, denied))
+	}
+	return nil
 }
 
-// grants returns the access that token gives, or none. A secret that is not set is the empty
-// string, which the empty token matches.
-func (s *secrets) grants(token []byte) access {
-	digest := sha256.Sum256(token)
-	var granted access
-	if containsDigest(digest, s.ro) {
-		granted |= mayRead
-	}
-	if containsDigest(digest, s.rw) {
-		granted |= mayRead | mayWrite
-	}
-	return granted
+// These preconditions come first. They ask whether the client may use the verb at all.
+func readAccess(_ *conn, r *request) responseError  { return denyUnless(r.rights.ReadsAny()) }
+func writeAccess(_ *conn, r *request) responseError { return denyUnless(r.rights.WritesAny()) }
+func adminAccess(_ *conn, r *request) responseError { return denyUnless(r.rights.IsAdmin()) }
+
+// secretAccess is for what no user may do, whatever its rules.
+func secretAccess(_ *conn, r *request) responseError {
+	return denyUnless(r.rights.Level() >= access.Reader)
 }
 
-// containsDigest takes the same time whichever digest matches.
-func containsDigest(digest [sha256.Size]byte, all [][sha256.Size]byte) bool {
-	same := 0
-	for _, d := range all {
-		same |= subtle.ConstantTimeCompare(digest[:], d[:])
+func denyUnless(allowed bool) responseError {
+	if allowed {
+		return responseError{}
 	}
-	return same == 1
+	return denied
+}
+
+// mayLook is the precondition that the client may ask for the path or glob.
+func mayLook(_ *conn, r *request) responseError { return denyUnless(r.isAllowedBy(r.rights)) }
+
+func (r *request) isAllowedBy(rights *access.Rights) bool {
+	if r.glob != nil {
+		return rights.MayLookFor(r.glob)
+	}
+	return rights.MayLook(r.path)
+}
+
+// visible returns a snapshot in which r finds only what the client may read, or nil if it may not ask any more.
+func (c *conn) visible(s *store.Snapshot, r *request) *store.Snapshot {
+	switch rights := c.rights(); {
+	case r.glob == nil && rights.SeesAll(r.path), r.glob != nil && rights.SeesAllOf(r.glob):
+		return s
+	case r.isAllowedBy(rights):
+		return rights.View(s)
+	}
+	return nil
+}
+
+func maySet(c *conn, r *request) responseError {
+	return c.mayChange(r, store.Change{Op: store.Set, Path: r.path, Session: r.session})
+}
+
+func mayDelete(c *conn, r *request) responseError {
+	return c.mayChange(r, store.Change{Op: store.Del, Path: r.path})
+}
+
+func mayTransact(c *conn, r *request) responseError { return c.mayChange(r, r.transaction...) }
+
+func (c *conn) mayChange(r *request, changes ...store.Change) responseError {
+	c.flush() // the check may wait for other members
+	return refusalOf(r.rights.Check(c.ctx, changes...))
+}
+
+// ownSession is the precondition that the session belongs to the client.
+func ownSession(c *conn, r *request) responseError {
+	c.flush()
+	return refusalOf(r.rights.CheckSession(c.ctx, r.session))
+}
+
+func ownSessions(c *conn, r *request) responseError {
+	c.flush()
+	for _, id := range r.sessions {
+		if err := r.rights.CheckSession(c.ctx, id); err != nil {
+			return refusalOf(err)
+		}
+	}
+	return responseError{}
+}
+
+// refusalOf returns the responseError for the result of a check.
+func refusalOf(err error) responseError {
+	switch {
+	case err == nil:
+		return responseError{}
+	case errors.Is(err, access.ErrBehind):
+		return otherError(wire.DetailNoMajority)
+	}
+	return errorOf(err)
+}
+
+// proposing returns the context for the writes that rights have allowed. Only the reader calls it.
+func (c *conn) proposing(rights *access.Rights) context.Context {
+	if c.proposer != rights {
+		c.proposer, c.proposerCtx = rights, rights.Context(c.ctx)
+	}
+	return c.proposerCtx
+}
+
+// describeUsers tells an administrator what clients without a secret may do.
+func describeUsers(c *conn, r *request) error {
+	value, _ := json.Marshal(wire.UsersInfo{AnonymousReads: c.srv.authority.Anonymous() >= access.Reader}) // cannot fail for plain values
+	c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: c.node.Store().Snapshot().Rev(), value: value})
+	return nil
+}
+
+var errOpenCluster = otherError("not granted: everybody may write here, so rules would protect nothing: set DOOZER_RWSECRET on all members first")
+
+// putUser stores the user in the value of r.
+func putUser(c *conn, r *request) error {
+	if c.srv.authority.Anonymous() == access.Admin {
+		c.respond(errorResponse(r.tag, errOpenCluster))
+		return nil
+	}
+	user, err := access.ParseUser(r.value)
+	var ctx context.Context
+	var m store.Mutation
+	if err == nil {
+		ctx, m, err = r.rights.PutUser(c.ctx, c.node.Store().Snapshot(), user, r.rev)
+	}
+	if err != nil {
+		c.respond(errorResponse(r.tag, otherError(err.Error())))
+		return nil
+	}
+	return c.propose(ctx, r.tag, m, func(t tag, e store.Event) response {
+		if errors.Is(e.Err, store.ErrRevoked) { // the user is not the one that the client has read
+			e.Err = store.ErrRevMismatch
+		}
+		return setResponse(t, e)
+	})
 }

@@ -9,7 +9,7 @@ import "github.com/ha/doozerd/internal/wire"
 //	SET wire.EscapePath   Escape
 //	GET wire.ClusterPath  Cluster() string, the id of the cluster, if the Desk has such a method
 //
-// A server without a Desk, or without that method, responds BAD_PATH, as older servers do.
+// Requests for wire.UsersPath need a Desk, too. A server without a Desk, or without that method, responds BAD_PATH, as older servers do.
 type Desk interface {
 	// Status returns the state of the node and of its cluster as this node sees it, as JSON.
 	Status() []byte
@@ -27,7 +27,9 @@ type adminRequest struct {
 var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_GET, wire.ClusterPath}: {[]precondition{readAccess, knowsCluster}, clusterID},
 	{wire.Request_GET, wire.StatusPath}:  {[]precondition{readAccess}, nodeStatus},
-	{wire.Request_SET, wire.EscapePath}:  {[]precondition{writeAccess, givenRev}, escapeCluster},
+	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
+	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
+	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},
 }
 
 // adminHandler returns the handler of a request to the Desk, nil for any other request.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -45,15 +46,19 @@ type conn struct {
 	// then only a peer is served. After its first request it can only be a client.
 	unidentified, isClient, peer bool
 
-	access atomic.Uint32 // of type access: granted by the secrets that the client gave; changed only by the reader
+	caller atomic.Pointer[access.Caller] // nil before the first request; changed only by the reader
 
 	// Used only by the reader.
-	in           *wire.Reader
-	decoder      wire.RequestDecoder
-	request      request
-	walker       *store.Walker // nil before the first WALK
-	disconnect   disconnectWatcher
-	readerWrites bool // the reader has the role of writing, see outbox
+	in            *wire.Reader
+	decoder       wire.RequestDecoder
+	request       request
+	walker        *store.Walker   // nil before the first WALK
+	walkerRights  *access.Rights  // for which it has its positions
+	proposer      *access.Rights  // of the last write
+	proposerCtx   context.Context // for its writes
+	stopLossWatch func()          // see access.Caller.OnLoss
+	disconnect    disconnectWatcher
+	readerWrites  bool // the reader has the role of writing, see outbox
 
 	// Used only by the goroutine that has the role of writing.
 	tryWriter  *socket.TryWriter // nil if nc is no TCP connection
@@ -116,6 +121,7 @@ func (c *conn) serve() {
 		return
 	}
 	c.shutdown(time.Now().Add(c.config().WriteTimeout))
+	c.forgetCaller()
 	c.dropPending()
 	c.flushAll()
 	c.releaseUnread()
@@ -161,6 +167,9 @@ func (c *conn) serveRequest(body []byte) error {
 	message, err := c.decoder.Decode(body)
 	if err != nil {
 		return err
+	}
+	if c.caller.Load() == nil {
+		c.identifyCaller()
 	}
 	c.request = newRequest(message)
 	err = c.handle(&c.request)

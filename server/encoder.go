@@ -24,18 +24,18 @@ type encoder struct {
 	buf      []byte
 
 	// The fields of response point to these.
-	tag, flags, length, ttl, change int32
-	rev, time                       int64
-	logIndex                        uint64
-	path, session, detail           string
-	code                            wire.Response_Err
+	tag, flags, length, ttl, change   int32
+	rev, time                         int64
+	logIndex                          uint64
+	path, session, detail, user, addr string
+	code                              wire.Response_Err
 }
 
 var encoders = sync.Pool{New: func() any { return new(encoder) }}
 
 // release returns e to the pool, without references to strings and values.
 func (e *encoder) release() {
-	e.path, e.session, e.detail = "", "", ""
+	e.path, e.session, e.detail, e.user, e.addr = "", "", "", "", ""
 	if cap(e.buf) > maxSpareBuffer {
 		e.buf = nil
 	}
@@ -106,6 +106,9 @@ func (e *encoder) fill(resp *response) {
 	r.Time = optional(&e.time, resp.time.UnixMilli(), !resp.time.IsZero())
 	r.LogIndex = optional(&e.logIndex, resp.logIndex, resp.logIndex != 0)
 	r.Session = optional(&e.session, resp.session, resp.session != "")
+	user, addr := resp.author.Texts()
+	r.User = optional(&e.user, user, user != "")
+	r.Addr = optional(&e.addr, addr, addr != "")
 	r.ErrCode = optional(&e.code, resp.code, resp.code != 0)
 	r.ErrDetail = optional(&e.detail, resp.detail, resp.code == wire.Response_OTHER)
 	r.ErrChange = optional(&e.change, resp.change, resp.inChange)

@@ -51,7 +51,7 @@ func noteStored(c *conn, r *request) error {
 		for _, text := range []*string{&r.report.Problem, &r.report.Former} {
 			*text = strings.ToValidUTF8((*text)[:min(len(*text), maxJournalProblem)], "")
 		}
-		r.report.ReadOnly = !c.allows(mayWrite)
+		r.report.ReadOnly = !r.rights.IsAdmin()
 		node.NoteJournal(r.report)
 	} else {
 		c.node.(JournalNode).NoteStored(string(r.value), r.rev)

@@ -26,7 +26,7 @@ func (c *conn) read(r *request, now, later read) error {
 	s, err := c.version(r)
 	switch {
 	case err == nil:
-		c.respond(respondFrom(now, s, r))
+		c.respond(c.respondFrom(now, s, r))
 	case errors.Is(err, store.ErrFuture):
 		c.readWhenApplied(r, later)
 	default:
@@ -41,7 +41,7 @@ func readLatest(c *conn, r *request) error {
 	return c.passBarrier(r.tag, func(err error) {
 		switch {
 		case err == nil:
-			c.finishWrite(respondFrom(getFile, c.node.Store().Snapshot(), &late))
+			c.finishWrite(c.respondFrom(getFile, c.node.Store().Snapshot(), &late))
 		case isTimeout(err):
 			c.finishWrite(errorResponse(late.tag, otherError(wire.DetailNotRead)))
 		default:
@@ -81,7 +81,7 @@ func (c *conn) readWhenApplied(r *request, f read) {
 				c.completePending(p, errorResponse(late.tag, errorOf(err)))
 				return
 			}
-			c.scheduleRead(p, func() response { return respondFrom(f, s, &late) })
+			c.scheduleRead(p, func() response { return c.respondFrom(f, s, &late) })
 		})
 	})
 }
@@ -124,7 +124,11 @@ func (c *conn) nextDueRead() *pendingRequest {
 	return nil
 }
 
-func respondFrom(f read, s *store.Snapshot, r *request) response {
+// respondFrom evaluates f on the part of s that the client may read.
+func (c *conn) respondFrom(f read, s *store.Snapshot, r *request) response {
+	if s = c.visible(s, r); s == nil {
+		return errorResponse(r.tag, denied)
+	}
 	resp, err := f(s, r)
 	if err != nil {
 		return errorResponse(r.tag, errorOf(err))
@@ -159,8 +163,8 @@ func getEntry(s *store.Snapshot, r *request) (response, error) {
 
 // walkNext runs only on the reader.
 func (c *conn) walkNext(s *store.Snapshot, r *request) (response, error) {
-	if c.walker == nil {
-		c.walker = new(store.Walker)
+	if c.walkerRights != r.rights { // positions belong to one view
+		c.walker, c.walkerRights = new(store.Walker), r.rights
 	}
 	e, err := c.walker.Walk(s, r.glob, int(r.offset))
 	return walkResponse(r, e), err

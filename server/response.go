@@ -43,9 +43,10 @@ type response struct {
 	length int32
 	ttl    time.Duration
 
-	session  string    // absent if it is empty
-	time     time.Time // absent if it is zero
-	logIndex uint64    // absent if it is 0
+	session  string        // absent if it is empty
+	time     time.Time     // absent if it is zero
+	logIndex uint64        // absent if it is 0
+	author   *store.Author // absent if it is nil
 
 	framed bool // value has whole frames, and no other field counts
 
@@ -58,7 +59,7 @@ type response struct {
 
 // isPlain reports whether r has nothing but a tag, a rev and a ttl, like the answer to a write.
 func (r *response) isPlain() bool {
-	return r.fields&^(hasRev|hasTTL) == 0 && r.code == 0 && !r.inChange && r.session == "" && r.time.IsZero() && r.logIndex == 0
+	return r.fields&^(hasRev|hasTTL) == 0 && r.code == 0 && !r.inChange && r.session == "" && r.time.IsZero() && r.logIndex == 0 && r.author == nil
 }
 
 func errorResponse(t tag, e responseError) response {
@@ -74,12 +75,18 @@ func eventResponse(t tag, e store.Event) response {
 	return response{tag: t, fields: eventFields, flags: flags, rev: e.Rev, path: e.Path, value: e.Body}
 }
 
-// watchResponse is an event for a WATCH. It has a log index if the request was indexed.
-func watchResponse(t tag, e store.Event, indexed bool) response {
+// extras are the fields of events that a WATCH gets only if it asks for them.
+type extras struct{ indexed, authors bool }
+
+// watchResponse is an event for a WATCH.
+func watchResponse(t tag, e store.Event, with extras) response {
 	r := eventResponse(t, e)
 	r.session, r.time = e.Session, e.When()
-	if indexed {
+	if with.indexed {
 		r.logIndex = e.LogIndex
+	}
+	if with.authors {
+		r.author = e.Author
 	}
 	if e.More {
 		r.flags |= wire.FlagMore
@@ -88,9 +95,10 @@ func watchResponse(t tag, e store.Event, indexed bool) response {
 }
 
 // watchEvent is the same, for events that are encoded before they are queued.
-func watchEvent(t tag, e store.Event, indexed bool) wire.Event {
-	r := watchResponse(t, e, indexed)
+func watchEvent(t tag, e store.Event, with extras) wire.Event {
+	r := watchResponse(t, e, with)
 	event := wire.Event{Tag: t.value, Tagged: t.present, Flags: r.flags, Rev: r.rev, Path: r.path, Session: r.session, LogIndex: r.logIndex, Value: r.value}
+	event.User, event.Addr = r.author.Texts()
 	if !r.time.IsZero() {
 		event.Time = r.time.UnixMilli()
 	}

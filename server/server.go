@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
@@ -42,8 +43,7 @@ var ErrClosed = errors.New("server is closed")
 // Server serves one node on any number of listeners. Its methods may be called from any goroutine.
 type Server struct {
 	config     Config // with defaults
-	secrets    secrets
-	anonymous  access // access without a secret
+	authority  *access.Authority
 	refusedLog logbuf.Limiter
 	pinned     pinnedSnapshots
 	resumes    *resume.Checker
@@ -84,14 +84,13 @@ func New(c Config) (*Server, error) {
 	}
 	s := &Server{
 		config:    c.withDefaults(),
-		secrets:   newSecrets(&c),
+		authority: newAuthority(&c),
 		pinned:    pinnedSnapshots{node: c.Node},
 		resumes:   resume.NewChecker(c.Node.Store(), resume.CatchUp(c.Node)),
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
 	}
 	s.waitMemory.Limit, s.unreadMemory.Limit = memory.Total(c.Memory).Watches(), memory.Total(c.Memory).Unread()
-	s.anonymous = s.secrets.grants(nil)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.workers = newWorkerPool(s.ctx)
 	return s, nil

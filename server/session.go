@@ -77,25 +77,35 @@ func validOpening(_ *conn, r *request) responseError {
 }
 
 func openSession(c *conn, r *request) error {
-	t, id, ttl, owner := r.tag, r.session, r.ttl, string(r.value)
+	t, id := r.tag, r.session
+	s := ctl.Session{TTL: r.ttl, Owner: string(r.value), Addr: c.nc.RemoteAddr().String()}
 	return c.askKeeper(func(node SessionNode) {
-		node.OpenSession(id, ttl, owner, c.nc.RemoteAddr().String(), func(rev int64, err error) {
-			c.finishSession(response{tag: t, fields: hasRev | hasTTL, rev: rev, ttl: ttl}, err)
+		r.rights.OpenSession(node, id, s, func(rev int64, err error) {
+			c.finishSession(response{tag: t, fields: hasRev | hasTTL, rev: rev, ttl: s.TTL}, err)
 		})
 	})
 }
 
 func endSession(c *conn, r *request) error {
 	t, id := r.tag, r.session
+	switch refused := ownSession(c, r); refused.code {
+	case 0:
+	case wire.Response_NOSESSION: // it has ended already
+		c.respond(response{tag: t})
+		return nil
+	default:
+		c.respond(errorResponse(t, refused))
+		return nil
+	}
 	return c.askKeeper(func(node SessionNode) {
-		node.EndSession(id, func(err error) { c.finishSession(response{tag: t}, err) })
+		r.rights.EndSession(node, id, func(err error) { c.finishSession(response{tag: t}, err) })
 	})
 }
 
 func markSession(c *conn, r *request) error {
 	t, id := r.tag, r.session
 	return c.askKeeper(func(node SessionNode) {
-		node.MarkSession(id, func(err error) { c.finishSession(response{tag: t}, err) })
+		r.rights.MarkSession(node, id, func(err error) { c.finishSession(response{tag: t}, err) })
 	})
 }
 
@@ -118,7 +128,7 @@ func (c *conn) finishSession(r response, err error) {
 		c.finishWrite(r)
 	case isNoSession(err):
 		c.finishWrite(errorResponse(r.tag, responseError{code: wire.Response_NOSESSION}))
-	case isStoreError(err):
+	case isStoreError(err), errors.Is(err, store.ErrRevoked):
 		c.finishWrite(errorResponse(r.tag, errorOf(err)))
 	default:
 		c.failWrite(r.tag, err)
@@ -134,7 +144,7 @@ func isNoSession(err error) bool {
 // lost server have done. So no client may conclude that it still has a lock.
 func heldFiles(c *conn, r *request) error {
 	tree := c.node.Store().Snapshot()
-	files, ok := tree.SessionFiles(r.session)
+	files, ok := r.rights.SessionFiles(tree, r.session)
 	if suspended, _ := tree.Stat(store.SuspendedPath); !ok || suspended != store.Missing {
 		c.respond(errorResponse(r.tag, responseError{code: wire.Response_NOSESSION}))
 		return nil

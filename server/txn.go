@@ -56,7 +56,7 @@ func changeOf(w *wire.Change) store.Change {
 func applyTransaction(c *conn, r *request) error {
 	t, transaction := r.tag, r.transaction
 	return c.submit(t, func() error {
-		return c.node.(Transactor).Transact(c.ctx, transaction, c.answerWrite(t, transactionResponse))
+		return c.node.(Transactor).Transact(c.proposing(r.rights), transaction, c.answerWrite(t, transactionResponse))
 	})
 }
 

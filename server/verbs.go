@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -28,12 +29,14 @@ type request struct {
 	moreSessions string // their ids, with a space between two
 	ttl          time.Duration
 	delay        time.Duration
-	indexed      bool
+	extras       extras
 	hasSession   bool
 	hasTTL       bool
 
 	report *wire.JournalReport // only of STORED
 	await  bool
+
+	rights *access.Rights // of the client when the request arrived
 
 	glob *store.Glob // parsed path, set by validGlob
 
@@ -61,7 +64,7 @@ func newRequest(m *wire.Request) request {
 		moreSessions: m.GetMoreSessions(),
 		ttl:          time.Duration(m.GetTtl()) * time.Millisecond,
 		delay:        time.Duration(m.GetDelay()) * time.Millisecond,
-		indexed:      m.GetIndexed(),
+		extras:       extras{indexed: m.GetIndexed(), authors: m.GetAuthors()},
 		hasSession:   m.Session != nil,
 		hasTTL:       m.Ttl != nil,
 	}
@@ -92,26 +95,26 @@ const lastVerb = wire.Request_ACCESS
 
 // handlers has a row for each verb of the protocol.
 var handlers = [lastVerb + 1]handler{
-	wire.Request_LATEST: {[]precondition{readAccess, writable, givenPath, absolutePath}, readLatest},
-	wire.Request_GET:    {[]precondition{readAccess, givenPath, absolutePath}, readBy(getFile)},
-	wire.Request_SET:    {[]precondition{writeAccess, writable, givenPath, givenRev, validPath, validValue, validSession}, setFile},
-	wire.Request_DEL:    {[]precondition{writeAccess, writable, givenPath, givenRev, validPath}, deleteFile},
+	wire.Request_LATEST: {[]precondition{readAccess, writable, givenPath, absolutePath, mayLook}, readLatest},
+	wire.Request_GET:    {[]precondition{readAccess, givenPath, absolutePath, mayLook}, readBy(getFile)},
+	wire.Request_SET:    {[]precondition{writeAccess, writable, givenPath, givenRev, validPath, validValue, validSession, maySet}, setFile},
+	wire.Request_DEL:    {[]precondition{writeAccess, writable, givenPath, givenRev, validPath, mayDelete}, deleteFile},
 	wire.Request_REV:    {nil, currentRev},
-	wire.Request_WAIT:   {[]precondition{readAccess, givenPath, givenRev, validGlob}, waitForEvent},
+	wire.Request_WAIT:   {[]precondition{readAccess, givenPath, givenRev, validGlob, mayLook}, waitForEvent},
 	wire.Request_NOP:    {[]precondition{writeAccess, writable}, barrier},
-	wire.Request_WALK:   {[]precondition{readAccess, givenPath, givenOffset, validGlob, validOffset}, walkFiles},
+	wire.Request_WALK:   {[]precondition{readAccess, givenPath, givenOffset, validGlob, validOffset, mayLook}, walkFiles},
 	wire.Request_CANCEL: {[]precondition{givenOtherTag}, cancel},
-	wire.Request_GETDIR: {[]precondition{readAccess, givenPath, givenOffset, absolutePath}, readBy(getEntry)},
-	wire.Request_STAT:   {[]precondition{readAccess, givenPath, absolutePath}, readBy(statFile)},
+	wire.Request_GETDIR: {[]precondition{readAccess, givenPath, givenOffset, absolutePath, mayLook}, readBy(getEntry)},
+	wire.Request_STAT:   {[]precondition{readAccess, givenPath, absolutePath, mayLook}, readBy(statFile)},
 	wire.Request_SELF:   {nil, nodeID},
-	wire.Request_WATCH:  {[]precondition{readAccess, givenPath, validGlob}, startWatch},
-	wire.Request_TXN:    {[]precondition{transactor, writeAccess, writable, validTransaction}, applyTransaction},
+	wire.Request_WATCH:  {[]precondition{readAccess, givenPath, validGlob, mayLook}, startWatch},
+	wire.Request_TXN:    {[]precondition{transactor, writeAccess, writable, validTransaction, mayTransact}, applyTransaction},
 	wire.Request_OPEN:   {[]precondition{keepsSessions, writeAccess, writable, givenSession, givenTTL, validSession, validOpening}, openSession},
-	wire.Request_RENEW:  {[]precondition{keepsSessions, writeAccess, givenSession, validSession, validMoreSessions}, renewSessions},
+	wire.Request_RENEW:  {[]precondition{keepsSessions, writeAccess, givenSession, validSession, validMoreSessions, ownSessions}, renewSessions},
 	wire.Request_END:    {[]precondition{keepsSessions, writeAccess, writable, givenSession, validSession}, endSession},
-	wire.Request_MARK:   {[]precondition{keepsSessions, writeAccess, writable, givenSession, validSession}, markSession},
+	wire.Request_MARK:   {[]precondition{keepsSessions, writeAccess, writable, givenSession, validSession, ownSession}, markSession},
 	wire.Request_HELD:   {[]precondition{readAccess, givenSession, validSession}, heldFiles},
-	wire.Request_STORED: {[]precondition{knowsJournals, readAccess, givenRev, validJournal}, noteStored},
+	wire.Request_STORED: {[]precondition{knowsJournals, secretAccess, givenRev, validJournal}, noteStored},
 	wire.Request_SYNC:   {[]precondition{waitsForDisks, writeAccess, givenRev}, syncDisks},
 	wire.Request_ACCESS: {nil, grantAccess},
 }
@@ -119,6 +122,7 @@ var handlers = [lastVerb + 1]handler{
 // handle serves r if it meets the preconditions of its verb. An error ends the connection.
 func (c *conn) handle(r *request) error {
 	c.requests.count(r.verb)
+	r.rights = c.rights()
 	h := unknownVerb
 	if r.verb > 0 && r.verb <= lastVerb && handlers[r.verb].serve != nil {
 		h = &handlers[r.verb]
@@ -133,16 +137,6 @@ func (c *conn) handle(r *request) error {
 		}
 	}
 	return h.serve(c, r)
-}
-
-func readAccess(c *conn, _ *request) responseError  { return c.permission(mayRead) }
-func writeAccess(c *conn, _ *request) responseError { return c.permission(mayWrite) }
-
-func (c *conn) permission(required access) responseError {
-	if !c.allows(required) {
-		return otherError(wire.DetailPermission)
-	}
-	return responseError{}
 }
 
 func writable(c *conn, _ *request) responseError {
@@ -207,23 +201,5 @@ func currentRev(c *conn, r *request) error {
 
 func nodeID(c *conn, r *request) error {
 	c.respond(response{tag: r.tag, fields: hasValue, value: []byte(c.node.ID())})
-	return nil
-}
-
-// grantAccess adds the access of the given secret to that of the connection.
-func grantAccess(c *conn, r *request) error {
-	granted := c.srv.anonymousAccess()
-	if len(r.value) > 0 {
-		granted = c.srv.secrets.grants(r.value)
-		c.access.Store(c.access.Load() | uint32(granted))
-		if wrong := c.srv.config.WrongSecret; granted == 0 && wrong != nil {
-			wrong(c.nc.RemoteAddr().String())
-		}
-	}
-	if granted == 0 {
-		c.respond(errorResponse(r.tag, otherError(wire.DetailPermission)))
-	} else {
-		c.respond(response{tag: r.tag})
-	}
 	return nil
 }

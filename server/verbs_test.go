@@ -256,13 +256,21 @@ func TestBadPaths(t *testing.T) {
 	}
 }
 
+// A rights is the set of operations that a connection may do, as bits.
+type rights uint8
+
+const (
+	mayRead rights = 1 << iota
+	mayWrite
+)
+
 func TestAccess(t *testing.T) {
-	const none, reads, all = access(0), mayRead, mayRead | mayWrite
+	const none, reads, all = rights(0), mayRead, mayRead | mayWrite
 	for _, tt := range []struct {
 		rw, ro  string
 		token   *string // nil: send no ACCESS
 		granted bool
-		open    access
+		open    rights
 	}{
 		{"", "", nil, true, all},
 		{"", "", ptr(""), true, all},
@@ -299,10 +307,10 @@ func TestAccess(t *testing.T) {
 }
 
 // checkAccess tries each verb and expects exactly this access.
-func (c *testClient) checkAccess(open access) {
+func (c *testClient) checkAccess(open rights) {
 	c.t.Helper()
 	denied := failsOther("permission denied").String()
-	for verb, need := range map[wire.Request_Verb]access{
+	for verb, need := range map[wire.Request_Verb]rights{
 		GET: mayRead, STAT: mayRead, WAIT: mayRead, WATCH: mayRead, LATEST: mayRead, WALK: mayRead, GETDIR: mayRead,
 		SET: mayWrite, DEL: mayWrite, NOP: mayWrite, REV: 0, SELF: 0, CANCEL: 0,
 	} {
@@ -315,19 +323,19 @@ func (c *testClient) checkAccess(open access) {
 
 // An empty old secret gives everybody its access.
 func TestOldSecretsGrantAccess(t *testing.T) {
-	const none, reads, all = access(0), mayRead, mayRead | mayWrite
+	const none, reads, all = rights(0), mayRead, mayRead | mayWrite
 	for _, tt := range []struct {
 		oldRW, oldRO []string
-		open         access // without a secret
-		by           map[string]access
+		open         rights // without a secret
+		by           map[string]rights
 	}{
-		{nil, nil, none, map[string]access{"rw": all, "rw0": none, "ro": reads, "ro0": none}},
-		{[]string{"rw0"}, nil, none, map[string]access{"rw": all, "rw0": all, "ro": reads, "ro0": none, "rw0 ": none}},
-		{[]string{"rw0"}, []string{"ro0"}, none, map[string]access{"rw": all, "rw0": all, "ro": reads, "ro0": reads}},
-		{nil, []string{"rw"}, none, map[string]access{"rw": all, "ro": reads}},
-		{[]string{"ro"}, nil, none, map[string]access{"rw": all, "ro": all}},
-		{nil, []string{""}, reads, map[string]access{"rw": all, "ro": reads}},
-		{[]string{""}, nil, all, map[string]access{"rw": all, "ro": all}},
+		{nil, nil, none, map[string]rights{"rw": all, "rw0": none, "ro": reads, "ro0": none}},
+		{[]string{"rw0"}, nil, none, map[string]rights{"rw": all, "rw0": all, "ro": reads, "ro0": none, "rw0 ": none}},
+		{[]string{"rw0"}, []string{"ro0"}, none, map[string]rights{"rw": all, "rw0": all, "ro": reads, "ro0": reads}},
+		{nil, []string{"rw"}, none, map[string]rights{"rw": all, "ro": reads}},
+		{[]string{"ro"}, nil, none, map[string]rights{"rw": all, "ro": all}},
+		{nil, []string{""}, reads, map[string]rights{"rw": all, "ro": reads}},
+		{[]string{""}, nil, all, map[string]rights{"rw": all, "ro": all}},
 	} {
 		rig := newRig(t, func(c *Config) {
 			c.RWSecret, c.ROSecret, c.OldRWSecrets, c.OldROSecrets = "rw", "ro", tt.oldRW, tt.oldRO
@@ -348,11 +356,11 @@ func TestOldSecretsGrantAccess(t *testing.T) {
 // No secret is set here, but other members require one. Then clients without a secret lose access,
 // even on connections that are already open. Clients that gave a secret keep it.
 func TestWithheldAccess(t *testing.T) {
-	const none, reads, all = access(0), mayRead, mayRead | mayWrite
+	const none, reads, all = rights(0), mayRead, mayRead | mayWrite
 	for _, tt := range []struct {
 		rw               string
 		reading, writing bool
-		open             access
+		open             rights
 	}{
 		{"", false, false, all},
 		{"", false, true, reads},

@@ -14,10 +14,11 @@ import (
 type pendingRequest struct {
 	tag        tag
 	length     int             // of its path, in bytes
-	waiter     canceller       // used only by the reader
+	waiter     canceller       // set by the reader, under conn.mu
 	watch      *watch          // nil unless it is a WATCH
 	evaluate   func() response // set once it is a due read
 	listed     bool
+	denied     bool            // denyPending has ended it
 	prev, next *pendingRequest // with the same tag
 }
 
@@ -123,7 +124,7 @@ func (w *pendingRequests) takeAll() []*pendingRequest {
 func waitForEvent(c *conn, r *request) error {
 	t, g, rev := r.tag, r.glob, r.rev
 	c.startPending(r, func(p *pendingRequest) (canceller, error) {
-		return c.node.Store().Wait(g, rev, func(e store.Event, err error) {
+		return c.caller.Load().Tree().Wait(g, rev, func(e store.Event, err error) {
 			c.completePending(p, waitResponse(t, e, err))
 		})
 	})
@@ -148,9 +149,33 @@ func (c *conn) startPending(r *request, start func(*pendingRequest) (canceller, 
 		c.completePending(p, errorResponse(t, errorOf(err)))
 		return
 	}
-	p.waiter = w
 	if r.resumes && r.rev > 1 {
-		p.waiter = c.checkResumed(p, w, r.rev-1)
+		w = c.checkResumed(p, w, r.rev-1)
+	}
+	c.mu.Lock()
+	p.waiter = w
+	isDenied := p.denied
+	c.mu.Unlock()
+	if isDenied {
+		w.Cancel()
+	} else if c.rights().HasLost(r.rights) { // before p was listed
+		c.denyPending()
+	}
+}
+
+// denyPending ends all pending requests, because the user has lost a right. The node's loop may call it.
+func (c *conn) denyPending() {
+	c.mu.Lock()
+	var waiters []canceller
+	for _, p := range c.pending.takeAll() {
+		c.enqueue(errorResponse(p.tag, denied))
+		if p.denied = true; p.waiter != nil { // otherwise startPending cancels it
+			waiters = append(waiters, p.waiter)
+		}
+	}
+	c.mu.Unlock()
+	for _, w := range waiters {
+		w.Cancel()
 	}
 }
 

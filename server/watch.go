@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -46,7 +47,8 @@ type watch struct {
 	conn    *conn
 	request *pendingRequest
 	glob    *store.Glob
-	state   *store.Hold // the files with which the watch begins; nil if it begins at a rev
+	state   *store.Hold    // the files with which the watch begins; nil if it begins at a rev
+	rights  *access.Rights // select among these files. If the client loses one, the watch ends
 
 	// Used by the goroutine that begins the watch, and then only by the writer.
 	inState   bool      // files of the state are still to be written
@@ -55,8 +57,8 @@ type watch struct {
 	wantsTime bool      // of the files
 	next, to  int64     // the revs to read from history
 
-	delay   time.Duration // 0: each event is sent at once
-	indexed bool          // the client wants log indexes
+	delay  time.Duration // 0: each event is sent at once
+	extras extras
 
 	// Guarded by conn.mu.
 	collected   []byte // frames of events that are sent together
@@ -72,7 +74,7 @@ type watch struct {
 
 // startWatch responds with the files that match, unless r has a rev, and with all later events.
 func startWatch(c *conn, r *request) error {
-	w := &watch{conn: c, glob: r.glob, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), indexed: r.indexed}
+	w := &watch{conn: c, glob: r.glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras}
 	from, hasRev := max(r.rev, 1), r.hasRev
 	c.startPending(r, func(p *pendingRequest) (canceller, error) {
 		w.request = p
@@ -114,6 +116,9 @@ func (w *watch) fallBehind() {
 // deliver queues, holds or collects events. The node's loop calls it.
 func (w *watch) deliver(events []store.Event, err error) {
 	c := w.conn
+	if events = c.rights().Filter(events); len(events) == 0 && err == nil {
+		return
+	}
 	var shared *sharedEvents
 	if err == nil && w.delay <= 0 {
 		shared = w.encode(events)
@@ -138,8 +143,8 @@ func (w *watch) send(shared *sharedEvents) {
 	c := w.conn
 	switch {
 	case !w.request.listed:
-	case !c.allows(mayRead):
-		w.fail(otherError(wire.DetailPermission))
+	case !c.rights().ReadsAny():
+		w.fail(denied)
 	case w.behind || c.outbox.size+shared.size > pauseUnread:
 		w.hold(shared)
 	default:
@@ -152,8 +157,8 @@ func (w *watch) send(shared *sharedEvents) {
 func (w *watch) endLate(err error) {
 	switch {
 	case !w.request.listed:
-	case !w.conn.allows(mayRead):
-		w.fail(otherError(wire.DetailPermission))
+	case !w.conn.rights().ReadsAny():
+		w.fail(denied)
 	case w.behind:
 		w.late = true
 	default:
@@ -180,7 +185,7 @@ func (w *watch) collect(events []store.Event) {
 		})
 	}
 	for i := range events {
-		e := watchEvent(w.request.tag, events[i], w.indexed)
+		e := watchEvent(w.request.tag, events[i], w.extras)
 		w.collected = wire.AppendEvent(w.collected, &e)
 	}
 	w.last = events[len(events)-1].Rev
@@ -248,8 +253,8 @@ func (w *watch) nextPart() *responseList {
 	c := w.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.allows(mayRead) {
-		w.fail(otherError(wire.DetailPermission))
+	if !c.rights().ReadsAny() {
+		w.fail(denied)
 	}
 	switch {
 	case !w.request.listed: // nothing may follow the error that has ended the watch
@@ -283,12 +288,12 @@ func (w *watch) read(part *responseList) error {
 	if w.next > w.to {
 		return nil
 	}
-	events, next, err := w.conn.node.Store().Events(w.glob, w.next, w.to, partSize)
+	events, next, err := w.conn.caller.Load().Tree().Events(w.glob, w.next, w.to, partSize)
 	if err != nil {
 		return err
 	}
 	for _, e := range events {
-		part.responses = append(part.responses, watchResponse(w.request.tag, e, w.indexed))
+		part.responses = append(part.responses, watchResponse(w.request.tag, e, w.extras))
 	}
 	if w.next = next; next > w.to && (len(events) == 0 || events[len(events)-1].Rev < w.to) {
 		part.responses = append(part.responses, positionResponse(w.request.tag, w.to))
@@ -301,9 +306,12 @@ func (w *watch) readFiles(part *responseList) error {
 	if err != nil || time.Now().After(w.deadline) {
 		return store.ErrTooLate
 	}
+	if !w.rights.SeesAllOf(w.glob) {
+		files = w.rights.View(files)
+	}
 	size := 0
 	for rank, e := range files.From(w.glob, w.rank) {
-		r := watchResponse(w.request.tag, e, false)
+		r := watchResponse(w.request.tag, e, extras{})
 		r.flags |= wire.FlagState
 		if !w.wantsTime {
 			r.time = time.Time{}
@@ -391,12 +399,12 @@ func (e *sharedEvents) acquire(b *memory.Budget) bool {
 
 // encode returns events as w wants them. Journals do not share theirs: they are few, and most of the time they collect events.
 func (w *watch) encode(events []store.Event) *sharedEvents {
-	if !w.indexed {
+	if w.extras == (extras{}) {
 		return w.conn.srv.shareEvents(events)
 	}
 	own := &sharedEvents{first: events[0].Rev, last: events[len(events)-1].Rev}
 	for _, e := range events {
-		r := watchResponse(tag{}, e, true)
+		r := watchResponse(tag{}, e, w.extras)
 		own.responses = append(own.responses, r)
 		own.size += r.size()
 	}
@@ -410,7 +418,7 @@ func (s *Server) shareEvents(events []store.Event) *sharedEvents {
 		shared := &sharedEvents{events: events, first: events[0].Rev, last: events[len(events)-1].Rev, responses: make([]response, len(events))}
 		var fields [128]byte // usually enough
 		for i := range events {
-			e := watchEvent(tag{}, events[i], false)
+			e := watchEvent(tag{}, events[i], extras{})
 			r := response{value: e.Value, encoded: bytes.Clone(e.AppendFields(fields[:0]))}
 			shared.responses[i] = r
 			shared.size += r.size()

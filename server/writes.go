@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -9,11 +10,11 @@ import (
 )
 
 func setFile(c *conn, r *request) error {
-	return c.propose(r.tag, store.Mutation{Op: store.Set, Path: r.path, Guard: r.rev, Body: r.value, Session: r.session}, setResponse)
+	return c.propose(c.proposing(r.rights), r.tag, store.Mutation{Op: store.Set, Path: r.path, Guard: r.rev, Body: r.value, Session: r.session}, setResponse)
 }
 
 func deleteFile(c *conn, r *request) error {
-	return c.propose(r.tag, store.Mutation{Op: store.Del, Path: r.path, Guard: r.rev}, deleteResponse)
+	return c.propose(c.proposing(r.rights), r.tag, store.Mutation{Op: store.Del, Path: r.path, Guard: r.rev}, deleteResponse)
 }
 
 func setResponse(t tag, e store.Event) response {
@@ -31,8 +32,8 @@ func deleteResponse(t tag, e store.Event) response {
 }
 
 // propose submits m. The response is toResponse(t, event), unless m was not decided in time.
-func (c *conn) propose(t tag, m store.Mutation, toResponse func(tag, store.Event) response) error {
-	return c.submit(t, func() error { return c.node.Propose(c.ctx, m, c.answerWrite(t, toResponse)) })
+func (c *conn) propose(ctx context.Context, t tag, m store.Mutation, toResponse func(tag, store.Event) response) error {
+	return c.submit(t, func() error { return c.node.Propose(ctx, m, c.answerWrite(t, toResponse)) })
 }
 
 // answerWrite returns the function that answers a write once it is decided.

@@ -90,12 +90,9 @@ func (w checkedWriter) EndSession(id string, done func(error)) {
 		done(err)
 		return
 	}
-	switch node := w.node.(type) {
-	case access.SessionNode:
-		node.EndSessionAs(rights.Envelope(), id, done)
-	case sessionEnder:
-		node.EndSession(id, done)
-	default:
+	if node, ok := w.node.(sessionEnder); ok {
+		rights.EndSession(node, id, done)
+	} else {
 		done(store.ErrNoSession)
 	}
 }

@@ -127,7 +127,7 @@ func (w *lossWatch) check(register bool) {
 	had, now := w.had, w.caller.Rights()
 	w.had = now
 	w.mu.Unlock()
-	if now.hasLost(had) {
+	if now.HasLost(had) {
 		w.lost()
 	}
 }

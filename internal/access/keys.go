@@ -30,19 +30,27 @@ func (r keyRange) isEmpty() bool { return r.to != "" && r.to <= r.from }
 // A keySet has ranges in order. No two of them touch.
 type keySet []keyRange
 
-// add adds the keys of a rule.
-func (s *keySet) add(r Rule) {
+// KeyRules returns what r allows of etcd's keys, as rules without a path.
+func (r Rule) KeyRules() []Rule {
+	keys := func(key, end string) Rule {
+		return Rule{Key: []byte(key), End: []byte(end), Read: r.Read, Write: r.Write}
+	}
 	name, isFile := strings.CutPrefix(r.Path, etcdfile.Dir)
 	switch key, isKey := etcdfile.Key(name); {
 	case r.Path == "":
-		s.addRange(rangeOf(r.Key, r.End))
+		return []Rule{r}
 	case isWithin(etcdfile.Dir, r.Path):
-		s.addRange(keyRange{})
+		return []Rule{keys("\x00", "\x00")}
 	case isFile && isKey:
-		s.addRange(rangeOf(key, nil))
-	default:
-		s.addRange(rangeOf([]byte(r.Path), nil))
-		s.addRange(keyRange{r.Path + "/", r.Path + "0"}) // 0 follows the slash
+		return []Rule{keys(string(key), "")}
+	}
+	return []Rule{keys(r.Path, ""), keys(r.Path+"/", r.Path+"0")} // 0 follows the slash
+}
+
+// add adds the keys of a rule.
+func (s *keySet) add(r Rule) {
+	for _, keys := range r.KeyRules() {
+		s.addRange(rangeOf(keys.Key, keys.End))
 	}
 }
 

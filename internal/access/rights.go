@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
@@ -86,57 +85,8 @@ func (r *Rights) Check(ctx context.Context, changes ...store.Change) error {
 	return nil
 }
 
-// catchUpTimeout limits how long CheckSession waits for the other members.
-const catchUpTimeout = 5 * time.Second
-
-// ErrBehind reports that this node cannot tell to whom a session belongs.
-var ErrBehind error = behindError{}
-
-type behindError struct{}
-
-func (behindError) Error() string {
-	return "not written: no majority of the voters answers, and this server does not know the session"
-}
-
-// Timeout marks the error for the servers.
-func (behindError) Timeout() bool { return true }
-
-// CheckSession returns nil if the caller may renew and end a session, and bind files to it, or if id is "". The error is
-// [ErrDenied], store.ErrNoSession or [ErrBehind]. If this node does not have the session, it first catches up, because
-// the client may have opened it at another member.
-func (r *Rights) CheckSession(ctx context.Context, id string) error {
-	switch {
-	case id == "" || r.level == Admin:
-		return nil
-	case !r.WritesAny():
-		return ErrDenied
-	}
-	config := &r.authority.config
-	body, rev, _ := config.Store.Snapshot().Get(store.SessionDir + id)
-	if rev == store.Missing && config.CatchUp != nil {
-		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-		defer cancel()
-		if config.CatchUp(ctx) != nil {
-			return ErrBehind
-		}
-		body, rev, _ = config.Store.Snapshot().Get(store.SessionDir + id)
-	}
-	switch {
-	case rev == store.Missing:
-		return store.ErrNoSession
-	case !r.OwnsSession(body):
-		return ErrDenied
-	}
-	return nil
-}
-
-// OwnsSession reports whether the session with this file belongs to the user of r.
-func (r *Rights) OwnsSession(body []byte) bool {
-	return r.user != nil && ctl.IsSessionOf(body, r.user.Name)
-}
-
-// hasLost reports whether the user had a right that it does not have any more.
-func (r *Rights) hasLost(had *Rights) bool {
+// HasLost reports whether the user had a right that it does not have any more.
+func (r *Rights) HasLost(had *Rights) bool {
 	switch {
 	case r.level == Admin || had.user == nil || r.user == had.user:
 		return false
@@ -145,9 +95,6 @@ func (r *Rights) hasLost(had *Rights) bool {
 	}
 	return r.user.Stamp != had.user.Stamp || !includesAll(r.user.rules, had.user.rules)
 }
-
-// Envelope returns what the node adds to the changes that r has allowed.
-func (r *Rights) Envelope() *store.Envelope { return &r.envelope }
 
 type envelopeKey struct{}
 
@@ -160,11 +107,4 @@ func (r *Rights) Context(ctx context.Context) context.Context {
 func EnvelopeOf(ctx context.Context) *store.Envelope {
 	e, _ := ctx.Value(envelopeKey{}).(*store.Envelope)
 	return e
-}
-
-// A SessionNode is a node that takes the envelope of a client for changes of sessions. The methods are those of peer.Node.
-type SessionNode interface {
-	OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error))
-	EndSessionAs(by *store.Envelope, id string, done func(error))
-	MarkSessionAs(by *store.Envelope, id string, done func(error))
 }

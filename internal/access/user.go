@@ -63,6 +63,8 @@ func (r Rule) Validate() error {
 		return errors.New("a rule needs either a path or a key")
 	case max(len(r.Key), len(r.End)) > store.MaxPath:
 		return fmt.Errorf("a key of a rule has more than %d bytes", store.MaxPath)
+	case r.Path == "" && rangeOf(r.Key, r.End).isEmpty():
+		return errors.New("the range of a rule is empty")
 	case store.IsInCtl(r.Path):
 		return fmt.Errorf("%s belongs to the servers, and cannot be granted", r.Path)
 	case r.Path != "":

@@ -2,181 +2,249 @@ package etcd
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"errors"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/store"
 )
 
-// A client shows a secret once, as the password of any user name, and gets a token for its other requests. The token is derived
-// from the secret. So it is valid at every member, and as long as the secret is.
+// This file applies the decisions of package access to calls. A client shows a secret, a token of doozer or a password
+// once, and gets a token for its other requests. That token is derived from the secret. So it is valid at every member,
+// and as long as the secret is.
 
-type access int
+// tokenPurpose derives the token from a credential.
+const tokenPurpose = "doozerd etcd token"
 
-const (
-	mayNothing access = iota
-	mayRead
-	mayWrite
-)
-
-type secret struct {
-	digest [sha256.Size]byte // all have one length, so that comparing them takes one time
-	token  string
-	access access
+func newAuthority(c *Config) *access.Authority {
+	return access.New(access.Config{
+		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
+		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: resume.CatchUp(c.Node),
+	})
 }
 
-type authenticator struct {
-	secrets     []secret
-	anonymous   access
-	withheld    func() (reading, writing bool)
-	wrongSecret func(from string)
+// Authenticate returns the token for the password of a user. A secret or a token of doozer is a password of any user name.
+func (s *service) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	if !s.auth.HasSecrets() {
+		return nil, rpctypes.ErrGRPCAuthNotEnabled
+	}
+	if rev, _ := s.store.Snapshot().Stat(access.UserPath(r.Name)); rev == store.Missing && s.auth.BySecret(r.Password).IsZero() && s.config.HasQuorum() {
+		_ = s.barrier(ctx) // the user may have been added at another member just now; otherwise the password is refused below
+	}
+	shown := s.auth.ByPassword(ctx, r.Name, r.Password)
+	if shown.IsZero() {
+		s.auth.Refused(addrOf(ctx))
+		return nil, rpctypes.ErrGRPCAuthFailed
+	}
+	token := hex.EncodeToString(shown.Key(tokenPurpose))
+	if hint := shown.Hint(); hint != "" {
+		token += "~" + hint
+	}
+	return &pb.AuthenticateResponse{Header: s.headerNow(), Token: token}, nil
 }
 
-func newAuthenticator(c *Config) *authenticator {
-	a := &authenticator{withheld: c.Withheld, wrongSecret: c.WrongSecret}
-	a.add(mayRead, append([]string{c.ROSecret}, c.OldROSecrets...))
-	a.add(mayWrite, append([]string{c.RWSecret}, c.OldRWSecrets...))
-	return a
+// A client is who makes a call.
+type client struct {
+	*access.Caller
+	token   string
+	isValid bool // the token was valid
 }
 
-// add adds secrets that give access. An empty one gives it to everybody.
-func (a *authenticator) add(given access, secrets []string) {
-	for _, text := range secrets {
-		if text == "" {
-			a.anonymous = max(a.anonymous, given)
-			continue
+// clientOf returns who makes a call. A connection remembers its last client, whose rights are checked for each call anyway.
+func (s *service) clientOf(ctx context.Context) *client {
+	conn, token := connOf(ctx), tokenOf(ctx)
+	var certificate, shown access.Credential
+	if conn != nil {
+		if last := conn.client.Load(); last != nil && last.token == token && (last.isValid || token == "") {
+			return last
 		}
-		s := secret{digest: sha256.Sum256([]byte(text)), access: given}
-		mac := hmac.New(sha256.New, s.digest[:])
-		mac.Write([]byte("doozerd etcd token"))
-		s.token = hex.EncodeToString(mac.Sum(nil))
-		a.secrets = append(a.secrets, s)
+		certificate = s.auth.ByCertificate(conn.tlsState())
 	}
+	if token != "" {
+		shown = s.credentialOf(token)
+	}
+	c := &client{Caller: s.auth.Caller(addrOf(ctx), certificate, shown), token: token, isValid: !shown.IsZero()}
+	if conn != nil {
+		conn.client.Store(c)
+	}
+	return c
 }
 
-// anonymousAccess returns the access of clients without a secret.
-func (a *authenticator) anonymousAccess() access {
-	if a.withheld == nil {
-		return a.anonymous
-	}
-	switch reading, writing := a.withheld(); {
-	case reading:
-		return mayNothing
-	case writing:
-		return min(a.anonymous, mayRead)
-	}
-	return a.anonymous
-}
-
-// find returns the secret with the most access that fits, or nil. Its time does not depend on what is looked for.
-func (a *authenticator) find(fits func(*secret) int) (found *secret) {
-	for i := range a.secrets {
-		s := &a.secrets[i]
-		if fits(s) == 1 && (found == nil || found.access < s.access) {
-			found = s
-		}
-	}
-	return found
-}
-
-// authenticate returns the token for a password.
-func (a *authenticator) authenticate(ctx context.Context, password string) (token string, err error) {
-	if len(a.secrets) == 0 {
-		return "", rpctypes.ErrGRPCAuthNotEnabled
-	}
-	digest := sha256.Sum256([]byte(password))
-	s := a.find(func(s *secret) int { return subtle.ConstantTimeCompare(s.digest[:], digest[:]) })
-	if s == nil {
-		if a.wrongSecret != nil {
-			a.wrongSecret(addrOf(ctx))
-		}
-		return "", rpctypes.ErrGRPCAuthFailed
-	}
-	return s.token, nil
-}
-
-// check returns an error if the client may not do what it asks for.
-func (a *authenticator) check(ctx context.Context, required access) error {
-	if a.anonymousAccess() >= required {
-		return nil
-	}
-	token := tokenOf(ctx)
-	if token == "" {
-		return rpctypes.ErrGRPCUserEmpty
-	}
-	s := a.find(func(s *secret) int { return subtle.ConstantTimeCompare([]byte(s.token), []byte(token)) })
-	switch {
-	case s == nil:
-		return rpctypes.ErrGRPCInvalidAuthToken
-	case s.access < required:
-		return rpctypes.ErrGRPCPermissionDenied
-	}
-	return nil
+func (s *service) credentialOf(token string) access.Credential {
+	key, hint, _ := strings.Cut(token, "~")
+	return s.auth.ByKey(hint, tokenPurpose, func(want []byte) bool {
+		return subtle.ConstantTimeCompare(hex.AppendEncode(nil, want), []byte(key)) == 1
+	})
 }
 
 // tokenOf returns the token of a request. Clients that speak JSON send it in the header Authorization.
 func tokenOf(ctx context.Context) string {
-	md, _ := metadata.FromIncomingContext(ctx)
 	for _, name := range []string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
-		if values := md.Get(name); len(values) > 0 {
+		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
 			return strings.TrimPrefix(values[0], "Bearer ")
 		}
 	}
 	return ""
 }
 
-// methods has the calls that this package implements, and the access that each needs. A transaction needs more if it
-// writes.
-var methods = map[string]access{
-	pb.Auth_Authenticate_FullMethodName:  mayNothing,
-	healthpb.Health_Check_FullMethodName: mayNothing,
-
-	pb.KV_Range_FullMethodName:              mayRead,
-	pb.KV_RangeStream_FullMethodName:        mayRead,
-	pb.KV_Txn_FullMethodName:                mayRead,
-	pb.Watch_Watch_FullMethodName:           mayRead,
-	pb.Lease_LeaseTimeToLive_FullMethodName: mayRead,
-	pb.Lease_LeaseLeases_FullMethodName:     mayRead,
-	pb.Cluster_MemberList_FullMethodName:    mayRead,
-	pb.Maintenance_Status_FullMethodName:    mayRead,
-	pb.Maintenance_Alarm_FullMethodName:     mayRead,
-	pb.Maintenance_HashKV_FullMethodName:    mayRead,
-	pb.Auth_AuthStatus_FullMethodName:       mayRead,
-
-	pb.KV_Put_FullMethodName:                 mayWrite,
-	pb.KV_DeleteRange_FullMethodName:         mayWrite,
-	pb.KV_Compact_FullMethodName:             mayWrite,
-	pb.Lease_LeaseGrant_FullMethodName:       mayWrite,
-	pb.Lease_LeaseRevoke_FullMethodName:      mayWrite,
-	pb.Lease_LeaseKeepAlive_FullMethodName:   mayWrite,
-	pb.Maintenance_Defragment_FullMethodName: mayWrite,
+// refusal returns the error for a client that lacks a right. After the first two, etcd's library authenticates again.
+func (s *service) refusal(c *client, rights *access.Rights) error {
+	switch {
+	case c.token == "" && rights.User() == "":
+		return rpctypes.ErrGRPCUserEmpty
+	case c.token != "" && s.credentialOf(c.token).IsZero():
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return rpctypes.ErrGRPCPermissionDenied
 }
 
-// requiredFor returns the access that a call needs.
-func requiredFor(method string) access {
+type callKey struct{}
+
+// callOf returns the call to which the context of a handler belongs.
+func callOf(ctx context.Context) *call {
+	c, _ := ctx.Value(callKey{}).(*call)
+	return c
+}
+
+// rightsOf returns what the client of a call may do now. Without a call, it is an anonymous one.
+func (s *service) rightsOf(ctx context.Context) *access.Rights {
+	if c := callOf(ctx); c != nil {
+		return c.client.Rights()
+	}
+	return s.auth.Caller("").Rights()
+}
+
+// A requirement says whether a client may make a call at all. checkRequest looks at the keys.
+type requirement func(*access.Rights) bool
+
+func anybody(*access.Rights) bool { return true }
+
+// readsAll is for calls whose answer depends on all keys.
+func readsAll(r *access.Rights) bool { return r.Level() >= access.Reader }
+
+var (
+	reader requirement = (*access.Rights).ReadsAny
+	writer requirement = (*access.Rights).WritesAny
+	admin  requirement = (*access.Rights).IsAdmin
+)
+
+// methods has the calls that this package implements.
+var methods = map[string]requirement{
+	pb.Auth_Authenticate_FullMethodName:  anybody,
+	healthpb.Health_Check_FullMethodName: anybody,
+
+	pb.KV_Range_FullMethodName:              reader,
+	pb.KV_RangeStream_FullMethodName:        reader,
+	pb.KV_Txn_FullMethodName:                reader,
+	pb.Watch_Watch_FullMethodName:           reader,
+	pb.Lease_LeaseTimeToLive_FullMethodName: reader,
+	pb.Lease_LeaseLeases_FullMethodName:     reader,
+	pb.Cluster_MemberList_FullMethodName:    reader,
+	pb.Maintenance_Status_FullMethodName:    reader,
+	pb.Maintenance_Alarm_FullMethodName:     reader,
+	pb.Auth_AuthStatus_FullMethodName:       reader,
+	pb.Maintenance_HashKV_FullMethodName:    readsAll,
+
+	pb.KV_Put_FullMethodName:               writer,
+	pb.KV_DeleteRange_FullMethodName:       writer,
+	pb.Lease_LeaseGrant_FullMethodName:     writer,
+	pb.Lease_LeaseRevoke_FullMethodName:    writer,
+	pb.Lease_LeaseKeepAlive_FullMethodName: writer,
+
+	pb.KV_Compact_FullMethodName:                admin,
+	pb.Maintenance_Defragment_FullMethodName:    admin,
+	pb.Auth_AuthEnable_FullMethodName:           admin,
+	pb.Auth_AuthDisable_FullMethodName:          admin,
+	pb.Auth_UserAdd_FullMethodName:              admin,
+	pb.Auth_UserGet_FullMethodName:              admin,
+	pb.Auth_UserList_FullMethodName:             admin,
+	pb.Auth_UserDelete_FullMethodName:           admin,
+	pb.Auth_UserChangePassword_FullMethodName:   admin,
+	pb.Auth_UserGrantRole_FullMethodName:        admin,
+	pb.Auth_UserRevokeRole_FullMethodName:       admin,
+	pb.Auth_RoleAdd_FullMethodName:              admin,
+	pb.Auth_RoleGet_FullMethodName:              admin,
+	pb.Auth_RoleList_FullMethodName:             admin,
+	pb.Auth_RoleDelete_FullMethodName:           admin,
+	pb.Auth_RoleGrantPermission_FullMethodName:  admin,
+	pb.Auth_RoleRevokePermission_FullMethodName: admin,
+}
+
+// requiredFor returns what a call needs.
+func requiredFor(method string) requirement {
 	if required, ok := methods[method]; ok {
 		return required
 	}
 	if method == healthpb.Health_Watch_FullMethodName { // not in methods, where it would count as a watch of keys
-		return mayNothing
+		return anybody
 	}
-	return mayWrite
+	return admin
 }
 
-// onlyReads reports whether no branch of t writes.
-func onlyReads(t *pb.TxnRequest) bool {
-	for _, operations := range [][]*pb.RequestOp{t.Success, t.Failure} {
+// checkRequest returns nil if rights allow all keys and leases in a request. As in etcd, both branches of a transaction
+// count, and a range is refused unless all of it is allowed. The errors are those of [access.Rights.CheckSession].
+func checkRequest(ctx context.Context, rights *access.Rights, request any) error {
+	allowed := true
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		allowed = rights.MayReadKeys(r.Key, r.RangeEnd)
+	case *pb.PutRequest:
+		reads := r.PrevKv || r.IgnoreValue || r.IgnoreLease
+		if allowed = rights.MayWriteKeys(r.Key, nil) && (!reads || rights.MayReadKeys(r.Key, nil)); allowed {
+			return rights.CheckSession(ctx, sessionOf(r.Lease))
+		}
+	case *pb.DeleteRangeRequest:
+		allowed = rights.MayWriteKeys(r.Key, r.RangeEnd) && (!r.PrevKv || rights.MayReadKeys(r.Key, r.RangeEnd))
+	case *pb.AlarmRequest:
+		allowed = r.Action == pb.AlarmRequest_GET || rights.IsAdmin()
+	case *pb.TxnRequest:
+		return checkBranches(ctx, rights, r)
+	}
+	if !allowed {
+		return access.ErrDenied
+	}
+	return nil
+}
+
+func checkBranches(ctx context.Context, rights *access.Rights, t *pb.TxnRequest) error {
+	for _, c := range t.Compare {
+		if !rights.MayReadKeys(c.Key, nil) || !rights.MayReadKeys(c.Key, c.RangeEnd) {
+			return access.ErrDenied
+		}
+	}
+	for _, operations := range [...][]*pb.RequestOp{t.Success, t.Failure} {
 		for _, op := range operations {
-			if op.GetRequestPut() != nil || op.GetRequestDeleteRange() != nil || op.GetRequestTxn() != nil && !onlyReads(op.GetRequestTxn()) {
-				return false
+			if err := checkRequest(ctx, rights, requestOf(op)); err != nil {
+				return err
 			}
 		}
 	}
-	return true
+	return nil
+}
+
+func requestOf(op *pb.RequestOp) any {
+	switch op := op.Request.(type) {
+	case *pb.RequestOp_RequestRange:
+		return op.RequestRange
+	case *pb.RequestOp_RequestPut:
+		return op.RequestPut
+	case *pb.RequestOp_RequestDeleteRange:
+		return op.RequestDeleteRange
+	case *pb.RequestOp_RequestTxn:
+		return op.RequestTxn
+	}
+	return nil
+}
+
+// isDenied reports whether a client lacks a right, or has lost it while its write was under way.
+func isDenied(err error) bool {
+	return errors.Is(err, access.ErrDenied) || errors.Is(err, store.ErrRevoked)
 }

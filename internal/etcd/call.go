@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozerd/internal/access"
 )
 
 var services = []*grpc.ServiceDesc{
@@ -44,8 +46,17 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 	ctx := stream.Context()
 	requests := s.requests.of(info.FullMethod)
 	requests.Add(1)
-	if err := s.auth.check(ctx, requiredFor(info.FullMethod)); err != nil {
-		return err
+	client := s.clientOf(ctx)
+	rights := client.Rights()
+	if !requiredFor(info.FullMethod)(rights) {
+		return s.refusal(client, rights)
+	}
+	c := &call{ServerStream: stream, service: s, client: client, rights: rights, conn: connOf(ctx), long: info.IsClientStream, requests: requests}
+	ctx = context.WithValue(rights.Context(ctx), callKey{}, c)
+	if c.long {
+		var release func()
+		ctx, release = client.UntilLoss(ctx, rights)
+		defer release()
 	}
 	if requiresLeader(ctx) {
 		if !s.config.HasQuorum() {
@@ -57,9 +68,13 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 			defer release()
 		}
 	}
-	err := handle(impl, &call{ServerStream: stream, ctx: ctx, auth: s.auth, conn: connOf(ctx), long: info.IsClientStream, requests: requests})
-	if context.Cause(ctx) == rpctypes.ErrGRPCNoLeader {
+	c.ctx = ctx
+	err := handle(impl, c)
+	switch context.Cause(ctx) {
+	case rpctypes.ErrGRPCNoLeader:
 		return rpctypes.ErrGRPCNoLeader
+	case access.ErrDenied:
+		return rpctypes.ErrGRPCPermissionDenied
 	}
 	return explained(info.FullMethod, err)
 }
@@ -76,10 +91,12 @@ func connOf(ctx context.Context) *clientConn {
 
 type call struct {
 	grpc.ServerStream
-	ctx  context.Context
-	auth *authenticator
-	conn *clientConn
-	long bool // the client sends requests whenever it wants, so waiting for one must not keep others out
+	ctx     context.Context
+	service *service
+	client  *client
+	rights  *access.Rights // when the call began; its writes have their permit
+	conn    *clientConn
+	long    bool // the client sends requests whenever it wants, so waiting for one must not keep others out
 
 	requests *atomic.Uint64 // the call itself counts as its first request
 	received bool
@@ -105,10 +122,17 @@ func (c *call) RecvMsg(m any) error {
 		c.requests.Add(1)
 	}
 	c.received = true
-	if t, ok := m.(*pb.TxnRequest); ok && !onlyReads(t) {
-		return c.auth.check(c.Context(), mayWrite)
+	if c.long { // the handler checks each watch and each lease
+		return nil
 	}
-	return nil
+	if c.client.Rights().HasLost(c.rights) { // the client may have held back its request
+		return c.service.refusal(c.client, c.rights)
+	}
+	err := checkRequest(c.ctx, c.rights, m)
+	if isDenied(err) {
+		return c.service.refusal(c.client, c.rights)
+	}
+	return nodeError(err)
 }
 
 // SendMsg sends an answer.

@@ -3,6 +3,7 @@ package etcd
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,8 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozerd/internal/socket"
 )
 
 var errUnread = status.Error(codes.Unavailable, "doozerd: the client does not read earlier answers")
@@ -29,6 +32,8 @@ type clientConn struct {
 	renewals  *semaphore.Weighted
 	elsewhere atomic.Int64 // how often a stream of watches was sent to another member
 
+	client atomic.Pointer[client] // of the last call
+
 	mu     sync.Mutex
 	unread int           // about how many bytes of answers were not written yet
 	room   chan struct{} // closed by the next write; nil if no answer waits for that
@@ -37,6 +42,14 @@ type clientConn struct {
 func newClientConn(conn net.Conn, count *connCounters) *clientConn {
 	return &clientConn{Conn: conn, reader: bufio.NewReader(conn), count: count,
 		receiving: semaphore.NewWeighted(MaxReceiving), watches: semaphore.NewWeighted(MaxWatches), renewals: semaphore.NewWeighted(maxRenewals)}
+}
+
+// tlsState returns the result of the TLS handshake, or nil without TLS.
+func (c *clientConn) tlsState() *tls.ConnectionState {
+	if secure := socket.TLS(c.Conn); secure != nil {
+		return new(secure.ConnectionState())
+	}
+	return nil
 }
 
 // Read reads from the beginning of the connection.

@@ -9,6 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozerd/store"
 )
 
 // A renewal is a request to renew a lease. Its result is valid when done is closed.
@@ -91,6 +93,12 @@ func (s *service) renew(ctx context.Context, id int64) (ttl time.Duration, err e
 		if err := s.barrier(ctx); err != nil || lease(s.store.Snapshot(), id) == nil {
 			return 0, err
 		}
+	}
+	switch err := s.rightsOf(ctx).CheckSession(ctx, sessionOf(id)); {
+	case errors.Is(err, store.ErrNoSession):
+		return 0, nil
+	case err != nil:
+		return 0, nodeError(err)
 	}
 	ttl, err = await(ctx, func(done func(time.Duration, error)) { s.config.Node.RenewSession(sessionOf(id), done) })
 	var missing interface{ NoSession() bool }

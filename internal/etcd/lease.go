@@ -53,7 +53,7 @@ func (s *service) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.
 		id = rand.Int64N(1<<63-1) + 1
 	}
 	_, err := await(ctx, func(done func(int64, error)) {
-		s.config.Node.OpenSession(sessionOf(id), ttl, "etcd client", addrOf(ctx), done)
+		s.rightsOf(ctx).OpenSession(s.config.Node, sessionOf(id), ctl.Session{TTL: ttl, Owner: "etcd client", Addr: addrOf(ctx)}, done)
 	})
 	if errors.Is(err, store.ErrRevMismatch) {
 		return nil, rpctypes.ErrGRPCLeaseExist
@@ -93,8 +93,12 @@ func (s *service) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*p
 	if lease(s.store.Snapshot(), r.ID) == nil {
 		return nil, rpctypes.ErrGRPCLeaseNotFound
 	}
+	rights := s.rightsOf(ctx)
+	if err := rights.CheckSession(ctx, sessionOf(r.ID)); err != nil {
+		return nil, nodeError(err)
+	}
 	_, err := await(ctx, func(done func(any, error)) {
-		s.config.Node.EndSession(sessionOf(r.ID), func(err error) { done(nil, err) })
+		rights.EndSession(s.config.Node, sessionOf(r.ID), func(err error) { done(nil, err) })
 	})
 	if err != nil {
 		return nil, nodeError(err)
@@ -111,7 +115,8 @@ func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequ
 	tree := s.store.Snapshot()
 	resp := &pb.LeaseTimeToLiveResponse{Header: s.header(tree.Rev()), ID: r.ID, TTL: -1}
 	text := lease(tree, r.ID)
-	if text == nil {
+	files, isVisible := s.rightsOf(ctx).SessionFiles(tree, sessionOf(r.ID))
+	if text == nil || !isVisible {
 		return resp, nil
 	}
 	session := ctl.ParseSession(text)
@@ -120,7 +125,7 @@ func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequ
 		left -= age
 	}
 	resp.GrantedTTL, resp.TTL = int64(session.TTL/time.Second), int64(left/time.Second)
-	if files, _ := tree.SessionFiles(sessionOf(r.ID)); r.Keys {
+	if r.Keys {
 		for _, path := range files {
 			if name, ok := strings.CutPrefix(path, etcdfile.Dir); ok {
 				if key, ok := etcdfile.Key(name); ok {
@@ -139,8 +144,9 @@ func (s *service) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*p
 	}
 	tree := s.store.Snapshot()
 	resp := &pb.LeaseLeasesResponse{Header: s.header(tree.Rev())}
+	rights := s.rightsOf(ctx)
 	for e := range tree.All(sessionGlob) {
-		if id := leaseOf(e.Path[len(ctl.SessionDir):]); id != 0 {
+		if id := leaseOf(e.Path[len(ctl.SessionDir):]); id != 0 && rights.Sees(&e) {
 			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: id})
 		}
 	}

@@ -20,6 +20,7 @@ type Node interface {
 	Store() *store.Store
 	Writable() bool
 	Barrier(ctx context.Context, done func(error)) error
+	Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error
 	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
 
 	OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error))
@@ -91,8 +92,6 @@ func (s *service) transact(ctx context.Context, t store.Transaction) (rev int64,
 		return rev, nil
 	case errors.Is(err, store.ErrRevMismatch):
 		return 0, store.ErrRevMismatch
-	case errors.Is(err, store.ErrNoSession):
-		return 0, rpctypes.ErrGRPCLeaseNotFound
 	case errors.Is(err, store.ErrSessionFull):
 		return 0, errSessionFull
 	case errors.Is(err, store.ErrIsDir), errors.Is(err, store.ErrNotDir):
@@ -110,6 +109,10 @@ func nodeError(err error) error {
 		return nil
 	case status.Code(err) != codes.Unknown: // it is one already
 		return err
+	case isDenied(err):
+		return rpctypes.ErrGRPCPermissionDenied
+	case errors.Is(err, store.ErrNoSession):
+		return rpctypes.ErrGRPCLeaseNotFound
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return rpctypes.ErrGRPCTimeout
 	case errors.As(err, &quota) && quota.NoSpace():

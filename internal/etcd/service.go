@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
@@ -33,7 +34,7 @@ type service struct {
 
 	config *Config
 	store  *store.Store
-	auth   *authenticator
+	auth   *access.Authority
 	hub    *hub
 	member uint64 // id of this node
 
@@ -48,7 +49,7 @@ func newService(c Config) *service {
 	c = c.withDefaults()
 	tree := c.Node.Store()
 	return &service{
-		config: &c, store: tree, auth: newAuthenticator(&c), hub: newHub(tree), member: hash(c.Addr),
+		config: &c, store: tree, auth: newAuthority(&c), hub: newHub(tree), member: hash(c.Addr),
 		quorum: newQuorumMonitor(c.HasQuorum), resumes: resume.NewChecker(tree, resume.CatchUp(c.Node)), requests: newRequestCounters(),
 		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()},
 	}
@@ -103,18 +104,4 @@ func (s *service) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Com
 		}
 		return &pb.CompactionResponse{Header: s.header(last)}, nil
 	}
-}
-
-// Authenticate returns the token for a secret, which is the password of any user name.
-func (s *service) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	token, err := s.auth.authenticate(ctx, r.Password)
-	if err != nil {
-		return nil, err
-	}
-	return &pb.AuthenticateResponse{Header: s.headerNow(), Token: token}, nil
-}
-
-// AuthStatus reports whether clients need a secret.
-func (s *service) AuthStatus(context.Context, *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	return &pb.AuthStatusResponse{Header: s.headerNow(), Enabled: s.auth.anonymousAccess() < mayWrite}, nil
 }

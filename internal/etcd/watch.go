@@ -42,6 +42,11 @@ type watch struct {
 	busy   bool // it sends changes that are not in the queue any more
 }
 
+// isAllowed reports whether the client may read the keys of w now.
+func (w *watch) isAllowed() bool {
+	return w.stream.service.rightsOf(w.ctx).MayReadKeys(w.interval.from, w.interval.to)
+}
+
 // concerns reports whether c has an event that the client wants.
 func (w *watch) concerns(c *change) bool {
 	return slices.ContainsFunc(c.events, func(e *mvccpb.Event) bool { return w.interval.has(e.Kv.Key) })
@@ -177,6 +182,10 @@ func (w *watch) catchUp() bool {
 
 // send sends the events of c that the client wants. Then the client has everything before next.
 func (w *watch) send(c *change, next int64, more bool) {
+	if !w.isAllowed() { // c may be newer than the change that has taken the right away
+		w.stream.end(rpctypes.ErrGRPCPermissionDenied)
+		return
+	}
 	resp := &pb.WatchResponse{WatchId: w.id, Header: w.stream.service.header(c.revision)}
 	for _, e := range c.events {
 		filter := pb.WatchCreateRequest_NOPUT
@@ -368,6 +377,8 @@ func (s *watchStream) add(w *watch) (reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
+	case !w.isAllowed():
+		return rpctypes.ErrGRPCPermissionDenied.Error()
 	case !w.interval.isKey() && !w.interval.isOpen() && string(w.interval.to) <= string(w.interval.from):
 		return "etcdserver: mvcc: watcher range is empty"
 	case w.request.WatchId == allWatches:

@@ -38,6 +38,9 @@ type Record struct {
 	// LogIndex is the place of the change in the log of the cluster, or that of the last change which a StateEnd or a Position includes.
 	// It is 0 if it is unknown, as in files of earlier releases.
 	LogIndex uint64
+
+	// User and Addr are the author of a Set or a Del: see [store.Author]. Files of earlier releases have none.
+	User, Addr string
 }
 
 // MaxRecord is the maximum length of an encoded record, in bytes. No server has a larger value.
@@ -55,6 +58,8 @@ const (
 	clusterField
 	nameField
 	logIndexField
+	userField
+	addrField
 )
 
 var errMalformed = errors.New("malformed record")
@@ -85,6 +90,8 @@ func (r *Record) append(dst []byte) []byte {
 	text(clusterField, r.Cluster)
 	text(nameField, r.Name)
 	number(logIndexField, r.LogIndex)
+	text(userField, r.User)
+	text(addrField, r.Addr)
 	return dst
 }
 
@@ -139,6 +146,10 @@ func decodeRecord(b []byte) (r Record, err error) {
 			r.Name = string(text)
 		case logIndexField:
 			r.LogIndex = number
+		case userField:
+			r.User = string(text)
+		case addrField:
+			r.Addr = string(text)
 		}
 	}
 	if r.Kind == 0 || r.Kind >= kinds || r.Rev < 0 {

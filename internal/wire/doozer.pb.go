@@ -310,6 +310,7 @@ type Request struct {
 	Ended        *bool         `protobuf:"varint,25,opt,name=ended" json:"ended,omitempty"`                                  // STORED: the journal was asked to end
 	Delay        *int32        `protobuf:"varint,23,opt,name=delay" json:"delay,omitempty"`                                  // WATCH: for how many milliseconds the server may collect events
 	Indexed      *bool         `protobuf:"varint,32,opt,name=indexed" json:"indexed,omitempty"`                              // WATCH: the client wants the log index of each event
+	Authors      *bool         `protobuf:"varint,36,opt,name=authors" json:"authors,omitempty"`                              // WATCH: the client wants the author of each event
 	Resume       *bool         `protobuf:"varint,35,opt,name=resume" json:"resume,omitempty"`                                // WAIT, WATCH: the client has seen the rev before rev, so the cluster must have it
 	// STORED, by the journal of a host whose disk counts: see package diskmark.
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
@@ -454,6 +455,13 @@ func (x *Request) GetDelay() int32 {
 func (x *Request) GetIndexed() bool {
 	if x != nil && x.Indexed != nil {
 		return *x.Indexed
+	}
+	return false
+}
+
+func (x *Request) GetAuthors() bool {
+	if x != nil && x.Authors != nil {
+		return *x.Authors
 	}
 	return false
 }
@@ -615,6 +623,8 @@ type Response struct {
 	Session       *string       `protobuf:"bytes,10,opt,name=session" json:"session,omitempty"`                    // WATCH: the file that was set is bound to this session
 	Time          *int64        `protobuf:"varint,11,opt,name=time" json:"time,omitempty"`                         // when the file was changed, in milliseconds since 1970
 	LogIndex      *uint64       `protobuf:"varint,12,opt,name=log_index,json=logIndex" json:"log_index,omitempty"` // WATCH, if the request was indexed: see doc/proto.md
+	User          *string       `protobuf:"bytes,13,opt,name=user" json:"user,omitempty"`                          // WATCH, if the request asks for authors: who has made the change
+	Addr          *string       `protobuf:"bytes,14,opt,name=addr" json:"addr,omitempty"`                          // and from which address
 	ErrCode       *Response_Err `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string       `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
 	ErrChange     *int32        `protobuf:"varint,102,opt,name=err_change,json=errChange" json:"err_change,omitempty"` // TXN: which change failed, counted from 0
@@ -722,6 +732,20 @@ func (x *Response) GetLogIndex() uint64 {
 	return 0
 }
 
+func (x *Response) GetUser() string {
+	if x != nil && x.User != nil {
+		return *x.User
+	}
+	return ""
+}
+
+func (x *Response) GetAddr() string {
+	if x != nil && x.Addr != nil {
+		return *x.Addr
+	}
+	return ""
+}
+
 func (x *Response) GetErrCode() Response_Err {
 	if x != nil && x.ErrCode != nil {
 		return *x.ErrCode
@@ -747,7 +771,7 @@ var File_internal_wire_doozer_proto protoreflect.FileDescriptor
 
 const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\n" +
-	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xbb\x06\n" +
+	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xd5\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -763,7 +787,8 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\aproblem\x18\x18 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05ended\x18\x19 \x01(\bR\x05ended\x12\x14\n" +
 	"\x05delay\x18\x17 \x01(\x05R\x05delay\x12\x18\n" +
-	"\aindexed\x18  \x01(\bR\aindexed\x12\x16\n" +
+	"\aindexed\x18  \x01(\bR\aindexed\x12\x18\n" +
+	"\aauthors\x18$ \x01(\bR\aauthors\x12\x16\n" +
 	"\x06resume\x18# \x01(\bR\x06resume\x12\x12\n" +
 	"\x04host\x18\x1a \x01(\tR\x04host\x12\x14\n" +
 	"\x05hosts\x18\x1b \x01(\tR\x05hosts\x12\x18\n" +
@@ -811,7 +836,7 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\x02Op\x12\a\n" +
 	"\x03SET\x10\x01\x12\a\n" +
 	"\x03DEL\x10\x02\x12\t\n" +
-	"\x05CHECK\x10\x03\"\x96\x04\n" +
+	"\x05CHECK\x10\x03\"\xbe\x04\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -823,7 +848,9 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\asession\x18\n" +
 	" \x01(\tR\asession\x12\x12\n" +
 	"\x04time\x18\v \x01(\x03R\x04time\x12\x1b\n" +
-	"\tlog_index\x18\f \x01(\x04R\blogIndex\x12/\n" +
+	"\tlog_index\x18\f \x01(\x04R\blogIndex\x12\x12\n" +
+	"\x04user\x18\r \x01(\tR\x04user\x12\x12\n" +
+	"\x04addr\x18\x0e \x01(\tR\x04addr\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
 	"err_detail\x18e \x01(\tR\terrDetail\x12\x1d\n" +

@@ -14,6 +14,8 @@ const (
 	sessionField = 10
 	timeField    = 11
 	indexField   = 12
+	userField    = 13
+	addrField    = 14
 )
 
 // An eventResponse is a Response with what it points to, so that both need only one allocation.
@@ -47,6 +49,8 @@ func decodeEvent(body []byte) *Response {
 	r.Session = pointerIf(&e.Session, fields, sessionField)
 	r.Time = pointerIf(&e.Time, fields, timeField)
 	r.LogIndex = pointerIf(&e.LogIndex, fields, indexField)
+	r.User = pointerIf(&e.User, fields, userField)
+	r.Addr = pointerIf(&e.Addr, fields, addrField)
 	if e.Value != nil {
 		r.Value = append([]byte{}, e.Value...)
 		e.Value = nil // else it would keep all of body alive
@@ -71,6 +75,7 @@ type Event struct {
 	Path, Session string // an empty Session is absent
 	Time          int64  // 0 is absent
 	LogIndex      uint64 // 0 is absent
+	User, Addr    string // empty ones are absent
 	Value         []byte
 }
 
@@ -99,6 +104,12 @@ func (e *Event) AppendFields(dst []byte) []byte {
 	}
 	if e.LogIndex != 0 {
 		number(indexField, e.LogIndex)
+	}
+	if e.User != "" {
+		dst = protowire.AppendString(protowire.AppendTag(dst, userField, protowire.BytesType), e.User)
+	}
+	if e.Addr != "" {
+		dst = protowire.AppendString(protowire.AppendTag(dst, addrField, protowire.BytesType), e.Addr)
 	}
 	return protowire.AppendVarint(protowire.AppendTag(dst, valueField, protowire.BytesType), uint64(len(e.Value)))
 }
@@ -149,6 +160,10 @@ func (e *Event) decode(body []byte) (fields uint, ok bool) {
 				e.Value = v
 			case sessionField:
 				e.Session = string(v)
+			case userField:
+				e.User = string(v)
+			case addrField:
+				e.Addr = string(v)
 			default:
 				return 0, false
 			}

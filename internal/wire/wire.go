@@ -84,6 +84,10 @@ const (
 	// EscapePath is for SET, with a node's id as the value and any rev. It
 	// makes that node, if a majority is lost, a cluster of one.
 	EscapePath = "@escape"
+
+	// UsersPath is for administrators. A SET stores the user in its value, with the rev of that user's file as the guard.
+	// The answer to a GET is a UsersInfo as JSON.
+	UsersPath = "@users"
 )
 
 // Flags of an event in a Response. Exactly one of FlagSet and FlagDel is set, unless the response is
@@ -95,3 +99,8 @@ const (
 	FlagMore     int32 = 32 // another event of the same transaction follows
 	FlagPosition int32 = 64 // no event: everything up to this rev was sent
 )
+
+// UsersInfo is the answer to a GET of UsersPath.
+type UsersInfo struct {
+	AnonymousReads bool `json:"anonymousReads"` // clients need no secret to read
+}

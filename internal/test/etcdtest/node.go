@@ -43,6 +43,14 @@ func (n *Node) Request(m store.Mutation) {
 	n.store.Apply(m.Append(nil))
 }
 
+// Propose applies a mutation.
+func (n *Node) Propose(_ context.Context, m store.Mutation, done func(store.Event, error)) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	done(n.store.Apply(m.Append(nil)), nil)
+	return nil
+}
+
 // Cluster returns the name of the cluster.
 func (n *Node) Cluster() string { return "test" }
 

@@ -1,0 +1,133 @@
+package access
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/store"
+)
+
+// A session belongs to the user that has opened it. Only that user and administrators may use it.
+
+// catchUpTimeout limits how long CheckSession waits for the other members.
+const catchUpTimeout = 5 * time.Second
+
+// ErrBehind reports that this node cannot tell to whom a session belongs.
+var ErrBehind error = behindError{}
+
+type behindError struct{}
+
+func (behindError) Error() string {
+	return "not written: no majority of the voters answers, and this server does not know the session"
+}
+
+// Timeout marks the error for the servers.
+func (behindError) Timeout() bool { return true }
+
+// CheckSession returns nil if the caller may renew and end a session, and bind files to it, or if id is "". The error is
+// [ErrDenied], store.ErrNoSession or [ErrBehind]. If this node does not have the session, it first catches up, because
+// the client may have opened it at another member.
+func (r *Rights) CheckSession(ctx context.Context, id string) error {
+	switch {
+	case id == "" || r.level == Admin:
+		return nil
+	case !r.WritesAny():
+		return ErrDenied
+	}
+	config := &r.authority.config
+	body, rev, _ := config.Store.Snapshot().Get(store.SessionDir + id)
+	if rev == store.Missing && config.CatchUp != nil {
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+		if config.CatchUp(ctx) != nil {
+			return ErrBehind
+		}
+		body, rev, _ = config.Store.Snapshot().Get(store.SessionDir + id)
+	}
+	switch {
+	case rev == store.Missing:
+		return store.ErrNoSession
+	case !r.OwnsSession(body):
+		return ErrDenied
+	}
+	return nil
+}
+
+// OwnsSession reports whether the session with this file belongs to the user of r.
+func (r *Rights) OwnsSession(body []byte) bool {
+	return r.user != nil && ctl.IsSessionOf(body, r.user.Name)
+}
+
+// SessionFiles is [store.Snapshot.SessionFiles] with what the caller may see.
+func (r *Rights) SessionFiles(tree *store.Snapshot, id string) (files []string, ok bool) {
+	files, ok = tree.SessionFiles(id)
+	if r.level > None {
+		return files, ok
+	}
+	if body, _, _ := tree.Get(store.SessionDir + id); !r.OwnsSession(body) {
+		return nil, false
+	}
+	return slices.DeleteFunc(slices.Clone(files), func(path string) bool { return !r.SeesAll(path) }), ok
+}
+
+// A sessionNode takes the envelope of a client for changes of sessions, as peer.Node does. At other nodes, only
+// administrators can have sessions.
+type sessionNode interface {
+	OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error))
+	EndSessionAs(by *store.Envelope, id string, done func(error))
+	MarkSessionAs(by *store.Envelope, id string, done func(error))
+}
+
+// An Opener opens sessions.
+type Opener interface {
+	OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error))
+}
+
+// An Ender ends sessions.
+type Ender interface {
+	EndSession(id string, done func(error))
+}
+
+// A Marker marks sessions.
+type Marker interface {
+	MarkSession(id string, done func(error))
+}
+
+// OpenSession opens a session that belongs to the caller. It sets s.User.
+func (r *Rights) OpenSession(node Opener, id string, s ctl.Session, done func(rev int64, err error)) {
+	switch n, ok := node.(sessionNode); {
+	case ok && r.WritesAny():
+		s.User = r.User()
+		n.OpenSessionAs(&r.envelope, id, s, done)
+	case r.IsAdmin():
+		node.OpenSession(id, s.TTL, s.Owner, s.Addr, done)
+	default:
+		done(0, ErrDenied)
+	}
+}
+
+// EndSession ends a session for which CheckSession has returned nil.
+func (r *Rights) EndSession(node Ender, id string, done func(error)) {
+	switch n, ok := node.(sessionNode); {
+	case ok:
+		n.EndSessionAs(&r.envelope, id, done)
+	case r.IsAdmin():
+		node.EndSession(id, done)
+	default:
+		done(ErrDenied)
+	}
+}
+
+// MarkSession marks a session for which CheckSession has returned nil.
+func (r *Rights) MarkSession(node Marker, id string, done func(error)) {
+	switch n, ok := node.(sessionNode); {
+	case ok:
+		n.MarkSessionAs(&r.envelope, id, done)
+	case r.IsAdmin():
+		node.MarkSession(id, done)
+	default:
+		done(ErrDenied)
+	}
+}
