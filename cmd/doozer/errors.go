@@ -183,7 +183,7 @@ func reason(err error) string {
 		answer error
 		why    string
 	}{
-		{client.ErrPermission, "the secret is wrong, or allows only reading: put the right one into the URI 'HOST:PORT&sk=SECRET', preferably in " + uriVariable},
+		{client.ErrPermission, "the secret or token is wrong, or does not allow this: put the right one into the URI 'HOST:PORT&sk=SECRET', preferably in " + uriVariable},
 		{client.ErrRevMismatch, "another client changed the file at the same moment"},
 		{client.ErrIsDir, "this is a directory, not a file: ls lists it, and show prints its files"},
 		{client.ErrNotDir, "a part of this path is a file, not a directory"},

@@ -39,11 +39,14 @@ func logCommand() command {
 	return command{
 		name:    "log",
 		args:    []string{"[GLOB]"},
-		summary: "print what has changed, and when",
+		summary: "print what has changed, when, and by whom",
 		help: `Prints a line for each change of a file whose path matches GLOB, the oldest first: time, rev,
-path, and the length of the new body, or "deleted". Who has changed it is not stored. If GLOB is
-the path of a directory, that means all files below it. Without GLOB, it prints all changes outside
-of /ctl.
+path, and the length of the new body, or "deleted". If GLOB is the path of a directory, that means
+all files below it. Without GLOB, it prints all changes outside of /ctl.
+
+On a terminal, with -who and with -json, it adds who has made the change: the user and the address
+of the client. The user is admin for the secret for writing, and - without a secret. Both are - if
+the cluster itself has made the change, or a server before release 1.3.0.
 
 The changes come from the journal of -journal or DOOZER_JOURNAL: see journal. Without that, they
 come from the history of one server, which has only the last ones, and none from before its
@@ -57,7 +60,7 @@ With -etcd, GLOB is a prefix of etcd keys, and the lines have keys instead of pa
 2026-12-21 02:40:13  4711  /config/port  5
     -8080
     +8081`,
-		options: []string{"journal", "since", "until", "diff", "json", "etcd"},
+		options: []string{"journal", "since", "until", "diff", "who", "json", "etcd"},
 		run:     func(ctx context.Context, c *call) error { return c.log(ctx) },
 	}
 }
@@ -135,7 +138,7 @@ func (c *call) printChanges(ctx context.Context, changes iter.Seq2[recorder.Chan
 		}
 		if err == nil {
 			if printed++; printed == 1 {
-				c.heading("TIME                 REV  PATH  LENGTH")
+				c.heading("TIME                 REV  PATH  LENGTH  USER  ADDRESS")
 			}
 			err = c.printChange(out, change)
 		}
@@ -188,18 +191,24 @@ func (c *call) explainJournal(file string, since time.Time) error {
 // A logObject is a change in JSON.
 type logObject struct {
 	eventObject
-	Key    string           `json:"key,omitempty"`    // with -etcd
+	Key    string           `json:"key,omitempty"` // with -etcd
+	User   string           `json:"user,omitempty"`
+	Addr   string           `json:"addr,omitempty"`
 	Before *archive.Content `json:"before,omitempty"` // with -diff: what the file was, if there was one
 }
 
 func (c *call) printChange(out io.Writer, change recorder.Change) error {
 	object := logObject{eventObject: eventOf(client.Event{Path: change.Path, Rev: change.Rev, Body: change.Body, Session: change.Session, Time: change.Time}, "set")}
+	object.User, object.Addr = change.User, change.Addr
 	length := fmt.Sprint(len(change.Body))
 	if change.Kind == journal.Del {
 		object.Op, length = "del", "deleted"
 	}
 	if c.etcd {
 		object.Key, _ = etcdfile.KeyAt(change.Path)
+	}
+	if c.who || c.isForPeople() { // scripts rely on the columns without these
+		length += "  " + console.Printable(cmp.Or(change.User, "-")+"  "+cmp.Or(change.Addr, "-"))
 	}
 	var text []byte
 	if !change.Time.IsZero() {
@@ -262,6 +271,7 @@ func (c *call) historyOf(ctx context.Context, cl *client.Client, glob string, q 
 		bodies := formerBodies{cl, oldest, map[string]recorder.Change{}}
 		for ; ok; ev, err, ok = next() {
 			change := recorder.Change{Record: journal.Record{Kind: journal.Set, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time}}
+			change.User, change.Addr = ev.User, ev.Addr
 			if ev.IsDel() {
 				change.Kind = journal.Del
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/job"
 	"github.com/ha/doozerd/internal/doozer/shell"
@@ -67,6 +68,10 @@ type options struct {
 	sync         bool
 	diff         bool
 	etcd         bool
+	who          bool
+	rules        []access.Rule // of -read and -write
+	certificate  bool
+	newToken     bool
 	help         bool
 	version      bool
 	tls          tlsOptions
@@ -122,6 +127,11 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.until, "until", o.until, "log: end at this `TIME`")
 	f.BoolVar(&o.diff, "diff", o.diff, "log: print what each change has changed")
 	f.BoolVar(&o.etcd, "etcd", o.etcd, "log, restore, undo: select etcd keys by a prefix instead of a path")
+	f.BoolVar(&o.who, "who", o.who, "log: also print the user and the address of each change")
+	f.Func("read", "grant, revoke: the right to read at and below `PATH`; may be repeated", o.addRule(false))
+	f.Func("write", "grant, revoke: the right to write at and below `PATH`; may be repeated", o.addRule(true))
+	f.BoolVar(&o.certificate, "cert", o.certificate, "grant: a client certificate with the name of the user is enough")
+	f.BoolVar(&o.newToken, "new-token", o.newToken, "grant: print a new token, which replaces the old one")
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")
 	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
 	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)

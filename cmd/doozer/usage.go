@@ -67,6 +67,7 @@ Examples:
   Copy files, .env, JSON   doozer import /config FILE
   Delete a directory       doozer del -r /config
   Name hosts and a secret  export DOOZER_URI='db1:8046,db2:8046&sk=SECRET'
+  Give a team access       doozer grant billing -write /billing -read /shared
   Use TLS                  export DOOZER_TLSCA=ca.pem
   Why is nothing written?  doozer status
 `

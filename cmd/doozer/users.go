@@ -1,0 +1,270 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/wire"
+)
+
+func grantCommand() command {
+	return command{
+		name:    "grant",
+		args:    []string{"USER"},
+		summary: "let a user read or write below some paths; print its token",
+		help: `Lets USER read below each path of -read, and read and write below each path of -write. A path
+includes the keys of etcd that look like it. grant needs the secret for writing.
+
+For a new user, it prints a token, which goes where a secret goes: 'HOST:PORT&sk=TOKEN'. The
+token cannot be shown again. -new-token replaces it. With -cert, a verified client certificate
+whose common name is USER is enough, and a new user gets no token.
+
+An existing user keeps its token and its other paths. All servers need release 1.3.0 or later,
+and servers of earlier releases cannot join while there are users.`,
+		example: "$ doozer grant billing -write /billing -read /shared\nbilling-6JXN4QWZLK3T7RBHVD2MYCPA5E",
+		options: []string{"read", "write", "cert", "new-token", "json"},
+		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.grant) },
+	}
+}
+
+func revokeCommand() command {
+	return command{
+		name:    "revoke",
+		args:    []string{"USER"},
+		summary: "delete a user, or take some of its paths away",
+		help: `Deletes USER. With -read, it only takes that path away, and with -write, the right to write there.
+Each path must be one that users lists for USER.
+
+The open watches of the user end, and none of its writes that need the lost rights is applied
+after revoke has returned. The files of a deleted user stay. Its locks end after their ttl.`,
+		example: "$ doozer revoke billing",
+		options: []string{"read", "write"},
+		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.revoke) },
+	}
+}
+
+func usersCommand() command {
+	return command{
+		name:    "users",
+		summary: "list the users and their rights",
+		help: `Prints a line for each user: its name, how it proves who it is, and the paths that it may read
+and write. Roles are those of etcd: "etcdctl role get" shows them. users needs the secret for
+writing.`,
+		example: "$ doozer users\nbilling  token  write /billing, read /shared",
+		options: []string{"json"},
+		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.users) },
+	}
+}
+
+// usersInfo fails unless the server has users, and the client may manage them.
+func usersInfo(ctx context.Context, cl *client.Client) (info wire.UsersInfo, err error) {
+	body, _, err := cl.Get(ctx, wire.UsersPath, client.Now)
+	if err == nil {
+		err = json.Unmarshal(body, &info)
+	}
+	return info, explainUsers(err)
+}
+
+func explainUsers(err error) error {
+	switch {
+	case errors.Is(err, client.ErrBadPath):
+		return errors.New("this server has no users: it needs release 1.3.0 or later")
+	case errors.Is(err, client.ErrPermission):
+		return console.Advise(err, "Only the secret for writing, DOOZER_RWSECRET, manages users.")
+	}
+	return err
+}
+
+// readUser returns a user and the rev of its file, which is client.Missing for a new one.
+func readUser(ctx context.Context, cl *client.Client, name string) (access.User, int64, error) {
+	if err := access.CheckName(name); err != nil {
+		return access.User{}, 0, err
+	}
+	body, rev, err := cl.GetLatest(ctx, access.UserPath(name))
+	if err != nil || rev == client.Missing {
+		return access.User{Name: name}, rev, err
+	}
+	u, err := access.ParseUser(body)
+	return u, rev, err
+}
+
+// changeUser stores what edit makes of a user. It calls edit again if another change comes between.
+func changeUser(ctx context.Context, cl *client.Client, name string, edit func(u *access.User, isNew bool) error) error {
+	for {
+		u, rev, err := readUser(ctx, cl, name)
+		if err == nil {
+			err = edit(&u, rev == client.Missing)
+		}
+		if err == nil {
+			err = u.Validate()
+		}
+		if err != nil {
+			return err
+		}
+		if _, err = cl.Set(ctx, wire.UsersPath, rev, u.Marshal()); !errors.Is(err, client.ErrRevMismatch) {
+			return explainUsers(err)
+		}
+	}
+}
+
+func (c *call) grant(ctx context.Context, cl *client.Client) error {
+	info, err := usersInfo(ctx, cl)
+	if err != nil {
+		return err
+	}
+	name, token := c.args[0], ""
+	err = changeUser(ctx, cl, name, func(u *access.User, isNew bool) error {
+		if isNew && len(c.rules) == 0 {
+			return fmt.Errorf("%s would have no rights: give -read PATH or -write PATH", name)
+		}
+		for _, rule := range c.rules {
+			if i := slices.IndexFunc(u.Rules, rule.SameTarget); i >= 0 {
+				u.Rules[i].Write = u.Rules[i].Write || rule.Write
+			} else {
+				u.Rules = append(u.Rules, rule)
+			}
+		}
+		token, u.Certificate = "", u.Certificate || c.certificate
+		if c.newToken || isNew && !c.certificate {
+			token = u.NewToken()
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if info.AnonymousReads {
+		c.Warn("everybody may still read all files: set DOOZER_ROSECRET on all servers")
+	}
+	if token == "" {
+		return c.print(nil, map[string]string{"user": name})
+	}
+	return c.print([]byte(token+"\n"), map[string]string{"user": name, "token": token})
+}
+
+func (c *call) revoke(ctx context.Context, cl *client.Client) error {
+	if _, err := usersInfo(ctx, cl); err != nil {
+		return err
+	}
+	name := c.args[0]
+	noUser := fmt.Errorf("there is no user %s", name)
+	if len(c.rules) == 0 {
+		_, rev, err := readUser(ctx, cl, name) // a damaged file is deleted, too
+		if rev > client.Missing {
+			return cl.Del(ctx, access.UserPath(name), client.Clobber)
+		}
+		if err == nil {
+			err = noUser
+		}
+		return err
+	}
+	return changeUser(ctx, cl, name, func(u *access.User, isNew bool) error {
+		if isNew {
+			return noUser
+		}
+		return takeRules(u, c.rules)
+	})
+}
+
+// takeRules takes the right to write from the paths of rules that allow writing, and all rights from the others.
+func takeRules(u *access.User, rules []access.Rule) error {
+	for _, rule := range rules {
+		switch i := slices.IndexFunc(u.Rules, rule.SameTarget); {
+		case i < 0:
+			return fmt.Errorf("%s has no rule for exactly %s. It has: %s", u.Name, rule.Path, rightsOf(u))
+		case rule.Write:
+			u.Rules[i].Write = false
+		default:
+			u.Rules = slices.Delete(u.Rules, i, i+1)
+		}
+	}
+	return nil
+}
+
+// A userObject is a user in JSON.
+type userObject struct {
+	User   string   `json:"user"`
+	Proofs []string `json:"proofs"` // token, password, certificate
+	Read   []string `json:"read,omitempty"`
+	Write  []string `json:"write,omitempty"`
+	Roles  []string `json:"roles,omitempty"`
+}
+
+func (c *call) users(ctx context.Context, cl *client.Client) error {
+	if _, err := usersInfo(ctx, cl); err != nil {
+		return err
+	}
+	for file, err := range cl.Walk(ctx, access.UserDir+"*", client.Now) {
+		if err != nil {
+			return err
+		}
+		u, err := access.ParseUser(file.Body)
+		if err != nil {
+			c.Warn("%s gives no rights: %v", file.Path, err)
+			continue
+		}
+		object := userObjectOf(&u)
+		if err := c.print(fmt.Appendf(nil, "%s  %s  %s\n", u.Name, strings.Join(object.Proofs, ","), rightsOf(&u)), object); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func userObjectOf(u *access.User) userObject {
+	object := userObject{User: u.Name, Proofs: []string{}, Roles: u.Roles}
+	for proof, has := range map[string]bool{"token": u.Token != "", "password": u.Password != "", "certificate": u.Certificate} {
+		if has {
+			object.Proofs = append(object.Proofs, proof)
+		}
+	}
+	slices.Sort(object.Proofs)
+	for _, rule := range u.Rules {
+		if rule.Write {
+			object.Write = append(object.Write, rule.Path)
+		} else {
+			object.Read = append(object.Read, rule.Path)
+		}
+	}
+	return object
+}
+
+// rightsOf lists the paths and roles of a user.
+func rightsOf(u *access.User) string {
+	var all []string
+	add := func(kind string, names []string) {
+		for _, name := range names {
+			all = append(all, kind+" "+name)
+		}
+	}
+	object := userObjectOf(u)
+	add("write", object.Write)
+	add("read", object.Read)
+	add("role", object.Roles)
+	if len(all) == 0 {
+		return "nothing"
+	}
+	return strings.Join(all, ", ")
+}
+
+// addRule returns the function that parses the value of -read or -write.
+func (o *options) addRule(write bool) func(string) error {
+	return func(path string) error {
+		if len(path) > 1 {
+			path = strings.TrimSuffix(path, "/")
+		}
+		rule := access.Rule{Path: path, Read: true, Write: write}
+		if strings.ContainsAny(path, "*?") {
+			return errors.New("give a path without wildcards: it includes all that is below it")
+		}
+		o.rules = append(o.rules, rule)
+		return rule.Validate()
+	}
+}
