@@ -116,7 +116,11 @@ func (w *watch) fallBehind() {
 // deliver queues, holds or collects events. The node's loop calls it.
 func (w *watch) deliver(events []store.Event, err error) {
 	c := w.conn
-	if events = c.rights().Filter(events); len(events) == 0 && err == nil {
+	rights := c.rights()
+	if events = rights.Filter(events); !rights.ReadsAny() {
+		err = access.ErrDenied
+	}
+	if len(events) == 0 && err == nil {
 		return
 	}
 	var shared *sharedEvents

@@ -84,6 +84,10 @@ type version struct {
 	preview
 
 	Time string `json:"time,omitempty"` // if the request asks for it
+
+	// The author, if the request asks for the time.
+	User string `json:"user,omitempty"`
+	Addr string `json:"addr,omitempty"`
 }
 
 // A fileHistory has the versions of a file, the newest first.
@@ -110,7 +114,7 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 	h.Versions, h.More = v.versions(p, h.Oldest, h.At)
 	if !r.URL.Query().Has("time") {
 		for i := range h.Versions {
-			h.Versions[i].Time = ""
+			h.Versions[i].Time, h.Versions[i].User, h.Versions[i].Addr = "", "", ""
 		}
 	}
 	sendJSON(w, r, http.StatusOK, h)
@@ -128,7 +132,9 @@ func (v *View) versions(p string, oldest, newest int64) (found []version, more b
 		if len(found) > 0 && found[len(found)-1].Rev == e.Rev {
 			found = found[:len(found)-1] // the same version, as an event
 		}
+		user, addr := e.Author.Texts()
 		found = append(found, version{
+			User: user, Addr: addr,
 			Rev: e.Rev, Del: e.Op == store.Del, Size: len(e.Body),
 			preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When()),
 		})
@@ -150,7 +156,9 @@ func (v *View) versionBefore(p string, oldest int64) []version {
 	if err != nil || e.Rev == store.Missing {
 		return []version{}
 	}
-	return []version{{Rev: e.Rev, Base: true, Size: len(e.Body), preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When())}}
+	base := version{Rev: e.Rev, Base: true, Size: len(e.Body), preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When())}
+	base.User, base.Addr = v.journal.authorOf(e).Texts()
+	return []version{base}
 }
 
 // An eventView is the event of one rev.

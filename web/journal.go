@@ -15,6 +15,7 @@ const pastKept = 5 * time.Minute
 // answer is kept.
 type journal struct {
 	treeAt func(time.Time) (*store.Snapshot, time.Time, error)
+	author func(store.Event) *store.Author // may be nil
 	log    *slog.Logger
 
 	mu     sync.Mutex // held while the journal is read
@@ -22,6 +23,8 @@ type journal struct {
 	tree   *store.Snapshot
 	from   time.Time
 	unused *time.Timer
+
+	authors map[fileVersion]*store.Author // that were looked up
 }
 
 // read returns the tree at a time, and its time, both as exact as moments are. The tree is nil if there is none.
@@ -40,6 +43,31 @@ func (j *journal) read(at time.Time) (*store.Snapshot, time.Time) {
 	}
 	j.unused = time.AfterFunc(pastKept, j.drop)
 	return j.tree, j.from
+}
+
+type fileVersion struct {
+	path string
+	rev  int64
+}
+
+// maxPastAuthors limits the authors that are remembered.
+const maxPastAuthors = 1024
+
+// authorOf returns who has set a file before the history in memory began, or nil.
+func (j *journal) authorOf(file store.Event) *store.Author {
+	if j.author == nil || file.Changed == 0 || store.IsInCtl(file.Path) {
+		return nil
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	key := fileVersion{file.Path, file.Rev}
+	if _, known := j.authors[key]; !known {
+		if j.authors == nil || len(j.authors) >= maxPastAuthors {
+			j.authors = map[fileVersion]*store.Author{}
+		}
+		j.authors[key] = j.author(file)
+	}
+	return j.authors[key]
 }
 
 func (j *journal) drop() {

@@ -95,6 +95,9 @@ type Config struct {
 	// longer has in memory, by one request at a time. It may be nil, and may return nil.
 	Past func(time.Time) (*store.Snapshot, time.Time, error)
 
+	// PastAuthor returns who has set a file, from the same journal. It may be nil, and may return nil.
+	PastAuthor func(file store.Event) *store.Author
+
 	// Process returns metrics of the process itself. It may be nil.
 	Process func() Process
 
@@ -249,7 +252,7 @@ func New(c Config) (*View, error) {
 		history: p,
 		frames:  newHub(p),
 		moments: &moments{history: p},
-		journal: &journal{treeAt: c.Past, log: c.Logger},
+		journal: &journal{treeAt: c.Past, author: c.PastAuthor, log: c.Logger},
 		rates:   newRates(c),
 		quorum:  newQuorumMonitor(c.Members),
 		resumes: resume.NewChecker(c.Node.Store(), c.CatchUp),

@@ -280,6 +280,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		c.Writer = node
 	}
 	if d.Recover != "" {
+		c.PastAuthor = func(file store.Event) *store.Author { return recorder.AuthorOf(d.Recover, file) }
 		c.Past = func(at time.Time) (*store.Snapshot, time.Time, error) {
 			return recorder.TreeAt(d.Recover, at, memory.Total(d.Memory).Past())
 		}

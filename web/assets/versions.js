@@ -21,6 +21,7 @@ function version(panel, v, older, i) {
   const what = v.base ? "set before the history" : v.del ? "deleted" : "set";
   const title = el("div", {class: "version-top"},
     el("b", {}, "rev " + number(v.rev)), v.time && el("span", {class: "when"}, timeOf(v.time)), el("span", {class: v.del ? "what del" : "what"}, what), el("span", {class: "quiet"}, v.del ? "" : bytes(v.size)),
+    v.addr && el("span", {class: "quiet"}, (v.user ? "by " + v.user + " " : "") + "from " + v.addr),
     !v.base && el("button", {class: "link", "data-key": "at-" + v.rev, onclick: () => panel.onRev(v.rev)}, "tree at this rev"),
     panel.canWrite() && !v.del && v.rev !== panel.file.rev && el("button", {class: "link", "data-key": "revert-" + v.rev, onclick: () => panel.editor.confirmRevert(v)}, "revert to this"));
   const details = el("details", {open: i < unfolded}, el("summary", {}, older && !older.del && !v.del ? "changes" : "value"), difference(panel, v, older));

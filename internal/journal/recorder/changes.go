@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -55,6 +56,21 @@ func Changes(file string, q Query) iter.Seq2[Change, error] {
 			}
 		}
 	}
+}
+
+// AuthorOf returns who has given a file its value, or nil if the journal does not tell. The change is found by its time, because
+// a recovery may have given the file another rev.
+func AuthorOf(journalFile string, file store.Event) (author *store.Author) {
+	q := Query{Since: file.When(), Matches: func(path string) bool { return path == file.Path }, Warn: func(string) {}}
+	for change, err := range Changes(journalFile, q) {
+		if err != nil || change.Time.After(q.Since) {
+			break
+		}
+		if change.Kind == journal.Set && bytes.Equal(change.Body, file.Body) {
+			author = store.NewAuthor(change.User, change.Addr)
+		}
+	}
+	return author
 }
 
 // errStopped means that the loop has ended.

@@ -94,7 +94,7 @@ var mayImport = map[string]string{
 	"internal/test/e2e/cluster/soak":      "client internal/boottime internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/e2e/cluster/powercuts": "client internal/test/e2e internal/test/e2e/cluster internal/journal internal/test/need",
 	"internal/test/e2e/cluster/upgrade":   "",
-	"internal/test/e2e/bench":             "client store internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw internal/test/e2e/report",
+	"internal/test/e2e/bench":             "client store internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw internal/test/e2e/report internal/access internal/wire",
 
 	"internal/test/compare/etcdclient": "",
 	"internal/test/compare/figures":    "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",

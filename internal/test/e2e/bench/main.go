@@ -18,6 +18,7 @@ var parts = []report.Part{
 	{Name: "daemon", Title: "Sets in a large tree", Measure: measureDaemon},
 	{Name: "watch", Title: "Watches", Measure: measureWatch},
 	{Name: "txn", Title: "Transactions", Measure: measureTxn},
+	{Name: "users", Title: "Users", Measure: measureUsers},
 	{Name: "listing", Title: "Listings through the Go client", Measure: measureListings},
 	{Name: "walks", Title: "Commands that walk a directory, beside a steady writer", Measure: measureWalks},
 	{Name: "web", Title: "The WebView", Measure: measureWeb},
