@@ -236,8 +236,8 @@ func (s *assembling) next() (stage, error) {
 	if s.outcome == nil {
 		return nil, nil
 	}
-	s.recovery.release()
-	s.memory.release()
+	s.release(s.recovery)
+	s.release(s.memory)
 	defer s.discardData()
 	if s.read != nil {
 		s.unread = append(s.unread, s.read)
@@ -367,7 +367,7 @@ func (s *assembling) readJournal() {
 
 func (s *assembling) takeJournal(done JournalResult) {
 	if s.recovery != done.Recovery {
-		s.recovery.release() // of an earlier look
+		s.release(s.recovery) // of an earlier look
 	}
 	s.recovery = done.Recovery
 	switch {
@@ -394,15 +394,15 @@ func (s *assembling) withDisk(memory *Recovery, done JournalResult) *Recovery {
 		if memory.Journal.Disks != "" || done.Err != nil {
 			s.log.Warn("the disk of this host does not count when the next cluster is created", "cause", done.Err)
 		}
-		disk.release()
+		s.release(disk)
 	case recovery.IsNewer(&memory.Journal, &disk.Journal):
 		memory.Disk, disk.Disk = disk.Disk, nil
-		disk.release()
+		s.release(disk)
 	case recovery.IsNewer(&disk.Journal, &memory.Journal):
 		return disk
 	default:
 		s.log.Error("the journal of this host belongs to another cluster", "has", &disk.Journal, "memory", &memory.Journal)
-		disk.release()
+		s.release(disk)
 	}
 	return memory
 }

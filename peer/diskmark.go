@@ -144,7 +144,6 @@ func markJournal(journal string, want diskmark.Mark, isNew bool) (r markResult) 
 
 // storeAlone stores the beginning of a cluster of one host, which goes on with the data of a journal.
 func storeAlone(f *codec.Founding, r *Recovery, addr string) (err error) {
-	defer r.release()
 	lists := ctl.ParseDisks(r.Journal.Disks)
 	needsDisk := lists.Exists() && !r.Journal.Backup
 	if needsDisk && (r.Disk == nil || !lists.HasMajority(func(host string) bool { return host == addr })) {

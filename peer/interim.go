@@ -29,7 +29,7 @@ func (e *environment) releaseUnread() {
 	e.unread = slices.DeleteFunc(e.unread, func(read <-chan JournalResult) bool {
 		select {
 		case done := <-read:
-			done.Recovery.release()
+			e.release(done.Recovery)
 			return true
 		default:
 			return false

@@ -3,6 +3,7 @@ package peer
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -218,4 +219,30 @@ func TestJournalGoesOnWhenItsNodeJoins(t *testing.T) {
 	read <- JournalResult{Recovery: &Recovery{Disk: disk}}
 	next.tick(2 * time.Second)
 	assert.Equal(t, 0, disk.held)
+}
+
+// A hangingFile is on a file system that does not answer until the channel is closed.
+type hangingFile struct{ answers chan struct{} }
+
+func (hangingFile) Least() int64      { return 0 }
+func (hangingFile) Raise(int64) error { return nil }
+func (f hangingFile) Release()        { <-f.answers }
+func (f hangingFile) Close() error    { <-f.answers; return nil }
+
+// Closing a file waits for NFS or FUSE. If the loop did that, this test would deadlock.
+func TestLoopDoesNotCloseTheJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := founded(t, 1, 1)
+		addrs := []string{"10.0.0.1:1", "10.0.0.2:1"}
+		p := newAssembler(t, r, "B", addrs[1], addrs, nil, nil)
+		p.surroundings.Go = func(work func()) { go work() }
+		read, file := make(chan JournalResult, 1), hangingFile{make(chan struct{})}
+		p.read, p.recovery = read, &Recovery{Disk: file, File: file}
+		p.outcome = &bootstrap.Outcome{Cluster: r.cores["A"].Cluster(), Via: "A"}
+		next, err := p.next()
+		assert.Equal(t, nil, err)
+		read <- JournalResult{Recovery: &Recovery{Disk: file, File: file}}
+		next.tick(time.Second)
+		close(file.answers)
+	})
 }

@@ -43,19 +43,22 @@ type Disk interface {
 	Release()
 }
 
-// release lets the journal go on. r may be nil.
-func (r *Recovery) release() {
-	if r == nil {
+// release lets the journal of r continue. r may be nil. The loop does not wait for that: on NFS or FUSE, closing a file
+// can hang.
+func (e *environment) release(r *Recovery) {
+	if r == nil || r.Disk == nil && r.File == nil {
 		return
 	}
-	if r.Disk != nil {
-		r.Disk.Release()
-		r.Disk = nil
-	}
-	if r.File != nil {
-		r.File.Close()
-		r.File = nil
-	}
+	disk, file := r.Disk, r.File
+	r.Disk, r.File = nil, nil
+	e.run(func() {
+		if disk != nil {
+			disk.Release()
+		}
+		if file != nil {
+			file.Close()
+		}
+	})
 }
 
 // discard frees the data, which is as large as the store. r may be nil.

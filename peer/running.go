@@ -83,10 +83,12 @@ func foundAlone(e *environment) (stage, error) {
 	case err != nil:
 		return nil, err
 	case r == nil || !r.Journal.HasData():
-		r.release()
+		e.release(r)
 		return foundCluster(e, f)
 	}
-	if err := storeAlone(&f, r, e.config.Addr); err != nil {
+	err = storeAlone(&f, r, e.config.Addr)
+	e.release(r)
+	if err != nil {
 		return nil, err
 	}
 	e.log.Info("the new cluster goes on with the data of a journal", "data", &r.Journal)

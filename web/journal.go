@@ -11,12 +11,16 @@ import (
 // pastKept is how long the last tree that a journal had stays in memory after it was used.
 const pastKept = 5 * time.Minute
 
+// pastTimeout is how long a request waits for the journal, whose file system may hang.
+const pastTimeout = 10 * time.Second
+
 // A journal has what the node no longer has in memory. A page asks again after each change, and reading may take a second, so the last
 // answer is kept.
 type journal struct {
 	treeAt func(time.Time) (*store.Snapshot, time.Time, error)
 	author func(store.Event) *store.Author // may be nil
 	log    *slog.Logger
+	turn   chan struct{} // has an element while a goroutine is in load
 
 	mu     sync.Mutex // held while the journal is read
 	at     time.Time  // of the last answer; zero if it was dropped
@@ -27,8 +31,33 @@ type journal struct {
 	authors map[fileVersion]*store.Author // that were looked up
 }
 
-// read returns the tree at a time, and its time, both as exact as moments are. The tree is nil if there is none.
+// read returns the tree at a time, and its time, both as exact as moments are. The tree is nil if there is none,
+// or after pastTimeout.
 func (j *journal) read(at time.Time) (*store.Snapshot, time.Time) {
+	type past struct {
+		tree *store.Snapshot
+		from time.Time
+	}
+	turn, loaded, tooLate := j.turn, make(chan past, 1), time.After(pastTimeout)
+	for {
+		select {
+		case turn <- struct{}{}:
+			turn = nil
+			go func() {
+				defer func() { <-j.turn }()
+				tree, from := j.load(at)
+				loaded <- past{tree, from}
+			}()
+		case p := <-loaded:
+			return p.tree, p.from
+		case <-tooLate:
+			return nil, time.Time{}
+		}
+	}
+}
+
+// load is read without a timeout.
+func (j *journal) load(at time.Time) (*store.Snapshot, time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if later := at.Sub(j.at); j.at.IsZero() || later < 0 || later > max(momentInterval, time.Since(at)/momentSpacing) {

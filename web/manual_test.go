@@ -17,6 +17,7 @@ func TestManualSessions(t *testing.T) {
 	manual.Says(t, "reference.md", "| time to stay signed in | "+length+" |", "| pages and scripts that follow the tree | "+manual.Number(DefaultMaxStreams)+" |",
 		"| files that change between two updates of a page | "+manual.Number(maxChangedFiles)+" |")
 	manual.Says(t, "reference.md", "The browser stays signed in for "+length, "cannot write within "+manual.Time(readyTimeout), "At least every "+manual.Time(heartbeatInterval)+" comes a line")
+	manual.Says(t, "reference.md", "waits for the journal | "+manual.Time(pastTimeout)+" |")
 	manual.Says(t, "reference.md", "At most "+manual.Number(maxSignouts)+" lines;")
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,6 +90,31 @@ func TestChangesSinceATimeOfTheJournal(t *testing.T) {
 		failure = errors.New("the disk is broken")
 		list, _ = changesOf(t, v, "/app", lastWeek)
 		assert.Equal(t, []string{"/app/b - 1"}, list)
+	})
+}
+
+// While the file system of the journal hangs, pages get what the node has in memory, and only one read is left waiting.
+func TestChangesSinceATimeWhileTheJournalHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now, answers := newTree(t, 10, "/app/a", "1"), make(chan struct{})
+		defer close(answers)
+		var reads atomic.Int64
+		v := viewOf(t, Config{Node: now, Past: func(time.Time) (*store.Snapshot, time.Time, error) {
+			reads.Add(1)
+			select {
+			case <-answers:
+			case <-time.After(24 * time.Hour):
+				t.Error("a page has waited for the journal")
+			}
+			return nil, time.Time{}, nil
+		}})
+		pass(time.Hour)
+		now.set("/app/b", "1")
+		for range 2 {
+			list, _ := changesOf(t, v, "/app", time.Now().Add(-7*24*time.Hour))
+			assert.Equal(t, []string{"/app/b - 1"}, list)
+		}
+		assert.Equal(t, int64(1), reads.Load())
 	})
 }
 

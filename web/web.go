@@ -252,7 +252,7 @@ func New(c Config) (*View, error) {
 		history: p,
 		frames:  newHub(p),
 		moments: &moments{history: p},
-		journal: &journal{treeAt: c.Past, author: c.PastAuthor, log: c.Logger},
+		journal: &journal{treeAt: c.Past, author: c.PastAuthor, log: c.Logger, turn: make(chan struct{}, 1)},
 		rates:   newRates(c),
 		quorum:  newQuorumMonitor(c.Members),
 		resumes: resume.NewChecker(c.Node.Store(), c.CatchUp),

@@ -5,6 +5,7 @@ package localfile
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -112,9 +113,22 @@ func isSame(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
+// Open opens a file for reading: see [OpenFile].
+func Open(name string) (*os.File, error) { return OpenFile(name, os.O_RDONLY, 0) }
+
+// ReadFile returns the content of a file: see [OpenFile].
+func ReadFile(name string) ([]byte, error) {
+	f, err := Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(f)
+}
+
 // SyncDirectory stores the names in a directory on the disk. Some file systems cannot do that, and need not.
 func SyncDirectory(dir string) error {
-	d, err := os.Open(dir)
+	d, err := Open(dir)
 	if err != nil {
 		return err
 	}

@@ -6,8 +6,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/ha/doozerd/internal/localfile"
 )
 
 // Files are the names of PEM files. That of the authorities may hold several, and
@@ -47,7 +48,7 @@ func (f Files) read() contents {
 }
 
 func read(name string) file {
-	text, err := os.ReadFile(name)
+	text, err := localfile.ReadFile(name)
 	if err != nil {
 		return file{name: name, err: err.Error()}
 	}

@@ -7,6 +7,4 @@ import "os"
 // tryLock does nothing on other systems, for which the project releases no programs.
 func tryLock(*os.File) (bool, error) { return true, nil }
 
-func openFile(name string, flags int) (*os.File, error) { return os.OpenFile(name, flags, fileMode) }
-
 func unlock(*os.File) error { return nil }

@@ -54,7 +54,7 @@ func Lock(ctx context.Context, journal string, create bool) (*File, error) {
 	if create {
 		flags |= os.O_CREATE
 	}
-	f, err := openFile(journal+suffix, flags)
+	f, err := localfile.OpenFile(journal+suffix, flags, fileMode)
 	if errors.Is(err, os.ErrNotExist) && !create {
 		return nil, nil
 	}
@@ -90,7 +90,7 @@ func Read(journal string) (Mark, error) {
 	var f File
 	name, err := localfile.ResolveExisting(journal)
 	if err == nil {
-		f.file, err = os.Open(name + suffix)
+		f.file, err = localfile.Open(name + suffix)
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return Mark{}, nil

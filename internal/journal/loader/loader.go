@@ -156,7 +156,7 @@ var errNoJournal = errors.New("there is no journal")
 // openNewest opens the current segment, or the newest old one if there are only old ones. That may be so where a file
 // cannot have two names.
 func openNewest(current string) (*os.File, error) {
-	f, err := os.Open(current)
+	f, err := localfile.Open(current)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
@@ -169,10 +169,10 @@ func openNewest(current string) (*os.File, error) {
 	}
 	for _, name := range slices.Backward(parts) { // the date in the name of a backup looks like a high rev
 		if !errors.Is(recorder.CheckSegment(context.Background(), name), recorder.ErrNoSegment) {
-			return os.Open(name)
+			return localfile.Open(name)
 		}
 	}
-	return os.Open(parts[len(parts)-1]) // a backup is better than an empty cluster
+	return localfile.Open(parts[len(parts)-1]) // a backup is better than an empty cluster
 }
 
 // isTornOnly reports whether a journal lacks only an end that was never stored.

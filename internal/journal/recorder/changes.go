@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -85,7 +86,7 @@ type changeReader struct {
 }
 
 func (c *changeReader) readPart(name string) error {
-	file, err := os.Open(name)
+	file, err := localfile.Open(name)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func createPart(name string, header journal.Record) (*part, error) {
 }
 
 func createFile(name string) (*os.File, error) {
-	return os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
+	return localfile.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
 }
 
 func (p *part) write(r journal.Record) error {
@@ -196,7 +196,7 @@ type foundPart struct {
 // a later sync succeeds without writing it, and a power cut leaves a hole. A copy that was synced is on the disk, and this process has seen
 // it. That needs no special call, so it holds for each system and file system.
 func examine(name, copyName string, mayGoOn func(cluster string) bool) (found *foundPart, err error) {
-	file, err := os.Open(name)
+	file, err := localfile.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}

@@ -2,11 +2,11 @@ package recorder
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -34,7 +34,7 @@ func TreeAt(file string, at time.Time, maxSize int64) (tree *store.Snapshot, fro
 }
 
 func treeOfPart(name string, at time.Time, maxSize int64) (tree *store.Snapshot, from time.Time, err error) {
-	f, err := os.Open(name)
+	f, err := localfile.Open(name)
 	if err != nil {
 		return nil, from, err
 	}

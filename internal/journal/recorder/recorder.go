@@ -317,7 +317,7 @@ func (r *recorder) acquireLock(isNear bool) error {
 	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s: %w", r.File, errNoFile)
 	}
-	lock, err := os.OpenFile(file+lockSuffix, os.O_RDWR|os.O_CREATE, fileMode)
+	lock, err := localfile.OpenFile(file+lockSuffix, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/localfile"
 )
 
 // ErrNoSegment reports a file that only has the name of an old segment, such as a backup called FILE.20261101.
@@ -24,7 +25,7 @@ func CheckSegment(ctx context.Context, name string) error {
 	if match == nil {
 		return ErrNoSegment
 	}
-	file, err := os.Open(name)
+	file, err := localfile.Open(name)
 	if err != nil {
 		return err
 	}

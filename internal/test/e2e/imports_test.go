@@ -34,7 +34,7 @@ var mayImport = map[string]string{
 	"client":                "store internal/boottime internal/socket internal/wire internal/ctl",
 	"consensus":             "",
 	"store":                 "",
-	"internal/daemon/certs": "",
+	"internal/daemon/certs": "internal/localfile",
 	"internal/logbuf":       "",
 	"internal/test/manual":  "",
 	"internal/socket":       "",
