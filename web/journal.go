@@ -20,7 +20,7 @@ type journal struct {
 	treeAt func(time.Time) (*store.Snapshot, time.Time, error)
 	author func(store.Event) *store.Author // may be nil
 	log    *slog.Logger
-	turn   chan struct{} // has an element while a goroutine is in load
+	turn   chan struct{} // has an element while a goroutine reads: see inTurn
 
 	mu     sync.Mutex // held while the journal is read
 	at     time.Time  // of the last answer; zero if it was dropped
@@ -38,20 +38,29 @@ func (j *journal) read(at time.Time) (*store.Snapshot, time.Time) {
 		tree *store.Snapshot
 		from time.Time
 	}
-	turn, loaded, tooLate := j.turn, make(chan past, 1), time.After(pastTimeout)
+	p := inTurn(j, func() past {
+		tree, from := j.load(at)
+		return past{tree, from}
+	})
+	return p.tree, p.from
+}
+
+// inTurn returns the result of read, or the zero value after pastTimeout. Only one read runs at a time, so a file
+// system that hangs keeps only one goroutine.
+func inTurn[T any](j *journal, read func() T) (zero T) {
+	turn, done, tooLate := j.turn, make(chan T, 1), time.After(pastTimeout)
 	for {
 		select {
 		case turn <- struct{}{}:
 			turn = nil
 			go func() {
 				defer func() { <-j.turn }()
-				tree, from := j.load(at)
-				loaded <- past{tree, from}
+				done <- read()
 			}()
-		case p := <-loaded:
-			return p.tree, p.from
+		case result := <-done:
+			return result
 		case <-tooLate:
-			return nil, time.Time{}
+			return zero
 		}
 	}
 }
@@ -87,6 +96,11 @@ func (j *journal) authorOf(file store.Event) *store.Author {
 	if j.author == nil || file.Changed == 0 || store.IsInCtl(file.Path) {
 		return nil
 	}
+	return inTurn(j, func() *store.Author { return j.loadAuthor(file) })
+}
+
+// loadAuthor is authorOf without a timeout.
+func (j *journal) loadAuthor(file store.Event) *store.Author {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	key := fileVersion{file.Path, file.Rev}

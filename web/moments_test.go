@@ -118,6 +118,18 @@ func TestChangesSinceATimeWhileTheJournalHangs(t *testing.T) {
 	})
 }
 
+func TestAuthorIsUnknownWhileTheJournalHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answers := make(chan struct{})
+		defer close(answers)
+		j := &journal{turn: make(chan struct{}, 1), author: func(store.Event) *store.Author {
+			<-answers
+			return &store.Author{}
+		}}
+		assert.T(t, j.authorOf(store.Event{Path: "/a", Changed: 1}) == nil)
+	})
+}
+
 // The trees of a week are few, and have a limited size even if everything changes all the time.
 func TestMomentsAreLimited(t *testing.T) {
 	tr := newTree(t, 10)
