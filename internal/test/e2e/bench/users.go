@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 	"github.com/ha/doozerd/internal/wire"
-	"golang.org/x/sync/errgroup"
 )
 
 // teams is how many clients work at the same time, each in a directory of its own.
