@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"testing"
@@ -14,9 +15,13 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/etcd"
+	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -143,6 +148,31 @@ func TestOnlyVerifiedCertificatesNameUsers(t *testing.T) {
 		return a.Caller("", a.ByCertificate(state)).Rights().User()
 	}
 	assert.Equal(t, []string{"app.example", "", ""}, []string{user("app.example", true), user("app.example", false), user("plain", true)})
+}
+
+func TestCertificateNamesUserOfEtcd(t *testing.T) {
+	c := newCluster(t)
+	u := access.User{Name: "app", Certificate: true, Rules: []access.Rule{writes("/app")}}
+	ctx, m, err := c.rights("rw").PutUser(t.Context(), c.node.Store().Snapshot(), u, store.Missing)
+	assert.Equal(t, nil, err)
+	c.apply(ctx, m)
+
+	own := must(e2e.Certify(x509.Certificate{Subject: pkix.Name{CommonName: "app"}, DNSNames: []string{"app"}}, nil))
+	trusted := x509.NewCertPool()
+	trusted.AddCert(own.Leaf)
+	both := &tls.Config{
+		Certificates: []tls.Certificate{own}, RootCAs: trusted, ClientCAs: trusted, ClientAuth: tls.VerifyClientCertIfGiven,
+		ServerName: "app", NextProtos: []string{"h2"},
+	}
+	l := must(tls.Listen("tcp", "127.0.0.1:0", both))
+	port := must(etcd.New(etcd.Config{Node: c.node, Logger: slog.New(slog.DiscardHandler), URL: "https://app:1", RWSecret: "rw", ROSecret: "ro", MaxValue: 1 << 10}))
+	go port.Serve(l)
+	defer port.Close()
+	conn := must(grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(credentials.NewTLS(both))))
+	defer conn.Close()
+	must(pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("/app/a")}))
+	_, err = pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("/other/a")})
+	assert.Equal(t, rpctypes.ErrPermissionDenied, rpctypes.Error(err))
 }
 
 // Members prove a secret of the environment to each other, so a token cannot take its place there.
