@@ -134,11 +134,7 @@ func (k *Keeper) MarkAs(by *store.Envelope, id string, done func(error)) {
 	}, store.Change{Op: store.Set, Path: store.SessionDir + id, Guard: rev, Exact: true, Body: s.Append(nil)})
 }
 
-// propose proposes changes of sessions. done gets the last rev, or why nothing has changed, or why that is not known.
-func (k *Keeper) propose(done func(int64, error), changes ...store.Change) {
-	k.proposeAs(nil, done, changes...)
-}
-
+// proposeAs proposes changes of sessions. done gets the last rev, or why nothing has changed, or why that is not known.
 func (k *Keeper) proposeAs(by *store.Envelope, done func(int64, error), changes ...store.Change) {
 	k.config.Propose(store.Transaction(changes).Append(by.Append(nil)), func(e store.Event, err error) {
 		done(e.Rev, cmp.Or(err, e.Err))
