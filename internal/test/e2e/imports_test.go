@@ -107,11 +107,11 @@ const mayRequire = `
 github.com/anishathalye/porcupine github.com/bmizerany/assert github.com/chromedp/cdproto github.com/chromedp/chromedp
 github.com/grpc-ecosystem/grpc-gateway/v2 github.com/kr/pretty github.com/prometheus/client_golang github.com/rogpeppe/go-internal
 go.etcd.io/etcd/api/v3 golang.org/x/net golang.org/x/sync golang.org/x/sys golang.org/x/text google.golang.org/grpc
-github.com/golang/protobuf google.golang.org/protobuf pgregory.net/rapid
+github.com/golang/protobuf google.golang.org/protobuf pgregory.net/rapid github.com/KimMachineGun/automemlimit
 github.com/magiconair/properties github.com/pelletier/go-toml/v2 go.yaml.in/yaml/v3 gopkg.in/ini.v1
 
 github.com/BurntSushi/toml github.com/beorn7/perks github.com/cespare/xxhash/v2 github.com/go-json-experiment/json
-github.com/kr/text github.com/munnerz/goautoneg github.com/prometheus/client_model
+github.com/kr/text github.com/munnerz/goautoneg github.com/pbnjay/memory github.com/prometheus/client_model
 github.com/prometheus/common github.com/prometheus/procfs golang.org/x/exp/typeparams golang.org/x/mod golang.org/x/tools
 google.golang.org/genproto/googleapis/api google.golang.org/genproto/googleapis/rpc honnef.co/go/tools
 `
