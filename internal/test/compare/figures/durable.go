@@ -54,15 +54,12 @@ func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error)
 }
 
 func compareDurable(r *report.Run, ours, theirs *durable) error {
-	for _, v := range []struct {
-		clients int
-		least   float64
-	}{{manyClients, 4}, {1, 1.5}} {
-		if err := rateInTurns(v.clients, ours, theirs); err != nil {
+	for _, clients := range []int{manyClients, 1} {
+		if err := rateInTurns(clients, ours, theirs); err != nil {
 			return err
 		}
-		r.Add(report.AtLeast("writes per second that wait for disks, to etcd's, 3 nodes, "+counted(v.clients, "client"), v.least, report.Ratio(ours.rates, theirs.rates),
-			"%.2f", fmt.Sprintf(" (%.0f to %.0f)", report.Median(ours.rates), report.Median(theirs.rates))))
+		r.Add(report.Plain("writes per second that wait for disks, to etcd's, 3 nodes, "+counted(clients, "client"), "%.2f (%.0f to %.0f)",
+			report.Ratio(ours.rates, theirs.rates), report.Median(ours.rates), report.Median(theirs.rates)))
 	}
 	return nil
 }

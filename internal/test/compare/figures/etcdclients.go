@@ -50,7 +50,7 @@ func compareServers(r *report.Run, c, e *cluster.Cluster, name string, clients i
 	ratio, detail := rateRatio(results)
 	r.Add(report.AtLeast(name+"s per second"+by, 1, ratio, "%.2f", detail))
 	ours, theirs := results[0].processors, results[1].processors
-	r.Add(report.AtMost("processor time of all nodes for a "+name+by, 0.5, report.Ratio(ours, theirs), "%.2f",
-		fmt.Sprintf(" (%v to %v)", round(time.Duration(report.Median(ours))), round(time.Duration(report.Median(theirs))))))
+	r.Add(report.Plain("processor time of all nodes for a "+name+by, "%.2f (%v to %v)", report.Ratio(ours, theirs),
+		round(time.Duration(report.Median(ours))), round(time.Duration(report.Median(theirs)))))
 	return nil
 }

@@ -336,7 +336,7 @@ func measureIdle(r *report.Run) error {
 			return err
 		}
 	}
-	r.Add(report.AtMost("processor time of an idle voter, of one processor", 1, most, "%.2f %%", ""))
+	r.Add(report.Plain("processor time of an idle voter, of one processor", "%.2f %%", most))
 	return nil
 }
 

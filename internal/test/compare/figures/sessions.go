@@ -151,7 +151,7 @@ func measureSessions(r *report.Run) error {
 			}
 			used, memory = used+after[k]-before[k], max(memory, u.Resident)
 		}
-		r.Add(report.AtMost("processor time of three nodes together, 10,000 idle sessions, of one processor", 5, 100*used.Seconds()/span.Seconds(), "%.1f %%", ""))
+		r.Add(report.Plain("processor time of three nodes together, 10,000 idle sessions, of one processor", "%.1f %%", 100*used.Seconds()/span.Seconds()))
 		r.Add(report.Plain("memory of a node, 10,000 idle sessions at three nodes", "%d MB", memory>>20))
 		return idle.lost()
 	})

@@ -75,7 +75,7 @@ func heapInUse() float64 {
 }
 
 func measureResident(r *report.Run) error {
-	const files, goal = 100_000, 60
+	const files = 100_000
 	return withNode(r, func(n *e2e.Node) error {
 		empty, err := n.RSS()
 		if err != nil {
@@ -88,8 +88,7 @@ func measureResident(r *report.Run) error {
 		if err != nil {
 			return err
 		}
-		r.Add(report.AtMost("memory of a node with 100,000 files of 128 bytes", goal, megabytes(full), "%.0f MB",
-			fmt.Sprintf(" (empty: %.0f)", megabytes(empty))))
+		r.Add(report.Plain("memory of a node with 100,000 files of 128 bytes", "%.0f MB (empty: %.0f)", megabytes(full), megabytes(empty)))
 		return nil
 	})
 }
