@@ -222,8 +222,8 @@ func TestStreamsDoNotWaitForRequests(t *testing.T) {
 
 func TestWhatIsLeftOutSaysSo(t *testing.T) {
 	r := newRig(t)
-	_, err := r.client.UserAdd(t.Context(), "u", "p")
-	assert.Equal(t, "doozerd: it has no UserAdd: see doc/reference.md for what it has", messageOf(err))
+	_, err := r.client.MoveLeader(t.Context(), 1)
+	assert.Equal(t, "doozerd: it has no MoveLeader: see doc/reference.md for what it has", messageOf(err))
 	_, err = r.client.MemberRemove(t.Context(), 1)
 	assert.Equal(t, "doozerd: it has no MemberRemove: see doc/reference.md for what it has", messageOf(err))
 	code, answer := r.post("/v3/maintenance/snapshot", `{}`, "")
