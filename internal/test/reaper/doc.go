@@ -7,5 +7,5 @@
 //	go test ──► outer supervisor ──► inner supervisor ──► tests ──► daemons, shells, browsers
 //
 // Each supervisor inherits the orphans below it, and kills them when its child has exited. The inner one also does so
-// when the outer one dies. It has a session of its own, so a signal to the process group of go test spares it.
+// when the outer one dies. It has a process group of its own, so a signal to the group of go test spares it.
 package reaper

@@ -21,8 +21,11 @@ func Supervise() {
 	var err error
 	switch os.Getenv(roleVariable) {
 	case "":
-		status, err = supervise("inner", &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGTERM})
+		// Not a new session: Linux shares CPU time between sessions first (autogroups), so all daemons of all tests
+		// of this package together would get only as much as one busy process elsewhere.
+		status, err = supervise("inner", &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM})
 	case "inner":
+		detachTerminal()
 		status, err = supervise("off", &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL})
 	default:
 		return
@@ -32,6 +35,15 @@ func Supervise() {
 		status = 1
 	}
 	os.Exit(status)
+}
+
+// detachTerminal gives up the controlling terminal, if there is one. The tests are not in its foreground, so it
+// would stop those that use it.
+func detachTerminal() {
+	if tty, err := os.Open("/dev/tty"); err == nil {
+		_ = unix.IoctlSetInt(int(tty.Fd()), unix.TIOCNOTTY, 0) // fails only if it is detached already
+		tty.Close()
+	}
 }
 
 // supervise runs this program in another role, then kills all descendants. It returns the exit status of the child.
