@@ -239,7 +239,7 @@ func everywhere(ctx context.Context, all []*client.Client, through *client.Clien
 func TestJoiningAHundredThousandFilesUnderLoad(t *testing.T) {
 	t.Parallel()
 	const files = 100_000
-	c := newCluster(t, Options{Hosts: 4, Founders: 3, Flags: testFlags + " -hist 20000"})
+	c := newCluster(t, Options{Hosts: 4, Founders: 3, Flags: "-w false -hist 20000"}) // no voter is to be evicted
 	c.sh(t, "start 1 2 3; voting 1 2 3")
 	assert.Equal(t, nil, c.Fill(patient(t), "/many", files))
 	w := c.work(t, 3)

@@ -28,11 +28,10 @@ type lockHolder struct {
 
 // lock starts a doozer that runs a program while it has a lock. The program also locks a file of the system, and fails if another
 // holder still runs.
-func (c *Cluster) lock(t *testing.T, path string, options ...string) *lockHolder {
+func (c *Cluster) lock(t *testing.T, path string) *lockHolder {
 	t.Helper()
-	args := []string{"-a", "doozer:?ca=" + strings.Join(c.Addrs(c.Hosts), "&ca="), "lock"}
-	args = append(append(args, options...), path, "flock", "-n", filepath.Join(c.dir, filepath.Base(path)),
-		"sh", "-c", "echo $DOOZER_LOCK_TOKEN; exec sleep 1000")
+	args := []string{"-a", "doozer:?ca=" + strings.Join(c.Addrs(c.Hosts), "&ca="), "lock", path,
+		"flock", "-n", filepath.Join(c.dir, filepath.Base(path)), "sh", "-c", "echo $DOOZER_LOCK_TOKEN; exec sleep 1000"}
 	h := &lockHolder{Cmd: exec.CommandContext(t.Context(), c.bins.Doozer, args...), path: path}
 	h.Env, h.Stderr = e2e.Environ(), &h.said
 	out, err := h.StdoutPipe()
@@ -67,14 +66,17 @@ func TestLocks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, "start 1 2 3; voting 1 2 3")
-	kept, killed, stopped := c.lock(t, "/lock/kept"), c.lock(t, "/lock/killed", "-ttl", "3"), c.lock(t, "/lock/stopped", "-ttl", "3")
+	kept, killed, stopped := c.lock(t, "/lock/kept"), c.lock(t, "/lock/killed"), c.lock(t, "/lock/stopped")
 	tokens := map[*lockHolder]int64{kept: kept.token(t)}
-	for _, h := range []*lockHolder{killed, stopped} {
-		before := h.token(t)
-		next := c.lock(t, h.path)
-		assert.Equal(t, nil, h.Process.Signal(map[*lockHolder]os.Signal{killed: syscall.SIGKILL, stopped: syscall.SIGSTOP}[h]))
+	before := map[*lockHolder]int64{} // for each waiter, the token of the holder
+	for h, signal := range map[*lockHolder]os.Signal{killed: syscall.SIGKILL, stopped: syscall.SIGSTOP} {
+		token := h.token(t)
+		before[c.lock(t, h.path)] = token
+		assert.Equal(t, nil, h.Process.Signal(signal))
+	}
+	for next, token := range before {
 		tokens[next] = next.token(t)
-		assert.T(t, tokens[next] > before, tokens[next], before)
+		assert.T(t, tokens[next] > token, tokens[next], token)
 	}
 	const lost, ended = 124, 128 + int(syscall.SIGTERM)
 	assert.Equal(t, nil, stopped.Process.Signal(syscall.SIGCONT))

@@ -95,7 +95,8 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 	out := c.sh(t, fmt.Sprintf(`
 		file=%s
 		until [ -s $file ]; do sleep 0.01; done
-		(for k in $(seq 40); do doozer put /n $k; done) >/dev/null & writer=$!
+		# Not through host 1: a request that arrives while it closes its port has an unknown outcome.
+		(for k in $(seq 40); do ask 2 put /n $k; done) >/dev/null & writer=$!
 		restart 1
 		wait $writer
 		doozer put /last 1 >/dev/null
