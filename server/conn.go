@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -143,18 +144,39 @@ func (c *conn) close() {
 
 // serveNext reads and handles one request. An error ends the connection.
 func (c *conn) serveNext() error {
+	pass, err := c.admit()
+	if err != nil {
+		return err
+	}
 	body, err := c.in.Next()
 	if err == nil {
+		pass.Keep(int64(len(body)))
 		err = c.serveRequest(body)
 	} else {
 		c.peer = c.isPeer(err)
 		err = c.respondTooLarge(err)
 	}
+	pass.Release()
 	c.isClient = true
 	if err != nil {
 		return err
 	}
 	return c.flushOrPause()
+}
+
+// admit waits until the server has memory for the next request. Only a large one needs a pass.
+func (c *conn) admit() (*memory.Pass, error) {
+	size, err := c.in.NextSize()
+	if err != nil || size <= memory.LargeMessage {
+		return nil, err
+	}
+	c.flush()
+	pass, err := c.srv.largeRequests.Enter(c.ctx, int64(size))
+	pass.OnStall(memory.StallTimeout, func() {
+		c.srv.cut.Add(1)
+		c.shutdown(time.Now().Add(c.config().WriteTimeout))
+	})
+	return pass, err
 }
 
 func (c *conn) serveRequest(body []byte) error {

@@ -49,6 +49,7 @@ type Server struct {
 	resumes    *resume.Checker
 
 	waitMemory, unreadMemory memory.Budget // see Config.Memory
+	largeRequests            *memory.Gate
 
 	refused, cut atomic.Uint64
 
@@ -90,6 +91,7 @@ func New(c Config) (*Server, error) {
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
 	}
+	s.largeRequests = memory.NewGate(memory.Total(c.Memory).Requests())
 	s.waitMemory.Limit, s.unreadMemory.Limit = memory.Total(c.Memory).Watches(), memory.Total(c.Memory).Unread()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.workers = newWorkerPool(s.ctx)

@@ -70,8 +70,14 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	if now, _ := v.quorum.state(); now.lost() != nil { // better than to wait, and not to know whether the file will change
 		return fail(http.StatusServiceUnavailable, "nothing can be written now, because there is no majority")
 	}
+	maxBody := int64(v.config.MaxValue)*editFactor + editSlack
+	pass, _, err := v.largeEdits.EnterHTTP(w, r, maxBody)
+	if err != nil {
+		return fail(http.StatusServiceUnavailable, err.Error())
+	}
+	defer pass.Release()
 	var e editRequest
-	body := http.MaxBytesReader(w, r.Body, int64(v.config.MaxValue)*editFactor+editSlack)
+	body := http.MaxBytesReader(w, r.Body, maxBody)
 	if err := json.NewDecoder(body).Decode(&e); err != nil {
 		return fail(http.StatusBadRequest, "the body is malformed: "+err.Error())
 	}

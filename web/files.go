@@ -145,6 +145,12 @@ func (v *View) writeFile(w http.ResponseWriter, r *http.Request) {
 	c := store.Change{Op: store.Del, Path: p, Guard: store.Clobber}
 	if r.Method == http.MethodPut {
 		c.Op = store.Set
+		pass, _, err := v.largeEdits.EnterHTTP(w, r, int64(v.config.MaxValue))
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		defer pass.Release()
 		if c.Body, ok = v.readValue(w, r); !ok {
 			return
 		}

@@ -47,6 +47,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -151,6 +152,10 @@ type Config struct {
 	MaxStreams int // 0 is DefaultMaxStreams
 	MaxValue   int // 0 is DefaultMaxValue
 
+	// Memory is the usable memory of the process, in bytes. Large writes wait while others take too much of it. 0 means
+	// no limit.
+	Memory int64
+
 	Logger *slog.Logger // nil is slog.Default()
 }
 
@@ -219,6 +224,8 @@ type View struct {
 	streams  chan struct{} // has an element for each open stream
 	handler  http.Handler
 
+	largeEdits *memory.Gate
+
 	// Only in the copy that a [handler] gets: the client, and its rights when the request arrived.
 	caller *access.Caller
 	rights *access.Rights
@@ -258,7 +265,8 @@ func New(c Config) (*View, error) {
 		resumes: resume.NewChecker(c.Node.Store(), c.CatchUp),
 		streams: make(chan struct{}, c.MaxStreams),
 
-		signouts: newSignouts(p, c.Request),
+		signouts:   newSignouts(p, c.Request),
+		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),
 	}
 	v.auth.isRevoked = v.signouts.contains
 	v.handler = v.routes()

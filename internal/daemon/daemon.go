@@ -265,6 +265,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Hosts:     d.ownHosts(),
 		FullName:  sync.OnceValue(fullName),
 		Profile:   d.WebProf,
+		Memory:    d.Memory,
 		MaxValue:  d.MaxValue,
 		Logger:    d.log,
 

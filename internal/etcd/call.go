@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/memory"
 )
 
 var services = []*grpc.ServiceDesc{
@@ -69,6 +70,7 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 		}
 	}
 	c.ctx = ctx
+	defer func() { c.pass.Release() }()
 	err := handle(impl, c)
 	switch context.Cause(ctx) {
 	case rpctypes.ErrGRPCNoLeader:
@@ -100,6 +102,7 @@ type call struct {
 
 	requests *atomic.Uint64 // the call itself counts as its first request
 	received bool
+	pass     *memory.Pass // of the request, if that has values
 }
 
 // Context returns the context of the call.
@@ -112,6 +115,13 @@ func (c *call) RecvMsg(m any) error {
 			return status.FromContextError(err).Err()
 		}
 		defer c.conn.receiving.Release(1)
+	}
+	if c.conn != nil && hasValues(m) { // the gateway has admitted its requests
+		var err error
+		if c.pass, err = c.service.admission.admitWrite(c.ctx); err != nil {
+			return err
+		}
+		defer func() { c.pass.Keep(int64(proto.Size(m.(proto.Message)))) }()
 	}
 	switch err := c.ServerStream.RecvMsg(m); {
 	case err == io.EOF && !c.received && c.conn == nil: // the gateway drops a request that it cannot parse
@@ -137,10 +147,14 @@ func (c *call) RecvMsg(m any) error {
 
 // SendMsg sends an answer.
 func (c *call) SendMsg(m any) error {
+	size := proto.Size(m.(proto.Message))
 	if c.conn != nil {
-		if err := c.conn.reserve(c.Context(), proto.Size(m.(proto.Message))); err != nil {
+		if err := c.conn.reserve(c.Context(), size); err != nil {
 			return err
 		}
+	}
+	if err := c.service.admission.admitAnswer(c.ctx, c.conn, size); err != nil {
+		return err
 	}
 	return c.ServerStream.SendMsg(m)
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/socket"
 )
 
@@ -37,6 +39,14 @@ type clientConn struct {
 	mu     sync.Mutex
 	unread int           // about how many bytes of answers were not written yet
 	room   chan struct{} // closed by the next write; nil if no answer waits for that
+
+	large  []largeAnswer // that were not written yet, in order
+	closed bool
+}
+
+type largeAnswer struct {
+	pass *memory.Pass
+	left int // about how many bytes are to be written after the one before
 }
 
 func newClientConn(conn net.Conn, count *connCounters) *clientConn {
@@ -61,6 +71,7 @@ func (c *clientConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unread = max(c.unread-n, 0)
+	c.releaseWritten(n)
 	if c.room != nil {
 		close(c.room)
 		c.room = nil
@@ -68,9 +79,40 @@ func (c *clientConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// keepUntilWritten releases the pass when size bytes were written after the earlier large answers.
+func (c *clientConn) keepUntilWritten(pass *memory.Pass, size int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.large = append(c.large, largeAnswer{pass, size})
+	if c.closed {
+		c.releaseWritten(math.MaxInt)
+	}
+}
+
+// releaseWritten counts n written bytes. The caller holds c.mu.
+func (c *clientConn) releaseWritten(n int) {
+	for ; len(c.large) > 0 && c.large[0].left <= n; c.large = c.large[1:] {
+		n -= c.large[0].left
+		c.large[0].pass.Release()
+	}
+	if len(c.large) > 0 {
+		c.large[0].left -= n
+	}
+}
+
+// cut closes the connection of a client that does not read.
+func (c *clientConn) cut() {
+	c.cutOnce.Do(func() { c.count.cut.Add(1) })
+	c.Close()
+}
+
 // Close closes the connection.
 func (c *clientConn) Close() error {
 	c.once.Do(func() { c.count.open.Add(-1) })
+	c.mu.Lock()
+	c.closed = true
+	c.releaseWritten(math.MaxInt)
+	c.mu.Unlock()
 	return c.Conn.Close()
 }
 
@@ -105,8 +147,7 @@ func (c *clientConn) reserve(ctx context.Context, size int) error {
 		select {
 		case <-room:
 		case <-patience.C:
-			c.cutOnce.Do(func() { c.count.cut.Add(1) })
-			c.Close()
+			c.cut()
 			return errUnread
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()

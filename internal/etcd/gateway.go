@@ -47,7 +47,7 @@ func (g *gateway) handler() (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	limit := int64(g.service.config.maxRequest()+messageSlack) * 4 / 3 // base64
-	v3 := http.MaxBytesHandler(calls, limit)
+	v3 := g.service.admission.handler(http.MaxBytesHandler(calls, limit))
 	mux.Handle("/v3/", v3)
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the prefix of etcd 3.3
 		r = r.Clone(r.Context())

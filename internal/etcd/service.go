@@ -43,6 +43,7 @@ type service struct {
 	requests requestCounters
 
 	watchMemory memory.Budget
+	admission   *admission
 }
 
 func newService(c Config) *service {
@@ -51,7 +52,7 @@ func newService(c Config) *service {
 	return &service{
 		config: &c, store: tree, auth: newAuthority(&c), hub: newHub(tree), member: hash(c.Addr),
 		quorum: newQuorumMonitor(c.HasQuorum), resumes: resume.NewChecker(tree, resume.CatchUp(c.Node)), requests: newRequestCounters(),
-		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()},
+		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()}, admission: newAdmission(&c),
 	}
 }
 

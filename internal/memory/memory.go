@@ -30,6 +30,12 @@ func (t Total) Log() int64 { return int64(t) / 32 }
 // much.
 func (t Total) Proposals() int64 { return int64(t) / 64 }
 
+// Requests is for the large requests that one protocol is receiving or handling. Each is in memory several times.
+func (t Total) Requests() int64 { return int64(t) / 64 }
+
+// Answers is for the large answers to clients of etcd, which are copies of the values.
+func (t Total) Answers() int64 { return int64(t) / 16 }
+
 // LinkQueue is for the frames that wait for one other member.
 func (t Total) LinkQueue() int64 { return int64(t) / 64 }
 

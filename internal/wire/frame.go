@@ -105,6 +105,15 @@ func (r *Reader) Next() ([]byte, error) {
 	return r.buf[start:r.r:r.r], nil
 }
 
+// NextSize waits for the size of the next frame's body. It is 0 if Next will
+// skip or refuse the frame. The errors are those of Next.
+func (r *Reader) NextSize() (int, error) {
+	if err := r.await(headerSize); err != nil || int64(r.size()) > int64(r.limit) {
+		return 0, err
+	}
+	return int(r.size()), nil
+}
+
 // Rest is what was received and not yet consumed. It is valid until the next
 // call of Next.
 func (r *Reader) Rest() []byte { return r.buf[r.r:r.w:r.w] }

@@ -30,7 +30,7 @@ var mayImport = map[string]string{
 	"peer/membership":       "peer/codec consensus store internal/ctl internal/version",
 	"peer/link":             "internal/logbuf internal/socket internal/wire",
 	"server":                "store internal/logbuf internal/socket internal/wire internal/ctl internal/resume internal/memory internal/access",
-	"web":                   "store internal/ctl internal/resume internal/access internal/undo internal/etcd/etcdfile",
+	"web":                   "store internal/ctl internal/resume internal/access internal/memory internal/undo internal/etcd/etcdfile",
 	"client":                "store internal/boottime internal/socket internal/wire internal/ctl",
 	"consensus":             "",
 	"store":                 "",
