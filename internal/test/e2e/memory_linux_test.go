@@ -342,3 +342,55 @@ func floodEtcdWatches(t *testing.T, conn *grpc.ClientConn) {
 		assert.T(t, time.Since(begin) < Patience, "the watches of the first stream still count")
 	}
 }
+
+// The data fits, but the requests and answers of all clients together would not.
+func TestManyLargeMessagesAtOnce(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := &cappedCluster{t: t, etcd: reservePorts(t, 1)[0]}
+	t.Cleanup(c.kill)
+	var err error
+	c.nodes[0], err = cappedBins(t, 2*smallCap).Start(Options{Flags: []string{"-etcd", c.etcd}})
+	assert.Equal(t, nil, err)
+	dialEtcd := func() pb.KVClient {
+		conn, err := grpc.NewClient(c.etcd, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		assert.Equal(t, nil, err)
+		t.Cleanup(func() { conn.Close() })
+		return pb.NewKVClient(conn)
+	}
+	kv := dialEtcd()
+	const keys = 40
+	for i := range keys {
+		_, err := kv.Put(ctx, &pb.PutRequest{Key: fmt.Append(nil, "k", i), Value: largeValue}, grpc.WaitForReady(true))
+		assert.Equal(t, nil, err)
+	}
+
+	var readers errgroup.Group
+	for range 20 {
+		kv := dialEtcd()
+		readers.Go(func() error {
+			r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, grpc.MaxCallRecvMsgSize(2*keys*len(largeValue)))
+			if err == nil && len(r.Kvs) != keys {
+				err = fmt.Errorf("a range has %d keys", len(r.Kvs))
+			}
+			return err
+		})
+	}
+	assert.Equal(t, nil, readers.Wait())
+
+	clients, value := make([]*client.Client, 300), make([]byte, 1_000_000)
+	for i := range clients {
+		clients[i] = c.dial(0)
+	}
+	var writers errgroup.Group
+	for _, cl := range clients {
+		writers.Go(func() error {
+			if _, err := cl.Set(ctx, "/large", client.Clobber, value); !errors.Is(err, client.ErrUnknownOutcome) { // on a busy machine
+				return err
+			}
+			return nil
+		})
+	}
+	assert.Equal(t, nil, writers.Wait())
+	assert.Equal(t, nil, c.dial(0).Nop(ctx))
+}
