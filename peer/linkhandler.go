@@ -141,7 +141,7 @@ func (h *linkHandler) compared(other link.Remote, c link.Comparison) {
 
 // openLinks creates the transport. Events may arrive from then on.
 func (n *Node) openLinks() (err error) {
-	c, h := &n.config, n.linkHandler()
+	c, h := &n.config, n.newInbox()
 	n.transport, err = link.New(link.Config{
 		ID:            c.ID,
 		Addr:          c.Addr,
