@@ -10,15 +10,27 @@ import (
 func resourceLimits() (limits []uint64) {
 	var data, space syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_DATA, &data) == nil {
-		limits = append(limits, data.Cur)
+		limits = append(limits, lessFragmentation(data.Cur))
 	}
 	// The Go runtime has reserved more than a gigabyte of addresses that the heap will never use.
 	if used := addressSpace(); syscall.Getrlimit(syscall.RLIMIT_AS, &space) == nil && space.Cur > used {
 		if unlimited := space.Cur == ^uint64(0); !unlimited {
-			limits = append(limits, space.Cur-used+heapArena)
+			limits = append(limits, lessFragmentation(space.Cur-used+heapArena))
 		}
 	}
 	return limits
+}
+
+// roomyLimit is the limit of addresses from which heapPercent leaves enough for fragmentation.
+const roomyLimit = 352 << 20
+
+// lessFragmentation lowers a small limit of addresses. Unlike a cgroup, it also counts the pages that the heap has given
+// back, and large values leave gaps of some tens of megabytes whatever the size of the heap.
+func lessFragmentation(limit uint64) uint64 {
+	if limit >= roomyLimit {
+		return limit
+	}
+	return limit - min((roomyLimit-limit)/4, limit/2)
 }
 
 // heapArena is the part of the reserved addresses that is for the heap.

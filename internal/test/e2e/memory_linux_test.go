@@ -30,9 +30,12 @@ import (
 
 // A process with this ulimit -d has 128 MiB of usable memory. The kernel ends it if it needs more.
 const (
-	smallCap   = 192 << 20
+	smallCap   = 224 << 20
 	smallQuota = 24 << 20
 )
+
+// largeCap leaves 320 MiB.
+const largeCap = 384 << 20
 
 var largeValue = bytes.Repeat([]byte("v"), 500_000)
 
@@ -46,7 +49,7 @@ func cappedBins(t *testing.T, limit int) Binaries {
 	return capped
 }
 
-// A cappedCluster has three voters with journals. The first one has twice the memory of the others.
+// A cappedCluster has three voters with journals. The first one has more memory than the others.
 type cappedCluster struct {
 	t     *testing.T
 	bins  [3]Binaries
@@ -56,7 +59,7 @@ type cappedCluster struct {
 }
 
 func newCappedCluster(t *testing.T) *cappedCluster {
-	c := &cappedCluster{t: t, bins: [3]Binaries{cappedBins(t, 2*smallCap), cappedBins(t, smallCap), cappedBins(t, smallCap)}}
+	c := &cappedCluster{t: t, bins: [3]Binaries{cappedBins(t, largeCap), cappedBins(t, smallCap), cappedBins(t, smallCap)}}
 	addrs := reservePorts(t, 4)
 	c.etcd = addrs[3]
 	for i := range c.flags {
@@ -350,7 +353,7 @@ func TestManyLargeMessagesAtOnce(t *testing.T) {
 	c := &cappedCluster{t: t, etcd: reservePorts(t, 1)[0]}
 	t.Cleanup(c.kill)
 	var err error
-	c.nodes[0], err = cappedBins(t, 2*smallCap).Start(Options{Flags: []string{"-etcd", c.etcd}})
+	c.nodes[0], err = cappedBins(t, largeCap).Start(Options{Flags: []string{"-etcd", c.etcd}})
 	assert.Equal(t, nil, err)
 	dialEtcd := func() pb.KVClient {
 		conn, err := grpc.NewClient(c.etcd, grpc.WithTransportCredentials(insecure.NewCredentials()))
