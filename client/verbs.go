@@ -53,7 +53,7 @@ type Event struct {
 	// LogIndex is the place of the change in the log of the cluster, for journals. It is 0 if it is unknown. Only WatchBlocks tells it.
 	LogIndex uint64
 
-	// User and Addr say who has made the change, and from where. Only History and WatchBlocks tell them. Both are empty for
+	// User and Addr are the author of the change. Only History and WatchBlocks set them. Both are empty for
 	// changes by the cluster itself or through a server of an earlier release. User is empty for an anonymous client.
 	User, Addr string
 

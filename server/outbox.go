@@ -95,7 +95,7 @@ func (c *conn) enqueue(r response) {
 	c.startWriter()
 }
 
-// countUnread counts the responses beyond those that a client that reads may have. It returns false if they have
+// countUnread counts the unread responses above the allowance of a connection. It returns false if they have
 // grown, and the server has no memory for that. The caller holds c.mu.
 func (c *conn) countUnread() bool {
 	o := &c.outbox

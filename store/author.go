@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Author says who has proposed a change. It is immutable, and events share it.
+// An Author is the client that proposed a change. It is immutable, and events share it.
 type Author struct {
 	User string // "" if the client was anonymous
 	Addr string // of the client

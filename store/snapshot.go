@@ -26,7 +26,7 @@ type Event struct {
 	Changed int64
 	// LogIndex is the place of the mutation in the log of its cluster, or 0 if that is unknown: see [Store.SetLogIndex].
 	LogIndex uint64
-	// Author is who has proposed the change. It is nil for changes by the cluster itself, for the files of a Snapshot, and
+	// Author is the client that proposed the change. It is nil for changes by the cluster itself, for the files of a Snapshot, and
 	// if a member of an earlier release has proposed the change or passed it on.
 	Author *Author
 }

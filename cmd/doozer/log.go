@@ -44,7 +44,7 @@ func logCommand() command {
 path, and the length of the new body, or "deleted". If GLOB is the path of a directory, that means
 all files below it. Without GLOB, it prints all changes outside of /ctl.
 
-On a terminal, with -who and with -json, it adds who has made the change: the user and the address
+On a terminal, with -who and with -json, it adds the author of the change: the user and the address
 of the client. The user is admin for the secret for writing, and - without a secret. Both are - if
 the cluster itself has made the change, or a server before release 1.3.0.
 

@@ -59,7 +59,7 @@ func Changes(file string, q Query) iter.Seq2[Change, error] {
 	}
 }
 
-// AuthorOf returns who has given a file its value, or nil if the journal does not tell. The change is found by its time, because
+// AuthorOf returns the author of a file's value, or nil if the journal has none. The change is found by its time, because
 // a recovery may have given the file another rev.
 func AuthorOf(journalFile string, file store.Event) (author *store.Author) {
 	q := Query{Since: file.When(), Matches: func(path string) bool { return path == file.Path }, Warn: func(string) {}}
