@@ -15,7 +15,7 @@ STAMP      = -X github.com/ha/doozerd/internal/version.stamped=$(COMMIT)
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 PAGES     := doc/doozer.1 doc/doozerd.1
 
-.PHONY: help build run quick test race sim mutation-test fuzz bench bench-node bench-cost screenshots figures soak powercuts comebacks histories lint proto check dist clean deps
+.PHONY: help build run quick test race sim mutation-test fuzz bench bench-node bench-cost screenshots figures soak powercuts comebacks histories differential lint proto check dist clean deps
 
 help: ## list what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 15
@@ -68,7 +68,7 @@ PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites co
 RACING = compile-race test-concurrency test-nodes
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-compile lint test-programs test-packages $(RACING) race figures histories: export GOWORK = $(CURDIR)/internal/test/compare/go.work
+compile lint test-programs test-packages $(RACING) race figures histories differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
 $(PLAIN): export CGO_ENABLED = 0
@@ -138,7 +138,7 @@ screenshots: deps ## take the pictures of the WebView in doc/screenshots
 	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
 
 # These run in a network of their own, where Go cannot download the modules of the programs.
-figures soak powercuts comebacks histories: build
+figures soak powercuts comebacks histories differential: build
 
 # Figures say in a line which server is missing, and do the rest.
 figures: ## measure only clusters, beside etcd and NATS too (20 minutes)
@@ -161,6 +161,9 @@ comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hou
 
 histories: ## let etcd's clients do 100,000 operations while nodes are killed, stopped and cut off, and check all answers
 	$(GO) run ./internal/test/compare/histories
+
+differential: etcd ## send the same 100,000 random requests to etcd and to doozerd, and compare all answers
+	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential $(if $(SEED),-seed $(SEED))
 
 lint: ## gofmt, the checks of go vet and staticcheck, manual pages
 	@dirty=$$(gofmt -l .); [ -z "$$dirty" ] || { echo "gofmt these: $$dirty"; exit 1; }

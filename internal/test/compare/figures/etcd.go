@@ -12,30 +12,10 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-// etcdFunctions has a function that starts etcd on some hosts, and returns when all of them serve. It needs the directory $data
-// and the flag $fsync. The host $slow keeps its data in $slowDir instead.
-const etcdFunctions = `
-startEtcd() {
-	local n below list=
-	for n in 1 2 3; do list=$list,$n=http://$net.$n:2380; done
-	for n; do
-		touch "$dir/log.$n"
-		stat -c %s "$dir/log.$n" >"$dir/from.$n"
-		[ "$n" = "${slow-}" ] && below=$slowDir || below=$data
-		$(host $n) etcd --name $n --data-dir "$below/$n" $fsync \
-			--listen-client-urls http://$net.$n:2379 --advertise-client-urls http://$net.$n:2379 \
-			--listen-peer-urls http://$net.$n:2380 --initial-advertise-peer-urls http://$net.$n:2380 \
-			--initial-cluster "${list#,}" >>"$dir/log.$n" 2>&1 </dev/null &
-		echo $! >"$dir/pid.$n"
-	done
-	for n; do logs $n 'ready to serve client requests'; done
-}
-`
-
 func etcdVersion() (string, error) {
 	out, err := exec.Command("etcd", "--version").Output()
 	if err != nil {
-		return "", fmt.Errorf("no etcd here (Debian has it as etcd-server): %w", err)
+		return "", fmt.Errorf("no etcd here (make etcd builds it into bin/etcd): %w", err)
 	}
 	first, _, _ := strings.Cut(string(out), "\n")
 	return strings.TrimPrefix(first, "etcd Version: "), nil
@@ -106,13 +86,13 @@ func compare(r *report.Run, c, e *cluster.Cluster, clients int) error {
 }
 
 // startEtcd starts a cluster of etcd on the first three hosts, with its data below a directory. It also returns a function that
-// removes it. Each of env sets a variable of etcdFunctions.
+// removes it. Each of env sets a variable of cluster.EtcdFunctions.
 func startEtcd(r *report.Run, hosts int, below, fsync string, env ...string) (c *cluster.Cluster, remove func(), err error) {
 	data, err := os.MkdirTemp(below, "doozer-figures-")
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err = cluster.New(r.Bins, cluster.Options{Hosts: hosts, Env: append(env, "data="+data, "fsync="+fsync)})
+	c, err = cluster.New(r.Bins, cluster.Options{Hosts: hosts, Founders: 3, Env: append(env, "data="+data, "fsync="+fsync)})
 	if err != nil {
 		return nil, nil, errors.Join(err, os.RemoveAll(data))
 	}
@@ -120,7 +100,7 @@ func startEtcd(r *report.Run, hosts int, below, fsync string, env ...string) (c 
 		c.Close()
 		os.RemoveAll(data)
 	}
-	if _, err := c.Sh(etcdFunctions + "startEtcd 1 2 3"); err != nil {
+	if _, err := c.Sh(cluster.EtcdFunctions + "startEtcd 1 2 3"); err != nil {
 		err = fmt.Errorf("%w\n%s", err, c.Logs())
 		remove()
 		return nil, nil, err

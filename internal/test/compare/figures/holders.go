@@ -68,7 +68,7 @@ func measureHolders(r *report.Run) error {
 		defer remove()
 		commands = append(commands, lockCommand{
 			name: "etcdctl lock", cluster: e, prefix: []string{"etcdctl", "--endpoints", strings.Join(e.EtcdAddrs(3), ","), "lock", "--ttl", "10", "--"},
-			restart: etcdFunctions + "for n in 1 2 3; do kill -9 $(pid $n); gone $(pid $n); startEtcd $n; done",
+			restart: cluster.EtcdFunctions + "for n in 1 2 3; do kill -9 $(pid $n); gone $(pid $n); startEtcd $n; done",
 		})
 	}
 	results := make([][]report.Figure, len(commands))
