@@ -138,6 +138,12 @@ type Config struct {
 	// clusters with several releases.
 	FirstRelease bool
 
+	// KeepLevel founds an empty cluster at level 1, as earlier releases do. It is for tests of upgraded clusters.
+	KeepLevel bool
+
+	// RecordLevel makes a new cluster of one write [store.LevelPath] at once, as it does with a Journal.
+	RecordLevel bool
+
 	Logger *slog.Logger // nil means slog.Default()
 
 	store    *store.Store         // of the node; nil means a new one

@@ -3,6 +3,7 @@ package peer
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/ha/doozerd/consensus"
@@ -282,12 +283,7 @@ func (c *Core) note(n codec.Note) {
 // Status returns how this node sees itself and its cluster.
 func (c *Core) Status() *membership.Status {
 	s := c.members.Status(c.cluster)
-	if s.Level = store.LevelMutation; c.level.from != 0 {
-		s.Level = store.LevelTransaction
-	}
-	if c.hasUsers() {
-		s.Level = levelUsers
-	}
+	s.Level = c.currentLevel()
 	if c.engine != nil {
 		if words := c.describeLevel(); words != "" {
 			s.Advice = append(s.Advice, words)
@@ -381,12 +377,25 @@ func firstLogIndex(instance uint64) uint64 { return instance * consensus.MaxBatc
 
 // mutationsOf returns the mutations that some decisions apply, in their order.
 func (c *Core) mutationsOf(decisions []consensus.Decision) (mutations [][]byte) {
-	for _, d := range decisions {
-		for _, m := range d.Batch.Mutations {
-			mutations = append(mutations, c.applicable(m, d.Instance))
-		}
+	for _, batch := range c.batchesOf(decisions) {
+		mutations = append(mutations, batch...)
 	}
 	return mutations
+}
+
+// batchesOf returns the mutations that each of the next decisions applies.
+func (c *Core) batchesOf(decisions []consensus.Decision) [][][]byte {
+	batches, isRaised := make([][][]byte, len(decisions)), false
+	for k, d := range decisions {
+		for _, m := range d.Batch.Mutations {
+			if !isRaised {
+				m = c.applicable(m, d.Instance)
+			}
+			batches[k] = append(batches[k], m)
+		}
+		isRaised = isRaised || slices.ContainsFunc(d.Batch.Mutations, store.IsRaise)
+	}
+	return batches
 }
 
 // leap applies what the escape decided, at revs above those of all former members. Clients may come from these

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,16 +29,16 @@ import (
 //     knows it before it learns such an instance.
 //
 // Every member applies a transaction in an instance below as a failure, as the first release does. For level 3,
-// see users.go.
+// see level3.go.
 type level struct {
 	from            uint64         // first instance of LevelTransaction; 0 if it is not known to begin anywhere
 	supported       map[string]int // the level that other processes support, by id
 	anyOld          bool           // one of them does not support all levels
 	anyWithoutLimit bool           // one of them does not support the limit of ttls
-	waiting         []proposal     // that need LevelTransaction
+	waiting         []proposal     // that need a higher level
 	since           time.Duration  // when the first of these arrived
 	raising         bool           // our proposal to raise the level is under way
-	unreached       string         // a member of which this node does not know yet what it supports, or ""
+	unrecorded      bool           // this node has founded the cluster at level 3, and the tree does not say so yet: see raiseAlone
 }
 
 // maxSupported is how many processes are known by the level that they support. If there are more, those are forgotten that
@@ -61,7 +62,7 @@ func (c *Config) links() int {
 	case c.withoutLimit:
 		return store.LevelTransaction
 	}
-	return linksWithConfirm
+	return linksWithLevel3
 }
 
 // Supports says that process id has proved in a handshake which level it supports.
@@ -73,7 +74,7 @@ func (c *Core) Supports(id string, level int) {
 		})
 	}
 	c.level.supported[id] = level
-	c.level.anyOld = c.level.anyOld || level < linksWithUsers
+	c.level.anyOld = c.level.anyOld || level < linksWithLevel3
 	c.level.anyWithoutLimit = c.level.anyWithoutLimit || level < linksWithLimit
 }
 
@@ -114,19 +115,37 @@ func (c *Core) dropTooOld(o *Output) {
 	}
 }
 
+// hasTransactions reports whether an instance that is not applied yet has at least LevelTransaction.
+func (c *Core) hasTransactions(instance uint64) bool {
+	return c.level.from != 0 && instance >= c.level.from || c.hasLevel3()
+}
+
 // applicable returns what the store has to apply for a mutation that was decided at an instance. That is nothing, which
 // fails, if the level of the instance is too low.
 func (c *Core) applicable(mutation []byte, instance uint64) []byte {
-	if store.LevelOf(mutation) > store.LevelMutation && (c.level.from == 0 || instance < c.level.from) {
+	if store.LevelOf(mutation) > store.LevelMutation && !c.hasTransactions(instance) {
 		return nil
 	}
 	return mutation
 }
 
-// awaitsLevel reports whether a mutation must wait until the level of the cluster is raised.
-func (c *Core) awaitsLevel(mutation []byte) bool {
-	return store.LevelOf(mutation) > store.LevelMutation && !c.config.FirstRelease &&
-		(c.level.from == 0 || c.engine.LastApplied()+1 < c.level.from)
+// level returns the level that p needs.
+func (p *proposal) level() int {
+	if p.needsLevel3 {
+		return store.LevelKeys
+	}
+	return store.LevelOf(p.mutation)
+}
+
+// awaitsLevel reports whether p must wait until the level of the cluster is raised.
+func (c *Core) awaitsLevel(p *proposal) bool {
+	switch p.level() {
+	case store.LevelKeys:
+		return !c.hasLevel3()
+	case store.LevelTransaction:
+		return !c.config.FirstRelease && !c.hasTransactions(c.engine.LastApplied()+1)
+	}
+	return false
 }
 
 // await keeps p until the level of the cluster is raised, and proposes that.
@@ -145,22 +164,52 @@ func (c *Core) await(p proposal) {
 // raise proposes to raise the level, unless a member does not support it. While a member has not been reached, which is
 // usual in the first moments of a process, nothing happens: Tick tries again.
 func (c *Core) raise() {
-	if c.level.from != 0 || c.level.raising {
-		return
+	switch {
+	case c.level.raising || c.hasLevel3():
+	case c.level.unrecorded || c.mayRaise(store.LevelKeys):
+		c.proposeLevel3()
+	case c.level.from == 0 && c.mayRaise(store.LevelTransaction):
+		c.proposeLevel2()
 	}
-	members := c.levelMembers()
-	for _, id := range members {
-		switch level, known := c.level.supported[id]; {
-		case id == c.config.ID || level >= store.LevelTransaction:
+}
+
+// mayRaise reports whether a proposal waits for a level that all members support. If one does not, it refuses these
+// proposals.
+func (c *Core) mayRaise(level int) bool {
+	if !slices.ContainsFunc(c.level.waiting, func(p proposal) bool { return p.level() == level }) {
+		return false
+	}
+	old, unreached := c.lacking(level)
+	if old != "" {
+		c.refuseWaiting(level, errLevel(c.tooOld(old, level)))
+	}
+	return old == "" && unreached == ""
+}
+
+// lacking returns a member that does not support a level, and one of which this node does not know. "" means none.
+func (c *Core) lacking(level int) (old, unreached string) {
+	for _, id := range c.levelMembers() {
+		switch version, known := c.level.supported[id]; {
+		case id == c.config.ID || version >= linksFor(level):
 		case known:
-			c.endWaiting(errLevel(c.members.TooOld(id)))
-			return
+			old = cmp.Or(old, id)
 		default:
-			c.level.unreached = id
-			return
+			unreached = cmp.Or(unreached, id)
 		}
 	}
-	c.level.unreached = ""
+	return old, unreached
+}
+
+// tooOld says that member id keeps the cluster from a level.
+func (c *Core) tooOld(id string, level int) string {
+	if level == store.LevelTransaction {
+		return c.members.TooOld(id)
+	}
+	return fmt.Sprintf("member %s runs a release before %s, which has no level %d: upgrade it first", c.members.Named(id), level3Release, level)
+}
+
+func (c *Core) proposeLevel2() {
+	members := c.levelMembers()
 	c.level.raising = true
 	c.submit(proposal{mutation: codec.Raise{Level: store.LevelTransaction, Members: members}.Append(nil), done: func(_ store.Event, err error) {
 		c.level.raising = false
@@ -206,52 +255,62 @@ func (c *Core) raised(instance uint64, r codec.Raise) {
 // levelRelease is the first release that supports LevelTransaction.
 const levelRelease = "1.2.0"
 
-// submitWaiting proposes what has waited for the level, once the next instance has it.
+// takeWaiting removes and returns the waiting proposals that match.
+func (c *Core) takeWaiting(matches func(*proposal) bool) (taken []proposal) {
+	c.level.waiting = slices.DeleteFunc(c.level.waiting, func(p proposal) bool {
+		if !matches(&p) {
+			return false
+		}
+		taken = append(taken, p)
+		return true
+	})
+	return taken
+}
+
+// submitWaiting proposes what has waited for a level, once the next instance has it.
 func (c *Core) submitWaiting() {
-	if len(c.level.waiting) == 0 || c.level.from == 0 || c.engine.LastApplied()+1 < c.level.from {
-		return
-	}
-	waiting := c.level.waiting
-	c.level.waiting = nil
-	for _, p := range waiting {
+	for _, p := range c.takeWaiting(func(p *proposal) bool { return !c.awaitsLevel(p) }) {
 		c.submit(p)
 	}
 }
 
-// endWaiting answers the proposals that wait for the level.
-func (c *Core) endWaiting(err error) {
-	waiting := c.level.waiting
-	c.level.waiting = nil
-	for _, p := range waiting {
+// refuseWaiting answers the proposals that wait for this level or a higher one.
+func (c *Core) refuseWaiting(level int, err error) {
+	for _, p := range c.takeWaiting(func(p *proposal) bool { return p.level() >= level }) {
 		c.out.answered.add(p.answer(store.Event{}, err))
 	}
 }
 
+// endWaiting answers all proposals that wait for a level.
+func (c *Core) endWaiting(err error) { c.refuseWaiting(store.LevelMutation, err) }
+
 // tickLevel tries again to raise the level, or answers the proposals that have waited for it for the write timeout.
 func (c *Core) tickLevel() {
 	switch {
+	case c.level.unrecorded && c.members.HadOthers() && c.engine.Writable():
+		c.raise()
 	case len(c.level.waiting) == 0:
 	case c.now-c.level.since <= c.config.WriteTimeout:
 		c.raise()
-	case c.level.from == 0 && c.level.unreached != "":
-		c.endWaiting(errLevel(fmt.Sprintf("member %s was not reached, and may run a release without transactions", c.members.Named(c.level.unreached))))
 	default:
+		next := c.currentLevel() + 1
+		if _, id := c.lacking(store.LevelKeys); id != "" {
+			c.refuseWaiting(next, errLevel(fmt.Sprintf("member %s was not reached, and may run a release without level %d", c.members.Named(id), next)))
+		}
 		c.endWaiting(ErrNoMajority)
 	}
 }
 
 // describeLevel returns advice for the operator about the level, or "".
 func (c *Core) describeLevel() string {
-	if c.hasUsers() {
-		return fmt.Sprintf("level %d: the cluster has users, so members need release %s or later", levelUsers, usersRelease)
+	level := c.currentLevel()
+	if level == store.LevelKeys {
+		return ""
 	}
-	if c.level.from != 0 {
-		return fmt.Sprintf("level %d: members need release %s or later", store.LevelTransaction, levelRelease)
-	}
-	for _, id := range c.members.Registered() {
-		if level, known := c.level.supported[id]; known && level < store.LevelTransaction {
-			return fmt.Sprintf("level %d: %s", store.LevelMutation, c.members.TooOld(id))
+	for next := level + 1; next <= store.LevelKeys; next++ {
+		if old, _ := c.lacking(next); old != "" {
+			return fmt.Sprintf("level %d: %s", level, c.tooOld(old, next))
 		}
 	}
-	return ""
+	return fmt.Sprintf("level %d: a downgrade is still possible. To use all features of %s, and give that up, run: doozer upgrade", level, level3Release)
 }

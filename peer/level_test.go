@@ -37,7 +37,7 @@ func (r *rig) release(first bool) {
 }
 
 func TestTransactionRaisesLevel(t *testing.T) {
-	r := founded(t, 3, 3)
+	r := upgraded(t, 3, 3)
 	assert.Equal(t, store.LevelMutation, r.cores["A"].Status().Level)
 	assert.Equal(t, nil, r.transact("A", "/a", "/b"))
 	assert.Equal(t, nil, r.transact("B", "/my_app.yml", "/c"))
@@ -55,7 +55,7 @@ func TestTransactionRaisesLevel(t *testing.T) {
 // A member of the first release cannot decode a transaction. So each member must apply one as a failure that was decided before
 // the level of its instance allows it.
 func TestTransactionBelowLevelFails(t *testing.T) {
-	r := founded(t, 3, 3)
+	r := upgraded(t, 3, 3)
 	result := store.Event{}
 	change := store.Transaction{{Op: store.Set, Path: "/a", Guard: store.Clobber}}
 	r.cores["A"].submit(proposal{mutation: change.Append(nil), done: func(e store.Event, _ error) { result = e }})
@@ -67,7 +67,7 @@ func TestTransactionBelowLevelFails(t *testing.T) {
 
 // A transaction waits for a member that this node has not reached yet.
 func TestTransactionWaitsForUnreachedMember(t *testing.T) {
-	r := founded(t, 3, 3)
+	r := upgraded(t, 3, 3)
 	r.cut["C"] = true
 	r.run(time.Second)
 	delete(r.cores["A"].level.supported, "C")
@@ -82,7 +82,7 @@ func TestTransactionWaitsForUnreachedMember(t *testing.T) {
 
 // A node that runs for years meets many processes. It must not forget which members support transactions.
 func TestManyProcessesConnect(t *testing.T) {
-	r := founded(t, 2, 2)
+	r := upgraded(t, 2, 2)
 	a := r.cores["A"]
 	for k := range 3 * maxSupported {
 		a.Supports(fmt.Sprint("X", k), store.LevelTransaction)
@@ -92,7 +92,7 @@ func TestManyProcessesConnect(t *testing.T) {
 }
 
 func TestLoneVoterRaisesLevel(t *testing.T) {
-	r := founded(t, 1, 1)
+	r := upgraded(t, 1, 1)
 	assert.Equal(t, nil, r.transact("A", "/a", "/b_"))
 	assert.Equal(t, "x", r.file("A", "/b_"))
 }
@@ -100,7 +100,7 @@ func TestLoneVoterRaisesLevel(t *testing.T) {
 // A member of the first release holds the level back, and the error names it. A cluster in which nobody has used
 // transactions accepts such members.
 func TestFirstReleaseHoldsLevelBack(t *testing.T) {
-	r := founded(t, 2, 3)
+	r := upgraded(t, 2, 3)
 	r.release(true)
 	r.join("C", "10.0.0.3:1", "A")
 	r.until("C is a voter", 10*time.Second, r.areVoters("A", "B", "C"))
@@ -127,7 +127,7 @@ func TestFirstReleaseHoldsLevelBack(t *testing.T) {
 
 // A process becomes a member between the proposal to raise the level and its decision.
 func TestLevelIsNotRaisedPastNewMember(t *testing.T) {
-	r := founded(t, 3, 3)
+	r := upgraded(t, 3, 3)
 	r.cores["A"].Propose(codec.Raise{Level: store.LevelTransaction, Members: []string{"A", "B"}}.Append(nil), func(store.Event, error) {})
 	r.run(time.Second)
 	for _, id := range r.order {
@@ -140,7 +140,7 @@ func TestLevelIsNotRaisedPastNewMember(t *testing.T) {
 // An observer of the first release that follows a voter while the level is raised gets no further decisions. A process
 // that has its data from that observer still learns the level.
 func TestDataFromFirstReleaseDuringRaise(t *testing.T) {
-	r := founded(t, 3, 3)
+	r := upgraded(t, 3, 3)
 	r.release(true)
 	r.join("O", "10.0.0.4:1", "A")
 	r.until("O has joined", 5*time.Second, r.cores["O"].Joined)

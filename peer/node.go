@@ -103,7 +103,7 @@ func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Ev
 	}
 	e := access.EnvelopeOf(ctx)
 	encoded := m.Append(e.Append(make([]byte, 0, e.Size()+mutationOverhead+len(m.Path)+len(m.Body))))
-	p := proposal{mutation: encoded, done: done, grants: m.Op == store.Set && ctl.IsOfAccess(m.Path)}
+	p := proposal{mutation: encoded, done: done, needsLevel3: m.Op == store.Set && ctl.IsOfAccess(m.Path)}
 	return n.write(ctx, p, store.Change{Op: m.Op, Path: m.Path, Body: m.Body, Session: m.Session})
 }
 

@@ -60,9 +60,10 @@ type proposal struct {
 	waits    bool   // the answer waits until a majority of the disks has the change
 	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see diskquorum.go
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
-	grants   bool   // it sets a user or a role
 	growth   int64  // what the change adds to the size of the store; 0 if that is unknown
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
+
+	needsLevel3 bool // whatever the level of the mutation is
 }
 
 // answer reports the result of p, and returns what p has occupied in the queue.
@@ -140,16 +141,10 @@ func (c *Core) propose(p proposal) {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
 	}
-	if p.grants {
-		if err := c.checkUsersSupported(); err != nil {
-			c.out.answered.add(p.answer(store.Event{}, err))
-			return
-		}
-	}
 	if p.confirms = true; !p.waits && c.needsDiskQuorum() {
 		p.round = c.quorum.nextRound() // beside consensus, so it costs no further round trip
 	}
-	if c.awaitsLevel(p.mutation) {
+	if c.awaitsLevel(&p) {
 		c.await(p)
 		return
 	}

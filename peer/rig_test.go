@@ -28,9 +28,10 @@ type rig struct {
 	apart map[string]bool   // pairs of processes that do not reach each other, as "A B"
 	mail  []func()
 
-	timeout time.Duration // eviction timeout of the processes to be started
-	tune    func(*Config) // changes the configuration of the processes to be started; may be nil
-	logs    map[string]*bytes.Buffer
+	keepsLevel bool          // clusters are founded like upgraded ones
+	timeout    time.Duration // eviction timeout of the processes to be started
+	tune       func(*Config) // changes the configuration of the processes to be started; may be nil
+	logs       map[string]*bytes.Buffer
 
 	overhear   func(from string, o Output) // called with all output; may be nil
 	met        map[string]string           // addresses at which a core has met a process, with both ids
@@ -64,6 +65,15 @@ func founded(t *testing.T, n, slots int) *rig {
 	return r
 }
 
+// upgraded is like founded for a cluster that an earlier release has founded.
+func upgraded(t *testing.T, n, slots int) *rig {
+	t.Helper()
+	r := newRig(t)
+	r.keepsLevel = true
+	r.settle(n, slots)
+	return r
+}
+
 // settle founds a cluster of n voters and waits until it is complete.
 func (r *rig) settle(n, slots int) {
 	r.t.Helper()
@@ -75,7 +85,7 @@ func (r *rig) settle(n, slots int) {
 func (r *rig) config(id, addr string) Config {
 	r.logs[id] = new(bytes.Buffer)
 	c := Config{
-		ID: id, Addr: addr, Hostname: "host", Version: "1.0", NS: true, Timeout: r.timeout, WriteTimeout: 5 * time.Second,
+		ID: id, Addr: addr, Hostname: "host", Version: "1.0", NS: true, KeepLevel: r.keepsLevel, Timeout: r.timeout, WriteTimeout: 5 * time.Second,
 		Engine: consensus.Config{Rand: rand.New(rand.NewPCG(1, uint64(len(r.order)))), Window: 64},
 		Logger: slog.New(slog.NewTextHandler(r.logs[id], nil)),
 	}

@@ -117,7 +117,7 @@ func (r *router) send(messages []consensus.Message) {
 // flush sends the messages in b, in as many frames as they need.
 func (r *router) flush(b *outbox) {
 	b.encoder.SetLevelFrom(r.levelFrom)
-	b.encoder.SetUnwrap(r.versions[b.id] < linksWithUsers)
+	b.encoder.SetUnwrap(r.versions[b.id] < linksWithLevel3)
 	rest := b.messages
 	if r.sendMessages != nil {
 		r.sendMessages(link.Peer{ID: b.id, Addr: r.addrs[b.id]}, r.outboxesOf, r.levelFrom, rest)
@@ -189,7 +189,7 @@ func (r *router) note(n codec.Note) {
 	if n.Kind == codec.Assembling || n.Kind == codec.VotesOf || r.outboxesOf == codec.Unfounded { // it may go to another cluster
 		e, _ = codec.NewEncoder(codec.Link{Cluster: codec.Unfounded, From: r.id, To: n.To}) // the ids are those of the outbox
 	}
-	e.SetUnwrap(r.versions[n.To] < linksWithUsers)
+	e.SetUnwrap(r.versions[n.To] < linksWithLevel3)
 	body, err := e.AppendNote(r.body[:0], &n)
 	if err != nil {
 		r.log.Error("a note cannot be sent", "to", n.To, "err", err)

@@ -453,7 +453,7 @@ func (s *running) isCurrent() bool {
 func (s *running) flush() {
 	o := s.core.Ready()
 	s.router.levelFrom = s.core.LevelFrom()
-	if least := s.core.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithUsers {
+	if least := s.core.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithLevel3 {
 		s.minLinkVersion.Store(uint32(least))
 	}
 	s.router.send(o.Messages)

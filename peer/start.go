@@ -20,7 +20,10 @@ func foundCore(config Config, f codec.Founding) (*Core, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c, c.found(f)
+	if err := c.found(f); err != nil || len(f.Voters) > 1 {
+		return c, err
+	}
+	return c, c.raiseAlone()
 }
 
 // newFounder returns a core without an engine, for one of the first voters.
@@ -100,6 +103,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		OthersStay: c.regroup.OthersStay,
 		IsLeaving:  c.regroup.IsLeaving,
 		HasJournal: c.hasJournal,
+		RaiseNew:   c.raiseNew,
 		Fetch:      func(from string) bool { return c.fetchFrom(from, isolatedTries) },
 	}, c.store)
 	c.sessions = session.New(session.Config{
@@ -113,7 +117,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 			return rev
 		},
 		Pulse:       config.Pulse,
-		HasSessions: func() bool { return c.level.from > 0 && c.engine.LastApplied() >= c.level.from },
+		HasSessions: func() bool { return c.engine != nil && c.hasTransactions(c.engine.LastApplied()) },
 
 		Cluster: func() string {
 			if config.links() < linksWithLimit {

@@ -75,8 +75,10 @@ func (c *Core) closeLog() (t logTail) {
 		}
 	}
 	c.engine.Escape()
-	for _, d := range c.engine.Ready().Decisions {
-		for k, m := range c.mutationsOf([]consensus.Decision{d}) {
+	decisions := c.engine.Ready().Decisions
+	for i, batch := range c.batchesOf(decisions) {
+		d := decisions[i]
+		for k, m := range batch {
 			t.entries = append(t.entries, tailEntry{mutation: m, instance: d.Instance, logIndex: firstLogIndex(d.Instance) + uint64(k)})
 		}
 	}

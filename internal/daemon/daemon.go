@@ -191,6 +191,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		Journal:      d.Recover,
 		Hosts:        d.diskHosts(),
 		Durable:      d.Durable,
+		RecordLevel:  d.Etcd != "",
 		Addr:         d.addr,
 		Cluster:      d.Cluster,
 		Hostname:     hostname(),

@@ -10,9 +10,9 @@ import (
 
 // Releases before 1.3.0 cannot decode the envelope of a mutation (see [store.Envelope]). They get the mutation without
 // it, which has the same effect. That is not true if it has a permit. Such a mutation is never sent to them, so they
-// cannot apply it differently.
+// cannot apply it differently. Neither is the raise to level 3.
 
-// ErrPermit reports a message that the receiver must not get, because it cannot check a permit in it.
+// ErrPermit reports a message that the receiver must not get, because it cannot check a permit in it or follow a raise.
 var ErrPermit = errors.New("the receiver cannot check permits")
 
 // SetUnwrap says whether further frames are for a process that cannot decode envelopes.
@@ -25,7 +25,7 @@ func (u *unwrapper) mutations(all [][]byte) [][]byte {
 	isCopy := false
 	for k, m := range all {
 		content, hasPermit := store.Unwrap(m)
-		if hasPermit {
+		if hasPermit || store.IsRaise(m) {
 			u.err = ErrPermit
 		}
 		if len(content) == len(m) {

@@ -43,6 +43,9 @@ type Config struct {
 	HasJournal func() bool
 	// Fetch begins to fetch a snapshot from a process. It returns false if another fetch is under way.
 	Fetch func(from string) bool
+	// RaiseNew proposes the level of a new cluster, just before its first files. It returns false while it does not
+	// know what the founders support. It may be nil.
+	RaiseNew func() bool
 }
 
 // A Controller keeps the registrations and the slots in /ctl as they should be. It works like a controller of
@@ -134,6 +137,9 @@ func (c *Controller) Registered() []string {
 	}
 	return ids
 }
+
+// HadOthers reports whether another process has ever been a member, or has begun to join here.
+func (c *Controller) HadOthers() bool { return c.hadOthers }
 
 // TooOld says that member id keeps the cluster from a higher level.
 func (c *Controller) TooOld(id string) string {

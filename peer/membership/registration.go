@@ -26,6 +26,10 @@ func (c *Controller) keepFounded(v *view) {
 	if _, ok := c.requests[namePath]; ok || c.now < time.Duration(slices.Index(v.voters, c.config.ID))*foundDelay*c.config.FillDelay {
 		return
 	}
+	isPatient := c.now < time.Duration(len(v.voters))*foundDelay*c.config.FillDelay
+	if c.config.RaiseNew != nil && !c.config.RaiseNew() && isPatient {
+		return
+	}
 	for _, f := range c.firstFiles(v.voters) {
 		c.Request(f.create())
 	}
@@ -156,6 +160,9 @@ func blocksSessions(path string) bool {
 func CheckClientWrite(s *store.Snapshot, m store.Mutation) error {
 	if strings.HasPrefix(m.Path, store.SessionDir) || m.Path == store.SuspendedPath || m.Path == ctl.TTLLimitPath || m.Op == store.Set && blocksSessions(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s: a client opens a session, and marks it to end it", m.Path))
+	}
+	if m.Path == store.LevelPath || m.Op == store.Set && strings.HasPrefix(m.Path, store.LevelPath+"/") {
+		return forbiddenError(fmt.Sprintf("not written: only members change %s: doozer upgrade raises the level", m.Path))
 	}
 	if ctl.IsOfRecovery(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s, because recovery relies on it", m.Path))

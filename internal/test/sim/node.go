@@ -90,6 +90,7 @@ type answer struct {
 func (w *world) config(id, addr string, attach []string) peer.Config {
 	return peer.Config{
 		ID: id, Addr: addr, Attach: attach, Patience: w.plan.patience(), Cluster: clusterID, Hostname: "host", Version: "1", NS: w.plan.ns,
+		KeepLevel:    true,
 		FirstRelease: w.firstRelease[addr], History: w.plan.history, Pulse: w.plan.pulse, FillDelay: w.plan.fillDelay, Timeout: w.plan.timeout, WriteTimeout: w.plan.writeTimeout,
 		Engine: consensus.Config{
 			Rand:        rand.New(rand.NewPCG(w.rand.Uint64(), 2)),

@@ -1,0 +1,112 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ha/doozerd/store"
+)
+
+// Level 3 includes level 2. It is a part of the data (see [store.LevelPath]), so it needs no agreement on an instance:
+//
+//  1. The raise is never sent to a process of an earlier release: see codec.ErrPermit. So such a process applies
+//     neither that instance nor a later one.
+//  2. A member whose tree is at level 3 exchanges nothing with such processes. So they get no snapshot of it.
+//  3. A node proposes a mutation of level 3 only after it has applied the raise.
+//
+// These keep the replicas equal. For availability, a voter proposes the raise only if each member has proved in a
+// handshake that it supports the level. An older process that joins at that very moment is shut out like a later one.
+const (
+	level3Release = "1.3.0"
+
+	// linksWithLevel3 is the version of links that says that a process supports level 3, and decodes envelopes.
+	linksWithLevel3 = 4
+)
+
+// RaiseLevel raises the cluster to level 3, unless it is there. There is no way back. It works like [Node.Barrier]. If
+// a member is too old, done gets an error with a method Forbidden that names this member.
+func (n *Node) RaiseLevel(ctx context.Context, done func(error)) error {
+	return n.queue.put(ctx, proposal{needsLevel3: true, done: func(_ store.Event, err error) { done(err) }})
+}
+
+// RaiseLevel is [Node.RaiseLevel] for a Core.
+func (c *Core) RaiseLevel(done func(error)) {
+	c.propose(proposal{needsLevel3: true, done: func(_ store.Event, err error) { done(err) }})
+}
+
+// hasLevel3 reports whether this node has applied the raise.
+func (c *Core) hasLevel3() bool { return c.store.Snapshot().HasLevel3() }
+
+// currentLevel returns the level of the cluster, as far as this node knows.
+func (c *Core) currentLevel() int {
+	switch {
+	case c.level.unrecorded || c.hasLevel3():
+		return store.LevelKeys
+	case c.level.from != 0:
+		return store.LevelTransaction
+	}
+	return store.LevelMutation
+}
+
+// linksFor returns the oldest version of links that supports a level, or 0 for any.
+func linksFor(level int) int {
+	switch level {
+	case store.LevelKeys:
+		return linksWithLevel3
+	case store.LevelTransaction:
+		return store.LevelTransaction
+	}
+	return 0
+}
+
+// minLinks returns the oldest version of links that members must speak, or 0 for any.
+func (c *Core) minLinks() int { return linksFor(c.currentLevel()) }
+
+// startsAtLevel3 reports whether this process founds empty clusters at level 3.
+func (c *Config) startsAtLevel3() bool { return !c.KeepLevel && c.links() >= linksWithLevel3 }
+
+// raiseNew proposes the raise together with the first files of an empty cluster, if all founders support it. It
+// returns false while that is unknown.
+func (c *Core) raiseNew() (isKnown bool) {
+	if c.members.Founding().Source != "" || !c.config.startsAtLevel3() {
+		return true
+	}
+	old, unreached := c.lacking(store.LevelKeys)
+	if old == "" && unreached == "" {
+		c.proposeLevel3()
+	}
+	return old != "" || unreached == ""
+}
+
+// raiseAlone puts an empty cluster of one at level 3. Clients may rely on the eight files and revs of a plain new node.
+// So that one records its level only when a second member or a proposal needs it.
+func (c *Core) raiseAlone() error {
+	switch {
+	case !c.config.startsAtLevel3():
+	case c.config.RecordLevel || c.config.Journal != "":
+		return c.createFile(store.RaiseLevel())
+	default:
+		c.level.unrecorded = true
+	}
+	return nil
+}
+
+// proposeLevel3 proposes the raise, unless one is under way.
+func (c *Core) proposeLevel3() {
+	if c.level.raising {
+		return
+	}
+	c.level.raising = true
+	c.submit(proposal{mutation: store.RaiseLevel().Append(nil), done: func(e store.Event, err error) {
+		c.level.raising = false
+		switch {
+		case err != nil:
+			c.endWaiting(ErrNoMajority) // what waited was never proposed
+		case e.Err != nil:
+			c.refuseWaiting(store.LevelKeys, errLevel(fmt.Sprintf("the level cannot be raised: %s: %v: delete the files in it", store.LevelPath, e.Err)))
+		default:
+			c.level.unrecorded = false
+			c.log.Info("the level of the cluster is raised: members need release "+level3Release+" or later", "level", store.LevelKeys, "rev", e.Rev)
+		}
+	}})
+}

@@ -1,0 +1,93 @@
+package peer
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// grant proposes the file of a user at a node, and waits for the result.
+func (r *rig) grant(at string) (err error) {
+	answered := false
+	m := store.Mutation{Op: store.Set, Path: ctl.AccessDir + "/user/a", Guard: store.Clobber}
+	r.cores[at].propose(proposal{mutation: m.Append(nil), needsLevel3: true, done: func(_ store.Event, failure error) { answered, err = true, failure }})
+	r.until("an answer to a grant", 20*time.Second, func() bool { return answered })
+	return err
+}
+
+func TestEarlierReleasePreventsUsers(t *testing.T) {
+	r := upgraded(t, 2, 3)
+	r.tune = func(c *Config) { c.withoutLimit = true }
+	r.join("C", "10.0.0.3:1", "A")
+	r.until("C is a voter", 10*time.Second, r.areVoters("A", "B", "C"))
+	err := r.grant("A")
+	assert.T(t, err != nil && strings.Contains(err.Error(), "member C at 10.0.0.3:1 runs a release before 1.3.0"), err)
+	assert.Equal(t, false, r.cores["A"].hasLevel3())
+}
+
+func TestFirstUserRaisesLevelForGood(t *testing.T) {
+	r := upgraded(t, 2, 3)
+	assert.T(t, strings.Contains(strings.Join(r.cores["A"].Status().Advice, "\n"), "doozer upgrade"))
+	assert.Equal(t, nil, r.grant("A"))
+	assert.Equal(t, nil, r.transact("B", "/a", "/b"))
+	assert.Equal(t, nil, r.write("A", store.Mutation{Op: store.Del, Path: ctl.AccessDir + "/user/a", Guard: store.Clobber}))
+	assert.Equal(t, store.LevelKeys, r.cores["B"].Status().Level)
+	r.tune = func(c *Config) { c.withoutLimit = true }
+	r.join("C", "10.0.0.3:1", "A")
+	r.run(3 * time.Second)
+	assert.Equal(t, false, r.cores["C"].Joined())
+	r.kill("C")
+}
+
+func TestNewClusterStartsAtLevel3(t *testing.T) {
+	r := newRig(t)
+	r.found(3, 3)
+	r.run(2*time.Second, func() {
+		for id, c := range r.cores {
+			assert.T(t, !c.Joined() || c.hasLevel3(), id)
+		}
+	})
+	assert.Equal(t, 3, len(r.voters()))
+}
+
+func TestEarlierFounderKeepsLevel(t *testing.T) {
+	r := newRig(t)
+	r.tune = func(c *Config) { c.withoutLimit = c.ID == "C" }
+	r.settle(3, 3)
+	assert.Equal(t, store.LevelMutation, r.cores["A"].Status().Level)
+}
+
+func TestLoneNodeRecordsLevelForSecondMember(t *testing.T) {
+	r := founded(t, 1, 1)
+	assert.Equal(t, store.LevelKeys, r.cores["A"].Status().Level)
+	assert.Equal(t, "", r.file("A", store.LevelPath))
+	r.observe("B", "10.0.0.2:1", "A")
+	r.until("B has the level", time.Second, r.cores["B"].hasLevel3)
+}
+
+func TestRaiseIsNeverSentToEarlierRelease(t *testing.T) {
+	e, err := codec.NewEncoder(codec.Link{Cluster: "CLUSTER", From: "A", To: "B"})
+	assert.Equal(t, nil, err)
+	e.SetUnwrap(true)
+	batch := consensus.Batch{Mutations: [][]byte{store.RaiseLevel().Append(nil)}}
+	_, _, err = e.Append(nil, []consensus.Message{{Kind: consensus.Suggest, From: "A", To: "B", Batch: batch}})
+	assert.T(t, errors.Is(err, codec.ErrPermit), err)
+}
+
+// The votes of a lost cluster may decide the raise, and a transaction that its proposer has acknowledged.
+func TestTransactionAfterUnappliedRaise(t *testing.T) {
+	c := upgraded(t, 1, 1).cores["A"]
+	raise, txn := store.RaiseLevel().Append(nil), store.Transaction{{Op: store.Set, Path: "/a"}}.Append(nil)
+	assert.Equal(t, [][]byte{raise, nil, txn}, c.mutationsOf([]consensus.Decision{
+		{Instance: 100, Batch: consensus.Batch{Mutations: [][]byte{raise, txn}}},
+		{Instance: 101, Batch: consensus.Batch{Mutations: [][]byte{txn}}},
+	}))
+}
