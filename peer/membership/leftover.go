@@ -3,6 +3,7 @@ package membership
 import (
 	"maps"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/ha/doozerd/peer/codec"
@@ -29,7 +30,7 @@ func (c *Controller) clearLeftovers(v *view) {
 	l.lookAt = c.now + c.reportInterval()
 	absent := nonMembers(v, c.config.Cluster)
 	maps.DeleteFunc(l.since, func(id string, _ time.Duration) bool { return !absent[id] })
-	for id := range absent {
+	for _, id := range slices.Sorted(maps.Keys(absent)) { // so that a simulation can be replayed
 		if since, seen := l.since[id]; !seen {
 			l.since[id] = c.now
 		} else if c.now-since >= c.config.Timeout && c.now >= c.silence.evictAfter && c.myTurn(v, c.reportInterval()) {

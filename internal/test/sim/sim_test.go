@@ -223,8 +223,9 @@ func TestDrills(t *testing.T) {
 	}
 }
 
+// In seed 2270, several slots name no member at the same time.
 func TestSameSeedSameRun(t *testing.T) {
-	for seed := uint64(1); seed < 6; seed++ {
+	for _, seed := range []uint64{1, 2, 3, 4, 5, 2270} {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
 }
