@@ -15,12 +15,6 @@ import (
 // maxSnapshots is how many snapshots are kept for other processes at once.
 const maxSnapshots = 4
 
-// Limits of the history that follows a snapshot. A node serves no client before it has all of that.
-const (
-	maxHistoryChanges = 16 << 10
-	maxHistoryBytes   = 16 << 20
-)
-
 // A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
 // costs only the memory of what has changed since. If that is too much, the store revokes it, and the fetch starts again.
 type source struct{ held []*servedSnapshot }
@@ -33,8 +27,7 @@ type servedSnapshot struct {
 	founded    bool        // the cluster had its first files, which name the members
 	born, used time.Duration
 
-	undo  []store.Undo // the history of tree
-	since int64        // after which it begins
+	undo store.UndoLog // the history of tree
 }
 
 // onFetch sends a part of the snapshot that was asked for. If that one is not kept, it sends the first part of
@@ -46,7 +39,7 @@ func (c *Core) onFetch(n *codec.Note) {
 	c.source.forget(c.now)
 	h, offset := c.source.find(n.Fetch.Instance), n.Fetch.Offset
 	continues := offset > 0 && n.Fetch.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
-	if h == nil || offset > h.files().Len()+len(h.undo) || h.position.Instance <= n.Fetch.Above && !continues {
+	if h == nil || offset > h.files().Len()+len(h.undo.Changes) || h.position.Instance <= n.Fetch.Above && !continues {
 		h, offset = c.newest(n.Fetch.Above), 0
 	}
 	if h.position.Instance > n.Fetch.Above {
@@ -94,7 +87,7 @@ func (c *Core) newest(above uint64) *servedSnapshot {
 		s.held = slices.Delete(s.held, 0, 1)
 	}
 	h := &servedSnapshot{position: position, tree: c.store.Hold(c.store.Snapshot()), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
-	h.undo, h.since = c.store.UndoLog(maxHistoryChanges, int(memory.AtMost(c.config.shares().Log(), maxHistoryBytes)))
+	h.undo = c.store.UndoLog(c.store.Snapshot().Rev(), store.MaxUndoChanges, int(memory.AtMost(c.config.shares().Log(), store.MaxUndoBytes)))
 	s.held = append(s.held, h)
 	return h
 }
@@ -140,12 +133,12 @@ func (h *servedSnapshot) part(offset int) *codec.Part {
 		}
 		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed})
 	}
-	if h.since >= p.Rev {
+	if h.undo.Since >= p.Rev {
 		return p
 	}
-	p.History = &codec.History{Since: h.since, Changes: len(h.undo)}
+	p.History = &codec.History{Since: h.undo.Since, CtlSince: h.undo.CtlSince, Changes: len(h.undo.Changes)}
 	if first := offset + len(p.Content) - p.Files; first >= 0 {
-		for _, u := range h.undo[first:] {
+		for _, u := range h.undo.Changes[first:] {
 			bytes += u.Size()
 			if count := len(p.Content) + len(p.History.Undo); count == codec.MaxPartFiles || bytes > codec.MaxPartBytes && count > 0 {
 				break
@@ -274,7 +267,7 @@ func (f *fetching) addHistory(p *codec.Part) (err error) {
 		return nil
 	}
 	if f.changes == 0 {
-		f.builder.BeginPast(p.History.Since)
+		f.builder.BeginPast(p.History.Since, p.History.CtlSince)
 	}
 	for _, u := range p.History.Undo {
 		f.changes++
@@ -300,8 +293,9 @@ func (f *fetching) add(p *codec.Part) error {
 
 // install continues from a snapshot if it is newer than the state of this node.
 func (c *Core) install(head *codec.Part, b *store.Builder) error {
-	before, wasVoter := uint64(0), false
+	before, wasVoter, install := uint64(0), false, c.store.CatchUp
 	if c.engine == nil {
+		install = c.store.Install // the store may have the data of a former cluster
 		if err := c.begin(head.Snapshot); err != nil {
 			return err
 		}
@@ -318,7 +312,7 @@ func (c *Core) install(head *codec.Part, b *store.Builder) error {
 	if head.Rev > c.store.Snapshot().Rev() {
 		c.entersCluster()
 		c.store.SetLogIndex(firstLogIndex(head.Snapshot.Instance + 1))
-		if err := c.store.Install(b); err != nil {
+		if err := install(b); err != nil {
 			panic("peer: broken: the engine went on from a snapshot, and the store did not: " + err.Error())
 		}
 	}

@@ -79,8 +79,13 @@ func (n *Node) Cluster() string { return *n.joinedCluster.Load() }
 // Writable reports whether the node accepts writes, which is true for a voter.
 func (n *Node) Writable() bool { return n.canWrite.Load() }
 
-// Store returns the store of the node, for reading only. It is empty until the node has joined.
-func (n *Node) Store() *store.Store { return n.store }
+// Store returns the committed view of the store, which is what clients may see. It is for reading only, and empty until
+// the node has joined.
+func (n *Node) Store() *store.Store { return n.store.Committed() }
+
+// Applied returns the store with everything that the node has applied. In a durable cluster, a recovery may take back
+// what [Node.Store] does not have yet. So it is for journals and status, never for clients.
+func (n *Node) Applied() *store.Store { return n.store }
 
 // Joined returns a channel that is closed when the node is a member of a cluster and its store can be read.
 func (n *Node) Joined() <-chan struct{} { return n.joined }

@@ -52,7 +52,9 @@ func (c *changes) add(versions []*version) {
 }
 
 func (c *changes) push(v *version) {
-	v.number = c.count.Load() + 1
+	if v.number == 0 { // the view adds the same versions later, and counts alike
+		v.number = c.count.Load() + 1
+	}
 	if full := v.number - int64(len(c.ring)); full >= c.oldest {
 		c.drop()
 	}
@@ -95,12 +97,10 @@ func (c *changes) drop() {
 	c.recent = max(c.recent, c.oldest)
 }
 
-// clear forgets all versions.
-func (c *changes) clear() {
-	for i := range c.ring {
-		c.ring[i].Store(nil)
-	}
-	c.oldest, c.recent, c.size = c.count.Load()+1, c.count.Load()+1, 0
+// hasAllAfter reports whether every change after rev is kept.
+func (c *changes) hasAllAfter(rev int64) bool {
+	_, err := c.upTo(rev)
+	return err == nil
 }
 
 func (c *changes) slot(number int64) *atomic.Pointer[version] {
@@ -182,7 +182,7 @@ func (c *changes) find(g *Glob, from, to int64) (*version, error) {
 // LastChanges yields the events outside /ctl up to rev, the newest first, as far as they are kept.
 func (s *Store) LastChanges(rev int64) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
-		c := &s.history.changes
+		c := &s.history().changes
 		v, err := c.upTo(rev)
 		for ; err == nil && v != nil; v = c.get(v.number - 1) {
 			if v.hasEvent() && !v.lost && !IsInCtl(v.event.Path) && !yield(v.event) {

@@ -11,7 +11,7 @@ import (
 // Old values must not fill the memory of an idle cluster, only because their changes are kept for longer than others.
 func TestOldValuesAreLimited(t *testing.T) {
 	s := New(50)
-	s.history.changes.maxSize = 1000
+	s.history().changes.maxSize = 1000
 	set := func(path string, size int) int64 {
 		return s.Apply(Mutation{Op: Set, Path: path, Guard: Clobber, Body: make([]byte, size)}.Append(nil)).Rev
 	}

@@ -7,15 +7,20 @@ import "fmt"
 func (s *Store) Check() error {
 	s.waits.mu.Lock()
 	defer s.waits.mu.Unlock()
-	newest := &s.history.newest.Load().snapshot
+	newest := &s.history().newest.Load().snapshot
 	if err := newest.check(); err != nil {
 		return fmt.Errorf("rev %d: %w", newest.rev, err)
 	}
-	if err := s.history.check(); err != nil {
+	if err := s.history().check(); err != nil {
 		return fmt.Errorf("history: %w", err)
 	}
 	if err := s.waits.check(newest.rev); err != nil {
 		return fmt.Errorf("waits: %w", err)
+	}
+	if view := s.commits.view; view != nil {
+		if err := view.Check(); err != nil {
+			return fmt.Errorf("committed view: %w", err)
+		}
 	}
 	return nil
 }

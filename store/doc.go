@@ -11,6 +11,8 @@
 // lists its files, in parts if necessary, a [Builder] makes the tree from them, and [Store.Install] continues from
 // there.
 //
+// Clients read [Store.Committed], a view that the writer can keep behind until disks have a change.
+//
 // The package is pure. It must not use the network, files, a clock or randomness, must not log and must not start
 // goroutines. The writer's goroutine does all the work of a write, and callbacks run on it.
 //

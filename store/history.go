@@ -1,10 +1,6 @@
 package store
 
-import (
-	"cmp"
-	"math"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // MaxHistory is the maximum number of revs that a store can retain.
 const MaxHistory = 1 << 24
@@ -49,35 +45,76 @@ type history struct {
 	newest atomic.Pointer[version]   // stored after the ring, so every rev up to it has been in the ring
 
 	changes changes
-	holds   holds
+	ctl     atomic.Pointer[ctlLog]
+	holds   *holds // nil except in a view, which a version leaves last
 
 	// Only the writer uses these.
 	garbage garbageMeter
 	oldest  int64 // all revs before it have left the ring, and perhaps later ones
 }
 
-func newHistory(length int, limits Limits) *history {
+// newHistory returns a history for begin or beginEmpty.
+func newHistory(length int, maxBytes int64) *history {
 	h := &history{ring: make([]atomic.Pointer[version], length), changes: changes{ring: make([]atomic.Pointer[version], length), oldest: 1, recent: 1, maxSize: maxOldValues}}
-	h.garbage.limit = cmp.Or(limits.HistoryBytes, math.MaxInt64)
-	h.changes.garbage.limit = h.garbage.limit
-	h.holds.limit = cmp.Or(limits.HeldBytes, math.MaxInt64)
-	h.holds.treeBytes = limits.TreeBytes
-	h.oldest = 1
-	v := &version{snapshot: Snapshot{root: emptyDir()}}
-	h.changes.add([]*version{v})
-	h.newest.Store(v)
+	h.garbage.limit, h.changes.garbage.limit = maxBytes, maxBytes
 	return h
+}
+
+// beginEmpty adds rev 0.
+func (h *history) beginEmpty() {
+	v := &version{snapshot: Snapshot{root: emptyDir()}}
+	h.oldest = 1
+	h.ctl.Store(new(ctlLog))
+	h.changes.push(v)
+	h.newest.Store(v)
+}
+
+// forView returns a copy of h, which has just begun.
+func (h *history) forView(held *holds) *history {
+	c, newest := newHistory(len(h.ring), h.garbage.limit), h.newest.Load()
+	c.holds, c.garbage, c.oldest = held, h.garbage, h.oldest
+	c.changes.garbage, c.changes.oldest, c.changes.recent = h.changes.garbage, h.changes.oldest, h.changes.oldest
+	for v := h.changes.get(h.changes.oldest); v != nil; v = h.changes.get(v.number + 1) {
+		c.changes.push(v)
+	}
+	c.slot(newest.snapshot.rev).Store(h.slot(newest.snapshot.rev).Load())
+	c.ctl.Store(h.ctl.Load())
+	c.newest.Store(newest)
+	return c
 }
 
 func (h *history) slot(rev int64) *atomic.Pointer[version] {
 	return &h.ring[rev%int64(len(h.ring))]
 }
 
-// add makes the last of these versions the newest one. Readers see all of them at the same moment. The versions belong either to
-// one transaction, or each to a mutation of its own.
-func (h *history) add(versions []*version, transaction bool) {
+// An addition has the versions of one transaction, or of a run of mutations, and the bookkeeping after them.
+type addition struct {
+	versions    []*version
+	transaction bool
+
+	ctl                        *ctlLog
+	historyTotal, changesTotal int64 // see garbageMeter
+}
+
+func (a *addition) last() *version { return a.versions[len(a.versions)-1] }
+
+// prepare returns the addition of the next versions.
+func (h *history) prepare(versions []*version, transaction bool) addition {
+	a := addition{versions: versions, transaction: transaction, ctl: h.ctlWith(versions)}
+	a.historyTotal, a.changesTotal = h.measure(versions, transaction)
+	return a
+}
+
+func (h *history) ctlWith(versions []*version) *ctlLog {
+	return h.ctl.Load().with(versions, len(h.ring), min(maxCtlLogBytes, h.garbage.limit/16))
+}
+
+// add makes the last version of a the newest one. Readers see all of them at the same moment.
+func (h *history) add(a addition) {
 	h.shrink() // before the new versions count: watchers read these and their predecessor, however large they are
-	h.measure(versions, transaction)
+	h.garbage.total, h.changes.garbage.total = a.historyTotal, a.changesTotal
+	h.ctl.Store(a.ctl)
+	versions, transaction := a.versions, a.transaction
 	if transaction {
 		h.changes.add(versions)
 	}
@@ -89,24 +126,26 @@ func (h *history) add(versions []*version, transaction bool) {
 	}
 	newest := versions[len(versions)-1]
 	h.newest.Store(newest)
-	if h.holds.any.Load() {
+	if h.hasHolds() {
 		h.holds.revoke(newest.snapshot.size)
 	}
 	h.changes.trim(newest.snapshot.rev - int64(len(h.ring)) + 1)
 }
 
+func (h *history) hasHolds() bool { return h.holds != nil && h.holds.any.Load() }
+
 // replace puts v, which may be nil, into the slot of rev.
 func (h *history) replace(rev int64, v *version) {
 	slot := h.slot(rev)
-	if h.holds.any.Load() {
+	if h.hasHolds() {
 		h.holds.noteEvicted(slot.Load())
 	}
 	slot.Store(v)
 }
 
-// measure counts the garbage of versions that are about to be added, and sets their marks.
-func (h *history) measure(versions []*version, transaction bool) {
-	history, changes := &h.garbage, &h.changes.garbage
+// measure sets the marks of versions that are about to be added, and returns the garbage with theirs.
+func (h *history) measure(versions []*version, transaction bool) (historyTotal, changesTotal int64) {
+	history, changes := h.garbage, h.changes.garbage
 	historyBefore, changesBefore := history.total, changes.total
 	kept := changesOutsideCtl(versions)
 	for _, v := range versions {
@@ -124,6 +163,7 @@ func (h *history) measure(versions []*version, transaction bool) {
 			v.historyMark, v.changesMark = historyBefore, changesBefore
 		}
 	}
+	return history.total, changes.total
 }
 
 // shrink drops the oldest versions while history takes too much memory. The newest one stays.
@@ -143,22 +183,30 @@ func (h *history) oldestRev() int64 {
 	return max(h.oldest, h.newest.Load().snapshot.rev-int64(len(h.ring))+1)
 }
 
-// begin makes v the newest and only version of the ring, and past the changes before it. Until it returns, a reader of an
-// earlier version may get ErrTooLate.
-func (h *history) begin(v *version, past ...*version) {
-	v.first = true
-	for i := range h.ring {
-		h.ring[i].Store(nil)
+// begin makes v the newest and only version of the ring. p has the changes before it, and may be nil.
+func (h *history) begin(v *version, p *past) {
+	v.first, h.oldest = true, v.snapshot.rev
+	h.ctl.Store(&ctlLog{since: v.snapshot.rev - 1})
+	if p.isUsable() {
+		h.addPast(p.before(v), p.ctlSince)
 	}
-	h.changes.clear()
-	for _, old := range past {
-		h.changes.garbage.total += old.garbage
-		old.changesMark = h.changes.garbage.total
-		h.changes.push(old)
+	h.add(h.prepare([]*version{v}, true))
+}
+
+func (h *history) addPast(versions []*version, ctlSince int64) {
+	h.ctl.Store(&ctlLog{since: ctlSince})
+	h.ctl.Store(h.ctlWith(versions))
+	begin := 0 // of a transaction
+	for i, v := range versions {
+		h.changes.garbage.total += v.garbage
+		if v.changesMark = h.changes.garbage.total; !v.event.More {
+			h.changes.add(versions[begin : i+1])
+			begin = i + 1
+		}
 	}
-	h.holds.noteRestart()
-	h.oldest, h.garbage.mark = v.snapshot.rev, h.garbage.total
-	h.add([]*version{v}, true)
+	for _, v := range versions[begin:] { // the newest version ends their transaction
+		h.changes.push(v)
+	}
 }
 
 // at returns the version of rev. A rev below 1 means 1. The error is ErrTooLate or ErrFuture.
@@ -180,14 +228,16 @@ func (h *history) find(g *Glob, from, to int64) (*version, error) {
 	if g != nil && !g.MayMatchCtl() {
 		return h.changes.find(g, from, to)
 	}
+	if g == nil && from <= to {
+		return h.at(from)
+	}
 	for rev := from; rev <= to; rev++ {
-		v, err := h.at(rev)
+		v, err := h.next(rev)
 		if err != nil {
 			return nil, err
 		}
-		switch {
-		case g == nil:
-			return v, nil
+		switch rev = v.snapshot.rev; {
+		case rev > to:
 		case v.lost:
 			return nil, ErrTooLate
 		case v.hasEvent() && g.Match(v.event.Path):

@@ -18,7 +18,7 @@ type Hold struct {
 
 // Hold holds a snapshot that the store has just returned. The caller must not keep the snapshot itself, and must call
 // Release.
-func (s *Store) Hold(snapshot *Snapshot) *Hold { return s.history.holds.add(snapshot) }
+func (s *Store) Hold(snapshot *Snapshot) *Hold { return s.holds.add(snapshot) }
 
 // Snapshot returns the snapshot. The error is ErrTooLate if the hold was revoked or released.
 func (h *Hold) Snapshot() (*Snapshot, error) {
@@ -120,7 +120,8 @@ func (s *holds) noteEvicted(v *version) {
 }
 
 // noteRestart counts all files, because history begins again with a tree that may share none of them.
-func (s *holds) noteRestart() {
+func (s *holds) noteRestart(treeSize int64) {
+	defer s.revoke(treeSize)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, v := range s.versions {

@@ -45,7 +45,7 @@ func TestHoldCountsEachFileOnce(t *testing.T) {
 		assert.T(t, !isHeld(h), i)
 		h.Release()
 	}
-	assert.Equal(t, int64(0), s.history.holds.charged)
+	assert.Equal(t, int64(0), s.holds.charged)
 }
 
 func TestOldestHoldIsRevoked(t *testing.T) {

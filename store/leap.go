@@ -38,11 +38,7 @@ func (s *Store) Leap(last [][]byte) {
 		panic("store: " + err.Error())
 	}
 	v := &version{snapshot: Snapshot{rev: rev, root: before.root.setAt(rev), size: before.size}}
-	passed, deliveries := s.leap(v)
-	for _, w := range passed {
-		w.firePassed(v)
-	}
-	s.deliverAll(deliveries, rev)
+	s.begin(v, nil, leapt)
 	for _, m := range last {
 		judged := before.nextAll(turn{}, m)
 		before = &judged[len(judged)-1].snapshot
@@ -64,16 +60,6 @@ func (s *Snapshot) repeat(now turn, others []*version) []*version {
 		versions[i].event.Err = v.event.Err
 	}
 	return versions
-}
-
-// leap makes v the newest and only version. It returns the waits that this ends, and the deliveries for the watches that it
-// ends. See publish for the lock.
-func (s *Store) leap(v *version) ([]*Waiter, []delivery) {
-	s.waits.mu.Lock()
-	defer s.waits.mu.Unlock()
-	from := s.Snapshot().rev
-	s.history.begin(v)
-	return s.waits.takePassed(from, v.snapshot.rev), s.waits.endWatches(from+2, v.snapshot.rev-1)
 }
 
 // setAt returns a copy of e in which each file has the given rev. It shares the bodies.

@@ -37,11 +37,24 @@ func (m *model) oldest() int64 { return max(1, m.begun, m.newest-int64(m.history
 // missed reports whether a wait for events from rev on that match a glob may have missed one.
 func (m *model) missed(rev int64, glob string) bool {
 	literal := glob[:strings.IndexAny(glob+"*", "*?")]
-	oldest := m.oldest()
+	oldest := min(m.oldest(), max(m.oldestChange(), m.oldestInCtl()))
 	if !strings.HasPrefix("/ctl/", literal) && !strings.HasPrefix(literal, "/ctl/") {
 		oldest = m.oldestChange()
 	}
 	return max(rev, 1) < oldest || m.lost && max(rev, 1) == m.begun
+}
+
+// oldestInCtl returns the oldest rev from which on all events in /ctl are kept.
+func (m *model) oldestInCtl() int64 {
+	kept := 0
+	for _, e := range slices.Backward(m.events) {
+		if strings.HasPrefix(e.Path, "/ctl/") {
+			if kept++; kept > m.history {
+				return e.Rev + 1
+			}
+		}
+	}
+	return 1
 }
 
 // oldestChange returns the oldest rev for which the files outside /ctl can be read.

@@ -2,17 +2,18 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 )
 
-// This file copies the retained changes outside /ctl to another store, after the tree. Without them, a client could not
+// This file copies the retained changes to another store, after the tree. Without them, a client could not
 // resume a watch at a member that has joined since its last event. The changes travel as an undo log, the newest first.
 // So no value travels twice, and a wrong log cannot damage the newest tree.
 
 // An Undo is a change and the file that it has replaced.
 type Undo struct {
-	// Event is the change. It has no Body: the tree after it has that.
+	// Event is the change. Outside /ctl it has no Body: the tree after it has that.
 	Event Event
 
 	// Before is the file before the change, as the Set that made it, without Path. Its Rev is Missing if there was none, or if
@@ -23,48 +24,77 @@ type Undo struct {
 // Size returns about how many bytes u takes in a message.
 func (u *Undo) Size() int {
 	user, addr := u.Event.Author.Texts()
-	return len(u.Event.Path) + len(u.Before.Body) + len(user) + len(addr)
+	return len(u.Event.Path) + len(u.Event.Body) + len(u.Before.Body) + len(user) + len(addr)
 }
 
-// UndoLog returns all changes outside /ctl after the rev since, the newest first. It has whole transactions, within
-// maxChanges and maxBytes. Only the writer may call it.
-func (s *Store) UndoLog(maxChanges, maxBytes int) (log []Undo, since int64) {
-	versions := s.history.changes.newest(maxChanges + 1)
-	base := versions[0].tree()
-	since = base.rev
-	changed := map[string]Event{}
-	for _, v := range versions[1:] {
-		e := v.event
-		if IsInCtl(e.Path) && !e.More && (len(log) == 0 || !log[len(log)-1].Event.More) {
-			continue // history began with it, and it is no part of a transaction
+// An UndoLog has the changes that led to a version, except for pulses. It has whole transactions.
+type UndoLog struct {
+	Changes  []Undo // the newest first
+	Since    int64  // it has all changes outside /ctl after this rev
+	CtlSince int64  // and all others after this one
+}
+
+// Limits of an [UndoLog] that is sent or stored. A node serves no client before it has read all of that.
+const (
+	MaxUndoChanges = 16 << 10
+	MaxUndoBytes   = 16 << 20
+)
+
+// UndoLog returns the changes up to rev, which must end a transaction: at most maxChanges outside /ctl, as many in /ctl,
+// and maxBytes in all.
+func (s *Store) UndoLog(rev int64, maxChanges, maxBytes int) UndoLog {
+	h := s.history()
+	versions := h.changes.newest(rev, maxChanges+1)
+	if len(versions) == 0 {
+		return UndoLog{Since: rev, CtlSince: rev}
+	}
+	log, since := undosOf(versions), versions[0].snapshot.rev
+	ctl := *h.ctl.Load()
+	ctl.trim(maxChanges, int64(maxBytes/4))
+	for _, e := range ctl.from(since + 1) {
+		if e.Rev <= rev {
+			log = append(log, Undo{Event: e})
 		}
-		u := Undo{Event: Event{Rev: e.Rev, Op: e.Op, More: e.More, Path: e.Path, Session: e.Session, Changed: e.Changed, Author: e.Author}}
-		if !IsInCtl(e.Path) {
-			before, ok := changed[e.Path]
+	}
+	slices.SortFunc(log, func(a, b Undo) int { return cmp.Compare(b.Event.Rev, a.Event.Rev) })
+	log = slices.CompactFunc(log, func(a, b Undo) bool { return a.Event.Rev == b.Event.Rev })
+	log, since = cutUndoLog(log, since, maxBytes)
+	return UndoLog{log, since, min(max(since, ctl.since), rev)}
+}
+
+// undosOf returns the changes of all versions but the first, in their order.
+func undosOf(versions []*version) (log []Undo) {
+	base, changed := versions[0].tree(), map[string]Event{}
+	for _, v := range versions[1:] {
+		u := Undo{Event: v.event}
+		switch path := v.event.Path; {
+		case !v.hasEvent(): // a jump
+			continue
+		case !IsInCtl(path):
+			before, ok := changed[path]
 			if !ok {
-				before = base.setOf(e.Path)
+				before = base.setOf(path)
 			}
 			if before.Op == Set {
 				u.Before = Event{Rev: before.Rev, Body: before.Body, Session: before.Session, Changed: before.Changed}
 			}
-			changed[e.Path] = e
+			changed[path], u.Event.Body = v.event, nil
 		}
 		log = append(log, u)
 	}
-	slices.Reverse(log)
-	return cutUndoLog(log, since, maxBytes)
+	return log
 }
 
-// newest returns up to n of the newest versions, oldest first. All but the first have their events, and the first one is
-// not in the middle of a transaction.
-func (c *changes) newest(n int) (versions []*version) {
-	for v := c.get(c.count.Load()); v != nil && len(versions) < n; v = c.get(v.number - 1) {
-		if versions = append(versions, v); !v.hasEvent() {
+// newest returns up to n of the newest versions up to rev, oldest first. Only the first one may have lost its event, and
+// it is not in the middle of a transaction.
+func (c *changes) newest(rev int64, n int) (versions []*version) {
+	for v, _ := c.upTo(rev); v != nil && len(versions) < n; v = c.get(v.number - 1) {
+		if versions = append(versions, v); v.lost {
 			break
 		}
 	}
 	slices.Reverse(versions)
-	for versions[0].event.More {
+	for len(versions) > 0 && versions[0].event.More {
 		versions = versions[1:]
 	}
 	return versions
@@ -95,18 +125,20 @@ func cutUndoLog(log []Undo, since int64, maxBytes int) ([]Undo, int64) {
 
 // A past is the history that a Builder makes from an undo log.
 type past struct {
-	since    int64
-	tree     Snapshot   // before the oldest change so far
-	result   Snapshot   // after the transaction of that change
-	versions []*version // the newest first
-	isBroken bool
+	since, ctlSince int64      // see UndoLog
+	tree            Snapshot   // before the oldest change so far
+	result          Snapshot   // after the transaction of that change
+	versions        []*version // the newest first
+	isBroken        bool
 }
 
-// BeginPast says that the changes outside /ctl after the rev since follow, by calls of AddUndo. No more files can be added.
+func (p *past) isUsable() bool { return p != nil && !p.isBroken }
+
+// BeginPast says that the changes of an [UndoLog] with these revs follow, by calls of AddUndo. No more files can be added.
 // The caller must add all of these changes before it installs the version.
-func (b *Builder) BeginPast(since int64) {
+func (b *Builder) BeginPast(since, ctlSince int64) {
 	if v, err := b.version(); err == nil && since >= 0 && since < b.rev {
-		b.past = &past{since: since, tree: v.snapshot}
+		b.past = &past{since: since, ctlSince: min(max(since, ctlSince), b.rev), tree: v.snapshot}
 		b.past.tree.rev++
 	}
 }
@@ -115,7 +147,7 @@ func (b *Builder) BeginPast(since int64) {
 // history.
 func (b *Builder) AddUndo(u Undo) error {
 	p := b.past
-	if p == nil || p.isBroken {
+	if !p.isUsable() {
 		return nil
 	}
 	if why := p.add(u); why != "" {
@@ -143,6 +175,9 @@ func (p *past) add(u Undo) string {
 	v.snapshot.rev, p.tree.rev = e.Rev, e.Rev
 	p.versions = append(p.versions, v)
 	if IsInCtl(e.Path) {
+		if v.garbage = 0; e.Op == Set { // the ctlLog has a limit of its own
+			v.event.Body, v.event.Err = append([]byte{}, u.Event.Body...), failureIn(e.Path, u.Event.Body)
+		}
 		return ""
 	}
 	now := p.tree.setOf(e.Path)
@@ -172,22 +207,26 @@ func (p *past) edit(v *version, d *edit) error {
 	return d.err
 }
 
-// before returns the versions before newest, oldest first. The first one has only the tree. If the log has the event of
-// newest, newest gets it. p may be nil.
-func (p *past) before(newest *version) []*version {
-	if p == nil || p.isBroken {
-		return nil
+// complete tells the newest version what p knows of its event. p may be nil.
+func (p *past) complete(newest *version) {
+	switch rev := newest.snapshot.rev; {
+	case !p.isUsable():
+	case len(p.versions) > 0 && p.versions[0].snapshot.rev == rev:
+		newest.event, newest.lost = p.versions[0].event, false
+	case p.ctlSince < rev: // it is a pulse or a jump
+		newest.lost = false
 	}
+}
+
+// before returns copies of the versions before newest, oldest first. The first one has only the tree.
+func (p *past) before(newest *version) []*version {
 	base := &version{snapshot: p.tree, lost: true}
 	base.snapshot.rev = p.since
-	versions := p.versions
-	if len(versions) > 0 && versions[0].snapshot.rev == newest.snapshot.rev {
-		if !IsInCtl(versions[0].event.Path) {
-			newest.event, newest.lost = versions[0].event, false
+	versions := []*version{base}
+	for _, v := range slices.Backward(p.versions) {
+		if v.snapshot.rev < newest.snapshot.rev {
+			versions = append(versions, new(*v))
 		}
-		versions = versions[1:]
 	}
-	versions = append(slices.Clone(versions), base)
-	slices.Reverse(versions)
 	return versions
 }

@@ -14,15 +14,21 @@ import (
 // withPast returns a store that has copied the tree and the history of another one, and the rev after which its history begins.
 func withPast(t *testing.T, from *Store, maxChanges, maxBytes int) (*Store, int64) {
 	t.Helper()
-	b := carried(t, from)
-	log, since := from.UndoLog(maxChanges, maxBytes)
-	b.BeginPast(since)
-	for _, u := range log {
-		assert.Equal(t, nil, b.AddUndo(u))
-	}
+	b, since := carriedWithPast(t, from, maxChanges, maxBytes)
 	to := New(from.History())
 	assert.Equal(t, nil, to.Install(b))
 	return checked(t, to), since
+}
+
+func carriedWithPast(t *testing.T, from *Store, maxChanges, maxBytes int) (b *Builder, since int64) {
+	t.Helper()
+	b = carried(t, from)
+	log := from.UndoLog(from.Snapshot().Rev(), maxChanges, maxBytes)
+	b.BeginPast(log.Since, log.CtlSince)
+	for _, u := range log.Changes {
+		assert.Equal(t, nil, b.AddUndo(u))
+	}
+	return b, log.Since
 }
 
 // changeRandomly applies runs of mutations, transactions, pulses, and sessions with files.
@@ -33,7 +39,7 @@ func changeRandomly(r *rand.Rand, count int, stores ...*Store) {
 		var all [][]byte
 		switch r.IntN(6) {
 		case 0:
-			all = append(all, Mutation{Op: Set, Path: "/ctl/pulse", Guard: Clobber, Body: body()}.Append(nil))
+			all = append(all, Mutation{Op: Set, Path: pulsePath, Guard: Clobber, Body: body()}.Append(nil))
 		case 1:
 			all = append(all, Transaction{{Op: Del, Path: path(), Guard: Clobber}, {Op: Set, Path: path(), Guard: Clobber, Body: body()}}.Append(nil))
 		case 2:
@@ -98,7 +104,7 @@ func TestQuietWatchResumesAtACopy(t *testing.T) {
 	set(s, "/k/quiet", Clobber, "1")
 	for range 3 {
 		for range 10 {
-			set(s, "/ctl/pulse", Clobber, "")
+			set(s, pulsePath, Clobber, "")
 		}
 		s, _ = withPast(t, s, 100, 100)
 	}
@@ -122,7 +128,7 @@ func TestWrongUndoLogCostsOnlyTheHistory(t *testing.T) {
 		{Event: Event{Rev: 2, Op: Del, Path: "/k/a/x"}, Before: Event{Rev: 1}},
 	} {
 		b := carried(t, from)
-		b.BeginPast(0)
+		b.BeginPast(0, 0)
 		assert.T(t, errors.Is(b.AddUndo(u), ErrBadSnapshot), u)
 		s := installed(t, b)
 		assert.Equal(t, files(from.Snapshot()), files(s.Snapshot()))

@@ -29,7 +29,7 @@ func (s *Store) applyRun(mutations [][]byte) {
 	// The last version has an allocation of its own. If it were in the block, it would keep the first one in memory, which keeps
 	// the run before, and so on.
 	last, block := new(version), make([]version, len(mutations)-1)
-	before := s.history.newest.Load()
+	before := s.history().newest.Load()
 	for i, m := range mutations {
 		v := last
 		if i < len(block) {

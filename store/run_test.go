@@ -170,7 +170,7 @@ func TestOldRunsAreFreed(t *testing.T) {
 	set := Mutation{Op: Set, Path: "/a", Guard: Clobber, Body: make([]byte, 100)}.Append(nil)
 	run := slices.Repeat([][]byte{set}, s.runLimit())
 	s.ApplyAll(run)
-	first, body := weak.Make(s.history.newest.Load()), weak.Make(&s.Last().Body[0])
+	first, body := weak.Make(s.history().newest.Load()), weak.Make(&s.Last().Body[0])
 	set = slices.Clone(set)
 	run = slices.Repeat([][]byte{set}, s.runLimit())
 	for range 2 * maxRun {

@@ -2,7 +2,9 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -10,7 +12,9 @@ import (
 // Store holds the newest version of the tree, some versions before it, and the waits and watches for later ones. One
 // goroutine, the writer, may call Apply, Install and Leap. All other methods may be called by any goroutine.
 type Store struct {
-	history   *history
+	current   atomic.Pointer[history] // Install and Leap replace it
+	holds     *holds                  // shared with the view
+	commits   commits
 	waits     *waits
 	delivered atomic.Int64 // see Delivered
 
@@ -47,8 +51,21 @@ func NewLimited(history int, limits Limits) *Store {
 	if history < 1 || history > MaxHistory {
 		panic(fmt.Sprintf("store: a history of %d revs, which is not 1 to %d", history, MaxHistory))
 	}
-	return &Store{history: newHistory(history, limits), waits: newWaits()}
+	held := &holds{limit: cmp.Or(limits.HeldBytes, math.MaxInt64), treeBytes: limits.TreeBytes}
+	h := newHistory(history, cmp.Or(limits.HistoryBytes, math.MaxInt64))
+	h.beginEmpty()
+	s := newStore(h, held)
+	s.commits.view = newStore(h.forView(held), held)
+	return s
 }
+
+func newStore(h *history, held *holds) *Store {
+	s := &Store{holds: held, waits: newWaits()}
+	s.current.Store(h)
+	return s
+}
+
+func (s *Store) history() *history { return s.current.Load() }
 
 // SetTime sets the time of the events that follow. The store reads no clock itself. Only the writer may call it.
 func (s *Store) SetTime(t time.Time) { s.time = t }
@@ -110,51 +127,6 @@ func (s *Store) addAll(versions []*version) Event {
 	return versions[len(versions)-1].event
 }
 
-// Install makes the version of b the newest one. History begins with that version, except for the changes that b got by
-// [Builder.AddUndo]. Its own event is unknown if it was a delete and b was not told.
-// Waits and watches that may have missed an event
-// get ErrTooLate. If the version is invalid or not newer than the present one, the store does not change, and the
-// error wraps ErrBadSnapshot or ErrOldSnapshot.
-func (s *Store) Install(b *Builder) error {
-	v, err := b.version()
-	if err != nil {
-		return err
-	}
-	if newest := s.Snapshot().rev; v.snapshot.rev <= newest {
-		return fmt.Errorf("%w: of rev %d, at rev %d", ErrOldSnapshot, v.snapshot.rev, newest)
-	}
-	past := b.past.before(v)
-	if s.logIndex > 0 {
-		v.event.LogIndex = s.logIndex - 1
-	}
-	passed, ended, deliveries := s.replaceHistory(v, past)
-	for _, w := range passed {
-		w.firePassed(v)
-	}
-	for _, w := range ended {
-		w.fire(v, nil)
-	}
-	s.deliverAll(deliveries, v.snapshot.rev)
-	return nil
-}
-
-// replaceHistory makes v the newest version, with only past before it. It returns the waits that may have missed an event, those that match
-// the event of v, and the deliveries for watchers of both kinds. See publish for the lock.
-func (s *Store) replaceHistory(v *version, past []*version) (passed, ended []*Waiter, deliveries []delivery) {
-	s.waits.mu.Lock()
-	defer s.waits.mu.Unlock()
-	before := s.Snapshot().rev
-	s.history.begin(v, past...)
-	if v.lost {
-		return s.waits.takeUpTo(v.snapshot.rev), nil, s.waits.endWatches(1, v.snapshot.rev)
-	}
-	if last := v.snapshot.rev - 1; last > before {
-		passed, deliveries = s.waits.takeUpTo(last), s.waits.endWatches(1, last)
-	}
-	ended = s.waits.take(v, 1)
-	return passed, ended, append(deliveries, s.waits.takeDeliveries(true)...)
-}
-
 // publish adds versions, and all become visible at the same moment. Then it fires the waits and calls the watchers that match,
 // in the order of the revs. The versions belong either to one transaction, or each to a mutation of its own.
 func (s *Store) publish(versions []*version, transaction bool) {
@@ -165,11 +137,25 @@ func (s *Store) publish(versions []*version, transaction bool) {
 		}
 		v.event.Time, v.event.LogIndex = s.time, index
 	}
-	ended, deliveries := s.addVersions(versions, transaction)
+	a := s.history().prepare(versions, transaction)
+	s.add(a)
+	s.commits.forward(step{addition: a})
+}
+
+func (s *Store) add(a addition) {
+	ended, deliveries := s.addVersions(a)
+	s.notify(ended, deliveries, a.last().snapshot.rev)
+}
+
+// notify fires waits and calls watchers. Then every event up to rev is delivered.
+func (s *Store) notify(ended []endedWait, deliveries []delivery, rev int64) {
 	for _, e := range ended {
 		e.waiter.fire(e.by, nil)
 	}
-	s.deliverAll(deliveries, versions[len(versions)-1].snapshot.rev)
+	for _, d := range deliveries {
+		d.watcher.deliver(d.events, d.err)
+	}
+	s.delivered.Store(rev)
 }
 
 // An endedWait is a wait and the version that it has waited for.
@@ -180,16 +166,17 @@ type endedWait struct {
 
 // addVersions returns the waits that match, and the deliveries for watchers. It holds the lock for all steps. Otherwise a wait
 // for the next rev could be registered in between, and end with one of these.
-func (s *Store) addVersions(versions []*version, transaction bool) (ended []endedWait, deliveries []delivery) {
+func (s *Store) addVersions(a addition) (ended []endedWait, deliveries []delivery) {
 	s.waits.mu.Lock()
 	defer s.waits.mu.Unlock()
-	s.history.add(versions, transaction)
-	for i, v := range versions {
-		for _, w := range s.waits.take(v, len(versions)-i) {
-			ended = append(ended, endedWait{w, v})
-		}
+	s.history().add(a)
+	if s.waits.count == 0 {
+		return nil, nil
 	}
-	return ended, s.waits.takeDeliveries(transaction)
+	for i, v := range a.versions {
+		ended = s.waits.appendEnded(ended, v, len(a.versions)-i)
+	}
+	return ended, s.waits.takeDeliveries(a.transaction)
 }
 
 // nextAll returns the versions after s that an encoded mutation or transaction makes. If that fails, it is one version.
@@ -265,14 +252,14 @@ func newVersion(d *edit, root *entry, size int64) version {
 }
 
 // Last returns the event of the newest rev. Its Rev is 0 if the event is unknown.
-func (s *Store) Last() Event { return s.history.newest.Load().event }
+func (s *Store) Last() Event { return s.history().newest.Load().event }
 
 // Snapshot returns the newest version.
-func (s *Store) Snapshot() *Snapshot { return &s.history.newest.Load().snapshot }
+func (s *Store) Snapshot() *Snapshot { return &s.history().newest.Load().snapshot }
 
 // At returns the version of rev. A rev below 1 means 1. The error is ErrTooLate or ErrFuture.
 func (s *Store) At(rev int64) (*Snapshot, error) {
-	v, err := s.history.at(rev)
+	v, err := s.history().at(rev)
 	if err != nil {
 		return nil, err
 	}
@@ -286,11 +273,13 @@ func (s *Store) FilesAt(rev int64) (*Snapshot, error) {
 	if rev > s.Snapshot().rev {
 		return nil, ErrFuture
 	}
-	v, err := s.history.changes.upTo(rev)
+	v, err := s.history().changes.upTo(rev)
 	if err != nil {
 		return nil, err
 	}
-	return &Snapshot{rev: rev, root: v.tree().root, size: v.snapshot.size}, nil
+	files := *v.tree()
+	files.rev = rev
+	return &files, nil
 }
 
 // Wait calls fire once, with the first event from rev on whose path matches g. A rev below 1 means 1. If history
@@ -338,7 +327,7 @@ func (s *Store) wait(w *Waiter) (*Waiter, error) {
 // without the lock, which would block the writer.
 func (s *Store) findOrAdd(w *Waiter) (*version, error) {
 	seen := s.Snapshot().rev
-	v, err := s.history.find(w.glob, w.rev, seen)
+	v, err := s.history().find(w.glob, w.rev, seen)
 	if v != nil || err != nil {
 		return v, err
 	}
@@ -351,7 +340,7 @@ func (s *Store) findNewOrAdd(w *Waiter, seen int64) (*version, error) {
 	s.waits.mu.Lock()
 	defer s.waits.mu.Unlock()
 	newest := s.Snapshot().rev
-	v, err := s.history.find(w.glob, max(w.rev, seen+1), newest)
+	v, err := s.history().find(w.glob, max(w.rev, seen+1), newest)
 	if v == nil && err == nil {
 		s.waits.add(w, newest)
 	}
@@ -359,10 +348,10 @@ func (s *Store) findNewOrAdd(w *Waiter, seen int64) (*version, error) {
 }
 
 // History returns how many revs the store retains at most.
-func (s *Store) History() int { return len(s.history.ring) }
+func (s *Store) History() int { return len(s.history().ring) }
 
 // HistoryBytes returns [Limits.HistoryBytes], or the largest int64 if there is no limit.
-func (s *Store) HistoryBytes() int64 { return s.history.garbage.limit }
+func (s *Store) HistoryBytes() int64 { return s.history().garbage.limit }
 
 // Waits returns the number of waits and watches in progress.
 func (s *Store) Waits() int {

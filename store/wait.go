@@ -120,6 +120,14 @@ func (s *waits) take(v *version, left int) []*Waiter {
 	return taken
 }
 
+// appendEnded is take, and appends the result to ended.
+func (s *waits) appendEnded(ended []endedWait, v *version, left int) []endedWait {
+	for _, w := range s.take(v, left) {
+		ended = append(ended, endedWait{w, v})
+	}
+	return ended
+}
+
 // takeUpTo removes and returns the waits that need a rev up to this one. rev is at least the next one, so all waits
 // in groups are among them.
 func (s *waits) takeUpTo(rev int64) []*Waiter {

@@ -51,9 +51,9 @@ func (s *Store) Delivered() int64 { return s.delivered.Load() }
 // Events returns the events from one rev up to another that match g. It reads whole transactions: the last one may end after
 // to, which must not be in the future. Events stops after the transaction with which the events reach size bytes,
 // eventOverhead included. next is the first rev that it has not looked at. More is set in an event if a further one of the
-// same transaction matches. The error is ErrTooLate; then events is empty.
+// same transaction matches. Pulses that have left history are left out. The error is ErrTooLate; then events is empty.
 func (s *Store) Events(g *Glob, from, to int64, size int) (events []Event, next int64, err error) {
-	r := eventReader{history: s.history, glob: g, to: to}
+	r := eventReader{history: s.history(), glob: g, to: to}
 	for next = max(from, 1); next <= to && r.size < size; {
 		after, err := r.readTransaction(next)
 		if err != nil && len(r.events) == 0 {
@@ -103,12 +103,12 @@ func (r *eventReader) readTransaction(rev int64) (next int64, err error) {
 	return rev, nil
 }
 
-// version returns the version of rev. If the glob cannot match files in /ctl, it may be a later one, and then all between are
-// about such files. It is nil if there is none yet.
+// version returns the version of rev, or a later one if the watcher needs none of those between. It is nil if there is
+// none yet.
 func (r *eventReader) version(rev int64) (*version, error) {
 	switch c := &r.history.changes; {
 	case r.glob.MayMatchCtl():
-		return r.history.at(rev)
+		return r.history.next(rev)
 	case r.last != nil && r.last.snapshot.rev == rev-1:
 		return c.after(r.last)
 	default:
@@ -130,14 +130,6 @@ type delivery struct {
 	watcher *Watcher
 	events  []Event
 	err     error
-}
-
-// deliverAll calls all watchers. Then every event up to rev is delivered.
-func (s *Store) deliverAll(all []delivery, rev int64) {
-	for _, d := range all {
-		d.watcher.deliver(d.events, d.err)
-	}
-	s.delivered.Store(rev)
 }
 
 func (s *waits) addWatcher(w *Watcher, glob *Glob) {
@@ -181,11 +173,25 @@ const maxExpected = 8
 // takeDeliveries returns the deliveries for the events that were noted. They belong to one transaction, or each to a mutation of
 // its own.
 func (s *waits) takeDeliveries(transaction bool) []delivery {
-	var all []delivery
-	for i, g := range s.matched {
+	for _, g := range s.matched {
 		for k := range g.events {
 			g.events[k].More = transaction && k+1 < len(g.events)
 		}
+	}
+	return s.takeNoted()
+}
+
+// endTransaction says that the events that were noted last are the last ones of their transaction.
+func (s *waits) endTransaction() {
+	for _, g := range s.matched {
+		g.events[len(g.events)-1].More = false
+	}
+}
+
+// takeNoted returns the deliveries for the events that were noted, as they are.
+func (s *waits) takeNoted() []delivery {
+	var all []delivery
+	for i, g := range s.matched {
 		all = slices.Grow(all, len(g.watchers))
 		for _, w := range g.watchers {
 			if events := since(w.rev, g.events); len(events) > 0 {
@@ -209,10 +215,15 @@ func since(rev int64, events []Event) []Event {
 // endWatches removes the watches that need a rev between these two, both included, or every version. It returns what they
 // get.
 func (s *waits) endWatches(from, to int64) []delivery {
+	return s.endWatchesIf(func(w *Watcher) bool { return from <= w.rev && w.rev <= to })
+}
+
+// endWatchesIf removes the watches that miss an event or need every version, and returns what they get.
+func (s *waits) endWatchesIf(misses func(*Watcher) bool) []delivery {
 	var all []delivery
 	for _, g := range s.index.allGroups(nil) {
 		for _, w := range slices.Clone(g.watchers) {
-			if w.rev == 0 || from <= w.rev && w.rev <= to {
+			if w.rev == 0 || misses(w) {
 				s.removeWatcher(w)
 				all = append(all, delivery{watcher: w, err: ErrTooLate})
 			}

@@ -667,6 +667,7 @@ type PeerPart struct {
 	Since         *uint64     `protobuf:"varint,8,opt,name=since" json:"since,omitempty"`
 	Changes       *uint64     `protobuf:"varint,9,opt,name=changes" json:"changes,omitempty"` // their number
 	Undo          []*PeerUndo `protobuf:"bytes,10,rep,name=undo" json:"undo,omitempty"`
+	CtlSince      *uint64     `protobuf:"varint,15,opt,name=ctl_since,json=ctlSince" json:"ctl_since,omitempty"` // they include the changes in /ctl after this rev, except for pulses
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -771,10 +772,17 @@ func (x *PeerPart) GetUndo() []*PeerUndo {
 	return nil
 }
 
+func (x *PeerPart) GetCtlSince() uint64 {
+	if x != nil && x.CtlSince != nil {
+		return *x.CtlSince
+	}
+	return 0
+}
+
 // PeerUndo is a change, and the file that it has replaced.
 type PeerUndo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Change        *PeerFile              `protobuf:"bytes,1,opt,name=change" json:"change,omitempty"`    // without a body: the tree after the change has that
+	Change        *PeerFile              `protobuf:"bytes,1,opt,name=change" json:"change,omitempty"`    // outside /ctl without a body: the tree after the change has that
 	Deleted       *bool                  `protobuf:"varint,2,opt,name=deleted" json:"deleted,omitempty"` // the change is a delete
 	More          *bool                  `protobuf:"varint,3,opt,name=more" json:"more,omitempty"`       // the next rev belongs to the same transaction
 	Before        *PeerFile              `protobuf:"bytes,4,opt,name=before" json:"before,omitempty"`    // without a path; absent if there was no file
@@ -1491,7 +1499,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x01(\fR\bmessages\x12\x10\n" +
 	"\x03rev\x18\x06 \x01(\x04R\x03rev\x12\x1b\n" +
 	"\tlog_index\x18\a \x01(\x04R\blogIndex\x12\x1c\n" +
-	"\tmutations\x18\b \x03(\fR\tmutations\"\xb6\x02\n" +
+	"\tmutations\x18\b \x03(\fR\tmutations\"\xd3\x02\n" +
 	"\bPeerPart\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12(\n" +
 	"\x04eras\x18\x02 \x03(\v2\x14.doozer.peer.PeerEraR\x04eras\x12\x10\n" +
@@ -1503,7 +1511,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05since\x18\b \x01(\x04R\x05since\x12\x18\n" +
 	"\achanges\x18\t \x01(\x04R\achanges\x12)\n" +
 	"\x04undo\x18\n" +
-	" \x03(\v2\x15.doozer.peer.PeerUndoR\x04undo\"\x96\x01\n" +
+	" \x03(\v2\x15.doozer.peer.PeerUndoR\x04undo\x12\x1b\n" +
+	"\tctl_since\x18\x0f \x01(\x04R\bctlSince\"\x96\x01\n" +
 	"\bPeerUndo\x12-\n" +
 	"\x06change\x18\x01 \x01(\v2\x15.doozer.peer.PeerFileR\x06change\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x12\n" +

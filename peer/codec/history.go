@@ -39,7 +39,7 @@ func historyOK(h *History) bool {
 	if h == nil {
 		return true
 	}
-	return min(h.Since, int64(h.Changes)) >= 0 && len(h.Undo) <= wire.MaxPeerFiles && !slices.ContainsFunc(h.Undo, func(u store.Undo) bool {
+	return min(h.Since, h.CtlSince, int64(h.Changes)) >= 0 && len(h.Undo) <= wire.MaxPeerFiles && !slices.ContainsFunc(h.Undo, func(u store.Undo) bool {
 		return !eventOK(&u.Event) || !eventOK(&u.Before)
 	})
 }
@@ -53,6 +53,7 @@ func putHistory(w *wire.PeerPart, h *History) {
 		return
 	}
 	w.Since, w.Changes = new(uint64(h.Since)), optional(uint64(h.Changes))
+	w.CtlSince = optional(uint64(h.CtlSince))
 	for _, u := range h.Undo {
 		undo := &wire.PeerUndo{Change: wireEvent(u.Event), Deleted: optionalFlag(u.Event.Op == store.Del), More: optionalFlag(u.Event.More)}
 		if u.Before.Rev != store.Missing {
@@ -74,7 +75,7 @@ func historyOf(w *wire.PeerPart) *History {
 	if w.Since == nil {
 		return nil
 	}
-	h := &History{Since: int64(w.GetSince()), Changes: int(w.GetChanges())}
+	h := &History{Since: int64(w.GetSince()), CtlSince: int64(w.GetCtlSince()), Changes: int(w.GetChanges())}
 	for _, undo := range w.Undo {
 		u := store.Undo{Event: eventOf(undo.Change), Before: eventOf(undo.Before)}
 		if u.Event.Op, u.Event.More = store.Set, undo.GetMore(); undo.GetDeleted() {

@@ -100,12 +100,12 @@ type Part struct {
 	History *History // nil if the sender gives none
 }
 
-// History has the changes outside /ctl that led to a snapshot. They follow its files, the newest first, and the offset of
+// History has the changes that led to a snapshot. They follow its files, the newest first, and the offset of
 // a [Part] counts on through them.
 type History struct {
-	Since   int64        // all changes after this rev are there
-	Changes int          // their number
-	Undo    []store.Undo // those in this part
+	Since, CtlSince int64        // see [store.UndoLog]
+	Changes         int          // the number of changes
+	Undo            []store.Undo // those in this part
 }
 
 // A File is a file of a snapshot.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -255,11 +254,6 @@ func (f *follower) watch(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// isPulse reports whether a file only says up to which rev a member is.
-func isPulse(path string) bool {
-	return strings.HasPrefix(path, "/ctl/node/") && strings.HasSuffix(path, "/applied")
-}
-
 // record records events, and lets the other goroutine store them.
 func (f *follower) record(events []store.Event) error {
 	f.mu.Lock()
@@ -294,7 +288,7 @@ func (f *follower) recordOne(ev *store.Event) error {
 	if ev.Rev/store.LeapSize > f.seen/store.LeapSize {
 		return errLeap
 	}
-	if !isPulse(ev.Path) {
+	if !store.IsPulse(ev.Path) {
 		if err := f.part.write(recordOf(ev)); err != nil {
 			return err
 		}

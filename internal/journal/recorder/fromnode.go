@@ -18,7 +18,7 @@ import (
 
 // A Node is a node in this process: see package peer.
 type Node interface {
-	Store() *store.Store
+	Applied() *store.Store
 
 	// Tree returns the newest tree, and the id of the cluster to which it belongs. The id is "" while the node has no cluster.
 	Tree() (cluster string, tree *store.Snapshot)
@@ -59,7 +59,7 @@ func (s *nodeSource) Describe(context.Context) (d Description, err error) {
 	return Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Rev: tree.Rev()}, nil
 }
 
-func (s *nodeSource) Rev(context.Context) (int64, error) { return s.node.Store().Snapshot().Rev(), nil }
+func (s *nodeSource) Rev(context.Context) (int64, error) { return s.node.Applied().Snapshot().Rev(), nil }
 
 // filesAtOnce is after how many files of a state other goroutines may run, so that the node serves its clients meanwhile.
 const filesAtOnce = 64
@@ -71,7 +71,7 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 			yield(store.Event{}, errChanging)
 			return
 		}
-		rev, files, held := tree.Rev(), tree.Len(), s.node.Store().Hold(tree)
+		rev, files, held := tree.Rev(), tree.Len(), s.node.Applied().Hold(tree)
 		defer held.Release()
 		for next := 0; next < files; runtime.Gosched() {
 			part, err := filesFrom(held, next)
@@ -116,11 +116,11 @@ const historyPart = 1 << 20
 // returned. It returns when the backlog is full: take the rest, and call it again to continue with history.
 func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[]store.Event, error] {
 	return func(yield func([]store.Event, error) bool) {
-		b := &backlog{arrived: s.arrived, ended: make(chan struct{}), limit: int(min(maxBacklog, s.node.Store().HistoryBytes()))}
-		watcher, now := s.node.Store().Watch(allFiles, rev, b.add)
+		b := &backlog{arrived: s.arrived, ended: make(chan struct{}), limit: int(min(maxBacklog, s.node.Applied().HistoryBytes()))}
+		watcher, now := s.node.Applied().Watch(allFiles, rev, b.add)
 		defer watcher.Cancel()
 		for rev <= now.Rev() {
-			events, next, err := s.node.Store().Events(allFiles, rev, now.Rev(), historyPart)
+			events, next, err := s.node.Applied().Events(allFiles, rev, now.Rev(), historyPart)
 			if errors.Is(err, store.ErrTooLate) {
 				if next, err = s.askOthers(ctx, rev, now.Rev(), yield); next == 0 && err == nil {
 					return

@@ -62,7 +62,7 @@ func (f *follower) writeState(ctx context.Context, n *newPart) error {
 		case ev.Path == "":
 			n.stateRev = ev.Rev
 			return n.endState(journal.Record{Kind: journal.StateEnd, Rev: ev.Rev, Time: time.Now()})
-		case isPulse(ev.Path):
+		case store.IsPulse(ev.Path):
 			continue
 		}
 		if err := n.write(journal.Record{Kind: journal.File, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.When()}); err != nil {

@@ -203,7 +203,7 @@ func filesOf(t *testing.T, name string, rev int64) (text string, at int64) {
 func describe(files func(func(store.Event) bool)) string {
 	var text strings.Builder
 	for e := range files {
-		if !isPulse(e.Path) {
+		if !store.IsPulse(e.Path) {
 			fmt.Fprintf(&text, "%s %d %q %s\n", e.Path, e.Rev, e.Body, e.Session)
 		}
 	}
