@@ -1,8 +1,10 @@
-# A cluster of three nodes in Kubernetes. Build and push the image (run.md has the command), and put its name into "image". Then:
+# A cluster of three durable nodes in Kubernetes. Build and push the image (run.md has the command), and put its name into "image". Then:
 #
 #   kubectl create secret generic doozer \
 #       --from-literal=rw=$(openssl rand -hex 32) --from-literal=ro=$(openssl rand -hex 32)
 #   kubectl apply -f kubernetes.yml
+#
+# Kubernetes cannot add volumes to a StatefulSet. To upgrade one that has none, apply: sed '/#disk$/d' kubernetes.yml
 apiVersion: v1
 kind: Service
 metadata:
@@ -31,13 +33,13 @@ spec:
   replicas: 3
   podManagementPolicy: Parallel # a node is ready when two of three are up, so none can wait for the first
   selector: {matchLabels: {app: doozer}}
-  #disk volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}}]
+  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}}] #disk
   template:
     metadata: {labels: {app: doozer}}
     spec:
       terminationGracePeriodSeconds: 90 # a node stays for up to 60 seconds while another one copies the data from it
       affinity:
-        podAntiAffinity: # without disks, the data is lost if all pods end together
+        podAntiAffinity: # one machine must not take the quorum with it
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: {matchLabels: {app: doozer}}
@@ -53,9 +55,9 @@ spec:
             - -a=doozer-0.doozer:8046
             - -a=doozer-1.doozer:8046
             - -a=doozer-2.doozer:8046
-            #disk - -journal=/var/lib/doozer/journal
-            #disk - -durable
-          #disk volumeMounts: [{name: data, mountPath: /var/lib/doozer}]
+            - -journal=/var/lib/doozer/journal #disk
+            - -durable #disk
+          volumeMounts: [{name: data, mountPath: /var/lib/doozer}] #disk
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: DOOZER_RWSECRET, valueFrom: {secretKeyRef: {name: doozer, key: rw}}}

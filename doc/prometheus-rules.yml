@@ -15,6 +15,39 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} received two different decisions for one instance"
           description: "This must never happen. Keep the logs of all members."
+      - alert: DoozerdWritesBlocked
+        expr: doozerd_writes_blocked == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum of the voters or of the disks"
+          description: "doozer status names the hosts, and what helps."
+      - alert: DoozerdSplitBrain
+        expr: doozerd_other_clusters > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has found a second cluster on one of its hosts"
+          description: "Leave all nodes running, and see Split brain in repair.md."
+      - alert: DoozerdNoFailureTolerated
+        expr: doozerd_tolerated_failures == 0 and doozerd_troubles > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "the next failure of a host stops the cluster of {{ $labels.instance }}"
+          description: "Start the missing host, or replace it with doozer member replace."
+      - alert: DoozerdDiskUnhealthy
+        expr: doozerd_disk_healthy == 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.host }} does not answer or keep up"
+      - alert: DoozerdLocksSuspended
+        expr: doozerd_locks_suspended == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "nobody can get a lock at {{ $labels.instance }}"
+          description: "A recovery may have lost writes. Locks resume within 72 seconds."
       - alert: DoozerdTrouble
         expr: doozerd_troubles > 0
         for: 1m

@@ -15,6 +15,7 @@ import (
 // durable returns three durable voters with marked disks. No journal ever reports, so nothing here waits for an fsync.
 func durable(t *testing.T) *rig {
 	r := newRig(t)
+	r.keepsLevel = true
 	r.tune = func(c *Config) { c.Durable, c.Clock = true, func() time.Duration { return r.now } }
 	r.settle(3, 3)
 	for _, c := range r.cores {

@@ -86,7 +86,7 @@ func TestFoundersFetchSnapshotsFromEachOther(t *testing.T) {
 }
 
 func TestLatePartOfAnotherSnapshotIsIgnored(t *testing.T) {
-	r := founded(t, 1, 1)
+	r := upgraded(t, 1, 1)
 	for k := range 3 {
 		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), strings.Repeat("x", codec.MaxPartBytes)))
 	}

@@ -106,7 +106,7 @@ func (c *Core) proposeLevel3() {
 			c.refuseWaiting(store.LevelKeys, errLevel(fmt.Sprintf("the level cannot be raised: %s: %v: delete the files in it", store.LevelPath, e.Err)))
 		default:
 			c.level.unrecorded = false
-			c.log.Info("the level of the cluster is raised: members need release "+level3Release+" or later", "level", store.LevelKeys, "rev", e.Rev)
+			c.log.Info("the level of the cluster is raised: members need release "+level3Release+" or later", "to", store.LevelKeys, "rev", e.Rev)
 		}
 	}})
 }

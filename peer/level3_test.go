@@ -77,8 +77,8 @@ func TestRaiseIsNeverSentToEarlierRelease(t *testing.T) {
 	e, err := codec.NewEncoder(codec.Link{Cluster: "CLUSTER", From: "A", To: "B"})
 	assert.Equal(t, nil, err)
 	e.SetUnwrap(true)
-	batch := consensus.Batch{Mutations: [][]byte{store.RaiseLevel().Append(nil)}}
-	_, _, err = e.Append(nil, []consensus.Message{{Kind: consensus.Suggest, From: "A", To: "B", Batch: batch}})
+	batch := consensus.Batch{Proposer: "A", Seq: 1, Mutations: [][]byte{store.RaiseLevel().Append(nil)}}
+	_, _, err = e.Append(nil, []consensus.Message{{Kind: consensus.Suggest, From: "A", To: "B", Owner: "A", Range: consensus.Range{Lo: 1, Hi: 2}, Batch: batch}})
 	assert.T(t, errors.Is(err, codec.ErrPermit), err)
 }
 

@@ -16,6 +16,7 @@ import (
 func limited(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t)
+	r.keepsLevel = true
 	r.tune = func(c *Config) { c.Clock = func() time.Duration { return r.now + time.Hour } }
 	r.settle(3, 3)
 	r.until("there is a limit", 20*time.Second, func() bool { return r.file("A", ctl.TTLLimitPath) == "10s CLUSTER" })

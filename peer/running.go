@@ -44,6 +44,7 @@ type running struct {
 	err      error         // why the node ends
 
 	markReading markReading
+	sightings   map[string]sighting // of other clusters, by host
 
 	// Links follow the changes of the membership.
 	linkedChanges uint64        // membership.Controller.Changes when the links were last set
@@ -209,6 +210,8 @@ func (s *running) nextTick() time.Duration { return s.core.NextTick() }
 
 func (s *running) status() *membership.Status {
 	status := s.clientRules.compare(s.core.Status())
+	addSuspension(status, s.store.Snapshot())
+	s.addOtherClusters(status)
 	s.quota.review(status, s.store.Snapshot().Size())
 	return status
 }
@@ -230,6 +233,7 @@ func (s *running) unreachable(addr string, err error) {
 	if r := new(link.Refusal); errors.As(err, &r) {
 		if errors.Is(r, link.ErrCluster) && r.Proven {
 			s.core.regroup.MetElsewhere(addr, r.Other.ID)
+			s.noteOtherCluster(addr)
 		}
 		if !r.Proven || errors.Is(r, link.ErrVersion) || errors.Is(r, link.ErrCluster) {
 			s.core.members.RefusedBy(addr, link.Remedy(r))
@@ -299,6 +303,7 @@ func (s *running) refused(r *link.Refusal) {
 	s.logRefused(r.Other.Addr, r)
 	if r.Proven && errors.Is(r, link.ErrCluster) {
 		s.logExpectedBy(r.Other.Addr)
+		s.noteOtherCluster(r.Other.Addr)
 	}
 }
 
@@ -306,6 +311,7 @@ func (s *running) refused(r *link.Refusal) {
 func (s *running) logGreeting(m recovery.Message) {
 	if cluster := m.GreetsFrom(); cluster != "" && cluster != s.core.Cluster() {
 		s.logExpectedBy(m.Addr)
+		s.noteOtherCluster(m.Addr)
 	}
 }
 
@@ -428,6 +434,7 @@ func (s *running) link() {
 	for _, m := range s.core.Associates() {
 		with = append(with, link.Peer{ID: m.ID, Addr: m.Addr})
 	}
+	with = append(with, s.absentHosts(with)...)
 	s.router.keepOnly(with)
 	s.surroundings.Links.Want(with)
 }

@@ -30,6 +30,8 @@ var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
 	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
 	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},
+	{wire.Request_SET, wire.MemberPath}:  {[]precondition{adminAccess, isOperated}, changeMembers},
+	{wire.Request_SET, wire.LevelPath}:   {[]precondition{adminAccess, isOperated, writable}, raiseLevel},
 }
 
 // adminHandler returns the handler of a request to the Desk, nil for any other request.

@@ -37,6 +37,12 @@ type Status struct {
 	Size  int64 `json:"size,omitempty"`  // the stored bytes
 	Quota int64 `json:"quota,omitempty"` // their limit; 0 if there is none
 
+	Tolerates     *int `json:"tolerates,omitempty"`     // how many more hosts may fail; nil: unknown
+	Level         int  `json:"level,omitempty"`         // of the cluster; 0: unknown
+	Durable       bool `json:"durable,omitempty"`       // clients see only what a quorum of the disks has
+	Suspended     bool `json:"suspended,omitempty"`     // nobody can get a lock
+	OtherClusters int  `json:"otherClusters,omitempty"` // how many hosts of this cluster run another one
+
 	// Problems has the problems with what helps, the most urgent first. Without them, the pages show Trouble.
 	Problems []Problem `json:"problems"`
 	Former   []Member  `json:"former"` // voters that are gone, while nobody has their slots
@@ -115,6 +121,9 @@ func quorumAdvice(s Status) []string {
 		}
 	}
 	switch {
+	case len(s.Former) > 0: // a failure, and no choice
+	case voters == 1 && len(s.Journals) > 0:
+		return []string{"One voter alone: while it is down, so is the cluster. Three voters survive the loss of one."}
 	case voters == 1:
 		return []string{"One voter alone: when its process ends, the data is gone. Three voters survive the loss of one."}
 	case voters > 0 && voters%2 == 0:
@@ -143,7 +152,8 @@ func (v *View) status(w http.ResponseWriter, r *http.Request) {
 		Status: Status{
 			Members: sortMembers(s.Members, rev), Trouble: append([]string{}, s.Trouble...),
 			Advice: append(append([]string{}, s.Advice...), quorumAdvice(s)...), CutOff: s.CutOff,
-			Size: s.Size, Quota: s.Quota,
+			Size: s.Size, Quota: s.Quota, Tolerates: s.Tolerates, Level: s.Level, Durable: s.Durable,
+			Suspended: s.Suspended, OtherClusters: s.OtherClusters,
 			Journals: s.Journals, Disks: s.Disks, OnDisks: s.OnDisks, Problems: problemsOf(s), Former: append([]Member{}, s.Former...),
 		},
 		Rev: rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),

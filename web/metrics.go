@@ -183,6 +183,13 @@ var (
 	descSilence   = desc("member_silence_seconds", "Time since the last message from a member.", "member", "addr")
 	descRoundTrip = desc("member_round_trip_seconds", "Round trip to a member.", "member", "addr")
 
+	descTolerates = desc("tolerated_failures", "How many more hosts may fail before writes stop. Only at voters.")
+	descBlocked   = desc("writes_blocked", "1 while there is no quorum of the voters or of the disks.")
+	descSuspended = desc("locks_suspended", "1 while nobody can get a lock, after a forced recovery.")
+	descOthers    = desc("other_clusters", "Hosts of this cluster that run a second one.")
+	descLevel     = desc("level", "The level of the cluster.")
+	descDiskOK    = desc("disk_healthy", "1 if the disk of a host answers and keeps up.", "host")
+
 	descJournalStored = desc("journal_stored_rev", "Everything up to this rev is on the disk of a journal that follows this node.", "journal")
 	descJournalBehind = desc("journal_behind_seconds", "How long ago a journal that follows this node had everything.", "journal")
 
@@ -278,6 +285,7 @@ func (s scrape) status(cluster Status) {
 	}
 	s.gauge(descTrouble, float64(len(cluster.Trouble)))
 	s.problems(cluster)
+	s.availability(cluster)
 	if cluster.Quota > 0 {
 		s.gauge(descQuota, float64(cluster.Quota))
 	}
@@ -287,11 +295,31 @@ func (s scrape) status(cluster Status) {
 	}
 	for _, d := range cluster.Disks {
 		s.gauge(descDiskStored, float64(d.Stored), d.Host)
+		s.flag(descDiskOK, d.Problem == "", d.Host)
 		s.gauge(descDiskSync, d.Sync.Seconds(), d.Host)
 	}
 	if len(cluster.Disks) > 0 {
 		s.gauge(descOnDisks, float64(cluster.OnDisks))
 	}
+}
+
+func (s scrape) availability(cluster Status) {
+	if cluster.Tolerates != nil {
+		s.gauge(descTolerates, float64(*cluster.Tolerates))
+	}
+	problems := problemsOf(cluster)
+	s.flag(descBlocked, len(problems) > 0 && problems[0].Urgent)
+	s.flag(descSuspended, cluster.Suspended)
+	s.gauge(descOthers, float64(cluster.OtherClusters))
+	s.gauge(descLevel, float64(cluster.Level))
+}
+
+func (s scrape) flag(d *prometheus.Desc, isSet bool, labels ...string) {
+	value := 0.0
+	if isSet {
+		value = 1
+	}
+	s.gauge(d, value, labels...)
 }
 
 // problems names each problem once. Its text does not change while it lasts.

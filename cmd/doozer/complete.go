@@ -226,6 +226,8 @@ func (l line) argumentCandidates(ctx context.Context, kind string) []candidate {
 		return l.queryCluster(ctx, sessionCandidates)
 	case "COMMAND":
 		return commandCandidates()
+	case "ACTION":
+		return []candidate{{word: "add"}, {word: "list"}, {word: "remove"}, {word: "replace"}}
 	case "SHELL":
 		return []candidate{{word: "bash"}, {word: "zsh"}, {word: "fish"}}
 	case "PATH", "GLOB":

@@ -21,7 +21,8 @@ var jobGroups = []jobGroup{
 	{"Copy files", "import export", "import /config app.env"},
 	{"Backups", "backup restore inspect journal", "backup FILE"},
 	{"Access", "grant revoke users", "grant web -write /web"},
-	{"Cluster", "status member self nop escape", "status"},
+	{"Cluster", "status member upgrade self nop", "member replace db3 db4"},
+	{"Lost quorum", "escape salvage", "help salvage"},
 }
 
 // overview returns the commands by job. It fits on a screen of 80 by 24. A command without a job is in the last line.

@@ -36,8 +36,8 @@ A star marks this server; a dash means unknown. An observer hears only one voter
 voter.
 
 Below the table are the journals that follow this server (see journal). If writes wait for disks
-(see set -sync), each disk follows, with the time of its last fsync. Then come the problems of
-the cluster, and what helps. If there are any problems, the exit status is 2.
+(see set -sync), each disk follows, with the time of its last fsync. A voter says how many more
+hosts may fail. Then come the problems, and what helps. If there are any, the exit status is 2.
 Advice for the operator may follow, which does not change the exit status.`,
 		example: `$ doozer status
    ID                ADDR            ROLE      SLOT  REV  BEHIND  ROUND TRIP  HEARD     VERSION
@@ -146,6 +146,7 @@ func statusTable(s *membership.Status) []byte {
 		fmt.Fprintf(&b, "journal %s: %v behind, at rev %d\n", console.Printable(j.Name), j.Behind.Round(time.Second), j.Stored)
 	}
 	diskLines(&b, s)
+	b.WriteString(toleranceLine(s))
 	for _, t := range s.Trouble {
 		fmt.Fprintln(&b, console.Printable(t))
 	}

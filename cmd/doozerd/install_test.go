@@ -39,11 +39,11 @@ func TestServicesLeaveNoCoreDump(t *testing.T) {
 	}
 }
 
-// One line of the settings makes writes wait for disks.
+// A new installation is durable.
 func TestServiceWaitsForDisks(t *testing.T) {
 	text, err := os.ReadFile("../../internal/packages/root/etc/doozer/doozerd.conf")
 	assert.Equal(t, nil, err)
-	line := regexp.MustCompile(`(?m)^#DOOZERD_DISK="(.*)"$`).FindStringSubmatch(string(text))
+	line := regexp.MustCompile(`(?m)^DOOZERD_DISK="(.*)"$`).FindStringSubmatch(string(text))
 	assert.T(t, line != nil)
 	o := optionsOf(t, append(strings.Fields(line[1]), "-l", "A:8046", "-a", "A:8046")...)
 	assert.Equal(t, []any{nil, true}, []any{o.Validate(), o.Durable})
@@ -60,15 +60,16 @@ func TestInstallationExamples(t *testing.T) {
 		{"doc/run.md", `(?s) doozerd (-listen .*?)\n\n`},
 		{"internal/packages/root/etc/doozer/doozerd.conf", settings},
 		{"doc/compose.yml", `(?s) command: >-\n(.*?) ports:`},
-		{"doc/kubernetes.yml", `(?s) args:\n(.*?) #disk volumeMounts:`},
+		{"doc/kubernetes.yml", `(?s) args:\n(.*?) volumeMounts:`},
 	} {
 		text, err := os.ReadFile("../../" + v.file)
 		assert.Equal(t, nil, err)
 		found := regexp.MustCompile(v.options).FindStringSubmatch(string(text))
 		assert.T(t, found != nil, v.file)
-		options := strings.NewReplacer("$(POD)", "doozer-2", "#disk - ", "", " - ", " ", "\\\n", " ").Replace(found[1])
+		options := strings.NewReplacer("$(POD)", "doozer-2", "#disk", "", " - ", " ", "\\\n", " ").Replace(found[1])
 		o := optionsOf(t, strings.Fields(options)...)
 		assert.Equal(t, nil, o.Validate())
+		assert.Equal(t, v.options != settings, o.Durable, v.file) // the service has DOOZERD_DISK
 		assert.Equal(t, 3, len(o.Attach), v.file)
 		assert.T(t, slices.Contains(o.Attach, o.Name), v.file)
 	}

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,11 +48,11 @@ func readyCheck(n *peer.Node) func(context.Context) error {
 		case reading || writing:
 			return errors.New("clients without a secret are refused: other members require one, and this node has none")
 		case n.Writable():
-			return barrierPasses(ctx, n)
+			return cmp.Or(barrierPasses(ctx, n), n.WriteProblem())
 		case !n.Status().Majority:
 			return errors.New("this node hears no majority: reads may be out of date")
 		}
-		return nil
+		return n.WriteProblem()
 	}
 }
 

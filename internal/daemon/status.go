@@ -74,6 +74,8 @@ type clusterStatus struct{ *peer.Node }
 func (n clusterStatus) Status() web.Status {
 	s := n.Node.Status()
 	status := web.Status{CutOff: !s.Majority, Size: s.Size, Quota: s.Quota}
+	status.Tolerates, status.Level, status.Durable = s.Tolerates, s.Level, s.Durable
+	status.Suspended, status.OtherClusters = s.Suspended, s.OtherClusters
 	for _, m := range s.Members {
 		status.Members = append(status.Members, memberOf(m, s))
 	}

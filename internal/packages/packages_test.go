@@ -155,6 +155,7 @@ func TestDebianPackage(t *testing.T) {
 	said := d.install(t, deb)
 	assert.T(t, strings.Contains(said, "Set its addresses in "+config), said)
 	assert.Equal(t, "600 root\n", d.sh(t, "stat -c '%a %U' "+config))
+	assert.Equal(t, "-journal /var/lib/doozer/journal -durable\n", d.sh(t, ". "+config+"; echo $DOOZERD_DISK"))
 	assert.Equal(t, "doozer\n", d.sh(t, "id -un doozer"))
 	assert.Equal(t, "doozerd "+version.Full()+"\n", d.sh(t, "doozerd -v"))
 	for _, file := range []string{"man/man1/doozer.1.gz", "man/man1/doozerd.1.gz", "bash-completion/completions/doozer",
@@ -179,16 +180,17 @@ func TestDebianPackage(t *testing.T) {
 	assert.Equal(t, "", d.sh(t, "find / -xdev -path '*doozer*'"))
 }
 
-// An unattended upgrade asks nothing. It keeps edited settings, and replaces those that nobody has edited.
+// An unattended upgrade asks nothing. It keeps edited settings, and replaces those that nobody has edited. It turns
+// no option on.
 func TestUpgradeOfReleasedPackages(t *testing.T) {
 	d := newDebian(t)
 	for _, release := range []string{"ec746590", "deef122c"} {
 		old := releasedPackage(t, release)
 		for _, edited := range []bool{true, false} {
 			d.install(t, old)
-			want := template
+			const want = "/wanted"
+			d.sh(t, "sed 's/^DOOZERD_DISK=/#&/' >"+want+" <<'END'\n"+run(t, "cat", "root"+config)+"END")
 			if edited {
-				want = "/edited"
 				d.sh(t, "echo DOOZER_RWSECRET=ours >>"+config+"; cp "+config+" "+want)
 			}
 			d.install(t, deb)

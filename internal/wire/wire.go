@@ -88,7 +88,19 @@ const (
 	// UsersPath is for administrators. A SET stores the user in its value, with the rev of that user's file as the guard.
 	// The answer to a GET is a UsersInfo as JSON.
 	UsersPath = "@users"
+
+	// MemberPath is for SET, with a MemberChange as JSON. The value of the answer is what the change waits for.
+	MemberPath = "@member"
+
+	// LevelPath is for SET. It raises the level of the cluster.
+	LevelPath = "@level"
 )
+
+// A MemberChange has the addresses of a host to add and of one to remove.
+type MemberChange struct {
+	Add    string `json:"add,omitempty"`
+	Remove string `json:"remove,omitempty"`
+}
 
 // Flags of an event in a Response. Exactly one of FlagSet and FlagDel is set, unless the response is
 // a position. Only WATCH uses the others.

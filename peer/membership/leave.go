@@ -175,7 +175,7 @@ func (c *Controller) successor(v *view) (best consensus.Peer) {
 		_, named := v.roster.slotOf(p.ID)
 		isObserver := !p.Voter && !named && IsRegistered(v.tree, p.ID)
 		keepsUp := p.Silence < idleSilence*c.config.FillDelay && p.Applied >= applied
-		if isObserver && keepsUp && !c.config.IsLeaving(p.ID) {
+		if stays := !c.config.IsLeaving(p.ID) && !IsRemoved(v.tree, p.ID); isObserver && keepsUp && stays {
 			best, applied = p, p.Applied
 		}
 	}

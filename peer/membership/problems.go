@@ -34,6 +34,20 @@ func (s *Status) Report(sentences ...string) {
 	}
 }
 
+// Add adds a problem. Urgent ones come first.
+func (s *Status) Add(p Problem) {
+	s.report(p.Text, p)
+	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return count(b.Urgent) - count(a.Urgent) })
+}
+
+// WriteProblem returns why nothing can be written, or nil.
+func (s *Status) WriteProblem() *Problem {
+	if k := slices.IndexFunc(s.Problems, func(p Problem) bool { return p.Urgent }); k >= 0 {
+		return &s.Problems[k]
+	}
+	return nil
+}
+
 func (s *Status) report(sentence string, p Problem) {
 	s.Trouble = append(s.Trouble, sentence)
 	s.Problems = append(s.Problems, p)
@@ -48,12 +62,14 @@ func (c *Controller) findProblems(s *Status) {
 			silent++
 			s.report(fmt.Sprintf("voter %s at %s has not been heard for %v", m.ID, Printable(m.Addr), m.Silence.Round(time.Second)), c.silentVoter(m, s))
 		}
-		if ago := c.unreportedFor(m.ID); !m.Voter && ago >= c.unreportedLimit() {
+		if ago := c.unreportedFor(m.ID); !m.Voter && ago >= c.unreportedLimit() && !IsRemoved(c.store.Snapshot(), m.ID) {
 			s.report(fmt.Sprintf("observer %s at %s has been heard by no voter for %v", m.ID, Printable(m.Addr), ago.Round(time.Second)),
 				Problem{Text: "observer " + c.hostOf(m.ID) + " does not answer", Member: m.ID, For: ago, Steps: c.steps(m.Addr, startOrConnect(c.hostOf(m.ID)))})
 		}
 		if m.Voter {
 			voters++
+		} else if IsRemoved(c.store.Snapshot(), m.ID) {
+			s.Advice = append(s.Advice, "host "+c.hostOf(m.ID)+" was removed: stop doozerd there")
 		}
 	}
 	switch {
@@ -137,7 +153,7 @@ func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
 // waitingObserver returns the host of an observer that a voter hears, "" if there is none. It takes the slot of the next voter that is evicted.
 func (c *Controller) waitingObserver(s *Status) string {
 	for _, m := range s.Members {
-		if !m.Voter && c.unreportedFor(m.ID) < c.unreportedLimit() {
+		if !m.Voter && c.unreportedFor(m.ID) < c.unreportedLimit() && !IsRemoved(c.store.Snapshot(), m.ID) {
 			return c.hostOf(m.ID)
 		}
 	}

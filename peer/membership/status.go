@@ -22,7 +22,7 @@ type Status struct {
 	Writable bool               `json:"writable"` // the node accepts writes
 	Rev      int64              `json:"rev"`
 	Instance uint64             `json:"instance"`           // the last one applied
-	Level    int                `json:"level"`              // 1: as in release 1.0.0; 2: transactions
+	Level    int                `json:"level"`              // 1: as in release 1.0.0; 2: transactions; 3: see store.LevelKeys
 	Members  []MemberStatus     `json:"members"`            // sorted by id, this node included
 	Majority bool               `json:"majority"`           // the node hears a majority of the voters
 	Trouble  []string           `json:"trouble"`            // problems, in words; empty if there are none
@@ -37,6 +37,13 @@ type Status struct {
 	Size     int64              `json:"size,omitempty"`     // the stored bytes
 	Quota    int64              `json:"quota,omitempty"`    // the lowest one of all members, in bytes; 0 if there is none
 	Counters consensus.Counters `json:"counters"`           // of consensus
+
+	// Tolerates is how many more hosts may fail before writes stop, by voters and disks. Observers do not know it.
+	Tolerates *int `json:"tolerates,omitempty"`
+
+	Durable       bool `json:"durable,omitempty"`       // clients see only what a quorum of the disks has
+	Suspended     bool `json:"suspended,omitempty"`     // nobody can get a lock
+	OtherClusters int  `json:"otherClusters,omitempty"` // how many hosts of this cluster run another one
 }
 
 // MemberStatus is how a node sees one member.
@@ -83,6 +90,9 @@ func (c *Controller) Status(cluster string) *Status {
 	tree := c.store.Snapshot()
 	s.Rev, s.Instance, s.Counters = tree.Rev(), c.engine.LastApplied(), c.engine.Counters()
 	s.Majority = c.Majority()
+	if c.Decides() {
+		s.Tolerates = new(c.spareVoters())
+	}
 	known := map[string]consensus.Peer{}
 	for p := range c.engine.Peers() {
 		known[p.ID] = p

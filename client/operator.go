@@ -1,0 +1,26 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/ha/doozerd/internal/wire"
+)
+
+// ChangeMembers takes the next step to add a voter, to remove one, or to replace one by the other. In a durable cluster,
+// the disks change, too. Hosts are named as in their option -l, and "" is none.
+//
+// It returns what the change waits for. Call it again until that is "". Repeating it is safe, also at another server
+// and after [ErrUnknownOutcome]. The error is [ErrBadPath] if the server is too old.
+func (c *Client) ChangeMembers(ctx context.Context, add, remove string) (awaited string, err error) {
+	value, _ := json.Marshal(wire.MemberChange{Add: add, Remove: remove}) // cannot fail for strings
+	resp, err := c.do(ctx, &wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.MemberPath), Rev: new(Clobber), Value: value})
+	return string(resp.GetValue()), err
+}
+
+// RaiseLevel completes an upgrade: it raises the cluster to the highest level that the server knows. Afterwards, earlier
+// releases cannot join. It fails if a member is too old, with [ErrBadPath] if that is the server.
+func (c *Client) RaiseLevel(ctx context.Context) error {
+	_, err := c.do(ctx, &wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.LevelPath), Rev: new(Clobber)})
+	return err
+}

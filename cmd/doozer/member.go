@@ -1,0 +1,203 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+func memberCommand() command {
+	return command{
+		name:    "member",
+		args:    []string{"ACTION", "[HOST]..."},
+		summary: "add, remove or replace a host",
+		help: `Changes the voters and, with -durable, the disks of the quorum. Nothing is restarted.
+
+  member add NEW
+  member remove OLD
+  member replace OLD NEW
+  member list             the same as status
+
+A host is the address of its -l, or its id. Start doozerd on NEW with the options of the others,
+and the new list in -a. OLD may be down.
+
+The command says what it waits for, and returns when the change is complete. If it is
+interrupted, repeat it. It refuses a change that would leave no quorum.`,
+		example: `$ doozer member replace db3.example db4.example
+the cluster tolerates the failure of 1 more host`,
+		options: []string{"json"},
+		run:     changeMember,
+	}
+}
+
+func upgradeCommand() command {
+	return command{
+		name:    "upgrade",
+		summary: "complete an upgrade: raise the level of the cluster",
+		help: `Turns on the features that need this release on all members. Afterwards, earlier releases
+can neither join nor read the journals: there is no downgrade. It fails if a member is too old.
+A new cluster does not need it.`,
+		example: `$ doozer upgrade
+the cluster is at level 3`,
+		options: []string{"json"},
+		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.upgrade) },
+	}
+}
+
+func (c *call) upgrade(ctx context.Context, cl *client.Client) error {
+	if err := cl.RaiseLevel(ctx); err != nil {
+		return explainOldServer(err)
+	}
+	s, _, err := readStatus(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return c.print(fmt.Appendf(nil, "the cluster is at level %d\n", s.Level), map[string]int{"level": s.Level})
+}
+
+func explainOldServer(err error) error {
+	if errors.Is(err, client.ErrBadPath) {
+		return errors.New("the server runs a release before 1.3.0: upgrade it first")
+	}
+	return err
+}
+
+func changeMember(ctx context.Context, c *call) error {
+	var ch membership.Change
+	switch action, hosts := c.args[0], c.args[1:]; {
+	case slices.Contains(hosts, ""):
+		return errors.New("a HOST is empty")
+	case action == "list" && len(hosts) == 0:
+		return c.withClient(ctx, c.status)
+	case action == "add" && len(hosts) == 1:
+		ch.Add = hosts[0]
+	case action == "remove" && len(hosts) == 1:
+		ch.Remove = hosts[0]
+	case action == "replace" && len(hosts) == 2:
+		ch.Remove, ch.Add = hosts[0], hosts[1]
+	default:
+		return errors.New("use member add NEW, member remove OLD, member replace OLD NEW or member list")
+	}
+	return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		s, _, err := readStatus(ctx, cl)
+		if err != nil {
+			return explainOldServer(err)
+		}
+		ch.Add, ch.Remove = addrIn(&s, ch.Add), addrIn(&s, ch.Remove)
+		if err := checkRemoved(&s, ch); err != nil {
+			return err
+		}
+		if err := c.awaitChange(ctx, cl, ch); err != nil {
+			return explainOldServer(err)
+		}
+		return c.reportChange(ctx, cl, ch)
+	})
+}
+
+// hostsIn returns the addresses of all hosts that a status knows.
+func hostsIn(s *membership.Status) (addrs []string) {
+	for _, m := range s.Members {
+		addrs = append(addrs, m.Addr)
+	}
+	for _, g := range s.Gone {
+		addrs = append(addrs, g.Addr)
+	}
+	for _, d := range s.Disks {
+		addrs = append(addrs, d.Host)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// addrIn returns the address that the operator means by an id or a host.
+func addrIn(s *membership.Status, host string) string {
+	if k := slices.IndexFunc(s.Members, func(m membership.MemberStatus) bool { return m.ID == host }); k >= 0 {
+		return s.Members[k].Addr
+	}
+	if k := slices.IndexFunc(s.Gone, func(g membership.GoneVoter) bool { return g.ID == host }); k >= 0 {
+		return s.Gone[k].Addr
+	}
+	if _, _, err := net.SplitHostPort(host); err == nil || host == "" {
+		return host
+	}
+	return net.JoinHostPort(strings.Trim(host, "[]"), "8046")
+}
+
+// checkRemoved catches a misspelled host, which the server would take for one that is removed already.
+func checkRemoved(s *membership.Status, ch membership.Change) error {
+	votes := slices.ContainsFunc(s.Members, func(m membership.MemberStatus) bool { return m.Addr == ch.Add && m.Voter })
+	counts := slices.ContainsFunc(s.Disks, func(d membership.DiskStatus) bool { return d.Host == ch.Add })
+	isRepeated := counts || votes && len(s.Disks) == 0
+	if hosts := hostsIn(s); ch.Remove != "" && !slices.Contains(hosts, ch.Remove) && !isRepeated {
+		return fmt.Errorf("%s is not among the hosts of the cluster: %s", ch.Remove, console.Printable(strings.Join(hosts, ", ")))
+	}
+	return nil
+}
+
+const (
+	changePoll     = 100 * time.Millisecond // between two steps of a change
+	changePatience = time.Second            // then doozer says what a step waits for
+)
+
+// awaitChange repeats a change until it is complete.
+func (c *call) awaitChange(ctx context.Context, cl *client.Client, ch membership.Change) error {
+	var last, told string
+	for since := time.Now(); ; {
+		awaited, err := cl.ChangeMembers(ctx, ch.Add, ch.Remove)
+		switch {
+		case err == nil && awaited == "":
+			return nil
+		case err != nil && (last == "" || ctx.Err() == nil && !client.IsTemporary(err)):
+			return err
+		case ctx.Err() != nil:
+			return fmt.Errorf("the change is not complete, so repeat the command. It waits for %s", console.Printable(last))
+		case err != nil:
+			awaited = "a voter to answer"
+		}
+		if awaited != last {
+			last, since = awaited, time.Now()
+		}
+		if last != told && time.Since(since) >= changePatience {
+			told = last
+			c.Warn("waiting for %s", console.Printable(last))
+		}
+		select {
+		case <-time.After(changePoll):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// reportChange prints the result of a change, and what is left to do.
+func (c *call) reportChange(ctx context.Context, cl *client.Client, ch membership.Change) error {
+	s, _, err := readStatus(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if ch.Remove != "" {
+		c.Warn("stop doozerd on %s, if it still runs", console.Printable(ch.Remove))
+	}
+	c.Warn("give clients the new list of hosts, and put it into -a for the next restart")
+	return c.print([]byte(toleranceLine(&s)), map[string]*int{"tolerates": s.Tolerates})
+}
+
+// toleranceLine says how many more hosts may fail, if the server knows that.
+func toleranceLine(s *membership.Status) string {
+	switch {
+	case s.Tolerates == nil || s.WriteProblem() != nil:
+		return ""
+	case *s.Tolerates == 0:
+		return "the cluster tolerates no failure of a host\n"
+	case *s.Tolerates == 1:
+		return "the cluster tolerates the failure of 1 more host\n"
+	}
+	return fmt.Sprintf("the cluster tolerates the failure of %d more hosts\n", *s.Tolerates)
+}

@@ -1,0 +1,82 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// maxHostBytes is the length of the longest DNS name with a port.
+const maxHostBytes = 260
+
+// ChangeMembers takes the next step to add a host, to remove one, or both: see [membership.Change]. It returns what the
+// change waits for, or "" if it is complete. The error is ErrReadOnly, or says why the change is refused.
+func (n *Node) ChangeMembers(add, remove string) (awaited string, err error) {
+	result := make(chan error, 1)
+	n.withCore(
+		func(c *Core) { result <- c.ChangeMembers(membership.Change{Add: add, Remove: remove}) },
+		func() { result <- membership.Pending("this server to join its cluster") })
+	err = <-result
+	if pending, ok := errors.AsType[membership.Pending](err); ok {
+		return string(pending), nil
+	}
+	return "", err
+}
+
+// ChangeMembers takes the next step of a change. Call it until the error is no [membership.Pending]. The disks change
+// before the voters, because they are the authority.
+func (c *Core) ChangeMembers(ch membership.Change) error {
+	if err := validateChange(ch); err != nil {
+		return err
+	}
+	if !c.Joined() || c.isFenced() {
+		return membership.Pending("the cluster to recover")
+	}
+	if c.Writable() {
+		if err := c.members.CheckChange(ch); err != nil {
+			return err
+		}
+	} else if ch.Remove != c.config.Addr { // a voter that has removed itself sees the change through
+		return ErrReadOnly
+	}
+	disks, err := c.changeDisksOf(ch)
+	if err != nil {
+		return err
+	}
+	step, ok := c.members.NextStep(ch, disks)
+	switch {
+	case !ok:
+		return c.members.AwaitVoters(ch)
+	case !c.Writable():
+		return ErrReadOnly
+	}
+	c.members.Request(step)
+	return membership.Pending("the slots to change")
+}
+
+func validateChange(ch membership.Change) error {
+	if ch.Add == ch.Remove {
+		return errors.New("name two different hosts. A new host at the old address takes its place by itself")
+	}
+	for _, addr := range []string{ch.Add, ch.Remove} {
+		_, _, err := net.SplitHostPort(addr)
+		isValid := err == nil && len(addr) <= maxHostBytes && slices.Equal(strings.Fields(addr), []string{addr})
+		if addr != "" && !isValid {
+			return fmt.Errorf("%.80q is no HOST:PORT", addr)
+		}
+	}
+	return nil
+}
+
+// changeDisksOf takes the next step for the disks. If they are as ch wants them, it returns their number, or 0 for a
+// cluster that is not durable.
+func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
+	if c.config.Durable {
+		return 0, errors.New("the disks of this cluster follow -a: restart the hosts in turn with the new list instead")
+	}
+	return 0, nil
+}

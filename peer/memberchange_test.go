@@ -1,0 +1,78 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// changeMembers repeats a change at a node, as doozer member does.
+func (r *rig) changeMembers(at, add, remove string) (err error) {
+	r.t.Helper()
+	r.until("the change is over", 10*time.Second, func() bool {
+		err = r.cores[at].ChangeMembers(membership.Change{Add: add, Remove: remove})
+		return !errors.As(err, new(membership.Pending))
+	})
+	return err
+}
+
+func TestReplaceMember(t *testing.T) {
+	for name, v := range map[string]struct {
+		at     string
+		before func(*rig)
+	}{
+		"that runs":        {"A", func(*rig) {}},
+		"that is asked":    {"C", func(*rig) {}},
+		"that has crashed": {"A", func(r *rig) { r.kill("C") }},
+		"that was evicted": {"A", func(r *rig) { r.kill("C"); r.run(2 * rigTimeout) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := founded(t, 3, 3)
+			v.before(r)
+			r.join("D", "10.0.0.4:1", "A")
+			assert.Equal(t, nil, r.changeMembers(v.at, "10.0.0.4:1", "10.0.0.3:1"))
+			assert.Equal(t, nil, r.changeMembers("A", "10.0.0.4:1", "10.0.0.3:1"))
+			assert.Equal(t, 3, r.cores["A"].members.Slots())
+			assert.Equal(t, 1, *r.cores["A"].Status().Tolerates)
+			r.kill("B")
+			assert.Equal(t, 0, *r.cores["A"].Status().Tolerates)
+			assert.Equal(t, nil, r.set("D", "/a", "x"))
+		})
+	}
+}
+
+func TestRemovedMemberTakesNoSlotUntilItIsAdded(t *testing.T) {
+	r := founded(t, 4, 4)
+	assert.Equal(t, nil, r.changeMembers("A", "", "10.0.0.4:1"))
+	r.cores["C"].Leave()
+	r.until("C has left", 10*time.Second, r.cores["C"].Left)
+	r.kill("C")
+	r.run(time.Second)
+	assert.Equal(t, []string{"A", "B"}, r.voters())
+	assert.Equal(t, nil, r.changeMembers("A", "10.0.0.4:1", ""))
+	assert.Equal(t, []string{"A", "B", "D"}, r.voters())
+}
+
+func TestChangesThatAreRefused(t *testing.T) {
+	three := founded(t, 3, 3)
+	three.kill("C")
+	for _, v := range []struct {
+		r                 *rig
+		add, remove, want string
+	}{
+		{founded(t, 1, 1), "", "10.0.0.1:1", "last voter"},
+		{three, "", "10.0.0.2:1", "no quorum"},
+		{three, "10.0.0.2:1", "10.0.0.2:1", "two different hosts"},
+		{three, "a\nb:1", "", "no HOST:PORT"},
+		{three, "10.0.0.9:1", "10.0.0.2:1", "10.0.0.9:1 to join"},
+	} {
+		err := v.r.cores["A"].ChangeMembers(membership.Change{Add: v.add, Remove: v.remove})
+		assert.T(t, strings.Contains(fmt.Sprint(err), v.want), err)
+	}
+}

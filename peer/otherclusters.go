@@ -1,0 +1,74 @@
+package peer
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+const (
+	// otherClusterDelay is how long a host belongs to another cluster before that is a problem. In a recovery, hosts
+	// change their cluster one after the other.
+	otherClusterDelay = 3 * time.Second
+
+	// otherClusterMemory is how long a sighting counts. A link that was refused is dialled again within a second.
+	otherClusterMemory = 5 * time.Second
+)
+
+// A sighting says when a host was first and last found in another cluster. It only serves the status.
+type sighting struct{ first, last time.Duration }
+
+// noteOtherCluster records that the process at addr has proved to belong to another cluster of the same name.
+func (s *running) noteOtherCluster(addr string) {
+	if !s.expects(addr) {
+		return
+	}
+	maps.DeleteFunc(s.sightings, func(_ string, seen sighting) bool { return s.now-seen.last > otherClusterMemory })
+	seen, ok := s.sightings[addr]
+	if !ok {
+		seen.first = s.now
+	}
+	if s.sightings == nil {
+		s.sightings = map[string]sighting{}
+	}
+	s.sightings[addr] = sighting{seen.first, s.now}
+}
+
+// expects reports whether a host should belong to this cluster.
+func (s *running) expects(addr string) bool {
+	status := s.lastStatus.Load()
+	return slices.Contains(s.config.Attach, addr) ||
+		slices.ContainsFunc(status.Members, func(m membership.MemberStatus) bool { return m.Addr == addr }) ||
+		slices.ContainsFunc(status.Gone, func(g membership.GoneVoter) bool { return g.Addr == addr }) ||
+		slices.ContainsFunc(status.Disks, func(d membership.DiskStatus) bool { return d.Host == addr })
+}
+
+// absentHosts returns the hosts of the list that have no member, while a slot is free. They may have another cluster.
+func (s *running) absentHosts(dialled []link.Peer) (absent []link.Peer) {
+	if c := s.core; !c.Writable() || c.members.Slots() <= len(c.members.SlotHosts()) {
+		return nil
+	}
+	for _, addr := range s.config.Attach {
+		if addr != s.config.Addr && !slices.ContainsFunc(dialled, func(p link.Peer) bool { return p.Addr == addr }) {
+			absent = append(absent, link.Peer{Addr: addr})
+		}
+	}
+	return absent
+}
+
+// addOtherClusters reports a split brain.
+func (s *running) addOtherClusters(status *membership.Status) {
+	for _, addr := range slices.Sorted(maps.Keys(s.sightings)) {
+		seen := s.sightings[addr]
+		if seen.last-seen.first < otherClusterDelay || s.now-seen.last > otherClusterMemory {
+			continue
+		}
+		status.OtherClusters++
+		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + membership.Printable(addr), For: s.now - seen.first, Steps: []membership.Step{
+			{Text: "back up both clusters, and compare their data. Then restart the nodes of the wrong one without their journals, and with a host of the right one in -a"},
+		}})
+	}
+}

@@ -1,0 +1,31 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// WriteProblem returns why writes cannot succeed, or nil. Health checks need it beside a barrier, which passes without
+// a disk.
+func (n *Node) WriteProblem() error {
+	if p := n.Status().WriteProblem(); p != nil {
+		return errors.New(p.Text)
+	}
+	return nil
+}
+
+// addSuspension reports that nobody can get a lock.
+func addSuspension(s *membership.Status, tree *store.Snapshot) {
+	body, rev, _ := tree.Get(store.SuspendedPath)
+	if s.Suspended = rev > store.Missing; !s.Suspended {
+		return
+	}
+	seconds := (ctl.LongestBefore(body) * 6 / 5).Seconds()
+	s.Add(membership.Problem{Text: "locks are suspended: clients of the lost cluster may still hold some", Steps: []membership.Step{
+		{Text: fmt.Sprintf("wait: this ends %.0f seconds after the recovery", seconds)},
+	}})
+}
