@@ -58,8 +58,9 @@ func (s *Store) UndoLog(rev int64, maxChanges, maxBytes int) UndoLog {
 	}
 	slices.SortFunc(log, func(a, b Undo) int { return cmp.Compare(b.Event.Rev, a.Event.Rev) })
 	log = slices.CompactFunc(log, func(a, b Undo) bool { return a.Event.Rev == b.Event.Rev })
-	log, since = cutUndoLog(log, since, maxBytes)
-	return UndoLog{log, since, min(max(since, ctl.since), rev)}
+	l := UndoLog{log, since, min(ctl.since, rev)}
+	l.Trim(maxChanges, maxBytes)
+	return l
 }
 
 // undosOf returns the changes of all versions but the first, in their order.
@@ -109,18 +110,22 @@ func (s *Snapshot) setOf(path string) Event {
 	return Event{Rev: f.rev, Op: Set, Path: path, Body: f.body.bytes(), Session: f.session(), Changed: f.changed}
 }
 
-// cutUndoLog leaves out the oldest transactions until the rest has at most maxBytes.
-func cutUndoLog(log []Undo, since int64, maxBytes int) ([]Undo, int64) {
-	size, end := 0, 0 // end is the index of the last change of the transaction that is being counted
-	for k := range log {
-		if !log[k].Event.More {
+// Trim leaves out the oldest transactions until the rest has at most maxChanges outside /ctl, and maxBytes.
+func (l *UndoLog) Trim(maxChanges, maxBytes int) {
+	count, size, end := 0, 0, 0 // end is the index of the last change of the transaction that is being counted
+	for k, u := range l.Changes {
+		if !u.Event.More {
 			end = k
 		}
-		if size += log[k].Size(); size > maxBytes {
-			return log[:end], log[end].Event.Rev
+		if !IsInCtl(u.Event.Path) {
+			count++
+		}
+		if size += u.Size(); size > maxBytes || count > maxChanges {
+			l.Changes, l.Since = l.Changes[:end], l.Changes[end].Event.Rev
+			break
 		}
 	}
-	return log, since
+	l.CtlSince = max(l.CtlSince, l.Since)
 }
 
 // A past is the history that a Builder makes from an undo log.

@@ -67,6 +67,16 @@ func (s *Store) Events(g *Glob, from, to int64, size int) (events []Event, next 
 	return r.events, next, nil
 }
 
+// OwnEvents is Events for a journal, which needs every rev and its log index. So from must be in history: events that
+// have come with an [UndoLog] do not count.
+func (s *Store) OwnEvents(g *Glob, from, to int64, size int) (events []Event, next int64, err error) {
+	events, next, err = s.Events(g, from, to, size)
+	if _, late := s.history().at(from); late == ErrTooLate { // afterwards, because Install may come in between
+		return nil, from, late
+	}
+	return events, next, err
+}
+
 // An eventReader collects the events up to a rev that match glob.
 type eventReader struct {
 	history *history

@@ -16,7 +16,7 @@ type Kind uint8
 const (
 	Header   Kind = 1 + iota // Cluster, Name, Time
 	File                     // Rev, Path, Body, Session, Time: a file of the state
-	StateEnd                 // Rev: that of the state. Time
+	StateEnd                 // Rev: that of the state. Time. Body: see EncodeUndoLog
 	Set                      // Rev, Path, Body, Session, More, Time: a file was set
 	Del                      // Rev, Path, More, Time: a file was deleted
 	Position                 // Rev, Time: the records before this one tell everything up to this rev

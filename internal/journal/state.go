@@ -37,6 +37,8 @@ type State struct {
 
 	in      io.ReadSeeker
 	changed map[string]change // the last change of each path since the state with which the file begins
+
+	recent, recentInCtl []recentChange // for the history, the oldest first
 }
 
 // A change is a Set or a Del. If the file can be read at any offset, a Set stays there. Otherwise a recovery would have each
@@ -44,6 +46,7 @@ type State struct {
 type change struct {
 	at     Mark
 	size   uint32  // of the record in the file; 0 for a Del
+	isFile bool    // it is no change, but a File of the snapshot
 	record *Record // nil if it stays in the file
 }
 
@@ -64,7 +67,10 @@ func (s *State) read(c change, r *Reader) (Record, error) {
 		return *c.record, nil
 	}
 	r.in.Reset(io.NewSectionReader(s.in.(io.ReaderAt), c.at.Offset, int64(c.size)))
-	r.sum, r.offset, r.rev = c.at.sum, c.at.Offset, 0
+	r.sum, r.offset, r.rev, r.last = c.at.sum, c.at.Offset, 0, StateEnd
+	if c.isFile {
+		r.last = File
+	}
 	record, err := r.Next()
 	if errors.Is(err, io.EOF) {
 		err = &DamageError{Offset: c.at.Offset, Torn: true, cause: io.ErrUnexpectedEOF}
@@ -92,8 +98,8 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 	r.skipsFiles = true // Files reads them again
 	s := &State{Header: r.Header(), in: in, changed: map[string]change{}}
 	type pathChange struct {
-		path string
 		change
+		recentChange
 	}
 	var group []pathChange // a transaction whose end has not come yet
 	for {
@@ -117,10 +123,13 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 			return s, nil
 		}
 		if record.Kind == Set || record.Kind == Del {
-			if group = append(group, pathChange{record.Path, s.newChange(record, at, r.Offset())}); record.More {
+			recent := recentChange{path: record.Path, rev: record.Rev, own: change{at: at, size: uint32(r.Offset() - at.Offset)}}
+			if group = append(group, pathChange{s.newChange(record, at, r.Offset()), recent}); record.More {
 				continue
 			}
 			for _, c := range group {
+				c.end = record.Rev
+				s.noteRecent(c.recentChange)
 				s.changed[c.path] = c.change
 			}
 			s.Changes += len(group)
@@ -142,7 +151,10 @@ func readAgain(in io.ReadSeeker) (*Reader, error) {
 
 // Files yields the files of the state in directory order, each as the Set that made it. An error is the last pair. Only one
 // loop at a time may use the file.
-func (s *State) Files() iter.Seq2[store.Event, error] {
+func (s *State) Files() iter.Seq2[store.Event, error] { return s.files(nil) }
+
+// files is Files. For the paths in places, it also notes where the snapshot has them.
+func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
 	return func(yield func(store.Event, error) bool) {
 		r, err := readAgain(s.in)
 		if err != nil {
@@ -167,6 +179,7 @@ func (s *State) Files() iter.Seq2[store.Event, error] {
 			return true
 		}
 		for {
+			at := r.Mark()
 			record, err := r.Next()
 			switch {
 			case err != nil:
@@ -175,6 +188,9 @@ func (s *State) Files() iter.Seq2[store.Event, error] {
 			case record.Kind != File:
 				yieldUpTo("")
 				return
+			}
+			if _, isWanted := places[record.Path]; isWanted {
+				places[record.Path] = change{at: at, size: uint32(r.Offset() - at.Offset), isFile: true}
 			}
 			_, isOld := s.changed[record.Path]
 			if !yieldUpTo(record.Path) || !isOld && !yield(eventOf(record), nil) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -59,7 +60,9 @@ func (s *nodeSource) Describe(context.Context) (d Description, err error) {
 	return Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Rev: tree.Rev()}, nil
 }
 
-func (s *nodeSource) Rev(context.Context) (int64, error) { return s.node.Applied().Snapshot().Rev(), nil }
+func (s *nodeSource) Rev(context.Context) (int64, error) {
+	return s.node.Applied().Snapshot().Rev(), nil
+}
 
 // filesAtOnce is after how many files of a state other goroutines may run, so that the node serves its clients meanwhile.
 const filesAtOnce = 64
@@ -73,6 +76,11 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 		}
 		rev, files, held := tree.Rev(), tree.Len(), s.node.Applied().Hold(tree)
 		defer held.Release()
+		history := s.history(rev)
+		if again, _ := s.node.Tree(); again != cluster { // it may be the history of a later epoch
+			yield(store.Event{}, errChanging)
+			return
+		}
 		for next := 0; next < files; runtime.Gosched() {
 			part, err := filesFrom(held, next)
 			if err = cmp.Or(ctx.Err(), err); err != nil {
@@ -86,8 +94,14 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 			}
 			next += len(part)
 		}
-		yield(store.Event{Rev: rev}, nil)
+		yield(store.Event{Rev: rev, Body: history}, nil)
 	}
+}
+
+// history returns the encoded changes that led to rev.
+func (s *nodeSource) history(rev int64) []byte {
+	applied := s.node.Applied()
+	return journal.EncodeUndoLog(applied.UndoLog(rev, store.MaxUndoChanges, int(min(store.MaxUndoBytes, applied.HistoryBytes()/4))))
 }
 
 // errOutpaced means that the node had no memory to keep a state until it was written.
@@ -120,7 +134,7 @@ func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[
 		watcher, now := s.node.Applied().Watch(allFiles, rev, b.add)
 		defer watcher.Cancel()
 		for rev <= now.Rev() {
-			events, next, err := s.node.Applied().Events(allFiles, rev, now.Rev(), historyPart)
+			events, next, err := s.node.Applied().OwnEvents(allFiles, rev, now.Rev(), historyPart)
 			if errors.Is(err, store.ErrTooLate) {
 				if next, err = s.askOthers(ctx, rev, now.Rev(), yield); next == 0 && err == nil {
 					return

@@ -61,7 +61,7 @@ func (f *follower) writeState(ctx context.Context, n *newPart) error {
 			return fmt.Errorf("the files of the cluster could not be read: %w", err)
 		case ev.Path == "":
 			n.stateRev = ev.Rev
-			return n.endState(journal.Record{Kind: journal.StateEnd, Rev: ev.Rev, Time: time.Now()})
+			return n.endState(journal.Record{Kind: journal.StateEnd, Rev: ev.Rev, Body: ev.Body, Time: time.Now()})
 		case store.IsPulse(ev.Path):
 			continue
 		}

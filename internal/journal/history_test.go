@@ -1,0 +1,93 @@
+package journal_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/store"
+)
+
+var everyFile, dataFiles = store.MustParseGlob("/**"), store.MustParseGlob("/k/*")
+
+// changeAtRandom sets and deletes files, alone, in transactions and with a session. Some changes fail.
+func changeAtRandom(r *rand.Rand, s *store.Store, count int) {
+	change := func() store.Change {
+		c := store.Change{Op: store.Del, Path: fmt.Sprint("/k/", r.IntN(5)), Guard: store.Clobber}
+		if r.IntN(3) > 0 {
+			c.Op, c.Body, c.Session = store.Set, fmt.Append(nil, r.Int()), []string{"", "S"}[r.IntN(2)]
+		}
+		return c
+	}
+	for range count {
+		session := store.Change{Op: []store.Op{store.Set, store.Set, store.Del}[r.IntN(3)], Path: store.SessionDir + "S", Guard: store.Clobber}
+		s.Apply([]store.Transaction{{change()}, {change(), change()}, {session}}[r.IntN(3)].Append(nil))
+	}
+}
+
+// segmentOf returns a file with the snapshot and the history of s, and with the changes that work makes.
+func segmentOf(t *testing.T, s *store.Store, work func()) *journal.State {
+	var file bytes.Buffer
+	w, err := journal.NewWriter(&file, journal.Record{})
+	assert.Equal(t, nil, err)
+	write := func(kind journal.Kind, e store.Event) {
+		assert.Equal(t, nil, w.Write(journal.Record{Kind: kind, Rev: e.Rev, Path: e.Path, Body: e.Body, Session: e.Session, More: e.More}))
+	}
+	rev := s.Snapshot().Rev()
+	for e := range s.Snapshot().Files(0) {
+		write(journal.File, e)
+	}
+	write(journal.StateEnd, store.Event{Rev: rev, Body: journal.EncodeUndoLog(s.UndoLog(rev, 1000, 1<<20))})
+	s.Watch(everyFile, rev+1, func(events []store.Event, _ error) {
+		for _, e := range events {
+			write(map[store.Op]journal.Kind{store.Set: journal.Set, store.Del: journal.Del}[e.Op], e)
+		}
+	})
+	work()
+	assert.Equal(t, nil, w.Flush())
+	state, err := journal.ReadState(bytes.NewReader(file.Bytes()), journal.Latest)
+	assert.Equal(t, nil, err)
+	return state
+}
+
+// seenFrom returns the files at rev and the events from there on, or "" if that is too late.
+func seenFrom(s *store.Store, g *store.Glob, rev int64) string {
+	events, _, err := s.Events(g, rev, s.Snapshot().Rev(), 1<<20)
+	if err != nil {
+		return ""
+	}
+	tree, _ := s.FilesAt(rev)
+	return fmt.Sprint(slices.Collect(tree.All(dataFiles)), events)
+}
+
+// Each recovery has only the segment that began after the one before. A limit shortens the history, but never changes it.
+func TestHistorySurvivesRecoveriesInARow(t *testing.T) {
+	for _, limit := range []struct{ changes, bytes int }{{1000, 1 << 20}, {5, 1 << 20}, {1000, 200}} {
+		for seed := range uint64(20) {
+			r, s := rand.New(rand.NewPCG(seed, 0)), store.New(1000)
+			for epoch := range int64(3) {
+				changeAtRandom(r, s, 1+r.IntN(5))
+				b, err := segmentOf(t, s, func() { changeAtRandom(r, s, r.IntN(12)) }).Builder(nil, limit.changes, limit.bytes)
+				assert.Equal(t, nil, err)
+				assert.Equal(t, nil, b.Jump((epoch+1)*store.LeapSize))
+				next := store.New(1000)
+				assert.Equal(t, nil, next.Install(b))
+				assert.Equal(t, nil, next.Check())
+				for i, e := range slices.Collect(s.LastChanges(s.Snapshot().Rev())) {
+					for _, g := range []*store.Glob{everyFile, dataFiles} {
+						isDue := limit.changes*limit.bytes == 1000<<20 || limit.changes == 5 && i == 0 && g == dataFiles
+						if got := seenFrom(next, g, e.Rev); got != "" || isDue {
+							assert.Equal(t, seenFrom(s, g, e.Rev), got, limit, seed, e.Rev)
+						}
+					}
+				}
+				s = next
+			}
+		}
+	}
+}
