@@ -186,20 +186,15 @@ func FuzzURI(f *testing.F) {
 }
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"| events of a watch that the program has not taken yet | "+manual.MiB(2*maxStreamBytes)+" |",
-		"| files of a state that `WatchState` receives at once | "+manual.MiB(maxStateBytes)+" |",
-		"| path of a lock | "+manual.Number(store.MaxPath-len(lineSuffix+"/"+ctl.NewSessionID()))+" bytes:")
-
 	s := &Session{cfg: SessionConfig{}.withDefaults()}
-	for limit, d := range map[string]time.Duration{
-		"| ttl | |":                                s.cfg.TTL,
-		"unless it is set, and at most half |":     s.cfg.Grace,
-		"a third of the ttl without the grace |":   s.usableTTL() / renewalsPerLife,
-		"a quarter of the ttl without the grace |": s.hedgeDelay(),
-	} {
-		manual.Says(t, "reference.md", limit+" "+manual.Time(d)+" |")
-	}
+	doc := manual.Section(t, "reference.md#go-client-and-doozer")
+	doc.States("events", manual.MiB(2*maxStreamBytes))
+	doc.States("WatchState", manual.MiB(maxStateBytes))
+	doc.States("path", manual.Number(store.MaxPath-len(lineSuffix+"/"+ctl.NewSessionID())))
+	doc.States("default ttl", manual.Time(s.cfg.TTL))
+	doc.States("SessionConfig.Grace", manual.Time(s.cfg.Grace))
+	doc.States("renewal interval", manual.Time(s.usableTTL()/renewalsPerLife))
+	doc.States("other servers", manual.Time(s.hedgeDelay()))
 }
 
 // A context ends before those that are derived from it. In that moment the lock must not count as held any more.

@@ -59,20 +59,17 @@ func (c *testClient) runDumpLine(line string) {
 
 // The limits in the manual are those of the code. Package daemon tests the rest of that page.
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"| connections | "+manual.Number(DefaultMaxConns)+" |",
-		"| requests that wait on one connection | "+manual.Number(DefaultMaxWaits)+" |",
-		"| their paths | "+manual.MiB(maxPendingPaths)+" |",
-		"| writes in progress on one connection | "+manual.Number(DefaultMaxWrites)+" |",
-		"| answers that the client has not read | "+manual.MiB(pauseUnread)+" |",
-		"| the same, in all | "+manual.MiB(DefaultMaxUnread)+" ("+manual.Number(DefaultMaxUnread)+" bytes) | `-max-unread` |",
-		"| changes kept for the watches of a client that reads slowly | "+manual.MiB(DefaultMaxUnread/heldShare)+", a quarter of the limit above |",
-		"| time for which a watch with a delay collects changes | "+manual.Time(maxDelay)+", and "+manual.Number(maxCollected>>10)+" KiB of changes |",
-		"| time in which the client reads the state of a watch | "+manual.Time(maxStateTime)+" |",
-		"| time in which the client takes no part of an answer | "+manual.Time(DefaultWriteTimeout)+" |",
-		"| time until a client whose machine has vanished is noticed | "+manual.Time(keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval)+" |",
-		"| old versions kept for listings in progress | "+manual.Number(maxPinned)+" |",
-		"| "+manual.Time(pinIdleTimeout)+" without a read, "+manual.Time(maxPinAge)+" in all |",
-		"for up to "+manual.Time(identifyTimeout)+", until they show that they are a member's |")
-	manual.Says(t, "proto.md", "For the state, the client has "+manual.Time(maxStateTime)+".")
+	doc := manual.Section(t, "reference.md#limits")
+	doc.States("-max-conns", manual.Number(DefaultMaxConns))
+	doc.States("-max-waits", manual.Number(DefaultMaxWaits), manual.MiB(maxPendingPaths))
+	doc.States("pending writes", manual.Number(DefaultMaxWrites))
+	doc.States("-max-unread", manual.MiB(pauseUnread), manual.MiB(DefaultMaxUnread))
+	doc.States("quarter", manual.MiB(DefaultMaxUnread/heldShare))
+	doc.States("delay", manual.Time(maxDelay), manual.Number(maxCollected>>10)+" KiB")
+	doc.States("state", manual.Time(maxStateTime))
+	doc.States("-send-timeout", manual.Time(DefaultWriteTimeout))
+	doc.States("keepalive", manual.Time(keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval))
+	doc.States("pinned", manual.Number(maxPinned), manual.Time(pinIdleTimeout), manual.Time(maxPinAge))
+	doc.States("unidentified", manual.Time(identifyTimeout))
+	manual.Section(t, "proto.md#watch").States("state", manual.Time(maxStateTime))
 }

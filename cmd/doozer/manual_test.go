@@ -56,12 +56,10 @@ func (cmd command) synopsisWithOptions() string {
 }
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"| a command of `render -check` or `-reload` | "+manual.Time(render.CommandLimit)+" | It is ended, and counts as failed. After "+
-			manual.Time(shell.Patience)+", standard error says that it still runs |",
-		"| until `render` tries again after a failure | "+manual.Time(render.RetryInterval)+" | |",
-		"| "+manual.Time(job.DefaultInterval)+" (`-interval`) |", "at least "+manual.Time(job.MinCheckTimeout)+" |",
-		fmt.Sprintf("| failed health checks in a row | %d |", job.MaxFailures))
+	doc := manual.Section(t, "reference.md#go-client-and-doozer")
+	doc.States("-reload", manual.Time(render.CommandLimit), manual.Time(shell.Patience))
+	doc.States("retry", "render", manual.Time(render.RetryInterval))
+	doc.States("health", manual.Time(job.DefaultInterval), manual.Time(job.MinCheckTimeout), manual.Number(job.MaxFailures))
 }
 
 // The examples of the usage are valid command lines.

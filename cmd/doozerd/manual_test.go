@@ -32,7 +32,7 @@ func TestManualPage(t *testing.T) {
 
 // withDefault matches what the manual says an option is by default: in reference.md, and anywhere as `-timeout` (60 seconds).
 var (
-	limitRow    = regexp.MustCompile("(?m)^\\| .* \\| (.*) \\| `-([a-z-]+)`[^|]* \\| .*\\|$")
+	limitRow    = regexp.MustCompile("(?m)^\\| [^|]*\\(`-([a-z-]+)`\\) \\| ([^|]*) \\|")
 	withDefault = regexp.MustCompile("`-([a-z-]+)` \\(([0-9.,]+)( [a-z]+)?\\)")
 )
 
@@ -59,9 +59,9 @@ func TestManualDefaults(t *testing.T) {
 			continue
 		}
 		for _, m := range limitRow.FindAllStringSubmatch(string(text), -1) {
-			listed[m[2]] = true
-			number := regexp.MustCompile(`(^|[ (])` + regexp.QuoteMeta(defaults[m[2]]) + `($|[ )])`)
-			assert.T(t, number.MatchString(m[1]), m[0], defaults[m[2]])
+			listed[m[1]] = true
+			number := regexp.MustCompile(`(^|[ (])` + regexp.QuoteMeta(defaults[m[1]]) + `($|,? |\))`)
+			assert.T(t, number.MatchString(m[2]), m[0], defaults[m[1]])
 		}
 	}
 	for name := range defaults {

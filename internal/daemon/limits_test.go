@@ -23,50 +23,48 @@ import (
 // The limits in doc/reference.md are the constants of the code. The tests of package server compare its
 // unexported constants, and TestManualDefaults in cmd/doozerd compares the limits that have an option.
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"| value | "+manual.MiB(wire.DefaultMaxValue)+" ("+manual.Number(wire.DefaultMaxValue)+" bytes) | `-max-value`, up to "+manual.Number(server.MaxMaxValue)+" |",
-		"| path, glob | "+manual.Number(store.MaxPath)+" bytes |",
-		"| frame of a request that the server reads | the value limit + "+manual.Number(wire.FrameSlack)+" bytes |",
-		"| frame of a request that the server skips | "+manual.MiB(wire.MaxFrame)+" ("+manual.Number(wire.MaxFrame)+" bytes) |",
-		"| writes in progress at one node | "+manual.Number(peer.MaxProposals)+", and "+manual.MiB(peer.MaxProposalBytes)+" |",
+	doc := manual.Section(t, "reference.md#files-and-requests")
+	doc.States("-max-value", manual.MiB(wire.DefaultMaxValue), manual.Number(server.MaxMaxValue))
+	doc.States("glob", manual.Number(store.MaxPath))
+	doc.States("frame", manual.Number(wire.FrameSlack), manual.MiB(wire.MaxFrame))
+	manual.Section(t, "reference.md#connections-of-clients").States("per node", manual.Number(peer.MaxProposals), manual.MiB(peer.MaxProposalBytes))
 
-		"| voters; addresses in a list of hosts | "+manual.Number(consensus.MaxVoters)+" |",
-		"| members | "+manual.Number(peer.MaxMembers)+" |",
-		"| observers that follow one voter | "+manual.Number(consensus.MaxFollowers)+" |",
-		"until the service manager takes a message, such as that it serves | "+manual.Time(notifyTimeout)+" |",
-		"| slots | "+manual.Number(peer.MaxSlots)+" |",
-		"| recent writes that a member keeps for others that are behind | "+manual.MiB(consensus.DefaultRetainBytes)+" |",
+	doc = manual.Section(t, "reference.md#cluster")
+	doc.States("voters", manual.Number(consensus.MaxVoters))
+	doc.States("slots", manual.Number(peer.MaxMembers), manual.Number(peer.MaxSlots))
+	doc.States("observers", manual.Number(consensus.MaxFollowers))
+	doc.States("service manager", manual.Time(notifyTimeout))
+	doc.States("lagging", manual.MiB(consensus.DefaultRetainBytes))
 
-		"| connections to other members; from other members | "+manual.Number(link.DefaultMaxLinks)+" each |",
-		"| connections that have not yet proved that they are a member's | "+manual.Number(link.DefaultMaxHandshakes)+" |",
-		"| time for that proof | "+manual.Time(link.DefaultHandshakeTimeout)+" |",
-		"| time to connect, for each address of a name | "+manual.Time(link.DefaultDialTimeout)+" |",
-		"| frames that wait for one connection | "+manual.Number(link.DefaultMaxQueueFrames)+", and "+manual.MiB(link.DefaultMaxQueueBytes)+" |",
-		"| silence on one connection | "+manual.Time(link.DefaultSilence)+" |",
+	doc = manual.Section(t, "reference.md#connections-between-members")
+	doc.States("links", manual.Number(link.DefaultMaxLinks))
+	doc.States("handshakes", manual.Number(link.DefaultMaxHandshakes), manual.Time(link.DefaultHandshakeTimeout))
+	doc.States("dial", manual.Time(link.DefaultDialTimeout))
+	doc.States("frames", manual.Number(link.DefaultMaxQueueFrames), manual.MiB(link.DefaultMaxQueueBytes))
+	doc.States("idle", manual.Time(link.DefaultSilence))
 
-		"| connections | "+manual.Number(maxWebConns)+" |",
-		"| pages and scripts that follow the tree | "+manual.Number(web.DefaultMaxStreams)+" |",
+	doc = manual.Section(t, "reference.md#http")
+	doc.States("connections", manual.Number(maxWebConns))
+	doc.States("streams", manual.Number(web.DefaultMaxStreams))
 
-		"| addresses | "+manual.Number(client.MaxAddrs)+" |",
-		"| time to connect to one address | "+manual.Time(client.DefaultDialTimeout)+" |",
-		"| time to find another server after a connection is lost | "+manual.Time(client.DefaultRetryFor)+" |",
+	doc = manual.Section(t, "reference.md#go-client-and-doozer")
+	doc.States("addresses", manual.Number(client.MaxAddrs))
+	doc.States("dial", manual.Time(client.DefaultDialTimeout))
+	doc.States("reconnect", manual.Time(client.DefaultRetryFor))
 
-		"| other members | *n* / 8 | "+manual.Number(maxMemberFiles)+" |",
-		"| the WebView, with `/livez` and `/readyz` | *n* / 8 | "+manual.Number(maxWebConns)+" |",
-		"| connections that say they are a member's, until they prove it | *n* / 16 | "+manual.Number(link.DefaultMaxHandshakes)+" |",
-		"that they are a member's | *n* / 16 | "+manual.Number(server.DefaultMaxUnidentified)+" |",
-		"| the node itself | "+manual.Number(ownFiles)+" |",
-	)
+	doc = manual.Section(t, "reference.md#open-files")
+	doc.States("members", manual.Number(maxMemberFiles))
+	doc.States("HTTP", manual.Number(maxWebConns))
+	doc.States("handshakes", manual.Number(link.DefaultMaxHandshakes))
+	doc.States("unidentified", manual.Number(server.DefaultMaxUnidentified))
+	doc.States("itself", manual.Number(ownFiles))
 }
 
 // The manual says when a certificate that was replaced is used, and when the log warns of one.
 func TestManualCertificates(t *testing.T) {
-	manual.Says(t, "run.md",
-		"The node uses them within "+manual.Time(2*reloadInterval)+", or at once after SIGHUP.",
-		"The log warns when less than "+manual.Time(expiryWarning)+",")
-	manual.Says(t, "reference.md",
-		"Every "+manual.Time(wrongSecretsLogInterval)+" at most, the log says where the last one came from",
-		"The node has made no progress for "+manual.Time(stuckAfter))
+	manual.Section(t, "run.md#tls").States("SIGHUP", manual.Time(2*reloadInterval), manual.Time(expiryWarning))
+	manual.Section(t, "reference.md#metrics").States("wrong_secrets", manual.Time(wrongSecretsLogInterval))
+	manual.Section(t, "reference.md#health-checks").States("/livez", manual.Time(stuckAfter))
 }
 
 func TestConnectionLimits(t *testing.T) {

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -9,7 +8,7 @@ import (
 )
 
 func TestManual(t *testing.T) {
-	manual.Says(t, "backup.md",
-		fmt.Sprintf("begins with the line `%s` and a line feed", strings.TrimSpace(firstLine)),
-		fmt.Sprintf("At most %s (%s)", manual.Number(MaxRecord), manual.MiB(MaxRecord)))
+	doc := manual.Section(t, "dev/formats.md")
+	doc.States("version", strings.TrimSpace(firstLine))
+	doc.States("length", manual.Number(MaxRecord), manual.MiB(MaxRecord))
 }

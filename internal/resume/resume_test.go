@@ -144,6 +144,5 @@ func TestImplied(t *testing.T) {
 }
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md", "more than "+manual.Number(MaxAhead)+" revs ahead", "more than "+manual.Number(MaxAhead)+" ahead",
-		fmt.Sprintf("From 2^%d on", bits.TrailingZeros64(Never)))
+	manual.Section(t, "reference.md#events").States("ahead", manual.Number(MaxAhead), fmt.Sprintf("2^%d", bits.TrailingZeros64(Never)))
 }

@@ -9,15 +9,12 @@ import (
 )
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"| ttl of a session | "+manual.Number(int(ctl.MinTTL.Seconds()))+" to "+manual.Time(ctl.MaxTTL)+" |",
-		"| owner of a session, in its own words | "+manual.Number(ctl.MaxSessionText)+" bytes |",
-		"| files that are bound to a session | "+manual.Number(store.MaxSessionFiles)+" |",
-		"| sessions | "+manual.Number(MaxSessions)+" |",
-		"| sessions in one RENEW | "+manual.Number(ctl.MaxRenewed)+" |",
-		"| renewals that wait at one member | "+manual.Number(MaxRenewals)+", each for up to "+manual.Time(renewPatience)+" |",
-		"| revs in each half second for sessions that end | "+manual.Number(maxEndRevs)+" |",
-		"| time without sessions after an escape | "+manual.Time(patience(ctl.MaxTTL))+" |",
-		"continued from memories or journals | "+manual.Time(Settled)+", if")
-	manual.Says(t, "repair.md", "Nobody can take a lock for "+manual.Time(patience(ctl.MaxTTL)))
+	doc := manual.Section(t, "reference.md#files-and-requests")
+	doc.States("ttl", manual.Number(int(ctl.MinTTL.Seconds())), manual.Time(ctl.MaxTTL))
+	doc.States("owner", manual.Number(ctl.MaxSessionText)+" bytes", manual.Number(store.MaxSessionFiles)+" files")
+	doc.States("sessions", manual.Number(MaxSessions), manual.Number(ctl.MaxRenewed))
+	doc.States("renewals", manual.Number(MaxRenewals), manual.Time(renewPatience))
+	doc.States("expiry", manual.Number(maxEndRevs))
+	doc.States("suspension", manual.Time(patience(ctl.MaxTTL)), manual.Time(Settled))
+	manual.Section(t, "repair.md#revision-jump").States("locks", manual.Time(patience(ctl.MaxTTL)), manual.Time(Settled))
 }

@@ -258,8 +258,11 @@ func TestLimits(t *testing.T) {
 }
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		fmt.Sprintf("| %d MiB |", maxJSONSize>>20), fmt.Sprintf("| `.env` | %d MiB |", maxDotenvSize>>20),
-		fmt.Sprintf("properties | %d MiB |", maxConfigSize>>20), fmt.Sprintf("| %d levels |", maxDepth),
-		fmt.Sprintf("add | %d MiB |", maxExpansion>>20), fmt.Sprintf("together | %d MiB |", maxPathBytes>>20))
+	doc := manual.Section(t, "reference.md#limits-of-import")
+	doc.States("JSON", manual.MiB(maxJSONSize))
+	doc.States(".env", manual.MiB(maxDotenvSize))
+	doc.States("TOML", manual.MiB(maxConfigSize))
+	doc.States("nesting", manual.Number(maxDepth))
+	doc.States("aliases", manual.MiB(maxExpansion))
+	doc.States("paths", manual.MiB(maxPathBytes))
 }

@@ -43,8 +43,7 @@ func TestLostError(t *testing.T) {
 }
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"for ending the session after the program has ended. Then the session ends by itself | "+
-			manual.Time(ReleasePatience)+", and "+manual.Time(lostPatience)+" if it was lost |",
-		"until `hold` tries again to create its file | "+manual.Time(holdPause)+" |")
+	doc := manual.Section(t, "reference.md#go-client-and-doozer")
+	doc.States("closing", manual.Time(ReleasePatience), manual.Time(lostPatience))
+	doc.States("`hold`", manual.Time(holdPause))
 }

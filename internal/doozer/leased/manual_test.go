@@ -9,9 +9,9 @@ import (
 
 func TestManualLimits(t *testing.T) {
 	const ttl = 10 * time.Second // the default of doozer lock
-	manual.Says(t, "reference.md",
-		"| a fifth of the ttl | "+manual.Time(ttl/TermShare)+" |",
-		"| a twentieth of the ttl | "+manual.Time(ttl/killShare)+" |",
-		"that the program has left behind, after SIGKILL | "+manual.Time(killPatience)+" |",
-		"count as the same, under systemd | "+manual.Time(sameTerm)+" |")
+	doc := manual.Section(t, "reference.md#go-client-and-doozer")
+	doc.States("SIGTERM", manual.Time(ttl/TermShare))
+	doc.States("SIGKILL", manual.Time(ttl/killShare))
+	doc.States("killed", manual.Time(killPatience))
+	doc.States("systemd", manual.Time(sameTerm))
 }

@@ -28,10 +28,22 @@ type failures struct {
 
 func (f *failures) Errorf(format string, args ...any) { f.n++; _ = fmt.Sprintf(format, args...) }
 
-func TestSays(t *testing.T) {
-	f := &failures{TB: t}
-	Says(f, "reference.md", "What nodes report:", "# Reference What nodes report:")
-	assert.Equal(t, 0, f.n)
-	Says(f, "reference.md", "What nodes report:", "no such phrase")
-	assert.Equal(t, 1, f.n)
+func TestStates(t *testing.T) {
+	const page = "# Page\n\n## Some limits\n\n| waits | 16,384 |\n| links | 9 |\n\n### More\n\nA dial takes 0.5\nseconds.\n\n## Other\n\nslots: 7\n"
+	for _, v := range []struct {
+		keyword, value string
+		failures       int
+	}{
+		{"waits", "16,384", 0},
+		{"Dial", "0.5 seconds", 0},
+		{"waits", "16", 1},
+		{"waits", "384", 1},
+		{"waits", "9", 1},
+		{"dial", "5 seconds", 1},
+		{"slots", "7", 1},
+	} {
+		f := &failures{TB: t}
+		Text{t: f, passages: passages(cutSection(page, "some-limits"))}.States(v.keyword, v.value)
+		assert.Equal(t, v.failures, f.n, v)
+	}
 }

@@ -21,28 +21,28 @@ var drills = []struct {
 	tls   bool // the hosts have certificates
 	fatal bool // there is no cluster any more in the end
 }{
-	{name: "kill of 3", title: "A host dies", hosts: 3},
-	{name: "kill of 5", title: "A host dies", hosts: 5},
-	{name: "second death", title: "A second host dies as soon as the first is back", hosts: 3},
-	{name: "stays away", title: "A host dies and stays away", hosts: 3},
-	{name: "short pause", title: "A host hangs for a moment", hosts: 3, flags: "-timeout 10"}, // on a busy machine, the second takes longer
-	{name: "long pause", title: "A host hangs for longer than the timeout", hosts: 3},
-	{name: "cut off", title: "A host is cut off", hosts: 3, wires: true},
-	{name: "minority", title: "A minority is cut off", hosts: 5, wires: true},
-	{name: "one direction", title: "A link works in one direction only", hosts: 3, wires: true},
-	{name: "triangle", title: "Two hosts do not reach each other, a third reaches both", hosts: 3, wires: true},
-	{name: "rough", title: "A network that loses and delays", hosts: 3, wires: true, rough: true},
-	{name: "rolling restart", title: "A new release, host by host", hosts: 3},
-	{name: "restart of 2", title: "All hosts are restarted, one right after the other", hosts: 2},
-	{name: "restart of 3", title: "All hosts are restarted, one right after the other", hosts: 3},
-	{name: "restart of 5", title: "All hosts are restarted, one right after the other", hosts: 5},
-	{name: "restart of 2 at once", title: "All hosts are restarted at once", hosts: 2},
-	{name: "restart of 3 at once", title: "All hosts are restarted at once", hosts: 3},
-	{name: "new secret", title: "A new secret, host by host", hosts: 3},
+	{name: "kill of 3", title: "A host crashes", hosts: 3},
+	{name: "kill of 5", title: "A host crashes", hosts: 5},
+	{name: "second death", title: "Two crashes in a row", hosts: 3},
+	{name: "stays away", title: "A host stays down", hosts: 3},
+	{name: "short pause", title: "A short stall", hosts: 3, flags: "-timeout 10"}, // on a busy machine, the second takes longer
+	{name: "long pause", title: "A long stall", hosts: 3},
+	{name: "cut off", title: "A partitioned host", hosts: 3, wires: true},
+	{name: "minority", title: "A partitioned minority", hosts: 5, wires: true},
+	{name: "one direction", title: "A one-way link", hosts: 3, wires: true},
+	{name: "triangle", title: "A partial partition", hosts: 3, wires: true},
+	{name: "rough", title: "Packet loss and jitter", hosts: 3, wires: true, rough: true},
+	{name: "rolling restart", title: "A rolling upgrade", hosts: 3},
+	{name: "restart of 2", title: "A rolling restart", hosts: 2},
+	{name: "restart of 3", title: "A rolling restart", hosts: 3},
+	{name: "restart of 5", title: "A rolling restart", hosts: 5},
+	{name: "restart of 2 at once", title: "A simultaneous restart", hosts: 2},
+	{name: "restart of 3 at once", title: "A simultaneous restart", hosts: 3},
+	{name: "new secret", title: "Secret rotation", hosts: 3},
 	{name: "expired", title: "All certificates have expired", hosts: 3, tls: true},
-	{name: "majority lost", title: "Most hosts die at once", hosts: 3, flags: "-write-timeout 2", fatal: true},
+	{name: "majority lost", title: "Quorum loss", hosts: 3, flags: "-write-timeout 2", fatal: true},
 	{name: "escape", title: "The survivor escapes", hosts: 3},
-	{name: "all end", title: "All hosts are asked to end at once", hosts: 3, fatal: true},
+	{name: "all end", title: "A full shutdown", hosts: 3, fatal: true},
 }
 
 // testFlags are the flags of the nodes in all tests here. The drills of the manual use the same.
