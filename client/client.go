@@ -45,6 +45,9 @@ type Client struct {
 	anyCluster     bool        // see StartOver
 	clusterID      string
 
+	continuity       atomic.Pointer[continuity] // nil until a server has named its cluster
+	outlastsRestarts bool                       // see Config.RetryFor
+
 	members []string // their addresses, if FindMembers is set; mu guards them, too
 
 	current atomic.Pointer[conn] // nil while there is none; set with mu held
@@ -68,6 +71,7 @@ func DialConfig(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := newClient(cfg.withDefaults())
+	c.outlastsRestarts = cfg.RetryFor == 0
 	cn, err := c.tryAddrs(ctx)
 	if err != nil {
 		c.stop()

@@ -11,7 +11,7 @@ import (
 // After an escape from a lost majority, revs leap to the next multiple of [store.LeapSize]. The
 // server has begun a new cluster, perhaps not with the newest state. Revs from before have no
 // meaning there, and it rejects them: its history begins with the leap, and so do the revs of its
-// files.
+// files. A restart of a durable cluster leaps, too, but keeps everything: see crossesLoss.
 //
 // crossesLeap reports whether there is a leap between two revs.
 func crossesLeap(before, after int64) bool { return before/store.LeapSize < after/store.LeapSize }
@@ -21,7 +21,7 @@ func lastLeap(rev int64) int64 { return rev / store.LeapSize * store.LeapSize }
 
 // isFromBeforeLeap reports whether the server refused a request because its rev is from before a leap.
 func (c *Client) isFromBeforeLeap(rev int64, resp *wire.Response) bool {
-	return resp.GetErrCode() == wire.Response_TOO_LATE && rev > 1 && crossesLeap(rev, c.seenRev.Load())
+	return resp.GetErrCode() == wire.Response_TOO_LATE && rev > 1 && c.crossesLoss(rev, c.seenRev.Load())
 }
 
 // StartOver lets the client connect to another cluster after [ErrNewCluster]. The program must
@@ -62,7 +62,7 @@ func (c *Client) joinCluster(id string, rev int64) {
 	c.recheckCluster.Store(false)
 }
 
-// forgetCluster is called when revs leap: the server now belongs to a new cluster.
+// forgetCluster is called when revs leap: the server may now belong to a new cluster.
 func (c *Client) forgetCluster() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +81,7 @@ func (c *Client) learnCluster(ctx context.Context, cn *conn) {
 	if known {
 		return
 	}
-	id, _, err := cn.askCluster(ctx)
+	id, _, err := c.askCluster(ctx, cn)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil && c.clusterID == "" {
@@ -92,22 +92,25 @@ func (c *Client) learnCluster(ctx context.Context, cn *conn) {
 func clusterRequest() *wire.Request { return readAt(wire.Request_GET, wire.ClusterPath, Now) }
 
 // askCluster asks the server for the id of its cluster and for its rev.
-func (cn *conn) askCluster(ctx context.Context) (id string, rev int64, err error) {
+func (c *Client) askCluster(ctx context.Context, cn *conn) (id string, rev int64, err error) {
 	cl, err := cn.start(clusterRequest(), false)
 	if err != nil {
 		return "", 0, err
 	}
-	return cn.clusterFrom(ctx, cl)
+	return c.clusterFrom(ctx, cl)
 }
 
 // clusterFrom evaluates the response to clusterRequest. The id is "" if the client may not read.
 // Servers of the first release do not know that request, but report the id in their status.
-func (cn *conn) clusterFrom(ctx context.Context, cl *call) (id string, rev int64, err error) {
+func (c *Client) clusterFrom(ctx context.Context, cl *call) (id string, rev int64, err error) {
 	resp, err := cl.wait(ctx)
+	if err == nil && resp.ErrCode == nil {
+		c.noteContinuity(resp)
+	}
 	if err != nil || resp.GetErrCode() != wire.Response_BAD_PATH {
 		return string(resp.GetValue()), resp.GetRev(), err
 	}
-	if cl, err = cn.start(readAt(wire.Request_GET, wire.StatusPath, Now), false); err != nil {
+	if cl, err = cl.cn.start(readAt(wire.Request_GET, wire.StatusPath, Now), false); err != nil {
 		return "", 0, err
 	}
 	resp, err = cl.wait(ctx)

@@ -30,6 +30,10 @@ type Config struct {
 	// cluster when it has connected. Then it survives the loss of all servers in Addrs.
 	FindMembers bool
 
+	// Uncommitted is for journals. Reads and watches then show changes that no disk quorum has yet, so a
+	// recovery may take them back. It has no effect with the token of a user.
+	Uncommitted bool
+
 	// Secret, if not nil, is sent with ACCESS on each new connection, even if it is empty. If the
 	// server refuses it, connecting fails with [ErrPermission].
 	Secret *string
@@ -44,7 +48,7 @@ type Config struct {
 
 	// RetryFor is how long a client that has lost its connection looks for a server before its
 	// requests and watches fail. (For the first connection it tries each address once.) Default: 10
-	// s.
+	// s, but then waits and watches on a durable cluster keep looking until their context ends.
 	RetryFor time.Duration
 
 	// MinBackoff and MaxBackoff limit the delay after a round in which no address answered, and

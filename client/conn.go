@@ -38,6 +38,8 @@ type conn struct {
 	noteRev     func(rev int64)
 	sameCluster atomic.Bool
 
+	applied *bool // of each request: see Config.Uncommitted
+
 	// How well the connection works.
 	created  time.Time
 	served   atomic.Bool   // the server has answered a request of the program
@@ -139,7 +141,7 @@ func (cn *conn) send(calls []*call, requests []*wire.Request) error {
 // assignTag gives the call the next tag and encodes its frame.
 func (cn *conn) assignTag(cl *call, r *wire.Request) error {
 	cl.tag = cn.nextTag.Add(1)
-	r.Tag = &cl.tag
+	r.Tag, r.Applied = &cl.tag, cn.applied
 	frame, err := wire.AppendFrame(make([]byte, 0, frameCapacity(r)), r)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrTooLarge, err)

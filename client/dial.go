@@ -104,6 +104,9 @@ func (c *Client) connect(ctx context.Context, addr string, handshake func(contex
 		return nil, &ConnError{Addr: addr, Err: dialCause(ctx, err)}
 	}
 	cn := newConn(addr, nc, c.cfg.Heartbeat, c.noteRev)
+	if c.cfg.Uncommitted {
+		cn.applied = new(true)
+	}
 	if err := handshake(ctx, cn); err != nil {
 		cn.close(err)
 		return nil, cn.handshakeError(ctx, err)
@@ -191,7 +194,7 @@ func (c *Client) handshake(ctx context.Context, cn *conn) (id string, rev int64,
 			return id, rev, nil
 		}
 		if err = cn.awaitRev(ctx, rev, seen); err == nil {
-			id, rev, err = cn.askCluster(ctx)
+			id, rev, err = c.askCluster(ctx, cn)
 			rev = max(rev, seen)
 		}
 	}
@@ -238,7 +241,7 @@ func (c *Client) sendHandshake(ctx context.Context, cn *conn) (id string, rev in
 	if err != nil {
 		return "", 0, err
 	}
-	id, _, err = cn.clusterFrom(ctx, calls[last+1])
+	id, _, err = c.clusterFrom(ctx, calls[last+1])
 	return id, resp.GetRev(), err
 }
 

@@ -93,10 +93,15 @@
 //
 // If the client's server does not renew a session in time, the client asks the others, and moves to the one that does.
 //
+// # Restarts
+//
+// With -durable, a restart of all servers is only a pause. Revs jump, but guards, waits and watches from before stay
+// valid. A session survives if the servers are back within half of its TTL, with the default grace.
+//
 // # Another cluster
 //
-// A client belongs to the cluster that it first connected to. Servers keep everything in memory. If
-// all of them end and are started again at the same addresses, they are a new cluster, whose revs
+// A client belongs to the cluster that it first connected to. If servers without a journal
+// all exit and are started again at the same addresses, they are a new cluster, whose revs
 // start from the beginning. The client asks each server for the id of its cluster, and sends no
 // requests to a server of another one. Then requests and watches fail with [ErrNewCluster]: at once
 // if another cluster answers at every address, otherwise after [Config.RetryFor].

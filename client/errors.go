@@ -83,7 +83,7 @@ func IsTemporary(err error) bool {
 		}
 	}
 	if refusal := new(Error); errors.As(err, &refusal) {
-		return refusal.Detail == wire.DetailNoMajority || refusal.Detail == wire.DetailNotRead
+		return refusal.Detail == wire.DetailNoMajority || refusal.Detail == wire.DetailNotRead || refusal.Detail == wire.DetailBacklog
 	}
 	return errors.As(err, new(*ConnError))
 }

@@ -20,6 +20,10 @@ type hedgedRequest struct {
 	unused     func(reply)          // takes the replies that come after the result is known; nil: nothing waits for them
 }
 
+// roundsPerPause is how often in a pause all servers are asked again after all have failed. The time between the return of
+// a cluster and the next request shortens the outage that a session survives.
+const roundsPerPause = 4
+
 // lateAnswer is how long the client waits for an answer that is not needed any more.
 const lateAnswer = time.Minute
 
@@ -87,7 +91,7 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (addr string,
 			if queue.requeue(a.addr, fault) {
 				next.Reset(0)
 			} else {
-				next.Reset(q.pause)
+				next.Reset(q.pause / roundsPerPause)
 			}
 		case <-ctx.Done():
 			return "", ctx.Err()

@@ -123,7 +123,7 @@ var errNewHistory = fmt.Errorf("%w: the cluster has lost its majority since, and
 
 // explainEnd returns errNewHistory instead of ErrNoSession if that is the reason. The server is at rev or later.
 func (s *Session) explainEnd(err error, rev int64) error {
-	if errors.Is(err, ErrNoSession) && crossesLeap(s.rev, max(rev, s.c.seenRev.Load())) {
+	if errors.Is(err, ErrNoSession) && s.c.crossesLoss(s.rev, max(rev, s.c.seenRev.Load())) {
 		return errNewHistory
 	}
 	return err

@@ -190,7 +190,7 @@ func (w *watcher) events(ctx context.Context) ([]Event, error) {
 			err = w.wait(ctx)
 		}
 		switch {
-		case errors.Is(err, errRepeat):
+		case errors.Is(err, errRepeat), err != nil && w.c.awaitsRestart(err):
 			continue
 		case err != nil:
 			return nil, err

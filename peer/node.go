@@ -123,6 +123,9 @@ func (n *Node) Transact(ctx context.Context, t store.Transaction, done func(stor
 
 // write queues a client's mutation, which makes these changes, if the quota allows it.
 func (n *Node) write(ctx context.Context, p proposal, changes ...store.Change) error {
+	if err := awaitBacklog(ctx, n.store); err != nil {
+		return err
+	}
 	room, err := n.quota.reserve(n.store, changes...)
 	if err != nil {
 		return err
@@ -333,6 +336,9 @@ type Desk struct{ Node *Node }
 
 // Cluster returns [Node.Cluster].
 func (d Desk) Cluster() string { return d.Node.Cluster() }
+
+// Durable returns [Config.Durable].
+func (d Desk) Durable() bool { return d.Node.config.Durable }
 
 // Status returns the current status of the node as JSON.
 func (d Desk) Status() []byte {

@@ -27,7 +27,7 @@ func (c *Core) pulseTogether(changed string) {
 // sendPulse writes the applied rev to the applied file, unless the last write is still under way. The guard is
 // the rev that the file has now, so the node also continues after a client has written the file.
 func (c *Core) sendPulse() {
-	if c.pulse.underway || !c.Writable() {
+	if c.pulse.underway || !c.Writable() || isBacklogFull(c.store) {
 		return
 	}
 	now := c.store.Snapshot()

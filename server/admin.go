@@ -1,6 +1,9 @@
 package server
 
-import "github.com/ha/doozerd/internal/wire"
+import (
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
+)
 
 // Desk answers requests about the node itself. The protocol has no verbs for them. Clients send a
 // GET or a SET of a path that no file can have:
@@ -52,9 +55,21 @@ func knowsCluster(c *conn, _ *request) responseError {
 
 // clusterID reads the rev before the id, so that the rev is certainly one of that cluster.
 func clusterID(c *conn, r *request) error {
-	rev := c.node.Store().Snapshot().Rev()
-	id := c.config().Desk.(clusterDesk).Cluster()
-	c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: rev, value: []byte(id)})
+	if node := c.appliedFor(r); node != nil {
+		rev := node.Applied().Snapshot().Rev()
+		c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: rev, value: []byte(node.EpochCluster())})
+		return nil
+	}
+	tree := c.node.Store().Snapshot()
+	answer := response{tag: r.tag, fields: hasRev | hasValue, rev: tree.Rev(), value: []byte(c.config().Desk.(clusterDesk).Cluster())}
+	// A recovery that may have lost something gives each file a new rev, and nobody rewrites this one.
+	if kept, _ := tree.Stat(store.LevelPath); kept > 0 && kept/store.LeapSize < tree.Rev()/store.LeapSize {
+		answer.fields, answer.length = answer.fields|hasLen, int32(kept/store.LeapSize)
+	}
+	if desk, ok := c.config().Desk.(interface{ Durable() bool }); ok && desk.Durable() {
+		answer.fields, answer.flags = answer.fields|hasFlags, wire.FlagDurable
+	}
+	c.respond(answer)
 	return nil
 }
 

@@ -180,15 +180,15 @@ func (c *conn) admit() (*memory.Pass, error) {
 }
 
 func (c *conn) serveRequest(body []byte) error {
-	if ready := c.config().Ready; ready != nil && !ready() {
-		return errNotReady
-	}
 	if len(body) > maxUncheckedChanges {
 		body = wire.LimitChanges(body, store.MaxChanges+1) // one more, so that the transaction is refused
 	}
 	message, err := c.decoder.Decode(body)
 	if err != nil {
 		return err
+	}
+	if !c.isReadyFor(message) {
+		return errNotReady
 	}
 	if c.caller.Load() == nil {
 		c.identifyCaller()

@@ -53,11 +53,11 @@ func readLatest(c *conn, r *request) error {
 // version returns the snapshot that r reads.
 func (c *conn) version(r *request) (*store.Snapshot, error) {
 	if !r.hasRev {
-		return c.node.Store().Snapshot(), nil
+		return c.storeFor(r).Snapshot(), nil
 	}
-	s, err := c.srv.pinned.at(r.rev, r.verb == wire.Request_GETDIR || r.verb == wire.Request_WALK)
+	s, err := c.pinnedFor(r).at(r.rev, r.verb == wire.Request_GETDIR || r.verb == wire.Request_WALK)
 	if errors.Is(err, store.ErrTooLate) && !r.concernsCtl() {
-		return c.node.Store().FilesAt(r.rev)
+		return c.storeFor(r).FilesAt(r.rev)
 	}
 	return s, err
 }
@@ -76,7 +76,10 @@ func (c *conn) readWhenApplied(r *request, f read) {
 	late := *r
 	late.value = nil // not used by any read
 	c.startPending(r, func(p *pendingRequest) (canceller, error) {
-		return c.node.Store().AwaitRev(late.rev, func(s *store.Snapshot, err error) {
+		return c.storeFor(r).AwaitRev(late.rev, func(s *store.Snapshot, err error) {
+			if err != nil && !late.concernsCtl() { // a snapshot has passed over the rev, and may have it in its history
+				s, err = c.storeFor(&late).FilesAt(late.rev)
+			}
 			if err != nil {
 				c.completePending(p, errorResponse(late.tag, errorOf(err)))
 				return

@@ -42,11 +42,12 @@ var ErrClosed = errors.New("server is closed")
 
 // Server serves one node on any number of listeners. Its methods may be called from any goroutine.
 type Server struct {
-	config     Config // with defaults
-	authority  *access.Authority
-	refusedLog logbuf.Limiter
-	pinned     pinnedSnapshots
-	resumes    *resume.Checker
+	config        Config // with defaults
+	authority     *access.Authority
+	refusedLog    logbuf.Limiter
+	pinned        pinnedSnapshots
+	pinnedApplied pinnedSnapshots // apart, so that no client finds a version that was taken back
+	resumes       *resume.Checker
 
 	waitMemory, unreadMemory memory.Budget // see Config.Memory
 	largeRequests            *memory.Gate
@@ -84,12 +85,13 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		config:    c.withDefaults(),
-		authority: newAuthority(&c),
-		pinned:    pinnedSnapshots{node: c.Node},
-		resumes:   resume.NewChecker(c.Node.Store(), resume.CatchUp(c.Node)),
-		listeners: make(map[net.Listener]bool),
-		conns:     make(map[*conn]bool),
+		config:        c.withDefaults(),
+		authority:     newAuthority(&c),
+		pinned:        pinnedSnapshots{node: c.Node},
+		pinnedApplied: pinnedSnapshots{node: uncommitted{c.Node}},
+		resumes:       resume.NewChecker(c.Node.Store(), resume.CatchUp(c.Node)),
+		listeners:     make(map[net.Listener]bool),
+		conns:         make(map[*conn]bool),
 	}
 	s.largeRequests = memory.NewGate(memory.Total(c.Memory).Requests())
 	s.waitMemory.Limit, s.unreadMemory.Limit = memory.Total(c.Memory).Watches(), memory.Total(c.Memory).Unread()
@@ -209,6 +211,10 @@ func (s *Server) stop() error {
 		return nil
 	}
 	s.closed = true
+	delivered := s.config.Node.Store().Delivered()
+	for c := range s.conns { // watches resume from here, so the next server needs no older history
+		c.sendPositions(delivered)
+	}
 	s.cancel()
 	var errs []error
 	for l := range s.listeners {

@@ -23,6 +23,7 @@ type request struct {
 	hasOffset bool
 	hasRev    bool
 	wantsTime bool // of files
+	applied   bool // see appliedFor
 	resumes   bool // the client has seen the rev before rev
 
 	session      string
@@ -58,6 +59,7 @@ func newRequest(m *wire.Request) request {
 		hasOffset: m.Offset != nil,
 		hasRev:    m.Rev != nil,
 		wantsTime: m.GetTimes(),
+		applied:   m.GetApplied(),
 		changes:   m.Changes,
 
 		session:      m.GetSession(),
@@ -195,7 +197,7 @@ var unknownVerb = &handler{serve: func(c *conn, r *request) error {
 }}
 
 func currentRev(c *conn, r *request) error {
-	c.respond(response{tag: r.tag, fields: hasRev, rev: c.node.Store().Snapshot().Rev()})
+	c.respond(response{tag: r.tag, fields: hasRev, rev: c.storeFor(r).Snapshot().Rev()})
 	return nil
 }
 

@@ -47,6 +47,7 @@ type watch struct {
 	conn    *conn
 	request *pendingRequest
 	glob    *store.Glob
+	tree    *store.Store
 	state   *store.Hold    // the files with which the watch begins; nil if it begins at a rev
 	rights  *access.Rights // select among these files. If the client loses one, the watch ends
 
@@ -74,7 +75,7 @@ type watch struct {
 
 // startWatch responds with the files that match, unless r has a rev, and with all later events.
 func startWatch(c *conn, r *request) error {
-	w := &watch{conn: c, glob: r.glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras}
+	w := &watch{conn: c, tree: c.storeFor(r), glob: r.glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras}
 	from, hasRev := max(r.rev, 1), r.hasRev
 	c.startPending(r, func(p *pendingRequest) (canceller, error) {
 		w.request = p
@@ -97,11 +98,14 @@ func startWatch(c *conn, r *request) error {
 // register makes the store call deliver with the events from a rev on, except for those up to the
 // returned snapshot, which are to be read from history. The caller holds conn.mu.
 func (w *watch) register(from int64) *store.Snapshot {
-	watcher, s := w.conn.node.Store().Watch(w.glob, from, w.deliver)
+	watcher, s := w.tree.Watch(w.glob, from, w.deliver)
 	w.watcher, w.next, w.to, w.missed = watcher, from, s.Rev(), 0
 	w.sent = max(w.sent, s.Rev(), from-1)
 	return s
 }
+
+// isOfJournal reports whether w gets changes before they are committed.
+func (w *watch) isOfJournal() bool { return w.tree != w.conn.node.Store() }
 
 func (w *watch) mustRead() bool { return w.inState || w.next <= w.to }
 
@@ -292,10 +296,15 @@ func (w *watch) read(part *responseList) error {
 	if w.next > w.to {
 		return nil
 	}
-	events, next, err := w.conn.caller.Load().Tree().Events(w.glob, w.next, w.to, partSize)
+	read := w.tree.Events
+	if w.isOfJournal() {
+		read = w.tree.OwnEvents
+	}
+	events, next, err := read(w.glob, w.next, w.to, partSize)
 	if err != nil {
 		return err
 	}
+	events = w.conn.rights().Filter(events)
 	for _, e := range events {
 		part.responses = append(part.responses, watchResponse(w.request.tag, e, w.extras))
 	}

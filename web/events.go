@@ -52,7 +52,7 @@ func (t *scriptStream) lineOf(e store.Event) eventLine {
 //   - at rev, if the request has that;
 //   - with the next change otherwise.
 //
-// No change is left out. If the first one is no longer in history, or the reader comes
+// No change is left out, except for old pulses. If the first one is no longer in history, or the reader comes
 // from another cluster, the stream sends too-late and ends.
 func (v *View) events(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
@@ -136,17 +136,23 @@ func (t *scriptStream) follow(ctx context.Context, beats <-chan time.Time) error
 			}
 			err = t.sendEvents(events, events[len(events)-1].Rev+1)
 		case <-beats:
-			if quiet := t.history.Delivered(); len(live) == 0 { // so no further event up to quiet matches
-				t.rev = max(t.rev, quiet+1)
-			}
-			err = t.sendHeartbeat()
+			err = t.sendProgress(live)
 		case <-t.foreign:
 			t.sendTooLate(t.config.ClusterID())
 			return store.ErrTooLate
 		case <-ctx.Done():
+			err = t.sendProgress(live) // the server may be shutting down, and the next one then needs no older history
 		}
 	}
 	return err
+}
+
+// sendProgress sends a heartbeat with the newest rev up to which the reader has all events.
+func (t *scriptStream) sendProgress(live <-chan []store.Event) error {
+	if quiet := t.history.Delivered(); len(live) == 0 { // so no further event up to quiet matches
+		t.rev = max(t.rev, quiet+1)
+	}
+	return t.sendHeartbeat()
 }
 
 // catchUp sends the events in history up to a rev.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/render"
 )
 
@@ -85,6 +86,7 @@ func (c *call) render(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.dialConfig.RetryFor = client.DefaultRetryFor // the renderer reports an outage, and tries again by itself
 	cl, err := c.dialLimited(ctx)
 	if err != nil {
 		return err

@@ -91,6 +91,7 @@ func (d *daemon) dialOthers(ctx context.Context) (*client.Client, error) {
 		TLS:         d.tls.members(),
 		DialTimeout: time.Second,
 		RetryFor:    time.Second,
+		Uncommitted: true,
 	}
 	if len(c.Addrs) == 0 {
 		return nil, errAlone

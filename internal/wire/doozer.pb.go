@@ -311,6 +311,7 @@ type Request struct {
 	Delay        *int32        `protobuf:"varint,23,opt,name=delay" json:"delay,omitempty"`                                  // WATCH: for how many milliseconds the server may collect events
 	Indexed      *bool         `protobuf:"varint,32,opt,name=indexed" json:"indexed,omitempty"`                              // WATCH: the client wants the log index of each event
 	Authors      *bool         `protobuf:"varint,36,opt,name=authors" json:"authors,omitempty"`                              // WATCH: the client wants the author of each event
+	Applied      *bool         `protobuf:"varint,51,opt,name=applied" json:"applied,omitempty"`                              // reads, REV, WATCH: a journal wants changes before they are committed
 	Resume       *bool         `protobuf:"varint,35,opt,name=resume" json:"resume,omitempty"`                                // WAIT, WATCH: the client has seen the rev before rev, so the cluster must have it
 	// STORED, by the journal of a host whose disk counts: see package diskmark.
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
@@ -462,6 +463,13 @@ func (x *Request) GetIndexed() bool {
 func (x *Request) GetAuthors() bool {
 	if x != nil && x.Authors != nil {
 		return *x.Authors
+	}
+	return false
+}
+
+func (x *Request) GetApplied() bool {
+	if x != nil && x.Applied != nil {
+		return *x.Applied
 	}
 	return false
 }
@@ -771,7 +779,7 @@ var File_internal_wire_doozer_proto protoreflect.FileDescriptor
 
 const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\n" +
-	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xd5\x06\n" +
+	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xef\x06\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -788,7 +796,8 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\x05ended\x18\x19 \x01(\bR\x05ended\x12\x14\n" +
 	"\x05delay\x18\x17 \x01(\x05R\x05delay\x12\x18\n" +
 	"\aindexed\x18  \x01(\bR\aindexed\x12\x18\n" +
-	"\aauthors\x18$ \x01(\bR\aauthors\x12\x16\n" +
+	"\aauthors\x18$ \x01(\bR\aauthors\x12\x18\n" +
+	"\aapplied\x183 \x01(\bR\aapplied\x12\x16\n" +
 	"\x06resume\x18# \x01(\bR\x06resume\x12\x12\n" +
 	"\x04host\x18\x1a \x01(\tR\x04host\x12\x14\n" +
 	"\x05hosts\x18\x1b \x01(\tR\x05hosts\x12\x18\n" +

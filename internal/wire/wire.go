@@ -74,7 +74,8 @@ const (
 // Paths that no file can have, by which a client speaks to the node itself: a
 // server that does not know them answers BAD_PATH.
 const (
-	// ClusterPath is for GET. The value of the answer is the id of the cluster.
+	// ClusterPath is for GET. The value of the answer is the id of the cluster. If revs have jumped without a loss, its
+	// len is the first rev that is still valid, divided by 2^32.
 	ClusterPath = "@cluster"
 
 	// StatusPath is for GET. The value of the answer is how the node sees
@@ -101,6 +102,12 @@ type MemberChange struct {
 	Add    string `json:"add,omitempty"`
 	Remove string `json:"remove,omitempty"`
 }
+
+// FlagDurable is set in the answer for ClusterPath if the server runs with -durable.
+const FlagDurable int32 = 128
+
+// DetailBacklog is the detail for a write that does not happen because a quorum of the disks stalls.
+const DetailBacklog = "not written: too many changes wait for a quorum of the disks"
 
 // Flags of an event in a Response. Exactly one of FlagSet and FlagDel is set, unless the response is
 // a position. Only WATCH uses the others.

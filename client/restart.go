@@ -1,0 +1,37 @@
+package client
+
+import (
+	"errors"
+
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
+)
+
+// A continuity is what a server has said about the restarts of its cluster.
+type continuity struct {
+	isDurable bool  // revs, sessions and history survive a restart of all nodes
+	from, to  int64 // between these revs, the cluster has lost nothing, even if the revs have jumped
+}
+
+// noteContinuity evaluates the response to clusterRequest.
+func (c *Client) noteContinuity(resp *wire.Response) {
+	k := continuity{isDurable: resp.GetFlags()&wire.FlagDurable != 0, from: resp.GetRev(), to: resp.GetRev()}
+	if resp.Len != nil {
+		k.from = int64(resp.GetLen()) * store.LeapSize
+	}
+	c.continuity.Store(&k)
+}
+
+// crossesLoss reports whether an escape or a recovery between two revs has invalidated the revs and sessions from before.
+func (c *Client) crossesLoss(before, after int64) bool {
+	k := c.continuity.Load()
+	isKept := k != nil && !crossesLeap(before, k.from) && !crossesLeap(k.to, after)
+	return crossesLeap(before, after) && !isKept
+}
+
+// awaitsRestart reports whether a wait or a watch looks for a server again after err. See [Config.RetryFor].
+func (c *Client) awaitsRestart(err error) bool {
+	k := c.continuity.Load()
+	isUnreachable := errors.As(err, new(*ConnError)) && !errors.Is(err, ErrNewCluster) && !errors.Is(err, ErrClosed)
+	return isUnreachable && c.outlastsRestarts && k != nil && k.isDurable
+}

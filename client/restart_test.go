@@ -1,0 +1,150 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/server"
+	"github.com/ha/doozerd/store"
+)
+
+// A durableHost is a real server on a store that the test writes, commits and restarts.
+type durableHost struct {
+	server.Node // clients do not write
+	server.Desk
+	t       *testing.T
+	applied *store.Store
+	server  atomic.Pointer[server.Server]
+	isReady atomic.Bool
+}
+
+func (h *durableHost) Store() *store.Store   { return h.applied.Committed() }
+func (h *durableHost) Applied() *store.Store { return h.applied }
+func (*durableHost) Cluster() string         { return "identity" }
+func (*durableHost) EpochCluster() string    { return "epoch" }
+func (*durableHost) Durable() bool           { return true }
+
+func startDurableHost(t *testing.T) *durableHost {
+	h := &durableHost{t: t, applied: store.New(100)}
+	h.applied.Apply(store.RaiseLevel())
+	h.isReady.Store(true)
+	h.serve()
+	return h
+}
+
+func (h *durableHost) serve() {
+	s, err := server.New(server.Config{Node: h, Desk: h, Ready: h.isReady.Load})
+	assert.Equal(h.t, nil, err)
+	h.t.Cleanup(func() { s.Close() })
+	h.server.Store(s)
+}
+
+// restart comes back after a time, in the next epoch and without history.
+func (h *durableHost) restart(after time.Duration) {
+	h.server.Swap(nil).Close()
+	<-time.After(after)
+	tree := h.applied.Snapshot()
+	b := store.NewBuilder(tree.Rev())
+	for e := range tree.Files(0) {
+		assert.Equal(h.t, nil, b.Add(e))
+	}
+	assert.Equal(h.t, nil, errors.Join(b.Jump(store.LeapSize), h.applied.Install(b)))
+	h.serve()
+}
+
+func (h *durableHost) set(path string) int64 {
+	return h.applied.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber}.Append(nil)).Rev
+}
+
+func (h *durableHost) dial(c client.Config) (*client.Client, error) {
+	c.Addrs = []string{"127.0.0.1"}
+	c.DialFunc = func(context.Context, string, string) (net.Conn, error) {
+		s := h.server.Load()
+		if s == nil {
+			return nil, syscall.ECONNREFUSED
+		}
+		near, far := net.Pipe()
+		go s.ServeConn(far)
+		return near, nil
+	}
+	cl, err := client.DialConfig(h.t.Context(), c)
+	if err == nil {
+		h.t.Cleanup(func() { cl.Close() })
+	}
+	return cl, err
+}
+
+// firstEvent returns a channel for the rev of the next change of /quiet, or for the error of the watch.
+func (h *durableHost) firstEvent(c client.Config) <-chan any {
+	cl, err := h.dial(c)
+	assert.Equal(h.t, nil, err)
+	result := make(chan any, 1)
+	go func() {
+		for ev, err := range cl.Watch(h.t.Context(), "/quiet", client.Now) {
+			if err != nil {
+				result <- err
+			} else {
+				result <- ev.Rev
+			}
+			return
+		}
+	}()
+	synctest.Wait()
+	return result
+}
+
+// The next server has no history, so the watch also depends on the position that a server sends when it shuts down.
+func TestWatchOutlastsALongRestartOfADurableCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startDurableHost(t)
+		patient, impatient := h.firstEvent(client.Config{}), h.firstEvent(client.Config{RetryFor: time.Second})
+		h.set("/other")
+		h.restart(5 * time.Minute)
+		assert.T(t, errors.Is((<-impatient).(error), syscall.ECONNREFUSED))
+		assert.Equal(t, h.set("/quiet"), <-patient)
+	})
+}
+
+func TestJumpWithoutLossIsNoNewCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startDurableHost(t)
+		old := h.set("/a")
+		h.set("/a")
+		h.restart(0)
+		for _, isLoss := range []bool{false, true} {
+			cl, err := h.dial(client.Config{})
+			assert.Equal(t, nil, err)
+			_, _, err = cl.Get(t.Context(), "/a", old)
+			assert.Equal(t, []bool{true, isLoss}, []bool{errors.Is(err, client.ErrTooLate), errors.Is(err, client.ErrNewCluster)})
+			h.applied.Leap(nil)
+		}
+	})
+}
+
+func TestOnlyJournalsSeeUncommittedChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startDurableHost(t)
+		h.applied.DeferCommits(true)
+		h.isReady.Store(false)
+		_, err := h.dial(client.Config{})
+		assert.NotEqual(t, nil, err)
+		journal := h.firstEvent(client.Config{Uncommitted: true})
+		h.isReady.Store(true)
+		other := h.firstEvent(client.Config{})
+		rev := h.set("/quiet")
+		assert.Equal(t, rev, <-journal)
+		synctest.Wait()
+		assert.Equal(t, 0, len(other))
+		h.applied.Commit(rev)
+		assert.Equal(t, rev, <-other)
+	})
+}
