@@ -98,6 +98,9 @@ type Config struct {
 	Journal string
 	Hosts   []string
 
+	// Storage is that journal, for a cluster in which the disks commit the writes. Without it, the disk gets no identity.
+	Storage Storage
+
 	// MaxValue is the value limit of the server in front of this node, in bytes, for [Desk.Status]. 0: it is not reported.
 	MaxValue int
 
@@ -146,8 +149,8 @@ type Config struct {
 
 	Logger *slog.Logger // nil means slog.Default()
 
-	store    *store.Store         // of the node; nil means a new one
-	entering func(cluster string) // called just before the data of another cluster can be read; may be nil
+	store    *store.Store                   // of the node; nil means a new one
+	entering func(cluster, identity string) // called just before the data of another cluster can be read; may be nil
 
 	withoutLimit bool // see [Surroundings]
 }

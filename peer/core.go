@@ -41,10 +41,12 @@ type Core struct {
 	journals  journalTable
 	disks     disks
 	quorum    diskQuorum
+	commits   commits
 	regroup   *recovery.Machine
 	tail      logTail // once this node has left a lost cluster
 	joinedAt  time.Time
 
+	diskChanges   uint64 // counts the changes of diskPeers that the roster does not show
 	rosterChanges uint64
 	rosterAt      time.Duration // when the members have last changed
 
@@ -161,6 +163,8 @@ func (c *Core) take(n codec.Note, m recovery.Message) bool {
 		c.onVotes(&n)
 	case codec.Journals:
 		c.takeJournals(&n)
+	case codec.EpochOf:
+		return n.Epoch != nil // the node has handled it
 	case codec.Confirm:
 		c.onConfirm(&n)
 	case codec.Confirmed:
@@ -198,7 +202,7 @@ func (c *Core) Lost(id string) {
 // Ready makes progress as far as possible without other members, applies what was decided, and returns what is
 // to be sent. Call it after every turn of the loop.
 func (c *Core) Ready() Output {
-	for c.takesPart() && (c.advance() || c.sendRound()) {
+	for c.takesPart() && (c.advance() || c.sendRound() || c.commit()) {
 	}
 	c.members.SendForward()
 	c.sessions.Flush()
@@ -247,7 +251,7 @@ func (c *Core) apply(d consensus.Decision) {
 		}
 		c.mutations = append(c.mutations, c.applicable(m, d.Instance))
 	}
-	for i, event := range c.store.ApplyAll(c.mutations) {
+	for i, event := range c.applyAll(c.mutations) {
 		c.members.Applied(event)
 		c.sessions.Changed(event)
 		c.pulseTogether(event.Path)
@@ -308,7 +312,7 @@ func (c *Core) mayEscape() error {
 		return ErrReadOnly
 	case c.members.HearsVoter() && !c.members.Decides():
 		return ErrHearsVoter
-	case c.Majority():
+	case c.Majority() && !c.hasLostDisks():
 		return ErrMajority
 	case c.regroup.OthersRecover():
 		return errRegroups
@@ -321,7 +325,10 @@ func (c *Core) mayEscape() error {
 }
 
 // Associates returns the processes that this node keeps connected.
-func (c *Core) Associates() []codec.Voter { return c.members.PeersToDial() }
+func (c *Core) Associates() []codec.Voter { return append(c.members.PeersToDial(), c.diskPeers()...) }
+
+// linkChanges returns a counter that grows whenever the associates may have changed.
+func (c *Core) linkChanges() uint64 { return c.members.Changes() + c.diskChanges }
 
 // Leave begins to hand over the duties of this node. Poll [Core.Left] and [Core.LeaveOverdue] to learn when it
 // may stop.
@@ -412,9 +419,13 @@ func (c *Core) leap(former string) {
 	if c.needsDiskQuorum() { // the lost hosts have the quorum of the list, so the cluster needs a new one
 		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.DisksPath, Guard: store.Clobber}.Append(nil))
 	}
+	if c.commits.record.Mode != "" || slices.ContainsFunc(mutations, namesRecord) {
+		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.QuorumPath, Guard: store.Clobber}.Append(nil))
+	}
 	c.store.SetChanged(c.config.Time())
 	c.store.SetLogIndex(0)
 	c.store.Leap(append(mutations, suspend.Append(nil), origin.Append(nil)))
+	c.forgetCommits()
 	voters := c.members.Leapt()
 	for _, d := range decisions {
 		c.engine.Applied(d.Instance, voters)

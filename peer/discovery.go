@@ -187,9 +187,10 @@ type assembling struct {
 
 	recovery *Recovery            // the data of this host; nil if it has none, or before it was read
 	read     <-chan JournalResult // the result of reading it; nil before that begins
-	memory   *Recovery            // what this process has in memory, while the journal is read, too
-	votes    *missingVotes        // what is to be added to the journal; nil if that is nothing
-	storing  *storing             // what the disk of this host is to store; nil if that is nothing
+	hasRead  bool
+	memory   *Recovery     // what this process has in memory, while the journal is read, too
+	votes    *missingVotes // what is to be added to the journal; nil if that is nothing
+	storing  *storing      // what the disk of this host is to store; nil if that is nothing
 }
 
 // assemble begins to assemble with the processes at some addresses.
@@ -226,6 +227,7 @@ func (s *assembling) resume() stage {
 		s.router.markActive(link.Remote{ID: o.Via, Addr: s.router.addrs[o.Via]})
 	}
 	s.outcome, s.recovery, s.read, s.memory, s.votes, s.storing = nil, nil, nil, nil, nil, nil
+	s.hasRead = false
 	s.assembly.Resume()
 	s.redial(s.assembly.Addrs())
 	s.dialled = nil // the next tick also dials processes that are not in the list
@@ -236,13 +238,8 @@ func (s *assembling) next() (stage, error) {
 	if s.outcome == nil {
 		return nil, nil
 	}
-	s.release(s.recovery)
-	s.release(s.memory)
+	s.releaseData()
 	defer s.discardData()
-	if s.read != nil {
-		s.unread = append(s.unread, s.read)
-		s.read = nil
-	}
 	if f := s.outcome.Found; f != nil {
 		return s.found(*f)
 	}
@@ -252,6 +249,16 @@ func (s *assembling) next() (stage, error) {
 	via := s.outcome.Via
 	member := link.Remote{ID: via, Addr: s.router.addrs[via], Cluster: s.outcome.Cluster}
 	return joinCluster(s.environment, member, s.resume)
+}
+
+// releaseData lets the journal continue.
+func (s *assembling) releaseData() {
+	s.release(s.recovery)
+	s.release(s.memory)
+	if s.read != nil {
+		s.unread = append(s.unread, s.read)
+		s.read = nil
+	}
 }
 
 // discardData frees the data that this host has offered. The next stage keeps this one, in order to resume it, and then the
@@ -319,20 +326,25 @@ func (s *assembling) tick(now time.Duration) {
 
 // statusBetween returns the status after a cluster was lost, and before the next one. This node hears nothing of the lost one any more.
 func (s *assembling) statusBetween() *membership.Status {
-	status := *s.lastStatus.Load()
+	step := "wait a moment; if this lasts, the log of this node says what it waits for"
+	if missing := s.assembly.Missing(); len(missing) > 0 {
+		step = fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority",
+			membership.Printable(strings.Join(missing, " and ")), cmp.Or(s.config.Patience, bootstrap.DefaultPatience))
+	}
+	const text = "nothing can be written until the hosts have created the next cluster, which goes on with the newest data"
+	return s.statusWithout(text, step)
+}
+
+// statusWithout returns the status of a node that has left its cluster, with one problem.
+func (e *environment) statusWithout(text, step string) *membership.Status {
+	status := *e.lastStatus.Load()
 	status.Members = slices.Clone(status.Members)
 	for k := range status.Members {
 		if m := &status.Members[k]; !m.Self {
 			m.Known, m.RoundTrip = false, 0
 		}
 	}
-	step := "wait a moment; if this lasts, the log of this node says what it waits for"
-	if missing := s.assembly.Missing(); len(missing) > 0 {
-		step = fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority",
-			membership.Printable(strings.Join(missing, " and ")), cmp.Or(s.config.Patience, bootstrap.DefaultPatience))
-	}
 	status.Trouble, status.Problems, status.Gone, status.Advice, status.Journals = nil, nil, nil, []string{}, nil
-	const text = "nothing can be written until the hosts have created the next cluster, which goes on with the newest data"
 	status.Trouble = append(status.Trouble, text)
 	status.Problems = append(status.Problems, membership.Problem{Text: text, Urgent: true, Steps: []membership.Step{{Text: step}}})
 	return &status
@@ -341,7 +353,8 @@ func (s *assembling) statusBetween() *membership.Status {
 // readJournal reads the journal of this host when the assembly needs it. A process that has the data of a lost cluster in memory reads it,
 // too: it may have followed another member, and be newer.
 func (s *assembling) readJournal() {
-	if !s.assembly.NeedsJournal() {
+	isAsked := s.isUnread() && s.epochs.machine.HearsRecord()
+	if !s.assembly.NeedsJournal() && !isAsked {
 		return
 	}
 	if s.read == nil {
@@ -369,7 +382,7 @@ func (s *assembling) takeJournal(done JournalResult) {
 	if s.recovery != done.Recovery {
 		s.release(s.recovery) // of an earlier look
 	}
-	s.recovery = done.Recovery
+	s.recovery, s.hasRead, s.epochs.stepAt = done.Recovery, true, 0
 	switch {
 	case done.Err != nil:
 		s.log.Error("the journal of this host cannot be used", "cause", done.Err)

@@ -1,14 +1,12 @@
 package peer
 
 import (
-	"context"
 	"errors"
-	"io/fs"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
@@ -18,128 +16,135 @@ import (
 // the place of one that has failed. It must not get the data of a cluster that another one has replaced: this node may be the last member
 // of it. So a new disk is marked only after a barrier, and takes nothing older. In a durable cluster, the other disks confirm that barrier.
 
-const (
-	markInterval = time.Second      // between two looks at the mark
-	markPatience = 10 * time.Second // for a journal that is storing something
-)
+// markInterval is the time between two looks at the mark.
+const markInterval = time.Second
 
-// marking is the state of a node that marks its disk.
+// marking is the state of a member that marks its disk.
 type marking struct {
-	at     time.Duration
-	result chan markResult // of the look that is under way; nil if none is
-	log    bootstrap.Reminder
-}
-
-type markResult struct {
-	isNew bool // the disk has no mark, and needs a barrier before it gets one
-	err   error
-}
-
-// A markReading is the state of a member that reads what its disk has promised. Only a recovery of this process changes
-// that, so a mark is read once.
-type markReading struct {
-	at     time.Duration
-	result chan *diskmark.Mark // of the read that is under way; nil if none is. It gets nil after an error
+	read, update     job
+	readAt, updateAt time.Duration
+	log              bootstrap.Reminder
 }
 
 // readMark tells the core what the disk has promised. It does not wait for the lock of the mark, so a journal that is
 // storing a large snapshot delays no confirmation.
 func (s *running) readMark() {
-	r, own := &s.markReading, s.core.quorum.own
-	switch {
-	case s.config.Journal == "":
-		if own == nil {
-			s.core.NoteDiskMark(0, false)
-		}
-	case r.result != nil:
-		select {
-		case m := <-r.result:
-			if r.result = nil; m != nil {
-				s.core.NoteDiskMark(m.Least, m.Host == s.config.Addr)
-			}
-		default:
-		}
-	case s.now >= r.at && (own == nil || !own.isMarked):
-		result := make(chan *diskmark.Mark, 1)
-		r.result, r.at = result, s.now+diskInterval
-		s.run(func() {
-			if m, err := diskmark.Read(s.config.Journal); err == nil { // markDisk logs the error
-				result <- &m
-				return
-			}
-			result <- nil
-		})
+	m := &s.marking
+	if m.read.isBusy() || s.core.quorum.own != nil || s.now < m.readAt {
+		return
 	}
+	marks := s.marks()
+	if marks == nil {
+		s.core.NoteDiskMark(0, false)
+		return
+	}
+	m.readAt = s.now + diskInterval
+	m.read.start(s.environment, func() func() {
+		mark, err := marks.ReadMark()
+		return func() {
+			if err == nil && s.core.quorum.own == nil { // markDisk logs the error
+				s.core.noteMark(mark)
+			}
+		}
+	})
 }
 
 // markDisk looks at the mark from time to time, on another goroutine.
 func (s *running) markDisk() {
-	m := &s.marking
-	if s.config.Journal == "" || !s.isMember || !s.core.Joined() || s.core.lacksQuorum() {
+	c, m := s.core, &s.marking
+	if m.update.isBusy() || s.now < m.updateAt || !c.Joined() || s.marks() == nil {
 		return
 	}
-	if m.result != nil {
-		select {
-		case r := <-m.result:
-			m.result = nil
-			if r.err != nil && m.log.Due(s.now, r.err.Error()) {
-				s.log.Warn("the disk of the journal cannot be marked, so it does not count", "cause", r.err)
-			}
-			if r.isNew {
-				s.core.Propose(nil, func(_ store.Event, err error) {
-					if err == nil {
-						s.beginMarking(s.core.store.Snapshot().Rev(), true)
-					}
-				})
-			}
-		default:
+	switch first := epoch.First(epoch.Of(c.store.Snapshot().Rev())); {
+	case c.commits.record.Commits(): // a new disk has a new identity, so it needs no barrier
+		s.beginMarking(first, true)
+	case s.isMember && !c.lacksQuorum():
+		s.beginMarking(first, false)
+	}
+}
+
+func (s *running) beginMarking(least int64, mayBeNew bool) {
+	c, m, marks := s.core, &s.marking, s.marks()
+	m.updateAt = s.now + markInterval
+	if c.needsFirstList() || c.commits.record.Commits() && !c.hasOwnReport() { // the journal is being created
+		m.updateAt = s.now + diskInterval
+	}
+	want := markChange{Mark: diskmark.Mark{Host: s.config.Addr, Hosts: ctl.JoinHosts(s.config.Hosts), Least: least}, mayBeNew: mayBeNew}
+	if s.needsIdentity() {
+		want.ID, want.copied = s.surroundings.NewID(), c.copiedDisk()
+	}
+	m.update.start(s.environment, func() func() {
+		mark, err := marks.UpdateMark(want.apply)
+		return func() { s.marked(mark, want.needsBarrier, err) }
+	})
+}
+
+func (s *running) needsIdentity() bool {
+	isDurable := s.config.Durable || s.core.commits.record.Commits()
+	return isDurable && s.surroundings.Storage != nil && s.core.hasLevel3()
+}
+
+func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
+	if err != nil {
+		if s.marking.log.Due(s.now, err.Error()) {
+			s.log.Warn("the disk of the journal cannot be marked, so it does not count", "cause", err)
 		}
 		return
 	}
-	if s.now >= m.at {
-		rev := s.core.store.Snapshot().Rev()
-		s.beginMarking(rev/store.LeapSize*store.LeapSize, false)
+	s.core.noteMark(mark)
+	if needsBarrier {
+		s.core.Propose(nil, func(_ store.Event, err error) {
+			if err == nil && s.marking.update.done == nil {
+				s.beginMarking(s.core.store.Snapshot().Rev(), true)
+			}
+		})
 	}
 }
 
-func (s *running) beginMarking(least int64, isNew bool) {
-	m := &s.marking
-	if m.result != nil {
-		return
+// noteMark takes the mark of the disk. The core remembers a promise that the disk has lost.
+func (c *Core) noteMark(m diskmark.Mark) {
+	if own := c.quorum.own; own != nil {
+		m.Least = max(m.Least, own.least)
 	}
-	result := make(chan markResult, 1)
-	m.result, m.at = result, s.now+markInterval
-	if s.core.needsFirstList() { // the journal is being created
-		m.at = s.now + diskInterval
-	}
-	want := diskmark.Mark{Host: s.config.Addr, Hosts: ctl.JoinHosts(s.config.Hosts), Least: least}
-	s.run(func() { result <- markJournal(s.config.Journal, want, isNew) })
+	c.quorum.own = &ownMark{m.Least, m.Host == c.config.Addr, m.ID}
 }
 
-// markJournal makes the mark of a journal as wanted. It never lowers the rev. A disk without a mark of this host gets one only if isNew is set.
-func markJournal(journal string, want diskmark.Mark, isNew bool) (r markResult) {
-	file, err := localfile.ResolveExisting(journal)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !diskmark.Exists(file) {
-		return r // no journal was ever written there
+func (c *Core) hasOwnReport() bool {
+	own := c.quorum.own
+	return own != nil && own.id != "" && c.diskAt(c.config.Addr) == own.id
+}
+
+// copiedDisk returns the identity of the own disk if it is a copy of a listed one that is still in use, or "".
+func (c *Core) copiedDisk() string {
+	own := c.quorum.own
+	for _, d := range c.commits.record.All() {
+		isElsewhere := d.Addr != c.config.Addr && c.diskAt(d.Addr) == d.ID
+		if isElsewhere && own != nil && own.id == d.ID {
+			return d.ID
+		}
 	}
-	if err != nil {
-		return markResult{err: err}
+	return ""
+}
+
+// A markChange is what a member wants its mark to be.
+type markChange struct {
+	diskmark.Mark        // its ID is for a disk that has none
+	copied        string // an identity that the disk must give up, or ""
+	mayBeNew      bool   // a disk without a mark of this host gets one
+
+	needsBarrier bool // set by apply: it is such a disk, and has got none
+}
+
+// apply never lowers the rev.
+func (c *markChange) apply(now diskmark.Mark) diskmark.Mark {
+	if c.needsBarrier = now.Host != c.Host && !c.mayBeNew; c.needsBarrier {
+		return now
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), markPatience, errors.New("the disk does not answer"))
-	defer cancel()
-	f, err := diskmark.Lock(ctx, file, true)
-	if err != nil {
-		return markResult{err: err}
+	want := c.Mark
+	if want.Least = max(want.Least, now.Least); now.ID != "" && now.ID != c.copied {
+		want.ID = now.ID
 	}
-	defer f.Close()
-	now := f.Mark()
-	if now.Host != want.Host && !isNew {
-		return markResult{isNew: true}
-	}
-	if want.Least = max(want.Least, now.Least); want != now {
-		r.err = f.Store(want)
-	}
-	return r
+	return want
 }
 
 // storeAlone stores the beginning of a cluster of one host, which goes on with the data of a journal.

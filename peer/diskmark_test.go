@@ -18,6 +18,17 @@ func markOf(t *testing.T, journal string) diskmark.Mark {
 	return f.Mark()
 }
 
+type markResult struct {
+	isNew bool
+	err   error
+}
+
+func markJournal(journal string, want diskmark.Mark, mayBeNew bool) markResult {
+	change := markChange{Mark: want, mayBeNew: mayBeNew}
+	_, err := diskmark.Beside(journal).UpdateMark(change.apply)
+	return markResult{change.needsBarrier, err}
+}
+
 // The disk may have replaced another one, and this node may be the last member of a former cluster.
 func TestNewDiskIsMarkedAfterBarrier(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")

@@ -1,10 +1,12 @@
 package peer
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
@@ -49,6 +51,7 @@ type hostAnswer struct {
 type ownMark struct {
 	least    int64
 	isMarked bool
+	id       string
 }
 
 // A roundWait is an answer that waits until its round, or a later one, is confirmed.
@@ -60,10 +63,15 @@ type roundWait struct {
 
 // NoteDiskMark says which is the lowest rev that the disk of this host takes, and whether the disk has a mark of this
 // host. The node confirms nothing before the first call.
-func (c *Core) NoteDiskMark(least int64, isMarked bool) { c.quorum.own = &ownMark{least, isMarked} }
+func (c *Core) NoteDiskMark(least int64, isMarked bool) {
+	c.quorum.own = &ownMark{least: least, isMarked: isMarked}
+}
 
 // needsDiskQuorum reports whether answers wait for a confirmation. Without a list of disks, no write was durable yet.
 func (c *Core) needsDiskQuorum() bool {
+	if c.commits.record.Commits() {
+		return true
+	}
 	if !c.config.Durable || !c.Joined() {
 		return false
 	}
@@ -113,7 +121,7 @@ func (c *Core) sendRound() bool {
 		case version >= linksWithConfirm:
 			c.note(codec.Note{Kind: codec.Confirm, To: m.ID, Confirmation: codec.Confirmation{Round: q.round}})
 		case version > 0: // an earlier release cannot confirm, and a rolling upgrade must not stop the locks
-			c.noteConfirmation(m.Addr, codec.Confirmation{Round: q.round, Marked: true})
+			c.noteConfirmation(m.Addr, codec.Confirmation{Round: q.round, Marked: true, HasJournal: c.mayHaveJournal(m.Addr)})
 		}
 	}
 	if own, ok := c.confirmation(q.round); ok {
@@ -127,8 +135,37 @@ func (c *Core) confirmation(round uint64) (codec.Confirmation, bool) {
 	if c.quorum.own == nil || c.hasPromisedLaterEpoch() || !c.Joined() || c.isFenced() {
 		return codec.Confirmation{}, false
 	}
-	return codec.Confirmation{Round: round, Marked: c.quorum.own.isMarked}, true
+	own := ctl.Disk{ID: c.quorum.own.id, Addr: c.config.Addr}
+	return codec.Confirmation{
+		Round: round, Marked: c.quorum.own.isMarked, Durable: c.config.Durable, HasJournal: c.config.Journal != "",
+		Host: own.Addr, Disk: own.ID, Stored: c.commits.storedAt(own), Committed: c.commits.rev,
+	}, true
 }
+
+// mayHaveJournal is for a host of an earlier release, which does not say that.
+func (c *Core) mayHaveJournal(host string) bool {
+	return c.now < shareInterval || c.journals.ofHost(c.cluster, host) != nil
+}
+
+func (c *Core) answersLately(host string) bool {
+	a, known := c.quorum.answers[host]
+	return known && c.now-a.at < confirmSilence
+}
+
+// roundOf returns the last round that the host of a listed disk has confirmed. Another disk there does not count.
+func (c *Core) roundOf(d ctl.Disk) uint64 {
+	if a := c.quorum.answers[c.commits.addrOf(d)]; a.Disk == d.ID {
+		return a.Round
+	}
+	return 0
+}
+
+func (c *Core) confirmsLately(d ctl.Disk) bool {
+	return c.roundOf(d) > 0 && c.answersLately(c.commits.addrOf(d))
+}
+
+// isConfirmedLately reports whether a quorum of the listed disks is in this epoch.
+func (c *Core) isConfirmedLately() bool { return c.commits.record.HasQuorum(c.confirmsLately) }
 
 func (c *Core) onConfirm(n *codec.Note) {
 	if own, ok := c.confirmation(n.Confirmation.Round); ok {
@@ -137,8 +174,12 @@ func (c *Core) onConfirm(n *codec.Note) {
 }
 
 func (c *Core) onConfirmed(n *codec.Note) {
-	if n.Confirmation.Round <= c.quorum.round {
-		c.noteConfirmation(c.regroup.AddrOf(n.From), n.Confirmation)
+	if !c.takesPart() {
+		return
+	}
+	c.takeReport(&n.Confirmation)
+	if round := n.Confirmation.Round; round > 0 && round <= c.quorum.round {
+		c.noteConfirmation(cmp.Or(n.Confirmation.Host, c.regroup.AddrOf(n.From)), n.Confirmation)
 	}
 }
 
@@ -160,13 +201,20 @@ func (c *Core) noteConfirmation(host string, answer codec.Confirmation) {
 	}
 }
 
+// isDiskHost reports whether a host is listed, or may be soon.
 func (c *Core) isDiskHost(host string) bool {
 	lists, _ := c.diskLists()
+	if _, reports := c.commits.reports[host]; reports || !lists.Exists() && slices.Contains(c.config.Hosts, host) {
+		return true
+	}
 	return slices.Contains(lists.Current, host) || slices.Contains(lists.Next, host)
 }
 
 // isConfirmed reports whether a quorum of marked disks, or every disk host, has confirmed a round or a later one.
 func (c *Core) isConfirmed(round uint64) bool {
+	if record := &c.commits.record; record.Commits() {
+		return record.HasQuorum(func(d ctl.Disk) bool { return c.roundOf(d) >= round })
+	}
 	lists, _ := c.diskLists()
 	answers := c.quorum.answers
 	isMissing := func(host string) bool { return answers[host].Round < round }
@@ -209,8 +257,9 @@ func (c *Core) tickDiskQuorum() {
 	if len(q.waits) > 0 && c.now >= q.waits[0].until {
 		c.failWaits(func(w roundWait) bool { return c.now >= w.until })
 	}
-	isLost := len(q.waits) > 0 && c.now-q.sentAt >= c.config.FillDelay
-	if isLost || isVoter && c.now-q.sentAt >= confirmInterval {
+	isLost := c.now-q.sentAt >= c.config.FillDelay && (len(q.waits) > 0 || c.missesReports())
+	polls := isVoter || c.commits.record.Commits() || c.needsFirstList()
+	if isLost || polls && c.now-q.sentAt >= confirmInterval {
 		q.nextRound()
 	}
 }

@@ -45,12 +45,18 @@ type disks struct {
 	changeAt time.Duration            // when this node may change the list; 0 if there is nothing to change
 	lists    ctl.DiskLists            // in /ctl/disks, as of listsRev
 	listsRev int64
+
+	// The last change as of recentAt, and as of the look before, which comes first.
+	recent   [2]int64
+	recentAt time.Duration
 }
 
 type diskWait struct {
 	rev   int64
 	until time.Duration
 	done  func(error)
+
+	isImplied bool // see syncWrite
 }
 
 type diskAwait struct {
@@ -69,21 +75,48 @@ func (notStoredError) Timeout() bool { return true }
 // Sync calls done when a majority of the disks has everything up to rev. The error says why that is not so within [SyncTimeout]. It is
 // store.ErrTooLate if rev is from a former cluster: this one may have gone on without it.
 func (c *Core) Sync(rev int64, done func(error)) {
-	d := &c.disks
 	switch newest := c.store.Snapshot().Rev(); {
 	case !c.Joined() || c.isFenced():
 		done(ErrNoMajority)
 		return
-	case rev/store.LeapSize < newest/store.LeapSize:
+	case rev/store.LeapSize < cmp.Or(c.commits.record.Since, newest)/store.LeapSize:
 		done(store.ErrTooLate)
 		return
 	}
-	if c.journals.anyHas(rev) && rev <= c.storedRev() {
+	c.awaitStored(diskWait{rev: rev, done: done})
+}
+
+// syncWrite is Sync for a write that waits only because this node is durable. It does not while that is being turned on.
+func (c *Core) syncWrite(rev int64, done func(error)) {
+	if c.isTurningDurable() {
 		done(nil)
 		return
 	}
+	c.awaitStored(diskWait{rev: rev, done: done, isImplied: true})
+}
+
+// isTurningDurable reports whether there can be no first list of disks yet, because a host that is not durable has no
+// journal, or is being restarted.
+func (c *Core) isTurningDurable() bool {
+	if lists, _ := c.diskLists(); len(lists.Current) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(c.config.Hosts, func(host string) bool {
+		a, known := c.quorum.answers[host]
+		return known && !a.Durable && (!a.HasJournal || !c.answersLately(host))
+	})
+}
+
+// awaitStored answers w when a majority of the disks has its rev, or after SyncTimeout.
+func (c *Core) awaitStored(w diskWait) {
+	d, rev := &c.disks, w.rev
+	if (c.commits.rev > 0 || c.journals.anyHas(rev)) && rev <= c.storedRev() {
+		w.done(nil)
+		return
+	}
 	at, _ := slices.BinarySearchFunc(d.waits, rev+1, func(w diskWait, rev int64) int { return cmp.Compare(w.rev, rev) })
-	d.waits = slices.Insert(d.waits, at, diskWait{rev, c.raw + SyncTimeout, done})
+	w.until = c.raw + SyncTimeout
+	d.waits = slices.Insert(d.waits, at, w)
 	c.wantDisks()
 }
 
@@ -111,6 +144,12 @@ func (c *Core) wantDisks() {
 
 // diskLists returns the hosts whose disks count, and the rev of the file that names them.
 func (c *Core) diskLists() (ctl.DiskLists, int64) {
+	if k := &c.commits; k.record.Commits() {
+		if c.disks.listsRev != k.recordRev {
+			c.disks.lists, c.disks.listsRev = k.record.Hosts(), k.recordRev
+		}
+		return c.disks.lists, k.recordRev
+	}
 	if body, rev, _ := c.store.Snapshot().Get(ctl.DisksPath); rev != c.disks.listsRev {
 		c.disks.lists, c.disks.listsRev = ctl.ParseDisks(string(body)), rev
 	}
@@ -119,6 +158,9 @@ func (c *Core) diskLists() (ctl.DiskLists, int64) {
 
 // storedRev returns the rev up to which a majority of the disks has everything, or 0.
 func (c *Core) storedRev() int64 {
+	if c.commits.record.Commits() {
+		return c.commits.rev
+	}
 	lists, _ := c.diskLists()
 	if len(lists.Current) == 0 {
 		return 0
@@ -149,11 +191,14 @@ func (c *Core) noteDisks() {
 	}
 	stored, n := c.storedRev(), 0
 	for n < len(d.waits) && d.waits[n].rev <= stored {
-		d.waits[n].done(nil)
 		n++
 	}
-	d.waits = slices.Delete(d.waits, 0, n)
-	d.wantedAt = c.raw
+	over := d.waits[:n]
+	d.waits, d.wantedAt = d.waits[n:], c.raw
+	for _, w := range over { // an answer may add a wait
+		w.done(nil)
+	}
+	clear(over)
 }
 
 // endSyncs answers all who wait, because the cluster ends or this node does.
@@ -171,6 +216,9 @@ func (c *Core) endSyncs() {
 // tickDisks answers those who have waited for too long, and keeps the list of disks.
 func (c *Core) tickDisks() {
 	d := &c.disks
+	if c.commits.record.Commits() { // each change is stored and reported at once, without a request
+		d.wantedAt, d.tellAt = c.raw, c.raw+diskInterval
+	}
 	if d.wanted && len(d.waits) == 0 && c.raw-d.wantedAt > syncMemory {
 		d.wanted, d.others = false, nil
 	}
@@ -188,6 +236,7 @@ func (c *Core) tickDisks() {
 		return
 	}
 	d.lookAt = c.raw + diskInterval
+	c.reviewReports()
 	if !d.wanted {
 		d.lookAt = c.raw + quietInterval
 		if lists, _ := c.diskLists(); lists.Exists() || c.config.Durable { // a host may have been replaced, and the next one may fail before somebody writes
@@ -220,8 +269,12 @@ func (d *disks) nextTick(now time.Duration) time.Duration {
 }
 
 func (c *Core) endOverdueSyncs() {
-	reason := ""
+	reason, isTurning := "", c.isTurningDurable()
 	c.disks.waits = slices.DeleteFunc(c.disks.waits, func(w diskWait) bool {
+		if w.isImplied && isTurning {
+			w.done(nil)
+			return true
+		}
 		if c.raw < w.until {
 			return false
 		}
@@ -240,6 +293,10 @@ func (c *Core) missingDisks() string {
 		rev = c.disks.waits[0].rev
 	}
 	hosts := lists.All()
+	if k := &c.commits; k.record.Commits() {
+		missing := slices.DeleteFunc(k.record.All(), func(d ctl.Disk) bool { return k.storedOn(d) >= max(rev, k.recordRev) })
+		return "missing is " + membership.Printable(strings.Join(ctl.Quorum{Current: missing}.Hosts().All(), ", "))
+	}
 	if !lists.Exists() {
 		if hosts = strings.Fields(c.journals.longestList(c.cluster, c.raw)); len(hosts) == 0 {
 			return "no host has a journal: start doozerd with -journal FILE on each"
@@ -341,32 +398,56 @@ func (m *journalProgress) trouble(now time.Duration) string {
 // a majority of the former disks and of the new ones knows of the change before it counts. The first list needs all disks: a disk that has
 // data then knows that there is a list, and hosts that found the next cluster cannot miss it.
 func (c *Core) keepDiskLists() {
+	if c.commits.record.Commits() {
+		c.keepRecord()
+		return
+	}
 	lists, rev := c.diskLists()
-	agreed := strings.Fields(c.journals.agreedHosts(c.cluster, c.raw))
-	switch {
-	case len(lists.Next) > 0:
-		if !lists.IsStored(func(host string) bool { return c.journals.onDisk(c.cluster, host) >= rev }) {
-			c.disks.changeAt = 0
-			return
-		}
-		lists = ctl.DiskLists{Current: lists.Next}
-	case len(agreed) > 0 && !slices.Equal(agreed, lists.Current):
-		lists.Next = agreed
-	default:
+	lists, changes := c.nextDiskLists(lists, rev)
+	record, begins := c.firstRecord(lists.Current)
+	if begins = begins && len(lists.Next) == 0; !changes && !begins {
 		c.disks.changeAt = 0
 		return
 	}
-	if !c.Writable() {
+	if !c.isTurnToChange() {
 		return
 	}
-	if c.disks.changeAt == 0 { // one voter is enough: each leaves it to those before it
-		c.disks.changeAt = c.raw + time.Duration(slices.Index(c.engine.Voters(), c.config.ID))*4*diskInterval
-	}
-	if c.raw >= c.disks.changeAt {
-		c.disks.changeAt = 0
+	if changes {
 		m := store.Mutation{Op: store.Set, Path: ctl.DisksPath, Guard: rev, Body: []byte(lists.String())}
 		c.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) // the next look shows what became of it
 	}
+	if begins { // in the same batch, so that no write of a new cluster is acknowledged before
+		c.requestRecord(record)
+	}
+}
+
+// nextDiskLists returns what /ctl/disks should be, which has this rev, and whether that is a change.
+func (c *Core) nextDiskLists(lists ctl.DiskLists, rev int64) (ctl.DiskLists, bool) {
+	agreed := strings.Fields(c.journals.agreedHosts(c.cluster, c.raw))
+	switch {
+	case len(lists.Next) > 0:
+		if lists.IsStored(func(host string) bool { return c.journals.onDisk(c.cluster, host) >= rev }) {
+			return ctl.DiskLists{Current: lists.Next}, true
+		}
+	case len(agreed) > 0 && !slices.Equal(agreed, lists.Current):
+		return ctl.DiskLists{Current: lists.Current, Next: agreed}, true
+	}
+	return lists, false
+}
+
+// isTurnToChange reports whether this node makes a change that is due. Each voter leaves it to those before it for a while.
+func (c *Core) isTurnToChange() bool {
+	if !c.Writable() {
+		return false
+	}
+	if c.disks.changeAt == 0 {
+		c.disks.changeAt = c.raw + time.Duration(slices.Index(c.engine.Voters(), c.config.ID))*4*diskInterval
+	}
+	if c.raw < c.disks.changeAt {
+		return false
+	}
+	c.disks.changeAt = 0
+	return true
 }
 
 // tellOthers sends a note to all members that this node keeps connected.

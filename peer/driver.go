@@ -16,15 +16,24 @@ type driver struct {
 // begin begins the first stage.
 func (d *driver) begin(now time.Duration) (err error) {
 	d.setTime(now)
-	switch c := &d.config; {
-	case len(c.Attach) == 0:
-		d.stage, err = foundAlone(d.environment)
-	case slices.Contains(c.Attach, c.Addr):
-		d.stage, err = assemble(d.environment, c.Attach)
-	default:
-		d.stage = newAttaching(d.environment, c.Attach, false)
+	if d.hasDiskIdentity() {
+		d.stage = newSeeking(d.environment, nil)
+		return nil
 	}
+	d.stage, err = d.firstStage()
 	return err
+}
+
+// firstStage begins to look for a cluster, or founds one, as the configuration says.
+func (e *environment) firstStage() (stage, error) {
+	switch c := &e.config; {
+	case len(c.Attach) == 0:
+		return foundAlone(e)
+	case slices.Contains(c.Attach, c.Addr):
+		return assemble(e, c.Attach)
+	default:
+		return newAttaching(e, c.Attach, false), nil
+	}
 }
 
 func (d *driver) setTime(now time.Duration) { d.now, d.router.now = now, now }
@@ -45,6 +54,7 @@ func (d *driver) handle(e event) {
 func (d *driver) flush() {
 	d.stage.flush()
 	d.changeStage()
+	d.stepEpochs()
 }
 
 // changeStage begins the next stage if the current one has ended.

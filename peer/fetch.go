@@ -310,9 +310,8 @@ func (c *Core) install(head *codec.Part, b *store.Builder) error {
 		}
 	}
 	if head.Rev > c.store.Snapshot().Rev() {
-		c.entersCluster()
 		c.store.SetLogIndex(firstLogIndex(head.Snapshot.Instance + 1))
-		if err := install(b); err != nil {
+		if err := c.installTree(b, install); err != nil {
 			panic("peer: broken: the engine went on from a snapshot, and the store did not: " + err.Error())
 		}
 	}

@@ -244,6 +244,7 @@ func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
 func reportOf(r *wire.JournalReport) codec.JournalReport {
 	return codec.JournalReport{
 		Name: r.Name, Stored: r.Stored, Problem: r.Problem, Ended: r.Ended, Former: r.Former, Host: r.Host, Hosts: r.Hosts, Cluster: r.Cluster, Took: r.Took,
+		Disk: r.Disk,
 	}
 }
 
@@ -277,6 +278,7 @@ func (c *Core) NoteJournal(r codec.JournalReport) {
 	if r.Ended && c.engine != nil { // this node may end next
 		c.tellOthers(codec.Note{Kind: codec.Journals, Journals: []codec.JournalReport{c.journals.marks[r.Name].report(r.Name, c.raw)}})
 	}
+	c.shareReport(&r)
 	if r.Host == "" || !c.disks.wanted {
 		return
 	}
@@ -291,7 +293,7 @@ func (c *Core) noteReadOnlyJournal(r codec.JournalReport) {
 		return
 	}
 	host := r.Host
-	r.Host, r.Hosts, r.Cluster = "", "", ""
+	r.Host, r.Hosts, r.Cluster, r.Disk = "", "", "", ""
 	c.NoteJournal(r)
 	c.journals.marks[r.Name].claimedHost = host
 }

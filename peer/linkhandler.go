@@ -55,6 +55,7 @@ func (h *linkHandler) newReceivedFrame(from link.Remote) *receivedFrame {
 	if f.handle == nil {
 		f.handle = func(s stage) {
 			if !f.isStale() {
+				f.to.takeEpochStates(f.from, f.Notes)
 				s.receive(f.from, f.Received)
 			}
 			f.release()

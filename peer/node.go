@@ -58,6 +58,12 @@ func startNode(c Config) (*Node, error) {
 
 		sessionRequests: make(chan sessionRequest, maxSessionRequests),
 	}
+	n.wake = func() {
+		select {
+		case n.events <- func(stage) {}:
+		default: // it takes one anyway
+		}
+	}
 	if err := n.openLinks(); err != nil {
 		return nil, err
 	}
@@ -74,7 +80,14 @@ func (n *Node) ID() string { return n.config.ID }
 
 // Cluster returns the id of the cluster that the node is a member of, or "" before it has joined. It changes when the
 // node escapes, before the data of the new cluster can be read.
-func (n *Node) Cluster() string { return *n.joinedCluster.Load() }
+func (n *Node) Cluster() string { return *n.identity.Load() }
+
+// EpochCluster is Cluster for journals: in a durable cluster, it differs from epoch to epoch.
+func (n *Node) EpochCluster() string { return *n.joinedCluster.Load() }
+
+// HasData returns a channel that is closed when a journal can follow the node. In a durable cluster, the node joins only
+// after the journals have stored its data.
+func (n *Node) HasData() <-chan struct{} { return n.hasData }
 
 // Writable reports whether the node accepts writes, which is true for a voter.
 func (n *Node) Writable() bool { return n.canWrite.Load() }
@@ -325,6 +338,9 @@ func (n *Node) end() {
 	n.transport.Close()
 	n.queue.close()
 	n.stage.abandon()
+	if n.epochs.isHeld {
+		n.releaseStorage()
+	}
 	n.takeSessionRequests(failClosed)
 	for _, p := range n.queue.take() {
 		n.queue.release(p.answer(store.Event{}, ErrClosed))

@@ -60,6 +60,7 @@ type proposal struct {
 	waits    bool   // the answer waits until a majority of the disks has the change
 	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see diskquorum.go
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
+	renews   bool   // a barrier for the renewal of sessions
 	growth   int64  // what the change adds to the size of the store; 0 if that is unknown
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
 
@@ -141,7 +142,8 @@ func (c *Core) propose(p proposal) {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
 	}
-	if p.confirms = true; !p.waits && c.needsDiskQuorum() {
+	reliesOnDisks := p.waits || p.mutation != nil && c.commits.record.Commits()
+	if p.confirms = true; !reliesOnDisks && c.needsDiskQuorum() {
 		p.round = c.quorum.nextRound() // beside consensus, so it costs no further round trip
 	}
 	if c.awaitsLevel(&p) {
@@ -176,9 +178,13 @@ func (c *Core) answer(tag uint64, e store.Event, err error) {
 		return
 	}
 	delete(c.proposals.waiting, tag)
+	if p.confirms && err == nil && c.commits.record.Commits() {
+		c.answerCommitted(p, e)
+		return
+	}
 	if p.waits && err == nil && e.Err == nil {
 		c.out.answered.add(p.held)
-		c.Sync(e.Rev, func(err error) { p.done(e, err) })
+		c.syncWrite(e.Rev, func(err error) { p.done(e, err) })
 		return
 	}
 	if p.confirms && err == nil && c.needsDiskQuorum() {

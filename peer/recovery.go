@@ -25,6 +25,7 @@ type Recovery struct {
 	built   *store.Snapshot // its files, whose values another tree can share
 	changed int64           // when the newest file of the former cluster was changed, in milliseconds since 1970; 0 if it is unknown
 	contact time.Duration   // see [Core.contactOf]
+	quorum  string          // the record of a durable cluster, which the new one does not get; or ""
 	tail    logTail         // of data in memory
 }
 
@@ -125,7 +126,7 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 		return nil, err
 	}
 	b.former.First = rev
-	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed}, nil
+	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed, quorum: b.quorum}, nil
 }
 
 // withVotes returns the same data after the mutations that the votes of the last members decide. It reads the files of the journal again.
@@ -202,10 +203,12 @@ func firstRev(rev, changed int64, now time.Time) (first int64, err error) {
 // A recoveryBuilder builds the tree of the new cluster.
 type recoveryBuilder struct {
 	*store.Builder
-	rev    int64
-	now    int64 // in milliseconds since 1970
-	former codec.Journal
-	added  int // number of our own files
+	rev      int64
+	now      int64 // in milliseconds since 1970
+	former   codec.Journal
+	quorum   string // see Recovery
+	hasLevel bool
+	added    int // number of our own files
 
 	changed int64 // when the newest file of the former cluster was changed
 }
@@ -215,6 +218,10 @@ func (b *recoveryBuilder) take(e store.Event, name string) error {
 	b.changed = max(b.changed, e.Changed)
 	if e.Path == ctl.OriginPath {
 		b.former.Origin = ctl.ValidOrigin(e.Body)
+	}
+	b.hasLevel = b.hasLevel || e.Path == store.LevelPath
+	if e.Path == ctl.QuorumPath && b.hasLevel && !b.former.Backup {
+		b.quorum = ctl.ValidQuorum(e.Body)
 	}
 	isDiskList := e.Path == ctl.DisksPath && ctl.ParseDisks(string(e.Body)).Exists()
 	if isDiskList {
@@ -261,7 +268,7 @@ func originAfter(origin, cluster string, rev int64) []byte {
 // cluster.
 func (c *Core) entersCluster() {
 	if c.config.entering != nil {
-		c.config.entering(c.cluster)
+		c.config.entering(c.cluster, c.Identity())
 	}
 }
 
@@ -289,12 +296,11 @@ func recoverCore(config Config, f codec.Founding, r *Recovery, via string) (*Cor
 	if r == nil || r.tree == nil {
 		return nil, errNoData
 	}
-	c.entersCluster()
 	if err := r.tree.Leap(f.First); err != nil {
 		return nil, fmt.Errorf("recover a cluster: %w", err)
 	}
 	c.store.SetLogIndex(firstLogIndex(1) - 1) // shortenSuspension may add a change before the first instance
-	if err := c.store.Install(r.tree); err != nil {
+	if err := c.installTree(r.tree, c.store.Install); err != nil {
 		return nil, fmt.Errorf("recover a cluster: %w", err)
 	}
 	r.tree = nil

@@ -29,6 +29,8 @@ func (v coreView) Members() recovery.Members { return v.c.members }
 func (v coreView) LacksDiskQuorum() bool     { return v.c.lacksDiskQuorum() }
 func (v coreView) PromisedLaterEpoch() bool  { return v.c.hasPromisedLaterEpoch() }
 
+func (v coreView) DisksDecide() bool { return v.c.commits.record.Continues() }
+
 func (v coreView) Engine() recovery.Engine {
 	if v.c.engine == nil {
 		return nil
@@ -61,7 +63,7 @@ func (c *Core) failRequests() {
 	c.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrNoMajority)
 	c.abandonUpTo(c.proposals.lastTag, errOverdue)
-	if c.lacksQuorum() {
+	if c.lacksQuorum() && !c.commits.record.Continues() {
 		c.log.Warn("most voters have ended: leaving the cluster for the next one", "cluster", c.cluster, "voters", c.engine.Voters(), "rev", c.store.Snapshot().Rev())
 	}
 }

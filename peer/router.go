@@ -186,7 +186,8 @@ func (r *router) note(n codec.Note) {
 	}
 	e := b.encoder
 	e.SetLevelFrom(r.levelFrom)
-	if n.Kind == codec.Assembling || n.Kind == codec.VotesOf || r.outboxesOf == codec.Unfounded { // it may go to another cluster
+	mayLeaveCluster := n.Kind == codec.Assembling || n.Kind == codec.VotesOf || n.Kind == codec.EpochOf
+	if mayLeaveCluster || r.outboxesOf == codec.Unfounded {
 		e, _ = codec.NewEncoder(codec.Link{Cluster: codec.Unfounded, From: r.id, To: n.To}) // the ids are those of the outbox
 	}
 	e.SetUnwrap(r.versions[n.To] < linksWithLevel3)

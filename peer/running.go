@@ -43,11 +43,11 @@ type running struct {
 	onLeft   func()        // called when the other members no longer need this node
 	err      error         // why the node ends
 
-	markReading markReading
-	sightings   map[string]sighting // of other clusters, by host
+	sightings map[string]sighting // of other clusters, by host
+	marking   marking
 
 	// Links follow the changes of the membership.
-	linkedChanges uint64        // membership.Controller.Changes when the links were last set
+	linkedChanges uint64        // Core.linkChanges when the links were last set
 	linkAt        time.Duration // when to set them again even without a change
 	refusedLog    bootstrap.Reminder
 	isMember      bool          // the core has joined, and clients are served
@@ -55,9 +55,10 @@ type running struct {
 	regroups      bool          // there is no majority, so this node dials all hosts
 
 	// Before the first snapshot. If all seeds have ended, or none sends anything, the node looks for its cluster again.
-	rediscover func() stage
-	partAt     time.Duration // when the last part arrived
-	cannotJoin bool          // as of the last tick
+	rediscover  func() stage
+	partAt      time.Duration // when the last part arrived
+	seedTimeout time.Duration
+	cannotJoin  bool // as of the last tick
 
 	// While the cluster is being founded: the addresses of founders that have ended.
 	endedAddrs map[string]bool
@@ -114,7 +115,7 @@ func joinCluster(e *environment, member link.Remote, rediscover func() stage) (s
 
 func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	now := e.now
-	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now}
+	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now, seedTimeout: seedTimeout}
 	e.setClusterID(c.Cluster())
 	for id := range e.linkVersions {
 		s.tellLevel(id)
@@ -175,17 +176,17 @@ func (s *running) tick(now time.Duration) {
 	s.tickHeld()
 	s.core.Tick(now)
 	if memberOf := s.core.Cluster(); s.core.Joined() {
-		if s.core.seesOtherCluster() {
+		if s.hidesCluster() {
 			memberOf = ""
 		}
 		if memberOf != *s.memberOf.Load() {
 			s.memberOf.Store(&memberOf)
 		}
 	}
-	if regroups := s.core.regroup.Searches(); regroups != s.regroups {
+	if regroups := s.core.regroup.Searches() || s.epochs.machine.Asks(); regroups != s.regroups {
 		s.regroups, s.linkAt = regroups, now
 	}
-	if s.linkedChanges != s.core.members.Changes() || s.router.changed || now >= s.linkAt {
+	if s.linkedChanges != s.core.linkChanges() || s.router.changed || now >= s.linkAt {
 		s.link()
 	}
 	if now >= s.statusAt {
@@ -194,7 +195,7 @@ func (s *running) tick(now time.Duration) {
 	}
 	s.readMark()
 	s.markDisk()
-	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > seedTimeout)
+	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > s.seedTimeout)
 }
 
 // warnNoData logs once that the member that this node has dialled sends no snapshot.
@@ -234,6 +235,7 @@ func (s *running) unreachable(addr string, err error) {
 		if errors.Is(r, link.ErrCluster) && r.Proven {
 			s.core.regroup.MetElsewhere(addr, r.Other.ID)
 			s.noteOtherCluster(addr)
+			s.metOtherCluster()
 		}
 		if !r.Proven || errors.Is(r, link.ErrVersion) || errors.Is(r, link.ErrCluster) {
 			s.core.members.RefusedBy(addr, link.Remedy(r))
@@ -278,6 +280,7 @@ func (s *running) lost(id string) {
 
 func (s *running) met(addr string, other link.Remote) {
 	s.tellLevel(other.ID)
+	s.linkOpened(other.ID)
 	s.loseSeedsAt(addr, other.ID)
 	ours := other.Cluster == "" || other.Cluster == s.core.Cluster()
 	if ours {
@@ -285,6 +288,7 @@ func (s *running) met(addr string, other link.Remote) {
 	} else {
 		s.founderEnded(addr)
 		s.core.regroup.MetElsewhere(addr, other.ID)
+		s.metOtherCluster()
 	}
 	if ours || s.core.seesOtherCluster() {
 		s.router.markActive(link.Remote{ID: other.ID, Addr: addr})
@@ -295,6 +299,7 @@ func (s *running) met(addr string, other link.Remote) {
 
 func (s *running) hailed(from link.Remote) {
 	s.tellLevel(from.ID)
+	s.linkOpened(from.ID)
 	s.loseSeedsAt(from.Addr, from.ID)
 	s.core.regroup.Hailed(from.Addr, from.ID, from.Cluster)
 }
@@ -304,6 +309,7 @@ func (s *running) refused(r *link.Refusal) {
 	if r.Proven && errors.Is(r, link.ErrCluster) {
 		s.logExpectedBy(r.Other.Addr)
 		s.noteOtherCluster(r.Other.Addr)
+		s.metOtherCluster()
 	}
 }
 
@@ -388,7 +394,7 @@ func (s *running) sessions() *session.Keeper {
 }
 
 func (s *running) leave(done func()) {
-	if s.former != nil { // until the next cluster is founded, this node may have the only copy of the data
+	if s.survivingData != nil { // until the next cluster is founded, this node may have the only copy of the data
 		s.holdStop(done)
 		return
 	}
@@ -401,7 +407,7 @@ func (s *running) escape() error {
 		return err
 	}
 	id := s.surroundings.NewID()
-	s.joinedCluster.Store(&id)
+	s.enter(id, id)
 	s.memberOf.Store(&id)
 	s.core.Escape(id)
 	s.lastStatus.Store(s.core.Status())
@@ -413,7 +419,7 @@ func (s *running) escape() error {
 // link connects to the processes that this node needs: a voter to all members, an observer to the voters, and both to
 // processes that have sent something and are no members yet.
 func (s *running) link() {
-	s.linkedChanges, s.linkAt = s.core.members.Changes(), s.core.raw+relinkInterval
+	s.linkedChanges, s.linkAt = s.core.linkChanges(), s.core.raw+relinkInterval
 	var with []link.Peer
 	for _, p := range s.core.regroup.ToDial() {
 		with = append(with, link.Peer{ID: p.ID, Addr: p.Addr})
@@ -430,6 +436,12 @@ func (s *running) link() {
 				with = append(with, link.Peer{Addr: addr})
 			}
 		}
+	}
+	if s.epochs.machine.Asks() {
+		with = append(with, s.epochHosts()...)
+	}
+	for _, d := range s.core.commits.record.All() { // a host that starts there learns of this cluster
+		with = append(with, link.Peer{Addr: d.Addr})
 	}
 	for _, m := range s.core.Associates() {
 		with = append(with, link.Peer{ID: m.ID, Addr: m.Addr})
@@ -451,6 +463,9 @@ func (s *running) isCurrent() bool {
 		s.joinedAt = max(s.now, 1)
 	}
 	c := s.core
+	if c.commits.record.Commits() {
+		return s.isCommitted()
+	}
 	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.lacksQuorum() {
 		return true
 	}
@@ -472,10 +487,14 @@ func (s *running) flush() {
 	if s.former == nil && !s.core.isFenced() { // between two clusters, this node keeps writes for the next one
 		s.canWrite.Store(s.core.Writable() || s.core.waitsForMajority())
 	}
+	if !s.isMember && s.core.Joined() && !isClosed(s.hasData) {
+		close(s.hasData)
+	}
 	if s.core.Joined() && !s.isMember && s.isCurrent() {
 		s.isMember = true
 		id := s.core.Cluster()
-		s.joinedCluster.Store(&id)
+		s.enter(id, s.core.Identity())
+		s.epochs.joins = 0
 		s.memberOf.Store(&id)
 		s.lastStatus.Store(s.status())
 		if !s.hasJoined() {

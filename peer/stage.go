@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
@@ -62,6 +63,9 @@ type Surroundings struct {
 	// ReadJournal begins to read the journal of this host. The channel has room for the result. nil means that there is no journal.
 	ReadJournal func() <-chan JournalResult
 
+	// Storage is [Config.Storage].
+	Storage Storage
+
 	// Go does work that takes long on another goroutine. nil means at once.
 	Go func(work func())
 
@@ -94,7 +98,8 @@ type environment struct {
 	linkVersions map[string]uint32 // the newest version of links that other processes speak, by id
 	warnedNoData bool              // the log says that a member sends no data
 
-	marking marking
+	epochs epochs
+	wake   func() // makes the loop take a turn soon; any goroutine may call it
 
 	// After this node has left a lost cluster, until it is a member of the next one.
 	former        *Core                     // tells the other survivors how it has voted
@@ -111,21 +116,26 @@ type environment struct {
 	cluster       atomic.Pointer[string] // id of the cluster in frames
 	memberOf      atomic.Pointer[string] // id of the cluster that links tell to other processes; "" while the node is no member
 	joinedCluster atomic.Pointer[string] // id of the cluster whose data the store has; "" before the node has joined
+	identity      atomic.Pointer[string] // the same for clients: see Core.Identity
 	lastStatus    atomic.Pointer[membership.Status]
 	canWrite      atomic.Bool
 
 	minLinkVersion atomic.Uint32 // other processes must speak it
 	joined         chan struct{} // closed when the node has joined
+	hasData        chan struct{} // closed when it has the data, which may not be committed yet
 }
 
 func newEnvironment(c Config) *environment {
 	e := &environment{
-		config: c,
-		log:    c.Logger,
-		store:  c.newStore(),
-		queue:  newQueue(memory.AtMost(c.shares().Proposals(), MaxProposalBytes)),
-		quota:  newQuota(&c),
-		joined: make(chan struct{}),
+		config:  c,
+		log:     c.Logger,
+		store:   c.newStore(),
+		queue:   newQueue(memory.AtMost(c.shares().Proposals(), MaxProposalBytes)),
+		quota:   newQuota(&c),
+		joined:  make(chan struct{}),
+		hasData: make(chan struct{}),
+		epochs:  epochs{machine: epoch.New(c.ID, c.Addr), contacts: map[string]string{}},
+		wake:    func() {},
 
 		linkVersions: map[string]uint32{},
 	}
@@ -133,11 +143,14 @@ func newEnvironment(c Config) *environment {
 	if c.Recover != nil {
 		e.surroundings.ReadJournal = e.readJournal
 	}
+	if c.Storage != nil {
+		e.surroundings.Storage = &impatientStorage{Storage: c.Storage}
+	}
 	e.config.store = e.store
-	e.config.entering = func(cluster string) { e.joinedCluster.Store(&cluster) }
+	e.config.entering = e.enter
 	e.setClusterID(codec.Unfounded)
 	e.memberOf.Store(new(string))
-	e.joinedCluster.Store(new(string))
+	e.enter("", "")
 	e.lastStatus.Store(&membership.Status{ID: c.ID})
 	return e
 }
@@ -189,6 +202,7 @@ func (e *environment) setVersion(p link.Remote) {
 
 // noteHail keeps a member that dials this node. The data that the node joins with may be too old to name it, though it may be the last voter.
 func (e *environment) noteHail(from link.Remote) {
+	e.epochs.met(from.Addr, from.ID)
 	if from.Cluster == "" || *e.memberOf.Load() != "" {
 		return
 	}
@@ -201,6 +215,7 @@ func (e *environment) noteHail(from link.Remote) {
 // noteMet keeps the id of a process that this node has dialled. Links stay as they are when the node joins, so the member would not hear of
 // it again. It must know that a voter of old data is not at its address any more.
 func (e *environment) noteMet(addr, id string) {
+	e.epochs.met(addr, id)
 	if *e.memberOf.Load() != "" {
 		return
 	}
@@ -212,19 +227,31 @@ func (e *environment) noteMet(addr, id string) {
 
 // noteLost forgets a process whose link was closed.
 func (e *environment) noteLost(id string) {
+	e.epochs.machine.Forget(id)
 	maps.DeleteFunc(e.dialled, func(_, met string) bool { return met == id })
 }
 
 // noteUnreachable forgets the process at an address. Its host may have failed without closing the link, and another process may be there now.
-func (e *environment) noteUnreachable(addr string) { delete(e.dialled, addr) }
+func (e *environment) noteUnreachable(addr string) {
+	delete(e.dialled, addr)
+	delete(e.epochs.contacts, addr)
+}
 
 // setClusterID sets the id of the cluster in the frames that are sent and accepted.
 func (e *environment) setClusterID(cluster string) { e.cluster.Store(&cluster) }
 
 // hasJoined reports whether the node has joined a cluster.
-func (e *environment) hasJoined() bool {
+func (e *environment) hasJoined() bool { return isClosed(e.joined) }
+
+// enter says whose data the store has, or is about to get.
+func (e *environment) enter(cluster, identity string) {
+	e.joinedCluster.Store(&cluster)
+	e.identity.Store(&identity)
+}
+
+func isClosed(c chan struct{}) bool {
 	select {
-	case <-e.joined:
+	case <-c:
 		return true
 	default:
 		return false

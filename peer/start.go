@@ -75,6 +75,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 	c := &Core{
 		journals:  journalTable{marks: map[string]*journalProgress{}},
 		joinedAt:  config.Time(),
+		commits:   commits{reports: map[string]diskReport{}},
 		config:    config,
 		cluster:   cluster,
 		log:       config.Logger,
@@ -103,6 +104,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		OthersStay: c.regroup.OthersStay,
 		IsLeaving:  c.regroup.IsLeaving,
 		HasJournal: c.hasJournal,
+		MayVote:    c.mayVote,
 		RaiseNew:   c.raiseNew,
 		Fetch:      func(from string) bool { return c.fetchFrom(from, isolatedTries) },
 	}, c.store)
@@ -111,7 +113,12 @@ func newCore(config Config, cluster string) (*Core, error) {
 		Store:  c.store,
 		Logger: config.Logger,
 		Clock:  config.Clock,
-		Voters: func() []string { return c.members.MajorityHeard() },
+		Voters: func() []string {
+			if !c.canServe() {
+				return nil // no session may expire while no client can renew
+			}
+			return c.members.MajorityHeard()
+		},
 		PulseOf: func(id string) int64 {
 			rev, _ := c.store.Snapshot().Stat(membership.AppliedPath(id))
 			return rev
@@ -131,8 +138,10 @@ func newCore(config Config, cluster string) (*Core, error) {
 		Request:         func(m store.Mutation) { c.members.Request(m) },
 
 		Propose: c.Propose,
-		Barrier: func(done func(error)) { c.Propose(nil, func(_ store.Event, err error) { done(err) }) },
-		Send:    c.note,
+		Barrier: func(done func(error)) {
+			c.propose(proposal{renews: true, done: func(_ store.Event, err error) { done(err) }})
+		},
+		Send: c.note,
 	})
 	return c, nil
 }

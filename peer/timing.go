@@ -38,6 +38,12 @@ import (
 //	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it
 //	activeFor              30 s        a process that is no member is answered for this long after it sent something
 //	lastCopyKept           60 s        a node that has left a lost cluster, and was asked to stop, waits for the next cluster (as in package membership)
+//
+// A durable cluster (the view change has its times in package epoch):
+//
+//	slotsReserved          3 s         a host without a listed disk leaves the free slots to others
+//	rereadInterval         3 s         a host without a cluster reads a disk again that does not count
+//	jointTimeout           5 s         a change of the list of disks is taken back if it is not committed
 const (
 	DefaultFillDelay    = consensus.DefaultFillDelay
 	DefaultWriteTimeout = 30 * time.Second
@@ -54,6 +60,10 @@ const (
 	lateNotes       = time.Second
 	seedTimeout     = 10 * time.Second
 	attachTimeout   = 30 * time.Second
+
+	slotsReserved  = 3 * time.Second
+	rereadInterval = 3 * time.Second
+	jointTimeout   = 5 * time.Second
 
 	statusInterval   = 250 * time.Millisecond
 	confirmInterval  = time.Second

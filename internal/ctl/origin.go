@@ -44,9 +44,9 @@ func isClusterID(id string) bool { return id != "" && len(id) <= maxClusterID }
 // ValidOrigin returns the valid lines of the file.
 func ValidOrigin(body []byte) string { return string(ParseOrigin(body).Append(nil)) }
 
-// IsOfRecovery reports whether path is [OriginPath] or [DisksPath], or would make one of them a directory.
+// IsOfRecovery reports whether path is [OriginPath], [DisksPath] or [QuorumPath], or would make one of them a directory.
 func IsOfRecovery(path string) bool {
-	return slices.ContainsFunc([]string{OriginPath, DisksPath}, func(file string) bool {
+	return slices.ContainsFunc([]string{OriginPath, DisksPath, QuorumPath}, func(file string) bool {
 		rest, found := strings.CutPrefix(path, file)
 		return found && (rest == "" || rest[0] == '/')
 	})

@@ -189,6 +189,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 	return peer.Start(peer.Config{
 		Recover:      recovery,
 		Journal:      d.Recover,
+		Storage:      d.newStorage(),
 		Hosts:        d.diskHosts(),
 		Durable:      d.Durable,
 		RecordLevel:  d.Etcd != "",
@@ -320,9 +321,9 @@ func (d *daemon) host() string {
 func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *server.Server, view http.Handler) error {
 	failed := make(chan error, 1)
 	go func() { failed <- port.Serve(d.clients) }()
+	defer d.keepJournal(node)()
 	err := d.awaitJoined(ctx, node)
 	if err == nil && ctx.Err() == nil {
-		defer d.keepJournal(node)()
 		d.etcdPort.serve()
 		d.startup.switchTo(d.requireCertificate(view))
 		d.logServing()

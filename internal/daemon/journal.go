@@ -33,7 +33,11 @@ func (d *daemon) keepJournal(node *peer.Node) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		d.recordUntil(ctx, node)
+		select {
+		case <-node.HasData():
+			d.recordUntil(ctx, node)
+		case <-ctx.Done():
+		}
 	}()
 	return func() {
 		cancel()

@@ -32,6 +32,8 @@ type State struct {
 	Begin   Record
 	Changes int
 
+	IsContinued bool // a record follows Begin
+
 	// Damage is why the rest of the file could not be read, or nil. The state is then an older one, but complete.
 	Damage error
 
@@ -138,6 +140,7 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 		if record.Kind == StateEnd {
 			s.Begin = record
 		}
+		s.IsContinued = record.Kind != StateEnd
 		s.Rev, s.Time, s.LogIndex = record.Rev, record.Time, record.LogIndex
 	}
 }

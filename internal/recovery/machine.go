@@ -62,6 +62,7 @@ type View interface {
 
 	LacksDiskQuorum() bool    // the cluster is durable, and a quorum of its disk hosts no longer confirms it
 	PromisedLaterEpoch() bool // the disk of this host takes no data of this cluster any more
+	DisksDecide() bool        // package epoch recovers the cluster, so this machine only watches the quorum
 }
 
 // Engine is what the machine reads of a [consensus.Engine].
@@ -170,7 +171,7 @@ func (m *Machine) Tick() []Action {
 	m.RememberAddrs()
 	m.noteRegistered()
 	m.checkQuorum()
-	if m.phase == Serving && m.view.LacksDiskQuorum() {
+	if m.phase == Serving && m.view.LacksDiskQuorum() && !m.view.DisksDecide() {
 		m.seekLaterEpoch()
 	}
 	if !m.phase.LacksQuorum() && !m.view.Members().IsLeaving() {
@@ -209,7 +210,7 @@ func (m *Machine) checkQuorum() {
 
 func (m *Machine) checkLost() {
 	hosts := m.Founders()
-	if m.founder = m.IsLost() && m.mayFound(hosts); !m.founder {
+	if m.founder = !m.view.DisksDecide() && m.IsLost() && m.mayFound(hosts); !m.founder {
 		m.phase = NoQuorum
 		return
 	}
@@ -219,6 +220,9 @@ func (m *Machine) checkLost() {
 		m.collectVotes(true)
 	}
 }
+
+// Retire makes this node vote no more, because it leaves for the next epoch. Nobody needs its votes.
+func (m *Machine) Retire() { m.phase = Done }
 
 // fence makes this node vote no more. It keeps its votes for the other survivors.
 func (m *Machine) fence() {
@@ -260,7 +264,7 @@ func (m *Machine) seekLaterEpoch() {
 // metLaterData handles a process whose data descends from this cluster.
 func (m *Machine) metLaterData(g Message) {
 	switch {
-	case m.phase.MayLeave() || !m.Searches():
+	case m.phase.MayLeave() || !m.Searches() || m.view.DisksDecide():
 	case g.Role == Member && g.Cluster != m.view.Cluster():
 		m.yield()
 		m.successor = Successor{g.From, g.Addr, g.Cluster}

@@ -44,6 +44,7 @@ func (n *node) Tree() *store.Snapshot                    { return n.tree }
 func (n *node) Engine() Engine                           { return n }
 func (n *node) Members() Members                         { return n }
 func (n *node) LacksDiskQuorum() bool                    { return n.lacksDisks }
+func (n *node) DisksDecide() bool                        { return false }
 func (n *node) PromisedLaterEpoch() bool                 { return n.promised }
 func (n *node) Writable() bool                           { return slices.Contains(n.voters, "A") }
 func (n *node) Voters() []string                         { return n.voters }

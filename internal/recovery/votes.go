@@ -61,6 +61,9 @@ func (m *Machine) askForVotes(id string, v *votesOf) {
 // TakeVotes handles a question of another survivor of this cluster, or a part of its answer. The node must have an
 // engine.
 func (m *Machine) TakeVotes(from string, v *codec.Votes) []Action {
+	if m.view.DisksDecide() {
+		return nil
+	}
 	if v.Messages == nil {
 		m.answerVotes(from, v)
 	} else {

@@ -317,6 +317,7 @@ type Request struct {
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
 	Hosts         *string `protobuf:"bytes,27,opt,name=hosts" json:"hosts,omitempty"`     // the list with which that node was started
 	Cluster       *string `protobuf:"bytes,28,opt,name=cluster" json:"cluster,omitempty"` // id of the cluster whose data the journal has
+	Disk          *string `protobuf:"bytes,50,opt,name=disk" json:"disk,omitempty"`       // identity of the disk
 	Took          *int64  `protobuf:"varint,29,opt,name=took" json:"took,omitempty"`      // how many microseconds the last fsync took
 	Former        *string `protobuf:"bytes,33,opt,name=former" json:"former,omitempty"`   // the file in which the journal keeps the data of another cluster that this one has not taken over
 	Await         *bool   `protobuf:"varint,30,opt,name=await" json:"await,omitempty"`    // answer when somebody waits for the disks, or after half a minute
@@ -498,6 +499,13 @@ func (x *Request) GetHosts() string {
 func (x *Request) GetCluster() string {
 	if x != nil && x.Cluster != nil {
 		return *x.Cluster
+	}
+	return ""
+}
+
+func (x *Request) GetDisk() string {
+	if x != nil && x.Disk != nil {
+		return *x.Disk
 	}
 	return ""
 }
@@ -779,7 +787,7 @@ var File_internal_wire_doozer_proto protoreflect.FileDescriptor
 
 const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\n" +
-	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\xef\x06\n" +
+	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\x83\a\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -802,6 +810,7 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\x04host\x18\x1a \x01(\tR\x04host\x12\x14\n" +
 	"\x05hosts\x18\x1b \x01(\tR\x05hosts\x12\x18\n" +
 	"\acluster\x18\x1c \x01(\tR\acluster\x12\x12\n" +
+	"\x04disk\x182 \x01(\tR\x04disk\x12\x12\n" +
 	"\x04took\x18\x1d \x01(\x03R\x04took\x12\x16\n" +
 	"\x06former\x18! \x01(\tR\x06former\x12\x14\n" +
 	"\x05await\x18\x1e \x01(\bR\x05await\x12\x14\n" +

@@ -38,6 +38,7 @@ const (
 	PeerNote_JOURNALS  PeerNote_Kind = 9
 	PeerNote_CONFIRM   PeerNote_Kind = 10
 	PeerNote_CONFIRMED PeerNote_Kind = 11
+	PeerNote_EPOCH     PeerNote_Kind = 12
 )
 
 // Enum value maps for PeerNote_Kind.
@@ -54,6 +55,7 @@ var (
 		9:  "JOURNALS",
 		10: "CONFIRM",
 		11: "CONFIRMED",
+		12: "EPOCH",
 	}
 	PeerNote_Kind_value = map[string]int32{
 		"FORWARD":   1,
@@ -67,6 +69,7 @@ var (
 		"JOURNALS":  9,
 		"CONFIRM":   10,
 		"CONFIRMED": 11,
+		"EPOCH":     12,
 	}
 )
 
@@ -181,23 +184,31 @@ func (PeerAssemble_Kind) EnumDescriptor() ([]byte, []int) {
 // PeerNote is what members say to each other beside consensus. Ids in it stand
 // as they are: notes are rare.
 type PeerNote struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          *PeerNote_Kind         `protobuf:"varint,1,opt,name=kind,enum=doozer.peer.PeerNote_Kind" json:"kind,omitempty"`
-	Mutations     [][]byte               `protobuf:"bytes,2,rep,name=mutations" json:"mutations,omitempty"` // FORWARD
-	Silent        []string               `protobuf:"bytes,3,rep,name=silent" json:"silent,omitempty"`       // REPORT
-	Heard         []string               `protobuf:"bytes,4,rep,name=heard" json:"heard,omitempty"`
-	Instance      *uint64                `protobuf:"varint,5,opt,name=instance" json:"instance,omitempty"` // FETCH
-	Offset        *uint64                `protobuf:"varint,6,opt,name=offset" json:"offset,omitempty"`
-	Part          *PeerPart              `protobuf:"bytes,7,opt,name=part" json:"part,omitempty"`
-	Assemble      *PeerAssemble          `protobuf:"bytes,8,opt,name=assemble" json:"assemble,omitempty"`
-	Above         *uint64                `protobuf:"varint,9,opt,name=above" json:"above,omitempty"`                     // FETCH
-	Renewals      []*PeerRenewal         `protobuf:"bytes,10,rep,name=renewals" json:"renewals,omitempty"`               // RENEW, RENEWED
-	Votes         *PeerVotes             `protobuf:"bytes,11,opt,name=votes" json:"votes,omitempty"`                     // VOTES
-	Reports       []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                 // JOURNALS
-	Sync          *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                      // JOURNALS: somebody waits for the disks
-	SyncRev       *uint64                `protobuf:"varint,14,opt,name=sync_rev,json=syncRev" json:"sync_rev,omitempty"` // JOURNALS: for revs up to this one
-	Round         *uint64                `protobuf:"varint,15,opt,name=round" json:"round,omitempty"`                    // CONFIRM, CONFIRMED
-	Marked        *bool                  `protobuf:"varint,16,opt,name=marked" json:"marked,omitempty"`                  // CONFIRMED: the disk of the sender has a mark of its host
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Kind       *PeerNote_Kind         `protobuf:"varint,1,opt,name=kind,enum=doozer.peer.PeerNote_Kind" json:"kind,omitempty"`
+	Mutations  [][]byte               `protobuf:"bytes,2,rep,name=mutations" json:"mutations,omitempty"` // FORWARD
+	Silent     []string               `protobuf:"bytes,3,rep,name=silent" json:"silent,omitempty"`       // REPORT
+	Heard      []string               `protobuf:"bytes,4,rep,name=heard" json:"heard,omitempty"`
+	Instance   *uint64                `protobuf:"varint,5,opt,name=instance" json:"instance,omitempty"` // FETCH
+	Offset     *uint64                `protobuf:"varint,6,opt,name=offset" json:"offset,omitempty"`
+	Part       *PeerPart              `protobuf:"bytes,7,opt,name=part" json:"part,omitempty"`
+	Assemble   *PeerAssemble          `protobuf:"bytes,8,opt,name=assemble" json:"assemble,omitempty"`
+	Above      *uint64                `protobuf:"varint,9,opt,name=above" json:"above,omitempty"`                              // FETCH
+	Renewals   []*PeerRenewal         `protobuf:"bytes,10,rep,name=renewals" json:"renewals,omitempty"`                        // RENEW, RENEWED
+	Votes      *PeerVotes             `protobuf:"bytes,11,opt,name=votes" json:"votes,omitempty"`                              // VOTES
+	Reports    []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                          // JOURNALS
+	Sync       *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                               // JOURNALS: somebody waits for the disks
+	SyncRev    *uint64                `protobuf:"varint,14,opt,name=sync_rev,json=syncRev" json:"sync_rev,omitempty"`          // JOURNALS: for revs up to this one
+	Round      *uint64                `protobuf:"varint,15,opt,name=round" json:"round,omitempty"`                             // CONFIRM, CONFIRMED
+	Marked     *bool                  `protobuf:"varint,16,opt,name=marked" json:"marked,omitempty"`                           // CONFIRMED: the disk of the sender has a mark of its host
+	Durable    *bool                  `protobuf:"varint,17,opt,name=durable" json:"durable,omitempty"`                         // CONFIRMED: the sender runs with -durable
+	HasJournal *bool                  `protobuf:"varint,18,opt,name=has_journal,json=hasJournal" json:"has_journal,omitempty"` // CONFIRMED: and with a journal
+	// CONFIRMED. Without a round, it only reports these.
+	Host          *string    `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`            // address of a disk
+	Disk          *string    `protobuf:"bytes,20,opt,name=disk" json:"disk,omitempty"`            // its identity
+	Stored        *uint64    `protobuf:"varint,21,opt,name=stored" json:"stored,omitempty"`       // it has everything of this epoch up to this rev
+	Committed     *uint64    `protobuf:"varint,22,opt,name=committed" json:"committed,omitempty"` // a quorum of the disks has
+	Epoch         *PeerEpoch `protobuf:"bytes,23,opt,name=epoch" json:"epoch,omitempty"`          // EPOCH
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +353,55 @@ func (x *PeerNote) GetMarked() bool {
 		return *x.Marked
 	}
 	return false
+}
+
+func (x *PeerNote) GetDurable() bool {
+	if x != nil && x.Durable != nil {
+		return *x.Durable
+	}
+	return false
+}
+
+func (x *PeerNote) GetHasJournal() bool {
+	if x != nil && x.HasJournal != nil {
+		return *x.HasJournal
+	}
+	return false
+}
+
+func (x *PeerNote) GetHost() string {
+	if x != nil && x.Host != nil {
+		return *x.Host
+	}
+	return ""
+}
+
+func (x *PeerNote) GetDisk() string {
+	if x != nil && x.Disk != nil {
+		return *x.Disk
+	}
+	return ""
+}
+
+func (x *PeerNote) GetStored() uint64 {
+	if x != nil && x.Stored != nil {
+		return *x.Stored
+	}
+	return 0
+}
+
+func (x *PeerNote) GetCommitted() uint64 {
+	if x != nil && x.Committed != nil {
+		return *x.Committed
+	}
+	return 0
+}
+
+func (x *PeerNote) GetEpoch() *PeerEpoch {
+	if x != nil {
+		return x.Epoch
+	}
+	return nil
 }
 
 // PeerRenewal is a client's request to renew its session, or the answer of the session leader. Zero values are absent.
@@ -1435,11 +1495,161 @@ func (x *PeerVoter) GetAddr() string {
 	return ""
 }
 
+// PeerEpoch is the state of a host in the view change of a durable cluster.
+type PeerEpoch struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number *uint64                `protobuf:"varint,1,opt,name=number" json:"number,omitempty"` // of this message; the highest one of a process counts
+	Disk   *string                `protobuf:"bytes,2,opt,name=disk" json:"disk,omitempty"`      // identity of its disk; absent if it has none that counts
+	// The tree of a member, or the journal of any other host.
+	Cluster       *string `protobuf:"bytes,3,opt,name=cluster" json:"cluster,omitempty"`
+	Rev           *uint64 `protobuf:"varint,4,opt,name=rev" json:"rev,omitempty"`
+	Origin        *string `protobuf:"bytes,5,opt,name=origin" json:"origin,omitempty"` // the content of /ctl/origin
+	Quorum        *string `protobuf:"bytes,6,opt,name=quorum" json:"quorum,omitempty"` // the content of /ctl/quorum
+	Asks          *bool   `protobuf:"varint,7,opt,name=asks" json:"asks,omitempty"`    // it wants an answer
+	Ready         *bool   `protobuf:"varint,8,opt,name=ready" json:"ready,omitempty"`  // it has no working cluster, and could promise now
+	Member        *bool   `protobuf:"varint,9,opt,name=member" json:"member,omitempty"`
+	Open          *bool   `protobuf:"varint,10,opt,name=open" json:"open,omitempty"`         // others can join it
+	Promised      *uint64 `protobuf:"varint,11,opt,name=promised" json:"promised,omitempty"` // it takes part in no lower epoch
+	Leader        *string `protobuf:"bytes,12,opt,name=leader" json:"leader,omitempty"`      // the process to which it has promised that
+	Shown         *bool   `protobuf:"varint,13,opt,name=shown" json:"shown,omitempty"`       // its disk has stored the promise, and the journal was read after that
+	Source        *string `protobuf:"bytes,14,opt,name=source" json:"source,omitempty"`      // the process that the leader has chosen to begin the epoch
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerEpoch) Reset() {
+	*x = PeerEpoch{}
+	mi := &file_internal_wire_note_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerEpoch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerEpoch) ProtoMessage() {}
+
+func (x *PeerEpoch) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_wire_note_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerEpoch.ProtoReflect.Descriptor instead.
+func (*PeerEpoch) Descriptor() ([]byte, []int) {
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PeerEpoch) GetNumber() uint64 {
+	if x != nil && x.Number != nil {
+		return *x.Number
+	}
+	return 0
+}
+
+func (x *PeerEpoch) GetDisk() string {
+	if x != nil && x.Disk != nil {
+		return *x.Disk
+	}
+	return ""
+}
+
+func (x *PeerEpoch) GetCluster() string {
+	if x != nil && x.Cluster != nil {
+		return *x.Cluster
+	}
+	return ""
+}
+
+func (x *PeerEpoch) GetRev() uint64 {
+	if x != nil && x.Rev != nil {
+		return *x.Rev
+	}
+	return 0
+}
+
+func (x *PeerEpoch) GetOrigin() string {
+	if x != nil && x.Origin != nil {
+		return *x.Origin
+	}
+	return ""
+}
+
+func (x *PeerEpoch) GetQuorum() string {
+	if x != nil && x.Quorum != nil {
+		return *x.Quorum
+	}
+	return ""
+}
+
+func (x *PeerEpoch) GetAsks() bool {
+	if x != nil && x.Asks != nil {
+		return *x.Asks
+	}
+	return false
+}
+
+func (x *PeerEpoch) GetReady() bool {
+	if x != nil && x.Ready != nil {
+		return *x.Ready
+	}
+	return false
+}
+
+func (x *PeerEpoch) GetMember() bool {
+	if x != nil && x.Member != nil {
+		return *x.Member
+	}
+	return false
+}
+
+func (x *PeerEpoch) GetOpen() bool {
+	if x != nil && x.Open != nil {
+		return *x.Open
+	}
+	return false
+}
+
+func (x *PeerEpoch) GetPromised() uint64 {
+	if x != nil && x.Promised != nil {
+		return *x.Promised
+	}
+	return 0
+}
+
+func (x *PeerEpoch) GetLeader() string {
+	if x != nil && x.Leader != nil {
+		return *x.Leader
+	}
+	return ""
+}
+
+func (x *PeerEpoch) GetShown() bool {
+	if x != nil && x.Shown != nil {
+		return *x.Shown
+	}
+	return false
+}
+
+func (x *PeerEpoch) GetSource() string {
+	if x != nil && x.Source != nil {
+		return *x.Source
+	}
+	return ""
+}
+
 var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xbf\x05\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\x91\a\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1457,7 +1667,15 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x04sync\x18\r \x01(\bR\x04sync\x12\x19\n" +
 	"\bsync_rev\x18\x0e \x01(\x04R\asyncRev\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x16\n" +
-	"\x06marked\x18\x10 \x01(\bR\x06marked\"\x8f\x01\n" +
+	"\x06marked\x18\x10 \x01(\bR\x06marked\x12\x18\n" +
+	"\adurable\x18\x11 \x01(\bR\adurable\x12\x1f\n" +
+	"\vhas_journal\x18\x12 \x01(\bR\n" +
+	"hasJournal\x12\x12\n" +
+	"\x04host\x18\x13 \x01(\tR\x04host\x12\x12\n" +
+	"\x04disk\x18\x14 \x01(\tR\x04disk\x12\x16\n" +
+	"\x06stored\x18\x15 \x01(\x04R\x06stored\x12\x1c\n" +
+	"\tcommitted\x18\x16 \x01(\x04R\tcommitted\x12,\n" +
+	"\x05epoch\x18\x17 \x01(\v2\x16.doozer.peer.PeerEpochR\x05epoch\"\x9a\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +
@@ -1471,7 +1689,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bJOURNALS\x10\t\x12\v\n" +
 	"\aCONFIRM\x10\n" +
 	"\x12\r\n" +
-	"\tCONFIRMED\x10\v\"i\n" +
+	"\tCONFIRMED\x10\v\x12\t\n" +
+	"\x05EPOCH\x10\f\"i\n" +
 	"\vPeerRenewal\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
@@ -1583,7 +1802,23 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05disks\x18\a \x03(\tR\x05disks\"/\n" +
 	"\tPeerVoter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\tR\x04addrB%Z#github.com/ha/doozerd/internal/wire"
+	"\x04addr\x18\x02 \x01(\tR\x04addr\"\xcb\x02\n" +
+	"\tPeerEpoch\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x18\n" +
+	"\acluster\x18\x03 \x01(\tR\acluster\x12\x10\n" +
+	"\x03rev\x18\x04 \x01(\x04R\x03rev\x12\x16\n" +
+	"\x06origin\x18\x05 \x01(\tR\x06origin\x12\x16\n" +
+	"\x06quorum\x18\x06 \x01(\tR\x06quorum\x12\x12\n" +
+	"\x04asks\x18\a \x01(\bR\x04asks\x12\x14\n" +
+	"\x05ready\x18\b \x01(\bR\x05ready\x12\x16\n" +
+	"\x06member\x18\t \x01(\bR\x06member\x12\x12\n" +
+	"\x04open\x18\n" +
+	" \x01(\bR\x04open\x12\x1a\n" +
+	"\bpromised\x18\v \x01(\x04R\bpromised\x12\x16\n" +
+	"\x06leader\x18\f \x01(\tR\x06leader\x12\x14\n" +
+	"\x05shown\x18\r \x01(\bR\x05shown\x12\x16\n" +
+	"\x06source\x18\x0e \x01(\tR\x06sourceB%Z#github.com/ha/doozerd/internal/wire"
 
 var (
 	file_internal_wire_note_proto_rawDescOnce sync.Once
@@ -1598,7 +1833,7 @@ func file_internal_wire_note_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_wire_note_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_internal_wire_note_proto_goTypes = []any{
 	(PeerNote_Kind)(0),        // 0: doozer.peer.PeerNote.Kind
 	(PeerAssemble_Kind)(0),    // 1: doozer.peer.PeerAssemble.Kind
@@ -1614,6 +1849,7 @@ var file_internal_wire_note_proto_goTypes = []any{
 	(*PeerJournal)(nil),       // 11: doozer.peer.PeerJournal
 	(*PeerFounding)(nil),      // 12: doozer.peer.PeerFounding
 	(*PeerVoter)(nil),         // 13: doozer.peer.PeerVoter
+	(*PeerEpoch)(nil),         // 14: doozer.peer.PeerEpoch
 }
 var file_internal_wire_note_proto_depIdxs = []int32{
 	0,  // 0: doozer.peer.PeerNote.kind:type_name -> doozer.peer.PeerNote.Kind
@@ -1622,21 +1858,22 @@ var file_internal_wire_note_proto_depIdxs = []int32{
 	3,  // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
 	5,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
 	4,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
-	8,  // 6: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
-	9,  // 7: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
-	7,  // 8: doozer.peer.PeerPart.undo:type_name -> doozer.peer.PeerUndo
-	9,  // 9: doozer.peer.PeerUndo.change:type_name -> doozer.peer.PeerFile
-	9,  // 10: doozer.peer.PeerUndo.before:type_name -> doozer.peer.PeerFile
-	1,  // 11: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
-	12, // 12: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
-	11, // 13: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
-	13, // 14: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
-	11, // 15: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	14, // 6: doozer.peer.PeerNote.epoch:type_name -> doozer.peer.PeerEpoch
+	8,  // 7: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
+	9,  // 8: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
+	7,  // 9: doozer.peer.PeerPart.undo:type_name -> doozer.peer.PeerUndo
+	9,  // 10: doozer.peer.PeerUndo.change:type_name -> doozer.peer.PeerFile
+	9,  // 11: doozer.peer.PeerUndo.before:type_name -> doozer.peer.PeerFile
+	1,  // 12: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
+	12, // 13: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
+	11, // 14: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
+	13, // 15: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
+	11, // 16: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_note_proto_init() }
@@ -1650,7 +1887,7 @@ func file_internal_wire_note_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_wire_note_proto_rawDesc), len(file_internal_wire_note_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -185,6 +185,17 @@ var (
 		10: {name: "renewals", times: MaxPeerRenewals, bytes: MaxPeerFrame, parts: []part{2: {name: "session", times: 1, bytes: MaxPeerID}}},
 		11: {name: "votes", times: 1, bytes: MaxPeerFrame, parts: peerVotesParts},
 		12: {name: "reports", times: MaxPeerIDs, bytes: MaxPeerFrame, parts: peerReportParts},
+		19: {name: "host", times: 1, bytes: MaxPeerAddr},
+		20: {name: "disk", times: 1, bytes: MaxPeerID},
+		23: {name: "epoch", times: 1, bytes: MaxPeerFrame, parts: peerEpochParts},
+	}
+	peerEpochParts = []part{
+		2:  {name: "disk", times: 1, bytes: MaxPeerID},
+		3:  {name: "cluster", times: 1, bytes: MaxPeerID},
+		5:  {name: "origin", times: 1, bytes: MaxPeerList},
+		6:  {name: "quorum", times: 1, bytes: MaxPeerList},
+		12: {name: "leader", times: 1, bytes: MaxPeerID},
+		14: {name: "source", times: 1, bytes: MaxPeerID},
 	}
 	peerVotesParts = []part{
 		1: {name: "cluster", times: 1, bytes: MaxPeerID},
@@ -246,7 +257,7 @@ var (
 )
 
 // maxPartNumber is the highest field number of a part.
-const maxPartNumber = 12
+const maxPartNumber = 23
 
 // checkPeerLimits walks through an encoded PeerFrame and holds it to the limits,
 // without allocating anything.

@@ -14,6 +14,7 @@ type JournalReport struct {
 	Host    string        // address of the node beside the journal, or ""
 	Hosts   string        // the list with which that node was started
 	Cluster string        // id of the cluster whose data the journal has
+	Disk    string        // identity of the disk, or ""
 	Took    time.Duration // of the last fsync
 
 	// ReadOnly is set by the server, and is not sent: the journal has no write access, so its disk does not count.
@@ -30,6 +31,9 @@ func (r *JournalReport) Request() *Request {
 	if r.Host != "" {
 		q.Host, q.Hosts, q.Cluster, q.Took = &r.Host, &r.Hosts, &r.Cluster, &took
 	}
+	if r.Disk != "" {
+		q.Disk = &r.Disk
+	}
 	return q
 }
 
@@ -37,6 +41,6 @@ func (r *JournalReport) Request() *Request {
 func ReportOf(q *Request) *JournalReport {
 	return &JournalReport{
 		Name: string(q.GetValue()), Stored: q.GetRev(), Problem: q.GetProblem(), Ended: q.GetEnded(), Former: q.GetFormer(),
-		Host: q.GetHost(), Hosts: q.GetHosts(), Cluster: q.GetCluster(), Took: time.Duration(q.GetTook()) * time.Microsecond,
+		Host: q.GetHost(), Hosts: q.GetHosts(), Cluster: q.GetCluster(), Disk: q.GetDisk(), Took: time.Duration(q.GetTook()) * time.Microsecond,
 	}
 }

@@ -27,12 +27,20 @@ type Note struct {
 	SyncRev  int64           // Journals: for revs up to this one
 
 	Confirmation Confirmation // Confirm, Confirmed
+	Epoch        *EpochState  // EpochOf
 }
 
 // A Confirmation is a question whether a disk host has promised a later epoch, or the answer that it has not.
 type Confirmation struct {
 	Round  uint64 // chosen by the member that asks
 	Marked bool   // Confirmed: the disk has a mark of its host, so it remembers its promises
+
+	Durable, HasJournal bool // Confirmed: how the sender was started
+
+	// A Confirmed without a round only reports the following.
+	Host, Disk string // address and identity of a disk
+	Stored     int64  // it has everything of this epoch up to this rev
+	Committed  int64  // a quorum of the disks has
 }
 
 // NoteKind is the kind of a note.
@@ -64,12 +72,15 @@ const (
 	Confirm
 	// Confirmed answers Confirm. A member that cannot confirm does not answer.
 	Confirmed
+	// EpochOf tells the state of a host in a view change. It may go to another cluster.
+	EpochOf
 
 	noteKinds
 )
 
 var noteNames = [noteKinds]string{
 	"?", "Forward", "Report", "FetchPart", "PartOf", "Assembling", "Renew", "Renewed", "VotesOf", "Journals", "Confirm", "Confirmed",
+	"EpochOf",
 }
 
 // String returns the name of the kind, or "?" if there is no such kind.
@@ -148,6 +159,7 @@ type JournalReport struct {
 	Host    string        // address of the node beside the journal, or ""
 	Hosts   string        // the list with which that node was started
 	Cluster string        // id of the cluster whose data the journal has
+	Disk    string        // identity of the disk, or "". It is not sent: see Confirmation
 	Took    time.Duration // of the last fsync
 }
 

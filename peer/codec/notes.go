@@ -45,6 +45,7 @@ var wireNoteKinds = [noteKinds]wire.PeerNote_Kind{
 	Journals:   wire.PeerNote_JOURNALS,
 	Confirm:    wire.PeerNote_CONFIRM,
 	Confirmed:  wire.PeerNote_CONFIRMED,
+	EpochOf:    wire.PeerNote_EPOCH,
 }
 
 var wireAssembleKinds = [assembleKinds]wire.PeerAssemble_Kind{
@@ -72,6 +73,8 @@ func checkNote(n *Note) error {
 		{max(n.Fetch.Instance, n.Fetch.Above) <= consensus.MaxInstance && n.Fetch.Offset >= 0, "fetch"},
 		{renewalsOK(n.Renewals), "renewals"},
 		{reportsOK(n.Journals) && n.SyncRev >= 0, "journals"},
+		{confirmationOK(&n.Confirmation), "confirmation"},
+		{(n.Kind == EpochOf) == (n.Epoch != nil) && (n.Epoch == nil || epochOK(n.Epoch)), "epoch"},
 		{(n.Kind == PartOf) == (n.Part != nil) && (n.Part == nil || partOK(n.Part)), "part"},
 		{(n.Kind == VotesOf) == (n.Votes != nil) && (n.Votes == nil || votesNoteOK(n.Votes)), "votes"},
 		{(n.Kind == Assembling) == (n.Assemble != nil) && (n.Assemble == nil || assembleOK(n.Assemble)), "assemble"},
@@ -173,9 +176,9 @@ func wireNote(n *Note) *wire.PeerNote {
 		Above:     optional(n.Fetch.Above),
 		Sync:      optionalFlag(n.Sync),
 		SyncRev:   optional(uint64(n.SyncRev)),
-		Round:     optional(n.Confirmation.Round),
-		Marked:    optionalFlag(n.Confirmation.Marked),
+		Epoch:     wireEpoch(n.Epoch),
 	}
+	putConfirmation(w, &n.Confirmation)
 	for _, r := range n.Renewals {
 		w.Renewals = append(w.Renewals, &wire.PeerRenewal{
 			Number: optional(r.Number), Session: optionalText(r.Session),
@@ -300,7 +303,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync(), SyncRev: int64(w.GetSyncRev())}
 	ok := w.GetOffset() <= math.MaxInt32
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
-	n.Confirmation = Confirmation{w.GetRound(), w.GetMarked()}
+	n.Confirmation, n.Epoch = confirmationOf(w), epochOf(w.Epoch)
 	for _, r := range w.Renewals {
 		ok = ok && r.GetLeft() <= math.MaxInt32
 		left := time.Duration(r.GetLeft()) * time.Millisecond

@@ -41,6 +41,9 @@ type Config struct {
 
 	// HasJournal reports whether this process keeps a journal that has nearly all data now. nil means no.
 	HasJournal func() bool
+	// MayVote reports whether this node may claim a free slot now. nil means yes.
+	MayVote func() bool
+
 	// Fetch begins to fetch a snapshot from a process. It returns false if another fetch is under way.
 	Fetch func(from string) bool
 	// RaiseNew proposes the level of a new cluster, just before its first files. It returns false while it does not
@@ -99,6 +102,9 @@ func New(c Config, s *store.Store) *Controller {
 	}
 	if c.HasJournal == nil {
 		c.HasJournal = func() bool { return false }
+	}
+	if c.MayVote == nil {
+		c.MayVote = func() bool { return true }
 	}
 	if c.IsLeaving == nil {
 		c.IsLeaving = func(string) bool { return false }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -47,6 +48,14 @@ func (c *Controller) forwardRequest(m store.Mutation) (begun bool) {
 	c.requests[m.Path] = request{until: c.now + requestDelay*c.config.FillDelay}
 	c.forward = append(c.forward, m.Append(nil))
 	return true
+}
+
+// ForwardAgain says that the requests which this node has forwarded are probably lost.
+func (c *Controller) ForwardAgain() {
+	if !c.engine.Writable() {
+		maps.DeleteFunc(c.requests, func(_ string, r request) bool { return r.until > 0 })
+		c.nextReconcile = c.now
+	}
 }
 
 func (c *Controller) forgetRequests() {

@@ -42,7 +42,7 @@ func (c *Controller) takeSlot(v *view) {
 	if v.voter || c.leaving.on || len(v.roster.voters) == 0 || !IsRegistered(v.tree, c.config.ID) {
 		return
 	}
-	if _, taken := v.roster.slotOf(c.config.ID); taken || IsRemoved(v.tree, c.config.ID) {
+	if _, taken := v.roster.slotOf(c.config.ID); taken || IsRemoved(v.tree, c.config.ID) || !c.config.MayVote() {
 		return
 	}
 	free := v.roster.free()

@@ -6,6 +6,7 @@ package diskmark
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -28,6 +29,9 @@ type Mark struct {
 	Host  string // address of its node; "" before the node has marked the disk
 	Hosts string // the list with which the node was started, as of ctl.JoinHosts
 	Least int64  // the disk takes no data of a lower rev. A cluster begins with a higher rev than the one from which it goes on
+
+	// ID is the identity of the disk in a durable cluster, or "". A disk that has lost data or promises gets a new one.
+	ID string
 }
 
 // A File is the open file of a mark. It is locked: the journal stores nothing while the node has it, and the node reads no journal that is
@@ -151,7 +155,18 @@ func (f *File) read() error {
 }
 
 // Store replaces the mark. When it returns nil, the disk has the new one.
+//
+// A mark with an identity takes both places. Otherwise damage to one could bring back the identity with an older promise.
 func (f *File) Store(m Mark) error {
+	if m.ID != "" {
+		if err := f.storeOnce(m); err != nil {
+			return err
+		}
+	}
+	return f.storeOnce(m)
+}
+
+func (f *File) storeOnce(m Mark) error {
 	count := f.count + 1
 	line := m.line(count)
 	if len(line) > placeSize {
@@ -185,23 +200,48 @@ func (f *File) isInPlace() bool {
 	return err == nil && os.SameFile(here, there)
 }
 
-// line returns the mark as one line, which begins with a checksum of the rest.
+// line returns the mark as a line that begins with a checksum of the rest. The identity has a second one, which
+// releases before 1.3.0 do not read. If one of them writes the mark, the counts differ, and the identity is void.
 func (m Mark) line(count uint64) []byte {
-	text := fmt.Sprintf("%d %d %s %s\n", count, m.Least, m.Host, m.Hosts)
-	return fmt.Appendf(nil, "%08x %s", crc32.ChecksumIEEE([]byte(text)), text)
+	line := appendLine(nil, fmt.Sprintf("%d %d %s %s", count, m.Least, m.Host, m.Hosts))
+	if m.ID != "" {
+		line = appendLine(line, fmt.Sprintf("%d %s", count, m.ID))
+	}
+	return line
+}
+
+func appendLine(dst []byte, text string) []byte {
+	return fmt.Appendf(dst, "%08x %s\n", crc32.ChecksumIEEE([]byte(text+"\n")), text)
+}
+
+// cutLine returns the text of the first line, or "" if its checksum is wrong.
+func cutLine(place []byte) (text string, rest []byte) {
+	line, rest, _ := bytes.Cut(place, []byte("\n"))
+	sum, text, _ := strings.Cut(string(line), " ")
+	if sum != fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text+"\n"))) {
+		return "", rest
+	}
+	return text, rest
 }
 
 func parseMark(place []byte) (m Mark, count uint64, ok bool) {
-	line, _, _ := bytes.Cut(place, []byte("\n"))
-	sum, text, _ := strings.Cut(string(line), " ")
+	text, rest := cutLine(place)
 	words := strings.SplitN(text, " ", 4)
-	if len(words) < 4 || sum != fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text+"\n"))) {
+	if len(words) < 4 {
 		return m, 0, false
 	}
 	count, err := strconv.ParseUint(words[0], 10, 64)
 	least, leastErr := strconv.ParseInt(words[1], 10, 64)
-	return Mark{words[2], words[3], least}, count, err == nil && leastErr == nil
+	m = Mark{Host: words[2], Hosts: words[3], Least: least}
+	text, _ = cutLine(rest)
+	if id, isCurrent := strings.CutPrefix(text, words[0]+" "); isCurrent {
+		m.ID = id
+	}
+	return m, count, err == nil && leastErr == nil
 }
+
+// NewID returns an identity that no disk has had.
+func NewID() string { return rand.Text()[:16] }
 
 // Exists reports whether a journal has been written at a path. Nothing is marked beside a backup, or on a disk that is not mounted.
 func Exists(journal string) bool {
@@ -215,14 +255,19 @@ type Held struct{ file *File }
 // holdPatience is how long Hold waits for a journal that is storing something. Its disk may hang.
 const holdPatience = 10 * time.Second
 
+// LockSoon is Lock with a timeout.
+func LockSoon(journal string, create bool) (*File, error) {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), holdPatience, errors.New("the disk does not answer"))
+	defer cancel()
+	return Lock(ctx, journal, create)
+}
+
 // Hold makes a journal store nothing until Release. The result is nil if the disk does not count as that of the host.
 func Hold(journal, host string) (*Held, error) {
 	if !Exists(journal) {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), holdPatience, errors.New("the disk does not answer"))
-	defer cancel()
-	file, err := Lock(ctx, journal, false)
+	file, err := LockSoon(journal, false)
 	if err != nil {
 		return nil, err
 	}
@@ -245,8 +290,34 @@ func (h *Held) Raise(least int64) error {
 
 // Move marks the disk of a single host with its new address.
 func (h *Held) Move(host string) error {
-	return h.file.Store(Mark{Host: host, Hosts: host, Least: h.Least()})
+	return h.file.Store(Mark{Host: host, Hosts: host, Least: h.Least(), ID: h.file.mark.ID})
 }
 
 // Release lets the journal go on.
 func (h *Held) Release() { h.file.Close() }
+
+// Beside is the mark beside the journal at a path.
+type Beside string
+
+// ReadMark is [Read].
+func (b Beside) ReadMark() (Mark, error) { return Read(string(b)) }
+
+// UpdateMark changes the mark atomically, and returns the result. It does nothing if no journal was ever written there.
+func (b Beside) UpdateMark(change func(Mark) Mark) (Mark, error) {
+	journal, err := localfile.ResolveExisting(string(b))
+	if errors.Is(err, os.ErrNotExist) || err == nil && !Exists(journal) {
+		return Mark{}, nil
+	}
+	if err != nil {
+		return Mark{}, err
+	}
+	f, err := LockSoon(journal, true)
+	if err != nil {
+		return Mark{}, err
+	}
+	defer f.Close()
+	if m := change(f.mark); m != f.mark {
+		err = f.Store(m)
+	}
+	return f.mark, err
+}

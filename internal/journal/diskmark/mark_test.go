@@ -28,23 +28,23 @@ func TestMarkIsKept(t *testing.T) {
 	for k := range 5 {
 		f := lock(t, journal)
 		assert.Equal(t, int64(k), f.Mark().Least)
-		assert.Equal(t, nil, f.Store(Mark{"A:1", "A:1 B:1 C:1", int64(k + 1)}))
+		assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1 B:1 C:1", Least: int64(k + 1)}))
 		assert.Equal(t, nil, f.Close())
 	}
 	f = lock(t, journal)
 	defer f.Close()
-	assert.Equal(t, Mark{"A:1", "A:1 B:1 C:1", 5}, f.Mark())
-	assert.NotEqual(t, nil, f.Store(Mark{"A:1", strings.Repeat("x", placeSize), 6}))
+	assert.Equal(t, Mark{Host: "A:1", Hosts: "A:1 B:1 C:1", Least: 5}, f.Mark())
+	assert.NotEqual(t, nil, f.Store(Mark{Host: "A:1", Hosts: strings.Repeat("x", placeSize), Least: 6}))
 }
 
 // A power cut while a mark is stored leaves any part of it on the disk.
 func TestTornMarkLeavesTheOneBefore(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")
 	f := lock(t, journal)
-	assert.Equal(t, nil, f.Store(Mark{"A:1", "A:1", 1}))
-	assert.Equal(t, nil, f.Store(Mark{"A:1", "A:1", 2}))
+	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 1}))
+	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 2}))
 	before, _ := os.ReadFile(journal + suffix)
-	assert.Equal(t, nil, f.Store(Mark{"A:1", "A:1 B:1", 3}))
+	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1 B:1", Least: 3}))
 	f.Close()
 	after, _ := os.ReadFile(journal + suffix)
 	for n := range after {
@@ -71,11 +71,11 @@ func TestMarkIsLocked(t *testing.T) {
 func TestMarkThatIsNotStored(t *testing.T) {
 	f := lock(t, filepath.Join(t.TempDir(), "journal"))
 	defer f.Close()
-	assert.Equal(t, nil, f.Store(Mark{"A:1", "A:1", 1}))
+	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 1}))
 	before := localfile.Sync
 	localfile.Sync = func(*os.File) error { return errors.New("the disk has failed") }
 	defer func() { localfile.Sync = before }()
-	assert.NotEqual(t, nil, f.Store(Mark{"A:1", "A:1", 2}))
+	assert.NotEqual(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 2}))
 	assert.Equal(t, int64(1), f.Mark().Least)
 }
 
@@ -85,7 +85,7 @@ func TestMarkOfReplacedDisk(t *testing.T) {
 	f := lock(t, journal)
 	defer f.Close()
 	assert.Equal(t, nil, os.Remove(journal+suffix))
-	assert.T(t, errors.Is(f.Store(Mark{"A:1", "A:1", 1}), errReplaced))
+	assert.T(t, errors.Is(f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 1}), errReplaced))
 }
 
 // A journal that locks its file again finds a mark that the node has stored meanwhile, and notices that the file is gone.
@@ -97,7 +97,7 @@ func TestRelock(t *testing.T) {
 		f.Unlock()
 		node := lock(t, journal)
 		assert.Equal(t, false, f.Relock())
-		assert.Equal(t, nil, node.Store(Mark{"A:1", "A:1", rev + 1}))
+		assert.Equal(t, nil, node.Store(Mark{Host: "A:1", Hosts: "A:1", Least: rev + 1}))
 		node.Close()
 		assert.Equal(t, true, f.Relock())
 		assert.Equal(t, rev+1, f.Mark().Least)

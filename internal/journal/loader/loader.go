@@ -104,7 +104,7 @@ func Load(path, host string, hosts []string, log *slog.Logger) (*Journal, error)
 	if isComplete := j.File.Name() == current && isTornOnly(j.State.Damage); !isComplete {
 		j.releaseDisk()
 	}
-	j.IsBackup = mark.Host == "" && j.State.Rev == j.State.Begin.Rev && j.State.Damage == nil
+	j.IsBackup = isBackup(j.State, mark)
 	return j, nil
 }
 
@@ -146,10 +146,12 @@ func (j *Journal) read(path, current string, log *slog.Logger) (err error) {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	if j.State.Damage != nil {
-		log.Warn("the end of the journal cannot be read, as after a crash: the state before it counts", "file", path, "rev", j.State.Rev, "cause", j.State.Damage)
+		log.Warn(tornEnd, "file", path, "rev", j.State.Rev, "cause", j.State.Damage)
 	}
 	return nil
 }
+
+const tornEnd = "the end of the journal cannot be read, as after a crash: the state before it counts"
 
 var errNoJournal = errors.New("there is no journal")
 

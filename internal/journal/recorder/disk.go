@@ -14,7 +14,7 @@ import (
 // disk belongs, and which data it takes: see package diskmark. Without such a mark, the disk does not count.
 
 // diskOfHost is the disk of a host that counts.
-type diskOfHost struct{ host, hosts, cluster string }
+type diskOfHost struct{ host, hosts, cluster, id string }
 
 // errRefused means that a newer cluster has begun with this disk, or is about to. If it took the data of the older one again, that one
 // could call writes stored which the newer one does not have.
@@ -42,6 +42,7 @@ func (f *follower) closeMark() {
 // noteDisk is called when the disk has everything up to rev. It counts if the node beside it has marked it for this cluster. Otherwise the
 // journal could go on with the data of an older one, and forget this.
 func (f *follower) noteDisk(mark diskmark.Mark, rev int64) {
+	disk := diskOfHost{mark.Host, mark.Hosts, f.part.cluster, mark.ID}
 	switch now := f.disk.Load(); {
 	case mark.Host == "":
 		f.disk.Store(nil)
@@ -50,8 +51,8 @@ func (f *follower) noteDisk(mark diskmark.Mark, rev int64) {
 		if rev/store.LeapSize < mark.Least/store.LeapSize {
 			f.setProblem(errRefused.Error())
 		}
-	case now == nil || now.host != mark.Host || now.hosts != mark.Hosts || now.cluster != f.part.cluster:
-		f.disk.Store(&diskOfHost{mark.Host, mark.Hosts, f.part.cluster})
+	case now == nil || *now != disk:
+		f.disk.Store(new(disk))
 	}
 }
 

@@ -61,3 +61,11 @@ func Parts(file string) ([]string, error) {
 	}
 	return names, nil
 }
+
+// revInName returns the rev after which an old part is named, or 0.
+func revInName(name string) (rev int64) {
+	if match := oldSuffix().FindStringSubmatch(filepath.Ext(name)); match != nil {
+		rev, _ = strconv.ParseInt(match[1], 10, 64)
+	}
+	return rev
+}

@@ -75,6 +75,7 @@ type follower struct {
 
 	// Used only by the goroutine that stores.
 	phase      phase
+	reported   int64     // see mayHaveReported; 0 once there is a current part
 	isBuilding bool      // a new part is being made
 	buildAfter time.Time // no new part is begun before
 	successor  *newPart  // takes the place of part as soon as it can; or nil
@@ -104,6 +105,7 @@ func (f *follower) open() error {
 	if err != nil {
 		return err
 	}
+	f.reported = f.mayHaveReported(found)
 	if found != nil && f.mayGoOn(found.header.Cluster) && found.isWhole() {
 		f.phase = copied
 		if f.part, err = found.resume(f.File + newSuffix); err != nil {
@@ -153,6 +155,7 @@ func (f *follower) replace(found *foundPart) {
 		f.warnf("%s: %v: the journal begins again", f.File, found.damage)
 	case ours:
 		f.warnf("the servers' history does not reach back to rev %d: the journal begins again, without the changes since", found.end.rev)
+	case f.isOfThisLine(found): // the next epoch: dropTails removes what it has not adopted
 	case f.cluster.Origin.Includes(found.header.Cluster, found.change):
 		f.logf("the cluster %s has taken over all data of %s: the journal begins again", f.cluster.Cluster, found.header.Cluster)
 	default:
@@ -175,6 +178,7 @@ func (f *follower) run(ctx context.Context) error {
 		f.finish()
 		stop(nil)
 	})()
+	f.wanted.Store(f.cluster.Quorum.Commits()) // clients wait for the beginning of an epoch
 	var jobs sync.WaitGroup
 	var storeErr error
 	jobs.Go(func() {
@@ -308,7 +312,11 @@ func (f *follower) writePosition(p *part) error {
 	if f.seen < p.rev || f.seen == p.rev && f.index == p.logIndex {
 		return nil
 	}
-	return p.write(journal.Record{Kind: journal.Position, Rev: f.seen, Time: time.Now(), LogIndex: f.index})
+	return p.write(f.position())
+}
+
+func (f *follower) position() journal.Record {
+	return journal.Record{Kind: journal.Position, Rev: f.seen, Time: time.Now(), LogIndex: f.index}
 }
 
 // markDirty makes the other goroutine store the part. The caller holds f.mu.

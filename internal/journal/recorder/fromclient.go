@@ -42,6 +42,11 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if err != nil {
 		return d, err
 	}
+	quorum, _, err := s.Get(ctx, ctl.QuorumPath, client.Now)
+	if err != nil && !errors.Is(err, client.ErrIsDir) {
+		return d, err
+	}
+	d.Quorum = ctl.ParseQuorum(string(quorum))
 	if d.Rev, err = s.Rev(ctx); err != nil {
 		return d, err
 	}

@@ -57,7 +57,8 @@ func (s *nodeSource) Describe(context.Context) (d Description, err error) {
 	s.cluster = cluster
 	origin, _, _ := tree.Get(ctl.OriginPath)
 	name, _, _ := tree.Get(namePath)
-	return Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Rev: tree.Rev()}, nil
+	quorum, _, _ := tree.Get(ctl.QuorumPath)
+	return Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Quorum: ctl.ParseQuorum(string(quorum)), Rev: tree.Rev()}, nil
 }
 
 func (s *nodeSource) Rev(context.Context) (int64, error) {

@@ -94,7 +94,9 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 		if err := f.part.sync(); err != nil {
 			return err
 		}
-		n.err = f.publish(n)
+		if mark, n.err = f.keepIdentity(mark, f.seen); n.err == nil {
+			n.err = f.publish(n, mark)
+		}
 	}
 	f.successor, f.isBuilding, f.buildAfter = nil, false, time.Now().Add(stateRetry)
 	if errors.Is(n.err, errOutpaced) { // the current part grows fast
@@ -117,18 +119,24 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	}
 	f.noteWorks()
 	f.noteStored(mark, f.seen)
+	f.dropTails()
 	f.cleaned = time.Time{} // there is one more old part
 	return nil
 }
 
 // publish completes a new part and gives it the name of the current one. The old one keeps another name. There is a current part at
 // every moment.
-func (f *follower) publish(n *newPart) error {
+func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 	if _, err := n.copyChanges(f.part, n.mark, f.part.w.Size()); err != nil {
 		return err
 	}
 	if err := f.writePosition(n.part); err != nil {
 		return err
+	}
+	if mark.ID != "" && n.w.Size() == n.stateSize { // otherwise it would look like a backup
+		if err := n.write(f.position()); err != nil {
+			return err
+		}
 	}
 	if err := n.sync(); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
 )
@@ -183,6 +184,7 @@ func (p *part) goOn(at place) error {
 // A foundPart is the current part as a file that this process has not stored itself.
 type foundPart struct {
 	header    journal.Record
+	identity  string               // of its durable cluster, or ""
 	stateSize int64                // with the state alone; 0 if the state is incomplete
 	end       place                // of the last complete transaction
 	change    int64                // rev of the last change, or of the state
@@ -239,6 +241,9 @@ func (f *foundPart) readAll(r *journal.Reader) error {
 		record, err := r.Next()
 		if err != nil {
 			return err
+		}
+		if record.Path == ctl.QuorumPath {
+			f.identity = ctl.ParseQuorum(string(record.Body)).Identity
 		}
 		switch record.Kind {
 		case journal.File:

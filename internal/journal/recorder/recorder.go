@@ -105,6 +105,8 @@ type recorder struct {
 	pause   time.Duration // after the next failure
 	failure string        // the last one that was logged
 
+	highest int64 // rev that this run has stored
+
 	retention retention
 
 	connected   bool // the present attempt has reached a server
@@ -148,6 +150,12 @@ func Run(ctx context.Context, c Config) error {
 		case ctx.Err() != nil || isFinal(err):
 			return err
 		case errors.Is(err, errMissed), errors.Is(err, errLeap), errors.Is(err, errMarked): // the next attempt says what that means
+			if r.pause == minPause { // in a durable cluster, clients wait
+				r.pause += minPause / 2
+				continue
+			}
+		case errors.Is(err, errNoCluster): // the node says why
+			r.pause = minPause
 		default:
 			r.logFailure(err)
 		}
@@ -188,6 +196,7 @@ func (r *recorder) report(ended bool) *wire.JournalReport {
 		}
 	}
 	if d := r.disk.Load(); d != nil {
+		report.Disk = d.id
 		report.Host, report.Hosts, report.Cluster, report.Took = d.host, d.hosts, d.cluster, time.Duration(r.took.Load())
 	}
 	return report

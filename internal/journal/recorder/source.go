@@ -40,6 +40,7 @@ type Source interface {
 type Description struct {
 	Cluster, Name string        // id and name of the cluster
 	Origin        ctl.Ancestors // the clusters whose data it has taken over
+	Quorum        ctl.Quorum    // of a durable cluster
 	Rev           int64         // the cluster is at this rev, or later
 }
 

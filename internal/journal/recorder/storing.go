@@ -129,6 +129,9 @@ func (f *follower) replaceByCopy(mark diskmark.Mark) error {
 	if err := p.syncTo(end); err != nil {
 		return err
 	}
+	if mark, err = f.keepIdentity(mark, end.rev); err != nil {
+		return err
+	}
 	if err := os.Rename(p.name, f.File); err != nil {
 		return err
 	}
@@ -137,6 +140,7 @@ func (f *follower) replaceByCopy(mark diskmark.Mark) error {
 		return err
 	}
 	f.phase = recording
+	f.dropTails()
 	f.noteWorks()
 	f.noteStored(mark, end.rev)
 	return nil
@@ -154,6 +158,7 @@ func (f *follower) noteStored(mark diskmark.Mark, rev int64) {
 	if f.phase != recording {
 		return
 	}
+	f.highest = max(f.highest, rev)
 	f.noteDisk(mark, rev)
 	if f.durable.Swap(rev) != rev && f.wanted.Load() {
 		f.reportNow()

@@ -23,10 +23,10 @@ const module = "github.com/ha/doozerd/"
 var mayImport = map[string]string{
 	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory",
 	"cmd/doozer":            "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access",
-	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/localfile internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/recovery internal/access internal/memory",
+	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/localfile internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/recovery internal/access internal/memory",
 	"peer/session":          "peer/codec store internal/ctl",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
-	"peer/codec":            "consensus store internal/wire",
+	"peer/codec":            "consensus store internal/ctl internal/wire",
 	"peer/membership":       "peer/codec consensus store internal/ctl internal/version",
 	"peer/link":             "internal/logbuf internal/socket internal/wire",
 	"server":                "store internal/logbuf internal/socket internal/wire internal/ctl internal/resume internal/memory internal/access",
@@ -55,12 +55,13 @@ var mayImport = map[string]string{
 	"internal/packages":         "",
 	"internal/ctl":              "",
 	"internal/journal/diskmark": "internal/localfile",
-	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/journal/loader internal/resume internal/memory",
+	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark peer/membership internal/journal/loader internal/resume internal/memory",
 	"internal/journal/loader":   "internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile store",
 	"internal/test/need":        "",
 	"internal/test/reaper":      "",
 	"internal/resume":           "store",
 	"internal/recovery":         "consensus internal/ctl peer/codec peer/membership store",
+	"internal/epoch":            "internal/ctl peer/codec store",
 	"internal/memory":           "",
 	"internal/undo":             "store internal/etcd/etcdfile",
 	"internal/secret":           "",
@@ -143,7 +144,7 @@ func TestImports(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			allowed, known := mayImport[name]
 			assert.T(t, known, "a package without a rule: say what it may import")
-			isPure := name == "consensus" || name == "store" || name == "internal/recovery"
+			isPure := name == "consensus" || name == "store" || name == "internal/recovery" || name == "internal/epoch"
 			for _, i := range p.Imports {
 				if ours, ok := strings.CutPrefix(i, module); ok {
 					assert.T(t, slices.Contains(strings.Fields(allowed), ours), "imports "+ours)

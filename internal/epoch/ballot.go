@@ -1,0 +1,128 @@
+package epoch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
+)
+
+// A ballot is the attempt of one leader to begin one epoch.
+
+func (m *Machine) promise(epoch int64, leader string) {
+	s := m.self
+	s.Promised, s.Leader, s.Shown, s.Source = epoch, leader, false, ""
+	if leader != "" {
+		m.ballots++
+		m.idleAt = m.now
+	}
+}
+
+// follow promises the highest ballot. It never promises one number twice.
+func (m *Machine) follow(hosts []*Host) {
+	for _, h := range hosts {
+		if h.Leader == h.ID && h.Promised > m.self.Promised {
+			m.promise(h.Promised, h.ID)
+		}
+	}
+}
+
+// lead begins a ballot if the hosts without a working cluster would win it, and nobody else has begun one in time.
+func (m *Machine) lead(hosts []*Host) {
+	ready := only(hosts, func(h *Host) bool { return h.Ready && h.Disk != "" })
+	turn, source := slices.Index(ready, m.self), chooseSource(ready)
+	if turn < 0 || source == nil {
+		m.idleAt = m.now
+		return
+	}
+	delay := time.Duration(turn)*turnTime + m.ballotTimeout(hosts)
+	if len(ready) < len(source.record.Current) { // a host that is before this one may be about to answer
+		delay += RepeatEvery
+	}
+	highest := int64(0)
+	for _, h := range hosts {
+		highest = max(highest, h.Promised)
+	}
+	if m.now-m.idleAt >= delay && highest < codec.MaxEpoch {
+		m.promise(highest+1, m.self.ID)
+	}
+}
+
+// ballotTimeout returns how long the present ballot may take.
+func (m *Machine) ballotTimeout(hosts []*Host) time.Duration {
+	isLoading := func(h *Host) bool { return h.Source == h.ID && h.Promised >= m.self.Promised && !h.Ready }
+	switch {
+	case slices.ContainsFunc(hosts, isLoading):
+		return loadTimeout
+	case m.self.Leader != "":
+		return m.patience()
+	}
+	return 0
+}
+
+// takePart returns the next step in the present ballot.
+func (m *Machine) takePart(hosts []*Host) Step {
+	s := m.self
+	switch {
+	case s.Leader == "":
+		return Step{}
+	case m.local.Role != Seeker:
+		return Step{Kind: Seek}
+	case s.Disk != "" && m.local.Stored < s.Promised:
+		return Step{Kind: Promise, Epoch: s.Promised}
+	}
+	if s.Source == "" {
+		s.Source = m.findSource(only(hosts, s.sharesBallot))
+	}
+	if s.Source == s.ID && s.Shown {
+		return Step{Kind: Begin, Epoch: s.Promised}
+	}
+	return Step{}
+}
+
+// findSource returns the id of the process that begins the epoch, or "". Only the leader chooses it.
+func (m *Machine) findSource(followers []*Host) string {
+	if m.self.Leader == m.self.ID {
+		if source := chooseSource(only(followers, func(h *Host) bool { return h.Shown })); source != nil {
+			return source.ID
+		}
+	}
+	for _, h := range followers {
+		if h.Source != "" {
+			return h.Source
+		}
+	}
+	return ""
+}
+
+// chooseSource returns the host with the newest data that may begin an epoch, or nil.
+func chooseSource(hosts []*Host) (best *Host) {
+	for _, h := range hosts {
+		if h.mayBegin(hosts) && (best == nil || h.isBetter(best)) {
+			best = h
+		}
+	}
+	return best
+}
+
+// mayBegin reports whether a quorum of each list in the data of h is among the hosts, and has nothing newer. A higher
+// epoch has higher revs, so the rev alone says which data is newer.
+func (h *Host) mayBegin(hosts []*Host) bool {
+	isCovered := func(d ctl.Disk) bool {
+		return slices.ContainsFunc(hosts, func(other *Host) bool { return other.Disk == d.ID && other.Rev <= h.Rev })
+	}
+	return h.Disk != "" && h.record.Continues() && h.record.HasQuorum(isCovered)
+}
+
+// isBetter prefers a listed disk, because the source becomes a voter.
+func (h *Host) isBetter(other *Host) bool {
+	if isListed := h.record.Lists(h.Disk); isListed != other.record.Lists(other.Disk) {
+		return isListed
+	}
+	return h.Rev > other.Rev
+}
+
+func (h *Host) sharesBallot(other *Host) bool {
+	return h.Promised == other.Promised && h.Leader == other.Leader
+}

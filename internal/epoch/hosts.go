@@ -1,0 +1,118 @@
+package epoch
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
+)
+
+// A Host is the last state of a process.
+type Host struct {
+	ID, Addr string
+	codec.EpochState
+
+	record  ctl.Quorum
+	origin  ctl.Ancestors
+	heardAt time.Duration
+	isOwed  bool // an answer
+}
+
+func (h *Host) compareID(id string) int { return strings.Compare(h.ID, id) }
+
+func (h *Host) setData(d codec.EpochData) {
+	if d.Quorum != h.Quorum {
+		h.record = ctl.ParseQuorum(d.Quorum)
+	}
+	if d.Origin != h.Origin {
+		h.origin = ctl.ParseOrigin([]byte(d.Origin))
+	}
+	h.EpochData = d
+}
+
+// isRelated reports whether the data of two hosts comes from one cluster. No data is related to all.
+func (h *Host) isRelated(other *Host) bool {
+	isEmpty := h.Cluster == "" || other.Cluster == ""
+	return isEmpty || h.descendsFrom(other) || other.descendsFrom(h)
+}
+
+func (h *Host) descendsFrom(other *Host) bool {
+	return slices.ContainsFunc([]string{other.record.Identity, other.Cluster}, func(id string) bool {
+		isOwn := id == h.Cluster || id == h.record.Identity
+		return id != "" && (isOwn || h.origin.Has(id))
+	})
+}
+
+// isInLineWith reports whether two hosts are related, and no forced recovery has given one of them another identity.
+func (h *Host) isInLineWith(other *Host) bool {
+	if a, b := h.record.Identity, other.record.Identity; a != "" && b != "" {
+		return a == b
+	}
+	return h.isRelated(other)
+}
+
+// newest returns the related host with the newest data. That may be this one.
+func (m *Machine) newest() *Host {
+	newest := m.self
+	for _, h := range m.others {
+		if h.Rev > newest.Rev && h.isRelated(m.self) {
+			newest = h
+		}
+	}
+	return newest
+}
+
+// hostsIf returns some of the hosts, this one included, by id.
+func (m *Machine) hostsIf(wanted func(*Host) bool) []*Host {
+	k, _ := slices.BinarySearchFunc(m.others, m.self.ID, (*Host).compareID)
+	return only(slices.Concat(m.others[:k], []*Host{m.self}, m.others[k:]), wanted)
+}
+
+func only(hosts []*Host, wanted func(*Host) bool) []*Host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return !wanted(h) })
+}
+
+// HearsRecord reports whether another host has data of a durable cluster.
+func (m *Machine) HearsRecord() bool {
+	return slices.ContainsFunc(m.others, func(h *Host) bool { return h.record.Continues() })
+}
+
+// Addrs returns where the disks were last, by the own record and by the newest one.
+func (m *Machine) Addrs() []string {
+	return slices.Concat(m.self.record.Hosts().All(), m.newest().record.Hosts().All())
+}
+
+// A Shortage says why no epoch begins. Its fields are addresses.
+type Shortage struct {
+	Silent  []string // of listed disks that no host shows; nobody answers there
+	Lost    []string // the same, but a host answers there with an empty, damaged or other disk
+	Foreign []string // of members of a cluster that this host may not join
+
+	HasQuorum bool // the disks that are shown are enough
+}
+
+// Shortage returns what is missing now.
+func (m *Machine) Shortage() (s Shortage) {
+	newest := m.newest()
+	isShown := func(d ctl.Disk) bool {
+		return len(m.hostsIf(func(h *Host) bool { return h.Disk == d.ID && h.isInLineWith(newest) })) > 0
+	}
+	for _, d := range newest.record.All() {
+		switch {
+		case isShown(d):
+		case len(m.hostsIf(func(h *Host) bool { return h.Addr == d.Addr })) > 0:
+			s.Lost = append(s.Lost, d.Addr)
+		default:
+			s.Silent = append(s.Silent, d.Addr)
+		}
+	}
+	for _, h := range m.others {
+		if h.Member && !h.isInLineWith(m.self) {
+			s.Foreign = append(s.Foreign, h.Addr)
+		}
+	}
+	s.HasQuorum = newest.record.HasQuorum(isShown)
+	return s
+}

@@ -1,0 +1,261 @@
+// Package epoch is the view change of a durable cluster: it decides when the next epoch begins, and from which journal.
+// doc/dev/epochs.md has the protocol. Each host repeats its whole state, so any message may be lost, repeated or late.
+//
+// The package is pure. It must not rely on time or on silence for safety. It keeps this invariant: at most one process
+// begins an epoch, from a journal with everything that an earlier epoch has committed or can still commit.
+package epoch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// Times and limits. They matter only for progress.
+const (
+	RepeatEvery = 100 * time.Millisecond // a host without a working cluster repeats its state
+	turnTime    = 300 * time.Millisecond // a host leaves the lead to each one before it
+	Patience    = time.Second            // for a cluster or a ballot; it doubles with each ballot in a row
+	maxBackoff  = 4                      // doublings
+	forgetAfter = 2 * time.Second        // a silent host no longer counts
+	loadTimeout = time.Minute            // for the source to load its journal
+	MaxHosts    = 1024
+
+	// fullAt is the number of revs after which an epoch ends, long before it reaches the revs of the next one.
+	fullAt = store.LeapSize / 4 * 3
+)
+
+// Of returns the number of the epoch to which a rev belongs.
+func Of(rev int64) int64 { return rev / store.LeapSize }
+
+// First returns the rev with which an epoch begins.
+func First(epoch int64) int64 { return epoch * store.LeapSize }
+
+// A Role is what the node is doing.
+type Role uint8
+
+// The roles.
+const (
+	Seeker    Role = iota // has no cluster, and holds its journal
+	Joiner                // fetches its first snapshot
+	Member                // has the data of an epoch in memory
+	Assembler             // founds a cluster by the rules of package bootstrap
+)
+
+// Local is the present state of the node.
+type Local struct {
+	Role  Role
+	Data  codec.EpochData
+	Disk  string // identity of the disk; "" if it does not count
+	Least int64  // the lowest epoch in which the node may take part
+
+	// Of a member.
+	Open  bool // it is a voter, and hears a quorum of the voters
+	Works bool // the voters have a quorum, and the disk hosts confirm the epoch
+
+	// Of a seeker or an assembler.
+	Busy    bool  // it waits for its disk
+	Damaged bool  // the journal has lost data
+	Stored  int64 // the epoch that the disk has promised
+	Shown   int64 // the epoch that the disk has promised for the first time just before Data was read
+}
+
+// A Step is what the node must do now. Tick repeats it until Local shows that it is done.
+type Step struct {
+	Kind  StepKind
+	Epoch int64
+	Via   *Host // of Join
+}
+
+// StepKind is the kind of a Step.
+type StepKind uint8
+
+// The kinds of steps.
+const (
+	Wait     StepKind = iota
+	Seek              // leave the cluster or the assembly, and become a seeker
+	Promise           // store Epoch on the disk, then read the journal
+	Begin             // load the journal that was shown, and begin Epoch as its only voter
+	Join              // leave the cluster, if any, and join that of Via
+	Assemble          // the newest data is not of a durable cluster: become an assembler
+)
+
+// A Machine is the state of one process, in all of its epochs.
+type Machine struct {
+	now    time.Duration
+	local  Local
+	self   *Host
+	others []*Host // by id
+
+	ballots  int           // since the cluster has last worked
+	worksAt  time.Duration // when it last worked, or this node was no member of it
+	idleAt   time.Duration // when this node last had no reason to lead
+	joinFrom time.Duration // before this time, it joins no cluster
+
+	sent   codec.EpochStance
+	sendAt time.Duration
+}
+
+// New returns the machine of the process id at addr.
+func New(id, addr string) *Machine { return &Machine{self: &Host{ID: id, Addr: addr}} }
+
+// Tick takes the time and the state of the node, and returns the next step.
+func (m *Machine) Tick(now time.Duration, l Local) Step {
+	m.now = now
+	m.others = slices.DeleteFunc(m.others, func(h *Host) bool { return now-h.heardAt > forgetAfter })
+	m.observe(l)
+	step := m.decide()
+	if step.Kind != Wait {
+		m.self.Ready = false
+	}
+	if !m.self.Ready {
+		m.idleAt = now
+	}
+	return step
+}
+
+// observe brings the own state up to date.
+func (m *Machine) observe(l Local) {
+	s := m.self
+	if m.local.Role == Joiner && l.Role == Seeker { // the member may be one that cannot hear this host
+		m.joinFrom = m.now + Patience
+	}
+	if l.Works || m.local.Role != Member {
+		m.worksAt = m.now
+	}
+	if l.Works {
+		m.ballots = 0
+	}
+	if m.local = l; l.Role != Joiner {
+		s.setData(l.Data)
+	}
+	if least := max(l.Least, Of(s.Rev)); least > s.Promised || l.Role != Seeker && least == s.Promised {
+		m.promise(least, "")
+	}
+	s.Disk, s.Member, s.Open = l.Disk, l.Role == Member, l.Open && Of(s.Rev) == s.Promised
+	s.Shown = l.Role == Seeker && s.Leader != "" && l.Shown == s.Promised
+	s.Ready = l.Role == Seeker && !l.Busy || s.Member && m.isStalled()
+	s.Asks = s.Ready || l.Role == Seeker || l.Role == Assembler && s.record.Continues()
+}
+
+// isStalled reports whether this member wants another epoch. So does one that hears of a higher promise: a host cannot
+// take that back, so it could never join.
+func (m *Machine) isStalled() bool {
+	s := m.self
+	if !s.record.Continues() && !m.newest().record.Continues() {
+		return false
+	}
+	isOutbid := s.Promised > Of(s.Rev) || slices.ContainsFunc(m.others, func(h *Host) bool {
+		return h.Promised > Of(s.Rev) && h.isInLineWith(s)
+	})
+	return isOutbid || m.now-m.worksAt >= m.patience() || s.Rev%store.LeapSize > fullAt
+}
+
+func (m *Machine) patience() time.Duration { return Patience << min(max(m.ballots-1, 0), maxBackoff) }
+
+func (m *Machine) decide() Step {
+	l, newest := &m.local, m.newest()
+	switch {
+	case l.Busy:
+		return Step{}
+	case l.Role == Assembler && newest.record.Continues():
+		return Step{Kind: Seek}
+	case l.Role == Assembler:
+		return Step{}
+	}
+	if via := m.joinable(); via != nil {
+		m.promise(Of(via.Rev), "")
+		return Step{Kind: Join, Via: via}
+	}
+	switch {
+	case !newest.record.Continues():
+		return m.fallBack(newest)
+	case !m.self.isInLineWith(newest): // a forced recovery has replaced the cluster of this host
+		return Step{}
+	}
+	hosts := m.hostsIf(func(h *Host) bool { return h.isInLineWith(newest) })
+	m.follow(hosts)
+	m.lead(hosts)
+	return m.takePart(hosts)
+}
+
+// joinable returns a member of the highest epoch that this node may join, or nil.
+func (m *Machine) joinable() (best *Host) {
+	s, least := m.self, m.self.Promised
+	if !s.Ready || m.now < m.joinFrom {
+		return nil
+	}
+	if s.Member {
+		least = max(least, Of(s.Rev)+1)
+	}
+	for _, h := range m.others {
+		if h.Open && Of(h.Rev) >= least && h.isRelated(s) {
+			best, least = h, Of(h.Rev)+1
+		}
+	}
+	return best
+}
+
+// fallBack decides what to do if the newest data has no record. A damaged journal may have lost that.
+func (m *Machine) fallBack(newest *Host) Step {
+	isDoubtful := newest == m.self && m.local.Damaged
+	mayCatchUp := m.self.Member && newest.Member
+	if !m.self.Ready || isDoubtful || mayCatchUp {
+		return Step{}
+	}
+	return Step{Kind: Assemble}
+}
+
+// Asks reports whether this node needs links to all hosts.
+func (m *Machine) Asks() bool { return m.self.Asks }
+
+// Take handles the state of the process id at addr.
+func (m *Machine) Take(now time.Duration, id, addr string, s *codec.EpochState) {
+	k, known := slices.BinarySearchFunc(m.others, id, (*Host).compareID)
+	if !known {
+		if len(m.others) == MaxHosts || id == m.self.ID {
+			return
+		}
+		m.others = slices.Insert(m.others, k, &Host{ID: id, Addr: addr})
+	}
+	if h := m.others[k]; s.Number > h.Number {
+		h.setData(s.EpochData)
+		h.EpochState, h.heardAt = *s, now
+		h.isOwed = h.isOwed || s.Asks && (!known || !m.self.Asks)
+	}
+}
+
+// Repeat makes the state due, because a link has just opened.
+func (m *Machine) Repeat() {
+	m.sendAt = 0
+	for _, h := range m.others {
+		h.isOwed = h.isOwed || h.Asks
+	}
+}
+
+// Forget says that a process has probably exited.
+func (m *Machine) Forget(id string) {
+	m.others = slices.DeleteFunc(m.others, func(h *Host) bool { return h.ID == id })
+}
+
+// Output returns the state to send, if one is due. It goes to the processes to and, if toAll is set, to all others to
+// which the node has a link.
+func (m *Machine) Output() (state *codec.EpochState, to []codec.Voter, toAll bool) {
+	s := m.self
+	isDue := s.EpochStance != m.sent || s.Asks && m.now >= m.sendAt
+	if isDue {
+		m.sent, m.sendAt = s.EpochStance, m.now+RepeatEvery
+	}
+	for _, h := range m.others {
+		if isDue || h.isOwed {
+			to, h.isOwed = append(to, codec.Voter{ID: h.ID, Addr: h.Addr}), false
+		}
+	}
+	if toAll = isDue && s.Asks; len(to) == 0 && !toAll {
+		return nil, nil, false
+	}
+	s.Number++
+	return new(s.EpochState), to, toAll
+}

@@ -1,0 +1,234 @@
+package peer
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/epoch"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// This file connects the view change of a durable cluster to the stages: see doc/dev/epochs.md.
+
+// epochs is what a node keeps for the view change, in all stages.
+type epochs struct {
+	machine  *epoch.Machine
+	stepAt   time.Duration     // when to ask the machine again
+	contacts map[string]string // ids of the processes that were met, by address
+
+	disk   job  // a call of Hold, Load or Release
+	isHeld bool // Hold was called, and Release was not
+
+	joins             int           // attempts since this node was last a member
+	otherClusterUntil time.Duration // until then, a member of another cluster counts as near
+}
+
+// An epochStage is a stage that takes part in the view change.
+type epochStage interface {
+	local() epoch.Local
+
+	// take takes a step. It returns the next stage, or nil.
+	take(step epoch.Step) (stage, error)
+}
+
+// stepEpochs lets the stage take the next step of the view change, and tells the other hosts.
+func (d *driver) stepEpochs() {
+	v := &d.epochs
+	isBusy := v.disk.isBusy()
+	if _, seeks := d.stage.(*seeking); !seeks && !isBusy && v.isHeld {
+		d.releaseStorage()
+	}
+	for d.now >= v.stepAt && d.err == nil {
+		s, ok := d.stage.(epochStage)
+		if !ok || d.config.FirstRelease {
+			return
+		}
+		v.stepAt = d.now + epoch.RepeatEvery/2
+		var next stage
+		if next, d.err = s.take(v.machine.Tick(d.now, s.local())); next != nil {
+			d.stage, v.stepAt = next, 0
+			continue
+		}
+		d.sendEpochState()
+	}
+}
+
+// releaseStorage lets the journal continue, after the work that is under way.
+func (e *environment) releaseStorage() {
+	before := e.epochs.disk.done
+	e.epochs.isHeld = false
+	e.epochs.disk.start(e, func() func() {
+		if before != nil {
+			<-before
+		}
+		e.surroundings.Storage.Release()
+		return func() {}
+	})
+}
+
+func (e *environment) sendEpochState() {
+	state, to, toAll := e.epochs.machine.Output()
+	if toAll {
+		for _, addr := range slices.Sorted(maps.Keys(e.epochs.contacts)) {
+			if p := (codec.Voter{ID: e.epochs.contacts[addr], Addr: addr}); !slices.Contains(to, p) {
+				to = append(to, p)
+			}
+		}
+	}
+	for _, p := range to {
+		if e.router.addrs[p.ID] == "" {
+			e.router.setAddr(link.Remote{ID: p.ID, Addr: p.Addr})
+		}
+		e.router.note(codec.Note{Kind: codec.EpochOf, From: e.config.ID, To: p.ID, Epoch: state})
+	}
+}
+
+// takeEpochStates gives the machine its notes.
+func (e *environment) takeEpochStates(from link.Remote, notes []codec.Note) {
+	for k := range notes {
+		if n := &notes[k]; n.Kind == codec.EpochOf {
+			e.epochs.machine.Take(e.now, from.ID, from.Addr, n.Epoch)
+			e.epochs.stepAt = 0
+		}
+	}
+}
+
+func (v *epochs) met(addr, id string) {
+	v.machine.Repeat()
+	v.stepAt = 0
+	if len(v.contacts) < epoch.MaxHosts || v.contacts[addr] != "" {
+		v.contacts[addr] = id
+	}
+}
+
+// epochHosts returns the links that the view change needs.
+func (e *environment) epochHosts() (hosts []link.Peer) {
+	addrs := slices.Concat(e.config.Attach, e.epochs.machine.Addrs())
+	slices.Sort(addrs)
+	for _, addr := range slices.Compact(addrs) {
+		if addr != e.config.Addr {
+			hosts = append(hosts, link.Peer{Addr: addr})
+		}
+	}
+	return hosts
+}
+
+// leastEpoch returns the lowest epoch that this process may join. It has forgotten its votes in the one that it has left.
+func (e *environment) leastEpoch() int64 {
+	if e.former == nil {
+		return 0
+	}
+	return epoch.Of(e.former.commits.applied) + 1
+}
+
+func (s *running) local() epoch.Local {
+	c := s.core
+	if !c.Joined() {
+		return epoch.Local{Role: epoch.Joiner}
+	}
+	l := epoch.Local{Role: epoch.Member, Data: c.epochData()}
+	if own := c.quorum.own; own != nil {
+		l.Disk, l.Least = own.id, epoch.Of(own.least)
+	}
+	if c.isFenced() {
+		l.Least = max(l.Least, epoch.Of(l.Data.Rev)+1)
+	}
+	hasVoters := !c.lacksQuorum() && !c.isFenced()
+	l.Open = hasVoters && c.Writable()
+	l.Works = hasVoters && (!c.commits.record.Commits() || c.isConfirmedLately())
+	return l
+}
+
+func (c *Core) epochData() codec.EpochData {
+	tree, d := c.store.Snapshot(), &c.commits.data
+	if d.Cluster != c.cluster { // the origin changes only with the id
+		origin, _, _ := tree.Get(ctl.OriginPath)
+		d.Cluster, d.Origin = c.cluster, ctl.ValidOrigin(origin)
+	}
+	d.Rev = tree.Rev()
+	return *d
+}
+
+func (s *running) take(step epoch.Step) (stage, error) {
+	if step.Kind == epoch.Wait {
+		return nil, nil
+	}
+	return s.leaveEpoch(), nil // the machine repeats the step
+}
+
+// leaveEpoch makes this node vote and confirm no more. The store stays readable.
+func (s *running) leaveEpoch() stage {
+	if c := s.core; c.engine != nil {
+		s.log.Warn("leaving the epoch for the next one", "cluster", c.cluster, "rev", c.commits.applied, "committed", c.commits.rev)
+		c.regroup.Retire()
+		c.failRequests()
+		c.source.forgetAll()
+		s.queue.release(c.Ready().answered)
+		s.former, s.survivingData = c, nil
+	}
+	if s.onLeft != nil {
+		s.onLeft()
+	}
+	return newSeeking(s.environment, nil)
+}
+
+// hidesCluster reports whether the links must not name the cluster. Members of different epochs refuse each other.
+func (s *running) hidesCluster() bool {
+	return s.core.seesOtherCluster() || s.epochs.machine.Asks() && s.now < s.epochs.otherClusterUntil
+}
+
+func (s *running) metOtherCluster() { s.epochs.otherClusterUntil = s.now + confirmSilence }
+
+func (s *assembling) local() epoch.Local {
+	l := epoch.Local{Role: epoch.Assembler, Least: s.leastEpoch(), Busy: s.isUnread()}
+	if r := s.recovery; r != nil {
+		l.Data = codec.EpochData{Cluster: r.Journal.Cluster, Rev: r.Journal.Rev, Origin: r.Journal.Origin}
+		if s.surroundings.Storage != nil {
+			l.Data.Quorum = r.quorum
+		}
+	}
+	return l
+}
+
+// isUnread reports whether this host may have data that it has not read yet.
+func (s *assembling) isUnread() bool {
+	return !s.hasRead && (s.surroundings.ReadJournal != nil || s.survivingData != nil)
+}
+
+func (s *assembling) take(step epoch.Step) (stage, error) {
+	if step.Kind != epoch.Seek {
+		return nil, nil
+	}
+	s.releaseData()
+	s.discardData()
+	return newSeeking(s.environment, s), nil
+}
+
+// isCommitted is isCurrent in a cluster whose disks commit. A node that is about to vote would refuse writes until then.
+func (s *running) isCommitted() bool {
+	c := s.core
+	isRegistered := membership.IsRegistered(s.store.Committed().Snapshot(), s.config.ID)
+	awaitsSlot := !c.Writable() && c.mayVote() && len(c.engine.Voters()) < c.members.Slots()
+	return c.commits.rev > 0 && (isRegistered && !awaitsSlot || s.now-s.joinedAt > registrationWait)
+}
+
+// linkOpened repeats the requests that a link to or from a process has lost. All links reopen when an epoch begins, and
+// clients wait meanwhile.
+func (s *running) linkOpened(id string) {
+	c := s.core
+	if s.epochs.joins == 0 && !c.commits.record.Commits() {
+		return
+	}
+	if f := c.fetching; f != nil && f.from == id && f.head == nil {
+		f.requests = 0
+		c.ask()
+	}
+	if c.takesPart() {
+		c.members.ForwardAgain()
+		c.quorum.nextRound()
+	}
+}

@@ -1,0 +1,28 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/ha/doozerd/store"
+)
+
+var ctlGlob = store.MustParseGlob("/ctl/**")
+
+// Vacate returns the mutations that remove all members of the cluster with this name from a tree. Together with those
+// of [Controller.FoundAlone], they keep the number of slots.
+func Vacate(tree *store.Snapshot, name string) (mutations []store.Mutation) {
+	slots := rosterOf(tree).slots
+	if len(slots) > 0 { // FoundAlone creates one
+		first := max(slices.IndexFunc(slots, func(l slot) bool { return l.path == slotPath(0) }), 0)
+		slots = slices.Delete(slots, first, first+1)
+	}
+	for e := range tree.All(ctlGlob) {
+		switch {
+		case slices.ContainsFunc(slots, func(l slot) bool { return l.path == e.Path }):
+			mutations = append(mutations, store.Mutation{Op: store.Set, Path: e.Path, Guard: store.Clobber})
+		case IsOfMembers(e.Path, name) && e.Path != "/ctl/err":
+			mutations = append(mutations, store.Mutation{Op: store.Del, Path: e.Path, Guard: store.Clobber})
+		}
+	}
+	return mutations
+}

@@ -1,0 +1,285 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/epoch"
+	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// seeking is the stage of a host of a durable cluster between two epochs. Package epoch says what it does.
+type seeking struct {
+	withoutCluster
+	assembly *assembling // that this stage has interrupted, or nil
+	since    time.Duration
+	hosts    []link.Peer // that are dialled
+
+	journal *HeldJournal // nil until it has been read
+	readAt  time.Duration
+	stored  int64 // see epoch.Local
+	shown   int64
+
+	tree   *store.Builder // loaded for the epoch treeOf; or nil
+	treeOf int64
+
+	reportAt time.Duration
+	reminder bootstrap.Reminder
+	refusals bootstrap.Reminder
+}
+
+func newSeeking(e *environment, assembly *assembling) *seeking {
+	s := &seeking{withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now}
+	e.setClusterID(codec.Unfounded)
+	e.memberOf.Store(new(string))
+	e.epochs.stepAt = 0
+	if e.surroundings.Storage == nil {
+		s.journal = &HeldJournal{}
+	}
+	s.link()
+	return s
+}
+
+// hasDiskIdentity reports whether this host may have been part of a durable cluster. If the mark cannot be read, the
+// journal or another host tells that later.
+func (e *environment) hasDiskIdentity() bool {
+	if e.surroundings.Storage == nil {
+		return false
+	}
+	mark, err := e.surroundings.Storage.ReadMark()
+	return err == nil && mark.ID != ""
+}
+
+func (s *seeking) local() epoch.Local {
+	l := epoch.Local{Role: epoch.Seeker, Least: max(s.leastEpoch(), s.stored), Stored: s.stored, Shown: s.shown}
+	l.Busy = s.journal == nil || s.epochs.disk.done != nil
+	if j := s.journal; j != nil {
+		l.Data = codec.EpochData{Cluster: j.Cluster, Rev: j.Rev, Origin: j.Origin, Quorum: j.Quorum}
+		l.Disk, l.Damaged = j.disk(), j.Damage != nil
+	}
+	if l.Disk == "" && s.former != nil { // it cannot be the source, but it knows which cluster to look for
+		l.Data = s.former.epochData()
+	}
+	return l
+}
+
+func (s *seeking) take(step epoch.Step) (stage, error) {
+	if step.Kind != epoch.Begin || step.Epoch != s.treeOf {
+		s.tree = nil
+	}
+	switch step.Kind {
+	case epoch.Promise:
+		s.hold(step.Epoch)
+	case epoch.Begin:
+		return s.begin(step.Epoch)
+	case epoch.Join:
+		return s.join(step.Via)
+	case epoch.Assemble:
+		return s.fallBack()
+	default:
+		if s.needsReading() && s.epochs.disk.done == nil {
+			s.hold(0)
+		}
+	}
+	return nil, nil
+}
+
+// needsReading is also true from time to time for a disk that does not count. It may have been mounted or repaired.
+func (s *seeking) needsReading() bool {
+	if s.journal == nil {
+		return true
+	}
+	return s.surroundings.Storage != nil && s.journal.disk() == "" && s.now-s.readAt >= rereadInterval
+}
+
+// hold stores the promise of an epoch, unless that is 0, and then reads the journal.
+func (s *seeking) hold(promise int64) {
+	s.epochs.isHeld = true
+	s.epochs.disk.start(s.environment, func() func() {
+		j, err := s.surroundings.Storage.Hold(epoch.First(promise))
+		return func() { s.held(j, promise, err) }
+	})
+}
+
+func (s *seeking) held(j HeldJournal, promise int64, err error) {
+	if err != nil {
+		s.diskFailed(err)
+		return
+	}
+	before := epoch.Of(j.Mark.Least)
+	s.journal, s.stored, s.shown = &j, max(before, promise), 0
+	if promise > before { // otherwise, an earlier process may have promised this number to another leader
+		s.shown = promise
+	}
+	s.readAt, s.epochs.stepAt = s.now, 0
+}
+
+func (s *seeking) diskFailed(err error) {
+	if s.journal == nil {
+		s.journal = &HeldJournal{}
+	}
+	s.journal.Damage, s.shown, s.readAt, s.epochs.stepAt = err, 0, s.now, 0
+}
+
+// begin loads the journal. When it is called again, it begins the epoch.
+func (s *seeking) begin(number int64) (stage, error) {
+	if s.tree == nil {
+		s.load(number)
+		return nil, nil
+	}
+	core, err := continueCore(s.config, s.surroundings.NewID(), s.tree, s.journal)
+	if err != nil {
+		return nil, fmt.Errorf("begin epoch %d: %w", number, err)
+	}
+	s.log.Info("the next epoch begins with the journal of this host", "epoch", number, "after", s.journal.Rev)
+	return newRunning(s.environment, core, nil), nil
+}
+
+func (s *seeking) load(number int64) {
+	similar := s.store.Snapshot()
+	s.epochs.disk.start(s.environment, func() func() {
+		tree, err := s.surroundings.Storage.Load(epoch.First(number), similar)
+		if err != nil {
+			return func() { s.diskFailed(err) }
+		}
+		return func() { s.tree, s.treeOf, s.epochs.stepAt = tree, number, 0 }
+	})
+}
+
+// continueCore returns the core of the only voter of a new epoch. Only the files about members change.
+func continueCore(config Config, cluster string, tree *store.Builder, from *HeldJournal) (*Core, error) {
+	f := codec.Founding{Cluster: cluster, Voters: []codec.Voter{{ID: config.ID, Addr: config.Addr}}, Slots: 1}
+	c, err := newFounder(config, f)
+	if err != nil {
+		return nil, err
+	}
+	c.level.from = 1
+	c.store.SetLogIndex(0)
+	if err := c.installTree(tree, c.store.Install); err != nil {
+		return nil, err
+	}
+	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(from.Origin, from.Cluster, from.Rev)}
+	c.store.SetTime(config.Time())
+	c.store.SetChanged(config.Time())
+	for _, m := range slices.Insert(membership.Vacate(c.store.Snapshot(), config.Cluster), 0, origin) {
+		c.store.Apply(m.Append(nil))
+	}
+	return c, c.found(f)
+}
+
+func (s *seeking) join(via *epoch.Host) (stage, error) {
+	e, assembly := s.environment, s.assembly
+	e.epochs.joins++
+	next, err := joinCluster(e, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, func() stage { return newSeeking(e, assembly) })
+	if err == nil {
+		next.(*running).seedTimeout = min(seedTimeout, time.Duration(e.epochs.joins)*confirmSilence)
+	}
+	return next, err
+}
+
+// errRulesChanged makes programs start another node. This one has data that must not be part of an assembly.
+var errRulesChanged = fmt.Errorf("the newest data is no longer of a durable cluster: %w", ErrGoesOn)
+
+// fallBack continues by the rules of package bootstrap. These read the journal themselves.
+func (s *seeking) fallBack() (stage, error) {
+	switch {
+	case s.epochs.isHeld:
+		s.releaseStorage()
+		s.journal.Mark.ID, s.shown = "", 0 // what was read may change now
+		return nil, nil
+	case s.former != nil:
+		return nil, errRulesChanged
+	case s.assembly != nil:
+		return s.assembly.resume(), nil
+	}
+	return s.firstStage()
+}
+
+func (s *seeking) next() (stage, error) {
+	isAlone := len(s.hosts) == 0 && len(s.epochs.machine.Addrs()) <= 1 && s.former == nil
+	if isAlone && s.journal != nil && s.journal.Damage != nil && s.now-s.since > startedTogether {
+		if errors.Is(s.journal.Damage, ErrOtherName) {
+			return nil, s.journal.Damage
+		}
+		return nil, fmt.Errorf("%w: %s", s.journal.Damage, s.salvageAdvice())
+	}
+	return nil, nil
+}
+
+func (s *seeking) tick(now time.Duration) {
+	s.tickHeld()
+	if s.router.changed || !slices.Equal(s.hosts, s.epochHosts()) {
+		s.link()
+	}
+	if now >= s.reportAt {
+		s.reportAt = now + statusInterval
+		s.report()
+	}
+}
+
+func (s *seeking) link() {
+	s.hosts = s.epochHosts()
+	with := s.router.unregistered()
+	s.router.keepOnly(with)
+	s.dial(nil, append(with, s.hosts...)...)
+}
+
+func (s *seeking) salvageAdvice() string {
+	return fmt.Sprintf("to accept the loss of the last writes, stop doozerd on the host with the best journal, run 'doozer salvage %s' there, and start it again", s.config.Journal)
+}
+
+// report tells the operator what this host waits for.
+func (s *seeking) report() {
+	cause, remedy := s.shortage()
+	if s.former != nil {
+		s.lastStatus.Store(s.statusWithout("nothing can be written until a quorum of the disks has begun the next epoch", strings.TrimPrefix(cause+": "+remedy, ": ")))
+	}
+	if cause != "" && s.now-s.since >= quietStart && s.reminder.Due(s.now, cause) {
+		s.log.Error("no quorum of the disks is there, so the cluster cannot continue", "cause", cause, "remedy", remedy)
+	}
+}
+
+func (s *seeking) shortage() (cause, remedy string) {
+	short := s.epochs.machine.Shortage()
+	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
+		return "", "wait a moment"
+	}
+	var causes []string
+	add := func(text string, hosts []string) {
+		if len(hosts) > 0 {
+			causes = append(causes, text+membership.Printable(strings.Join(hosts, ", ")))
+		}
+	}
+	if s.journal.Damage != nil {
+		causes = append(causes, s.journal.Damage.Error())
+	}
+	add("no answer from ", short.Silent)
+	add("an empty, damaged or other disk at ", short.Lost)
+	add("another cluster at ", short.Foreign)
+	if len(short.Foreign) > 0 {
+		return strings.Join(causes, "; "), "to join the other cluster, stop doozerd here and move the directory of its journal away"
+	}
+	return strings.Join(causes, "; "), "start the hosts with their disks. If these are gone for good: " + s.salvageAdvice()
+}
+
+func (s *seeking) unreachable(addr string, err error) {
+	if r := new(link.Refusal); errors.As(err, &r) && !errors.Is(r, link.ErrCluster) && !errors.Is(r, link.ErrSelf) {
+		if remedy := link.Remedy(r); s.refusals.Due(s.now, remedy) {
+			s.log.Error("this process and another one refuse each other", "addr", addr, "cause", r, "remedy", remedy)
+		}
+	}
+}
+
+func (s *seeking) receive(from link.Remote, _ codec.Received) { s.router.markActive(from) }
+func (s *seeking) hailed(from link.Remote)                    { s.router.markActive(from) }
+func (s *seeking) met(string, link.Remote)                    {}
+func (s *seeking) flush()                                     {}
+func (s *seeking) leave(done func())                          { done() } // the disks have all that was committed

@@ -1,0 +1,115 @@
+package peer
+
+import (
+	"errors"
+	"time"
+
+	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/store"
+)
+
+// Marks is the mark of the disk of this host. Its methods may block, and are safe for concurrent use.
+type Marks interface {
+	ReadMark() (diskmark.Mark, error)
+
+	// UpdateMark changes the mark atomically. It returns what the disk has stored.
+	UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark.Mark, error)
+}
+
+// Storage is the disk of this host, as the view change of a durable cluster needs it. Its methods may block. The node
+// calls only one of Hold, Load and Release at a time.
+type Storage interface {
+	Marks
+
+	// Hold keeps the journal from storing more until Release. If the disk has an identity, Hold raises the lowest rev
+	// that it takes to least. Then it reads the journal. It may be called again before Release.
+	Hold(least int64) (HeldJournal, error)
+
+	// Load returns the tree and the history of the held journal, with a jump to the rev first. It shares equal values
+	// with similar.
+	Load(first int64, similar *store.Snapshot) (*store.Builder, error)
+
+	Release()
+}
+
+// A HeldJournal is what [Storage.Hold] has found.
+type HeldJournal struct {
+	Mark           diskmark.Mark // before it was raised
+	Cluster        string        // id of the epoch; "" if there is no data
+	Rev            int64
+	Origin, Quorum string // content of these files in /ctl
+	Damage         error  // why something that the journal had stored may be missing, or nil
+}
+
+// disk returns the identity of the disk if it counts. An empty or damaged disk does not: it may have been the only one
+// of a quorum with a committed write.
+func (j *HeldJournal) disk() string {
+	if j.Cluster == "" || j.Damage != nil {
+		return ""
+	}
+	return j.Mark.ID
+}
+
+// marks returns the mark of this host, or nil if it has no journal.
+func (e *environment) marks() Marks {
+	switch {
+	case e.surroundings.Storage != nil:
+		return e.surroundings.Storage
+	case e.config.Journal != "":
+		return diskmark.Beside(e.config.Journal)
+	}
+	return nil
+}
+
+// A job is work for the disk. The loop polls it.
+type job struct{ done chan func() }
+
+// start does work on another goroutine. The function that work returns runs in a later call of isBusy.
+func (j *job) start(e *environment, work func() (then func())) {
+	done := make(chan func(), 1)
+	j.done = done
+	e.run(func() {
+		done <- work()
+		e.wake()
+	})
+}
+
+// isBusy reports whether work is under way. If that has just ended, it handles the result.
+func (j *job) isBusy() bool {
+	select {
+	case then := <-j.done:
+		j.done = nil
+		then()
+	default:
+	}
+	return j.done != nil
+}
+
+// markTimeout is how long a node that starts waits for its mark.
+const markTimeout = 5 * time.Second
+
+// impatientStorage lets a node start although its file system hangs. It can still join a cluster.
+type impatientStorage struct {
+	Storage
+	hasStarted bool
+}
+
+func (s *impatientStorage) ReadMark() (diskmark.Mark, error) {
+	if s.hasStarted {
+		return s.Storage.ReadMark()
+	}
+	s.hasStarted = true
+	var mark diskmark.Mark
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		mark, err = s.Storage.ReadMark()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return mark, err
+	case <-time.After(markTimeout):
+		return diskmark.Mark{}, errors.New("the disk does not answer")
+	}
+}
