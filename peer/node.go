@@ -143,7 +143,13 @@ func (n *Node) write(ctx context.Context, p proposal, changes ...store.Change) e
 	if err != nil {
 		return err
 	}
-	p.waits, p.growth = n.mustWait(changes...), room.bytes
+	p.waits = n.mustWait(changes...)
+	return n.enqueue(ctx, p, room)
+}
+
+// enqueue queues p, and releases its room when it is answered.
+func (n *Node) enqueue(ctx context.Context, p proposal, room reservation) (err error) {
+	p.growth = room.bytes
 	if done := p.done; room.bytes > 0 {
 		p.done = func(e store.Event, err error) {
 			room.release()

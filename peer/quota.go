@@ -64,14 +64,19 @@ func (r reservation) release() {
 
 // reserve reserves room for changes until they are applied or have failed. Any goroutine may call it.
 func (q *quota) reserve(s *store.Store, changes ...store.Change) (reservation, error) {
-	limit := q.limit.Load()
-	if limit == 0 {
+	if q.limit.Load() == 0 {
 		return reservation{}, nil
 	}
-	r := reservation{s.Snapshot().Growth(changes...), &q.reserved}
-	if r.bytes == 0 {
-		return r, nil
+	return q.reserveBytes(s, s.Snapshot().Growth(changes...), changes)
+}
+
+// reserveBytes does the same if the growth is known. Without changes, no exemption applies.
+func (q *quota) reserveBytes(s *store.Store, growth int64, changes []store.Change) (reservation, error) {
+	limit := q.limit.Load()
+	if limit == 0 || growth == 0 {
+		return reservation{}, nil
 	}
+	r := reservation{growth, &q.reserved}
 	// The size is read last. A write that is applied in between counts twice, and not never.
 	before := q.reserved.Add(r.bytes) - r.bytes
 	before += s.Snapshot().Size()
@@ -79,7 +84,7 @@ func (q *quota) reserve(s *store.Store, changes ...store.Change) (reservation, e
 		return r, nil
 	}
 	r.release()
-	if g := q.exemption(changes); g != nil {
+	if g := q.exemption(changes); g != nil && len(changes) > 0 {
 		r.in = &q.exempted
 		if q.exempted.Add(r.bytes)+s.Snapshot().SizeOf(g) <= MaxExemptBytes {
 			return r, nil

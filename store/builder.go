@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,7 @@ type Builder struct {
 	bound    map[string][]string // the files that are bound to a session, by its id
 	deleted  string              // path deleted at this rev; "" if nothing was deleted or Deleted was not called
 	past     *past               // see BeginPast; may be nil
+	keys     *keyBuilder         // nil below LevelKeys
 	err      error               // the first error
 }
 
@@ -46,7 +48,7 @@ func (b *Builder) Len() int { return b.files }
 // Size returns the size of what was added: see [Snapshot.Size].
 func (b *Builder) Size() int64 { return b.size }
 
-// Add adds the file e.Path with e.Rev, e.Changed, e.Session and a copy of e.Body. It ignores the other fields of e. Files must be
+// Add adds the file e.Path with e.Rev, e.Changed, e.Session, e.Key and a copy of e.Body. It ignores the other fields of e. Files must be
 // added in directory order. An error wraps ErrBadSnapshot: a tree of this rev cannot have the file, or not in this place.
 // After an error, every further call of Add and the Install return the same error.
 func (b *Builder) Add(e Event) error {
@@ -67,13 +69,14 @@ func (b *Builder) Add(e Event) error {
 		}
 		b.bound[e.Session] = append(b.bound[e.Session], e.Path)
 	}
+	b.addKey(&e, f)
 	b.openParent(e.Path).add(e.Path[strings.LastIndexByte(e.Path, '/')+1:], f)
 	b.last = e.Path
 	b.files++
 	b.size += fileSize(e.Path, len(kept))
 	if f.rev == b.rev {
 		b.sets++
-		b.set = Event{Rev: f.rev, Op: Set, Path: e.Path, Body: kept, Session: e.Session, Err: failureIn(e.Path, kept), Changed: e.Changed}
+		b.set = Event{Rev: f.rev, Op: Set, Path: e.Path, Body: kept, Session: e.Session, Err: failureIn(e.Path, kept), Changed: e.Changed, Key: e.Key}
 	}
 	return nil
 }
@@ -136,6 +139,8 @@ func (b *Builder) problem(e Event) string {
 		return fmt.Sprintf("%s of rev %d, in a tree of rev %d", e.Path, e.Rev, b.rev)
 	case e.Session != "" && (strings.HasPrefix(e.Path, ctlDir+"/") || checkSession(e.Session) != nil):
 		return e.Path + " cannot be bound to a session"
+	case e.Key != nil && !e.Key.IsValid():
+		return e.Path + " has invalid attributes"
 	case len(e.Body) > MaxBody:
 		return fmt.Sprintf("%s has a body of %d bytes, more than %d", e.Path, len(e.Body), MaxBody)
 	}
@@ -191,16 +196,23 @@ func (b *Builder) closeBelow(depth int) {
 	}
 }
 
-// Leap gives a higher rev to the version and to all of its files. Every file that was added must have the rev of the version. No more files
-// can be added.
+// Leap gives a higher rev to the version and to all of its files. Keys fare as in [Store.Leap]. No more files can be added.
 func (b *Builder) Leap(rev int64) error {
-	if _, err := b.version(); err != nil || rev <= b.rev {
+	v, err := b.version()
+	if err != nil || rev <= b.rev {
 		return err
 	}
 	if rev > maxRev {
 		return fmt.Errorf("%w: rev %d", ErrBadSnapshot, rev)
 	}
-	b.rev, b.root, b.set.Rev = rev, b.root.setAt(rev), rev
+	tree := v.snapshot.leapt(rev)
+	b.rev, b.root, b.size, b.set.Rev = rev, tree.root, tree.size, rev
+	if tree.Len() > 1 {
+		b.sets = tree.Len()
+	}
+	if b.keys != nil {
+		b.keys = &keyBuilder{state: tree.keys, isClosed: true}
+	}
 	return nil
 }
 
@@ -213,12 +225,16 @@ func (b *Builder) version() (*version, error) {
 		b.closeBelow(0)
 		b.root = &entry{rev: Dir, sub: b.openDirs[0].tree()}
 		b.openDirs, b.similar = nil, nil
-		if b.err = b.bindAll(); b.err != nil {
+		if b.err = cmp.Or(b.bindAll(), b.keys.complete(&Snapshot{root: b.root})); b.err != nil {
 			return nil, b.err
 		}
 	}
 	v := &version{snapshot: Snapshot{rev: b.rev, root: b.root, size: b.size}}
 	v.event, v.lost = b.change()
+	if b.keys != nil {
+		v.snapshot.keys = b.keys.state
+		b.keys.describe(&v.event)
+	}
 	return v, nil
 }
 

@@ -32,6 +32,9 @@ func (s *Snapshot) check() error {
 	if size := s.root.sub.measure(len("/")); size != s.size {
 		return fmt.Errorf("the size is %d, and the tree has %d", s.size, size)
 	}
+	if err := s.checkKeys(); err != nil {
+		return err
+	}
 	return s.checkBindings()
 }
 
@@ -45,7 +48,7 @@ func (n *node) measure(dirLen int) (size int64) {
 		if size += int64(EntryOverhead + nameLen); e.isDir() {
 			size += e.sub.measure(dirLen + nameLen + 1)
 		} else {
-			size += int64(dirLen + e.body.len)
+			size += int64(dirLen+e.body.len) + keySize(e.key())
 		}
 	}
 	return size
@@ -190,7 +193,7 @@ func (v *version) check() error {
 		return fmt.Errorf("an event without a rev")
 	case !v.hasEvent() && !v.first:
 		return fmt.Errorf("no event")
-	case !v.hasEvent():
+	case !v.hasEvent(), e.More && tree.keys != nil: // a transaction of keys may change a file again
 		return nil
 	case e.Op == Set && (err != nil || rev != e.Rev || string(body) != string(e.Body) || tree.SessionOf(e.Path) != e.Session):
 		return fmt.Errorf("set of %s, which is at rev %d, error %v", e.Path, rev, err)

@@ -3,6 +3,8 @@ package store
 import (
 	"cmp"
 	"strings"
+
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // An edit applies one mutation to the tree.
@@ -17,6 +19,11 @@ type edit struct {
 	rev           int64  // the rev that the mutation makes
 	err           error  // why the mutation failed, or nil
 	turn
+
+	key          *keyspace.Key // that the file becomes, or nil
+	unbinds      bool          // a Set without a session frees the file from its present one
+	movesBinding bool          // the binding is not new, so it is allowed while sessions are suspended
+	made         *entry        // the file after a Set
 
 	grown    int64        // by how much the size of the tree has changed
 	copied   int64        // about the memory of the nodes that were copied
@@ -105,25 +112,28 @@ func (d *edit) change(old *entry) *entry {
 		return nil
 	default:
 		d.discard(old)
-		d.grown += fileSize(d.Path, len(d.Body))
+		d.grown += fileSize(d.Path, len(d.Body)) + keySize(d.key)
 		d.before = old.session()
-		d.after = cmp.Or(d.Session, d.before)
-		return &entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body), bound: d.binding(old)}
+		if d.after = d.Session; !d.unbinds {
+			d.after = cmp.Or(d.Session, d.before)
+		}
+		d.made = &entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body), bound: d.binding(old)}
+		return d.made
 	}
 }
 
 // discard notes that the file old, which may be nil, leaves the tree.
 func (d *edit) discard(old *entry) {
 	if old != nil {
-		d.replaced = replacedFile{old.rev, fileSize(d.Path, old.body.len)}
+		d.replaced = replacedFile{old.rev, fileSize(d.Path, old.body.len) + keySize(old.key())}
 		d.grown -= d.replaced.size
 	}
 }
 
 // binding returns the binding of the file that replaces old.
 func (d *edit) binding(old *entry) *binding {
-	if d.after != d.before {
-		return &binding{session: d.after}
+	if d.after != d.before || d.key != old.key() {
+		return &binding{session: d.after, key: d.key}
 	}
 	if old == nil {
 		return nil

@@ -1,6 +1,10 @@
 package store
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/ha/doozerd/internal/keyspace"
+)
 
 // Errors of mutations. A mutation that fails makes a rev, too. The text of the error becomes the body of /ctl/err.
 var (
@@ -23,7 +27,14 @@ var (
 	// ErrBadTransaction means that a transaction cannot be proposed. The error that wraps it says why.
 	ErrBadTransaction = errors.New("bad transaction")
 
-	failures = []error{ErrNotDir, ErrRevMismatch, ErrIsDir, ErrBadMutation, ErrNoSession, ErrSessionFull, ErrSessionInUse, ErrRevoked}
+	// errReserved means that the file belongs to the level or to a lease, which no plain mutation may change.
+	errReserved = errors.New("only the cluster changes this file")
+
+	failures = []error{
+		ErrNotDir, ErrRevMismatch, ErrIsDir, ErrBadMutation, ErrNoSession, ErrSessionFull, ErrSessionInUse, ErrRevoked,
+		errReserved, errNoChange, keyspace.ErrCompacted, keyspace.ErrFuture, keyspace.ErrNoKey, keyspace.ErrBadKey,
+		keyspace.ErrNoLease, keyspace.ErrLeaseExists, keyspace.ErrSuspended,
+	}
 )
 
 // Errors of reads and waits.

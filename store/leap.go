@@ -1,6 +1,10 @@
 package store
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ha/doozerd/internal/keyspace"
+)
 
 // A leap leads to the next multiple of LeapSize. Suppose that two stores continue separately from one version, and
 // one of them leaps. Their revs differ from then on, unless the other makes more than LeapSize revs. JavaScript
@@ -37,29 +41,58 @@ func (s *Store) Leap(last [][]byte) {
 	if err != nil {
 		panic("store: " + err.Error())
 	}
-	v := &version{snapshot: Snapshot{rev: rev, root: before.root.setAt(rev), size: before.size}}
+	judged, end := make([][]*version, len(last)), before
+	for i, m := range last {
+		judged[i], _ = end.nextAll(turn{}, m)
+		end = &judged[i][len(judged[i])-1].snapshot
+	}
+	// The keys are at once as the last mutations leave them, so no revision after the leap shows two states.
+	v, keys := &version{snapshot: before.leapt(rev)}, end.keys.leapt(before.rev, rev)
+	if before.keys != nil {
+		v.snapshot.keys = keys
+	}
 	s.begin(v, nil, leapt)
-	for _, m := range last {
-		judged := before.nextAll(turn{}, m)
-		before = &judged[len(judged)-1].snapshot
-		s.addAll(s.signed(s.Snapshot().repeat(turn{changed: s.changed}, judged), m))
+	for i, m := range last {
+		s.addAll(s.signed(s.Snapshot().repeat(turn{changed: s.changed}, judged[i], keys), m))
 	}
 }
 
+// leapt returns the files of s, all at a higher rev.
+func (s *Snapshot) leapt(rev int64) Snapshot {
+	tree := *s
+	if s.keys == nil {
+		tree = s.withDescriptions()
+	}
+	return Snapshot{rev: rev, root: tree.root.setAt(rev), size: tree.size, keys: s.keys.leapt(s.rev, rev)}
+}
+
+// leapt returns the keys after a leap between two revs. They keep their attributes. The counter leaps at least as far, past
+// all revisions of lost changes, and history counts as compacted. k may be nil.
+func (k *keyState) leapt(from, to int64) *keyState {
+	if k == nil {
+		return nil
+	}
+	ahead := min(max(k.Revision-from, 0), keyspace.MaxRevision) // after an import
+	revision := max(to+ahead, k.Revision+1)
+	return &keyState{keyspace.Counters{Revision: revision, Compacted: revision}, k.byKey, k.byLease, newKeyLog(revision)}
+}
+
 // repeat returns the versions after s in which the events of others happen again. They must succeed.
-func (s *Snapshot) repeat(now turn, others []*version) []*version {
-	var t Transaction
+func (s *Snapshot) repeat(now turn, others []*version, keys *keyState) []*version {
+	w, result := s.draft(now), &others[len(others)-1].snapshot
 	for _, v := range others {
-		t = append(t, Change{Op: v.event.Op, Path: v.event.Path, Guard: Clobber, Body: v.event.Body, Session: v.event.Session})
+		e := &v.event
+		m := Mutation{Op: e.Op, Path: e.Path, Guard: Clobber, Body: e.Body, Session: e.Session}
+		must(w.edit(&edit{Mutation: m, key: result.find(e.Path).key(), unbinds: true, movesBinding: true, endsSession: true}))
+		again := &w.last().event
+		if again.Err, again.Key = e.Err, e.Key; e.RaisesLevel() {
+			again.Key = keys.Attrs()
+		}
 	}
-	versions, err := s.transact(now, t)
-	if err != nil {
-		panic(fmt.Sprintf("store: broken: repeating a change failed: %v", err))
+	if result.keys != nil {
+		w.tree.keys = keys
 	}
-	for i, v := range others {
-		versions[i].event.Err = v.event.Err
-	}
-	return versions
+	return w.finish()
 }
 
 // setAt returns a copy of e in which each file has the given rev. It shares the bodies.

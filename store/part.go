@@ -71,7 +71,7 @@ func (s *Snapshot) Without(path string) *Snapshot {
 	if s.find(path) == nil {
 		return s
 	}
-	return &Snapshot{rev: s.rev, root: s.root.except(path[1:])}
+	return &Snapshot{rev: s.rev, root: s.root.except(path[1:]), keys: s.keys}
 }
 
 // except returns the directory e without the entry at a relative path, which must exist.

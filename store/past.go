@@ -145,6 +145,7 @@ func (b *Builder) BeginPast(since, ctlSince int64) {
 	if v, err := b.version(); err == nil && since >= 0 && since < b.rev {
 		b.past = &past{since: since, ctlSince: min(max(since, ctlSince), b.rev), tree: v.snapshot}
 		b.past.tree.rev++
+		b.past.tree.keys = nil // they have a history of their own
 	}
 }
 

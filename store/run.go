@@ -1,5 +1,10 @@
 package store
 
+import (
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
+)
+
 // A run is a number of mutations that are applied one after the other, and become visible at the same moment. So they need not
 // copy the path from the root to the file each: the first one does, and the others change the new nodes in place. Only the last
 // version has a tree. Hardly anybody reads the others, and then their trees are made again.
@@ -22,7 +27,20 @@ func (s *Store) nextRun() turn {
 	return turn{s.lastRun, s.changed}
 }
 
-// applyRun applies mutations, none of which is a transaction.
+// sharesRun reports whether an encoded mutation changes one file, and cannot concern keys, leases or the level.
+func sharesRun(mutation []byte) bool {
+	d := mutationDecoder{rest: open(mutation).content}
+	if d.byte() != mutationVersion {
+		return false
+	}
+	d.byte()
+	d.uvarint()
+	path := d.bytes(d.uvarint())
+	isIn := func(dir string) bool { return len(path) > len(dir) && string(path[:len(dir)]) == dir }
+	return !isIn(etcdfile.Dir) && !isIn(keyspace.LeaseDir) && string(path) != LevelPath
+}
+
+// applyRun applies mutations that share a run.
 func (s *Store) applyRun(mutations [][]byte) {
 	now := s.nextRun()
 	versions := s.versions[:0]
@@ -64,5 +82,5 @@ func (v *version) tree() *Snapshot {
 	if d.err != nil {
 		panic("store: broken: repeating a change failed: " + d.err.Error())
 	}
-	return &Snapshot{rev: v.snapshot.rev, root: root, size: v.snapshot.size}
+	return &Snapshot{rev: v.snapshot.rev, root: root, size: v.snapshot.size, keys: v.snapshot.keys}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // A session is a file in SessionDir, named after its id. Other files can be bound to it. A transaction that deletes the
@@ -23,10 +25,11 @@ const (
 	MaxSessionFiles = 256
 )
 
-// A binding connects an entry with a session. Exactly one of the fields is set. It is immutable.
+// A binding connects an entry with a session or a key. It is immutable.
 type binding struct {
-	session string   // of a file: the id of the session to which it is bound
-	files   []string // of a session: the paths of its files, in directory order
+	session string        // of a file: the id of the session to which it is bound
+	files   []string      // of a session: the paths of its files, in directory order
+	key     *keyspace.Key // of a file that is a key
 }
 
 // session returns the id of the session to which e is bound, or "". e may be nil.
@@ -92,7 +95,7 @@ func (d *edit) rebind(root *entry) *entry {
 		return root
 	}
 	switch e := root.find(SessionDir[1:] + d.after); {
-	case e == nil || e.isDir() || root.find(SuspendedPath[1:]) != nil:
+	case e == nil || e.isDir() || root.find(SuspendedPath[1:]) != nil && !d.movesBinding:
 		d.err = ErrNoSession
 	case len(e.files()) >= MaxSessionFiles:
 		d.err = ErrSessionFull

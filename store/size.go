@@ -3,6 +3,9 @@ package store
 import (
 	"math/bits"
 	"strings"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // EntryOverhead is what a file or a directory adds to [Snapshot.Size] besides its name and value, in bytes. A file takes
@@ -15,7 +18,7 @@ func fileSize(path string, bodyLen int) int64 { return int64(EntryOverhead + len
 func dirSize(name string) int64 { return int64(EntryOverhead + len(name)) }
 
 // Size returns the stored bytes: the path and value of each file, the name of each directory, and EntryOverhead for each of
-// them. All stores have the same size at the same rev.
+// them. A key of etcd counts more. All stores have the same size at the same rev.
 func (s *Snapshot) Size() int64 { return s.size }
 
 // SizeOf returns the part of Size that is due to the files that match g, without their directories.
@@ -52,6 +55,9 @@ func (s *Snapshot) growthOfSet(path string, bodyLen int) (growth int64) {
 		}
 	}
 	if e == nil || e.isDir() {
+		if name, isKey := etcdfile.KeyOf(path); isKey && s.keys != nil {
+			growth += keySize(&keyspace.Key{Key: name})
+		}
 		return growth + fileSize(path, bodyLen)
 	}
 	return int64(max(bodyLen-e.body.len, 0))

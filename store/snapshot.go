@@ -3,6 +3,8 @@ package store
 import (
 	"iter"
 	"time"
+
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // Event is the effect of one rev.
@@ -29,6 +31,11 @@ type Event struct {
 	// Author is the client that proposed the change. It is nil for changes by the cluster itself, for the files of a Snapshot, and
 	// if a member of an earlier release has proposed the change or passed it on.
 	Author *Author
+	// Key has the attributes of a key of etcd, from [LevelKeys] on. On a file in /ctl it has the counters of all keys. It is
+	// nil for other files. A copy of the store needs it.
+	Key *keyspace.Attrs
+
+	result *keyspace.Result // see KeyResult
 }
 
 // When returns when the file was changed: Changed or, if that is unknown, Time.
@@ -46,7 +53,8 @@ func (e *Event) When() time.Time {
 type Snapshot struct {
 	rev  int64
 	root *entry
-	size int64 // see Size
+	size int64     // see Size
+	keys *keyState // nil below LevelKeys
 }
 
 // Rev returns the rev of this version. It is 0 before the first mutation.
@@ -98,7 +106,7 @@ func (s *Snapshot) File(path string) (Event, error) {
 
 // event returns the file e as the Set that made it.
 func (e *entry) event(path string) Event {
-	return Event{Rev: e.rev, Op: Set, Path: path, Body: e.body.bytes(), Session: e.session(), Changed: e.changed}
+	return Event{Rev: e.rev, Op: Set, Path: path, Body: e.body.bytes(), Session: e.session(), Changed: e.changed, Key: attrsOf(e.key())}
 }
 
 // Stat returns the rev of the file at path and the length of its body in bytes. For a directory it returns Dir and

@@ -7,6 +7,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // Store holds the newest version of the tree, some versions before it, and the waits and watches for later ones. One
@@ -17,6 +19,8 @@ type Store struct {
 	commits   commits
 	waits     *waits
 	delivered atomic.Int64 // see Delivered
+
+	keyHistoryBytes int64 // see Limits
 
 	// Only the writer uses these.
 	time     time.Time // of the next events
@@ -33,6 +37,9 @@ type Store struct {
 type Limits struct {
 	// HistoryBytes is about how much memory the older versions may take. Beyond it, the oldest leave history early.
 	HistoryBytes int64
+
+	// KeyHistoryBytes is the same for the history of etcd's keys, which otherwise lasts until it is compacted.
+	KeyHistoryBytes int64
 
 	// HeldBytes is about how much memory all snapshots in a [Hold] may take once they have left history.
 	HeldBytes int64
@@ -56,6 +63,8 @@ func NewLimited(history int, limits Limits) *Store {
 	h.beginEmpty()
 	s := newStore(h, held)
 	s.commits.view = newStore(h.forView(held), held)
+	s.keyHistoryBytes = cmp.Or(limits.KeyHistoryBytes, math.MaxInt64)
+	s.commits.view.keyHistoryBytes = s.keyHistoryBytes
 	return s
 }
 
@@ -107,12 +116,14 @@ func (s *Store) ApplyAll(mutations [][]byte) []Event {
 	s.events = s.events[:0]
 	for len(mutations) > 0 {
 		n := 0
-		for n < min(len(mutations), s.runLimit()) && LevelOf(mutations[n]) != LevelTransaction {
+		for n < min(len(mutations), s.runLimit()) && sharesRun(mutations[n]) {
 			n++
 		}
 		if n == 0 {
-			s.events = append(s.events, s.addAll(s.signed(s.Snapshot().nextAll(s.nextRun(), mutations[0]), mutations[0])))
-			n = 1
+			versions, result := s.Snapshot().nextAll(s.nextRun(), mutations[0])
+			e := s.addAll(s.signed(versions, mutations[0]))
+			e.result = result
+			s.events, n = append(s.events, e), 1
 		} else {
 			s.applyRun(mutations[:n])
 		}
@@ -143,6 +154,7 @@ func (s *Store) publish(versions []*version, transaction bool) {
 }
 
 func (s *Store) add(a addition) {
+	s.trimKeyLog(&a.last().snapshot)
 	ended, deliveries := s.addVersions(a)
 	s.notify(ended, deliveries, a.last().snapshot.rev)
 }
@@ -180,26 +192,55 @@ func (s *Store) addVersions(a addition) (ended []endedWait, deliveries []deliver
 }
 
 // nextAll returns the versions after s that an encoded mutation or transaction makes. If that fails, it is one version.
-func (s *Snapshot) nextAll(now turn, mutation []byte) []*version {
-	if LevelOf(mutation) != LevelTransaction || !s.permits(mutation) {
-		v := s.next(now, mutation)
-		return []*version{&v}
+// Only a transaction of keys has a result.
+func (s *Snapshot) nextAll(now turn, mutation []byte) (versions []*version, result *keyspace.Result) {
+	var err error
+	switch level := LevelOf(mutation); {
+	case !s.permits(mutation):
+		err = ErrRevoked
+	case level == LevelKeys:
+		versions, result, err = s.evaluate(now, mutation)
+	case level == LevelTransaction:
+		versions, err = s.afterTransaction(now, mutation)
+	default:
+		versions, err = s.afterMutation(now, mutation)
 	}
+	if err != nil {
+		versions = []*version{new(s.failure(now, err))}
+	}
+	return versions, result
+}
+
+func (s *Snapshot) afterTransaction(now turn, mutation []byte) ([]*version, error) {
 	t, err := DecodeTransaction(mutation)
+	if err != nil {
+		return nil, ErrBadMutation // the same text for all of them
+	}
 	for i := range t {
 		t[i].Body = bodyToKeep(t[i].Body, mutation)
 	}
-	var versions []*version
-	if err == nil {
-		versions, err = s.transact(now, s.withFiles(t))
-	} else {
-		err = ErrBadMutation // the same text for all of them
+	return s.transact(now, s.withFiles(t))
+}
+
+func (s *Snapshot) afterMutation(now turn, mutation []byte) ([]*version, error) {
+	m, err := DecodeMutation(mutation)
+	if err != nil {
+		return nil, ErrBadMutation
+	}
+	m.Body = bodyToKeep(m.Body, mutation)
+	w, d := s.draft(now), &edit{Mutation: m}
+	switch {
+	case m.Path == LevelPath && string(m.Body) == levelBody:
+		err = w.raise(d)
+	case s.keys != nil && (m.Path == LevelPath || keyspace.LeaseAt(m.Path) != 0):
+		err = errReserved
+	default:
+		err = w.change(d)
 	}
 	if err != nil {
-		v := s.failure(now, err)
-		return []*version{&v}
+		return nil, err
 	}
-	return versions
+	return w.finish(), nil
 }
 
 // bodyToKeep returns body, which is a part of mutation, or a copy of it. The part keeps the whole mutation in memory, so it is only
@@ -211,7 +252,8 @@ func bodyToKeep(body, mutation []byte) []byte {
 	return bytes.Clone(body)
 }
 
-// next returns the version after s. It has the result of the mutation, or the reason of its failure in /ctl/err.
+// next returns the version after s, for a mutation that shares a run. It has the result, or the reason of the failure in
+// /ctl/err.
 func (s *Snapshot) next(now turn, mutation []byte) version {
 	if !s.permits(mutation) {
 		return s.failure(now, ErrRevoked)
@@ -226,7 +268,7 @@ func (s *Snapshot) next(now turn, mutation []byte) version {
 	if d.err != nil {
 		return s.failure(now, d.err)
 	}
-	return newVersion(&d, root, s.size)
+	return newVersion(&d, root, s)
 }
 
 // failure returns the version after s if a mutation fails: it has the text of the error in /ctl/err.
@@ -236,18 +278,18 @@ func (s *Snapshot) failure(now turn, err error) version {
 	if d.err != nil {
 		panic("store: broken: /ctl/err cannot be set: " + d.err.Error())
 	}
-	v := newVersion(&d, root, s.size)
+	v := newVersion(&d, root, s)
 	v.event.Err = err
 	return v
 }
 
-// newVersion returns the version that d made of a tree of this size.
-func newVersion(d *edit, root *entry, size int64) version {
+// newVersion returns the version that d made of the tree before.
+func newVersion(d *edit, root *entry, before *Snapshot) version {
 	return version{
-		snapshot: Snapshot{rev: d.rev, root: root, size: size + d.grown},
+		snapshot: Snapshot{rev: d.rev, root: root, size: before.size + d.grown, keys: before.keys},
 		replaced: d.replaced,
 		garbage:  d.replaced.size + d.copied + versionOverhead + int64(len(d.Path)),
-		event:    Event{Rev: d.rev, Op: d.Op, Path: d.Path, Body: d.Body, Session: d.after, Changed: d.changed},
+		event:    Event{Rev: d.rev, Op: d.Op, Path: d.Path, Body: d.Body, Session: d.after, Changed: d.changed, Key: attrsOf(d.key)},
 	}
 }
 

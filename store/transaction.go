@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // MaxChanges is the maximum number of changes in a transaction.
@@ -223,31 +225,26 @@ const (
 // LevelOf returns the level of an encoded mutation. Bytes that encode none have level 1: every release fails in the same
 // way. An envelope does not count.
 func LevelOf(mutation []byte) int {
-	if content := open(mutation).content; len(content) > 0 && content[0] == transactionVersion {
+	switch content := open(mutation).content; {
+	case len(content) == 0:
+	case content[0] == transactionVersion:
 		return LevelTransaction
+	case content[0] == keyspace.Format:
+		return LevelKeys
 	}
 	return LevelMutation
 }
 
 // transact returns the versions after s if all changes happen, one for each set and delete. If one fails, the error is
 // a ChangeError.
-func (s *Snapshot) transact(now turn, t Transaction) (versions []*version, err error) {
-	root, rev, size, versions := s.root, s.rev, s.size, make([]*version, 0, len(t))
+func (s *Snapshot) transact(now turn, t Transaction) ([]*version, error) {
+	w := s.draft(now)
+	w.versions = make([]*version, 0, len(t))
 	for i, c := range t {
 		m := Mutation{Op: c.Op, Path: c.Path, Guard: c.Guard, Body: c.Body, Session: c.Session}
-		d := edit{Mutation: m, exact: c.Exact, endsSession: true, rev: rev + 1, turn: now}
-		if root = d.rebind(d.apply(root)); d.err != nil {
-			return nil, &ChangeError{i, d.err}
-		}
-		if c.Op != Check {
-			rev++
-			v := newVersion(&d, nil, size)
-			versions, size = append(versions, &v), v.snapshot.size
+		if err := w.change(&edit{Mutation: m, exact: c.Exact, endsSession: true}); err != nil {
+			return nil, &ChangeError{i, err}
 		}
 	}
-	for i, v := range versions {
-		v.snapshot.root, v.snapshot.size = root, size
-		v.event.More = i+1 < len(versions)
-	}
-	return versions, nil
+	return w.finish(), nil
 }

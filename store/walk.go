@@ -29,7 +29,7 @@ func (s *Snapshot) span(g *Glob) (from, to int) {
 // scan calls visit with each file that matches g and has a rank from from up to but not including to, in order,
 // until visit returns false. If g is nil, all files match. Otherwise the range must be within the span of g.
 func (s *Snapshot) scan(g *Glob, from, to int, visit func(rank int, e Event) bool) {
-	c := scanner{glob: g, all: g == nil || g.matchesAll(), from: from, to: to, visit: visit, path: make([]byte, 0, pathCapacity)}
+	c := scanner{keys: s.keys, glob: g, all: g == nil || g.matchesAll(), from: from, to: to, visit: visit, path: make([]byte, 0, pathCapacity)}
 	c.path = append(c.path, '/')
 	c.node(s.root.sub)
 }
@@ -39,6 +39,7 @@ const pathCapacity = 128
 
 // A scanner visits a tree in directory order. It skips the subtrees before from.
 type scanner struct {
+	keys     *keyState
 	glob     *Glob
 	from, to int
 	visit    func(rank int, e Event) bool
@@ -98,7 +99,11 @@ func (c *scanner) at(e *entry) bool {
 	c.rank++
 	path := string(c.path)
 	if c.all || c.glob.Match(path) {
-		return c.visit(c.rank-1, e.event(path))
+		file := e.event(path)
+		if path == LevelPath && c.keys != nil {
+			file.Key = c.keys.Attrs()
+		}
+		return c.visit(c.rank-1, file)
 	}
 	return true
 }

@@ -6,6 +6,7 @@
 package etcdfile
 
 import (
+	"encoding/base64"
 	"strconv"
 	"strings"
 )
@@ -44,6 +45,47 @@ func Name(key []byte) string {
 // Key returns the key of a file with this name, either the first or the second. It returns false if no key has the name.
 func Key(name string) ([]byte, bool) {
 	name = strings.TrimSuffix(name, OtherName)
+	head, tail, isCompact := strings.Cut(name, compactMark)
+	key, ok := unescape(head)
+	if !ok || !isCompact {
+		return key, ok
+	}
+	key, err := base64.RawURLEncoding.AppendDecode(key, []byte(tail))
+	path, ok := Path(key)
+	return key, err == nil && ok && path[len(Dir):] == name
+}
+
+// If the name of a key would make its path longer than maxPath, the file has a compact name: that of the first
+// compactFrom bytes, compactMark, and the rest in base64. Level 2 has no such files.
+const (
+	maxPath     = 4096 // as in package store
+	compactFrom = 128
+	compactMark = "%%"
+)
+
+// Path returns the path of the file of a key at level 3. It returns false if the key is empty or too long. Every key of up
+// to 2,900 bytes has a path.
+func Path(key []byte) (path string, ok bool) {
+	if len(key) == 0 || len(key) > maxPath {
+		return "", false
+	}
+	if path = Dir + Name(key); len(path) > maxPath {
+		path = Dir + Name(key[:compactFrom]) + compactMark + base64.RawURLEncoding.EncodeToString(key[compactFrom:])
+	}
+	return path, len(path) <= maxPath
+}
+
+// KeyOf is the inverse of Path. A second name is no key.
+func KeyOf(path string) (key []byte, ok bool) {
+	name, ok := strings.CutPrefix(path, Dir)
+	if !ok || strings.HasSuffix(name, OtherName) {
+		return nil, false
+	}
+	return Key(name)
+}
+
+// unescape is the inverse of Name.
+func unescape(name string) ([]byte, bool) {
 	key := make([]byte, 0, len(name))
 	for i := 0; i < len(name); i++ {
 		switch c := name[i]; c {

@@ -15,6 +15,9 @@ func IsMetadata(path string) bool {
 	return strings.HasPrefix(path, AboutDir) || path == MovedPath || path == CompactedPath
 }
 
+// AboutPath returns the path of the description of a file in Dir.
+func AboutPath(path string) string { return AboutDir + path[len(Dir):] }
+
 // KeyAt returns the key of the file at a path, or false if that is no file of a key.
 func KeyAt(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, Dir)
@@ -33,5 +36,7 @@ func FirstPath(path string) string {
 	return path
 }
 
-// PrefixGlob returns the glob for the files of all keys that begin with a prefix.
-func PrefixGlob(prefix string) string { return Dir + Name([]byte(prefix)) + "*" }
+// PrefixGlob returns the glob for the files of all keys that begin with a prefix. If that is long, others may match.
+func PrefixGlob(prefix string) string {
+	return Dir + Name([]byte(prefix[:min(len(prefix), compactFrom)])) + "*"
+}

@@ -1,0 +1,186 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
+)
+
+// A keyBuilder is the part of a Builder for a tree of level 3.
+type keyBuilder struct {
+	counters keyspace.Counters
+	files    []*entry
+	state    *keyState // set when the tree is complete
+
+	// The history so far, the newest first.
+	changes   []keyspace.Change
+	indexes   []keyIndex
+	byKey     *node // before these changes
+	unindexed int
+	since     int64 // all changes from this revision on are there
+	isClosed  bool
+}
+
+// addKey gives f, the entry for e, its attributes if it is a key. LevelPath comes before all keys.
+//
+// A client of an earlier release writes backups without attributes. Then each key counts as created by its last change.
+func (b *Builder) addKey(e *Event, f *entry) {
+	if e.RaisesLevel() {
+		if b.keys = new(keyBuilder); e.Key == nil {
+			b.keys.counters = keyspace.Counters{Revision: b.rev + 1, Compacted: b.rev + 1}
+		}
+		b.keys.counters.Note(e.Key)
+	}
+	name, isKey := etcdfile.KeyOf(e.Path)
+	if b.keys == nil || !isKey {
+		return
+	}
+	k := &keyspace.Key{Key: name, Value: f.body.bytes(), Path: e.Path, Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}
+	if e.Key != nil && e.Key.Version > 0 {
+		k.Attrs = *e.Key
+	}
+	f.bound = &binding{session: e.Session, key: k}
+	b.keys.files = append(b.keys.files, f)
+	b.keys.counters.Note(&k.Attrs)
+	b.size += keySize(k)
+}
+
+// complete derives the indexes of a tree. b may be nil.
+func (b *keyBuilder) complete(tree *Snapshot) error {
+	if b == nil {
+		return nil
+	}
+	for _, e := range b.files {
+		if k := e.key(); k.Lease != 0 && !tree.hasFile(keyspace.LeasePath(k.Lease)) {
+			return fmt.Errorf("%w: %s has the lease %x, which is missing", ErrBadSnapshot, k.Path, uint64(k.Lease))
+		}
+	}
+	if c := b.counters; c.Compacted > c.Revision {
+		return fmt.Errorf("%w: keys of revision %d are compacted to %d", ErrBadSnapshot, c.Revision, c.Compacted)
+	}
+	b.since = b.counters.Revision + 1
+	b.state = newKeyState(b.counters, b.files, b.since)
+	b.files, b.byKey = nil, b.state.byKey
+	return nil
+}
+
+// describe adds what no file shows to the event that made the tree.
+func (b *keyBuilder) describe(e *Event) {
+	if _, isKey := etcdfile.KeyOf(e.Path); isKey && e.Op == Del {
+		e.Key = &keyspace.Attrs{Modified: b.state.Revision}
+	} else if e.Path == keyspace.CompactedPath {
+		e.Key = b.state.Attrs()
+	}
+}
+
+// AddKeyHistory adds the next older changes of keys. No more files can be added. The caller may stop after any part. An
+// error wraps ErrBadSnapshot. The version can still be installed then, with a shorter history. It is for the servers in
+// this module.
+func (b *Builder) AddKeyHistory(p keyspace.HistoryPart) error {
+	if _, err := b.version(); err != nil || b.keys == nil || b.keys.isClosed {
+		return err
+	}
+	k := b.keys
+	for _, u := range p.Undos {
+		if !k.undo(u) {
+			k.close()
+			return fmt.Errorf("%w: the change of a key at revision %d does not lead to the tree", ErrBadSnapshot, u.Revision)
+		}
+	}
+	if p.IsLast {
+		k.since = min(k.since, p.Since)
+		k.close()
+	}
+	return nil
+}
+
+// undo takes a change back, and reports whether that is possible.
+func (b *keyBuilder) undo(u keyspace.Undo) bool {
+	c := keyspace.Change{Revision: u.Revision, After: keySet{b.byKey}.Get(u.Before.Key)}
+	if u.Revision < 1 || u.Revision >= b.since || c.After != nil && c.After.Modified != u.Revision {
+		return false
+	}
+	if u.Before.Version > 0 || c.After == nil {
+		if c.Before = keyBefore(u, c.After); c.Before == nil {
+			return false
+		}
+	}
+	if isNextRevision := u.Revision+1 < b.since; isNextRevision && isIndexDue(b.unindexed, b.byKey) {
+		b.indexes, b.unindexed = append(b.indexes, keyIndex{u.Revision, b.byKey}), 0
+	}
+	run := int64(len(b.indexes) + 1) // an index that is kept must not change
+	b.byKey, b.changes, b.since = undo(run, b.byKey, c), append(b.changes, c), u.Revision+1
+	b.unindexed++
+	return true
+}
+
+// keyBefore returns a copy of the key in u, or nil if it is invalid. It shares its names with after, unless that is nil.
+func keyBefore(u keyspace.Undo, after *keyspace.Key) *keyspace.Key {
+	k, hasPath := &keyspace.Key{Value: append([]byte{}, u.Before.Value...), Attrs: u.Before.Attrs}, true
+	if after != nil {
+		k.Key, k.Path = after.Key, after.Path
+	} else {
+		k.Key = bytes.Clone(u.Before.Key)
+		k.Path, hasPath = etcdfile.Path(k.Key)
+	}
+	if isValid := k.IsValid() && k.Version > 0 && k.Modified <= u.Revision; !isValid || !hasPath {
+		return nil
+	}
+	return k
+}
+
+// close moves the whole revisions of the history so far into the log, and returns the state. b may be nil.
+func (b *keyBuilder) close() *keyState {
+	if b == nil {
+		return nil
+	}
+	if b.isClosed {
+		return b.state
+	}
+	slices.Reverse(b.changes)
+	slices.Reverse(b.indexes)
+	b.state = new(*b.state)
+	log := &keyLog{history: keyHistory{indexes: b.indexes}}
+	log.add(b.changes, b.state)
+	log.history = log.history.from(b.since)
+	b.state.log = log
+	b.changes, b.indexes, b.byKey, b.isClosed = nil, nil, nil, true
+	return b.state
+}
+
+// checkKeys checks that the indexes have exactly the keys of the tree.
+func (s *Snapshot) checkKeys() error {
+	if (s.keys != nil) != s.HasLevel3() {
+		return fmt.Errorf("%s does not say whether there is an index of keys", LevelPath)
+	}
+	if s.keys == nil {
+		return nil
+	}
+	all, leased := 0, 0
+	for e := range s.filesIn(etcdfile.Dir) {
+		name, isKey := etcdfile.KeyOf(e.Path)
+		switch k := s.find(e.Path).key(); {
+		case isKey != (k != nil):
+			return fmt.Errorf("%s: only keys have attributes, and all of them", e.Path)
+		case !isKey:
+			continue
+		case s.keys.byKey.get(string(name)).key() != k || !bytes.Equal(k.Value, e.Body):
+			return fmt.Errorf("%s differs from its key in the index", e.Path)
+		case k.Modified > s.keys.Revision:
+			return fmt.Errorf("%s is newer than the counter", e.Path)
+		case k.Lease == 0:
+		case s.keys.byLease.get(leasedName(k.Lease, name)).key() != k || !s.hasFile(keyspace.LeasePath(k.Lease)):
+			return fmt.Errorf("%s is not with its lease", e.Path)
+		default:
+			leased++
+		}
+		all++
+	}
+	if all != s.keys.byKey.entryCount || leased != s.keys.byLease.entryCount {
+		return fmt.Errorf("%d keys and %d with a lease, but the indexes have %d and %d", all, leased, s.keys.byKey.entryCount, s.keys.byLease.entryCount)
+	}
+	return nil
+}
