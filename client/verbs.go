@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -49,6 +50,10 @@ type Event struct {
 	// Session is the id of the session to which the file that was set is bound, or "". Wait does not
 	// tell it.
 	Session string
+
+	// Key has the attributes of a key of etcd, for backups and journals. It is nil for other files outside /ctl, below
+	// cluster level 3, and for events of Wait.
+	Key *keyspace.Attrs
 
 	// LogIndex is the place of the change in the log of the cluster, for journals. It is 0 if it is unknown. Only WatchBlocks tells it.
 	LogIndex uint64
@@ -236,7 +241,7 @@ func eventOf(p *wire.Response) Event {
 		Rev: p.GetRev(), Path: p.GetPath(), Body: p.GetValue(),
 		Flags: p.GetFlags() & (FlagSet | FlagDel | FlagState),
 		More:  p.GetFlags()&wire.FlagMore != 0, Session: p.GetSession(), Time: timeOf(p),
-		LogIndex: p.GetLogIndex(), User: p.GetUser(), Addr: p.GetAddr(),
+		LogIndex: p.GetLogIndex(), User: p.GetUser(), Addr: p.GetAddr(), Key: keyspace.DecodeAttrs(p.GetKey()),
 	}
 }
 
@@ -253,6 +258,7 @@ func decodedEvent(e *wire.Event) Event {
 		Rev: e.Rev, Path: e.Path, Body: e.Value,
 		Flags: e.Flags & (FlagSet | FlagDel | FlagState | FlagStateEnd),
 		More:  e.Flags&wire.FlagMore != 0, Session: e.Session, LogIndex: e.LogIndex, User: e.User, Addr: e.Addr,
+		Key: keyspace.DecodeAttrs(e.Key),
 	}
 	if e.Time != 0 {
 		ev.Time = time.UnixMilli(e.Time)

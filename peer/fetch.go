@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
@@ -39,7 +40,7 @@ func (c *Core) onFetch(n *codec.Note) {
 	c.source.forget(c.now)
 	h, offset := c.source.find(n.Fetch.Instance), n.Fetch.Offset
 	continues := offset > 0 && n.Fetch.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
-	if h == nil || offset > h.files().Len()+len(h.undo.Changes) || h.position.Instance <= n.Fetch.Above && !continues {
+	if h == nil || !h.mayHave(offset) || h.position.Instance <= n.Fetch.Above && !continues {
 		h, offset = c.newest(n.Fetch.Above), 0
 	}
 	if h.position.Instance > n.Fetch.Above {
@@ -118,8 +119,26 @@ func (h *servedSnapshot) files() *store.Snapshot {
 	return tree
 }
 
-// part returns the part that begins at offset. History follows the files, in the same part if there is room.
+// mayHave reports whether a part may begin at offset. The history of keys has no fixed length: compactions shorten it.
+func (h *servedSnapshot) mayHave(offset int) bool {
+	return offset <= h.files().Len()+len(h.undo.Changes) || h.files().HasLevel3()
+}
+
+// part returns the part that begins at offset. The history of keys comes last, and its changes get parts of their own.
 func (h *servedSnapshot) part(offset int) *codec.Part {
+	p := h.filesPart(offset)
+	if keys := h.files().Keys(); keys != nil && p.End() >= p.Length() {
+		size := codec.MaxPartBytes
+		if p.End() > offset {
+			size = 0
+		}
+		p.KeyHistory = keys.HistoryPart(p.End()-p.Length(), size).Append(nil)
+	}
+	return p
+}
+
+// filesPart returns the files from offset on. Their history follows, in the same part if there is room.
+func (h *servedSnapshot) filesPart(offset int) *codec.Part {
 	tree := h.files()
 	p := &codec.Part{Snapshot: h.position, Rev: tree.Rev(), Files: tree.Len(), Offset: offset}
 	if offset == 0 && h.last.Op == store.Del {
@@ -131,14 +150,14 @@ func (h *servedSnapshot) part(offset int) *codec.Part {
 		if len(p.Content) == codec.MaxPartFiles || bytes > codec.MaxPartBytes && len(p.Content) > 0 {
 			break
 		}
-		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed})
+		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed, Key: e.Key})
 	}
 	if h.undo.Since >= p.Rev {
 		return p
 	}
 	p.History = &codec.History{Since: h.undo.Since, CtlSince: h.undo.CtlSince, Changes: len(h.undo.Changes)}
 	if first := offset + len(p.Content) - p.Files; first >= 0 {
-		for _, u := range h.undo.Changes[first:] {
+		for _, u := range h.undo.Changes[min(first, len(h.undo.Changes)):] {
 			bytes += u.Size()
 			if count := len(p.Content) + len(p.History.Undo); count == codec.MaxPartFiles || bytes > codec.MaxPartBytes && count > 0 {
 				break
@@ -155,6 +174,8 @@ type fetching struct {
 	head        *codec.Part // first part of the snapshot; nil until it has arrived
 	builder     *store.Builder
 	changes     int           // of the history, so far
+	keyChanges  int           // likewise, of keys
+	keyBytes    int64         // their size
 	askedAt     time.Duration // when the last request was sent
 	requests    int           // number of requests since the last part arrived
 	maxRequests int           // number of requests after which the node asks another member
@@ -232,7 +253,8 @@ func (c *Core) onPart(n *codec.Note) {
 		return
 	}
 	if p.Offset == 0 && (f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance) {
-		f.head, f.builder, f.changes = p, store.NewBuilder(p.Rev), 0
+		f.head, f.builder = p, store.NewBuilder(p.Rev)
+		f.changes, f.keyChanges, f.keyBytes = 0, 0, 0
 		f.builder.Deleted(p.Deleted)
 		f.builder.Reuse(c.store.Snapshot())
 	}
@@ -244,11 +266,13 @@ func (c *Core) onPart(n *codec.Note) {
 		c.fetching = nil
 		return
 	}
-	if err := f.addHistory(p); err != nil {
+	err := f.addHistory(p)
+	wantsMore, keysErr := f.addKeyHistory(p, c.store.KeyHistoryBytes())
+	if err := cmp.Or(err, keysErr); err != nil {
 		c.log.Error("a member sent an invalid history, so watches cannot resume here from an earlier rev", "from", f.from, "err", err)
 	}
 	f.requests = 0
-	if f.offset() < f.head.Length() {
+	if f.offset() < f.head.Length() || wantsMore {
 		c.ask()
 		return
 	}
@@ -259,7 +283,23 @@ func (c *Core) onPart(n *codec.Note) {
 }
 
 // offset returns where the next part begins.
-func (f *fetching) offset() int { return f.builder.Len() + f.changes }
+func (f *fetching) offset() int { return f.builder.Len() + f.changes + f.keyChanges }
+
+// addKeyHistory adds the changes of keys in a part. It reports whether there are older ones, and room for them. The
+// snapshot can be used even after an error.
+func (f *fetching) addKeyHistory(p *codec.Part, limit int64) (wantsMore bool, err error) {
+	if len(p.KeyHistory) == 0 || f.offset() < f.head.Length() {
+		return false, nil
+	}
+	history, err := keyspace.DecodeHistoryPart(p.KeyHistory)
+	if err == nil {
+		err = f.builder.AddKeyHistory(history)
+	}
+	f.keyChanges += len(history.Undos)
+	f.keyBytes += int64(len(p.KeyHistory))
+	hasProgress := err == nil && f.offset() > p.Offset
+	return hasProgress && !history.IsLast && f.keyBytes < limit, err
+}
 
 // addHistory adds the changes in a part. The snapshot can be used even after an error.
 func (f *fetching) addHistory(p *codec.Part) (err error) {
@@ -284,7 +324,7 @@ func (f *fetching) add(p *codec.Part) error {
 		return fmt.Errorf("no files from %d on, of %d", p.Offset, f.head.Files)
 	}
 	for _, file := range p.Content {
-		if err := f.builder.Add(store.Event{Rev: file.Rev, Op: store.Set, Path: file.Path, Body: file.Body, Session: file.Session, Changed: file.Changed}); err != nil {
+		if err := f.builder.Add(store.Event{Rev: file.Rev, Op: store.Set, Path: file.Path, Body: file.Body, Session: file.Session, Changed: file.Changed, Key: file.Key}); err != nil {
 			return err
 		}
 	}

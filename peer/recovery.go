@@ -86,11 +86,11 @@ func recoveryOfFiles(j codec.Journal, name string, now time.Time, files iter.Seq
 
 // newRecovery is NewRecovery for files whose newest change is known, or 0. It shares equal values with similar, unless that is nil.
 func newRecovery(j codec.Journal, name string, now time.Time, changed int64, files treeFiles, similar *store.Snapshot) (*Recovery, error) {
-	rev, err := firstRev(j.Rev, cmp.Or(changed, j.Time), now)
-	if err != nil {
+	if _, err := store.NextLeap(j.Rev); err != nil {
 		return nil, err
 	}
-	b := &recoveryBuilder{Builder: store.NewBuilder(rev), rev: rev, now: now.UnixMilli(), former: j}
+	last := max(j.Rev, 1) // the tree leaps when it is complete: keys of level 2 need the revs of their files until then
+	b := &recoveryBuilder{Builder: store.NewBuilder(last), rev: last, now: now.UnixMilli(), former: j}
 	b.Reuse(similar)
 	var otherName error
 	for e, err := range files {
@@ -112,14 +112,13 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 	if err := b.addOwn(""); err != nil {
 		return nil, err
 	}
-	if changed == 0 && b.changed > 0 { // the last change may have been a deletion, which only this journal knows
-		changed = b.changed
-		if rev, err = firstRev(j.Rev, changed, now); err != nil {
-			return nil, err
-		}
-		if err := b.Leap(rev); err != nil {
-			return nil, err
-		}
+	changed = cmp.Or(changed, b.changed) // the last change may have been a deletion, which only this journal knows
+	rev, err := firstRev(j.Rev, cmp.Or(changed, j.Time), now)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.Leap(rev); err != nil {
+		return nil, err
 	}
 	built, err := b.Snapshot()
 	if err != nil {
@@ -234,7 +233,7 @@ func (b *recoveryBuilder) take(e store.Event, name string) error {
 	if ctl.IsOfRecovery(e.Path) && !keepsDisks || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
 		return nil
 	}
-	e.Rev = b.rev
+	e.Rev = min(max(e.Rev, 1), b.rev)
 	return b.Add(e)
 }
 

@@ -109,6 +109,7 @@ func (e *encoder) fill(resp *response) {
 	user, addr := resp.author.Texts()
 	r.User = optional(&e.user, user, user != "")
 	r.Addr = optional(&e.addr, addr, addr != "")
+	r.Key = resp.key.Append(nil)
 	r.ErrCode = optional(&e.code, resp.code, resp.code != 0)
 	r.ErrDetail = optional(&e.detail, resp.detail, resp.code == wire.Response_OTHER)
 	r.ErrChange = optional(&e.change, resp.change, resp.inChange)

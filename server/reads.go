@@ -185,7 +185,7 @@ func walkResponse(r *request, e store.Event) response {
 		resp.time = e.When()
 	}
 	if r.hasSession {
-		resp.session = e.Session
+		resp.session, resp.key = e.Session, e.Key
 	}
 	return resp
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -43,10 +44,11 @@ type response struct {
 	length int32
 	ttl    time.Duration
 
-	session  string        // absent if it is empty
-	time     time.Time     // absent if it is zero
-	logIndex uint64        // absent if it is 0
-	author   *store.Author // absent if it is nil
+	session  string          // absent if it is empty
+	time     time.Time       // absent if it is zero
+	logIndex uint64          // absent if it is 0
+	author   *store.Author   // absent if it is nil
+	key      *keyspace.Attrs // likewise
 
 	framed bool // value has whole frames, and no other field counts
 
@@ -81,7 +83,7 @@ type extras struct{ indexed, authors bool }
 // watchResponse is an event for a WATCH.
 func watchResponse(t tag, e store.Event, with extras) response {
 	r := eventResponse(t, e)
-	r.session, r.time = e.Session, e.When()
+	r.session, r.time, r.key = e.Session, e.When(), e.Key
 	if with.indexed {
 		r.logIndex = e.LogIndex
 	}
@@ -99,6 +101,7 @@ func watchEvent(t tag, e store.Event, with extras) wire.Event {
 	r := watchResponse(t, e, with)
 	event := wire.Event{Tag: t.value, Tagged: t.present, Flags: r.flags, Rev: r.rev, Path: r.path, Session: r.session, LogIndex: r.logIndex, Value: r.value}
 	event.User, event.Addr = r.author.Texts()
+	event.Key = r.key.Append(nil)
 	if !r.time.IsZero() {
 		event.Time = r.time.UnixMilli()
 	}

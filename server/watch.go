@@ -119,6 +119,10 @@ func (w *watch) fallBehind() {
 
 // deliver queues, holds or collects events. The node's loop calls it.
 func (w *watch) deliver(events []store.Event, err error) {
+	if len(events) > store.MaxEventsAtOnce {
+		w.readLater(events[0].Rev)
+		return
+	}
 	c := w.conn
 	rights := c.rights()
 	if events = rights.Filter(events); !rights.ReadsAny() {
@@ -144,6 +148,20 @@ func (w *watch) deliver(events []store.Event, err error) {
 		w.sendCollected()
 		w.endLate(err)
 	}
+}
+
+// readLater lets the writer read the events from a rev on from history, in parts. The loop has no time to encode them.
+func (w *watch) readLater(rev int64) {
+	w.conn.mu.Lock()
+	defer w.conn.mu.Unlock()
+	if w.sendCollected(); !w.request.listed || w.missed > 0 || rev <= w.sent {
+		return
+	}
+	if !w.behind {
+		w.fallBehind()
+	}
+	w.watcher.Cancel()
+	w.missed = rev
 }
 
 // send queues or holds events. The caller holds conn.mu.

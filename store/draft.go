@@ -16,6 +16,7 @@ type draft struct {
 	now      turn
 	versions []*version
 	changes  []keyspace.Change
+	lastRev  int64           // of the mutation of a native client; otherwise 0
 	deleted  *keyspace.Attrs // of all deletes of keys
 }
 
@@ -75,8 +76,9 @@ func (w *draft) change(d *edit) error {
 	return w.changeKey(d, old)
 }
 
-// revision returns the revision of the changes of keys.
-func (w *draft) revision() int64 { return w.before.keys.Revision + 1 }
+// revision returns the revision of the changes of keys. After a native write it is the rev that the client is told, as at
+// level 2, unless an import has moved the counter past the revs.
+func (w *draft) revision() int64 { return max(w.before.keys.Revision+1, w.lastRev) }
 
 // nextKey returns the version after old, which may be nil. It has no lease. It is nil if no file can have the key.
 func (w *draft) nextKey(old *keyspace.Key, name, value []byte) *keyspace.Key {

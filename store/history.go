@@ -44,9 +44,10 @@ type history struct {
 	ring   []atomic.Pointer[version] // rev r is at r modulo the length, until a newer one replaces it
 	newest atomic.Pointer[version]   // stored after the ring, so every rev up to it has been in the ring
 
-	changes changes
-	ctl     atomic.Pointer[ctlLog]
-	holds   *holds // nil except in a view, which a version leaves last
+	overflow atomic.Pointer[overflow] // nil most of the time
+	changes  changes
+	ctl      atomic.Pointer[ctlLog]
+	holds    *holds // nil except in a view, which a version leaves last
 
 	// Only the writer uses these.
 	garbage garbageMeter
@@ -112,6 +113,7 @@ func (h *history) ctlWith(versions []*version) *ctlLog {
 // add makes the last version of a the newest one. Readers see all of them at the same moment.
 func (h *history) add(a addition) {
 	h.shrink() // before the new versions count: watchers read these and their predecessor, however large they are
+	h.extendOverflow(&a)
 	h.garbage.total, h.changes.garbage.total = a.historyTotal, a.changesTotal
 	h.ctl.Store(a.ctl)
 	versions, transaction := a.versions, a.transaction
@@ -217,7 +219,9 @@ func (h *history) at(rev int64) (*version, error) {
 	}
 	v := h.slot(rev).Load()
 	if v == nil || v.snapshot.rev != rev {
-		return nil, ErrTooLate
+		if v = h.inOverflow(rev); v == nil {
+			return nil, ErrTooLate
+		}
 	}
 	return v, nil
 }
@@ -226,7 +230,9 @@ func (h *history) at(rev int64) (*version, error) {
 // it returns the first version. It returns nil if there is none. The error is ErrTooLate.
 func (h *history) find(g *Glob, from, to int64) (*version, error) {
 	if g != nil && !g.MayMatchCtl() {
-		return h.changes.find(g, from, to)
+		if v, err := h.changes.find(g, from, to); err == nil || h.inOverflow(from) == nil {
+			return v, err
+		}
 	}
 	if g == nil && from <= to {
 		return h.at(from)

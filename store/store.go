@@ -235,6 +235,7 @@ func (s *Snapshot) afterMutation(now turn, mutation []byte) ([]*version, error) 
 	case s.keys != nil && (m.Path == LevelPath || keyspace.LeaseAt(m.Path) != 0):
 		err = errReserved
 	default:
+		w.lastRev = s.rev + 1
 		err = w.change(d)
 	}
 	if err != nil {
@@ -317,7 +318,7 @@ func (s *Store) FilesAt(rev int64) (*Snapshot, error) {
 	}
 	v, err := s.history().changes.upTo(rev)
 	if err != nil {
-		return nil, err
+		return s.At(rev)
 	}
 	files := *v.tree()
 	files.rev = rev

@@ -239,7 +239,12 @@ func LevelOf(mutation []byte) int {
 // a ChangeError.
 func (s *Snapshot) transact(now turn, t Transaction) ([]*version, error) {
 	w := s.draft(now)
-	w.versions = make([]*version, 0, len(t))
+	w.versions, w.lastRev = make([]*version, 0, len(t)), s.rev
+	for i := range t {
+		if t[i].Op != Check {
+			w.lastRev++
+		}
+	}
 	for i, c := range t {
 		m := Mutation{Op: c.Op, Path: c.Path, Guard: c.Guard, Body: c.Body, Session: c.Session}
 		if err := w.change(&edit{Mutation: m, exact: c.Exact, endsSession: true}); err != nil {

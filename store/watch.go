@@ -52,8 +52,10 @@ func (s *Store) Delivered() int64 { return s.delivered.Load() }
 // to, which must not be in the future. Events stops after the transaction with which the events reach size bytes,
 // eventOverhead included. next is the first rev that it has not looked at. More is set in an event if a further one of the
 // same transaction matches. Pulses that have left history are left out. The error is ErrTooLate; then events is empty.
+//
+// Of a transaction with more than [MaxEventsAtOnce] matches it may return a part. Then the last event has More.
 func (s *Store) Events(g *Glob, from, to int64, size int) (events []Event, next int64, err error) {
-	r := eventReader{history: s.history(), glob: g, to: to}
+	r := eventReader{history: s.history(), glob: g, to: to, maxSize: size}
 	for next = max(from, 1); next <= to && r.size < size; {
 		after, err := r.readTransaction(next)
 		if err != nil && len(r.events) == 0 {
@@ -66,6 +68,10 @@ func (s *Store) Events(g *Glob, from, to int64, size int) (events []Event, next 
 	}
 	return r.events, next, nil
 }
+
+// MaxEventsAtOnce is the size of a transaction above which each reader should take it in parts. Only a transaction of
+// etcd's keys can be that large.
+const MaxEventsAtOnce = 4096
 
 // OwnEvents is Events for a journal, which needs every rev and its log index. So from must be in history: events that
 // have come with an [UndoLog] do not count.
@@ -85,6 +91,7 @@ type eventReader struct {
 	last    *version // the one that was read last
 	events  []Event
 	size    int // their paths and bodies and eventOverhead, in bytes
+	maxSize int
 }
 
 // readTransaction adds the matching events from rev to the end of its transaction, and returns the rev after that. With an
@@ -103,6 +110,9 @@ func (r *eventReader) readTransaction(rev int64) (next int64, err error) {
 		}
 		r.last, rev = v, v.snapshot.rev+1
 		if more = v.event.More; v.hasEvent() && r.glob.Match(v.event.Path) {
+			if isFull := r.size >= r.maxSize && len(r.events)-before >= MaxEventsAtOnce; isFull && v.snapshot.rev <= r.to {
+				return v.snapshot.rev, nil
+			}
 			r.events = append(r.events, v.event)
 			r.size += eventOverhead + len(v.event.Path) + len(v.event.Body)
 		}
@@ -116,10 +126,13 @@ func (r *eventReader) readTransaction(rev int64) (next int64, err error) {
 // version returns the version of rev, or a later one if the watcher needs none of those between. It is nil if there is
 // none yet.
 func (r *eventReader) version(rev int64) (*version, error) {
+	if v := r.history.inOverflow(rev); v != nil {
+		return v, nil
+	}
 	switch c := &r.history.changes; {
 	case r.glob.MayMatchCtl():
 		return r.history.next(rev)
-	case r.last != nil && r.last.snapshot.rev == rev-1:
+	case r.last != nil && r.last.snapshot.rev == rev-1 && r.last.number > 0:
 		return c.after(r.last)
 	default:
 		return c.from(rev)
@@ -172,7 +185,7 @@ func (s *waits) note(g *group, e Event, left int) {
 		g.events = make([]Event, 0, min(left, maxExpected))
 	}
 	if len(g.events) == cap(g.events) { // it seems to match all
-		g.events = slices.Grow(g.events, left)
+		g.events = slices.Grow(g.events, min(left, max(MaxChanges, len(g.events))))
 	}
 	g.events = append(g.events, e)
 }

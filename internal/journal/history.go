@@ -23,6 +23,9 @@ func (s *State) Builder(similar *store.Snapshot, maxChanges, maxBytes int) (*sto
 	for _, c := range recent {
 		inSnapshot[c.path] = change{}
 	}
+	for _, c := range s.keys.list {
+		inSnapshot[c.path] = change{}
+	}
 	b := store.NewBuilder(s.Rev)
 	b.Reuse(similar)
 	for e, err := range s.files(inSnapshot) {
@@ -34,6 +37,9 @@ func (s *State) Builder(similar *store.Snapshot, maxChanges, maxBytes int) (*sto
 		}
 	}
 	if _, err := b.Snapshot(); err != nil {
+		return nil, err
+	}
+	if err := s.addKeyHistory(b, inSnapshot); err != nil {
 		return nil, err
 	}
 	r, size := ReadFrom(nil, Mark{}), 0
@@ -128,10 +134,7 @@ func EncodeUndoLog(log store.UndoLog) []byte {
 	var buf []byte
 	for _, u := range log.Changes {
 		for _, e := range []*store.Event{&u.Event, &u.Before} {
-			r := Record{Kind: Set, Rev: e.Rev, Path: e.Path, Body: e.Body, Session: e.Session, More: e.More, Time: e.When()}
-			if r.User, r.Addr = e.Author.Texts(); e.Op == store.Del {
-				r.Kind = Del
-			}
+			r := RecordOf(e)
 			buf = r.append(buf[:0])
 			body = protowire.AppendBytes(body, buf)
 		}

@@ -63,14 +63,14 @@ func NewReader(r io.Reader) (*Reader, error) {
 	n, err := io.ReadFull(j.in, line)
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		if !strings.HasPrefix(firstLine, string(line[:n])) {
+		if !strings.HasPrefix(firstLine, string(line[:n])) && !strings.HasPrefix(firstLine2, string(line[:n])) {
 			return nil, ErrFormat
 		}
 		return nil, &DamageError{Torn: true, cause: io.ErrUnexpectedEOF}
 	case err != nil:
 		return nil, err
-	case string(line) == firstLine:
-	case string(line) == firstLine[:len(firstLine)-1]+"\r":
+	case string(line) == firstLine, string(line) == firstLine2:
+	case string(line) == firstLine[:len(firstLine)-1]+"\r", string(line) == firstLine2[:len(firstLine)-1]+"\r":
 		return nil, &DamageError{Offset: int64(len(firstLine)) - 1, cause: errLineEnds}
 	case strings.HasPrefix(string(line), firstLine[:len(firstLine)-2]):
 		return nil, ErrVersion
@@ -95,6 +95,9 @@ func (r *Reader) Next() (Record, error) {
 		return Record{}, r.err
 	}
 	record, err := r.next()
+	for err == nil && record.Kind == KeyHistory {
+		record, err = r.next()
+	}
 	if err != nil {
 		r.err = err
 	}
@@ -130,9 +133,11 @@ func (r *Reader) next() (record Record, err error) {
 	if !r.mayFollow(record) {
 		return Record{}, r.damage(errOrder)
 	}
-	r.sum, r.last = sum, record.Kind
-	r.offset += int64(headSize) + int64(n)
-	if record.Kind >= StateEnd {
+	r.sum, r.offset = sum, r.offset+int64(headSize)+int64(n)
+	if record.Kind == KeyHistory {
+		return record, nil
+	}
+	if r.last = record.Kind; record.Kind >= StateEnd {
 		r.rev = record.Rev
 	}
 	return record, nil
@@ -162,7 +167,7 @@ func (r *Reader) mayFollow(next Record) bool {
 	switch next.Kind {
 	case Header:
 		return r.last == 0
-	case File, StateEnd:
+	case File, KeyHistory, StateEnd:
 		return r.last == Header || r.last == File
 	case Position:
 		return r.last >= StateEnd && next.Rev >= r.rev

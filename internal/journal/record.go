@@ -1,11 +1,15 @@
 package journal
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/store"
 )
 
 // A Kind is what a record tells. The numbers are part of the format.
@@ -20,6 +24,10 @@ const (
 	Set                      // Rev, Path, Body, Session, More, Time: a file was set
 	Del                      // Rev, Path, More, Time: a file was deleted
 	Position                 // Rev, Time: the records before this one tell everything up to this rev
+
+	// KeyHistory records may precede the StateEnd, from version 2 on. Body: an encoded [keyspace.HistoryPart]. A Reader
+	// skips them.
+	KeyHistory
 	kinds
 )
 
@@ -41,6 +49,26 @@ type Record struct {
 
 	// User and Addr are the author of a Set or a Del: see [store.Author]. Files of earlier releases have none.
 	User, Addr string
+
+	// Key is that of [store.Event], for a File, a Set or a Del. Only files of version 2 have it.
+	Key *keyspace.Attrs
+}
+
+// FileOf returns the record for a file of a snapshot, or for the result of [KeyHistoryEvent].
+func FileOf(e *store.Event) Record {
+	if e.Path == KeyHistoryPath {
+		return Record{Kind: KeyHistory, Body: e.Body}
+	}
+	return Record{Kind: File, Rev: e.Rev, Path: e.Path, Body: e.Body, Session: e.Session, Time: e.When(), Key: e.Key}
+}
+
+// RecordOf returns the Set or Del for a change.
+func RecordOf(e *store.Event) Record {
+	r := Record{Kind: Set, Rev: e.Rev, Path: e.Path, Body: e.Body, Session: e.Session, More: e.More, Time: e.When(), LogIndex: e.LogIndex, Key: e.Key}
+	if r.User, r.Addr = e.Author.Texts(); e.Op == store.Del {
+		r.Kind = Del
+	}
+	return r
 }
 
 // MaxRecord is the maximum length of an encoded record, in bytes. No server has a larger value.
@@ -60,6 +88,7 @@ const (
 	logIndexField
 	userField
 	addrField
+	keyField
 )
 
 var errMalformed = errors.New("malformed record")
@@ -92,6 +121,10 @@ func (r *Record) append(dst []byte) []byte {
 	number(logIndexField, r.LogIndex)
 	text(userField, r.User)
 	text(addrField, r.Addr)
+	if r.Key != nil {
+		var buf [4 * binary.MaxVarintLen64]byte
+		dst = protowire.AppendBytes(protowire.AppendTag(dst, keyField, protowire.BytesType), r.Key.Append(buf[:0]))
+	}
 	return dst
 }
 
@@ -148,11 +181,13 @@ func decodeRecord(b []byte) (r Record, err error) {
 			r.LogIndex = number
 		case userField:
 			r.User = string(text)
+		case keyField:
+			r.Key = keyspace.DecodeAttrs(text)
 		case addrField:
 			r.Addr = string(text)
 		}
 	}
-	if r.Kind == 0 || r.Kind >= kinds || r.Rev < 0 {
+	if r.Kind == 0 || r.Kind >= kinds || r.Rev < 0 || r.Key != nil && !r.Key.IsValid() {
 		return r, fmt.Errorf("%w: kind %d, rev %d", errMalformed, r.Kind, r.Rev)
 	}
 	return r, nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -41,6 +42,7 @@ type State struct {
 	changed map[string]change // the last change of each path since the state with which the file begins
 
 	recent, recentInCtl []recentChange // for the history, the oldest first
+	keys                keyChanges
 }
 
 // A change is a Set or a Del. If the file can be read at any offset, a Set stays there. Otherwise a recovery would have each
@@ -102,6 +104,7 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 	type pathChange struct {
 		change
 		recentChange
+		key *keyspace.Attrs
 	}
 	var group []pathChange // a transaction whose end has not come yet
 	for {
@@ -126,12 +129,13 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 		}
 		if record.Kind == Set || record.Kind == Del {
 			recent := recentChange{path: record.Path, rev: record.Rev, own: change{at: at, size: uint32(r.Offset() - at.Offset)}}
-			if group = append(group, pathChange{s.newChange(record, at, r.Offset()), recent}); record.More {
+			if group = append(group, pathChange{s.newChange(record, at, r.Offset()), recent, record.Key}); record.More {
 				continue
 			}
 			for _, c := range group {
 				c.end = record.Rev
 				s.noteRecent(c.recentChange)
+				s.noteKey(c.path, c.key)
 				s.changed[c.path] = c.change
 			}
 			s.Changes += len(group)
@@ -175,7 +179,7 @@ func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
 					continue
 				}
 				record, err := s.read(c, changes)
-				if !yield(eventOf(record), err) || err != nil {
+				if !yield(s.fileOf(record), err) || err != nil {
 					return false
 				}
 			}
@@ -189,14 +193,17 @@ func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
 				yield(store.Event{}, err)
 				return
 			case record.Kind != File:
+				s.keys.history = at
 				yieldUpTo("")
 				return
+			case record.Key != nil && record.Path == store.LevelPath:
+				s.keys.first = record.Key.Modified + 1
 			}
 			if _, isWanted := places[record.Path]; isWanted {
 				places[record.Path] = change{at: at, size: uint32(r.Offset() - at.Offset), isFile: true}
 			}
 			_, isOld := s.changed[record.Path]
-			if !yieldUpTo(record.Path) || !isOld && !yield(eventOf(record), nil) {
+			if !yieldUpTo(record.Path) || !isOld && !yield(s.fileOf(record), nil) {
 				return
 			}
 		}
@@ -205,7 +212,7 @@ func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
 
 // eventOf returns the event that a File or Set describes.
 func eventOf(r Record) store.Event {
-	e := store.Event{Rev: r.Rev, Op: store.Set, Path: r.Path, Body: r.Body, Session: r.Session}
+	e := store.Event{Rev: r.Rev, Op: store.Set, Path: r.Path, Body: r.Body, Session: r.Session, Key: r.Key}
 	if !r.Time.IsZero() {
 		e.Changed = r.Time.UnixMilli()
 	}

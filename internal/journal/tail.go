@@ -23,6 +23,8 @@ func (r *Reader) atUnreadable(cause error, taken ...[]byte) error {
 	switch {
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF): // of a compressed file that was cut
 		return err
+	case r.last == StateEnd && isTrailer(r.offset, tail):
+		return io.EOF
 	case written == 0 && (isShort || r.onlyZeros()):
 		if r.last >= StateEnd {
 			return io.EOF // the zeros mean nothing
@@ -31,6 +33,15 @@ func (r *Reader) atUnreadable(cause error, taken ...[]byte) error {
 		return &DamageError{Offset: r.offset, cause: cause}
 	}
 	return &DamageError{Offset: r.offset, Torn: true, cause: io.ErrUnexpectedEOF}
+}
+
+// isTrailer reports whether the tail at an offset is what etcdctl snapshot save needs behind a backup: zeros up to a
+// multiple of 512 bytes, and a SHA-256. The records have checksums of their own.
+func isTrailer(offset int64, tail []byte) bool {
+	const block, sumSize = 512, 32
+	zeros := len(tail) - sumSize
+	isPadding := 0 <= zeros && zeros <= block && (offset+int64(zeros))%block == 0
+	return isPadding && len(bytes.TrimLeft(tail[:zeros], "\x00")) == 0
 }
 
 // onlyZeros reports whether nothing but zeros follows.

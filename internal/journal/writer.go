@@ -7,10 +7,24 @@ import (
 	"hash/crc32"
 	"io"
 	"sync"
+
+	"github.com/ha/doozerd/store"
 )
 
-// firstLine begins every file. Its number is the version of the format.
-const firstLine = "doozer journal 1\n"
+// One of these lines begins every file. Its number is the version of the format. Version 2 is for data of level 3: an
+// earlier release would skip the attributes of keys, and keys with a lease would never expire. The first checksum continues
+// that of firstLine in both versions, so one byte changes the version of a file.
+const (
+	firstLine  = "doozer journal 1\n"
+	firstLine2 = "doozer journal 2\n"
+)
+
+// MakeVersion2 changes the version of a file whose first line is written.
+func MakeVersion2(file io.WriterAt) error {
+	const at = len(firstLine) - 2
+	_, err := file.WriteAt([]byte{firstLine2[at]}, int64(at))
+	return err
+}
 
 // headSize is the size of what precedes each record: its length and its checksum, four bytes each, most significant byte
 // first.
@@ -31,10 +45,17 @@ type Writer struct {
 	buf  []byte
 }
 
-// NewWriter begins a file with its header.
-func NewWriter(w io.Writer, header Record) (*Writer, error) {
+// NewWriter begins a file of version 1 with its header.
+func NewWriter(w io.Writer, header Record) (*Writer, error) { return NewWriterFor(w, header, false) }
+
+// NewWriterFor begins a file of the version that the level of its data needs.
+func NewWriterFor(w io.Writer, header Record, hasLevel3 bool) (*Writer, error) {
+	line := firstLine
+	if hasLevel3 {
+		line = firstLine2
+	}
 	j := &Writer{out: bufio.NewWriterSize(w, writeSize), sum: crc32.Checksum([]byte(firstLine), castagnoli()), size: int64(len(firstLine))}
-	if _, err := j.out.WriteString(firstLine); err != nil {
+	if _, err := j.out.WriteString(line); err != nil {
 		return nil, err
 	}
 	header.Kind = Header
@@ -69,3 +90,20 @@ func (w *Writer) Flush() error { return w.out.Flush() }
 
 // Size returns the size of the file, with what is buffered.
 func (w *Writer) Size() int64 { return w.size }
+
+// WriteBackup writes the files of a tree as a backup.
+func WriteBackup(to io.Writer, header Record, tree *store.Snapshot) error {
+	w, err := NewWriterFor(to, header, tree.HasLevel3())
+	if err != nil {
+		return err
+	}
+	for e := range tree.Files(0) {
+		if err := w.Write(FileOf(&e)); err != nil {
+			return err
+		}
+	}
+	if err := w.Write(Record{Kind: StateEnd, Rev: tree.Rev(), Time: header.Time}); err != nil {
+		return err
+	}
+	return w.Flush()
+}

@@ -88,7 +88,7 @@ type Set interface {
 type View interface {
 	Set
 
-	// Revision returns the counter, which each mutation that changes keys raises by one.
+	// Revision returns the counter, which each Txn that changes keys raises by one. A native write may raise it further.
 	Revision() int64
 	// Compacted returns the lowest revision that At and Changes accept, or 0 if they accept all.
 	Compacted() int64

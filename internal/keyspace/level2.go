@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/ha/doozerd/internal/ctl"
 )
 
 // This file reads keys and leases as level 2 stores them.
@@ -50,12 +48,18 @@ func (d Description) Attrs(rev int64, session string) Attrs {
 func Describe(a Attrs) []byte { return fmt.Appendf(nil, "%d %d 0", a.Created, a.Version) }
 
 // LeaseOfSession returns the lease that the file of a session stands for. It returns false for the session of a native
-// client, even if its id looks like that of a lease.
+// client, even if its id looks like that of a lease. It is part of the state machine, so it must not follow later
+// changes of the format of sessions.
 func LeaseOfSession(path string, body []byte) (Lease, bool) {
-	name, isSession := strings.CutPrefix(path, ctl.SessionDir)
+	name, isSession := strings.CutPrefix(path, "/ctl/session/")
 	if !isSession || LeaseNamed(name) == 0 {
 		return Lease{}, false
 	}
-	s := ctl.ParseSession(body)
-	return Lease{ID: LeaseNamed(name), TTL: int64(s.TTL / time.Second), User: s.User, Addr: s.Addr}, s.Owner == "etcd client"
+	fields := map[string]string{}
+	for line := range strings.Lines(string(body)) {
+		field, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+		fields[field] = value
+	}
+	ttl, _ := time.ParseDuration(fields["ttl"])
+	return Lease{ID: LeaseNamed(name), TTL: int64(ttl / time.Second), User: fields["user"], Addr: fields["addr"]}, fields["owner"] == "etcd client"
 }

@@ -641,6 +641,7 @@ type Response struct {
 	LogIndex      *uint64       `protobuf:"varint,12,opt,name=log_index,json=logIndex" json:"log_index,omitempty"` // WATCH, if the request was indexed: see doc/proto.md
 	User          *string       `protobuf:"bytes,13,opt,name=user" json:"user,omitempty"`                          // WATCH, if the request asks for authors: who has made the change
 	Addr          *string       `protobuf:"bytes,14,opt,name=addr" json:"addr,omitempty"`                          // and from which address
+	Key           []byte        `protobuf:"bytes,15,opt,name=key" json:"key,omitempty"`                            // WATCH, and WALK with a session: the attributes of a key of etcd, see doc/dev/formats.md
 	ErrCode       *Response_Err `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string       `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
 	ErrChange     *int32        `protobuf:"varint,102,opt,name=err_change,json=errChange" json:"err_change,omitempty"` // TXN: which change failed, counted from 0
@@ -762,6 +763,13 @@ func (x *Response) GetAddr() string {
 	return ""
 }
 
+func (x *Response) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
 func (x *Response) GetErrCode() Response_Err {
 	if x != nil && x.ErrCode != nil {
 		return *x.ErrCode
@@ -854,7 +862,7 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\x02Op\x12\a\n" +
 	"\x03SET\x10\x01\x12\a\n" +
 	"\x03DEL\x10\x02\x12\t\n" +
-	"\x05CHECK\x10\x03\"\xbe\x04\n" +
+	"\x05CHECK\x10\x03\"\xd0\x04\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -868,7 +876,8 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\x04time\x18\v \x01(\x03R\x04time\x12\x1b\n" +
 	"\tlog_index\x18\f \x01(\x04R\blogIndex\x12\x12\n" +
 	"\x04user\x18\r \x01(\tR\x04user\x12\x12\n" +
-	"\x04addr\x18\x0e \x01(\tR\x04addr\x12/\n" +
+	"\x04addr\x18\x0e \x01(\tR\x04addr\x12\x10\n" +
+	"\x03key\x18\x0f \x01(\fR\x03key\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
 	"err_detail\x18e \x01(\tR\terrDetail\x12\x1d\n" +

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -16,6 +17,7 @@ const (
 	indexField   = 12
 	userField    = 13
 	addrField    = 14
+	keyField     = 15
 )
 
 // An eventResponse is a Response with what it points to, so that both need only one allocation.
@@ -51,6 +53,7 @@ func decodeEvent(body []byte) *Response {
 	r.LogIndex = pointerIf(&e.LogIndex, fields, indexField)
 	r.User = pointerIf(&e.User, fields, userField)
 	r.Addr = pointerIf(&e.Addr, fields, addrField)
+	r.Key, e.Key = bytes.Clone(e.Key), nil
 	if e.Value != nil {
 		r.Value = append([]byte{}, e.Value...)
 		e.Value = nil // else it would keep all of body alive
@@ -76,6 +79,7 @@ type Event struct {
 	Time          int64  // 0 is absent
 	LogIndex      uint64 // 0 is absent
 	User, Addr    string // empty ones are absent
+	Key           []byte // nil is absent
 	Value         []byte
 }
 
@@ -111,10 +115,13 @@ func (e *Event) AppendFields(dst []byte) []byte {
 	if e.Addr != "" {
 		dst = protowire.AppendString(protowire.AppendTag(dst, addrField, protowire.BytesType), e.Addr)
 	}
+	if e.Key != nil {
+		dst = protowire.AppendBytes(protowire.AppendTag(dst, keyField, protowire.BytesType), e.Key)
+	}
 	return protowire.AppendVarint(protowire.AppendTag(dst, valueField, protowire.BytesType), uint64(len(e.Value)))
 }
 
-// Decode makes e the event that body holds. Value shares the memory of body. It returns false if body has other fields than those of an
+// Decode makes e the event that body holds. Value and Key share the memory of body. It returns false if body has other fields than those of an
 // event, or is malformed.
 func (e *Event) Decode(body []byte) bool {
 	*e = Event{}
@@ -162,6 +169,8 @@ func (e *Event) decode(body []byte) (fields uint, ok bool) {
 				e.Session = string(v)
 			case userField:
 				e.User = string(v)
+			case keyField:
+				e.Key = v
 			case addrField:
 				e.Addr = string(v)
 			default:

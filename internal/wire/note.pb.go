@@ -724,10 +724,13 @@ type PeerPart struct {
 	Deleted *string `protobuf:"bytes,7,opt,name=deleted" json:"deleted,omitempty"`
 	// The changes outside /ctl after the rev since follow the files, the newest first. The offset counts on through them.
 	// Absent: the sender has no history to give, or is a release before 1.3.0.
-	Since         *uint64     `protobuf:"varint,8,opt,name=since" json:"since,omitempty"`
-	Changes       *uint64     `protobuf:"varint,9,opt,name=changes" json:"changes,omitempty"` // their number
-	Undo          []*PeerUndo `protobuf:"bytes,10,rep,name=undo" json:"undo,omitempty"`
-	CtlSince      *uint64     `protobuf:"varint,15,opt,name=ctl_since,json=ctlSince" json:"ctl_since,omitempty"` // they include the changes in /ctl after this rev, except for pulses
+	Since    *uint64     `protobuf:"varint,8,opt,name=since" json:"since,omitempty"`
+	Changes  *uint64     `protobuf:"varint,9,opt,name=changes" json:"changes,omitempty"` // their number
+	Undo     []*PeerUndo `protobuf:"bytes,10,rep,name=undo" json:"undo,omitempty"`
+	CtlSince *uint64     `protobuf:"varint,15,opt,name=ctl_since,json=ctlSince" json:"ctl_since,omitempty"` // they include the changes in /ctl after this rev, except for pulses
+	// At level 3: a part of the history of keys, see package keyspace. It follows everything else, and the offset counts on
+	// through its changes.
+	KeyHistory    []byte `protobuf:"bytes,11,opt,name=key_history,json=keyHistory" json:"key_history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -837,6 +840,13 @@ func (x *PeerPart) GetCtlSince() uint64 {
 		return *x.CtlSince
 	}
 	return 0
+}
+
+func (x *PeerPart) GetKeyHistory() []byte {
+	if x != nil {
+		return x.KeyHistory
+	}
+	return nil
 }
 
 // PeerUndo is a change, and the file that it has replaced.
@@ -973,6 +983,7 @@ type PeerFile struct {
 	// Of a change in an undo log: its author.
 	User          *string `protobuf:"bytes,6,opt,name=user" json:"user,omitempty"`
 	Addr          *string `protobuf:"bytes,7,opt,name=addr" json:"addr,omitempty"`
+	Key           []byte  `protobuf:"bytes,8,opt,name=key" json:"key,omitempty"` // at level 3: the attributes of a key, see package keyspace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1065,13 @@ func (x *PeerFile) GetAddr() string {
 		return *x.Addr
 	}
 	return ""
+}
+
+func (x *PeerFile) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
 }
 
 // PeerAssemble is what processes say to each other before there is a cluster.
@@ -1718,7 +1736,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x01(\fR\bmessages\x12\x10\n" +
 	"\x03rev\x18\x06 \x01(\x04R\x03rev\x12\x1b\n" +
 	"\tlog_index\x18\a \x01(\x04R\blogIndex\x12\x1c\n" +
-	"\tmutations\x18\b \x03(\fR\tmutations\"\xd3\x02\n" +
+	"\tmutations\x18\b \x03(\fR\tmutations\"\xf4\x02\n" +
 	"\bPeerPart\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12(\n" +
 	"\x04eras\x18\x02 \x03(\v2\x14.doozer.peer.PeerEraR\x04eras\x12\x10\n" +
@@ -1731,7 +1749,9 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\achanges\x18\t \x01(\x04R\achanges\x12)\n" +
 	"\x04undo\x18\n" +
 	" \x03(\v2\x15.doozer.peer.PeerUndoR\x04undo\x12\x1b\n" +
-	"\tctl_since\x18\x0f \x01(\x04R\bctlSince\"\x96\x01\n" +
+	"\tctl_since\x18\x0f \x01(\x04R\bctlSince\x12\x1f\n" +
+	"\vkey_history\x18\v \x01(\fR\n" +
+	"keyHistory\"\x96\x01\n" +
 	"\bPeerUndo\x12-\n" +
 	"\x06change\x18\x01 \x01(\v2\x15.doozer.peer.PeerFileR\x06change\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x12\n" +
@@ -1739,7 +1759,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06before\x18\x04 \x01(\v2\x15.doozer.peer.PeerFileR\x06before\"5\n" +
 	"\aPeerEra\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x16\n" +
-	"\x06voters\x18\x02 \x03(\tR\x06voters\"\xa0\x01\n" +
+	"\x06voters\x18\x02 \x03(\tR\x06voters\"\xb2\x01\n" +
 	"\bPeerFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x04R\x03rev\x12\x12\n" +
@@ -1747,7 +1767,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x18\n" +
 	"\achanged\x18\x05 \x01(\x04R\achanged\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x12\n" +
-	"\x04addr\x18\a \x01(\tR\x04addr\"\xeb\x03\n" +
+	"\x04addr\x18\a \x01(\tR\x04addr\x12\x10\n" +
+	"\x03key\x18\b \x01(\fR\x03key\"\xeb\x03\n" +
 	"\fPeerAssemble\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.doozer.peer.PeerAssemble.KindR\x04kind\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +

@@ -216,6 +216,7 @@ var (
 		6:  {name: "content", times: MaxPeerFiles, bytes: MaxPeerFrame, parts: peerFileParts},
 		7:  {name: "deleted", times: 1, bytes: MaxPeerPath},
 		10: {name: "undo", times: MaxPeerFiles, bytes: MaxPeerFrame, parts: peerUndoParts},
+		11: {name: "key history", times: 1, bytes: MaxPeerFrame},
 	}
 	peerUndoParts = []part{
 		1: {name: "change", times: 1, bytes: MaxPeerFrame, parts: peerFileParts},
@@ -228,6 +229,7 @@ var (
 		4: {name: "session", times: 1, bytes: MaxPeerID},
 		6: {name: "user", times: 1, bytes: MaxPeerPath},
 		7: {name: "addr", times: 1, bytes: MaxPeerPath},
+		8: {name: "key", times: 1, bytes: MaxPeerID},
 	}
 	peerAssembleParts = []part{
 		2:  {name: "addr", times: 1, bytes: MaxPeerPath},

@@ -3,6 +3,7 @@ package codec
 import (
 	"slices"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -28,7 +29,7 @@ func (p *Part) isInRange() bool {
 	filesEnd := p.Offset + len(p.Content)
 	switch {
 	case p.End() > p.Length():
-		return false
+		return p.End() == p.Offset && len(p.KeyHistory) > 0
 	case filesEnd > p.Files:
 		return len(p.Content) == 0
 	}
@@ -45,7 +46,8 @@ func historyOK(h *History) bool {
 }
 
 func eventOK(e *store.Event) bool {
-	return min(e.Rev, e.Changed) >= 0 && max(len(e.Path), len(e.Session)) <= wire.MaxPeerPath && len(e.Body) <= store.MaxBody
+	return min(e.Rev, e.Changed) >= 0 && max(len(e.Path), len(e.Session)) <= wire.MaxPeerPath && len(e.Body) <= store.MaxBody &&
+		(e.Key == nil || e.Key.IsValid())
 }
 
 func putHistory(w *wire.PeerPart, h *History) {
@@ -67,7 +69,7 @@ func wireEvent(e store.Event) *wire.PeerFile {
 	user, addr := e.Author.Texts()
 	return &wire.PeerFile{
 		Path: optionalText(e.Path), Rev: optional(uint64(e.Rev)), Body: e.Body, Session: optionalText(e.Session), Changed: optional(uint64(e.Changed)),
-		User: optionalText(user), Addr: optionalText(addr),
+		User: optionalText(user), Addr: optionalText(addr), Key: e.Key.Append(nil),
 	}
 }
 
@@ -89,6 +91,6 @@ func historyOf(w *wire.PeerPart) *History {
 func eventOf(f *wire.PeerFile) store.Event {
 	return store.Event{
 		Path: f.GetPath(), Rev: int64(f.GetRev()), Body: f.GetBody(), Session: f.GetSession(), Changed: int64(f.GetChanged()),
-		Author: store.NewAuthor(f.GetUser(), f.GetAddr()),
+		Author: store.NewAuthor(f.GetUser(), f.GetAddr()), Key: keyspace.DecodeAttrs(f.GetKey()),
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -109,6 +110,10 @@ type Part struct {
 	Deleted  string // in the first part: the path that was deleted at Rev; "" if Rev was a set, or if an older release sent this
 
 	History *History // nil if the sender gives none
+
+	// KeyHistory is an encoded [keyspace.HistoryPart]. At level 3, the part that reaches Length has the first one, and
+	// the offset of further parts counts on through their changes.
+	KeyHistory []byte
 }
 
 // History has the changes that led to a snapshot. They follow its files, the newest first, and the offset of
@@ -124,8 +129,9 @@ type File struct {
 	Path    string
 	Rev     int64
 	Body    []byte
-	Session string // to which the file is bound, or ""
-	Changed int64  // see [store.Event]
+	Session string          // to which the file is bound, or ""
+	Changed int64           // see [store.Event]
+	Key     *keyspace.Attrs // likewise
 }
 
 // Votes is what a member of a lost cluster knows of its log: see [consensus.Engine.Votes]. It travels in parts. Without

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -229,11 +230,12 @@ func optionalText(s string) *string {
 
 func wirePart(p *Part) *wire.PeerPart {
 	w := &wire.PeerPart{
-		Instance: optional(p.Snapshot.Instance),
-		Rev:      optional(uint64(p.Rev)),
-		Files:    optional(uint64(p.Files)),
-		Offset:   optional(uint64(p.Offset)),
-		Deleted:  optionalText(p.Deleted),
+		Instance:   optional(p.Snapshot.Instance),
+		Rev:        optional(uint64(p.Rev)),
+		Files:      optional(uint64(p.Files)),
+		Offset:     optional(uint64(p.Offset)),
+		Deleted:    optionalText(p.Deleted),
+		KeyHistory: p.KeyHistory,
 	}
 	for k := range p.Snapshot.Eras {
 		r := &p.Snapshot.Eras[k]
@@ -242,7 +244,7 @@ func wirePart(p *Part) *wire.PeerPart {
 	for k := range p.Content {
 		f := &p.Content[k]
 		rev := uint64(f.Rev)
-		w.Content = append(w.Content, &wire.PeerFile{Path: &f.Path, Rev: &rev, Body: f.Body, Session: optionalText(f.Session), Changed: optional(uint64(f.Changed))})
+		w.Content = append(w.Content, &wire.PeerFile{Path: &f.Path, Rev: &rev, Body: f.Body, Session: optionalText(f.Session), Changed: optional(uint64(f.Changed)), Key: f.Key.Append(nil)})
 	}
 	putHistory(w, p.History)
 	return w
@@ -335,13 +337,13 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 
 func partOf(w *wire.PeerPart) *Part {
 	p := &Part{Rev: int64(w.GetRev()), Files: int(w.GetFiles()), Offset: int(w.GetOffset()), Deleted: w.GetDeleted()}
-	p.History = historyOf(w)
+	p.History, p.KeyHistory = historyOf(w), w.KeyHistory
 	p.Snapshot.Instance = w.GetInstance()
 	for _, r := range w.Eras {
 		p.Snapshot.Eras = append(p.Snapshot.Eras, consensus.Era{From: r.GetFrom(), Voters: r.Voters})
 	}
 	for _, f := range w.Content {
-		p.Content = append(p.Content, File{f.GetPath(), int64(f.GetRev()), f.GetBody(), f.GetSession(), int64(f.GetChanged())})
+		p.Content = append(p.Content, File{f.GetPath(), int64(f.GetRev()), f.GetBody(), f.GetSession(), int64(f.GetChanged()), keyspace.DecodeAttrs(f.Key)})
 	}
 	return p
 }

@@ -138,7 +138,7 @@ func intactFiles(in *input.File) iter.Seq2[store.Event, error] {
 }
 
 func fileOf(r journal.Record) store.Event {
-	return store.Event{Op: store.Set, Rev: r.Rev, Path: r.Path, Body: r.Body, Session: r.Session}
+	return store.Event{Op: store.Set, Rev: r.Rev, Path: r.Path, Body: r.Body, Session: r.Session, Key: r.Key}
 }
 
 // readExport reads the output of export -json.

@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
 )
 
 // Backup writes all files of the cluster to a local file, or to standard output.
@@ -80,7 +81,8 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 	}
 	b.cluster = status.Cluster
 	header := journal.Record{Time: time.Now(), Cluster: status.Cluster, Name: status.Name}
-	w, err := journal.NewWriter(to, header)
+	isLevel3 := status.Level > 0 && !isBelowLevel3(ctx, cl, t.Rev)
+	w, err := journal.NewWriterFor(to, header, isLevel3)
 	if err != nil {
 		return err
 	}
@@ -94,7 +96,10 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 			b.rev = ev.Rev
 			break
 		}
-		if err := w.Write(journal.Record{Kind: journal.File, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time}); err != nil {
+		if ev.Key != nil && !isLevel3 {
+			return errors.New("the level of the cluster has just been raised: repeat the command")
+		}
+		if err := w.Write(journal.Record{Kind: journal.File, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time, Key: ev.Key}); err != nil {
 			return err
 		}
 		if ev.Path == ctl.OriginPath {
@@ -114,6 +119,12 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 		return err
 	}
 	return w.Flush()
+}
+
+// isBelowLevel3 reports whether the tree of a rev is known to lack that level.
+func isBelowLevel3(ctx context.Context, cl *client.Client, rev int64) bool {
+	body, _, err := cl.Get(ctx, store.LevelPath, rev)
+	return err == nil && !(&store.Event{Path: store.LevelPath, Body: body}).RaisesLevel()
 }
 
 // stateAtRev yields all files at the rev of t, and then the end of the state, as WatchState does.

@@ -336,13 +336,9 @@ func (f *follower) signalChange() {
 }
 
 func recordOf(ev *store.Event) journal.Record {
-	r := journal.Record{Kind: journal.Set, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, More: ev.More, Time: ev.When(), LogIndex: ev.LogIndex}
-	r.User, r.Addr = ev.Author.Texts()
+	r := journal.RecordOf(ev)
 	if now := time.Now(); r.Time.IsZero() || r.Time.After(now) { // the server is of an older release, or the clock of another one is wrong
 		r.Time = now
-	}
-	if ev.Op == store.Del {
-		r.Kind = journal.Del
 	}
 	return r
 }

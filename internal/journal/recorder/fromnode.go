@@ -95,7 +95,26 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 			}
 			next += len(part)
 		}
-		yield(store.Event{Rev: rev, Body: history}, nil)
+		if yieldKeyHistory(ctx, held, yield) {
+			yield(store.Event{Rev: rev, Body: history}, nil)
+		}
+	}
+}
+
+// yieldKeyHistory reports whether to continue. If the hold is revoked, history is shorter, and the files still count.
+func yieldKeyHistory(ctx context.Context, held *store.Hold, yield func(store.Event, error) bool) bool {
+	for offset := 0; ; runtime.Gosched() {
+		tree, err := held.Snapshot()
+		if err != nil || !tree.HasLevel3() {
+			return true
+		}
+		e, next := journal.KeyHistoryEvent(tree, offset)
+		if err := ctx.Err(); !yield(e, err) || err != nil {
+			return false
+		}
+		if offset = next; offset == 0 {
+			return true
+		}
 	}
 }
 

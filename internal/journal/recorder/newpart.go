@@ -65,7 +65,7 @@ func (f *follower) writeState(ctx context.Context, n *newPart) error {
 		case store.IsPulse(ev.Path):
 			continue
 		}
-		if err := n.write(journal.Record{Kind: journal.File, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.When()}); err != nil {
+		if err := n.write(journal.FileOf(&ev)); err != nil {
 			return err
 		}
 	}

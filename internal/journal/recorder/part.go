@@ -15,15 +15,16 @@ import (
 
 // A part is a file that this process writes.
 type part struct {
-	name      string
-	cluster   string // id of the cluster whose data it has
-	file      *os.File
-	out       *localfile.Appender
-	w         *journal.Writer // writes to out
-	stateSize int64           // with the state alone
-	rev       int64           // of the last record
-	logIndex  uint64          // of the last record; 0 if it is unknown
-	end       place           // behind the last record that does not end within a transaction
+	name       string
+	cluster    string // id of the cluster whose data it has
+	file       *os.File
+	out        *localfile.Appender
+	w          *journal.Writer // writes to out
+	stateSize  int64           // with the state alone
+	rev        int64           // of the last record
+	logIndex   uint64          // of the last record; 0 if it is unknown
+	end        place           // behind the last record that does not end within a transaction
+	isVersion2 bool            // it is known to be
 
 	stored   atomic.Pointer[place] // up to where the disk has the file; nil before the first sync
 	took     time.Duration         // of the last sync
@@ -65,7 +66,22 @@ func createFile(name string) (*os.File, error) {
 	return localfile.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
 }
 
+// makeVersion2 is called before a record of level 3 is written. The sync that stores the record stores the version, too.
+func (p *part) makeVersion2() error {
+	if err := p.w.Flush(); err != nil {
+		return err
+	}
+	err := journal.MakeVersion2(p.file)
+	p.isVersion2 = err == nil
+	return err
+}
+
 func (p *part) write(r journal.Record) error {
+	if r.Key != nil && !p.isVersion2 {
+		if err := p.makeVersion2(); err != nil {
+			return err
+		}
+	}
 	err := p.w.Write(r)
 	p.rev, p.logIndex = r.Rev, r.LogIndex
 	if !r.More {
@@ -187,6 +203,7 @@ type foundPart struct {
 	identity  string               // of its durable cluster, or ""
 	stateSize int64                // with the state alone; 0 if the state is incomplete
 	end       place                // of the last complete transaction
+	hasLevel3 bool                 // of the complete transactions
 	change    int64                // rev of the last change, or of the state
 	damage    *journal.DamageError // or nil
 	copy      *os.File             // has the same content, or is nil
@@ -245,6 +262,7 @@ func (f *foundPart) readAll(r *journal.Reader) error {
 		if record.Path == ctl.QuorumPath {
 			f.identity = ctl.ParseQuorum(string(record.Body)).Identity
 		}
+		f.hasLevel3 = f.hasLevel3 || record.Key != nil && !record.More
 		switch record.Kind {
 		case journal.File:
 			continue
@@ -272,7 +290,11 @@ func (f *foundPart) isWhole() bool { return f.stateSize > 0 && (f.damage == nil 
 // resume returns the copy, to continue it. An incomplete last transaction is cut off. After an error, the copy is closed.
 func (f *foundPart) resume(name string) (*part, error) {
 	p := &part{name: name, cluster: f.header.Cluster, file: f.copy, out: localfile.NewAppender(f.copy), stateSize: f.stateSize}
-	if err := p.goOn(f.end); err != nil {
+	err := p.goOn(f.end)
+	if err == nil && f.hasLevel3 { // a power cut may have stored the records without the version
+		err = p.makeVersion2()
+	}
+	if err != nil {
 		p.close()
 		return nil, err
 	}

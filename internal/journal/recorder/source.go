@@ -24,7 +24,7 @@ type Source interface {
 	Changes(ctx context.Context, rev int64, wanted bool) iter.Seq2[[]store.Event, error]
 
 	// State yields the files as of one rev, in directory order, and then an event that has this rev and no path.
-	// Its body may have the history: see [journal.EncodeUndoLog].
+	// Its body may have the history: see [journal.EncodeUndoLog]. Those of [journal.KeyHistoryEvent] may precede it.
 	State(ctx context.Context) iter.Seq2[store.Event, error]
 
 	// Report tells the cluster what the journal has.
