@@ -82,8 +82,18 @@ func (t Tree) Waits() int { return t.store.Waits() }
 
 // Events returns the visible events. There may be none although next is not beyond to.
 func (t Tree) Events(g *store.Glob, from, to int64, size int) (events []store.Event, next int64, err error) {
+	r := t.rights()
 	events, next, err = t.store.Events(g, from, to, size)
-	return t.rights().Filter(events), next, err
+	events = r.Filter(events)
+	// After a part of a large transaction, More is true only if a visible event follows.
+	for err == nil && len(events) > 0 && events[len(events)-1].More {
+		rest, after, err := t.store.Events(g, next, to, 1)
+		if err != nil || len(rest) == 0 || len(r.Filter(rest)) > 0 {
+			break // the next call returns them
+		}
+		events[len(events)-1].More, next = rest[len(rest)-1].More, after
+	}
+	return events, next, err
 }
 
 // LastChanges yields the visible events outside /ctl up to rev, the newest first. More may be set although the rest of

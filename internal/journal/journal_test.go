@@ -171,7 +171,7 @@ func TestOtherFiles(t *testing.T) {
 	for content, want := range map[string]error{
 		"":                      nil,
 		"{\"doozer\":\"copy\"}": ErrFormat,
-		"doozer journal 2\n...": ErrVersion,
+		"doozer journal 3\n...": ErrVersion,
 		"#!/bin/sh\necho hello": ErrFormat,
 		"doozer journal 1\r\n.": errLineEnds,
 	} {
