@@ -56,6 +56,8 @@ func (e *Engine) acceptSuggestion(inst *instance, m *Message) {
 		e.learnVote(inst, m.From, 0)
 		e.send(Message{Kind: Accepted, To: m.From, Owner: m.From, Range: m.Range})
 		e.checkQuorum(inst)
+	case !e.admit(inst, &m.Batch):
+		e.broadcastSkip(e.skipTo(inst.number)) // the others wait for our instances below
 	case !inst.acceptor.accept(0, m.Batch):
 		e.rejectSuggestion(inst, m)
 	default:
@@ -155,6 +157,7 @@ func (e *Engine) acceptRevocation(inst *instance, m *Message, toProposer, toAll 
 	case inst.learner.decided:
 		toProposer.add(inst, Message{Kind: Decided, Batch: inst.learner.batch})
 	case inst.voters.self < 0: // an observer has no vote
+	case !e.admit(inst, &m.Batch):
 	case !inst.acceptor.accept(m.Ballot, m.Batch):
 		toProposer.add(inst, Message{Kind: Reject, Ballot: inst.acceptor.promised})
 	default:

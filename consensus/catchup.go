@@ -205,7 +205,9 @@ func (e *Engine) learnPendingLog() {
 			c.pendingLog = nil
 			return
 		}
-		e.decide(inst, batch)
+		if e.admit(inst, &batch) {
+			e.decide(inst, batch)
+		}
 	}
 }
 

@@ -62,6 +62,10 @@ type Config struct {
 	// bytes of mutations. Defaults DefaultRetain and DefaultRetainBytes.
 	Retain      int
 	RetainBytes int
+
+	// WindowBytes bounds the mutations of other voters that wait in the window behind an undecided instance. Further
+	// ones are ignored, and pulled later. By default only Window bounds them.
+	WindowBytes int
 }
 
 // Errors of a Config, a Snapshot or a proposal.
@@ -96,7 +100,7 @@ func (c Config) Validate() error {
 		value int
 	}{
 		{"MaxInFlight", c.MaxInFlight}, {"BatchBytes", c.BatchBytes},
-		{"Retain", c.Retain}, {"RetainBytes", c.RetainBytes},
+		{"Retain", c.Retain}, {"RetainBytes", c.RetainBytes}, {"WindowBytes", c.WindowBytes},
 	} {
 		if f.value < 0 {
 			return fmt.Errorf("%w: %s %d is negative", ErrConfig, f.name, f.value)

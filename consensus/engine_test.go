@@ -92,6 +92,7 @@ func TestConfigErrorsNameTheField(t *testing.T) {
 		"FillDelay":   func(c *Config) { c.FillDelay = -1 },
 		"MaxInFlight": func(c *Config) { c.MaxInFlight = -1 },
 		"BatchBytes":  func(c *Config) { c.BatchBytes = MaxBatchBytes + 1 },
+		"WindowBytes": func(c *Config) { c.WindowBytes = -1 },
 		"RetainBytes": func(c *Config) { c.RetainBytes = -1 },
 	} {
 		c := good

@@ -95,6 +95,8 @@ func (e *Engine) onAccepted(m *Message) {
 // onDecided learns a decision. Any engine that knows one may send it.
 func (e *Engine) onDecided(m *Message) {
 	for inst := range e.window.owned(m.Range, m.Owner) {
-		e.decide(inst, m.Batch)
+		if e.admit(inst, &m.Batch) {
+			e.decide(inst, m.Batch)
+		}
 	}
 }

@@ -9,6 +9,7 @@ type instance struct {
 	acceptor  acceptor
 	learner   learner
 	suggested *suggestion // our own batch, if we own the instance and suggested one at ballot 0
+	bytes     int         // of the batches that were admitted
 }
 
 func (inst *instance) owner() string { return inst.voters.owner(inst.number) }
@@ -35,6 +36,7 @@ type window struct {
 	size      uint64
 	applied   uint64
 	instances []instance // instance i is instances[i%size]
+	bytes     int        // of all instances
 }
 
 func newWindow(size uint64) window { return window{size: size, instances: make([]instance, size)} }
@@ -59,7 +61,26 @@ func (w *window) advance(voters *voterSet) {
 }
 
 func (w *window) reset(i uint64, voters *voterSet) {
+	w.bytes -= w.instances[i%w.size].bytes
 	w.instances[i%w.size] = instance{number: i, voters: voters}
+}
+
+// admit reports whether the window has room for a batch at inst, and counts it. An engine that has missed one decision
+// can apply nothing while the others continue, and a window of large batches has gigabytes. To ignore a batch is as safe
+// as to lose its message. The first undecided instance always has room, so the log keeps moving.
+func (e *Engine) admit(inst *instance, batch *Batch) bool {
+	size := batch.bytes()
+	if size == 0 || inst.learner.decided {
+		return true
+	}
+	isFull := e.cfg.WindowBytes > 0 && e.window.bytes+size > e.cfg.WindowBytes
+	if isFull && inst.number > e.decidedUpTo+1 {
+		e.require(inst.number)
+		return false
+	}
+	inst.bytes += size
+	e.window.bytes += size
+	return true
 }
 
 // clip returns the part of r that is in the window.

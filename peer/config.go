@@ -215,6 +215,7 @@ func (c Config) withDefaults() Config {
 		c.ID = codec.NewID()
 	}
 	c.History = cmp.Or(c.History, DefaultHistory)
+	c.Engine.WindowBytes = cmp.Or(c.Engine.WindowBytes, int(c.shares().Window()))
 	c.Engine.RetainBytes = cmp.Or(c.Engine.RetainBytes, int(memory.AtMost(c.shares().Log(), consensus.DefaultRetainBytes)))
 	c.Pulse = cmp.Or(c.Pulse, DefaultPulse)
 	c.FillDelay = cmp.Or(c.FillDelay, DefaultFillDelay)

@@ -26,6 +26,9 @@ func (t Total) Snapshots() int64 { return int64(t) / 16 }
 // Log is for the decisions that are kept for members that are behind.
 func (t Total) Log() int64 { return int64(t) / 32 }
 
+// Window is for the writes of other voters that a node cannot apply yet, because it has missed an earlier one.
+func (t Total) Window() int64 { return int64(t) / 16 }
+
 // Proposals is for the writes in progress. Other voters do not know of them, so each voter can exceed the quota by as
 // much.
 func (t Total) Proposals() int64 { return int64(t) / 64 }

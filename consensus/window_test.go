@@ -1,0 +1,50 @@
+package consensus
+
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func largeBatchOfB(i uint64) Batch {
+	return Batch{Proposer: "b", Seq: i, Mutations: [][]byte{make([]byte, 1000)}}
+}
+
+// A voter that had missed one decision kept all later batches, until it ran out of memory.
+func TestBatchesBehindAGapAreBounded(t *testing.T) {
+	for _, kind := range []Kind{Suggest, Accept, Decided, Log} {
+		e := newEngineWith(t, Config{Window: 64, WindowBytes: 3000})
+		offer := func(i uint64) (kept bool) {
+			m := Message{Kind: kind, From: "b", To: "a", Owner: "b", Range: one(i), Batch: largeBatchOfB(i)}
+			switch kind {
+			case Accept:
+				m.From, m.Ballot = "c", 5
+			case Log:
+				m = Message{Kind: Log, From: "b", To: "a", Range: one(i), Batches: []Batch{m.Batch}, Applied: i}
+			}
+			e.Step(m)
+			return e.window.at(i).learner.decided || e.window.at(i).acceptor.hasAccepted
+		}
+		for i := uint64(4); i < 60; i += 3 {
+			assert.Equal(t, i <= 10, offer(i), kind, i)
+		}
+		assert.T(t, offer(1), "the first undecided instance has no room", kind)
+
+		e.Step(Message{Kind: Skip, From: "c", To: "a", Skip: Range{1, 13}})
+		e.skipTo(13)
+		applyAll(e)
+		assert.Equal(t, uint64(12), e.LastApplied(), kind)
+		assert.T(t, offer(16) && offer(19) && offer(22), "applied batches still count", kind)
+		assert.Equal(t, uint64(13), sentDuring(e, 0, delay, Pull)[0].Range.Lo, kind)
+
+		_, err := e.Install(Snapshot{Instance: 19, Eras: e.Snapshot().Eras})
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 1000, e.window.bytes, kind)
+	}
+}
+
+func TestVoterWithoutRoomStillSkips(t *testing.T) {
+	e := newEngineWith(t, Config{Window: 16, WindowBytes: 1})
+	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(4), Batch: largeBatchOfB(4)})
+	assert.T(t, sent(e, Skip)[0].Skip.contains(3))
+}
