@@ -29,11 +29,8 @@ func measureSlowDisk(r *report.Run) error {
 
 // besideEtcd runs a cluster of each kind whose writes wait for disks, while do runs.
 func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error) error {
-	if version, err := etcdVersion(); err != nil {
-		fmt.Println(err)
+	if !haveEtcd() {
 		return nil
-	} else {
-		fmt.Println("etcd", version)
 	}
 	dir, err := os.MkdirTemp("", "doozer-figures-")
 	if err != nil {
@@ -58,8 +55,11 @@ func compareDurable(r *report.Run, ours, theirs *durable) error {
 		if err := rateInTurns(clients, ours, theirs); err != nil {
 			return err
 		}
-		r.Add(report.Plain("writes per second that wait for disks, to etcd's, 3 nodes, "+counted(clients, "client"), "%.2f (%.0f to %.0f)",
-			report.Ratio(ours.rates, theirs.rates), report.Median(ours.rates), report.Median(theirs.rates)))
+		goal := 0.0
+		if clients == manyClients {
+			goal = 2
+		}
+		r.Add(report.Comparison{What: "durable writes, " + counted(clients, "client"), Unit: "/s", Ours: ours.rates, Theirs: theirs.rates}.AtLeast(goal))
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func makeLeader(addrs []string, which int) error {
 
 // rateOf returns how many answers a load gets in a second, and ends it.
 func rateOf(l *cluster.Load) float64 {
-	const warmUp, span = time.Second, 3 * time.Second
+	const warmUp, span = time.Second, turnSpan
 	begin := time.Now().Add(warmUp)
 	time.Sleep(warmUp + span)
 	answers := 0

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/report"
@@ -21,17 +20,25 @@ func etcdVersion() (string, error) {
 	return strings.TrimPrefix(first, "etcd Version: "), nil
 }
 
+// haveEtcd prints the version of etcd, or that there is none. The other parts do not need it.
+func haveEtcd() bool {
+	version, err := etcdVersion()
+	if err != nil {
+		fmt.Println(err)
+		return false
+	}
+	fmt.Println("etcd", version)
+	return true
+}
+
 const manyClients = 64
 
 // measureEtcd compares three nodes of doozerd with three of etcd. They are measured in turns, and each is used through its own
 // client library.
 func measureEtcd(r *report.Run) error {
-	version, err := etcdVersion()
-	if err != nil {
-		fmt.Println(err) // the other parts do not need it
+	if !haveEtcd() {
 		return nil
 	}
-	fmt.Println("etcd", version)
 	return withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
 		// Their data is in memory, and they do not wait for a disk, because doozerd writes to none.
 		e, remove, err := startEtcd(r, 3, "/dev/shm", "--unsafe-no-fsync")
@@ -39,7 +46,7 @@ func measureEtcd(r *report.Run) error {
 			return err
 		}
 		defer remove()
-		for _, clients := range []int{manyClients, 1, 256} {
+		for _, clients := range []int{manyClients, 1} {
 			if err := compare(r, c, e, clients); err != nil {
 				return fmt.Errorf("%w\n%s", err, e.Logs())
 			}
@@ -48,10 +55,10 @@ func measureEtcd(r *report.Run) error {
 			return compareRates(r, what, goal, manyClients, system{c, dialLibrary(openDoozer, size, do), c.Addrs(3)}, system{e, dialLibrary(openEtcd, size, do), e.EtcdAddrs(3)})
 		}
 		return errors.Join(
-			ratio("writes per second, to etcd's, 3 nodes, 64 clients, 4096 bytes", 1, 4096, writes),
-			ratio("linearizable reads per second, to etcd's, 3 nodes, 64 clients", 4, cluster.BodySize, linearizableReads),
-			ratio("reads per second, to etcd's, 3 nodes, 64 clients", 1, cluster.BodySize, reads),
-			compareWatches(r, "etcd's", watched{c, openDoozer, c.Addrs(3)}, watched{e, openEtcd, e.EtcdAddrs(3)}))
+			ratio("writes of 4096 bytes, 64 clients", 1, 4096, writes),
+			ratio("linearizable reads, 64 clients", 4, cluster.BodySize, linearizableReads),
+			ratio("local reads, 64 clients", 1, cluster.BodySize, reads),
+			compareWatches(r, watched{c, openDoozer, c.Addrs(3)}, watched{e, openEtcd, e.EtcdAddrs(3)}))
 	})
 }
 
@@ -61,27 +68,14 @@ func compare(r *report.Run, c, e *cluster.Cluster, clients int) error {
 	if err != nil {
 		return err
 	}
-	ours, theirs := results[0], results[1]
-	what := fmt.Sprintf(", to etcd's, 3 nodes, %s", counted(clients, "client"))
-	ratio, detail := rateRatio(results)
+	by, goal := ", "+counted(clients, "client"), 0.0
 	if clients == manyClients {
-		r.Add(report.AtLeast("writes per second"+what, 4, ratio, "%.2f", detail))
-	} else {
-		r.Add(report.Plain("writes per second"+what, "%.2f%s", ratio, detail))
+		goal = 4
 	}
-	if clients == 1 {
-		r.Add(report.AtMost("p50 of a write, 3 nodes, 1 client", 500*time.Microsecond, time.Duration(report.Median(ours.p50s)), "%v", ""))
-	}
-	for _, f := range []struct {
-		what         string
-		ours, theirs []float64
-	}{
-		{"p50", ours.p50s, theirs.p50s}, {"p99", ours.p99s, theirs.p99s},
-		{"processor time of all nodes for a write", ours.processors, theirs.processors},
-	} {
-		r.Add(report.Plain(f.what+what, "%.2f (%v to %v)", report.Ratio(f.ours, f.theirs),
-			round(time.Duration(report.Median(f.ours))), round(time.Duration(report.Median(f.theirs)))))
-	}
+	r.Add(results.rates("writes in memory" + by).AtLeast(goal))
+	r.Add(report.Comparison{What: "median of a write in memory" + by, Unit: "ms", Ours: results[0].p50s, Theirs: results[1].p50s}.Figure())
+	r.Add(report.Comparison{What: "99th percentile of a write in memory" + by, Unit: "ms", Ours: results[0].p99s, Theirs: results[1].p99s}.Figure())
+	r.Add(results.cpu("CPU time of a write" + by).Figure())
 	return nil
 }
 

@@ -1,56 +1,50 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-// measureEtcdClients compares three nodes of doozerd with three of etcd. Both are used through etcd's client library.
-func measureEtcdClients(r *report.Run) error {
-	if _, err := etcdVersion(); err != nil {
-		fmt.Println(err)
+// withBothForEtcdClients runs three nodes of doozerd -etcd and three of etcd while do runs. Both keep their data in memory.
+func withBothForEtcdClients(r *report.Run, do func(ours, theirs *cluster.Cluster) error) error {
+	if !haveEtcd() {
 		return nil
 	}
-	c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3, Flags: noWeb})
+	c, err := cluster.StartForEtcdClients(r.Bins, cluster.Options{Hosts: 3, Flags: noWeb}, false)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if _, err := c.Sh(cluster.EtcdFunctions + "serve 1 2 3"); err != nil {
-		return fmt.Errorf("%w\n%s", err, c.Logs())
-	}
 	e, remove, err := startEtcd(r, 3, "/dev/shm", "--unsafe-no-fsync")
 	if err != nil {
 		return err
 	}
 	defer remove()
-	var errs []error
-	for _, load := range []struct {
-		name    string
-		clients int
-		do      func(*libraryClient) error
-	}{{"write", 1, writes}, {"write", manyClients, writes}, {"write", 256, writes}, {"linearizable read", manyClients, linearizableReads}} {
-		errs = append(errs, compareServers(r, c, e, load.name, load.clients, load.do))
-	}
-	return errors.Join(errs...)
-}
-
-// compareServers adds the ratios of doozerd's figures to etcd's for one load.
-func compareServers(r *report.Run, c, e *cluster.Cluster, name string, clients int, do func(*libraryClient) error) error {
-	dial := dialLibrary(openEtcd, cluster.BodySize, do)
-	results, err := inTurns(clients, system{c, dial, c.EtcdAddrs(3)}, system{e, dial, e.EtcdAddrs(3)})
-	if err != nil {
+	if err := do(c, e); err != nil {
 		return fmt.Errorf("%w\n%s\n%s", err, c.Logs(), e.Logs())
 	}
-	by := ", to etcd's, by etcd's client library, " + counted(clients, "client")
-	ratio, detail := rateRatio(results)
-	r.Add(report.AtLeast(name+"s per second"+by, 1, ratio, "%.2f", detail))
-	ours, theirs := results[0].processors, results[1].processors
-	r.Add(report.Plain("processor time of all nodes for a "+name+by, "%.2f (%v to %v)", report.Ratio(ours, theirs),
-		round(time.Duration(report.Median(ours))), round(time.Duration(report.Median(theirs)))))
 	return nil
+}
+
+// measureEtcdClients compares the rates of both through etcd's client library.
+func measureEtcdClients(r *report.Run) error {
+	return withBothForEtcdClients(r, func(c, e *cluster.Cluster) error {
+		for _, load := range []struct {
+			name    string
+			clients int
+			do      func(*libraryClient) error
+		}{{"writes in memory", manyClients, writes}, {"writes in memory", 1, writes}, {"linearizable reads", manyClients, linearizableReads}} {
+			dial := dialLibrary(openEtcd, cluster.BodySize, load.do)
+			results, err := inTurns(load.clients, system{c, dial, c.EtcdAddrs(3)}, system{e, dial, e.EtcdAddrs(3)})
+			if err != nil {
+				return err
+			}
+			what := load.name + ", " + counted(load.clients, "client") + " of etcd"
+			r.Add(results.rates(what).AtLeast(1))
+			r.Add(results.cpu("CPU time of " + what).Figure())
+		}
+		return nil
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	etcd "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 
 	"github.com/ha/doozerd/client"
@@ -31,6 +32,7 @@ type connection struct {
 	get   func(ctx context.Context, key string) error   // what the server has
 	last  func(ctx context.Context, key string) error   // linearizable
 	watch func(ctx context.Context, event func()) error // calls event for each change from now on, until ctx ends
+	lock  func(ctx context.Context, name string) error  // with a new session
 	close func()
 }
 
@@ -92,6 +94,13 @@ func openDoozer(ctx context.Context, addr string) (connection, error) {
 			_, _, err := c.GetLatest(ctx, "/load/"+key)
 			return err
 		},
+		lock: func(ctx context.Context, name string) error {
+			s, err := c.OpenSession(ctx, client.SessionConfig{})
+			if err == nil {
+				_, err = s.Lock(ctx, name)
+			}
+			return err
+		},
 		watch: func(ctx context.Context, event func()) error {
 			for _, err := range c.Watch(ctx, "/load/**", client.Now) {
 				if err != nil {
@@ -122,6 +131,13 @@ func openEtcd(_ context.Context, addr string) (connection, error) {
 		last: func(ctx context.Context, key string) error {
 			_, err := c.Get(ctx, key)
 			return err
+		},
+		lock: func(ctx context.Context, name string) error {
+			s, err := concurrency.NewSession(c, concurrency.WithContext(ctx), concurrency.WithTTL(10))
+			if err != nil {
+				return err
+			}
+			return concurrency.NewMutex(s, name).Lock(ctx)
 		},
 		watch: func(ctx context.Context, event func()) error {
 			for changes := range c.Watch(ctx, "f", etcd.WithPrefix()) {

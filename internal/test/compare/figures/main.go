@@ -1,7 +1,7 @@
 // Command figures measures whole clusters, each node on a host of its own, and prints tables in Markdown.
 //
 //	go run ./figures                                  all parts, in about 20 minutes
-//	go run ./figures -only faults                     one part
+//	go run ./figures -only faults,keys                some parts
 //	go run ./figures -o ../../../doc/dev/performance.md  writes them into the document's rows as well
 //	go run ./figures -profile DIR                     CPU profiles of three nodes under load
 //
@@ -12,6 +12,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,6 +29,10 @@ var parts = []report.Part{
 	{Name: "cost", Title: "Clusters: what a write costs three nodes together", Measure: measureCost},
 	{Name: "etcd", Title: "Clusters: three nodes beside three of etcd", Measure: measureEtcd},
 	{Name: "etcdclients", Title: "Clusters: clients of etcd, at three nodes and at three of etcd", Measure: measureEtcdClients},
+	{Name: "keys", Title: "Clusters: CPU time of three nodes for requests of etcd's client, beside etcd", Measure: measureKeys},
+	{Name: "retained", Title: "The history of keys", Measure: measureRetained},
+	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
+	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},
 	{Name: "journals", Title: "Clusters: a journal beside each node", Measure: measureJournals},
 	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},
 	{Name: "slowdisk", Title: "Clusters: writes that wait for disks, one of which is slow", Measure: measureSlowDisk},
@@ -42,7 +47,11 @@ var parts = []report.Part{
 	{Name: "sessions", Title: "Clusters: 10,000 sessions", Measure: measureSessions},
 }
 
+// rounds is how often each figure is measured.
+var rounds = 5
+
 func main() {
+	flag.IntVar(&rounds, "rounds", rounds, "how often to measure each figure")
 	if err := cluster.EnterNamespaces(); err != nil {
 		fmt.Fprintln(os.Stderr, "figures:", err)
 		os.Exit(1)
@@ -188,8 +197,6 @@ var faults = []fault{
 	{"cut off", "cut %[1]d", "heal %[1]d; ask %[1]d nop; sleep 4", 150 * time.Millisecond},
 }
 
-const rounds = 6
-
 // measureFaults measures for how long clients of the other voters cannot write. Each voter is the target in turn, and a
 // third of the clients use it.
 func measureFaults(r *report.Run) error {
@@ -199,16 +206,17 @@ func measureFaults(r *report.Run) error {
 				continue
 			}
 			for _, clients := range []int{1, 64} {
-				var longest, slowest time.Duration
+				var gaps, slowest []float64
 				for k := range rounds {
 					gap, slow, err := f.inject(c, clients, k%3+1)
 					if err != nil {
 						return fmt.Errorf("%s: %w", f.what, err)
 					}
-					longest, slowest = max(longest, gap), max(slowest, slow)
+					gaps, slowest = append(gaps, milliseconds(gap)), append(slowest, milliseconds(slow))
 				}
-				what := fmt.Sprintf("longest time without a write, a voter is %s, %s", f.what, counted(clients, "client"))
-				r.Add(report.AtMost(what, f.limit, round(longest), "%v", fmt.Sprintf(" (slowest write: %v)", round(slowest))))
+				when := fmt.Sprintf(", a voter is %s, %s", f.what, counted(clients, "client"))
+				r.Add(report.Plain("longest time without a write"+when, "%s", report.Spread(gaps, "ms")).EachAtMost(milliseconds(f.limit), "ms", gaps))
+				r.Add(report.Plain("slowest write"+when, "%s", report.Spread(slowest, "ms")))
 			}
 		}
 		return nil

@@ -56,10 +56,10 @@ func measureNATS(r *report.Run) error {
 				}
 			}
 			if nodes == 3 {
-				err = errors.Join(err, compareRates(r, "reads per second, to those of NATS, 3 nodes, 64 clients", 1, manyClients,
+				err = errors.Join(err, compareRates(r, "local reads beside NATS, 3 nodes, 64 clients", 1, manyClients,
 					system{c, dialLibrary(openDoozer, cluster.BodySize, reads), c.Addrs(3)},
 					system{n, dialLibrary(openNATS, cluster.BodySize, reads), natsAddrs(n, 3)}))
-				err = errors.Join(err, compareWatches(r, "those of NATS", watched{c, openDoozer, c.Addrs(3)}, watched{n, openNATS, natsAddrs(n, 3)}))
+				err = errors.Join(err, compareWatches(r, watched{c, openDoozer, c.Addrs(3)}, watched{n, openNATS, natsAddrs(n, 3)}))
 			}
 			if err != nil {
 				err = fmt.Errorf("%w\n%s", err, n.Logs())
@@ -89,7 +89,7 @@ var natsLoads = []natsLoad{
 }
 
 func (l natsLoad) compare(r *report.Run, c, n *cluster.Cluster) error {
-	what := fmt.Sprintf("writes per second, to those of NATS, %d nodes, %s", l.nodes, counted(l.clients, "client"))
+	what := fmt.Sprintf("writes in memory beside NATS, %d nodes, %s", l.nodes, counted(l.clients, "client"))
 	if l.size != cluster.BodySize {
 		what += fmt.Sprintf(", %d bytes", l.size)
 	}

@@ -16,11 +16,17 @@ type system struct {
 	addrs []string
 }
 
-// series are the results of a system, one for each round.
+// series are the results of a system, one for each round. Times are in milliseconds.
 type series struct{ rates, p50s, p99s, processors []float64 }
 
+// turns are our series and that of the other system.
+type turns [2]series
+
+// turnSpan is for how long a load is measured in each round.
+const turnSpan = 2 * time.Second
+
 // inTurns measures a load of two systems in turns. A single client uses another node in each round.
-func inTurns(clients int, ours, theirs system) (results [2]series, err error) {
+func inTurns(clients int, ours, theirs system) (results turns, err error) {
 	for k := range rounds {
 		for which, of := range []system{ours, theirs} {
 			first := k % len(of.addrs)
@@ -28,22 +34,24 @@ func inTurns(clients int, ours, theirs system) (results [2]series, err error) {
 			if err != nil {
 				return results, err
 			}
-			s, err := measureLoad(of.Cluster, l, 3*time.Second)
+			s, err := measureLoad(of.Cluster, l, turnSpan)
 			if err != nil {
 				return results, err
 			}
 			to := &results[which]
-			to.rates, to.p50s = append(to.rates, s.rate), append(to.p50s, float64(s.p50))
-			to.p99s, to.processors = append(to.p99s, float64(s.p99)), append(to.processors, float64(s.processor))
+			to.rates, to.p50s = append(to.rates, s.rate), append(to.p50s, milliseconds(s.p50))
+			to.p99s, to.processors = append(to.p99s, milliseconds(s.p99)), append(to.processors, milliseconds(s.processor))
 		}
 	}
 	return results, nil
 }
 
-// rateRatio returns the ratio of the rates, and the rates themselves as a detail.
-func rateRatio(results [2]series) (ratio float64, detail string) {
-	ours, theirs := results[0].rates, results[1].rates
-	return report.Ratio(ours, theirs), fmt.Sprintf(" (%.0f to %.0f)", report.Median(ours), report.Median(theirs))
+func (t turns) rates(what string) report.Comparison {
+	return report.Comparison{What: what, Unit: "/s", Ours: t[0].rates, Theirs: t[1].rates}
+}
+
+func (t turns) cpu(what string) report.Comparison {
+	return report.Comparison{What: what, Unit: "ms", Ours: t[0].processors, Theirs: t[1].processors}
 }
 
 // compareRates adds the ratio of our rate to that of another store. A goal of 0 is none.
@@ -52,11 +60,6 @@ func compareRates(r *report.Run, what string, goal float64, clients int, ours, t
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, theirs.Logs())
 	}
-	ratio, detail := rateRatio(results)
-	if goal == 0 {
-		r.Add(report.Plain(what, "%.2f%s", ratio, detail))
-	} else {
-		r.Add(report.AtLeast(what, goal, ratio, "%.2f", detail))
-	}
+	r.Add(results.rates(what).AtLeast(goal))
 	return nil
 }

@@ -23,19 +23,18 @@ type watched struct {
 }
 
 // compareWatches adds the ratio of the changes that watching clients get. They all watch the same files.
-func compareWatches(r *report.Run, theirs string, systems ...watched) error {
+func compareWatches(r *report.Run, systems ...watched) error {
 	var rates [2][]float64
 	for range rounds {
 		for which, s := range systems {
-			rate, err := s.measure(3 * time.Second)
+			rate, err := s.measure(turnSpan)
 			if err != nil {
 				return fmt.Errorf("%w\n%s", err, s.Logs())
 			}
 			rates[which] = append(rates[which], rate)
 		}
 	}
-	r.Add(report.AtLeast(fmt.Sprintf("changes per second that %d watching clients get, to %s, 3 nodes", manyClients, theirs), 1,
-		report.Ratio(rates[0], rates[1]), "%.2f", fmt.Sprintf(" (%.0f to %.0f)", report.Median(rates[0]), report.Median(rates[1]))))
+	r.Add(report.Comparison{What: "events at 64 watching clients", Unit: "/s", Ours: rates[0], Theirs: rates[1]}.AtLeast(1))
 	return nil
 }
 

@@ -19,6 +19,8 @@ type Figure struct {
 	Figure string
 	Goal   string // "" if there is none
 	Met    bool
+
+	cells string // for a document, if they differ from Figure
 }
 
 // Plain returns a figure without a goal.
@@ -52,8 +54,9 @@ func (f Figure) Markdown() string {
 // ErrRows reports a row of a document for which there is no new figure.
 var ErrRows = errors.New("nothing was measured for a row")
 
-// Update writes new figures into a document. Its table has the columns what, figure, goal and part. Each row of this
+// Update writes new figures into a document. A row has the name of a figure first, and its part last. Each row of this
 // part needs a figure, and figures without a row are left out. The line that begins with "Measured with" gets [Machine].
+// The chart beside the document is drawn again.
 func Update(file, part string, figures []Figure) error {
 	file = filepath.Clean(file)
 	old, err := os.ReadFile(file)
@@ -64,8 +67,10 @@ func Update(file, part string, figures []Figure) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	return os.WriteFile(file, []byte(document), 0o644)
+	return errors.Join(os.WriteFile(file, []byte(document), 0o644), os.WriteFile(chartFile(file), []byte(chart(document)), 0o644))
 }
+
+func chartFile(document string) string { return strings.TrimSuffix(document, ".md") + ".svg" }
 
 func update(document, part string, figures []Figure) (string, error) {
 	byName := map[string]Figure{}
@@ -83,7 +88,7 @@ func update(document, part string, figures []Figure) (string, error) {
 			if !ok {
 				return "", fmt.Errorf("%w: %s", ErrRows, cells[0])
 			}
-			lines[k] = f.Markdown() + " `" + part + "` |"
+			lines[k] = fmt.Sprintf("| %s | %s | `%s` |", f.What, cmp.Or(f.cells, f.Figure), part)
 		}
 	}
 	return strings.Join(lines, "\n"), nil
@@ -91,7 +96,7 @@ func update(document, part string, figures []Figure) (string, error) {
 
 // Machine describes this machine.
 func Machine() string {
-	return fmt.Sprintf("Go %s on %s/%s, %d processors%s", strings.TrimPrefix(runtime.Version(), "go"), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), processor())
+	return fmt.Sprintf("Go %s on %s/%s, %d CPUs%s", strings.TrimPrefix(runtime.Version(), "go"), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), processor())
 }
 
 // processor returns the model of the processor, if the system tells it.
@@ -130,10 +135,12 @@ func Interleave(rounds int, measurements ...func() (float64, error)) ([][]float6
 }
 
 // Ratio returns the median of the ratios of a to b in each round.
-func Ratio(a, b []float64) float64 {
-	ratios := make([]float64, len(a))
+func Ratio(a, b []float64) float64 { return Median(ratios(a, b)) }
+
+func ratios(a, b []float64) []float64 {
+	each := make([]float64, len(a))
 	for i := range a {
-		ratios[i] = a[i] / b[i]
+		each[i] = a[i] / b[i]
 	}
-	return Median(ratios)
+	return each
 }

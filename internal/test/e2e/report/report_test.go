@@ -12,19 +12,25 @@ import (
 
 const table = `Measured with something.
 
-| what | figure | goal | part |
-|---|---|---|---|
-| writes | 1 | ≥ 2: **not met** | ` + "`figures rates`" + ` |
-| reads | 5 |  | ` + "`bench tcp`" + ` |
+| writes | 1 | 1 | 1 | ` + "`figures rates`" + ` |
+| reads | 5 | ` + "`bench tcp`" + ` |
 `
+
+func TestTwoDigits(t *testing.T) {
+	for n, want := range map[float64]string{0: "0", 0.01234: "0.012", 0.1: "0.10", 1: "1.0", 9.99: "10", 456: "460", 1234567: "1,200,000"} {
+		assert.Equal(t, want, twoDigits(n))
+	}
+}
 
 func TestUpdate(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "doc.md")
 	assert.Equal(t, nil, os.WriteFile(file, []byte(table), 0o644))
-	assert.Equal(t, nil, Update(file, "figures rates", []Figure{{What: "more", Figure: "9"}, {What: "writes", Figure: "3", Goal: "≥ 2", Met: true}}))
+	writes := Comparison{What: "writes", Unit: "/s", Ours: []float64{20, 30, 80}, Theirs: []float64{10, 10, 20}}
+	assert.Equal(t, []bool{true, false}, []bool{writes.AtLeast(2).Met, writes.AtMost(2).Met})
+	assert.Equal(t, nil, Update(file, "figures rates", []Figure{{What: "more", Figure: "9"}, writes.AtLeast(2)}))
 	text, err := os.ReadFile(file)
 	assert.Equal(t, nil, err)
-	want := strings.Replace(table, "1 | ≥ 2: **not met**", "3 | ≥ 2: met", 1)
+	want := strings.Replace(table, "1 | 1 | 1", "30 /s | 10 /s | 3.0 (2.0 to 4.0)", 1)
 	assert.Equal(t, strings.Replace(want, "something", Machine(), 1), string(text))
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,7 @@ func Main(program string, parts []Part, profile func(r *Run, dir string) error) 
 		names = append(names, p.Name)
 	}
 	out := flag.String("o", "-", "document whose rows get the new figures; - only prints")
-	only := flag.String("only", "", "measure only this part: "+strings.Join(names, ", "))
+	only := flag.String("only", "", "measure only these parts, separated by commas: "+strings.Join(names, ", "))
 	profiles := new(string)
 	if profile != nil {
 		flag.StringVar(profiles, "profile", "", "write CPU profiles of nodes under load into this directory, and measure nothing")
@@ -63,13 +64,17 @@ func Main(program string, parts []Part, profile func(r *Run, dir string) error) 
 // measure writes each part into the document as soon as it is complete. A part that fails does not keep the others from
 // being measured.
 func (r *Run) measure(program string, parts []Part, out, only string) (failed error) {
+	parts, err := choose(parts, only)
+	if err != nil {
+		return err
+	}
 	for _, p := range parts {
-		if only != "" && only != p.Name {
-			continue
-		}
 		fmt.Printf("\n## %s\n\n| what | figure | goal |\n|---|---|---|\n", p.Title)
 		r.figures = nil
 		err := p.Measure(r)
+		if load, err := os.ReadFile("/proc/loadavg"); err == nil {
+			fmt.Printf("\nLoad average at the end, with this part's own: %s\n", strings.Fields(string(load))[0])
+		}
 		if err == nil && out != "-" && len(r.figures) > 0 { // there are none if a program to compare with is missing
 			err = Update(out, program+" "+p.Name, r.figures)
 		}
@@ -78,6 +83,21 @@ func (r *Run) measure(program string, parts []Part, out, only string) (failed er
 		}
 	}
 	return failed
+}
+
+// choose returns the parts in a list of names, or all if that is empty.
+func choose(parts []Part, names string) (chosen []Part, err error) {
+	if names == "" {
+		return parts, nil
+	}
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(parts, func(p Part) bool { return p.Name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("no part is named %q: -h lists them", name)
+		}
+		chosen = append(chosen, parts[i])
+	}
+	return chosen, nil
 }
 
 // Profile writes a CPU profile into a file. The node at the URL web must run with -web-pprof.

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"path/filepath"
+
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/report"
+)
+
+var baseline = flag.String("baseline", "", "directory with doozerd and doozer of another commit, for the part baseline")
+
+// measureBaseline shows what a change costs native clients.
+func measureBaseline(r *report.Run) error {
+	if *baseline == "" {
+		fmt.Println("no other commit to compare with: make figures BASELINE=COMMIT builds one")
+		return nil
+	}
+	dir, err := filepath.Abs(*baseline)
+	if err != nil {
+		return err
+	}
+	old := &report.Run{Bins: e2e.Binaries{Doozerd: filepath.Join(dir, "doozerd"), Doozer: filepath.Join(dir, "doozer")}}
+	return withCluster(r, 3, noWeb, func(ours *cluster.Cluster) error {
+		return withCluster(old, 3, noWeb, func(theirs *cluster.Cluster) error {
+			for _, load := range []struct {
+				name string
+				do   func(*libraryClient) error
+			}{{"write", writes}, {"read", reads}, {"linearizable read", linearizableReads}} {
+				dial := dialLibrary(openDoozer, cluster.BodySize, load.do)
+				results, err := inTurns(manyClients, system{ours, dial, ours.Addrs(3)}, system{theirs, dial, theirs.Addrs(3)})
+				if err != nil {
+					return err
+				}
+				r.Add(results.rates(load.name + "s, 64 clients").AtLeast(0.9))
+				r.Add(results.cpu("CPU time of a " + load.name).Figure())
+			}
+			return nil
+		})
+	})
+}

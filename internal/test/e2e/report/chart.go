@@ -1,0 +1,61 @@
+package report
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// comparisonRow matches a row that a [Comparison] has filled: its name, and the median, lowest and highest ratio.
+var comparisonRow = regexp.MustCompile(`^\| ([^|]+) \|[^|]+\|[^|]+\| ([0-9.]+) \(([0-9.]+) to ([0-9.]+)\) \|`)
+
+// The layout of the chart, in pixels.
+const (
+	chartWidth = 900
+	rowHeight  = 22
+	labelEnd   = 430
+	axisOne    = 740 // where the ratio is 1
+	decade     = 120
+)
+
+// chartX returns the position of a ratio on the logarithmic axis.
+func chartX(ratio string) float64 {
+	r, _ := strconv.ParseFloat(ratio, 64) // comparisonRow has matched it
+	return axisOne + decade*min(max(math.Log10(r), -2.1), 1.3)
+}
+
+// chart draws the ratios in a document as SVG, below the headings of their sections.
+func chart(document string) string {
+	var rows, axis strings.Builder
+	y, heading := 2*rowHeight, ""
+	for line := range strings.Lines(document) {
+		if title, ok := strings.CutPrefix(line, "## "); ok {
+			heading = strings.TrimSpace(title)
+		}
+		row := comparisonRow.FindStringSubmatch(line)
+		if row == nil {
+			continue
+		}
+		if heading != "" {
+			fmt.Fprintf(&rows, `<text x="%d" y="%d" font-weight="bold">%s</text>`+"\n", labelEnd, y+rowHeight/2, html.EscapeString(heading))
+			y, heading = y+rowHeight*3/2, ""
+		}
+		name, x := html.EscapeString(strings.ReplaceAll(row[1], "`", "")), chartX(row[2])
+		fmt.Fprintf(&rows, `<text x="%d" y="%d">%s</text><text x="%d" y="%[2]d">%[5]s</text>`, labelEnd, y, name, labelEnd+50, row[2])
+		fmt.Fprintf(&rows, `<path d="M%d %dH%.0f" stroke="#7fb2e5" stroke-width="14"/>`, axisOne, y-4, x)
+		fmt.Fprintf(&rows, `<path d="M%.0f %dH%.0f" stroke="#222" stroke-width="2"/>`+"\n", chartX(row[3]), y-4, chartX(row[4]))
+		y += rowHeight
+	}
+	for _, tick := range []string{"0.01", "0.1", "1", "10"} {
+		fmt.Fprintf(&axis, `<path d="M%.0f %dV%d" stroke="#bbb"/><text x="%.0[1]f" y="%[4]d" text-anchor="middle">%s</text>`+"\n",
+			chartX(tick), rowHeight*3/2, y-rowHeight/2, rowHeight, tick)
+	}
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13" text-anchor="end">
+<rect width="100%%" height="100%%" fill="#fff"/>
+<text x="%d" y="%d">doozerd divided by its peer: median and range</text>
+%s%s</svg>
+`, chartWidth, y, labelEnd, rowHeight, &axis, &rows)
+}
