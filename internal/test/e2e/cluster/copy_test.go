@@ -73,7 +73,6 @@ func TestImportOutlivesItsServer(t *testing.T) {
 	c.sh(t, `
 		outlives() {
 			local before server
-			voting 1 2 3
 			before=$(doozer rev)
 			command doozer "$@" & # no function, so $! is the process
 			while
@@ -85,13 +84,16 @@ func TestImportOutlivesItsServer(t *testing.T) {
 			ended $server
 			wait $!
 			start $server
+			voting 1 2 3 # the next read may go to any of them
 		}
 		start 1 2 3
+		voting 1 2 3
 		mkdir files
 		for n in $(seq 3000); do echo $n; done | split -l 1 -a 5 - files/x
 		outlives import /many files
 		doozer export /many copy
 		diff -r files copy
 		outlives del -r /many
-		[ "$(doozer stat /many 2>&1)" = 'No such file or directory: /many' ]`)
+		! doozer stat /many 2>said
+		grep -qx 'No such file or directory: /many' said # on a busy machine, a warning may precede it`)
 }
