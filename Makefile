@@ -128,8 +128,8 @@ fuzz: ## run every fuzz target for FUZZTIME (1m) each
 
 bench: bench-node figures bench-cost ## measure a node, then clusters beside etcd and NATS; BENCHOUT=doc/dev/performance.md keeps the results
 
-bench-node: ## measure only a node, as ratios
-	$(GO) run ./internal/test/e2e/bench -o $(BENCHOUT)
+bench-node: ## measure only a node, as ratios; ONLY=walks selects parts
+	$(GO) run ./internal/test/e2e/bench -o $(BENCHOUT) -only "$(ONLY)"
 
 bench-cost: build ## count allocations, context switches and system calls for each write; needs an idle machine
 	$(GO) test -count=1 -run '^$$' -bench CostOfAWrite -benchtime 1x ./internal/test/e2e/cluster
@@ -141,12 +141,17 @@ screenshots: deps ## take the pictures of the WebView in doc/screenshots
 figures soak powercuts comebacks histories differential: build
 
 # Figures say in a line which server is missing, and do the rest.
-figures: ## measure only clusters, beside etcd and NATS too (20 minutes)
+figures: $(if $(BASELINE),baseline) ## measure only clusters, also beside etcd, NATS and BASELINE=COMMIT (30 minutes); ONLY=keys,outages selects parts
 	@for server in etcd nats; do GO=$(GO) .ci/$$server bin/$$server >/dev/null 2>&1 || true; done
-	@PATH="$(CURDIR)/bin/etcd:$(CURDIR)/bin/nats:$$PATH" $(GO) run ./internal/test/compare/figures -o $(BENCHOUT)
+	@PATH="$(CURDIR)/bin/etcd:$(CURDIR)/bin/nats:$$PATH" $(GO) run ./internal/test/compare/figures -o $(BENCHOUT) -only "$(ONLY)" \
+		$(if $(BASELINE),-baseline bin/baseline)
 
 # The servers that figures compare with.
-.PHONY: etcd nats
+.PHONY: etcd nats baseline
+baseline:
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $(BASELINE) | tar -x -C "$$dir"; \
+	GOWORK=off CGO_ENABLED=0 $(GO) -C "$$dir" build -trimpath -o "$(CURDIR)/bin/baseline/" ./cmd/...
+
 etcd nats:
 	@GO=$(GO) .ci/$@ bin/$@
 
@@ -161,6 +166,7 @@ comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hou
 
 histories: ## let etcd's clients do 100,000 operations while nodes are killed, stopped and cut off, and check all answers
 	$(GO) run ./internal/test/compare/histories
+	$(GO) run ./internal/test/compare/histories -durable
 
 differential: etcd ## send the same 100,000 random requests to etcd and to doozerd, and compare all answers
 	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential $(if $(SEED),-seed $(SEED))
