@@ -249,7 +249,7 @@ func (c *Core) takeReport(r *codec.Confirmation) {
 	k.reports[r.Host] = diskReport{r.Disk, r.Stored, c.now}
 	c.findMoved()
 	c.diskChanges++
-	c.disks.lookAt = 0
+	c.disks.lookAt, c.journals.sharedAt = 0, -shareInterval
 	c.quorum.nextRound()
 }
 
@@ -278,6 +278,11 @@ func (c *Core) answerCommitted(p proposal, e store.Event) {
 		return
 	}
 	c.out.answered.add(p.answer(e, nil))
+}
+
+// awaitsCommit reports whether a client here waits for disks that are about to answer.
+func (c *Core) awaitsCommit() bool {
+	return c.commits.record.Commits() && len(c.disks.waits) > 0 && c.isConfirmedLately()
 }
 
 // canServe reports whether clients can renew their sessions, as far as the disks are concerned.

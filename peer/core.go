@@ -335,7 +335,7 @@ func (c *Core) linkChanges() uint64 { return c.members.Changes() + c.diskChanges
 func (c *Core) Leave() { c.members.Leave() }
 
 // Left reports whether the other members no longer need this node.
-func (c *Core) Left() bool { return c.members.Left() }
+func (c *Core) Left() bool { return c.members.Left() && !c.awaitsCommit() }
 
 // LeaveOverdue reports whether the node has waited for the other members as long as it may.
 func (c *Core) LeaveOverdue() bool { return c.members.LeaveOverdue() }

@@ -88,7 +88,7 @@ func (c *Core) withWantedDisks(q ctl.Quorum) ctl.Quorum {
 			wanted[i].ID = id
 		}
 	}
-	switch agreed := c.journals.agreedHosts(c.cluster, c.raw); agreed {
+	switch agreed := c.startedList(); agreed {
 	case "", q.Started: // a command may have changed the list since
 	case ctl.JoinHosts(q.Hosts().Current):
 		q.Started = agreed
@@ -99,6 +99,15 @@ func (c *Core) withWantedDisks(q ctl.Quorum) ctl.Quorum {
 		q.Next = wanted
 	}
 	return q
+}
+
+// startedList returns the list with which all hosts were started, or "". A member that has just joined may know only its own.
+func (c *Core) startedList() string {
+	isUnknown := func(d ctl.Disk) bool { return c.answersLately(d.Addr) && c.journals.ofHost(c.cluster, d.Addr) == nil }
+	if c.now < confirmSilence || slices.ContainsFunc(c.commits.record.Current, isUnknown) {
+		return ""
+	}
+	return c.journals.agreedHosts(c.cluster, c.raw)
 }
 
 // canChangeTo reports whether writes would continue with a list.

@@ -140,6 +140,7 @@ func (s *running) local() epoch.Local {
 	hasVoters := !c.lacksQuorum() && !c.isFenced()
 	l.Open = hasVoters && c.Writable()
 	l.Works = hasVoters && (!c.commits.record.Commits() || c.isConfirmedLately())
+	l.IsLost = !hasVoters && c.regroup.IsLost()
 	return l
 }
 

@@ -52,8 +52,9 @@ type Local struct {
 	Least int64  // the lowest epoch in which the node may take part
 
 	// Of a member.
-	Open  bool // it is a voter, and hears a quorum of the voters
-	Works bool // the voters have a quorum, and the disk hosts confirm the epoch
+	Open   bool // it is a voter, and hears a quorum of the voters
+	Works  bool // the voters have a quorum, and the disk hosts confirm the epoch
+	IsLost bool // most voters have exited, so there is nothing to wait for
 
 	// Of a seeker or an assembler.
 	Busy    bool  // it waits for its disk
@@ -150,7 +151,8 @@ func (m *Machine) isStalled() bool {
 	isOutbid := s.Promised > Of(s.Rev) || slices.ContainsFunc(m.others, func(h *Host) bool {
 		return h.Promised > Of(s.Rev) && h.isInLineWith(s)
 	})
-	return isOutbid || m.now-m.worksAt >= m.patience() || s.Rev%store.LeapSize > fullAt
+	hasFailed := m.local.IsLost || m.now-m.worksAt >= m.patience()
+	return isOutbid || hasFailed || s.Rev%store.LeapSize > fullAt
 }
 
 func (m *Machine) patience() time.Duration { return Patience << min(max(m.ballots-1, 0), maxBackoff) }

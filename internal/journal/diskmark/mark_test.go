@@ -106,3 +106,21 @@ func TestRelock(t *testing.T) {
 	assert.Equal(t, nil, os.Remove(journal+suffix))
 	assert.Equal(t, false, f.Relock())
 }
+
+func TestDamageBringsBackNoOlderPromiseOfAnIdentity(t *testing.T) {
+	for _, offset := range []int64{12, placeSize + 12} {
+		journal := filepath.Join(t.TempDir(), "journal")
+		f, err := Lock(t.Context(), journal, true)
+		assert.Equal(t, nil, err)
+		defer f.Close()
+		want := Mark{Host: "A:1", Hosts: "A:1", ID: NewID()}
+		for want.Least < 2 {
+			want.Least++
+			assert.Equal(t, nil, f.Store(want))
+		}
+		_, err = f.file.WriteAt([]byte("?"), offset)
+		assert.Equal(t, nil, err)
+		got, err := Read(journal)
+		assert.Equal(t, []any{want, nil}, []any{got, err})
+	}
+}

@@ -1,0 +1,183 @@
+package epoch
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
+)
+
+// A host is a machine with a node that does each step at once. Its process, its disk and its address have one letter.
+type host struct {
+	*Machine
+	Local
+	hangs bool     // its disk never stores a promise
+	did   StepKind // the last of Begin, Join and Assemble
+}
+
+func listOf(letters string) (disks []ctl.Disk) {
+	for id := range strings.SplitSeq(letters, "") {
+		disks = append(disks, ctl.Disk{ID: id, Addr: id + ":1"})
+	}
+	return disks
+}
+
+// seeker returns a host whose journal ends at rev. Its lists are like "ABC", or "ABC>ADE" during a change.
+func seeker(id string, rev int64, lists string) *host {
+	h := &host{Machine: New(id, id+":1"), Local: Local{Disk: id, Data: codec.EpochData{Cluster: "FIRST", Rev: rev}}}
+	if current, next, _ := strings.Cut(lists, ">"); lists != "" {
+		h.Data.Quorum = ctl.Quorum{Mode: ctl.QuorumOn, Identity: "FIRST", Since: 1, Current: listOf(current), Next: listOf(next)}.String()
+	}
+	return h
+}
+
+func member(id string, rev int64) *host {
+	h := seeker(id, rev, "ABC")
+	h.Role, h.Open, h.Works = Member, true, true
+	return h
+}
+
+func (h *host) do(step Step) {
+	switch step.Kind {
+	case Seek:
+		h.Role, h.Open, h.Works = Seeker, false, false
+	case Promise:
+		if h.Busy = h.hangs; !h.hangs {
+			h.Least, h.Stored, h.Shown = step.Epoch, step.Epoch, step.Epoch
+		}
+	case Begin:
+		h.Role, h.Open, h.Works, h.Data.Rev, h.did = Member, true, true, First(step.Epoch), Begin
+	case Join:
+		h.Role, h.Open, h.Works, h.Data, h.did = Member, true, true, step.Via.EpochData, Join
+	case Assemble:
+		h.Role, h.did = Assembler, Assemble
+	}
+}
+
+// run lets hosts reach each other for a while. It returns the letters of those that have begun an epoch.
+func run(hosts ...*host) (sources string) {
+	for range 200 {
+		for _, h := range hosts {
+			h.do(h.Tick(h.now+RepeatEvery/2, h.Local))
+			state, to, toAll := h.Output()
+			for _, other := range hosts {
+				if toAll || slices.ContainsFunc(to, func(v codec.Voter) bool { return v.ID == other.self.ID }) {
+					other.Take(other.now, h.self.ID, h.self.Addr, state)
+				}
+			}
+		}
+	}
+	for _, h := range hosts {
+		if h.did == Begin {
+			sources += h.self.ID
+		}
+	}
+	return sources
+}
+
+func TestAnyQuorumOfDisksBeginsFromTheNewestJournal(t *testing.T) {
+	assert.Equal(t, "A", run(seeker("A", 5, "A")))
+	assert.Equal(t, "", run(seeker("A", 5, "ABC")))
+	assert.Equal(t, "", run(seeker("A", 5, "ABCD"), seeker("B", 5, "ABCD")))
+	assert.Equal(t, "C", run(seeker("A", 5, "ABC"), seeker("C", 6, "ABC")))
+	a, b := seeker("A", 900, "ABC"), seeker("B", First(1), "ABC")
+	assert.Equal(t, "B", run(a, b))
+	assert.Equal(t, []any{Join, First(2)}, []any{a.did, a.Data.Rev})
+}
+
+func TestEmptyOrDamagedDiskIsNoPartOfAQuorum(t *testing.T) {
+	for _, disk := range []string{"", "NEW", "A"} { // the last one is a copy
+		a, b := seeker("A", 5, "ABC"), seeker("B", 5, "ABC")
+		b.Disk = disk
+		assert.Equal(t, "", run(a, b))
+		assert.Equal(t, Shortage{Lost: []string{"B:1"}, Silent: []string{"C:1"}}, a.Shortage())
+		assert.Equal(t, int64(0), a.Stored)
+	}
+}
+
+func TestJournalIsShownOnlyAfterThePromiseIsStored(t *testing.T) {
+	a, b := seeker("A", 5, "ABC"), seeker("B", 5, "ABC")
+	b.hangs = true
+	assert.Equal(t, "", run(a, b))
+	assert.Equal(t, int64(1), a.Stored) // a disk that hangs uses up no further numbers
+	assert.Equal(t, "A", run(a, b, seeker("C", 4, "ABC")))
+}
+
+func TestOneNumberIsPromisedToOneLeader(t *testing.T) {
+	ask := func(h *host, leader string) {
+		h.Take(0, leader, leader+":1", &codec.EpochState{Number: 1, EpochData: h.Data, EpochStance: codec.EpochStance{Promised: 1, Leader: leader}})
+		h.do(h.Tick(0, h.Local))
+	}
+	c := seeker("C", 5, "ABC")
+	ask(c, "A")
+	ask(c, "B")
+	assert.Equal(t, []any{"A", true}, []any{c.self.Leader, c.self.Shown})
+
+	c.Machine, c.Shown = New("C2", "C:1"), 0 // a restart
+	ask(c, "B")
+	assert.Equal(t, []any{"", false}, []any{c.self.Leader, c.self.Shown})
+}
+
+func TestUnfinishedChangeNeedsAQuorumOfBothLists(t *testing.T) {
+	const joint = "ABC>ADE"
+	assert.Equal(t, "", run(seeker("A", 6, joint), seeker("B", 5, "ABC")))
+	assert.Equal(t, "", run(seeker("A", 6, joint), seeker("D", 6, joint)))
+	assert.Equal(t, "A", run(seeker("A", 6, joint), seeker("B", 5, "ABC"), seeker("D", 5, "ABC")))
+	assert.Equal(t, "B", run(seeker("A", 6, joint), seeker("B", 5, "ABC"), seeker("C", 5, "ABC"))) // it was not committed
+}
+
+func TestOneHostCannotDeposeAWorkingCluster(t *testing.T) {
+	a, b, c := member("A", 5), member("B", 5), member("C", 5)
+	c.Works, c.Open = false, false
+	assert.Equal(t, "", run(a, b, c))
+	assert.Equal(t, int64(0), c.self.Promised)
+	b.Works, b.Open = false, false
+	assert.Equal(t, 1, len(run(a, b, c)))
+}
+
+func TestHigherPromiseEndsTheEpoch(t *testing.T) {
+	a, b, c := member("A", 5), member("B", 5), seeker("C", 4, "ABC")
+	c.Least, c.Stored = 3, 3
+	assert.Equal(t, 1, len(run(a, b, c)))
+	assert.Equal(t, First(4), c.Data.Rev)
+}
+
+func TestEpochEndsBeforeItsRevsDo(t *testing.T) {
+	assert.Equal(t, "A", run(member("A", fullAt+1), member("B", fullAt+1)))
+}
+
+func TestJournalWithoutTheRecordRecoversByAnAssembly(t *testing.T) {
+	a, b := seeker("A", 5, "ABC"), seeker("B", 4, "")
+	assert.Equal(t, "A", run(a, b)) // B is only behind
+
+	a, b = seeker("A", 5, "ABC"), seeker("B", 6, "")
+	assert.Equal(t, "", run(a, b))
+	assert.Equal(t, []StepKind{Assemble, Assemble}, []StepKind{a.did, b.did})
+
+	a = seeker("A", 2, "")
+	a.Disk, a.Damaged = "", true // it may have had the record
+	run(a)
+	assert.Equal(t, Wait, a.did)
+}
+
+func TestOnlyARelatedClusterIsJoined(t *testing.T) {
+	a, other := seeker("A", 5, "ABC"), member("C", 0)
+	other.Disk, other.Data = "", codec.EpochData{Cluster: "OTHER", Rev: First(1)}
+	run(a, other)
+	assert.Equal(t, []any{Wait, []string{"C:1"}}, []any{a.did, a.Shortage().Foreign})
+	other.Data.Origin = "FIRST 5\n"
+	run(a, other)
+	assert.Equal(t, Join, a.did)
+}
+
+func TestLateStateIsIgnored(t *testing.T) {
+	a := seeker("A", 5, "ABC")
+	a.Take(0, "B", "B:1", &codec.EpochState{Number: 2, Disk: "new"})
+	a.Take(time.Second, "B", "B:1", &codec.EpochState{Number: 1, Disk: "old"})
+	assert.Equal(t, "new", a.others[0].Disk)
+}

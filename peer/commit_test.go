@@ -1,0 +1,219 @@
+package peer
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/epoch"
+	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// committing returns three voters whose disks commit the writes. They store something only during [rig.store].
+func committing(t *testing.T) *rig {
+	r := newRig(t)
+	r.tune = func(c *Config) {
+		c.Durable, c.Hosts, c.Clock = true, strings.Fields(threeHosts), func() time.Duration { return r.now }
+	}
+	r.settle(3, 3)
+	for id := range r.cores {
+		r.giveDisk(id, strings.ToLower(id))
+	}
+	r.store("ABC", 3*time.Second)
+	assert.Equal(t, "on abc>", r.lists())
+	return r
+}
+
+func (r *rig) giveDisk(id, disk string) {
+	c := r.cores[id]
+	c.noteMark(diskmark.Mark{Host: c.config.Addr, ID: disk})
+}
+
+// store runs the cluster while the disks of some members, by their letters, store everything.
+func (r *rig) store(ids string, d time.Duration) {
+	for end := r.now + d; r.now < end; r.run(100 * time.Millisecond) {
+		for id := range strings.SplitSeq(ids, "") {
+			c := r.cores[id]
+			c.NoteJournal(codec.JournalReport{
+				Name: id, Stored: r.rev(id), Host: c.config.Addr, Hosts: ctl.JoinHosts(c.config.Hosts), Cluster: c.cluster, Disk: c.quorum.own.id,
+			})
+		}
+	}
+}
+
+// lists describes the record that A has applied.
+func (r *rig) lists() string {
+	q := r.cores["A"].commits.record
+	text := string(q.Mode) + " "
+	for _, d := range slices.Concat(q.Current, []ctl.Disk{{ID: ">"}}, q.Next) {
+		text += d.ID
+	}
+	return text
+}
+
+// begin proposes a mutation at A, or a barrier. The result is errPending until there is an answer.
+func (r *rig) begin(mutation []byte) *error {
+	result := new(errPending)
+	r.cores["A"].Propose(mutation, func(_ store.Event, err error) { *result = err })
+	return result
+}
+
+func setX(guard int64) []byte {
+	return store.Mutation{Op: store.Set, Path: "/x", Guard: guard, Body: []byte("1")}.Append(nil)
+}
+
+func (r *rig) seen(at string) string { return bodyOf(r.cores[at].store.Committed().Snapshot(), "/x") }
+
+func TestNothingIsAnsweredOrSeenBeforeAQuorumOfDisksHasIt(t *testing.T) {
+	r := committing(t)
+	r.tune = nil // a member takes the mode from the log
+	r.observe("D", "10.0.0.4:1", "A")
+	write, failedGuard, barrier := r.begin(setX(0)), r.begin(setX(0)), r.begin(nil)
+	r.store("B", time.Second)
+	assert.Equal(t, []any{errPending, errPending, errPending, "", ""}, []any{*write, *failedGuard, *barrier, r.seen("B"), r.seen("D")})
+	r.store("C", time.Second)
+	assert.Equal(t, []any{nil, nil, nil, "1", "1"}, []any{*write, *failedGuard, *barrier, r.seen("B"), r.seen("D")})
+}
+
+func TestRenewalNeedsTheDiskHostsButNoFsync(t *testing.T) {
+	r := committing(t)
+	r.cores["A"].Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
+	r.store("ABC", time.Second)
+	r.begin(setX(0))
+	r.run(2 * time.Second)
+	assert.Equal(t, nil, r.renew("A", "S"))
+
+	r.cores["B"].quorum.own.least = epoch.First(1)
+	r.giveDisk("C", "new")
+	r.run(2 * time.Second)
+	assert.NotEqual(t, nil, r.renew("A", "S"))
+}
+
+func TestEpochServesNothingUntilItsBeginningIsStored(t *testing.T) {
+	r := committing(t)
+	old := r.cores["A"]
+	old.Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
+	r.begin(setX(0))
+	r.store("ABC", time.Second)
+	tree := old.store.Snapshot()
+	b := store.NewBuilder(tree.Rev())
+	for e := range tree.Files(0) {
+		assert.Equal(t, nil, b.Add(e))
+	}
+	assert.Equal(t, nil, b.Jump(epoch.First(1)))
+
+	r = newRig(t)
+	r.tune = func(c *Config) { c.Clock = func() time.Duration { return r.now } }
+	c, err := continueCore(r.config("A", "10.0.0.1:1").withDefaults(), "NEXT", b, &HeldJournal{Cluster: old.cluster, Rev: tree.Rev()})
+	r.add("A", "10.0.0.1:1", c, err)
+	joiner, err := joinCore(r.config("B", "10.0.0.2:1"), "NEXT", "A")
+	r.add("B", "10.0.0.2:1", joiner, err)
+	r.giveDisk("A", "a")
+	r.giveDisk("B", "b")
+	r.store("A", 2*ctl.DefaultTTL) // the session does not expire meanwhile
+	assert.NotEqual(t, nil, r.renew("A", "S"))
+	assert.Equal(t, "", r.seen("A"))
+
+	r.store("AB", time.Second)
+	assert.Equal(t, nil, r.renew("A", "S"))
+	assert.Equal(t, revOf(tree, "/x"), revOf(joiner.store.Committed().Snapshot(), "/x"))
+	assert.Equal(t, []any{old.cluster, 3}, []any{joiner.Identity(), c.members.Slots()})
+}
+
+func TestNewDiskReplacesTheOldOneByAChangeOfTheList(t *testing.T) {
+	r := committing(t)
+	r.giveDisk("C", "n")
+	write := r.begin(setX(0))
+	r.store("AC", 2*time.Second)
+	assert.Equal(t, []any{errPending, "on abc>abn"}, []any{*write, r.lists()})
+	r.store("AB", time.Second)
+	assert.Equal(t, []any{nil, "on abn>"}, []any{*write, r.lists()})
+}
+
+func TestChangeWhoseNewListFailsIsTakenBack(t *testing.T) {
+	r := committing(t)
+	assert.T(t, errors.Is(r.cores["A"].ChangeDisks(nil, []string{"10.0.0.2:1"}), ErrDisksPending))
+	write := r.begin(setX(0))
+	r.store("AB", 2*time.Second)
+	assert.Equal(t, []any{errPending, "on abc>ac"}, []any{*write, r.lists()})
+	r.store("AB", jointTimeout)
+	assert.Equal(t, []any{nil, "on abc>"}, []any{*write, r.lists()})
+}
+
+func TestStoredListCountsUntilAllHostsHaveAnother(t *testing.T) {
+	r := committing(t)
+	remove := func() error { return r.cores["A"].ChangeDisks(nil, []string{"10.0.0.3:1"}) }
+	assert.T(t, errors.Is(remove(), ErrDisksPending))
+	r.store("ABC", shareInterval)
+	assert.Equal(t, []any{nil, "on ab>", "10.0.0.1:1 10.0.0.2:1\n"}, []any{remove(), r.lists(), r.file("A", ctl.DisksPath)})
+
+	r.observe("D", "10.0.0.4:1", "A")
+	r.giveDisk("D", "d")
+	for _, id := range []string{"D", "C", "B", "A"} {
+		assert.Equal(t, "on ab>", r.lists())
+		r.cores[id].config.Hosts = strings.Fields(threeHosts + " 10.0.0.4:1")
+		r.store("ABCD", shareInterval)
+	}
+	assert.Equal(t, "on abcd>", r.lists())
+}
+
+func TestDiskMayMoveButACopyDoesNotCount(t *testing.T) {
+	r := committing(t)
+	r.observe("D", "10.0.0.4:1", "A")
+	r.giveDisk("D", "c")
+	write := r.begin(setX(0))
+	r.store("AD", 2*time.Second)
+	assert.Equal(t, []any{errPending, "c"}, []any{*write, r.cores["D"].copiedDisk()})
+	r.kill("C")
+	r.store("AD", 2*confirmSilence)
+	assert.Equal(t, []any{nil, "10.0.0.1:1 10.0.0.2:1 10.0.0.4:1\n"}, []any{*write, r.file("A", ctl.DisksPath)})
+}
+
+func TestModeEndsOnlyAfterTheDisksKnowIt(t *testing.T) {
+	r := committing(t)
+	for _, id := range slices.Sorted(maps.Keys(r.cores)) {
+		assert.Equal(t, "on abc>", r.lists())
+		r.cores[id].config.Durable = false
+		r.run(2 * time.Second)
+	}
+	write := r.begin(setX(0))
+	r.run(time.Second)
+	assert.Equal(t, []any{errPending, "ending abc>"}, []any{*write, r.lists()})
+	r.store("AB", time.Second)
+	assert.Equal(t, []any{nil, "off abc>", nil}, []any{*write, r.lists(), r.set("A", "/x", "2")})
+	assert.Equal(t, "2", r.seen("A"))
+}
+
+func TestEscapeDeletesTheRecord(t *testing.T) {
+	r := committing(t)
+	r.shrinkToA()
+	r.run(confirmSilence + time.Second)
+	assert.Equal(t, nil, r.cores["A"].mayEscape())
+	r.cores["A"].Escape("NEXT")
+	assert.Equal(t, []any{nil, "NEXT"}, []any{r.set("A", "/x", "1"), r.cores["A"].Identity()})
+	assert.Equal(t, "1", r.seen("A"))
+}
+
+func TestDurableIsTurnedOnHostByHost(t *testing.T) {
+	r := founded(t, 3, 3)
+	for _, c := range r.cores {
+		c.NoteDiskMark(0, false)
+	}
+	for k, want := range []error{nil, nil, errPending} {
+		c := &r.cores["ABC"[k:k+1]].config
+		c.Durable, c.Journal, c.Hosts = true, "journal", strings.Fields(threeHosts)
+		r.run(2 * confirmInterval)
+		result := errPending
+		r.cores["A"].propose(proposal{mutation: setX(store.Clobber), waits: true, done: func(_ store.Event, err error) { result = err }})
+		r.run(time.Second)
+		assert.Equal(t, want, result, k)
+	}
+}
