@@ -200,7 +200,9 @@ func (c *Core) diskAt(addr string) string {
 // findMoved looks for the listed disks that do not report from their addresses.
 func (c *Core) findMoved() {
 	k := &c.commits
-	k.moved = map[string]string{}
+	if k.moved = map[string]string{}; c.now < copyWait {
+		return
+	}
 	for _, d := range k.record.All() {
 		if c.diskAt(d.Addr) == d.ID {
 			continue

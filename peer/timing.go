@@ -41,6 +41,7 @@ import (
 //
 // A durable cluster (the view change has its times in package epoch):
 //
+//	copyWait               0.4 s       a new member counts no disk at another address: the original may still report
 //	slotsReserved          3 s         a host without a listed disk leaves the free slots to others
 //	rereadInterval         3 s         a host without a cluster reads a disk again that does not count
 //	jointTimeout           5 s         a change of the list of disks is taken back if it is not committed
@@ -61,6 +62,7 @@ const (
 	seedTimeout     = 10 * time.Second
 	attachTimeout   = 30 * time.Second
 
+	copyWait       = 400 * time.Millisecond
 	slotsReserved  = 3 * time.Second
 	rereadInterval = 3 * time.Second
 	jointTimeout   = 5 * time.Second
