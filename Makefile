@@ -164,6 +164,16 @@ powercuts: ## end all hosts of a cluster at once, 200 times (25 minutes): what t
 comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hour): each cluster must come back by itself
 	$(GO) run ./internal/test/e2e/cluster/comebacks -rounds $(ROUNDS)
 
+RELEASED = bin/46ce3efb/doozer bin/ec746590/doozer bin/deef122c/doozer
+
+.PHONY: outages
+outages: build $(RELEASED) ## Patroni, elections and watches must not notice 20 outages of a durable cluster (8 minutes, as root)
+	$(GO) run ./internal/test/e2e/cluster/outages -patroni $(RELEASED:%=-released %)
+
+$(RELEASED): bin/%/doozer:
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $* | tar -x -C "$$dir"; \
+		GOWORK=off CGO_ENABLED=0 $(GO) build -C "$$dir" -trimpath -o $(CURDIR)/$@ ./cmd/doozer
+
 histories: ## let etcd's clients do 100,000 operations while nodes are killed, stopped and cut off, and check all answers
 	$(GO) run ./internal/test/compare/histories
 	$(GO) run ./internal/test/compare/histories -durable

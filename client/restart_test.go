@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"sync/atomic"
 	"syscall"
@@ -35,14 +36,14 @@ func (*durableHost) Durable() bool           { return true }
 
 func startDurableHost(t *testing.T) *durableHost {
 	h := &durableHost{t: t, applied: store.New(100)}
-	h.applied.Apply(store.RaiseLevel())
+	h.applied.Apply(store.RaiseLevel().Append(nil))
 	h.isReady.Store(true)
 	h.serve()
 	return h
 }
 
 func (h *durableHost) serve() {
-	s, err := server.New(server.Config{Node: h, Desk: h, Ready: h.isReady.Load})
+	s, err := server.New(server.Config{Node: h, Desk: h, Ready: h.isReady.Load, Logger: slog.New(slog.DiscardHandler)})
 	assert.Equal(h.t, nil, err)
 	h.t.Cleanup(func() { s.Close() })
 	h.server.Store(s)

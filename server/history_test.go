@@ -25,7 +25,6 @@ func TestOldRevOutsideCtlStaysReadable(t *testing.T) {
 		req(GET, withPath("/ctl/node/A/applied"), withRev(old)),
 		req(STAT, withPath("/ctl"), withRev(old)),
 		req(WALK, withPath("/**"), withOffset(0), withRev(old)),
-		req(WAIT, withPath("/*/node/**"), withRev(old)),
 	} {
 		client.roundTrip(r, tooLate)
 	}
@@ -36,5 +35,11 @@ func TestOldRevOutsideCtlStaysReadable(t *testing.T) {
 	client.roundTrip(req(GET, withPath("/a"), withRev(old+50)), value(old+1, "new"))
 	client.roundTrip(req(GETDIR, withPath("/"), withOffset(0), withRev(old)), &wire.Response{Tag: ptr[int32](1), Path: ptr("a")})
 	flags, path := int32(wire.FlagSet), "/a"
-	client.roundTrip(req(WAIT, withPath("/a"), withRev(old+1)), &wire.Response{Tag: ptr[int32](1), Flags: &flags, Rev: ptr(old + 1), Path: &path, Value: []byte("new")})
+	for _, glob := range []string{"/a", "/**"} {
+		client.roundTrip(req(WAIT, withPath(glob), withRev(old+1)), &wire.Response{Tag: ptr[int32](1), Flags: &flags, Rev: ptr(old + 1), Path: &path, Value: []byte("new")})
+	}
+	for range node.store.History() + 1 { // unlike pulses, these must not be left out
+		set("/ctl/node/A/addr", "")
+	}
+	client.roundTrip(req(WAIT, withPath("/*/node/**"), withRev(old)), tooLate)
 }

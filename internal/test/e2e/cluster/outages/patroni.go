@@ -1,0 +1,88 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// patroniConfig leaves ttl, loop_wait and retry_timeout at their defaults, and has no failsafe mode.
+const patroniConfig = `
+scope: outages
+name: pg%[1]d
+restapi: {listen: "127.0.0.%[1]d:8008", connect_address: "127.0.0.%[1]d:8008"}
+etcd3: {hosts: [%[2]s]}
+bootstrap:
+  dcs: {postgresql: {parameters: {shared_buffers: 16MB}}}
+  pg_hba: [host all all 127.0.0.0/8 trust, host replication all 127.0.0.0/8 trust]
+postgresql:
+  listen: 127.0.0.%[1]d:5432
+  connect_address: 127.0.0.%[1]d:5432
+  data_dir: %[3]s/data
+  pgpass: %[3]s/pgpass
+  bin_dir: %[4]s
+  basebackup: [{checkpoint: fast}]
+  authentication: {superuser: {username: postgres}, replication: {username: replicator}}
+  parameters: {unix_socket_directories: ""}
+`
+
+var roleChange = regexp.MustCompile(`(?i).*(demot|promot).*`)
+
+// startPatroni starts a primary, a replica, and a client that inserts rows on one connection and exits if that fails. At the
+// end, the primary is stopped, and the replica must take over.
+func (s *site) startPatroni() error {
+	if !s.patroni {
+		return nil
+	}
+	primary, err := s.startDatabase(1, "the leader with the lock")
+	if err != nil {
+		return err
+	}
+	replica, err := s.startDatabase(2, "following a leader")
+	if err != nil {
+		return err
+	}
+	script := filepath.Join(s.dir, "inserts.sql")
+	if err := os.WriteFile(script, []byte("create table t (i int);\ninsert into t values (1) \\watch 0.2\n"), 0o644); err != nil {
+		return err
+	}
+	inserts := s.start("psql", "-X", "-h", "127.0.0.1", "-U", "postgres", "-v", "ON_ERROR_STOP=1", "-f", script)
+	s.primary = primary
+	s.verdicts = append(s.verdicts, func() error {
+		inserts.stop()
+		fmt.Fprintf(s.out, "%d inserts into PostgreSQL\n", strings.Count(inserts.output(), "INSERT 0 1"))
+		if line := roleChange.FindString(contentOf(primary.files+".err") + contentOf(replica.files+".err")); line != "" {
+			return fmt.Errorf("a database has changed its role: %s", line)
+		}
+		primary.stop()
+		return s.awaitLog(replica, "promoted self to leader")
+	})
+	return s.awaitOutput(inserts, "INSERT 0 1")
+}
+
+// startDatabase starts Patroni as the user postgres, and waits until it logs a text.
+func (s *site) startDatabase(n int, ready string) (*program, error) {
+	versions, _ := filepath.Glob("/usr/lib/postgresql/*/bin") // the pattern is valid
+	if _, err := exec.LookPath("patroni"); err != nil || len(versions) == 0 {
+		return nil, errors.New("install the packages patroni, python3-etcd and postgresql")
+	}
+	dir := filepath.Join(s.dir, fmt.Sprint("pg", n))
+	config := fmt.Appendf(nil, patroniConfig, n, strings.Join(s.cluster.EtcdAddrs(s.hosts), ","), dir, versions[len(versions)-1])
+	err := errors.Join(os.Chmod(s.dir, 0o755), os.WriteFile(dir+".yml", config, 0o644), exec.Command("install", "-d", "-o", "postgres", dir).Run())
+	if err != nil {
+		return nil, fmt.Errorf("prepare a database, which needs root: %w", err)
+	}
+	p := s.start("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--reset-env", "patroni", dir+".yml")
+	return p, s.awaitLog(p, ready)
+}
+
+func (s *site) awaitLog(p *program, text string) error {
+	if err := s.await("Patroni logs "+text, func() bool { return strings.Contains(p.log(), text) }); err != nil {
+		return fmt.Errorf("%w:\n%s", err, p.log())
+	}
+	return nil
+}
