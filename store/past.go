@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // This file copies the retained changes to another store, after the tree. Without them, a client could not
@@ -166,7 +167,7 @@ func (b *Builder) AddUndo(u Undo) error {
 // add makes the version of a change, and takes the change back. It returns why that is impossible, or "".
 func (p *past) add(u Undo) string {
 	e := u.Event
-	e.Body = nil
+	e.Body, e.Time, e.LogIndex = nil, time.Time{}, 0 // the last two are those of the other store
 	switch {
 	case CheckPath(e.Path) != nil || e.Op != Set && e.Op != Del:
 		return "is invalid"
