@@ -100,6 +100,7 @@ func TestRenewalNeedsTheDiskHostsButNoFsync(t *testing.T) {
 func TestEpochServesNothingUntilItsBeginningIsStored(t *testing.T) {
 	r := committing(t)
 	old := r.cores["A"]
+	old.members.Request(store.Mutation{Op: store.Del, Path: slotPath(2), Guard: r.rev("A")}) // each disk gets a slot again
 	old.Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
 	r.begin(setX(0))
 	r.store("ABC", time.Second)

@@ -169,7 +169,8 @@ func continueCore(config Config, cluster string, tree *store.Builder, from *Held
 	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(from.Origin, from.Cluster, from.Rev)}
 	c.store.SetTime(config.Time())
 	c.store.SetChanged(config.Time())
-	for _, m := range slices.Insert(membership.Vacate(c.store.Snapshot(), config.Cluster), 0, origin) {
+	vacate := membership.Vacate(c.store.Snapshot(), config.Cluster, len(c.commits.record.Current)) // so no former voter with a disk lacks a slot
+	for _, m := range slices.Insert(vacate, 0, origin) {
 		c.store.Apply(m.Append(nil))
 	}
 	return c, c.found(f)

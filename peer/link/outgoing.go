@@ -93,7 +93,7 @@ func (o *outgoing) run() {
 		if o.ctx.Err() != nil && !errors.Is(err, errUnwanted) {
 			return
 		}
-		if time.Since(began) >= p.longest {
+		if time.Since(began) >= p.longest || errors.Is(err, errRenamed) {
 			p.last = 0 // the link was up, or the attempt took long enough
 		}
 		o.down(err)
