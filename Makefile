@@ -178,6 +178,11 @@ histories: ## let etcd's clients do 100,000 operations while nodes are killed, s
 	$(GO) run ./internal/test/compare/histories
 	$(GO) run ./internal/test/compare/histories -durable
 
+.PHONY: kubernetes
+KUBERNETES_SUITES ?= ../shared/etcd/kubernetes
+kubernetes: build ## run Kubernetes' storage tests and its API server on three durable nodes; KUBERNETES_SUITES=DIR has them
+	GO=$(GO) .ci/kubernetes $(KUBERNETES_SUITES)
+
 differential: etcd ## send the same 100,000 random requests to etcd and to doozerd, and compare all answers
 	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential $(if $(SEED),-seed $(SEED))
 
@@ -199,8 +204,8 @@ proto-fresh:
 	@made=$$(sed -n 's/.*protoc  *v/libprotoc /p' internal/wire/doozer.pb.go); \
 	[ "$$(protoc --version 2>&1)" = "$$made" ] || exec .ci/missing proto-fresh "protoc in the version that has generated the code: $$made"; \
 	set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; internal/wire/generate.sh "$$dir"; \
-	for file in "$$dir"/internal/wire/*.pb.go; do \
-		diff -u "internal/wire/$${file##*/}" "$$file" || { echo "proto-fresh: FAILED: generated code is out of date: run make proto"; exit 1; }; \
+	for file in $$(find "$$dir" -name '*.pb.go'); do \
+		diff -u "$${file#"$$dir"/}" "$$file" || { echo "proto-fresh: FAILED: generated code is out of date: run make proto"; exit 1; }; \
 	done
 
 .PHONY: upgrades

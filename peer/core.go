@@ -56,6 +56,8 @@ type Core struct {
 
 	out   Output // collects the next result of Ready
 	spare Output // memory of the result before, to be reused
+
+	compacting bool // a proposal of compactKeys is under way
 }
 
 // Output is what the caller of a Core has to send. Its slices are valid until the next call of Ready.
@@ -116,6 +118,7 @@ func (c *Core) Tick(now time.Duration) {
 	c.noteRoster()
 	if c.Joined() && !c.config.FirstRelease {
 		c.sessions.Tick(c.now)
+		c.compactKeys()
 	}
 	if c.now >= c.pulse.at {
 		c.pulse.at = c.now + c.config.Pulse

@@ -45,6 +45,16 @@ func (n *Node) RenewSessions(ids []string, done func(ttl time.Duration, err erro
 	})
 }
 
+// RenewLease renews a lease of etcd's clients, see [session.Keeper.RenewLease].
+func (n *Node) RenewLease(id int64, done func(ttl time.Duration, err error)) {
+	n.withSessions(func(k *session.Keeper) { k.RenewLease(id, done) }, func(err error) { done(0, err) })
+}
+
+// LeaseTimeLeft is RenewLease without a renewal.
+func (n *Node) LeaseTimeLeft(id int64, done func(left time.Duration, err error)) {
+	n.withSessions(func(k *session.Keeper) { k.LeaseTimeLeft(id, done) }, func(err error) { done(0, err) })
+}
+
 // EndSession ends a session at once, see [session.Keeper.End].
 func (n *Node) EndSession(id string, done func(error)) { n.EndSessionAs(nil, id, done) }
 

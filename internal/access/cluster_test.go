@@ -3,7 +3,6 @@ package access_test
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http/httptest"
@@ -17,6 +16,7 @@ import (
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/etcd"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
@@ -100,14 +100,29 @@ func (c *cluster) revoke(name string) {
 func reads(path string) access.Rule  { return access.Rule{Path: path, Read: true} }
 func writes(path string) access.Rule { return access.Rule{Path: path, Read: true, Write: true} }
 
-// lease opens a session of a user that is also a lease of etcd.
-func (c *cluster) lease(user string) (id string, number int64) {
-	number = c.node.Store().Snapshot().Rev()
-	id = fmt.Sprintf("%016x", number)
+// open opens a session of a user.
+func (c *cluster) open(user string) string {
+	id := ctl.NewSessionID()
 	done := make(chan error, 1)
 	c.node.OpenSessionAs(nil, id, ctl.Session{TTL: ctl.MaxTTL, Owner: "HIDDEN-owner", User: user}, func(_ int64, err error) { done <- err })
 	assert.Equal(c.t, nil, <-done)
-	return id, number
+	return id
+}
+
+// lease grants a lease to a user, and attaches keys to it.
+func (c *cluster) lease(user string, keys ...string) int64 {
+	id := c.node.Store().Snapshot().Rev()
+	c.do(keyspace.Lease{ID: id, TTL: 3600, User: user, Addr: "HIDDEN-addr"}.Op(keyspace.Grant))
+	for _, key := range keys {
+		c.do(keyspace.Op{Kind: keyspace.Put, Range: keyspace.Range{Key: []byte(key)}, Lease: id})
+	}
+	return id
+}
+
+func (c *cluster) do(op keyspace.Op) {
+	done := make(chan error, 1)
+	assert.Equal(c.t, nil, c.node.ProposeKeys(c.t.Context(), nil, keyspace.Do(op), func(_ *keyspace.Result, err error) { done <- err }))
+	assert.Equal(c.t, nil, <-done)
 }
 
 // A conn is a connection of the client protocol.

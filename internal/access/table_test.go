@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/etcd/recipepb"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -67,7 +68,7 @@ type world struct {
 	*cluster
 	secrets, etcdTokens []string // by caller
 	session             string   // of billing
-	number              int64    // of that session as a lease
+	number              int64    // of a lease of billing
 	rev, old            int64    // of /billing/file; at which a deleted file still existed
 	began               string
 }
@@ -80,7 +81,7 @@ func newWorld(t *testing.T) *world {
 		w.etcdTokens = append(w.etcdTokens, resp.GetToken())
 	}
 	w.revoke("gone")
-	w.session, w.number = w.lease("payer")
+	w.session, w.number = w.open("payer"), w.lease("payer", "/billing/HIDDEN-leased")
 	w.old = w.set("/billing/HIDDEN-deleted", "HIDDEN", "")
 	w.apply(t.Context(), store.Mutation{Op: store.Del, Path: "/billing/HIDDEN-deleted", Guard: store.Clobber})
 	w.rev = w.set("/billing/file", "HIDDEN", "")
@@ -132,7 +133,7 @@ func (w *world) verbs() []row {
 	at := func(rev int64) func(*request) { return func(r *request) { r.Rev = &rev } }
 	value := func(v string) func(*request) { return func(r *request) { r.Value = []byte(v) } }
 	own := func(r *request) { r.Session = &w.session }
-	fresh := func(r *request) { id, _ := w.lease("payer"); r.Session = &id }
+	fresh := func(r *request) { r.Session = new(w.open("payer")) }
 	txn := func(op wire.Change_Op, first, second string) func(*request) {
 		return func(r *request) {
 			r.Changes = []*wire.Change{{Op: &op, Path: &first, Rev: new(store.Clobber)}, {Op: wire.Change_SET.Enum(), Path: &second, Rev: new(store.Clobber)}}
@@ -320,6 +321,8 @@ func (w *world) calls() []row {
 		return []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key)}}}}
 	}
 	nested := []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: put("/billing/new")}}}}
+	queue := &recipepb.QueueRequest{Name: []byte("/billing/lock"), Lease: w.number, Value: []byte("HIDDEN")}
+	term := &recipepb.TermRequest{Leader: &recipepb.Term{Key: key, Rev: 1}}
 	watch := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: prefix, RangeEnd: end, StartRevision: w.rev}}
 	rows := []row{
 		call(readsOnly, pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: key}),
@@ -338,9 +341,17 @@ func (w *world) calls() []row {
 		call("--..BBB", pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: w.number, Keys: true}),
 		call(anyToken, pb.Lease_LeaseLeases_FullMethodName, new(pb.LeaseLeasesRequest)),
 		w.call(writesOnly, pb.Lease_LeaseRevoke_FullMethodName, func() proto.Message {
-			_, id := w.lease("payer")
-			return &pb.LeaseRevokeRequest{ID: id}
+			return &pb.LeaseRevokeRequest{ID: w.lease("payer")}
 		}),
+		call(writesOnly, "/v3lockpb.Lock/Lock", queue),
+		call(adminOnly, "/v3lockpb.Lock/Lock", &recipepb.QueueRequest{Name: []byte("/other/lock"), Lease: w.number}),
+		call(writesOnly, "/v3lockpb.Lock/Unlock", &recipepb.KeyRequest{Key: []byte("/billing/new")}),
+		call(writesOnly, "/v3electionpb.Election/Campaign", queue),
+		call(readsOnly, "/v3electionpb.Election/Leader", queue),
+		call(readsOnly, "/v3electionpb.Election/Observe", queue),
+		call("----x-x", "/v3electionpb.Election/Proclaim", term),
+		call(writesOnly, "/v3electionpb.Election/Resign", term),
+		call("------"+string(users), pb.Maintenance_Snapshot_FullMethodName, new(pb.SnapshotRequest)),
 		call(anyToken, pb.Cluster_MemberList_FullMethodName, new(pb.MemberListRequest)),
 		call(anyToken, pb.Maintenance_Status_FullMethodName, new(pb.StatusRequest)),
 		call(anyToken, pb.Maintenance_Alarm_FullMethodName, new(pb.AlarmRequest)),
@@ -358,13 +369,13 @@ func (w *world) calls() []row {
 		call(adminOnly, pb.Auth_RoleList_FullMethodName, new(pb.AuthRoleListRequest)),
 		call(adminOnly, pb.Auth_RoleDelete_FullMethodName, &pb.AuthRoleDeleteRequest{Role: "role"}),
 		call(adminOnly, pb.Auth_UserDelete_FullMethodName, &pb.AuthUserDeleteRequest{Name: "u"}),
-		call(adminOnly, pb.KV_Compact_FullMethodName, &pb.CompactionRequest{Revision: 2}),
+		call(adminOnly, pb.KV_Compact_FullMethodName, &pb.CompactionRequest{Revision: w.rev}),
 	}
 	for _, method := range []string{ // without arguments these fail, or doozerd does not have them
 		pb.Auth_AuthDisable_FullMethodName, pb.Auth_UserChangePassword_FullMethodName, pb.Auth_UserRevokeRole_FullMethodName,
 		pb.Auth_RoleGrantPermission_FullMethodName, pb.Auth_RoleRevokePermission_FullMethodName,
 		pb.Cluster_MemberAdd_FullMethodName, pb.Cluster_MemberRemove_FullMethodName, pb.Cluster_MemberUpdate_FullMethodName,
-		pb.Cluster_MemberPromote_FullMethodName, pb.Maintenance_Hash_FullMethodName, pb.Maintenance_Snapshot_FullMethodName,
+		pb.Cluster_MemberPromote_FullMethodName, pb.Maintenance_Hash_FullMethodName,
 		pb.Maintenance_MoveLeader_FullMethodName, pb.Maintenance_Downgrade_FullMethodName,
 	} {
 		rows = append(rows, call(adminFails, method, new(emptypb.Empty)))

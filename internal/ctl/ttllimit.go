@@ -28,3 +28,7 @@ func ParseTTLLimit(body []byte) TTLLimit {
 	}
 	return TTLLimit{ttl, cluster}
 }
+
+// ConflictsWithLimit reports whether a lease with this ttl may be granted only while there is no limit. A recovery does
+// not suspend leases above MaxTTL, so the limit says nothing about those.
+func ConflictsWithLimit(ttl time.Duration) bool { return ttl > DefaultTTL && ttl <= MaxTTL }

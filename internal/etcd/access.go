@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -159,6 +160,15 @@ var methods = map[string]requirement{
 	pb.Lease_LeaseRevoke_FullMethodName:    writer,
 	pb.Lease_LeaseKeepAlive_FullMethodName: writer,
 
+	"/" + lockService + "/Lock":         writer,
+	"/" + lockService + "/Unlock":       writer,
+	"/" + electionService + "/Campaign": writer,
+	"/" + electionService + "/Proclaim": writer,
+	"/" + electionService + "/Resign":   writer,
+	"/" + electionService + "/Leader":   reader,
+	"/" + electionService + "/Observe":  reader,
+
+	pb.Maintenance_Snapshot_FullMethodName:      admin,
 	pb.KV_Compact_FullMethodName:                admin,
 	pb.Maintenance_Defragment_FullMethodName:    admin,
 	pb.Auth_AuthEnable_FullMethodName:           admin,
@@ -190,8 +200,8 @@ func requiredFor(method string) requirement {
 }
 
 // checkRequest returns nil if rights allow all keys and leases in a request. As in etcd, both branches of a transaction
-// count, and a range is refused unless all of it is allowed. The errors are those of [access.Rights.CheckSession].
-func checkRequest(ctx context.Context, rights *access.Rights, request any) error {
+// count, and a range is refused unless all of it is allowed. The errors are those of checkLease.
+func (s *service) checkRequest(ctx context.Context, rights *access.Rights, request any) error {
 	allowed := true
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -199,14 +209,16 @@ func checkRequest(ctx context.Context, rights *access.Rights, request any) error
 	case *pb.PutRequest:
 		reads := r.PrevKv || r.IgnoreValue || r.IgnoreLease
 		if allowed = rights.MayWriteKeys(r.Key, nil) && (!reads || rights.MayReadKeys(r.Key, nil)); allowed {
-			return rights.CheckSession(ctx, sessionOf(r.Lease))
+			return s.checkLease(ctx, rights, r.Lease)
 		}
 	case *pb.DeleteRangeRequest:
 		allowed = rights.MayWriteKeys(r.Key, r.RangeEnd) && (!r.PrevKv || rights.MayReadKeys(r.Key, r.RangeEnd))
+	case *pb.LeaseRevokeRequest:
+		return s.checkLease(ctx, rights, r.ID)
 	case *pb.AlarmRequest:
 		allowed = r.Action == pb.AlarmRequest_GET || rights.IsAdmin()
 	case *pb.TxnRequest:
-		return checkBranches(ctx, rights, r)
+		return s.checkBranches(ctx, rights, r)
 	}
 	if !allowed {
 		return access.ErrDenied
@@ -214,7 +226,7 @@ func checkRequest(ctx context.Context, rights *access.Rights, request any) error
 	return nil
 }
 
-func checkBranches(ctx context.Context, rights *access.Rights, t *pb.TxnRequest) error {
+func (s *service) checkBranches(ctx context.Context, rights *access.Rights, t *pb.TxnRequest) error {
 	for _, c := range t.Compare {
 		if !rights.MayReadKeys(c.Key, nil) || !rights.MayReadKeys(c.Key, c.RangeEnd) {
 			return access.ErrDenied
@@ -222,12 +234,33 @@ func checkBranches(ctx context.Context, rights *access.Rights, t *pb.TxnRequest)
 	}
 	for _, operations := range [...][]*pb.RequestOp{t.Success, t.Failure} {
 		for _, op := range operations {
-			if err := checkRequest(ctx, rights, requestOf(op)); err != nil {
+			if err := s.checkRequest(ctx, rights, requestOf(op)); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// checkLease returns nil if rights allow to renew and revoke a lease and to attach keys to it, or if id is 0. The error
+// is [access.ErrDenied], or that of findLease.
+func (s *service) checkLease(ctx context.Context, rights *access.Rights, id int64) error {
+	if id == 0 || rights.IsAdmin() {
+		return nil
+	}
+	l, err := s.findLease(ctx, id)
+	if err == nil && !owns(rights, l) {
+		return access.ErrDenied
+	}
+	return err
+}
+
+func owns(rights *access.Rights, l keyspace.Lease) bool {
+	return l.User != "" && l.User == rights.User()
+}
+
+func seesLease(rights *access.Rights, l keyspace.Lease) bool {
+	return readsAll(rights) || owns(rights, l)
 }
 
 func requestOf(op *pb.RequestOp) any {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/etcd/recipepb"
 	"github.com/ha/doozerd/internal/memory"
 )
 
@@ -48,13 +49,13 @@ func newAdmission(c *Config) *admission {
 	m := memory.Total(c.Memory)
 	return &admission{
 		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.Answers()),
-		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.Answers()/2, 2*maxAnswer),
+		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.Answers()/2, maxJSONAnswer),
 	}
 }
 
 func hasValues(request any) bool {
 	switch request.(type) {
-	case *pb.PutRequest, *pb.TxnRequest:
+	case *pb.PutRequest, *pb.TxnRequest, *recipepb.TermRequest, *recipepb.QueueRequest:
 		return true
 	}
 	return false

@@ -138,7 +138,7 @@ func (c *call) RecvMsg(m any) error {
 	if c.client.Rights().HasLost(c.rights) { // the client may have held back its request
 		return c.service.refusal(c.client, c.rights)
 	}
-	err := checkRequest(c.ctx, c.rights, m)
+	err := c.service.checkRequest(c.ctx, c.rights, m)
 	if isDenied(err) {
 		return c.service.refusal(c.client, c.rights)
 	}

@@ -8,12 +8,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
 var (
-	errRangeCompare = status.Error(codes.Unimplemented, "doozerd: a comparison applies to one key, not to a range")
-	errLongKey      = status.Errorf(codes.InvalidArgument, "doozerd: the key is too long: its file would have a path of more than %d bytes", store.MaxPath)
+	errBadCompare = status.Error(codes.InvalidArgument, "doozerd: a comparison has an unknown target or result")
+	errLongKey    = status.Errorf(codes.InvalidArgument, "doozerd: the key is too long: its file would have a path of more than %d bytes", store.MaxPath)
 )
 
 // checkTxn returns an error for a request that no state of the tree makes valid.
@@ -21,26 +22,29 @@ func (s *service) checkTxn(r *pb.TxnRequest) error {
 	if proto.Size(r) > s.config.maxRequest() {
 		return rpctypes.ErrGRPCRequestTooLarge
 	}
-	c := txnChecker{maxValue: s.config.MaxValue}
+	c := txnChecker{maxValue: s.config.maxValues()}
 	if _, err := c.txn(r); err != nil {
 		return err
 	}
 	return nil
 }
 
-// checkPut is checkTxn for a single put. The limits of its key and its value are below that of a request.
+// checkPut is checkTxn for a single put.
 func (s *service) checkPut(r *pb.PutRequest) error {
-	c := txnChecker{maxValue: s.config.MaxValue}
+	if len(r.Key)+len(r.Value) > s.config.maxRequest() {
+		return rpctypes.ErrGRPCRequestTooLarge
+	}
+	c := txnChecker{maxValue: s.config.maxValues()}
 	return c.put(r)
 }
 
 // A txnChecker counts what all operations of a request need together.
-type txnChecker struct{ operations, values, maxValue int }
+type txnChecker struct{ operations, compares, rangeCompares, depth, values, maxValue int }
 
 // Writes are the keys that operations may write. No key can be written twice.
 type writes struct {
 	puts    map[string]bool
-	deletes []interval
+	deletes []keyspace.Range
 }
 
 func (w *writes) addPut(key string) error {
@@ -53,7 +57,7 @@ func (w *writes) addPut(key string) error {
 
 func (w *writes) deleted(key string) bool {
 	for _, d := range w.deletes {
-		if d.has([]byte(key)) {
+		if d.Has([]byte(key)) {
 			return true
 		}
 	}
@@ -62,15 +66,14 @@ func (w *writes) deleted(key string) bool {
 
 // txn checks r, and returns what it may write.
 func (c *txnChecker) txn(r *pb.TxnRequest) (all writes, err error) {
-	if max(len(r.Compare), len(r.Success), len(r.Failure)) > maxOperations {
+	c.depth++
+	defer func() { c.depth-- }()
+	if max(len(r.Compare), len(r.Success), len(r.Failure)) > maxOperations || c.depth > keyspace.MaxDepth {
 		return all, rpctypes.ErrGRPCTooManyOps
 	}
-	for _, cmp := range r.Compare {
-		switch {
-		case len(cmp.Key) == 0:
-			return all, rpctypes.ErrGRPCEmptyKey
-		case len(cmp.RangeEnd) > 0:
-			return all, errRangeCompare
+	for _, compare := range r.Compare {
+		if err := c.compare(compare); err != nil {
+			return all, err
 		}
 	}
 	then, err := c.branch(r.Success)
@@ -88,6 +91,23 @@ func (c *txnChecker) txn(r *pb.TxnRequest) (all writes, err error) {
 	return then, nil
 }
 
+func (c *txnChecker) compare(r *pb.Compare) error {
+	if c.compares++; len(r.RangeEnd) > 0 {
+		c.rangeCompares++ // each member reads the whole range while it applies nothing else
+	}
+	_, hasTarget := pb.Compare_CompareTarget_name[int32(r.Target)]
+	_, hasResult := pb.Compare_CompareResult_name[int32(r.Result)]
+	switch {
+	case len(r.Key) == 0:
+		return rpctypes.ErrGRPCEmptyKey
+	case !hasTarget || !hasResult:
+		return errBadCompare
+	case c.rangeCompares > maxOperations || c.compares > keyspace.MaxOps-maxNested:
+		return rpctypes.ErrGRPCTooManyOps
+	}
+	return nil
+}
+
 func (c *txnChecker) branch(operations []*pb.RequestOp) (writes, error) {
 	all := writes{puts: map[string]bool{}}
 	var nested []writes
@@ -96,6 +116,12 @@ func (c *txnChecker) branch(operations []*pb.RequestOp) (writes, error) {
 	}
 	for _, op := range operations {
 		switch op := op.Request.(type) {
+		case nil:
+			return all, rpctypes.ErrGRPCKeyNotFound // as etcd answers
+		case *pb.RequestOp_RequestPut:
+			if err := c.put(op.RequestPut); err != nil {
+				return all, err
+			}
 		case *pb.RequestOp_RequestRange:
 			if err := checkRange(op.RequestRange); err != nil {
 				return all, err
@@ -105,7 +131,7 @@ func (c *txnChecker) branch(operations []*pb.RequestOp) (writes, error) {
 			if len(d.Key) == 0 {
 				return all, rpctypes.ErrGRPCEmptyKey
 			}
-			all.deletes = append(all.deletes, interval{d.Key, d.RangeEnd})
+			all.deletes = append(all.deletes, rangeOf(d))
 		case *pb.RequestOp_RequestTxn:
 			w, err := c.txn(op.RequestTxn)
 			if err != nil {
@@ -120,15 +146,10 @@ func (c *txnChecker) branch(operations []*pb.RequestOp) (writes, error) {
 				return all, err
 			}
 		}
-	}
-	for _, w := range nested {
 		all.deletes = append(all.deletes, w.deletes...)
 	}
 	for _, op := range operations {
 		if put := op.GetRequestPut(); put != nil {
-			if err := c.put(put); err != nil {
-				return all, err
-			}
 			if err := all.addPut(string(put.Key)); err != nil {
 				return all, err
 			}
@@ -148,7 +169,8 @@ func (c *txnChecker) put(r *pb.PutRequest) error {
 		return rpctypes.ErrGRPCLeaseProvided
 	case c.values > c.maxValue:
 		return rpctypes.ErrGRPCRequestTooLarge
-	case len(descriptionDir)+len(etcdfile.Name(r.Key))+len(etcdfile.OtherName) > store.MaxPath:
+	}
+	if _, ok := etcdfile.Path(r.Key); !ok {
 		return errLongKey
 	}
 	return nil

@@ -32,7 +32,6 @@ type clientConn struct {
 	receiving *semaphore.Weighted // for requests that arrive
 	watches   *semaphore.Weighted
 	renewals  *semaphore.Weighted
-	elsewhere atomic.Int64 // how often a stream of watches was sent to another member
 
 	client atomic.Pointer[client] // of the last call
 
@@ -130,7 +129,7 @@ func (c *clientConn) reserve(ctx context.Context, size int) error {
 	var patience *time.Timer
 	for {
 		c.mu.Lock()
-		if c.unread == 0 || c.unread+size <= maxAnswer {
+		if c.unread == 0 || c.unread+size <= maxUnread {
 			c.unread += size
 			c.mu.Unlock()
 			return nil

@@ -16,7 +16,7 @@ func TestUnreadAnswersAreLimited(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
 	conn := newClientConn(ours, new(connCounters))
-	assert.Equal(t, nil, conn.reserve(t.Context(), maxAnswer-10))
+	assert.Equal(t, nil, conn.reserve(t.Context(), maxUnread-10))
 	assert.Equal(t, nil, conn.reserve(t.Context(), 10))
 	waits := make(chan error, 1)
 	go func() { waits <- conn.reserve(t.Context(), 20) }()
@@ -29,5 +29,5 @@ func TestUnreadAnswersAreLimited(t *testing.T) {
 	assert.Equal(t, nil, <-waits)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	assert.Equal(t, codes.Canceled, status.Code(conn.reserve(ended, maxAnswer)))
+	assert.Equal(t, codes.Canceled, status.Code(conn.reserve(ended, maxUnread)))
 }

@@ -32,7 +32,7 @@ func (g *gateway) handler() (http.Handler, error) {
 	var err error
 	g.conn, err = grpc.NewClient("passthrough:///inside", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return g.pipe.DialContext(ctx) }),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(2*maxAnswer)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxJSONAnswer)))
 	if err != nil {
 		return nil, err
 	}
@@ -40,6 +40,7 @@ func (g *gateway) handler() (http.Handler, error) {
 		MarshalOptions: protojson.MarshalOptions{UseProtoNames: true}, UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true}}}}))
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		gw.RegisterKVHandler, gw.RegisterLeaseHandler, gw.RegisterWatchHandler, gw.RegisterClusterHandler, gw.RegisterMaintenanceHandler, gw.RegisterAuthHandler,
+		registerRecipeHandlers,
 	} {
 		if err := register(context.Background(), calls, g.conn); err != nil {
 			return nil, err
@@ -93,14 +94,14 @@ func writeJSON(w http.ResponseWriter, code int, text string) {
 	fmt.Fprint(w, text)
 }
 
-// ready returns an error if the node cannot serve a linearizable read.
+// ready returns an error if the node cannot serve a linearizable read or a write.
 func (g *gateway) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if !g.service.config.HasQuorum() || g.service.barrier(ctx) != nil {
 		return errors.New("no majority answers")
 	}
-	return nil
+	return g.service.config.WriteProblem()
 }
 
 // health answers like /readyz, or with serializable=true like /livez, in JSON.

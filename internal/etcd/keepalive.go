@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 
-	"github.com/ha/doozerd/store"
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // A renewal is a request to renew a lease. Its result is valid when done is closed.
@@ -21,7 +21,7 @@ type renewal struct {
 	err  error
 }
 
-// LeaseKeepAlive renews sessions, and answers in the order of the requests. A client sends those for all its leases on one stream. Each takes
+// LeaseKeepAlive renews leases, and answers in the order of the requests. A client sends those for all its leases on one stream. Each takes
 // some time, so they are in progress together.
 func (s *service) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
@@ -87,33 +87,20 @@ func (s *service) beginRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAl
 	}
 }
 
-// renew renews a session, and returns 0 if it has ended.
+// renew renews a lease, and returns 0 if it has ended.
 func (s *service) renew(ctx context.Context, id int64) (ttl time.Duration, err error) {
-	if lease(s.store.Snapshot(), id) == nil { // no voter is in charge of sessions while there are none, so none would answer
-		if err := s.barrier(ctx); err != nil || lease(s.store.Snapshot(), id) == nil {
-			return 0, err
-		}
+	_, err = s.findLease(ctx, id) // before the first lease there is no session leader that could answer
+	if err == nil {
+		err = s.checkLease(ctx, s.rightsOf(ctx), id)
 	}
-	switch err := s.rightsOf(ctx).CheckSession(ctx, sessionOf(id)); {
-	case errors.Is(err, store.ErrNoSession):
-		return 0, nil
-	case err != nil:
-		return 0, nodeError(err)
+	if err == nil {
+		ttl, err = s.renewAtLevel2(ctx, id)
 	}
-	ttl, err = await(ctx, func(done func(time.Duration, error)) { s.config.Node.RenewSession(sessionOf(id), done) })
-	var missing interface{ NoSession() bool }
-	if errors.As(err, &missing) && missing.NoSession() {
+	if errors.Is(err, errRaised) {
+		ttl, err = askLeader(ctx, s.config.Node.RenewLease, id)
+	}
+	if errors.Is(err, keyspace.ErrNoLease) {
 		return 0, nil
 	}
-	if err != nil {
-		return 0, nodeError(err)
-	}
-	// Any client may revoke a lease, and the voter in charge of sessions may be behind.
-	if err := s.barrier(ctx); err != nil {
-		return 0, err
-	}
-	if lease(s.store.Snapshot(), id) == nil {
-		return 0, nil
-	}
-	return ttl, nil
+	return ttl, nodeError(err)
 }

@@ -1,12 +1,11 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"math"
 	"math/rand/v2"
-	"strconv"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,54 +13,60 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
-// A lease is a session. Its id is the number of the lease in 16 hexadecimal digits.
-
-func sessionOf(lease int64) string {
-	if lease == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%016x", uint64(lease))
-}
-
-// leaseOf returns the number of a lease, or 0 for another session.
-func leaseOf(session string) int64 {
-	if len(session) != 16 {
-		return 0
-	}
-	n, err := strconv.ParseUint(session, 16, 64)
-	if err != nil || sessionOf(int64(n)) != session {
-		return 0
-	}
-	return int64(n)
-}
-
-var sessionGlob = store.MustParseGlob(ctl.SessionDir + "*")
-
-// LeaseGrant opens a session. One with a short ttl lasts for the shortest that sessions have. A long ttl is refused: a client that
-// renewed by it would lose its keys.
+// LeaseGrant creates a lease. A ttl below that of the shortest session is raised to it.
 func (s *service) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	if r.TTL > int64(ctl.MaxTTL/time.Second) {
+	if r.TTL > keyspace.MaxTTL {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
-	ttl := max(time.Duration(r.TTL)*time.Second, ctl.MinTTL)
-	id := r.ID
-	if id == 0 {
-		id = rand.Int64N(1<<63-1) + 1
+	l := keyspace.Lease{
+		ID: cmp.Or(r.ID, rand.Int64N(math.MaxInt64)+1), TTL: max(r.TTL, int64(ctl.MinTTL/time.Second)),
+		User: s.rightsOf(ctx).User(), Addr: addrOf(ctx),
 	}
-	_, err := await(ctx, func(done func(int64, error)) {
-		s.rightsOf(ctx).OpenSession(s.config.Node, sessionOf(id), ctl.Session{TTL: ttl, Owner: "etcd client", Addr: addrOf(ctx)}, done)
-	})
-	if errors.Is(err, store.ErrRevMismatch) {
-		return nil, rpctypes.ErrGRPCLeaseExist
+	err := s.grantAtLevel2(ctx, l)
+	if errors.Is(err, errRaised) {
+		err = s.grant(ctx, l)
 	}
 	if err != nil {
 		return nil, nodeError(err)
 	}
-	return &pb.LeaseGrantResponse{Header: s.headerNow(), ID: id, TTL: int64(ttl / time.Second)}, nil
+	return &pb.LeaseGrantResponse{Header: s.headerNow(), ID: l.ID, TTL: l.TTL}, nil
+}
+
+// grant creates a lease. While the limit of ttls forbids it, the client must not rely on it: a recovery would suspend
+// locks too briefly. A renewal lifts the limit, and succeeds after that.
+func (s *service) grant(ctx context.Context, l keyspace.Lease) error {
+	if _, err := s.propose(ctx, keyspace.Do(l.Op(keyspace.Grant))); err != nil {
+		return err
+	}
+	if rev, _ := s.store.Snapshot().Stat(ctl.TTLLimitPath); rev == store.Missing || !ctl.ConflictsWithLimit(time.Duration(l.TTL)*time.Second) {
+		return nil
+	}
+	for giveUp := time.Now().Add(liftTimeout); ; {
+		_, err := askLeader(ctx, s.config.Node.RenewLease, l.ID)
+		if !isForbidden(err) || time.Now().After(giveUp) {
+			return err
+		}
+	}
+}
+
+// isForbidden reports whether the node has refused a request for a reason that its error explains.
+func isForbidden(err error) bool {
+	var refusal interface{ Forbidden() bool }
+	return errors.As(err, &refusal) && refusal.Forbidden()
+}
+
+// askLeader waits for an answer of the session leader. The error may be [keyspace.ErrNoLease].
+func askLeader[ID any](ctx context.Context, ask func(ID, func(time.Duration, error)), id ID) (time.Duration, error) {
+	left, err := await(ctx, func(done func(time.Duration, error)) { ask(id, done) })
+	var missing interface{ NoSession() bool }
+	if errors.As(err, &missing) && missing.NoSession() {
+		return 0, keyspace.ErrNoLease
+	}
+	return left, err
 }
 
 // addrOf returns the address of the client.
@@ -76,61 +81,59 @@ func addrOf(ctx context.Context) string {
 	return p.Addr.String()
 }
 
-// lease returns the file of a session, which is nil if the session does not exist.
-func lease(tree *store.Snapshot, id int64) []byte {
-	text, rev, err := tree.Get(ctl.SessionDir + sessionOf(id))
-	if err != nil || rev == 0 || id == 0 {
-		return nil
+// findLease returns a lease, also one that another member has just granted. The error may be [keyspace.ErrNoLease].
+func (s *service) findLease(ctx context.Context, id int64) (keyspace.Lease, error) {
+	if l, ok := s.view().Lease(id); ok {
+		return l, nil
 	}
-	return text
+	return s.latestLease(ctx, id)
 }
 
-// LeaseRevoke ends a session, and deletes its keys.
+// latestLease is findLease as a linearizable read.
+func (s *service) latestLease(ctx context.Context, id int64) (keyspace.Lease, error) {
+	err := s.barrier(ctx)
+	l, ok := s.view().Lease(id)
+	if err == nil && !ok {
+		err = keyspace.ErrNoLease
+	}
+	return l, err
+}
+
+// LeaseRevoke ends a lease, and deletes its keys.
 func (s *service) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
-	if err := s.barrier(ctx); err != nil {
-		return nil, err
+	result, err := s.revokeAtLevel2(ctx, r.ID)
+	if errors.Is(err, errRaised) {
+		result, err = s.propose(ctx, keyspace.Do(keyspace.Op{Kind: keyspace.Revoke, Lease: r.ID}))
 	}
-	if lease(s.store.Snapshot(), r.ID) == nil {
-		return nil, rpctypes.ErrGRPCLeaseNotFound
-	}
-	rights := s.rightsOf(ctx)
-	if err := rights.CheckSession(ctx, sessionOf(r.ID)); err != nil {
-		return nil, nodeError(err)
-	}
-	_, err := await(ctx, func(done func(any, error)) {
-		rights.EndSession(s.config.Node, sessionOf(r.ID), func(err error) { done(nil, err) })
-	})
 	if err != nil {
 		return nil, nodeError(err)
 	}
-	return &pb.LeaseRevokeResponse{Header: s.headerNow()}, nil
+	return &pb.LeaseRevokeResponse{Header: s.header(result.Revision)}, nil
 }
 
-// LeaseTimeToLive describes a session. The voter in charge alone has the time of the last renewal, so the time that is left is
-// that of a session that was not renewed, or all of it.
+// LeaseTimeToLive describes a lease. Only the session leader knows when it was last renewed.
 func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
-	if err := s.barrier(ctx); err != nil {
-		return nil, err
+	l, err := s.latestLease(ctx, r.ID)
+	rights, left := s.rightsOf(ctx), time.Duration(l.Left)*time.Second
+	if err == nil && !seesLease(rights, l) {
+		err = keyspace.ErrNoLease
 	}
-	tree := s.store.Snapshot()
-	resp := &pb.LeaseTimeToLiveResponse{Header: s.header(tree.Rev()), ID: r.ID, TTL: -1}
-	text := lease(tree, r.ID)
-	files, isVisible := s.rightsOf(ctx).SessionFiles(tree, sessionOf(r.ID))
-	if text == nil || !isVisible {
+	if err == nil && s.hasLevel3() {
+		left, err = askLeader(ctx, s.config.Node.LeaseTimeLeft, r.ID)
+	}
+	now := s.view()
+	resp := &pb.LeaseTimeToLiveResponse{Header: s.header(now.Revision()), ID: r.ID, TTL: -1}
+	switch {
+	case errors.Is(err, keyspace.ErrNoLease):
 		return resp, nil
+	case err != nil:
+		return nil, nodeError(err)
 	}
-	session := ctl.ParseSession(text)
-	left := session.TTL
-	if age := time.Since(session.Since); age > 0 && age < left {
-		left -= age
-	}
-	resp.GrantedTTL, resp.TTL = int64(session.TTL/time.Second), int64(left/time.Second)
+	resp.GrantedTTL, resp.TTL = l.TTL, int64(left/time.Second)
 	if r.Keys {
-		for _, path := range files {
-			if name, ok := strings.CutPrefix(path, etcdfile.Dir); ok {
-				if key, ok := etcdfile.Key(name); ok {
-					resp.Keys = append(resp.Keys, key)
-				}
+		for k := range now.LeaseKeys(r.ID) {
+			if rights.MayReadKeys(k.Key, nil) {
+				resp.Keys = append(resp.Keys, k.Key)
 			}
 		}
 	}
@@ -142,12 +145,11 @@ func (s *service) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*p
 	if err := s.barrier(ctx); err != nil {
 		return nil, err
 	}
-	tree := s.store.Snapshot()
-	resp := &pb.LeaseLeasesResponse{Header: s.header(tree.Rev())}
-	rights := s.rightsOf(ctx)
-	for e := range tree.All(sessionGlob) {
-		if id := leaseOf(e.Path[len(ctl.SessionDir):]); id != 0 && rights.Sees(&e) {
-			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: id})
+	now, rights := s.view(), s.rightsOf(ctx)
+	resp := &pb.LeaseLeasesResponse{Header: s.header(now.Revision())}
+	for l := range now.Leases() {
+		if seesLease(rights, l) {
+			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: l.ID})
 		}
 	}
 	return resp, nil

@@ -2,14 +2,14 @@ package etcd
 
 import "time"
 
-// Limits of one server. doc/reference.md has them.
+// Limits of one server. doc/etcd.md has them.
 const (
 	// DefaultMaxConns is the default of [Config.MaxConns].
 	DefaultMaxConns = 4096
 	// MaxReceiving is how many requests arrive at the same time on one connection, without those of watches and renewals.
 	MaxReceiving = 16
 	// MaxWatches is how many watches one connection has.
-	MaxWatches = 4096
+	MaxWatches = 1 << 16
 
 	maxStreams    = 1024     // calls in progress on one connection
 	maxRenewals   = 256      // renewals of leases in progress on one connection
@@ -17,19 +17,25 @@ const (
 	maxHeader     = 16 << 10 // bytes of the header of a request
 	maxOperations = 128      // in each list of a transaction, as in etcd
 	maxNested     = 1024     // in a transaction, with all that are in it
-	maxAnswer     = 64 << 20 // bytes; also of all answers that one connection has not read
+	maxUnread     = 64 << 20 // bytes of the answers that one connection has not read, unless one is larger
 	keyOverhead   = 64       // about what a key takes in an answer besides its name and its value, in bytes
 	maxChunk      = 1 << 20  // bytes of keys in a fragment of a watch or a part of RangeStream, unless one key has more
-	deleteStep    = 100      // keys that one transaction deletes
+	maxSnapshots  = 1        // in progress
+
+	// An answer may take the share of the memory that is for answers, within these bounds.
+	smallestMaxAnswer = 64 << 20
+	largestMaxAnswer  = 1 << 30
+	maxJSONAnswer     = 128 << 20
 
 	// Bytes that a client may send before we read them. gRPC would let both windows grow to 16 MiB, and keeps what is in that of a stream.
 	streamWindow = 64 << 10
 	connWindow   = 1 << 20
 
-	watchOverhead = 8 << 10 // about the bytes of a watch, with the stack of its goroutine
-	maxQueue      = 1 << 20 // bytes of changes that wait for one watch
-	historyStep   = 1 << 20 // bytes of changes that a watch reads from history at once
-	maxElsewhere  = 8       // times that a client asks for changes that this node lacks, until it hears that nobody has them
+	watchOverhead  = 1 << 10  // about the bytes of an idle watch
+	streamOverhead = 16 << 10 // the same for a stream of watches, or a call that waits for a lock
+	maxQueue       = 4 << 20  // bytes of changes that wait for the watches of one stream
+	queueOverhead  = 16       // bytes of one entry in the queue of a watch
+	historyStep    = 1 << 16  // changes of history that one watch looks at before the others of its stream have their turn
 
 	// requestSlack is how many bytes a request may have besides the values, as in etcd.
 	requestSlack = 512 << 10
@@ -45,8 +51,9 @@ const (
 	closeTimeout     = 2 * time.Second
 
 	progressInterval = time.Minute           // between two reports of a watch that has asked for them
-	progressRetry    = 10 * time.Millisecond // until a requested report is tried again, while a watch sends events
+	progressRetry    = 10 * time.Millisecond // until a requested report is tried again, while the store delivers events
 
+	liftTimeout     = 15 * time.Second // of a grant that waits until the limit of ttls is lifted
 	probeTimeout    = 10 * time.Second // of the barrier of /readyz and /health
 	quorumInterval  = time.Second      // between two checks of the quorum, while a stream requires a leader
 	noQuorumTimeout = 3 * time.Second  // without a quorum, until such a stream is closed

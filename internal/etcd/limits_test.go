@@ -1,30 +1,31 @@
 package etcd
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/manual"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 func TestManualLimits(t *testing.T) {
-	manual.Says(t, "reference.md",
-		"| connections | "+manual.Number(DefaultMaxConns)+" |",
-		"| calls in progress on one connection | "+manual.Number(maxStreams)+" |",
-		"| requests that arrive at the same time on one connection | "+manual.Number(MaxReceiving)+" |",
-		"| renewals in progress on one connection | "+manual.Number(maxRenewals)+" |",
-		"| the header of a request | "+manual.Number(maxHeader>>10)+" KiB |",
-		"| the values of a request, and the rest of it | the value limit, and "+manual.Number(requestSlack>>10)+" KiB |",
-		"| comparisons or operations in one list of a transaction | "+manual.Number(maxOperations)+" |",
-		"| operations in a transaction, with all that are nested in it | "+manual.Number(maxNested)+" |",
-		"| an answer | "+manual.MiB(maxAnswer)+" |",
-		"| answers that the client has not read, on one connection | "+manual.MiB(maxAnswer)+" | Further ones wait for up to "+manual.Time(unreadTimeout)+".",
-		"| watches on one connection | "+manual.Number(MaxWatches)+" |",
-		"| changes that wait for one watch | "+manual.MiB(maxQueue)+" |",
-		"for changes that this one lacks | "+manual.Number(maxElsewhere-1)+" in a row |",
-		"| time until the first bytes of a connection | "+manual.Time(helloTimeout)+" |",
-		"| time for the header of a request with JSON | "+manual.Time(headerTimeout)+" |",
-		"| time without a request on a connection with JSON | "+manual.Time(idleTimeout)+" |",
-		"| time until a client whose machine has vanished is noticed | "+manual.Time(keepAlive+keepAliveTimeout)+" |")
-	manual.Says(t, "reference.md", "every "+manual.Time(progressInterval), "steps of "+manual.Number(deleteStep),
-		"after "+manual.Time(noQuorumTimeout)+" without", "parts of "+manual.MiB(maxChunk), "reports version "+version)
+	page, c := manual.Section(t, "etcd.md"), Config{MaxValue: wire.DefaultMaxValue}
+	page.States("request size", fmt.Sprint(float64(c.maxValues())/(1<<20), " MiB"), fmt.Sprint(requestSlack>>10, " KiB"))
+	page.States("operations", manual.Number(maxOperations), manual.Number(maxNested))
+	page.States("ttl", manual.Time(ctl.MinTTL))
+	page.States("answer", manual.MiB(smallestMaxAnswer), manual.Number(largestMaxAnswer>>20))
+	page.States("fragments", manual.MiB(maxChunk))
+	page.States("connections", manual.Number(DefaultMaxConns))
+	page.States("per connection", manual.Number(maxStreams), manual.Number(MaxReceiving), manual.Number(maxRenewals))
+	page.States("watches", manual.Number(MaxWatches))
+	page.States("queued", manual.MiB(maxQueue))
+	page.States("unread", manual.MiB(maxUnread), manual.Time(unreadTimeout))
+	page.States("snapshots", manual.Number(maxSnapshots))
+	page.States("header", fmt.Sprint(maxHeader>>10, " KiB"), manual.Time(headerTimeout))
+	page.States("silence", manual.Time(helloTimeout), manual.Time(idleTimeout), manual.Time(keepAlive+keepAliveTimeout))
+	page.States("progress", manual.Time(progressInterval))
+	page.States("steps", manual.Number(deleteStep))
+	page.States("require a leader", manual.Time(noQuorumTimeout))
+	page.States("version", version)
 }

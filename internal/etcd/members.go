@@ -63,7 +63,7 @@ func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.
 		}
 	}
 	tree := s.store.Snapshot()
-	resp := &pb.MemberListResponse{Header: s.header(tree.Rev())}
+	resp := &pb.MemberListResponse{Header: s.headerNow()}
 	listed := map[string]bool{}
 	add := func(addr, url string, voter bool) {
 		if listed[addr] {

@@ -12,7 +12,9 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"pgregory.net/rapid"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/test/etcdtest"
+	"github.com/ha/doozerd/store"
 )
 
 func serviceOf(node Node) *service { return newService(Config{Node: node, MaxValue: 1 << 20}) }
@@ -44,25 +46,23 @@ func describeKey(kv *mvccpb.KeyValue) string {
 }
 
 // Random transactions, in which keys get leases, lose and change them, leave in every revision what they leave in etcd. A watch gets each
-// change once.
+// change once. The level is raised at a random moment.
 func TestTransactionsAgreeWithAModel(t *testing.T) {
 	ctx := context.Background()
 	rapid.Check(t, func(t *rapid.T) {
-		node := etcdtest.NewNode()
+		node := etcdtest.NewLevel2Node()
 		s := serviceOf(node)
-		watching := &watch{interval: interval{from: []byte{0}, to: []byte{0}}, notify: make(chan struct{}, 1)}
-		if _, ok := s.hub.join(watching, node.Store().Snapshot().Rev()+1); !ok {
-			t.Fatal("the watch has to read from history")
-		}
+		watching := follow(s, keyspace.Everything(), s.revision()+1)
 		now, past := model{}, map[int64]string{}
 		leases := []int64{0}
 		check := func(revision int64, next model) {
-			changes, _ := watching.pending()
 			var got, want []string
-			for _, c := range changes {
-				for _, e := range c.events {
-					got = append(got, fmt.Sprint(string(e.Kv.Key), " in ", c.revision, ": ", describeKey(e.PrevKv), " -> ", describeKey(next[string(e.Kv.Key)])))
+			for _, e := range watching.drain() {
+				after := describeKey(e.Kv)
+				if isDelete(e) {
+					after = describeKey(nil)
 				}
+				got = append(got, fmt.Sprint(string(e.Kv.Key), " in ", e.Kv.ModRevision, ": ", describeKey(e.PrevKv), " -> ", after))
 			}
 			for _, key := range []string{"a", "a%", "a/", "b"} {
 				if next[key].GetModRevision() != now[key].GetModRevision() {
@@ -75,21 +75,24 @@ func TestTransactionsAgreeWithAModel(t *testing.T) {
 			past[revision-1], past[revision] = now.String(), next.String()
 			now = next
 			for revision, want := range past {
-				tree, err := treeAt(node.Store(), revision)
+				resp, err := s.Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision})
 				if err != nil {
 					t.Fatal(err)
 				}
 				var got []string
-				for _, f := range watching.interval.list(tree) {
-					got = append(got, describeKey(f.keyValue()))
+				for _, kv := range resp.Kvs {
+					got = append(got, describeKey(kv))
 				}
 				if strings.Join(got, "\n") != want {
 					t.Fatalf("revision %d has\n%s\ninstead of\n%s", revision, strings.Join(got, "\n"), want)
 				}
 			}
 		}
-		for range rapid.IntRange(1, 12).Draw(t, "steps") {
+		for range rapid.IntRange(1, 24).Draw(t, "steps") {
 			switch step := rapid.IntRange(0, 9).Draw(t, "step"); {
+			case step == 2:
+				node.Request(store.RaiseLevel())
+				clear(past)
 			case step == 0:
 				l, err := s.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 10})
 				if err != nil {
@@ -105,8 +108,7 @@ func TestTransactionsAgreeWithAModel(t *testing.T) {
 				}
 				leases = slices.Delete(leases, i, i+1)
 				if len(next) < len(now) {
-					revision := lastKeyChange(node)
-					check(revision, next)
+					check(s.revision(), next)
 				}
 			default:
 				keys := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "a%", "a/", "b"}), 1, 4, rapid.ID[string]).Draw(t, "keys")
@@ -142,14 +144,4 @@ func TestTransactionsAgreeWithAModel(t *testing.T) {
 			}
 		}
 	})
-}
-
-// lastKeyChange returns the last rev that has changed the value of a key.
-func lastKeyChange(node *etcdtest.Node) int64 {
-	for e := range node.Store().LastChanges(node.Store().Snapshot().Rev()) {
-		if valueGlob.Match(e.Path) {
-			return e.Rev
-		}
-	}
-	return 0
 }

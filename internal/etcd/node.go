@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,19 +9,27 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
-// Node is the node that a server serves. All methods are as in package server.
+// Node is the node that a server serves. All methods are as in package peer.
 type Node interface {
 	ID() string
 	Store() *store.Store
 	Writable() bool
 	Barrier(ctx context.Context, done func(error)) error
 	Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error
-	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
+	ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.Txn, done func(*keyspace.Result, error)) error
+	RenewLease(id int64, done func(ttl time.Duration, err error))
+	LeaseTimeLeft(id int64, done func(left time.Duration, err error))
 
+	// Only for level 2.
+	RaiseLevel(ctx context.Context, done func(error)) error
+	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
 	OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error))
 	RenewSession(id string, done func(ttl time.Duration, err error))
 	EndSession(id string, done func(error))
@@ -35,10 +42,24 @@ type Node interface {
 }
 
 var (
-	errSessionFull = status.Errorf(codes.ResourceExhausted, "doozerd: too many keys for one lease: it can have %d files, and a key may need two", store.MaxSessionFiles)
-	errNotOneFile  = status.Errorf(codes.FailedPrecondition, "doozerd: somebody has put a directory at the place of a key or of %s", etcdfile.Dir)
-	errDoneUnread  = status.Error(codes.Unavailable, "doozerd: the transaction has happened, but what it has read is no longer in history")
+	errNotOneFile = status.Errorf(codes.FailedPrecondition, "doozerd: somebody has put a directory at the place of a key or of %s", etcdfile.Dir)
+	errSuspended  = status.Errorf(codes.Unavailable, "doozerd: %s after an escape or a recovery, and so are leases of up to %d seconds: "+
+		"clients of lost servers may still have locks", ctl.SessionsSuspended, keyspace.ShortTTL)
 )
+
+var refusals = []struct{ cause, answer error }{
+	{keyspace.ErrCompacted, rpctypes.ErrGRPCCompacted},
+	{keyspace.ErrFuture, rpctypes.ErrGRPCFutureRev},
+	{keyspace.ErrNoKey, rpctypes.ErrGRPCKeyNotFound},
+	{keyspace.ErrBadKey, errLongKey},
+	{keyspace.ErrNoLease, rpctypes.ErrGRPCLeaseNotFound},
+	{keyspace.ErrLeaseExists, rpctypes.ErrGRPCLeaseExist},
+	{keyspace.ErrSuspended, errSuspended},
+	{store.ErrNoSession, rpctypes.ErrGRPCLeaseNotFound},
+	{store.ErrRevoked, rpctypes.ErrGRPCPermissionDenied},
+	{store.ErrIsDir, errNotOneFile},
+	{store.ErrNotDir, errNotOneFile},
+}
 
 // await calls begin, and waits for the one call of its argument.
 func await[T any](ctx context.Context, begin func(done func(T, error))) (T, error) {
@@ -72,32 +93,32 @@ func (s *service) barrier(ctx context.Context) error {
 	return nodeError(err)
 }
 
-// transact proposes t, and returns its last rev. The error is [store.ErrRevMismatch] if a guard has failed.
-func (s *service) transact(ctx context.Context, t store.Transaction) (rev int64, err error) {
-	if err := t.Validate(); err != nil {
-		return 0, rpctypes.ErrGRPCTooManyOps // the rest is valid
-	}
-	rev, err = await(ctx, func(done func(int64, error)) {
+// propose proposes t and waits for its result. Below level 3, the node raises the level first.
+func (s *service) propose(ctx context.Context, t *keyspace.Txn) (*keyspace.Result, error) {
+	return await(ctx, func(done func(*keyspace.Result, error)) {
 		begin := time.Now()
-		err := s.config.Node.Transact(ctx, t, func(e store.Event, err error) {
-			s.config.Times.Wrote(begin, e.Err, err)
-			done(e.Rev, cmp.Or(err, e.Err))
+		err := s.config.Node.ProposeKeys(ctx, access.EnvelopeOf(ctx), t, func(r *keyspace.Result, err error) {
+			if refusalOf(err) != nil {
+				s.config.Times.Wrote(begin, err, nil)
+			} else {
+				s.config.Times.Wrote(begin, nil, err)
+			}
+			done(r, err)
 		})
 		if err != nil {
-			done(0, err)
+			done(nil, err)
 		}
 	})
-	switch {
-	case err == nil:
-		return rev, nil
-	case errors.Is(err, store.ErrRevMismatch):
-		return 0, store.ErrRevMismatch
-	case errors.Is(err, store.ErrSessionFull):
-		return 0, errSessionFull
-	case errors.Is(err, store.ErrIsDir), errors.Is(err, store.ErrNotDir):
-		return 0, errNotOneFile
+}
+
+// refusalOf returns the answer for an error of the store, or nil if err is none.
+func refusalOf(err error) error {
+	for _, r := range refusals {
+		if errors.Is(err, r.cause) {
+			return r.answer
+		}
 	}
-	return 0, nodeError(err)
+	return nil
 }
 
 // nodeError returns the error of a node as one of gRPC.
@@ -111,8 +132,8 @@ func nodeError(err error) error {
 		return err
 	case isDenied(err):
 		return rpctypes.ErrGRPCPermissionDenied
-	case errors.Is(err, store.ErrNoSession):
-		return rpctypes.ErrGRPCLeaseNotFound
+	case refusalOf(err) != nil:
+		return refusalOf(err)
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return rpctypes.ErrGRPCTimeout
 	case errors.As(err, &quota) && quota.NoSpace():

@@ -8,12 +8,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
 // QuotaExempt matches what the node must accept above its quota. Operators of etcd compact first when it is full.
-var QuotaExempt = []*store.Glob{store.MustParseGlob(compactedPath)}
+var QuotaExempt = []*store.Glob{store.MustParseGlob(etcdfile.CompactedPath)}
 
 // usage returns the stored bytes and their quota, which is 0 if there is none.
 func (s *service) usage() (size, quota int64) {
@@ -42,7 +43,7 @@ func (s *service) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmRespons
 	resp := &pb.AlarmResponse{Header: s.headerNow()}
 	switch {
 	case r.Action == pb.AlarmRequest_ACTIVATE:
-		return nil, status.Error(codes.Unimplemented, "doozerd: clients cannot raise alarms")
+		return nil, status.Error(codes.Unimplemented, "doozerd: clients cannot raise alarms: to stop writes, take the right away with doozer revoke")
 	case r.Action == pb.AlarmRequest_GET && s.isFull():
 		resp.Alarms = []*pb.AlarmMember{{MemberID: s.member, Alarm: pb.AlarmType_NOSPACE}}
 	}

@@ -7,52 +7,37 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"github.com/ha/doozerd/store"
+	"github.com/ha/doozerd/internal/keyspace"
 )
-
-var errAnswerTooLarge = status.Errorf(codes.ResourceExhausted, "doozerd: the answer would have more than %d bytes: ask for fewer keys at once", maxAnswer)
 
 // Range reads keys.
 func (s *service) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	resp, err := s.read(ctx, r)
+	resp, keys, err := s.read(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if sizeOfKeys(resp.Kvs...) > maxAnswer {
-		return nil, errAnswerTooLarge
+	a := answer{service: s}
+	if resp.Kvs, err = a.keyValues(keys, r.KeysOnly); err != nil {
+		return nil, err
 	}
 	return resp, nil
 }
 
 // RangeStream is Range in parts, without a limit for the size. Only the last part has more than keys.
 func (s *service) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer) error {
-	resp, err := s.read(stream.Context(), r)
-	if err != nil {
-		return err
-	}
-	for {
-		n := firstChunk(resp.Kvs, func(kv *mvccpb.KeyValue) int { return sizeOfKeys(kv) })
-		if n == len(resp.Kvs) {
-			return stream.Send(&pb.RangeStreamResponse{RangeResponse: resp})
+	last, keys, err := s.read(stream.Context(), r)
+	for err == nil {
+		n := firstChunk(keys, sizeOfKey)
+		kvs := keyValues(keys[:n], r.KeysOnly)
+		if keys = keys[n:]; len(keys) == 0 {
+			last.Kvs = kvs
+			return stream.Send(&pb.RangeStreamResponse{RangeResponse: last})
 		}
-		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: resp.Kvs[:n]}}); err != nil {
-			return err
-		}
-		resp.Kvs = resp.Kvs[n:]
+		err = stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: kvs}})
 	}
-}
-
-// sizeOfKeys returns about how many bytes keys take in an answer. They may be nil.
-func sizeOfKeys(kvs ...*mvccpb.KeyValue) (size int) {
-	for _, kv := range kvs {
-		size += len(kv.GetKey()) + len(kv.GetValue()) + keyOverhead
-	}
-	return size
+	return err
 }
 
 // firstChunk returns how many items at the start fit into maxChunk bytes. The first item always fits.
@@ -66,24 +51,18 @@ func firstChunk[T any](items []T, sizeOf func(T) int) int {
 	return len(items)
 }
 
-// read returns the answer to r, whose values share the memory of the store.
-func (s *service) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+// read returns the answer to r, and apart from it the keys.
+func (s *service) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, []*keyspace.Key, error) {
 	if err := checkRange(r); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if !r.Serializable {
 		if err := s.barrier(ctx); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	now := s.store.Snapshot()
-	tree, err := treeFor(s.store, now, r.Revision)
-	if err != nil {
-		return nil, err
-	}
-	resp := answerRange(r, interval{r.Key, r.RangeEnd}.list(tree))
-	resp.Header = s.header(now.Rev())
-	return resp, nil
+	now := s.view()
+	return readRange(now, r, s.header(now.Revision()))
 }
 
 func checkRange(r *pb.RangeRequest) error {
@@ -98,86 +77,70 @@ func checkRange(r *pb.RangeRequest) error {
 	return nil
 }
 
-// answerRange returns the answer to r, given the files of its interval.
-func answerRange(r *pb.RangeRequest, files []*file) *pb.RangeResponse {
-	resp := &pb.RangeResponse{Count: int64(len(files))} // as in etcd, this counts what the bounds for revisions exclude
+// rangeOf returns the keys that a request names.
+func rangeOf(r interface {
+	GetKey() []byte
+	GetRangeEnd() []byte
+}) keyspace.Range {
+	return keyspace.Range{Key: r.GetKey(), End: r.GetRangeEnd()}
+}
+
+// readRange is read for a given state. In the order of keys, a page costs its own size and not that of the range.
+func readRange(from keyspace.Reader, r *pb.RangeRequest, h *pb.ResponseHeader) (*pb.RangeResponse, []*keyspace.Key, error) {
+	set, err := from.At(r.Revision, rangeOf(r))
+	if err != nil {
+		return nil, nil, nodeError(err)
+	}
+	resp := &pb.RangeResponse{Header: h, Count: int64(set.Count(rangeOf(r)))} // as in etcd, with what isWanted excludes
 	if r.CountOnly {
-		return resp
+		return resp, nil, nil
 	}
-	limit := len(files)
+	limit := int(resp.Count)
 	if r.Limit > 0 {
-		limit = int(min(r.Limit, int64(limit)))
+		limit = int(min(r.Limit, resp.Count))
 	}
-	chosen := choosesByDescription(r)
-	if !chosen {
-		resp.More, files = limit < len(files), files[:limit]
+	isSorted, scan := r.SortTarget == pb.RangeRequest_KEY, set.Ascend
+	if isSorted && r.SortOrder == pb.RangeRequest_DESCEND {
+		scan = set.Descend
 	}
-	kvs := make([]*mvccpb.KeyValue, 0, len(files))
-	for _, f := range files {
-		if kv := f.keyValue(); isWanted(r, kv) {
-			kvs = append(kvs, kv)
+	keys := make([]*keyspace.Key, 0, limit+1)
+	for k := range scan(rangeOf(r)) {
+		if isWanted(r, k) {
+			keys = append(keys, k)
+		}
+		if isSorted && len(keys) > limit {
+			break
 		}
 	}
-	if chosen {
-		sortKeys(r, kvs)
-		limit = min(limit, len(kvs))
-		resp.More, kvs = limit < len(kvs), kvs[:limit]
+	if !isSorted {
+		sortKeys(r, keys)
 	}
-	for _, kv := range kvs {
-		if r.KeysOnly {
-			kv.Value = nil
-		}
+	resp.More = len(keys) > limit
+	return resp, keys[:min(limit, len(keys))], nil
+}
+
+func isWanted(r *pb.RangeRequest, k *keyspace.Key) bool {
+	within := func(n, least, most int64) bool { return n >= least && (most == 0 || n <= most) }
+	return within(k.Modified, r.MinModRevision, r.MaxModRevision) && within(k.Created, r.MinCreateRevision, r.MaxCreateRevision)
+}
+
+var sortTargets = [...]func(a, b *keyspace.Key) int{
+	pb.RangeRequest_VERSION: func(a, b *keyspace.Key) int { return cmp.Compare(a.Version, b.Version) },
+	pb.RangeRequest_CREATE:  func(a, b *keyspace.Key) int { return cmp.Compare(a.Created, b.Created) },
+	pb.RangeRequest_MOD:     func(a, b *keyspace.Key) int { return cmp.Compare(a.Modified, b.Modified) },
+	pb.RangeRequest_VALUE:   func(a, b *keyspace.Key) int { return bytes.Compare(a.Value, b.Value) },
+}
+
+// sortKeys sorts by a target other than the key, which breaks ties. No order means an ascending one, as in etcd.
+func sortKeys(r *pb.RangeRequest, keys []*keyspace.Key) {
+	by, direction := sortTargets[r.SortTarget], 1
+	if r.SortOrder == pb.RangeRequest_DESCEND {
+		direction = -1
 	}
-	resp.Kvs = kvs
-	return resp
-}
-
-// choosesByDescription reports whether the limit of r applies to keys that are chosen or sorted by more than their names.
-func choosesByDescription(r *pb.RangeRequest) bool {
-	return r.SortOrder == pb.RangeRequest_DESCEND || r.SortTarget != pb.RangeRequest_KEY ||
-		r.MinModRevision > 0 || r.MaxModRevision > 0 || r.MinCreateRevision > 0 || r.MaxCreateRevision > 0
-}
-
-func isWanted(r *pb.RangeRequest, kv *mvccpb.KeyValue) bool {
-	return !(r.MinModRevision > 0 && kv.ModRevision < r.MinModRevision || r.MaxModRevision > 0 && kv.ModRevision > r.MaxModRevision ||
-		r.MinCreateRevision > 0 && kv.CreateRevision < r.MinCreateRevision || r.MaxCreateRevision > 0 && kv.CreateRevision > r.MaxCreateRevision)
-}
-
-// sortKeys sorts kvs, which are in the order of their keys. A target without an order means an ascending one, as in etcd.
-func sortKeys(r *pb.RangeRequest, kvs []*mvccpb.KeyValue) {
-	by := map[pb.RangeRequest_SortTarget]func(a, b *mvccpb.KeyValue) int{
-		pb.RangeRequest_KEY:     func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) },
-		pb.RangeRequest_VERSION: func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.Version, b.Version) },
-		pb.RangeRequest_CREATE:  func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) },
-		pb.RangeRequest_MOD:     func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) },
-		pb.RangeRequest_VALUE:   func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Value, b.Value) },
-	}[r.SortTarget]
-	slices.SortStableFunc(kvs, func(a, b *mvccpb.KeyValue) int {
-		if r.SortOrder == pb.RangeRequest_DESCEND {
-			return by(b, a)
+	slices.SortFunc(keys, func(a, b *keyspace.Key) int {
+		if order := by(a, b); order != 0 {
+			return direction * order
 		}
-		return by(a, b)
+		return bytes.Compare(a.Key, b.Key)
 	})
-}
-
-// A view is what an operation in the middle of a transaction sees: the tree before it, and the keys that were written so far.
-type view struct {
-	before, after *store.Snapshot
-	written       map[string]bool // keys
-}
-
-func (v view) list(i interval) []*file {
-	if len(v.written) == 0 {
-		return i.list(v.before)
-	}
-	files := slices.DeleteFunc(i.list(v.before), func(f *file) bool { return v.written[string(f.key)] })
-	for key := range v.written {
-		if i.has([]byte(key)) {
-			if f := find(v.after, []byte(key)); f != nil {
-				files = append(files, f)
-			}
-		}
-	}
-	slices.SortFunc(files, func(a, b *file) int { return bytes.Compare(a.key, b.key) })
-	return files
 }

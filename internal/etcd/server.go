@@ -1,7 +1,8 @@
 // Package etcd serves clients of etcd v3 from the tree of a node: by gRPC, and by JSON over HTTP, on one port.
 //
-// A key is a file, a lease is a session, and a revision is a rev; see [keys.go] for the files. A transaction of etcd becomes one of
-// the store: see [service.Txn].
+// It checks requests, translates them into the transactions of package keyspace, and reads the answers from immutable
+// views. It must not decide what a write does: the store does that. The exception is level2.go, for clusters that
+// have not been raised to level 3.
 package etcd
 
 import (
@@ -21,6 +22,9 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 // Config configures a [Server].
@@ -37,7 +41,7 @@ type Config struct {
 	Withheld                   func() (reading, writing bool)
 	WrongSecret                func(from string)
 
-	// MaxValue limits the values of one request, in bytes.
+	// MaxValue limits the values of one request, in bytes. The default of the client port means etcd's default here.
 	MaxValue int
 	// MaxConns limits the connections. The server closes further ones at once.
 	MaxConns int
@@ -51,6 +55,8 @@ type Config struct {
 	HasQuorum func() bool
 	// Live returns an error if the process should be restarted. Default: never.
 	Live func() error
+	// WriteProblem returns why writes cannot succeed although a barrier passes. Default: nothing.
+	WriteProblem func() error
 	// Times is optional.
 	Times Times
 }
@@ -61,6 +67,9 @@ func (c Config) withDefaults() Config {
 	if c.HasQuorum == nil {
 		c.HasQuorum = func() bool { return true }
 	}
+	if c.WriteProblem == nil {
+		c.WriteProblem = func() error { return nil }
+	}
 	if c.Live == nil {
 		c.Live = func() error { return nil }
 	}
@@ -68,6 +77,17 @@ func (c Config) withDefaults() Config {
 }
 
 func (c *Config) maxRequest() int { return c.MaxValue + requestSlack }
+
+func (c *Config) maxValues() int {
+	if c.MaxValue == wire.DefaultMaxValue {
+		return c.maxRequest()
+	}
+	return c.MaxValue
+}
+
+func (c *Config) maxAnswer() int {
+	return int(max(smallestMaxAnswer, memory.AtMost(memory.Total(c.Memory).Answers(), largestMaxAnswer)))
+}
 
 func (c *Config) scheme() string {
 	scheme, _, _ := strings.Cut(c.URL, "://")
@@ -94,7 +114,7 @@ type Server struct {
 // New returns a server. It does nothing before [Server.Serve].
 func New(c Config) (*Server, error) {
 	service := newService(c)
-	s := &Server{config: service.config, service: service, health: health.NewServer(), closed: make(chan struct{})}
+	s := &Server{config: service.config, service: service, health: health.NewServer(), closed: service.closing}
 	s.grpc = s.newGRPC(grpc.NumStreamWorkers(workers), grpc.MaxConcurrentStreams(maxStreams), grpc.ConnectionTimeout(helloTimeout), grpc.MaxHeaderListSize(maxHeader),
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepAlive, Timeout: keepAliveTimeout}),
@@ -115,6 +135,9 @@ func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
 	g := grpc.NewServer(append(options, grpc.MaxRecvMsgSize(s.config.maxRequest()+messageSlack), grpc.StreamInterceptor(s.service.handleCall))...)
 	for _, d := range services {
 		g.RegisterService(asStreams(*d), s.service)
+	}
+	for _, r := range recipeServices {
+		g.RegisterService(r.describe(), s.service)
 	}
 	g.RegisterService(asStreams(healthpb.Health_ServiceDesc), s.health)
 	return g

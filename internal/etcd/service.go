@@ -2,18 +2,15 @@ package etcd
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"hash/fnv"
-	"strconv"
-	"strings"
+	"iter"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/etcd/level2"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
@@ -38,22 +35,27 @@ type service struct {
 	hub    *hub
 	member uint64 // id of this node
 
+	closing  chan struct{} // closed when the server shuts down
 	quorum   *quorumMonitor
 	resumes  *resume.Checker
 	requests requestCounters
 
 	watchMemory memory.Budget
 	admission   *admission
+	snapshots   *semaphore.Weighted // each keeps a version of the tree in memory
 }
 
 func newService(c Config) *service {
 	c = c.withDefaults()
 	tree := c.Node.Store()
-	return &service{
-		config: &c, store: tree, auth: newAuthority(&c), hub: newHub(tree), member: hash(c.Addr),
-		quorum: newQuorumMonitor(c.HasQuorum), resumes: resume.NewChecker(tree, resume.CatchUp(c.Node)), requests: newRequestCounters(),
+	s := &service{
+		config: &c, store: tree, auth: newAuthority(&c), hub: newHub(tree, memory.Total(c.Memory).Unread()), member: hash(c.Addr),
+		quorum: newQuorumMonitor(c.HasQuorum), closing: make(chan struct{}), requests: newRequestCounters(),
 		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()}, admission: newAdmission(&c),
+		snapshots: semaphore.NewWeighted(maxSnapshots),
 	}
+	s.resumes = resume.NewCheckerOf(s.revision, resume.CatchUp(c.Node))
+	return s
 }
 
 func hash(text string) uint64 {
@@ -70,39 +72,29 @@ func (s *service) header(revision int64) *pb.ResponseHeader {
 	}
 }
 
-func (s *service) headerNow() *pb.ResponseHeader { return s.header(s.store.Snapshot().Rev()) }
+func (s *service) headerNow() *pb.ResponseHeader { return s.header(s.revision()) }
 
-// explained says what a call that this package lacks means for the user.
-func explained(method string, err error) error {
-	if status.Code(err) == codes.Unimplemented && !strings.HasPrefix(status.Convert(err).Message(), "doozerd: ") {
-		return status.Errorf(codes.Unimplemented, "doozerd: it has no %s: see doc/reference.md for what it has", method[strings.LastIndex(method, "/")+1:])
-	}
-	return err
+// A keyView is what both levels have of [keyspace.View]. It keeps history in memory, so drop it before sending.
+type keyView interface {
+	keyspace.Reader
+	Read(*keyspace.Txn) (*keyspace.Result, error)
+	Revision() int64
+	Compacted() int64
+	Lease(id int64) (keyspace.Lease, bool)
+	Leases() iter.Seq[keyspace.Lease]
+	LeaseKeys(id int64) iter.Seq[*keyspace.Key]
 }
 
-// Compact makes reads and watches of earlier revisions fail. It frees no memory: the store forgets old revs by itself.
-func (s *service) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
-	for {
-		if err := s.barrier(ctx); err != nil {
-			return nil, err
-		}
-		tree := s.store.Snapshot()
-		before, rev := compacted(tree)
-		switch {
-		case r.Revision <= before:
-			return nil, rpctypes.ErrGRPCCompacted
-		case r.Revision > tree.Rev():
-			return nil, rpctypes.ErrGRPCFutureRev
-		}
-		c := guarded(store.Set, compactedPath, rev)
-		c.Body = strconv.AppendInt(nil, r.Revision, 10)
-		last, err := s.transact(ctx, store.Transaction{c})
-		if errors.Is(err, store.ErrRevMismatch) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		return &pb.CompactionResponse{Header: s.header(last)}, nil
+func viewOf(s *store.Store, tree *store.Snapshot) keyView {
+	if keys := tree.Keys(); keys != nil {
+		return keys
 	}
+	return level2.View{Store: s, Tree: tree}
 }
+
+// view returns the newest keys of this node.
+func (s *service) view() keyView { return viewOf(s.store, s.store.Snapshot()) }
+
+func (s *service) revision() int64 { return s.view().Revision() }
+
+func (s *service) hasLevel3() bool { return s.store.Snapshot().HasLevel3() }

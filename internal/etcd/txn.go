@@ -3,103 +3,61 @@ package etcd
 import (
 	"context"
 	"errors"
-	"iter"
 	"slices"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
-	"github.com/ha/doozerd/store"
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // Txn compares, and then reads and writes by the result.
-//
-// It decides on the newest tree of this node, and proposes a transaction of the store that fails if any key that it has read was
-// written since. Then it decides again.
 func (s *service) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if err := s.checkTxn(r); err != nil {
 		return nil, err
 	}
-	return s.run(ctx, r)
+	t := txnOf(r)
+	if isReadOnly(t) {
+		return s.readTxn(ctx, r, t)
+	}
+	result, err := s.execute(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := (&answer{service: s}).txn(r, result)
+	return resp, unanswered(err)
 }
 
-// run is Txn for a valid request.
-func (s *service) run(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	for current := false; ; {
-		p := newPlan(s.store)
-		resp, err := p.add(r)
-		if !current && (err != nil || len(p.writes) == 0) {
-			// Nothing will be proposed that fails if this node is behind. A lock would seem to be taken when it is free.
-			if err := s.barrier(ctx); err != nil {
-				return nil, err
-			}
-			current = true
-			continue
-		}
-		if err != nil {
+// readTxn answers a transaction that cannot write. It is not proposed.
+func (s *service) readTxn(ctx context.Context, r *pb.TxnRequest, t *keyspace.Txn) (*pb.TxnResponse, error) {
+	if !isSerializable(r) {
+		if err := s.barrier(ctx); err != nil {
 			return nil, err
 		}
-		last, before, after := p.tree.Rev(), p.tree, p.tree
-		if len(p.writes) > 0 {
-			t := p.transaction()
-			last, err = s.transact(ctx, t)
-			if errors.Is(err, store.ErrRevMismatch) {
-				current = false
-				continue
-			}
-			if err != nil {
-				return nil, err
-			}
-			if len(p.reads) > 0 { // other transactions may have come between the tree of the plan and this one
-				if before, after, err = around(s.store, last, writesIn(t)); err != nil {
-					return nil, errDoneUnread
-				}
-			}
-		}
-		for _, read := range p.reads {
-			if err := read(before, after); err != nil {
-				return nil, err
-			}
-		}
-		return withHeader(resp, s.header(last)), nil
 	}
-}
-
-// around returns the trees before and after a transaction with n revs, the last of which is last.
-func around(s *store.Store, last int64, n int) (before, after *store.Snapshot, err error) {
-	before, err = treeAt(s, last-int64(n))
+	result, err := s.view().Read(t)
 	if err != nil {
-		return nil, nil, err
+		return nil, nodeError(err)
 	}
-	after, err = s.FilesAt(last)
-	return before, after, err
+	return (&answer{service: s}).txn(r, result)
 }
 
-func writesIn(t store.Transaction) (n int) {
-	for _, c := range t {
-		if c.Op != store.Check {
-			n++
+func isReadOnly(t *keyspace.Txn) bool {
+	for op := range t.Ops() {
+		if op.Kind != keyspace.Get && op.Kind != keyspace.Nested {
+			return false
 		}
 	}
-	return n
+	return true
 }
 
-// withHeader adds the header to r and to all answers in it: clients read the revision there.
-func withHeader(r *pb.TxnResponse, h *pb.ResponseHeader) *pb.TxnResponse {
-	r.Header = h
-	for _, op := range r.Responses {
-		switch op := op.Response.(type) {
-		case *pb.ResponseOp_ResponseRange:
-			op.ResponseRange.Header = h
-		case *pb.ResponseOp_ResponsePut:
-			op.ResponsePut.Header = h
-		case *pb.ResponseOp_ResponseDeleteRange:
-			op.ResponseDeleteRange.Header = h
-		case *pb.ResponseOp_ResponseTxn:
-			withHeader(op.ResponseTxn, h)
-		}
-	}
-	return r
+// isSerializable reports whether the client accepts a stale answer. With compares alone, it cannot say so.
+func isSerializable(r *pb.TxnRequest) bool {
+	ops := slices.Concat(r.Success, r.Failure)
+	return len(ops) > 0 && !slices.ContainsFunc(ops, func(op *pb.RequestOp) bool { return !op.GetRequestRange().GetSerializable() })
 }
 
 // Put writes a key.
@@ -107,64 +65,97 @@ func (s *service) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, e
 	if err := s.checkPut(r); err != nil {
 		return nil, err
 	}
-	resp, err := s.run(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: r}}}})
+	result, err := s.execute(ctx, keyspace.Do(opOf(putOp(r))))
 	if err != nil {
 		return nil, err
 	}
-	return resp.Responses[0].GetResponsePut(), nil
+	return (&answer{service: s}).put(r, &result.Ops[0])
 }
 
-// DeleteRange deletes keys, in steps if they are many: a transaction of the store has a limit.
+// DeleteRange deletes keys.
 func (s *service) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	if len(r.Key) == 0 {
+	execute := s.execute
+	switch {
+	case len(r.Key) == 0:
 		return nil, rpctypes.ErrGRPCEmptyKey
+	case len(r.Key)+len(r.RangeEnd) > s.config.maxRequest():
+		return nil, rpctypes.ErrGRPCRequestTooLarge
+	case len(r.RangeEnd) > 0 && !s.hasLevel3():
+		execute = s.deleteAtLevel2
 	}
-	if len(r.RangeEnd) > 0 { // this node may not have a key that another one has just written
-		if err := s.barrier(ctx); err != nil {
-			return nil, err
-		}
+	result, err := execute(ctx, keyspace.Do(opOf(deleteOp(r))))
+	if err != nil {
+		return nil, err
 	}
-	all, size := new(pb.DeleteRangeResponse), 0
-	for step := range deleteSteps(s.store.Snapshot(), r) {
-		resp, err := s.run(ctx, &pb.TxnRequest{Success: step})
-		if err != nil {
-			return nil, err
-		}
-		all.Header = resp.Header
-		for _, op := range resp.Responses {
-			deleted := op.GetResponseDeleteRange()
-			all.Deleted += deleted.Deleted
-			if size += sizeOfKeys(deleted.PrevKvs...); size <= maxAnswer {
-				all.PrevKvs = append(all.PrevKvs, deleted.PrevKvs...)
-			}
-		}
-	}
-	if size > maxAnswer {
-		return nil, errAnswerTooLarge
-	}
-	return all, nil
+	resp, err := (&answer{service: s}).delete(r, &result.Ops[0])
+	return resp, unanswered(err)
 }
 
-// deleteSteps yields the operations of each transaction that r needs. For a large range they name single keys, so that
-// the range is listed once and not for each step.
-func deleteSteps(tree *store.Snapshot, r *pb.DeleteRangeRequest) iter.Seq[[]*pb.RequestOp] {
-	operation := func(r *pb.DeleteRangeRequest) *pb.RequestOp {
-		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}}
+// execute runs a valid transaction that may write.
+func (s *service) execute(ctx context.Context, t *keyspace.Txn) (*keyspace.Result, error) {
+	result, err := s.executeAtLevel2(ctx, t)
+	if errors.Is(err, errRaised) {
+		result, err = s.propose(ctx, t)
 	}
-	return func(yield func([]*pb.RequestOp) bool) {
-		files := interval{r.Key, r.RangeEnd}.list(tree)
-		if len(files) <= deleteStep {
-			yield([]*pb.RequestOp{operation(r)})
-			return
+	return result, nodeError(err)
+}
+
+// unanswered returns the error for a write whose answer cannot be made. It must not look like a refusal.
+func unanswered(err error) error {
+	if err == nil {
+		return nil
+	}
+	cause := strings.TrimPrefix(status.Convert(err).Message(), "doozerd: ")
+	return status.Error(codes.ResourceExhausted, "doozerd: the request was applied, but cannot be answered: "+cause)
+}
+
+// txnOf translates a valid request.
+func txnOf(r *pb.TxnRequest) *keyspace.Txn {
+	t := &keyspace.Txn{If: make([]keyspace.Compare, len(r.Compare)), Then: opsOf(r.Success), Else: opsOf(r.Failure)}
+	for i, c := range r.Compare {
+		operands := [...]int64{
+			pb.Compare_VERSION: c.GetVersion(), pb.Compare_CREATE: c.GetCreateRevision(),
+			pb.Compare_MOD: c.GetModRevision(), pb.Compare_LEASE: c.GetLease(),
 		}
-		for chunk := range slices.Chunk(files, deleteStep) {
-			step := make([]*pb.RequestOp, len(chunk))
-			for i, f := range chunk {
-				step[i] = operation(&pb.DeleteRangeRequest{Key: f.key, PrevKv: r.PrevKv})
-			}
-			if !yield(step) {
-				return
-			}
+		t.If[i] = keyspace.Compare{
+			Range: rangeOf(c), Target: keyspace.Target(c.Target), Relation: keyspace.Relation(c.Result),
+			Number: operands[c.Target], Value: c.GetValue(),
 		}
 	}
+	return t
+}
+
+func opsOf(requests []*pb.RequestOp) []keyspace.Op {
+	ops := make([]keyspace.Op, len(requests))
+	for i, r := range requests {
+		ops[i] = opOf(r)
+	}
+	return ops
+}
+
+func opOf(op *pb.RequestOp) keyspace.Op {
+	switch r := requestOf(op).(type) {
+	case *pb.RangeRequest:
+		return keyspace.Op{Kind: keyspace.Get, Revision: max(r.Revision, 0)}
+	case *pb.PutRequest:
+		return keyspace.Op{
+			Kind: keyspace.Put, Range: keyspace.Range{Key: r.Key}, Value: r.Value, Lease: r.Lease,
+			KeepValue: r.IgnoreValue, KeepLease: r.IgnoreLease,
+		}
+	case *pb.DeleteRangeRequest:
+		return keyspace.Op{Kind: keyspace.Delete, Range: rangeOf(r)}
+	}
+	return keyspace.Op{Kind: keyspace.Nested, Txn: txnOf(op.GetRequestTxn())}
+}
+
+func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
+}
+
+func putOp(r *pb.PutRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: r}}
+}
+
+func deleteOp(r *pb.DeleteRangeRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}}
 }

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
@@ -29,8 +30,7 @@ func BenchmarkPut(b *testing.B) {
 
 // Allocations stand for CPU time here, because they do not depend on the machine.
 func TestDeletingAPrefixIsLinear(t *testing.T) {
-	allocations := func(keys int) uint64 {
-		node := etcdtest.NewNode()
+	allocations := func(node *etcdtest.Node, keys int) uint64 {
 		for i := range keys {
 			node.Set(fmt.Sprintf("%sjob%06d", etcdfile.Dir, i), "")
 		}
@@ -41,10 +41,12 @@ func TestDeletingAPrefixIsLinear(t *testing.T) {
 		resp, err := s.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("job"), RangeEnd: []byte("joc"), PrevKv: true})
 		runtime.ReadMemStats(&after)
 		assert.Equal(t, nil, err)
-		left := interval{[]byte{0}, []byte{0}}.list(node.Store().Snapshot())
-		assert.Equal(t, []int{keys, keys, 1}, []int{int(resp.Deleted), len(resp.PrevKvs), len(left)})
+		left, _ := s.view().At(0, keyspace.Everything())
+		assert.Equal(t, []int{keys, keys, 1}, []int{int(resp.Deleted), len(resp.PrevKvs), left.Count(keyspace.Everything())})
 		return after.Mallocs - before.Mallocs
 	}
-	few, many := allocations(550), allocations(5500)
-	assert.T(t, many < 15*few, few, many)
+	for _, newNode := range []func() *etcdtest.Node{etcdtest.NewLevel2Node, etcdtest.NewNode} {
+		few, many := allocations(newNode(), 550), allocations(newNode(), 5500)
+		assert.T(t, many < 15*few, few, many)
+	}
 }

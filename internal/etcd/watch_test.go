@@ -1,28 +1,116 @@
 package etcd
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"pgregory.net/rapid"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/test/etcdtest"
+	"github.com/ha/doozerd/store"
 )
 
-// A watch that is far behind leaves the hub, and reads the other changes from history.
-func TestSlowWatchLeavesTheHub(t *testing.T) {
-	node := etcdtest.NewNode()
-	s := serviceOf(node)
-	slow := &watch{interval: interval{from: []byte("a")}, notify: make(chan struct{}, 1), next: 1, from: 1, joined: true}
-	_, ok := s.hub.join(slow, node.Store().Snapshot().Rev()+1)
-	assert.T(t, ok)
-	for range 6 {
-		_, err := s.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{opPut("a", strings.Repeat("x", maxQueue/4))}})
-		assert.Equal(t, nil, err)
+// A follower is a feed with one watch, which a test polls.
+type follower struct {
+	*feed
+	events []*mvccpb.Event
+	lostAt int64
+}
+
+func follow(s *service, keys keyspace.Range, from int64) *follower {
+	f := new(follower)
+	f.feed = s.hub.newFeed(func(_ *watch, e []*mvccpb.Event) { f.events = append(f.events, e...) }, func(_ *watch, at int64) { f.lostAt = at })
+	f.add(&watch{keys: keys, next: from, request: &pb.WatchCreateRequest{PrevKv: true}})
+	return f
+}
+
+// drain returns the events since its last call.
+func (f *follower) drain() (events []*mvccpb.Event) {
+	for isCurrent := false; !isCurrent; {
+		_, isCurrent = f.poll()
 	}
-	assert.Equal(t, false, slow.follows())
-	changes, ok := slow.pending()
-	assert.T(t, ok && len(changes) > 0 && len(changes) < 6)
-	assert.Equal(t, 0, len(s.hub.keys))
+	events, f.events = f.events, nil
+	return events
+}
+
+func mustPut(t *testing.T, s *service, key, value string) int64 {
+	t.Helper()
+	resp, err := s.Put(t.Context(), &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
+	assert.Equal(t, nil, err)
+	return resp.Header.Revision
+}
+
+func TestSlowWatchReadsTheRestFromHistory(t *testing.T) {
+	s := serviceOf(etcdtest.NewNode())
+	slow := follow(s, keyspace.Everything(), s.revision()+1)
+	for range 12 {
+		mustPut(t, s, "a", strings.Repeat("x", maxQueue/8))
+	}
+	assert.T(t, s.hub.index.isEmpty() && slow.queued < 2*maxQueue)
+	events := slow.drain()
+	mustPut(t, s, "a", "")
+	events = append(events, slow.drain()...)
+	assert.Equal(t, 13, len(events))
+	for i, e := range events {
+		assert.Equal(t, int64(i+1), e.Kv.Version)
+	}
+}
+
+func TestCompactionCancelsOnlyWatchesThatAreBehind(t *testing.T) {
+	s := serviceOf(etcdtest.NewNode())
+	current := follow(s, keyspace.Everything(), s.revision()+1)
+	first, second := mustPut(t, s, "a", "1"), mustPut(t, s, "a", "2")
+	_, err := s.Compact(t.Context(), &pb.CompactionRequest{Revision: second})
+	assert.Equal(t, nil, err)
+	late, just := follow(s, keyspace.Everything(), first), follow(s, keyspace.Everything(), second)
+	assert.Equal(t, []int{2, 0, 1}, []int{len(current.drain()), len(late.drain()), len(just.drain())})
+	assert.Equal(t, []int64{0, second, 0}, []int64{current.lostAt, late.lostAt, just.lostAt})
+}
+
+// Other files push the start of the watch out of the store's history, before and after the raise.
+func TestQuietWatchLivesThroughTheRaise(t *testing.T) {
+	node := etcdtest.NewLevel2Node()
+	s := serviceOf(node)
+	quiet := follow(s, keyspace.Everything(), mustPut(t, s, "a", "1")+1)
+	for range 2 {
+		for range node.Store().History() + 1 {
+			node.Set("/other", "")
+		}
+		node.Request(store.RaiseLevel())
+	}
+	mustPut(t, s, "a", "2")
+	assert.Equal(t, 1, len(quiet.drain()))
+	assert.Equal(t, int64(0), quiet.lostAt)
+}
+
+func TestIndexFindsExactlyTheWatchesOfAKey(t *testing.T) {
+	text := func(least int) *rapid.Generator[[]byte] {
+		return rapid.SliceOfN(rapid.SampledFrom([]byte("\x00ab\xff")), least, 3)
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		var x watchIndex
+		key, want, got := text(1).Draw(t, "key"), map[*watch]bool{}, map[*watch]bool{}
+		for range 50 {
+			w := &watch{keys: keyspace.Range{Key: text(1).Draw(t, "from"), End: text(0).Draw(t, "to")}}
+			if x.add(w); rapid.Bool().Draw(t, "removed") {
+				x.remove(w)
+			} else if w.keys.Has(key) {
+				want[w] = true
+			}
+		}
+		for g := range x.groupsOf(key) {
+			maps.Copy(got, g.watches)
+		}
+		for _, w := range x.all() {
+			x.remove(w)
+		}
+		if !maps.Equal(want, got) || !x.isEmpty() || len(x.lengths) > 0 {
+			t.Fatalf("found %d of %d watches, and %v is left", len(got), len(want), x)
+		}
+	})
 }

@@ -83,18 +83,23 @@ type Set interface {
 	Descend(r Range) iter.Seq[*Key]
 }
 
+// A Reader reads keys at any revision.
+type Reader interface {
+	// At returns the keys of r as of a revision; 0 or less means the newest. What the result has outside r is undefined.
+	// The error is ErrCompacted or ErrFuture.
+	At(revision int64, r Range) (Set, error)
+}
+
 // A View has the keys and leases of one snapshot of the store, and the history that led to them. It is immutable: a later
 // compaction takes nothing from it. So it keeps that history in memory, and must not be kept while a client is slow.
 type View interface {
 	Set
+	Reader
 
 	// Revision returns the counter, which each Txn that changes keys raises by one. A native write may raise it further.
 	Revision() int64
 	// Compacted returns the lowest revision that At and Changes accept, or 0 if they accept all.
 	Compacted() int64
-	// At returns the keys of r as of a revision; 0 or less means the newest. What the result has outside r is undefined.
-	// The error is ErrCompacted or ErrFuture.
-	At(revision int64, r Range) (Set, error)
 	// Changes yields the changes from a revision up to Revision, in order. The error is ErrCompacted.
 	Changes(from int64) (iter.Seq[Change], error)
 	// HistoryBytes returns about how much memory history takes.

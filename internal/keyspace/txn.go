@@ -138,5 +138,5 @@ type Result struct {
 	Ops       []Result // of a transaction: one for each operation of the branch that was taken
 
 	Prev []*Key // the keys that a Put has replaced, or a Delete or Revoke has deleted
-	View View   // of a Get: the state after the operations before it. Read it with At
+	View Reader // of a Get: the state after the operations before it
 }

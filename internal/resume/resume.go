@@ -42,7 +42,7 @@ func Implied(first int64) int64 {
 
 // A Checker checks revs for the watchers of one node. All pending checks share one goroutine and one barrier.
 type Checker struct {
-	store   *store.Store
+	newest  func() int64
 	catchUp func(context.Context) error
 
 	mu      sync.Mutex
@@ -58,13 +58,18 @@ type check struct {
 // NewChecker returns a checker. If catchUp returns nil, s must have everything that was decided before the call: see
 // [CatchUp].
 func NewChecker(s *store.Store, catchUp func(context.Context) error) *Checker {
-	return &Checker{store: s, catchUp: catchUp, pending: map[*check]bool{}}
+	return NewCheckerOf(func() int64 { return s.Snapshot().Rev() }, catchUp)
+}
+
+// NewCheckerOf is NewChecker for any counter of the store, such as the revision of etcd's keys.
+func NewCheckerOf(newest func() int64, catchUp func(context.Context) error) *Checker {
+	return &Checker{newest: newest, catchUp: catchUp, pending: map[*check]bool{}}
 }
 
 // Check calls unknown with the newest rev if the cluster has not reached rev. While the node has no quorum, the check
 // stays pending. unknown runs on another goroutine and must not block. It may still be called just after cancel.
 func (c *Checker) Check(rev int64, unknown func(newest int64)) (cancel func()) {
-	if rev <= c.store.Snapshot().Rev() {
+	if rev <= c.newest() {
 		return func() {}
 	}
 	k := &check{rev, unknown}
@@ -109,7 +114,7 @@ func (c *Checker) attempt(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	current := c.catchUp(ctx) == nil
-	newest := c.store.Snapshot().Rev()
+	newest := c.newest()
 	for _, k := range checks {
 		switch {
 		case k.rev <= newest:

@@ -411,6 +411,8 @@ type PeerRenewal struct {
 	Session       *string                `protobuf:"bytes,2,opt,name=session" json:"session,omitempty"` // RENEW
 	Left          *uint64                `protobuf:"varint,3,opt,name=left" json:"left,omitempty"`      // RENEWED: for how many milliseconds the session lives on; 0: it was not renewed
 	Ended         *bool                  `protobuf:"varint,4,opt,name=ended" json:"ended,omitempty"`    // RENEWED: and never will be
+	Lease         *uint64                `protobuf:"varint,5,opt,name=lease" json:"lease,omitempty"`    // RENEW, at level 3: the id of a lease, in place of a session
+	Peek          *bool                  `protobuf:"varint,6,opt,name=peek" json:"peek,omitempty"`      // RENEW: only tell the time left of the lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -469,6 +471,20 @@ func (x *PeerRenewal) GetLeft() uint64 {
 func (x *PeerRenewal) GetEnded() bool {
 	if x != nil && x.Ended != nil {
 		return *x.Ended
+	}
+	return false
+}
+
+func (x *PeerRenewal) GetLease() uint64 {
+	if x != nil && x.Lease != nil {
+		return *x.Lease
+	}
+	return 0
+}
+
+func (x *PeerRenewal) GetPeek() bool {
+	if x != nil && x.Peek != nil {
+		return *x.Peek
 	}
 	return false
 }
@@ -1708,12 +1724,14 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\aCONFIRM\x10\n" +
 	"\x12\r\n" +
 	"\tCONFIRMED\x10\v\x12\t\n" +
-	"\x05EPOCH\x10\f\"i\n" +
+	"\x05EPOCH\x10\f\"\x93\x01\n" +
 	"\vPeerRenewal\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
 	"\x04left\x18\x03 \x01(\x04R\x04left\x12\x14\n" +
-	"\x05ended\x18\x04 \x01(\bR\x05ended\"\xa1\x02\n" +
+	"\x05ended\x18\x04 \x01(\bR\x05ended\x12\x14\n" +
+	"\x05lease\x18\x05 \x01(\x04R\x05lease\x12\x12\n" +
+	"\x04peek\x18\x06 \x01(\bR\x04peek\"\xa1\x02\n" +
 	"\x11PeerJournalReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x16\n" +

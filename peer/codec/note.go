@@ -176,6 +176,9 @@ type Renewal struct {
 	// Left is for how long the session lives on. 0 means that it was not renewed.
 	Left  time.Duration
 	Ended bool // the session was not renewed, and never will be
+
+	Lease int64 // Renew: the id of a lease, in place of a session
+	Peek  bool  // Renew: only tell the time left of the lease
 }
 
 // An Assemble is a message of an assembly, the Paxos instance by which processes found a cluster. See package

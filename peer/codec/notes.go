@@ -184,6 +184,7 @@ func wireNote(n *Note) *wire.PeerNote {
 		w.Renewals = append(w.Renewals, &wire.PeerRenewal{
 			Number: optional(r.Number), Session: optionalText(r.Session),
 			Left: optional(uint64(r.Left.Milliseconds())), Ended: optionalFlag(r.Ended),
+			Lease: optional(uint64(r.Lease)), Peek: optionalFlag(r.Peek),
 		})
 	}
 	for k := range n.Journals {
@@ -307,9 +308,9 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
 	n.Confirmation, n.Epoch = confirmationOf(w), epochOf(w.Epoch)
 	for _, r := range w.Renewals {
-		ok = ok && r.GetLeft() <= math.MaxInt32
+		ok = ok && r.GetLeft() <= math.MaxInt64/uint64(time.Millisecond)
 		left := time.Duration(r.GetLeft()) * time.Millisecond
-		n.Renewals = append(n.Renewals, Renewal{r.GetNumber(), r.GetSession(), left, r.GetEnded()})
+		n.Renewals = append(n.Renewals, Renewal{r.GetNumber(), r.GetSession(), left, r.GetEnded(), int64(r.GetLease()), r.GetPeek()})
 	}
 	for _, r := range w.Reports {
 		ok = ok && max(r.GetAge(), r.GetBehind(), r.GetTook()) <= math.MaxInt64/uint64(time.Millisecond)

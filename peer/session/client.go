@@ -32,12 +32,31 @@ func (k *Keeper) RenewAll(ids []string, done func(time.Duration, error)) {
 	}
 }
 
+// RenewLease is Renew for a lease. It grants the whole ttl.
+func (k *Keeper) RenewLease(id int64, done func(time.Duration, error)) {
+	k.askAboutLease(renewal{lease: id, done: done})
+}
+
+// LeaseTimeLeft is RenewLease without a renewal. The time is for information, and grants nothing.
+func (k *Keeper) LeaseTimeLeft(id int64, done func(time.Duration, error)) {
+	k.askAboutLease(renewal{lease: id, peek: true, done: done})
+}
+
+func (k *Keeper) askAboutLease(r renewal) {
+	if k.renewals.count >= MaxRenewals {
+		r.done(0, errWaiting)
+		return
+	}
+	r.began, k.sendAt = k.now, k.now // some clients ask about one lease after the other
+	k.ask(k.renewals.add(r), k.config.Clock())
+}
+
 // ask sends a waiting request to the voter in charge, which may be this node. In that case, at must be a time after the
 // request has arrived, by Config.Clock.
 func (k *Keeper) ask(number uint64, at time.Duration) {
 	r := k.renewals.find(number)
 	r.sentAt = k.now
-	question := codec.Renewal{Number: number, Session: r.session}
+	question := codec.Renewal{Number: number, Session: r.session, Lease: r.lease, Peek: r.peek}
 	switch id, _ := k.keeper(); id {
 	case "":
 	case k.config.ID:

@@ -1,4 +1,5 @@
-// Package session renews the sessions of clients, and ends a session that nobody renews.
+// Package session renews the sessions of clients, and ends a session that nobody renews. It does the same for
+// etcd's leases: see leases.go.
 //
 // A session is a file in [store.SessionDir]. The file [store.KeeperPath] names the voter that is in charge of all sessions.
 // Every member takes requests for renewal, and passes them on to that voter. When it falls silent, another voter writes its

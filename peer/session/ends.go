@@ -65,7 +65,7 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 			}
 		}
 	}
-	if suspended && count == 0 {
+	if suspended && k.endShortLeases(c) && count == 0 {
 		k.resume(tree)
 	}
 }

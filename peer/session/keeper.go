@@ -92,6 +92,8 @@ type lessor struct {
 	due            time.Duration // until then, none of them has to end
 	suspendedSince time.Duration // 0 if sessions are not suspended
 
+	leases leaseTimers // of etcd's clients
+
 	// A contact proves that this node has applied everything that was decided before.
 	hasContact bool
 	contact    time.Duration // by Config.Clock
@@ -117,7 +119,10 @@ type lease struct {
 	seen    time.Duration // by the last scan
 }
 
-const sessionsDir = "/ctl/session"
+const (
+	sessionsDir = "/ctl/session"
+	leasesDir   = "/ctl/lease"
+)
 
 var sessionGlob = store.MustParseGlob(store.SessionDir + "*")
 
@@ -145,10 +150,12 @@ func (k *Keeper) currentFiles() *keeperFiles {
 
 // inCharge returns what this node knows as the voter in charge, or nil if it is not.
 func (k *Keeper) inCharge() *lessor {
-	switch id, rev := k.keeper(); {
-	case id != k.config.ID:
+	id, rev := k.keeper()
+	if c := k.lessor; c != nil && (id != k.config.ID || c.rev != rev) {
+		c.leases.stop()
 		k.lessor = nil
-	case k.lessor == nil || k.lessor.rev != rev:
+	}
+	if id == k.config.ID && k.lessor == nil {
 		k.lessor = &lessor{rev: rev, sessions: map[string]*lease{}}
 	}
 	return k.lessor
@@ -181,6 +188,10 @@ func (k *Keeper) serve(r request) {
 
 // renew answers r, or lets it wait for a contact that is recent enough.
 func (k *Keeper) renew(c *lessor, r request) {
+	if r.Lease != 0 {
+		k.answerLease(c, r)
+		return
+	}
 	tree := k.config.Store.Snapshot()
 	e := k.leaseOf(c, tree, r.Session)
 	oldest := r.at // without a lease, this node may be behind
@@ -193,7 +204,9 @@ func (k *Keeper) renew(c *lessor, r request) {
 		k.probe(c)
 		return
 	case e == nil || e.file.Marked || k.currentFiles().suspended:
-		k.reply(c, r, codec.Renewal{Ended: true})
+		if k.isCommitted(store.SessionDir + r.Session) {
+			k.reply(c, r, codec.Renewal{Ended: true})
+		}
 		return
 	}
 	if e.ending > 0 {
@@ -206,6 +219,13 @@ func (k *Keeper) renew(c *lessor, r request) {
 		return
 	}
 	k.reply(c, r, codec.Renewal{Left: min(c.contact+ttl-r.at, ttl)})
+}
+
+// isCommitted reports whether no power cut can take back the last change of a file.
+func (k *Keeper) isCommitted(path string) bool {
+	applied, _ := k.config.Store.Snapshot().Stat(path)
+	committed, _ := k.config.Store.Committed().Snapshot().Stat(path)
+	return applied == committed
 }
 
 // leaseOf returns the lease of a session, or nil if the tree has no such session.
@@ -303,18 +323,20 @@ func (k *Keeper) Tick(now time.Duration) {
 		return
 	}
 	if c := k.inCharge(); c != nil {
+		k.scanLeases(c, len(voters) > 0)
 		k.scan(c, tree, len(voters) > 0)
 		return
 	}
 	k.takeCharge(voters)
 }
 
-// isNeeded reports whether a voter must be in charge: while there are sessions; and if one was in charge before, because members
+// isNeeded reports whether a voter must be in charge: while there are sessions or leases; and if one was in charge before, because members
 // ask it about sessions that have ended.
 func (k *Keeper) isNeeded(tree *store.Snapshot) bool {
 	_, sessions := tree.Stat(sessionsDir)
+	_, leases := tree.Stat(leasesDir)
 	id, _ := k.keeper()
-	return isSuspended(tree) || k.config.HasSessions() && (sessions > 0 || id != "")
+	return isSuspended(tree) || k.config.HasSessions() && (sessions+leases > 0 || id != "")
 }
 
 // NextTick returns how long after the last Tick the next one is due.

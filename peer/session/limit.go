@@ -62,7 +62,7 @@ func (k *Keeper) IsLimited() bool {
 // HasOnlyShort reports whether no session in the tree is longer than the limit, and the limit was not lifted.
 func (k *Keeper) HasOnlyShort(tree *store.Snapshot) bool {
 	ttl, _ := k.limitOf(tree)
-	return ttl == ctl.DefaultTTL && !hasLong(tree)
+	return ttl == ctl.DefaultTTL && !hasLong(tree) && !hasLeaseAboveLimit(tree)
 }
 
 // hasLongLease is hasLong for the current tree. The leases tell it faster than the files, if this node has them.
@@ -158,7 +158,7 @@ func (k *Keeper) setLimit(tree *store.Snapshot, voters []string) {
 		k.limit.quietSince = max(k.now, 1)
 	case k.now-k.limit.quietSince >= limitPause:
 		k.limit.quietSince = k.now
-		if !k.hasLongLease(tree) {
+		if !k.hasLongLease(tree) && !hasLeaseAboveLimit(tree) {
 			k.requestLimit(ctl.DefaultTTL, rev)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 // A renewal is a client's request that waits for an answer.
 type renewal struct {
 	session string
+	lease   int64                      // in place of a session
+	peek    bool                       // the lease is not to be renewed
 	done    func(time.Duration, error) // nil once it is answered
 	began   time.Duration
 	sentAt  time.Duration // to the voter in charge

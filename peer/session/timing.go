@@ -34,6 +34,15 @@ const (
 	endRetry      = 5 * time.Second
 )
 
+// Times and limits of leases.
+const (
+	maxLeaseMargin     = 12 * time.Second       // a lease ends a fifth of its ttl late, but at most this much
+	checkpointInterval = 5 * time.Minute        // without a renewal, until the time left is written
+	checkpointSpread   = 60                     // seconds over which checkpoints are spread if too many are due
+	leaseScanInterval  = 100 * time.Millisecond // at least, between two scans for leases
+	maxLeaseWrites     = 250                    // ends that one scan proposes, and as many checkpoints
+)
+
 // patience returns how long the voter in charge waits for a renewal.
 func patience(ttl time.Duration) time.Duration { return ttl * 6 / 5 }
 

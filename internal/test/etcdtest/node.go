@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -20,8 +21,15 @@ type Node struct {
 	OnTransact func()              // called once before the next transaction is decided
 }
 
-// NewNode returns a node with one file: a cluster has files before it has clients.
+// NewNode returns a node of a new cluster, at level 3.
 func NewNode() *Node {
+	n := NewLevel2Node()
+	n.Request(store.RaiseLevel())
+	return n
+}
+
+// NewLevel2Node returns a node with one file: a cluster has files before it has clients.
+func NewLevel2Node() *Node {
 	n := &Node{store: store.New(2000)}
 	n.Set("/first", "")
 	return n
@@ -74,11 +82,51 @@ func (n *Node) Leap() {
 }
 
 func (n *Node) catchUp() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	for _, t := range n.Behind {
-		n.Apply(t)
+		n.store.Apply(t.Append(nil))
 	}
 	n.Behind = nil
 }
+
+// interfere lets others write before a proposal is decided.
+func (n *Node) interfere() {
+	if f := n.OnTransact; f != nil {
+		n.OnTransact = nil
+		f()
+	}
+	n.catchUp()
+}
+
+// RaiseLevel raises the level to 3.
+func (n *Node) RaiseLevel(_ context.Context, done func(error)) error {
+	n.Request(store.RaiseLevel())
+	done(nil)
+	return nil
+}
+
+// ProposeKeys decides and applies a transaction of keys.
+func (n *Node) ProposeKeys(_ context.Context, by *store.Envelope, t *keyspace.Txn, done func(*keyspace.Result, error)) error {
+	n.interfere()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	e := n.store.Apply(t.Append(by.Append(nil)))
+	done(e.KeyResult())
+	return nil
+}
+
+// RenewLease grants the ttl of a lease. No lease expires.
+func (n *Node) RenewLease(id int64, done func(time.Duration, error)) {
+	if l, ok := n.store.Snapshot().Keys().Lease(id); ok {
+		done(time.Duration(l.TTL)*time.Second, nil)
+	} else {
+		done(0, keyspace.ErrNoLease)
+	}
+}
+
+// LeaseTimeLeft is RenewLease.
+func (n *Node) LeaseTimeLeft(id int64, done func(time.Duration, error)) { n.RenewLease(id, done) }
 
 // Barrier applies what the node lacks.
 func (n *Node) Barrier(_ context.Context, done func(error)) error {
@@ -89,17 +137,14 @@ func (n *Node) Barrier(_ context.Context, done func(error)) error {
 
 // Transact decides and applies a transaction.
 func (n *Node) Transact(_ context.Context, t store.Transaction, done func(store.Event, error)) error {
-	if f := n.OnTransact; f != nil {
-		n.OnTransact = nil
-		f()
-	}
-	n.catchUp()
+	n.interfere()
 	done(n.Apply(t), nil)
 	return nil
 }
 
 // OpenSession writes the file of a session.
 func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, done func(int64, error)) {
+	n.interfere()
 	s := ctl.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
 	e := n.Apply(store.Transaction{{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)}})
 	done(e.Rev, e.Err)
@@ -110,5 +155,6 @@ func (n *Node) RenewSession(_ string, done func(time.Duration, error)) { done(9*
 
 // EndSession removes the file of a session, and the files that are bound to it.
 func (n *Node) EndSession(id string, done func(error)) {
+	n.interfere()
 	done(n.Apply(store.Transaction{{Op: store.Del, Path: store.SessionDir + id, Guard: store.Clobber}}).Err)
 }

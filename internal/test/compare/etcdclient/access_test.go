@@ -140,7 +140,7 @@ func TestConnections(t *testing.T) {
 
 func TestLargeRequestsAndAnswers(t *testing.T) {
 	r := newRig(t)
-	_, err := r.client.Put(t.Context(), "a", strings.Repeat("x", 1<<20+1))
+	_, err := r.client.Put(t.Context(), "a", strings.Repeat("x", 3<<19+1))
 	assert.Equal(t, "etcdserver: request is too large", messageOf(err))
 	code, _ := r.post("/v3/kv/put", `{"key":"`+strings.Repeat("x", 3<<20)+`"}`, "")
 	assert.Equal(t, http.StatusBadRequest, code)
@@ -223,7 +223,7 @@ func TestStreamsDoNotWaitForRequests(t *testing.T) {
 func TestWhatIsLeftOutSaysSo(t *testing.T) {
 	r := newRig(t)
 	_, err := r.client.MoveLeader(t.Context(), 1)
-	assert.Equal(t, "doozerd: it has no MoveLeader: see doc/reference.md for what it has", messageOf(err))
+	assert.Equal(t, "doozerd: it has no MoveLeader: there is no leader, so stop any one member without it", messageOf(err))
 	_, err = r.client.MemberRemove(t.Context(), 1)
 	assert.Equal(t, "doozerd: it has no MemberRemove: see doc/reference.md for what it has", messageOf(err))
 	code, answer := r.post("/v3/maintenance/snapshot", `{}`, "")

@@ -18,7 +18,7 @@ import (
 // An unsteadyNode cannot renew sessions for a moment, as after the end of the voter in charge of them.
 type unsteadyNode struct{ *etcdtest.Node }
 
-func (unsteadyNode) RenewSession(_ string, done func(time.Duration, error)) {
+func (unsteadyNode) RenewLease(_ int64, done func(time.Duration, error)) {
 	done(0, errors.New("not renewed: the voter in charge of sessions does not answer"))
 }
 

@@ -1,6 +1,8 @@
 package etcdclient
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +12,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/journal"
 )
 
 func TestHashOfKeys(t *testing.T) {
@@ -53,4 +58,26 @@ func TestRangeStreamAddsUpToRange(t *testing.T) {
 		assert.Equal(t, io.EOF, err)
 		assert.T(t, proto.Equal((*pb.RangeResponse)(want), got))
 	}
+}
+
+func TestSnapshotIsABackupWithEtcdsChecksum(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		value := strings.Repeat("x", 100_000)
+		r.put("a=" + value)
+		snapshot, err := r.client.SnapshotWithVersion(r.ctx)
+		r.must(err)
+		file, err := io.ReadAll(snapshot.Snapshot)
+		r.must(err)
+		blocks := len(file) / 512 * 512
+		sum := sha256.Sum256(file[:blocks])
+		assert.Equal(t, sum[:], file[blocks:])
+		state, err := journal.ReadState(bytes.NewReader(file), journal.Latest)
+		r.must(err)
+		found := false
+		for f, err := range state.Files() {
+			r.must(err)
+			found = found || f.Path == etcdfile.Dir+"a" && string(f.Body) == value
+		}
+		assert.T(t, found)
+	})
 }

@@ -26,16 +26,30 @@ type rig struct {
 	addr   string
 	client *clientv3.Client
 	ctx    context.Context
+	unread map[clientv3.WatchChan][]*clientv3.Event
 }
 
 // Context ends watches that wait for events that do not come.
 func (r *rig) Context() context.Context { return r.ctx }
 
 func newRig(t *testing.T, change ...func(*etcd.Config)) *rig {
+	return rigOf(t, etcdtest.NewNode(), change)
+}
+
+func newLevel2Rig(t *testing.T, change ...func(*etcd.Config)) *rig {
+	return rigOf(t, etcdtest.NewLevel2Node(), change)
+}
+
+func atBothLevels(t *testing.T, test func(*testing.T, *rig)) {
+	t.Run("level 2", func(t *testing.T) { test(t, newLevel2Rig(t)) })
+	t.Run("level 3", func(t *testing.T) { test(t, newRig(t)) })
+}
+
+func rigOf(t *testing.T, node *etcdtest.Node, change []func(*etcd.Config)) *rig {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	r := &rig{T: t, node: etcdtest.NewNode(), ctx: ctx}
+	r := &rig{T: t, node: node, unread: map[clientv3.WatchChan][]*clientv3.Event{}, ctx: ctx}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	r.addr = l.Addr().String()
@@ -127,14 +141,22 @@ func (r *rig) watch(key string, options ...clientv3.OpOption) clientv3.WatchChan
 	return c
 }
 
-// next returns the events of the next response.
+// next returns the events of the next revision, which must be in one response.
 func (r *rig) next(c clientv3.WatchChan) string {
 	r.Helper()
-	resp, ok := <-c
-	assert.T(r.T, ok, "no event has come")
-	r.must(resp.Err())
+	if len(r.unread[c]) == 0 {
+		resp := <-c
+		r.must(resp.Err())
+		assert.T(r.T, len(resp.Events) > 0, "no event has come")
+		r.unread[c] = resp.Events
+	}
 	var s []string
-	for _, e := range resp.Events {
+	events := r.unread[c]
+	for _, e := range events {
+		if e.Kv.ModRevision != events[0].Kv.ModRevision {
+			break
+		}
+		r.unread[c] = r.unread[c][1:]
 		s = append(s, strings.ToLower(e.Type.String())+" "+pairsOf(e.Kv))
 	}
 	return strings.Join(s, ", ")

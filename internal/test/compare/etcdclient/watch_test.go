@@ -9,7 +9,6 @@ import (
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
@@ -18,53 +17,59 @@ import (
 
 // The revision of a key is that of its transaction, which has begun earlier in the store.
 func TestWatchFromTheRevisionOfATxn(t *testing.T) {
-	r := newRig(t)
-	r.put("a=1 b=1")
-	revision := r.put("a=2 b=2")
-	watch := r.watch("", clientv3.WithPrefix(), clientv3.WithRev(revision))
-	assert.Equal(t, "put a=2, put b=2", r.next(watch))
-	r.put("c=1")
-	assert.Equal(t, "put c=1", r.next(watch))
-	later := r.watch("", clientv3.WithPrefix(), clientv3.WithRev(revision+1))
-	assert.Equal(t, "put c=1", r.next(later))
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		r.put("a=1 b=1")
+		revision := r.put("a=2 b=2")
+		watch := r.watch("", clientv3.WithPrefix(), clientv3.WithRev(revision))
+		assert.Equal(t, "put a=2, put b=2", r.next(watch))
+		r.put("c=1")
+		assert.Equal(t, "put c=1", r.next(watch))
+		later := r.watch("", clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+		assert.Equal(t, "put c=1", r.next(later))
+	})
 }
 
 // A watch that begins in the past reads more from history than its queue can hold.
 func TestWatchReadsFromHistoryWhatItsQueueCannotHold(t *testing.T) {
-	r := newRig(t)
-	value := strings.Repeat("x", 256<<10)
-	for range 6 {
-		r.put("a=" + value)
-	}
-	all := r.watch("a", clientv3.WithRev(1))
-	for range 6 {
-		assert.Equal(t, "put a="+value, r.next(all))
-	}
-	r.put("a=end")
-	assert.Equal(t, "put a=end", r.next(all))
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		value := strings.Repeat("x", 256<<10)
+		for range 6 {
+			r.put("a=" + value)
+		}
+		all := r.watch("a", clientv3.WithRev(1))
+		for range 6 {
+			assert.Equal(t, "put a="+value, r.next(all))
+		}
+		r.put("a=end")
+		assert.Equal(t, "put a=end", r.next(all))
+	})
 }
 
 // After an escape or a recovery, all revisions have changed: clients have to read again.
 func TestWatchEndsWithALeap(t *testing.T) {
-	r := newRig(t)
-	r.put("a=1")
-	before := r.one("a")
-	watch := r.watch("a")
-	r.node.Leap()
-	resp := <-watch
-	assert.T(t, resp.Canceled && resp.CompactRevision > before.ModRevision, resp)
-	status, err := r.client.Status(t.Context(), r.addr)
-	r.must(err)
-	assert.Equal(t, uint64(3), status.RaftTerm)
-	a := r.one("a")
-	assert.Equal(t, []int64{store.LeapSize, 1}, []int64{a.ModRevision, a.Version})
-	again := r.watch("a", clientv3.WithRev(resp.CompactRevision+1))
-	r.put("a=2")
-	assert.Equal(t, "put a=2", r.next(again))
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		r.put("a=1")
+		before := r.one("a")
+		watch := r.watch("a")
+		r.node.Leap()
+		resp := <-watch
+		assert.T(t, resp.Canceled && resp.CompactRevision > before.ModRevision, resp)
+		status, err := r.client.Status(t.Context(), r.addr)
+		r.must(err)
+		assert.Equal(t, uint64(3), status.RaftTerm)
+		a := r.one("a")
+		if !r.hasLevel3() {
+			before.ModRevision = store.LeapSize
+		}
+		assert.Equal(t, []int64{before.ModRevision, 1}, []int64{a.ModRevision, a.Version})
+		again := r.watch("a", clientv3.WithRev(resp.CompactRevision+1))
+		r.put("a=2")
+		assert.Equal(t, "put a=2", r.next(again))
+	})
 }
 
 func TestWatchOfLostHistory(t *testing.T) {
-	r := newRig(t)
+	r := newLevel2Rig(t)
 	revision := r.put("a=1")
 	for i := range 2 * r.node.Store().History() {
 		r.node.Set(etcdfile.Dir+"b", fmt.Sprint(i))
@@ -75,40 +80,18 @@ func TestWatchOfLostHistory(t *testing.T) {
 	assert.Equal(t, "etcdserver: mvcc: required revision has been compacted", fmt.Sprint(err))
 }
 
-// A node that was cut off copies the state of another one, without history. Watches that need older changes go on at the next member.
-func TestWatchGoesOnWhereHistoryIs(t *testing.T) {
-	whole, copied := newRig(t), newRig(t)
-	revision := whole.put("a=1")
-	whole.put("a=2")
-	tree := whole.node.Store().Snapshot()
-	b := store.NewBuilder(tree.Rev())
-	for e := range tree.All(store.MustParseGlob("/**")) {
-		whole.must(b.Add(e))
-	}
-	copied.must(copied.node.Store().Install(b))
-	for range 10 { // each begins at a random member
-		both, err := clientv3.New(clientv3.Config{Endpoints: []string{copied.addr, whole.addr}, Logger: zap.NewNop()})
-		whole.must(err)
-		for range 2 {
-			_, err = both.Get(whole.Context(), "a")
-			whole.must(err)
-		}
-		assert.Equal(t, "put a=1", whole.next(both.Watch(whole.Context(), "a", clientv3.WithRev(revision))))
-		both.Close()
-	}
-}
-
 // Progress counts what was sent, not what was decided.
 func TestProgress(t *testing.T) {
-	r := newRig(t)
-	watch := r.watch("a")
-	for i := range 20 {
-		revision := r.put(fmt.Sprint("a=", i))
-		assert.Equal(t, fmt.Sprint("put a=", i), r.next(watch))
-		r.must(r.client.RequestProgress(t.Context()))
-		resp := <-watch
-		assert.T(t, resp.IsProgressNotify() && resp.Header.Revision >= revision, resp)
-	}
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		watch := r.watch("a")
+		for i := range 20 {
+			revision := r.put(fmt.Sprint("a=", i))
+			assert.Equal(t, fmt.Sprint("put a=", i), r.next(watch))
+			r.must(r.client.RequestProgress(t.Context()))
+			resp := <-watch
+			assert.T(t, resp.IsProgressNotify() && resp.Header.Revision >= revision, resp)
+		}
+	})
 }
 
 func TestWatchRefusals(t *testing.T) {
@@ -127,12 +110,21 @@ func TestWatchRefusals(t *testing.T) {
 	first, end := open()
 	second, _ := open()
 	assert.Equal(t, "", first(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 7}))
-	assert.Equal(t, "etcdserver: mvcc: duplicate watch ID provided on the WatchStream", first(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 7}))
-	assert.Equal(t, "etcdserver: mvcc: watcher range is empty", first(&pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}))
+	assert.Equal(t, "mvcc: duplicate watch ID provided on the WatchStream", first(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 7}))
+	assert.Equal(t, "mvcc: watcher range is empty", first(&pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}))
 	long := []byte(strings.Repeat("x", store.MaxPath+1))
 	assert.T(t, strings.Contains(first(&pb.WatchCreateRequest{Key: long}), "the key is too long"))
+	ctx, cancel := context.WithCancel(r.ctx)
+	defer cancel()
+	many, err := pb.NewWatchClient(r.client.ActiveConnection()).Watch(ctx)
+	r.must(err)
+	go func() {
+		for range etcd.MaxWatches - 1 {
+			many.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: new(pb.WatchCreateRequest)}})
+		}
+	}()
 	for range etcd.MaxWatches - 1 {
-		assert.Equal(t, "", first(&pb.WatchCreateRequest{Key: []byte("a")}))
+		assert.Equal(t, "", r.receive(many).CancelReason)
 	}
 	assert.Equal(t, "doozerd: too many watches on one connection", second(&pb.WatchCreateRequest{Key: []byte("a")}))
 	end()
@@ -185,44 +177,46 @@ var progressRequest = &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRe
 
 // The client would resume after the report, and get events from before its start.
 func TestNoProgressBeforeTheStartOfAWatch(t *testing.T) {
-	r := newRig(t)
-	stream := r.rawWatch(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: r.put("a=1") + 10})
-	r.must(stream.Send(progressRequest))
-	r.create(stream, &pb.WatchCreateRequest{Key: []byte("b")}) // requests are answered in order
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		stream := r.rawWatch(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: r.put("a=1") + 10})
+		r.must(stream.Send(progressRequest))
+		r.create(stream, &pb.WatchCreateRequest{Key: []byte("b")}) // requests are answered in order
+	})
 }
 
 // While keys change, a report follows all events up to its revision, and none beyond it, on every watch of the stream.
 func TestProgressIsInOrderWithEvents(t *testing.T) {
-	r := newRig(t)
-	first := r.put("a=0 b=0")
-	for range 50 {
-		r.put("a=0 b=0")
-	}
-	stream := r.rawWatch(&pb.WatchCreateRequest{Key: []byte("a")})
-	r.must(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
-		CreateRequest: &pb.WatchCreateRequest{Key: []byte("b"), StartRevision: first}}}))
-	const writes = 200
-	go func() {
-		for range writes {
-			r.node.Set(etcdfile.Dir+"a", "")
-			r.node.Set(etcdfile.Dir+"b", "")
-			if stream.Send(progressRequest) != nil {
-				return
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		first := r.put("a=0 b=0")
+		for range 50 {
+			r.put("a=0 b=0")
+		}
+		stream := r.rawWatch(&pb.WatchCreateRequest{Key: []byte("a")})
+		r.must(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+			CreateRequest: &pb.WatchCreateRequest{Key: []byte("b"), StartRevision: first}}}))
+		const writes = 200
+		go func() {
+			for range writes {
+				r.node.Set(etcdfile.Dir+"a", "")
+				r.node.Set(etcdfile.Dir+"b", "")
+				if stream.Send(progressRequest) != nil {
+					return
+				}
+			}
+		}()
+		var reported, newest int64
+		for events := 0; events < 51+2*writes || reported < newest; {
+			resp := r.receive(stream)
+			switch revision := resp.Header.Revision; {
+			case len(resp.Events) > 0:
+				assert.T(t, resp.Events[0].Kv.ModRevision > reported, "a report has overtaken an event", reported, revision)
+				events, newest = events+len(resp.Events), max(newest, revision)
+			case !resp.Created:
+				assert.T(t, revision >= newest, "a report is behind an event", revision, newest)
+				reported = revision
 			}
 		}
-	}()
-	var reported, newest int64
-	for events := 0; events < 51+2*writes || reported < newest; {
-		resp := r.receive(stream)
-		switch revision := resp.Header.Revision; {
-		case len(resp.Events) > 0:
-			assert.T(t, revision > reported, "a report has overtaken an event", reported, revision)
-			events, newest = events+1, max(newest, revision)
-		case !resp.Created:
-			assert.T(t, revision >= newest, "a report is behind an event", revision, newest)
-			reported = revision
-		}
-	}
+	})
 }
 
 func TestWatchInFragments(t *testing.T) {
@@ -250,19 +244,21 @@ func TestWatchAtARevisionOfAnotherCluster(t *testing.T) {
 	assert.Equal(t, "etcdserver: mvcc: required revision has been compacted", fmt.Sprint(resp.Err()))
 	assert.Equal(t, now, resp.CompactRevision)
 
-	soon := r.watch("a", clientv3.WithRev(now+4)) // waits, as in etcd
+	soon := r.watch("a", clientv3.WithRev(now+2)) // waits, as in etcd
 	r.put("a=2")
 	r.put("a=3")
 	assert.Equal(t, "put a=3", r.next(soon))
 }
 
 func TestWatchAtARevisionThatOnlyThisMemberLacks(t *testing.T) {
-	r := newRig(t)
-	for i := range 500 {
-		r.node.Behind = append(r.node.Behind, store.Transaction{{Op: store.Set, Path: etcdfile.Dir + "a", Guard: store.Clobber, Body: fmt.Append(nil, i)}})
-	}
-	watch := r.watch("a", clientv3.WithRev(r.node.Store().Snapshot().Rev()+500))
-	assert.Equal(t, "put a=499", r.next(watch))
-	r.put("a=later")
-	assert.Equal(t, "put a=later", r.next(watch))
+	atBothLevels(t, func(t *testing.T, r *rig) {
+		first := r.put("b=")
+		for i := range 500 {
+			r.node.Behind = append(r.node.Behind, store.Transaction{{Op: store.Set, Path: etcdfile.Dir + "a", Guard: store.Clobber, Body: fmt.Append(nil, i)}})
+		}
+		watch := r.watch("a", clientv3.WithRev(first+500))
+		assert.Equal(t, "put a=499", r.next(watch))
+		r.put("a=later")
+		assert.Equal(t, "put a=later", r.next(watch))
+	})
 }

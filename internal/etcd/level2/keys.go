@@ -1,18 +1,16 @@
-package etcd
+package level2
 
 import (
 	"bytes"
 	"slices"
 	"strconv"
-	"strings"
-
-	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
-// The keys are files in the directory of package etcdfile. The directory of descriptions comes first in the order of the tree: where
+// The keys are files in the directory of package level2file. The directory of descriptions comes first in the order of the tree: where
 // a lease ends with its keys, the last change is that of a value.
 const (
 	descriptionDir = etcdfile.AboutDir
@@ -20,34 +18,19 @@ const (
 	compactedPath  = etcdfile.CompactedPath
 )
 
-var valueGlob = store.MustParseGlob(etcdfile.Dir + "*")
+// Values matches the files of all keys.
+var Values = store.MustParseGlob(etcdfile.Dir + "*")
 
-// An interval is the keys that a request names.
-type interval struct {
-	from []byte
-	to   []byte // the first key after the interval; empty: it is only from; "\0": all keys after from
-}
-
-func (i interval) isKey() bool  { return len(i.to) == 0 }
-func (i interval) isOpen() bool { return string(i.to) == "\x00" }
-
-func (i interval) has(key []byte) bool {
-	if i.isKey() {
-		return bytes.Equal(key, i.from)
-	}
-	return bytes.Compare(key, i.from) >= 0 && (i.isOpen() || bytes.Compare(key, i.to) < 0)
-}
-
-// glob returns a pattern for the files of all keys of i, and perhaps of some others.
-func (i interval) glob() *store.Glob {
+// globOf returns a pattern for the files of all keys of i, and perhaps of some others.
+func globOf(i keyspace.Range) *store.Glob {
 	n := 0
-	for !i.isOpen() && n < len(i.from) && n < len(i.to) && i.from[n] == i.to[n] {
+	for !i.IsOpen() && n < len(i.Key) && n < len(i.End) && i.Key[n] == i.End[n] {
 		n++
 	}
-	if !i.isOpen() && n == len(i.to)-1 && n < len(i.from) && i.to[n] == i.from[n]+1 { // to is the end of a prefix
+	if !i.IsOpen() && n == len(i.End)-1 && n < len(i.Key) && i.End[n] == i.Key[n]+1 { // to is the end of a prefix
 		n++
 	}
-	g, err := store.ParseGlob(etcdfile.Dir + etcdfile.Name(i.from[:n]) + "*")
+	g, err := store.ParseGlob(etcdfile.Dir + etcdfile.Name(i.Key[:n]) + "*")
 	if err != nil { // the prefix is longer than a path: no file has it
 		return store.MustParseGlob(etcdfile.Dir + etcdfile.OtherName)
 	}
@@ -78,18 +61,18 @@ func find(tree *store.Snapshot, key []byte) *file {
 }
 
 // list returns the files of the keys in i, in the order of the keys.
-func (i interval) list(tree *store.Snapshot) []*file {
-	if i.isKey() {
-		if f := find(tree, i.from); f != nil {
+func list(tree *store.Snapshot, i keyspace.Range) []*file {
+	if i.IsKey() {
+		if f := find(tree, i.Key); f != nil {
 			return []*file{f}
 		}
 		return nil
 	}
 	var files []*file
-	for e := range tree.All(i.glob()) {
+	for e := range tree.All(globOf(i)) {
 		name := e.Path[len(etcdfile.Dir):]
 		key, ok := etcdfile.Key(name)
-		if !ok || !i.has(key) {
+		if !ok || !i.Has(key) {
 			continue
 		}
 		f := &file{tree, key, name, e.Rev, e.Body, e.Session}
@@ -119,40 +102,11 @@ func (d description) text() []byte {
 	return strconv.AppendInt(append(b, ' '), d.behind, 10)
 }
 
-// describe returns the description of f.
-func (f *file) describe() description {
-	none := description{version: 1}
-	text, rev, err := f.tree.Get(descriptionDir + f.name)
-	if err != nil || rev == 0 || rev != f.rev-1 && rev != f.rev { // after an escape or a recovery, both have the same rev
-		return none
-	}
-	words := strings.Fields(string(text))
-	if len(words) != 3 {
-		return none
-	}
-	var n [3]int64
-	for i := range n {
-		v, err := strconv.ParseInt(words[i], 10, 64)
-		if err != nil || v < 0 {
-			return none
-		}
-		n[i] = v
-	}
-	if rev == f.rev || n[2] > store.MaxChanges {
-		n[2] = 0
-	}
-	return description{created: n[0], version: max(n[1], 1), behind: n[2]}
-}
-
-// keyValue returns f as clients see it. f may be nil.
-func (f *file) keyValue() *mvccpb.KeyValue {
+// asKey returns f as clients see it. f may be nil.
+func (f *file) asKey() *keyspace.Key {
 	if f == nil {
 		return nil
 	}
-	d := f.describe()
-	kv := &mvccpb.KeyValue{Key: f.key, Value: f.value, ModRevision: f.rev + d.behind, CreateRevision: d.created, Version: d.version, Lease: leaseOf(f.session)}
-	if kv.CreateRevision == 0 {
-		kv.CreateRevision = kv.ModRevision
-	}
-	return kv
+	text, rev, _ := f.tree.Get(descriptionDir + f.name)
+	return &keyspace.Key{Key: f.key, Value: f.value, Attrs: keyspace.Description{Text: text, Rev: rev}.Attrs(f.rev, f.session)}
 }

@@ -1,0 +1,105 @@
+package etcd
+
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozerd/internal/keyspace"
+)
+
+// An answer translates the result of one request, and limits its size. Keys and values share the memory of the store.
+type answer struct {
+	service *service
+	size    int
+}
+
+func (a *answer) txn(r *pb.TxnRequest, result *keyspace.Result) (_ *pb.TxnResponse, err error) {
+	ops := r.Failure
+	if result.Succeeded {
+		ops = r.Success
+	}
+	resp := &pb.TxnResponse{Header: a.service.header(result.Revision), Succeeded: result.Succeeded, Responses: make([]*pb.ResponseOp, len(ops))}
+	for i, op := range ops {
+		if resp.Responses[i], err = a.operation(op, &result.Ops[i]); err != nil {
+			return nil, err
+		}
+	}
+	return resp, nil
+}
+
+func (a *answer) operation(op *pb.RequestOp, result *keyspace.Result) (*pb.ResponseOp, error) {
+	switch r := requestOf(op).(type) {
+	case *pb.RangeRequest:
+		resp, keys, err := readRange(result.View, r, a.service.header(result.Revision))
+		if err == nil {
+			resp.Kvs, err = a.keyValues(keys, r.KeysOnly)
+		}
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: resp}}, err
+	case *pb.PutRequest:
+		resp, err := a.put(r, result)
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: resp}}, err
+	case *pb.DeleteRangeRequest:
+		resp, err := a.delete(r, result)
+		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: resp}}, err
+	}
+	resp, err := a.txn(op.GetRequestTxn(), result)
+	return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: resp}}, err
+}
+
+func (a *answer) put(r *pb.PutRequest, result *keyspace.Result) (*pb.PutResponse, error) {
+	resp := &pb.PutResponse{Header: a.service.header(result.Revision)}
+	if r.PrevKv && len(result.Prev) > 0 {
+		kvs, err := a.keyValues(result.Prev, false)
+		if err != nil {
+			return nil, err
+		}
+		resp.PrevKv = kvs[0]
+	}
+	return resp, nil
+}
+
+func (a *answer) delete(r *pb.DeleteRangeRequest, result *keyspace.Result) (_ *pb.DeleteRangeResponse, err error) {
+	resp := &pb.DeleteRangeResponse{Header: a.service.header(result.Revision), Deleted: int64(len(result.Prev))}
+	if r.PrevKv {
+		resp.PrevKvs, err = a.keyValues(result.Prev, false)
+	}
+	return resp, err
+}
+
+func (a *answer) keyValues(keys []*keyspace.Key, keysOnly bool) ([]*mvccpb.KeyValue, error) {
+	for _, k := range keys {
+		if a.size += sizeOfKey(k); keysOnly {
+			a.size -= len(k.Value)
+		}
+	}
+	if limit := a.service.config.maxAnswer(); a.size > limit {
+		return nil, status.Errorf(codes.ResourceExhausted, "doozerd: the answer would have more than %d bytes: ask for fewer keys at once", limit)
+	}
+	return keyValues(keys, keysOnly), nil
+}
+
+func keyValues(keys []*keyspace.Key, keysOnly bool) []*mvccpb.KeyValue {
+	kvs, all := make([]*mvccpb.KeyValue, len(keys)), make([]mvccpb.KeyValue, len(keys))
+	for i, k := range keys {
+		if kvs[i] = fill(&all[i], k); keysOnly {
+			kvs[i].Value = nil
+		}
+	}
+	return kvs
+}
+
+func fill(kv *mvccpb.KeyValue, k *keyspace.Key) *mvccpb.KeyValue {
+	kv.Key, kv.Value, kv.Lease = k.Key, k.Value, k.Lease
+	kv.CreateRevision, kv.ModRevision, kv.Version = k.Created, k.Modified, k.Version
+	return kv
+}
+
+// sizeOfKey returns about how many bytes k takes in an answer. It may be nil.
+func sizeOfKey(k *keyspace.Key) int {
+	if k == nil {
+		return 0
+	}
+	return len(k.Key) + len(k.Value) + keyOverhead
+}
