@@ -298,7 +298,7 @@ func (s *watchStream) cancel(w *watch, r *pb.WatchResponse) {
 
 // cancelCompacted ends a watch whose changes are gone. The client reads the present values, and watches from there.
 func (s *watchStream) cancelCompacted(w *watch, oldest int64) {
-	s.cancel(w, &pb.WatchResponse{CompactRevision: oldest, CancelReason: rpctypes.ErrCompacted.Error()})
+	s.cancel(w, &pb.WatchResponse{CompactRevision: oldest})
 }
 
 // cancelForeign ends the watches that come from an earlier cluster. The protocol has no error for that, but every client

@@ -138,8 +138,14 @@ func TestConnections(t *testing.T) {
 	r.put("a=3")
 }
 
+func TestOwnValueLimit(t *testing.T) {
+	r := newRig(t, func(c *etcd.Config) { c.MaxValue = 3 })
+	r.put("a=123")
+	assert.Equal(t, "etcdserver: request is too large", messageOf(failure(r.client.Put(r.ctx, "a", "1234"))))
+}
+
 func TestLargeRequestsAndAnswers(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t, func(c *etcd.Config) { c.Memory = 1 << 30 })
 	_, err := r.client.Put(t.Context(), "a", strings.Repeat("x", 3<<19+1))
 	assert.Equal(t, "etcdserver: request is too large", messageOf(err))
 	code, _ := r.post("/v3/kv/put", `{"key":"`+strings.Repeat("x", 3<<20)+`"}`, "")
