@@ -35,6 +35,7 @@ var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},
 	{wire.Request_SET, wire.MemberPath}:  {[]precondition{adminAccess, isOperated}, changeMembers},
 	{wire.Request_SET, wire.LevelPath}:   {[]precondition{adminAccess, isOperated, writable}, raiseLevel},
+	{wire.Request_SET, wire.KeysPath}:    {[]precondition{adminAccess, writesKeys, writable, givenRev}, restoreKeys},
 }
 
 // adminHandler returns the handler of a request to the Desk, nil for any other request.

@@ -270,7 +270,7 @@ func (c *call) historyOf(ctx context.Context, cl *client.Client, glob string, q 
 		}
 		bodies := formerBodies{cl, oldest, map[string]recorder.Change{}}
 		for ; ok; ev, err, ok = next() {
-			change := recorder.Change{Record: journal.Record{Kind: journal.Set, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time}}
+			change := recorder.Change{Record: journal.Record{Kind: journal.Set, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time, Key: ev.Key}}
 			change.User, change.Addr = ev.User, ev.Addr
 			if ev.IsDel() {
 				change.Kind = journal.Del

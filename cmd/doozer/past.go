@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/undo"
@@ -54,7 +55,7 @@ func readFiles(ctx context.Context, cl *client.Client, s paths.Selection, rev in
 			return nil, err
 		}
 		if s.Has(ev.Path) {
-			files = append(files, store.Event{Path: ev.Path, Rev: ev.Rev, Body: ev.Body, Session: ev.Session})
+			files = append(files, store.Event{Path: ev.Path, Rev: ev.Rev, Body: ev.Body, Session: ev.Session, Key: ev.Key})
 		}
 	}
 	return files, nil
@@ -126,8 +127,15 @@ func (f pastFinder) checkReach(ctx context.Context, at time.Time) error {
 
 // revBefore returns the last rev before the transaction of a change. Each rev within it shows its result.
 func (f pastFinder) revBefore(ctx context.Context, change recorder.Change) (int64, error) {
-	rev := change.Rev - 1
-	for ; rev > max(1, change.Rev-store.MaxChanges); rev-- {
+	first := change.Rev
+	if change.Key != nil {
+		var err error
+		if first, err = f.firstOfRevision(ctx, change); err != nil {
+			return 0, err
+		}
+	}
+	rev := first - 1
+	for ; rev > max(1, first-store.MaxChanges); rev-- {
 		fileRev, _, err := f.client.Stat(ctx, change.Path, rev)
 		if err != nil {
 			return 0, err
@@ -138,6 +146,22 @@ func (f pastFinder) revBefore(ctx context.Context, change recorder.Change) (int6
 		}
 	}
 	return rev, nil
+}
+
+// firstOfRevision returns the first rev that has changed a key at the same revision as change. A transaction of etcd may be
+// too long to step through.
+func (f pastFinder) firstOfRevision(ctx context.Context, change recorder.Change) (int64, error) {
+	glob := etcdfile.PrefixGlob("")
+	oldest, err := oldestRev(ctx, f.client, glob, 0)
+	if err != nil {
+		return 0, err
+	}
+	for ev, err := range f.client.History(ctx, glob, oldest) {
+		if err != nil || ev.Key != nil && ev.Key.Modified == change.Key.Modified {
+			return ev.Rev, err
+		}
+	}
+	return 0, errNotInHistory
 }
 
 func hasEffect(c recorder.Change) bool {
@@ -156,9 +180,9 @@ func lastChange(changes iter.Seq2[recorder.Change, error]) (last recorder.Change
 			return last, err
 		}
 		wasBound := isBound[change.Path]
-		isBound[change.Path] = change.Session != ""
+		isBound[change.Path] = change.Session != "" || change.Key.HasLease()
 		switch {
-		case wasBound || change.Session != "" || !hasEffect(change):
+		case wasBound || isBound[change.Path] || !hasEffect(change):
 		case change.Kind != journal.Del:
 			last = change
 		case last.Kind != journal.Del || change.Time.Sub(lastDeletion) > deletionGap:

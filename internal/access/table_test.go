@@ -152,6 +152,7 @@ func (w *world) verbs() []row {
 		w.verb(adminOnly, wire.Request_SET, wire.UsersPath, at(store.Missing), value(string(newUser.Marshal()))),
 		w.verb(adminFails, wire.Request_SET, wire.EscapePath, clobber),
 		w.verb(adminFails, wire.Request_SET, wire.MemberPath, clobber),
+		w.verb(adminFails, wire.Request_SET, wire.KeysPath, clobber),
 		w.verb(adminOnly, wire.Request_SET, wire.LevelPath, clobber),
 		w.verb(readsOnly, wire.Request_LATEST, "/billing/file"),
 		w.verb("---....", wire.Request_STAT, "/billing/file"),

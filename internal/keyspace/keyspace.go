@@ -29,6 +29,12 @@ type Attrs struct {
 	Lease             int64 // 0 means none
 }
 
+// HasLease reports whether a is not nil and has a lease.
+func (a *Attrs) HasLease() bool { return a != nil && a.Lease != 0 }
+
+// MaxValue is the size up to which every server takes a value from etcd's clients, in bytes.
+const MaxValue = 1536 << 10
+
 // A Key is one version of a key. It is immutable.
 type Key struct {
 	Key, Value []byte

@@ -25,7 +25,7 @@ type Change struct {
 
 // Plan compares the same selection of files in two states. The result is [Sorted].
 //
-// Files of sessions are left alone: a restored lock would have no owner. So are /ctl and the metadata of etcd keys.
+// Files of sessions and leases are left alone: a restored lock would have no owner. So are /ctl and the metadata of etcd keys.
 func Plan(past, now []store.Event) []Change {
 	pairs := map[string]*Change{}
 	pairOf := func(path string) *Change {
@@ -80,7 +80,7 @@ func IsExempt(path string) bool { return store.IsInCtl(path) || etcdfile.IsMetad
 
 func (c Change) isExempt() bool { return IsExempt(c.Path) || isBound(c.Now) || isBound(c.Past) }
 
-func isBound(file *store.Event) bool { return file != nil && file.Session != "" }
+func isBound(file *store.Event) bool { return file != nil && (file.Session != "" || file.Key.HasLease()) }
 
 func (c Change) isVoid() bool {
 	return c.Now != nil && c.Past != nil && bytes.Equal(c.Now.Body, c.Past.Body)

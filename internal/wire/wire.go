@@ -95,6 +95,10 @@ const (
 
 	// LevelPath is for SET. It raises the level of the cluster.
 	LevelPath = "@level"
+
+	// KeysPath is for SET. The value is a piece of an encoded keyspace.Txn, offset is its place, and rev is the length of
+	// the whole. A value of etcd's clients may be larger than a request.
+	KeysPath = "@keys"
 )
 
 // A MemberChange has the addresses of a host to add and of one to remove.

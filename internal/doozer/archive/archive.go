@@ -147,11 +147,11 @@ func readExport(text *bufio.Reader) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &State{Kind: "copy of " + copied.Dir, Dir: copied.Dir, Rev: copied.Rev, Files: inOrder(copied.Files)}, nil
+	return &State{Kind: "copy of " + copied.Dir, Dir: copied.Dir, Rev: copied.Rev, Files: InOrder(copied.Files)}, nil
 }
 
-// inOrder yields files in directory order.
-func inOrder(files []client.Event) iter.Seq2[store.Event, error] {
+// InOrder yields files in directory order.
+func InOrder(files []client.Event) iter.Seq2[store.Event, error] {
 	slices.SortStableFunc(files, func(a, b client.Event) int { return store.ComparePaths(a.Path, b.Path) })
 	return func(yield func(store.Event, error) bool) {
 		for _, f := range files {

@@ -57,7 +57,7 @@ func readDump(text *bufio.Reader) (*State, error) {
 		}
 		s.Rev = max(s.Rev, ev.Rev)
 	}
-	s.Files = inOrder(slices.Collect(maps.Values(files)))
+	s.Files = InOrder(slices.Collect(maps.Values(files)))
 	return s, nil
 }
 

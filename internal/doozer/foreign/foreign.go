@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // Limits of a source. The manual lists them.
@@ -36,6 +37,9 @@ type File struct {
 	Path string
 	Body []byte
 	Line int // of its key in the source; 0 if there is none
+
+	// Key has the attributes of a key of etcd that stays one, or is nil. Modified is the revision of the whole source.
+	Key *keyspace.Attrs
 }
 
 // A Format is the name of a format, as -format takes it.
@@ -173,6 +177,9 @@ func (r *reader) add(key string, body []byte, line int) error {
 	path := paths.Join(r.dir, key)
 	if r.dir+"/" == etcdfile.Dir {
 		path = etcdfile.Dir + etcdfile.Name([]byte(key))
+		if short, ok := etcdfile.Path([]byte(key)); ok {
+			path = short
+		}
 	}
 	switch r.pathBytes += len(path); {
 	case len(r.Files) == maxFiles:
@@ -180,7 +187,7 @@ func (r *reader) add(key string, body []byte, line int) error {
 	case r.pathBytes > maxPathBytes:
 		return errorAt(line, "its paths have more than %d MiB together, the limit", maxPathBytes>>20)
 	}
-	r.Files = append(r.Files, File{path, body, line})
+	r.Files = append(r.Files, File{Path: path, Body: body, Line: line})
 	return nil
 }
 

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // detectJSON returns the format of a valid JSON object or list.
@@ -119,8 +122,9 @@ func (r *reader) etcd(text []byte) error {
 	keys, hasValues := 0, false
 	readKey := func(_ string, line int) error {
 		var k struct {
-			Key, Value []byte
-			Lease      json.Number
+			Key, Value     []byte
+			Lease, Version json.Number
+			Created        json.Number `json:"create_revision"`
 		}
 		if err := c.Decode(&k); err != nil {
 			return errorAt(line, other+": %w", err)
@@ -130,8 +134,13 @@ func (r *reader) etcd(text []byte) error {
 			r.warn("%s is left out: it has a lease, which belongs to a running program", excerpt(string(k.Key)))
 			return nil
 		}
-		return r.addStored(string(k.Key), k.Value, line)
+		err := r.addStored(string(k.Key), k.Value, line)
+		if err == nil && r.dir+"/" == etcdfile.Dir {
+			r.Files[len(r.Files)-1].Key = &keyspace.Attrs{Created: revisionOf(k.Created), Version: revisionOf(k.Version)}
+		}
+		return err
 	}
+	var header struct{ Revision json.Number }
 	count := "" // of all keys, even if the list lacks some
 	err = c.each(func(field string, _ int) error {
 		if first, _ := c.peek(); field == "kvs" && first == '[' {
@@ -142,8 +151,16 @@ func (r *reader) etcd(text []byte) error {
 		if err == nil && field == "count" {
 			count = jsonBody(raw)
 		}
+		if err == nil && field == "header" {
+			_ = json.Unmarshal(raw, &header) // without a revision, those of the keys count
+		}
 		return err
 	})
+	for _, f := range r.Files {
+		if f.Key != nil {
+			f.Key.Modified = revisionOf(header.Revision)
+		}
+	}
 	switch {
 	case err != nil:
 		return err
@@ -155,4 +172,12 @@ func (r *reader) etcd(text []byte) error {
 		return errorAt(line, "all values are empty, as etcdctl prints them with --keys-only: leave that out. If they really are, give -format etcd")
 	}
 	return nil
+}
+
+// revisionOf returns 0 for a number that is absent, or that no revision or version can be.
+func revisionOf(number json.Number) int64 {
+	if n, err := number.Int64(); err == nil && n > 0 && n <= keyspace.MaxRevision {
+		return n
+	}
+	return 0
 }

@@ -71,7 +71,7 @@ func (t Transfer) read(ctx context.Context, cl *client.Client, dir string) (copi
 		if err != nil {
 			return copied, err
 		}
-		if !paths.IsCtl(ev.Path) && ev.Session == "" {
+		if !paths.IsCtl(ev.Path) && ev.Session == "" && !ev.Key.HasLease() {
 			copied.Files = append(copied.Files, ev)
 			progress.Step()
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -29,6 +30,7 @@ type sourceFile struct {
 	path string
 	line int // in the source; 0 if it has none
 	body func() ([]byte, error)
+	key  *keyspace.Attrs // see foreign.File
 }
 
 // An importer is one run of Import.
@@ -61,7 +63,7 @@ func (t Transfer) Import(ctx context.Context, dir, source string) error {
 		if err := p.tryLargest(ctx, cl); err != nil {
 			return err
 		}
-		return t.count(p.plan, t.change(ctx, cl, p.plan))
+		return t.count(p.plan, t.changeWithKeys(ctx, cl, p.plan))
 	})
 }
 
@@ -208,16 +210,18 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 	if err != nil {
 		return p, err
 	}
-	limit, largest := valueLimit(ctx, cl), 0
+	status := statusOf(ctx, cl)
+	limit, largest := status.MaxValue, 0
 	var changed []sourceFile
 	for i, f := range files {
-		switch {
+		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && sizes[i] <= keyspace.MaxValue; {
 		case sizes[i] == unchanged:
-		case limit > 0 && sizes[i] > limit:
+		case limit > 0 && sizes[i] > limit && !fitsAsKey:
 			im.refuse(f, fmt.Sprintf("it is larger than %d bytes, the limit of doozerd -max-value", limit))
 		default:
 			changed = append(changed, f)
 			p.set = append(p.set, storedFile{f.path, client.Clobber})
+			p.keys.add(f.path, f.key)
 			if sizes[i] > largest {
 				largest, p.trial = sizes[i], f
 			}
@@ -292,11 +296,10 @@ func (im *importer) blame(f sourceFile, err error) error {
 	return console.WithPath(f.path, err)
 }
 
-// valueLimit returns the largest value that the server accepts, or 0 if it is too old to report that.
-func valueLimit(ctx context.Context, cl *client.Client) int {
-	var status membership.Status
+// statusOf returns the status of the server. Fields are zero if the server is too old to report them.
+func statusOf(ctx context.Context, cl *client.Client) (status membership.Status) {
 	if text, err := cl.Status(ctx); err != nil || json.Unmarshal(text, &status) != nil {
-		return 0
+		return membership.Status{}
 	}
-	return status.MaxValue
+	return status
 }

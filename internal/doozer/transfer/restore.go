@@ -94,7 +94,7 @@ func (r Restore) restore(ctx context.Context, cl *client.Client, s *archive.Stat
 		return err
 	}
 	p.bodies = r.bodies(s, p.set)
-	err = r.change(ctx, cl, p.plan)
+	err = r.changeWithKeys(ctx, cl, p.plan)
 	if err == nil {
 		fmt.Fprintln(r.Console.Stderr, p.summary())
 	}
@@ -105,6 +105,7 @@ func (r Restore) restore(ctx context.Context, cl *client.Client, s *archive.Stat
 type restorePlan struct {
 	plan
 	found, ctl, bound int // files in the backup, those of them in /ctl, and those of sessions
+	metadata          int // those that describe keys of level 2, and become their attributes
 }
 
 // compare compares the files in and below the path with those of the cluster. Both come in directory order, so neither side
@@ -115,10 +116,11 @@ func (r Restore) compare(ctx context.Context, cl *client.Client, s *archive.Stat
 	defer stop()
 	present, err, more := next()
 	m := planner{keepOthers: !r.DeleteOthers}
+	m.plan.keys.revision = s.Rev // at level 2
 	progress := r.Console.StartProgress("compared", 0)
 	defer progress.End()
 	previous := ""
-	for file, readErr := range s.Files {
+	for file, readErr := range archive.WithKeys(s.Files) {
 		switch {
 		case readErr != nil:
 			return nil, readErr
@@ -126,6 +128,7 @@ func (r Restore) compare(ctx context.Context, cl *client.Client, s *archive.Stat
 			return nil, input.NameError(r.File, fmt.Errorf("%s is there twice, or in the wrong place", console.Printable(file.Path)))
 		}
 		previous = file.Path
+		m.plan.keys.note(file)
 		if _, isBelow := paths.Below(r.Path, file.Path); !isBelow && file.Path != r.Path {
 			continue
 		}
@@ -175,11 +178,14 @@ type planner struct {
 	unfit      console.Problems
 	kept       string // the last file that only the cluster has, and that stays
 	created    string // the last file that the cluster does not have yet
+	key        string // the last key of the backup
 }
 
 // addOther adds a file that only the cluster has.
 func (m *planner) addOther(present client.Event) {
-	if !m.keepOthers && present.Session == "" {
+	isBound := present.Session != "" || present.Key.HasLease()
+	hidesKey := present.Path == m.key+etcdfile.OtherName // at level 2
+	if (!m.keepOthers || hidesKey) && !isBound && !etcdfile.IsMetadata(present.Path) {
 		m.plan.del = append(m.plan.del, storedFile{present.Path, present.Rev})
 		return
 	}
@@ -197,10 +203,16 @@ func (m *planner) addSaved(file store.Event, present client.Event) {
 	case paths.IsCtl(file.Path):
 		m.plan.ctl++
 		return
-	case file.Session != "" || present.Session != "":
+	case m.plan.keys.isShortLived(file) || present.Session != "" || present.Key.HasLease() && !file.Key.HasLease():
 		m.plan.bound++
 		return
-	case present.Rev != client.Missing && bytes.Equal(present.Body, file.Body):
+	case etcdfile.IsMetadata(file.Path):
+		m.plan.metadata++
+		return
+	case file.Key != nil:
+		m.key = file.Path
+	}
+	if present.Rev != client.Missing && bytes.Equal(present.Body, file.Body) {
 		return
 	}
 	if err := store.CheckPath(file.Path); err != nil {
@@ -216,6 +228,7 @@ func (m *planner) addSaved(file store.Event, present client.Event) {
 		m.created = file.Path
 	}
 	m.plan.set = append(m.plan.set, storedFile{file.Path, present.Rev})
+	m.plan.keys.add(file.Path, file.Key)
 }
 
 // isInside reports whether path is below the file above, which may be "".
@@ -223,7 +236,11 @@ func isInside(above, path string) bool { return above != "" && strings.HasPrefix
 
 // summary says what was restored.
 func (p *restorePlan) summary() string {
-	text := fmt.Sprintf("%d files restored, %d unchanged", len(p.set), p.found-p.ctl-p.bound-len(p.set))
+	restored := len(p.set)
+	if len(p.keys.attrs) > 0 {
+		restored += p.metadata
+	}
+	text := fmt.Sprintf("%d files restored, %d unchanged", restored, p.found-p.ctl-p.bound-restored)
 	if len(p.del) > 0 {
 		text += fmt.Sprintf(", %d deleted", len(p.del))
 	}
@@ -251,7 +268,7 @@ func (p *restorePlan) losses() []string {
 func (r Restore) bodies(s *archive.State, left []storedFile) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		left := left
-		for file, err := range s.Files {
+		for file, err := range archive.WithKeys(s.Files) {
 			switch {
 			case err != nil:
 				yield(nil, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
 )
 
@@ -37,7 +38,7 @@ func (t Transfer) readFile(ctx context.Context, name, dir string) (files []sourc
 	}
 	files = make([]sourceFile, len(found))
 	for i, f := range found {
-		files[i] = sourceFile{f.Path, f.Line, func() ([]byte, error) { return found[i].Body, nil }}
+		files[i] = sourceFile{f.Path, f.Line, func() ([]byte, error) { return found[i].Body, nil }, f.Key}
 	}
 	return files, nil
 }
@@ -84,12 +85,17 @@ func readCopy(in *input.File, dir string) (files []foreign.File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, ev := range copied.Files {
+	for i, ev := range copied.Files {
 		name, ok := paths.Below(copied.Dir, ev.Path)
 		if !ok {
 			return nil, fmt.Errorf("%s is not in %s", ev.Path, copied.Dir)
 		}
-		files = append(files, foreign.File{Path: paths.Join(dir, name), Body: ev.Body})
+		copied.Files[i].Path = paths.Join(dir, name)
+	}
+	for file := range archive.WithKeys(archive.InOrder(copied.Files)) {
+		if !etcdfile.IsMetadata(file.Path) {
+			files = append(files, foreign.File{Path: file.Path, Body: file.Body, Key: file.Key})
+		}
 	}
 	return files, nil
 }

@@ -45,6 +45,7 @@ func (t Transfer) Delete(ctx context.Context, cl *client.Client, files []string)
 type plan struct {
 	del, set []storedFile             // in directory order
 	bodies   iter.Seq2[[]byte, error] // of set, in the same order. An error is the last pair
+	keys     savedKeys
 }
 
 // A storedFile is a file as the cluster has it. Its rev may be client.Missing. It is changed only if it still has this rev, unless that is
