@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
@@ -52,6 +53,15 @@ func (w *draft) raise(d *edit) error {
 	}
 	w.last().event.Key = w.tree.keys.Attrs()
 	return nil
+}
+
+// isOfLevel2Keys reports whether t creates a key or a lease in the form of level 2. No guard makes that fail after the
+// conversion.
+func (t Transaction) isOfLevel2Keys() bool {
+	return len(t) > 1 && t[0].Path == etcdfile.MovedPath && t[0].Op != Del || slices.ContainsFunc(t, func(c Change) bool {
+		_, isLease := keyspace.LeaseOfSession(c.Path, c.Body)
+		return isLease && c.Guard == Missing
+	})
 }
 
 func (w *draft) convert() {

@@ -27,7 +27,7 @@ var (
 	// ErrBadTransaction means that a transaction cannot be proposed. The error that wraps it says why.
 	ErrBadTransaction = errors.New("bad transaction")
 
-	// errReserved means that the file belongs to the level or to a lease, which no plain mutation may change.
+	// errReserved means that the file belongs to the level or to a lease, which no plain mutation may overwrite.
 	errReserved = errors.New("only the cluster changes this file")
 
 	failures = []error{

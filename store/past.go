@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // This file copies the retained changes to another store, after the tree. Without them, a client could not
@@ -78,7 +81,7 @@ func undosOf(versions []*version) (log []Undo) {
 				before = base.setOf(path)
 			}
 			if before.Op == Set {
-				u.Before = Event{Rev: before.Rev, Body: before.Body, Session: before.Session, Changed: before.Changed}
+				u.Before = Event{Rev: before.Rev, Body: before.Body, Session: before.Session, Changed: before.Changed, Key: before.Key}
 			}
 			changed[path], u.Event.Body = v.event, nil
 		}
@@ -108,7 +111,7 @@ func (s *Snapshot) setOf(path string) Event {
 	if f == nil || f.isDir() {
 		return Event{}
 	}
-	return Event{Rev: f.rev, Op: Set, Path: path, Body: f.body.bytes(), Session: f.session(), Changed: f.changed}
+	return f.event(path)
 }
 
 // Trim leaves out the oldest transactions until the rest has at most maxChanges outside /ctl, and maxBytes.
@@ -202,7 +205,11 @@ func (p *past) add(u Undo) string {
 func (p *past) restore(v *version, before Event) error {
 	v.garbage += fileSize(v.event.Path, len(before.Body))
 	m := Mutation{Op: Set, Body: bytes.Clone(before.Body), Session: before.Session}
-	return p.edit(v, &edit{Mutation: m, rev: before.Rev, turn: turn{changed: before.Changed}})
+	d := &edit{Mutation: m, rev: before.Rev, turn: turn{changed: before.Changed}}
+	if name, isKey := etcdfile.KeyOf(v.event.Path); isKey && before.Key != nil {
+		d.key = &keyspace.Key{Key: name, Value: m.Body, Attrs: *before.Key, Path: v.event.Path}
+	}
+	return p.edit(v, d)
 }
 
 // edit applies d to the file of v. It belongs to no run, so it copies the nodes that it changes.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -216,6 +217,9 @@ func (s *Snapshot) afterTransaction(now turn, mutation []byte) ([]*version, erro
 	if err != nil {
 		return nil, ErrBadMutation // the same text for all of them
 	}
+	if s.keys != nil && t.isOfLevel2Keys() {
+		return nil, &ChangeError{0, ErrRevMismatch}
+	}
 	for i := range t {
 		t[i].Body = bodyToKeep(t[i].Body, mutation)
 	}
@@ -232,6 +236,9 @@ func (s *Snapshot) afterMutation(now turn, mutation []byte) ([]*version, error) 
 	switch {
 	case m.Path == LevelPath && string(m.Body) == levelBody:
 		err = w.raise(d)
+	case s.keys != nil && m.Op == Del && keyspace.LeaseAt(m.Path) != 0:
+		w.deleteKeys(slices.Collect(s.keys.leased(keyspace.LeaseAt(m.Path))))
+		err = w.edit(d)
 	case s.keys != nil && (m.Path == LevelPath || keyspace.LeaseAt(m.Path) != 0):
 		err = errReserved
 	default:

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -25,6 +26,7 @@ type bindings struct {
 // A clientSession is a session of a client, as the page of a file shows it. A [session] is one of a browser.
 type clientSession struct {
 	ID     string    `json:"id"`
+	Lease  bool      `json:"lease,omitempty"` // its file is in keyspace.LeaseDir
 	Owner  string    `json:"owner,omitempty"`
 	Addr   string    `json:"addr,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
@@ -33,13 +35,18 @@ type clientSession struct {
 }
 
 func bindingsAt(snap *store.Snapshot, p string) (b bindings) {
-	id := snap.SessionOf(p)
+	id := holderAt(snap, p)
 	if name, ok := strings.CutPrefix(p, store.SessionDir); ok {
 		id = name
+	} else if keyspace.LeaseAt(p) != 0 {
+		id = base(p)
 	}
 	if files, ok := snap.SessionFiles(id); ok {
 		b.Session = clientSessionAt(snap, id)
 		b.Session.Files = files
+	} else if l, ok := leaseAt(snap, id); ok {
+		b.Session = clientSessionAt(snap, id)
+		b.Session.Files = leaseFiles(snap, l.ID)
 	}
 	line := lineAt(snap, p)
 	b.Waiting = len(line)
@@ -68,6 +75,9 @@ func lineAt(snap *store.Snapshot, p string) (line []store.Event) {
 }
 
 func clientSessionAt(snap *store.Snapshot, id string) *clientSession {
+	if l, ok := leaseAt(snap, id); ok {
+		return &clientSession{ID: id, Lease: true, Owner: "etcd client", Addr: printable(l.Addr)}
+	}
 	body, _, _ := snap.Get(store.SessionDir + id) // there is one, because a file is bound to it
 	s := ctl.ParseSession(body)
 	return &clientSession{ID: id, Owner: printable(s.Owner), Addr: printable(s.Addr), Since: s.Since, Marked: s.Marked}

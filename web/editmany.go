@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -91,6 +92,11 @@ func (v *View) transact(ctx context.Context, t store.Transaction) (int, editAnsw
 
 // endSession ends the session of a client, whose files are deleted with it.
 func (v *View) endSession(ctx context.Context, path string) (int, editAnswer) {
+	if _, ok := leaseAt(v.history.Snapshot(), strings.TrimPrefix(path, keyspace.LeaseDir)); ok {
+		return v.await(ctx, func(ctx context.Context, done func(store.Event, error)) error {
+			return v.config.Writer.Propose(ctx, store.Mutation{Op: store.Del, Path: path, Guard: store.Clobber}, done)
+		})
+	}
 	writer, ok := v.config.Writer.(sessionEnder)
 	id, isSession := strings.CutPrefix(path, store.SessionDir)
 	if rev, _ := v.history.Snapshot().Stat(path); !ok || !isSession || rev <= store.Missing {

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -56,17 +57,27 @@ func (v *View) locksPage(w http.ResponseWriter, r *http.Request) {
 
 var sessionFiles = store.MustParseGlob(store.SessionDir + "*")
 
-// boundFiles yields the files of sessions. A user may read files of sessions that are not its own, so its part of the
+var leaseGlob = store.MustParseGlob(keyspace.LeaseDir + "*")
+
+// boundFiles yields the files of sessions and leases. A user may read files of sessions that are not its own, so its part of the
 // tree is searched instead.
 func (v *View) boundFiles(snap *store.Snapshot) iter.Seq[store.Event] {
 	return func(yield func(store.Event) bool) {
 		if v.rights.Level() < access.Reader {
 			for f := range snap.All(allFiles) {
-				if f.Session != "" && !yield(f) {
+				if f.Session = holderOf(f); f.Session != "" && !yield(f) {
 					return
 				}
 			}
 			return
+		}
+		for lease := range snap.All(leaseGlob) {
+			for _, p := range leaseFiles(snap, keyspace.LeaseAt(lease.Path)) {
+				f, _ := snap.File(p)
+				if f.Session = holderOf(f); !yield(f) {
+					return
+				}
+			}
 		}
 		for session := range snap.All(sessionFiles) {
 			paths, _ := snap.SessionFiles(base(session.Path))
@@ -121,7 +132,7 @@ func queuesOf(files iter.Seq[store.Event]) (queues []queue) {
 			queues = append(queues, queue{file: f})
 		}
 	}
-	byAge := func(a, b store.Event) int { return cmp.Compare(a.Rev, b.Rev) }
+	byAge := func(a, b store.Event) int { return cmp.Compare(createdAt(a), createdAt(b)) }
 	for i := range queues {
 		queues[i].waiters = slices.SortedFunc(slices.Values(lines[queues[i].file.Path]), byAge)
 	}

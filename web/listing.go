@@ -59,7 +59,7 @@ func rowAt(snap *store.Snapshot, p, name string) *row {
 		return nil
 	}
 	r := fileRow(p, name, rev, body)
-	r.Bound = snap.SessionOf(p)
+	r.Bound = holderAt(snap, p)
 	return r
 }
 

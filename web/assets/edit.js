@@ -10,6 +10,10 @@ import {merge} from "./merge.js";
 import {doubtOf} from "./check.js";
 
 export const sessionDir = "/ctl/session/";
+export const leaseDir = "/ctl/lease/";
+
+// sessionPath returns the path of the file of a session, or of a lease of etcd.
+export const sessionPath = ({id, lease}) => (lease ? leaseDir : sessionDir) + id;
 
 const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
 
@@ -123,7 +127,7 @@ export class Editor {
     if (!session) return null;
     const {id, owner, addr, files = []} = session;
     const who = (owner || id) + (addr ? " at " + addr : "");
-    const text = this.panel.path === sessionDir + id ? "This is the session of " + who + ". It has " + count(files.length, "file", "files") + "." :
+    const text = this.panel.path === sessionPath(session) ? "This is the session of " + who + ". It has " + count(files.length, "file", "files") + "." :
       "This file belongs to a session of " + who + ". If it is a lock, a change takes the lock away from them.";
     return el("p", {class: "problem", "data-key": "owner", role: "alert"}, text);
   }

@@ -7,7 +7,7 @@ import {titled} from "./keys.js";
 import {covered, revealed} from "./masks.js";
 import {valueBox, layout, hexLines} from "./value.js";
 import {versionList} from "./versions.js";
-import {Editor, copy, sessionDir} from "./edit.js";
+import {Editor, copy, sessionDir, leaseDir, sessionPath} from "./edit.js";
 
 const roomFor16 = 600; // pixels
 
@@ -72,7 +72,7 @@ export class FilePanel {
   isTouched({all, dirs = [], rows = []}) {
     const {session, line} = this.file || {};
     const above = isKey(this.path) ? keysRoot : parentOf(this.path), lineDir = this.path + ".line";
-    const related = new Set([this.path, ...session ? [sessionDir + session.id, ...session.files || []] : []]);
+    const related = new Set([this.path, ...session ? [sessionPath(session), ...session.files || []] : []]);
     return all || dirs.some(({d}) => session || d === above || d === lineDir) || rows.some(({d, n, now}) =>
       related.has(join(d, n)) || session && now?.b === session.id || d === lineDir && (line || now?.b));
   }
@@ -179,7 +179,7 @@ export class FilePanel {
     const rows = [
       session && ["Session", this.owner(session), marked && ", marked to end soon"],
       addr && ["Address", addr],
-      session && time && path !== sessionDir + session.id && ["Held since", day(time)],
+      session && time && path !== sessionPath(session) && ["Held since", day(time)],
       since && ["Session since", day(since)],
       others.length > 0 && [others.length < files.length ? "Other files" : "Files", el("ul", {}, ...others.map((path) => el("li", {"data-key": path}, this.link(path, ...titled(path)))))],
       line && ["Waiting", el("ol", {}, ...line.map((s) => el("li", {"data-key": s.id}, this.owner(s), " ", el("span", {class: "quiet"}, s.addr)))),
@@ -188,7 +188,7 @@ export class FilePanel {
     return rows.length > 0 && el("dl", {class: "bindings"}, ...rows.flatMap(([name, ...value]) => [el("dt", {}, name), el("dd", {}, ...value)]));
   }
 
-  owner({id, owner}) { return this.link(sessionDir + id, owner || id); }
+  owner(session) { return this.link(sessionPath(session), session.owner || session.id); }
 
   link(path, ...text) { return el("a", {href: hrefOf(path, this.rev()), onclick: inPage(() => this.onOpen(path))}, ...text); }
 
@@ -246,7 +246,7 @@ export class FilePanel {
     if (!this.boot.mayWrite) {
       return [el("a", {class: "action", href: urlOf("/_/signin") + "?" + new URLSearchParams({next: here()})}, icon("key"), "Sign in to edit")];
     }
-    if (this.path.startsWith(sessionDir)) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
+    if (this.path.startsWith(sessionDir) || this.path.startsWith(leaseDir)) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
     const editable = file.text && !file.c && !(file.t || "").includes("\r"); // a text area would change carriage returns
     return [
       editable && this.action("edit", "Edit", () => this.editor.begin(file)),

@@ -6,7 +6,7 @@ import {hrefOf} from "./paths.js";
 import {titled} from "./keys.js";
 import {oneLine} from "./tree.js";
 import {table} from "./cluster.js";
-import {sessionDir} from "./edit.js";
+import {sessionPath} from "./edit.js";
 
 const every = 1000; // milliseconds between two requests
 const named = 3; // waiters
@@ -66,7 +66,7 @@ export class LocksPage {
       waiting > named && el("li", {class: "rest"}, "and " + count(waiting - named, "other", "others")));
   }
 
-  session({id, owner}) { return this.link(sessionDir + id, owner || id); }
+  session(session) { return this.link(sessionPath(session), session.owner || session.id); }
 
   link(path, ...text) { return el("a", {href: hrefOf(path), onclick: inPage(() => this.onOpen(path))}, ...text); }
 }

@@ -1,0 +1,106 @@
+package journal
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/store"
+)
+
+func changeKeys(r *rand.Rand, s *store.Store) {
+	key := keyspace.Range{Key: []byte{"abcd"[r.IntN(4)]}}
+	value := fmt.Append(nil, r.Int())
+	native := store.Mutation{Op: store.Set, Path: "/etcd/kv/" + string(key.Key), Guard: store.Clobber, Body: value}
+	v := s.Snapshot().Keys()
+	if v == nil || r.IntN(10) == 0 {
+		s.Apply([]store.Mutation{native, native, native, store.RaiseLevel()}[r.IntN(4)].Append(nil))
+		return
+	}
+	put := keyspace.Op{Kind: keyspace.Put, Range: key, Value: value, Lease: r.Int64N(2)}
+	choices := [][]keyspace.Op{
+		{put}, {put}, {put}, {put},
+		{put, {Kind: keyspace.Delete, Range: keyspace.Everything()}},
+		{{Kind: keyspace.Delete, Range: key}},
+		{keyspace.Lease{ID: 1, TTL: 600}.Op(keyspace.Grant)},
+		{{Kind: keyspace.Revoke, Lease: 1}},
+		{{Kind: keyspace.Compact, Revision: v.Revision() - r.Int64N(30)}},
+		{{Kind: keyspace.Advance, Revision: v.Revision() + 2}},
+	}
+	s.Apply(keyspace.Do(choices[r.IntN(len(choices))]...).Append(nil))
+}
+
+// stateOfKeys returns all that clients can see of keys.
+func stateOfKeys(tree *store.Snapshot) []any {
+	v := tree.Keys()
+	if v == nil {
+		return nil
+	}
+	changes, _ := v.Changes(v.Compacted())
+	return []any{v.Revision(), v.Compacted(), tree.Size(), slices.Collect(v.Ascend(keyspace.Everything())), slices.Collect(v.Leases()), slices.Collect(changes)}
+}
+
+// segmentOfKeys returns a segment with the state of s and some random changes.
+func segmentOfKeys(t *testing.T, r *rand.Rand, s *store.Store) []byte {
+	var file bytes.Buffer
+	w, _ := NewWriterFor(&file, Record{}, true)
+	write := func(r Record) { assert.Equal(t, nil, w.Write(r)) }
+	watcher, tree := s.Watch(store.MustParseGlob("/**"), 1, func(events []store.Event, _ error) {
+		for i := range events {
+			write(RecordOf(&events[i]))
+		}
+	})
+	defer watcher.Cancel()
+	for e := range tree.Files(0) {
+		write(FileOf(&e))
+	}
+	if tree.HasLevel3() {
+		e, _ := KeyHistoryEvent(tree, 0)
+		write(FileOf(&e))
+	}
+	write(Record{Kind: StateEnd, Rev: tree.Rev()})
+	for range 1 + r.IntN(15) {
+		changeKeys(r, s)
+	}
+	assert.Equal(t, nil, w.Flush())
+	return file.Bytes()
+}
+
+func TestCounterAndHistoryOfKeysContinueAfterRecoveries(t *testing.T) {
+	for seed := range uint64(40) {
+		r, s := rand.New(rand.NewPCG(seed, 1)), store.New(4)
+		for epoch := range int64(5) {
+			state, err := ReadState(bytes.NewReader(segmentOfKeys(t, r, s)), Latest)
+			assert.Equal(t, nil, err)
+			b, err := state.Builder(nil, 4, 1<<20)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, nil, b.Jump((epoch+1)*store.LeapSize))
+			want := stateOfKeys(s.Snapshot())
+			s = store.New(4)
+			assert.Equal(t, nil, s.Install(b))
+			assert.Equal(t, want, stateOfKeys(s.Snapshot()), seed, epoch)
+		}
+	}
+}
+
+func TestBackupHasTheVersionOfItsLevel(t *testing.T) {
+	s := store.New(1)
+	for version, m := range []store.Mutation{{Op: store.Set, Path: "/etcd/kv/a"}, store.RaiseLevel()} {
+		s.Apply(m.Append(nil))
+		var file bytes.Buffer
+		assert.Equal(t, nil, WriteBackup(&file, Record{}, s.Snapshot()))
+		assert.T(t, strings.HasPrefix(file.String(), fmt.Sprintln("doozer journal", version+1)))
+
+		file.Write(make([]byte, 512-file.Len()%512)) // as for etcdctl snapshot save
+		sum := sha256.Sum256(file.Bytes())
+		state, err := ReadState(bytes.NewReader(append(file.Bytes(), sum[:]...)), Latest)
+		assert.Equal(t, []any{nil, nil}, []any{err, state.Damage})
+	}
+}
