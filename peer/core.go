@@ -297,8 +297,7 @@ func (c *Core) Status() *membership.Status {
 		}
 	}
 	c.journals.addTo(s, c.raw)
-	c.addDisks(s)
-	c.addDiskQuorum(s)
+	c.addDiskStatus(s)
 	return s
 }
 

@@ -292,8 +292,7 @@ func (c *Core) addDiskQuorum(s *membership.Status) {
 	}
 	const text = "writes, locks and linearizable reads fail, because no quorum of the disk hosts is in this cluster"
 	lists, _ := c.diskLists()
-	s.Trouble = append(s.Trouble, text)
-	s.Problems = append(s.Problems, membership.Problem{Text: text, Urgent: true, For: c.now - c.quorum.confirmedAt, Steps: []membership.Step{
+	s.Add(membership.Problem{Text: text, Urgent: true, For: c.now - c.quorum.confirmedAt, Steps: []membership.Step{
 		{Text: "start doozerd on these hosts, with their disks, or repair the network: " + membership.Printable(strings.Join(lists.All(), ", "))},
 	}})
 }

@@ -339,7 +339,7 @@ func (c *Core) addDisks(s *membership.Status) {
 	}
 	if !lists.Exists() {
 		if c.config.Durable && c.journals.agreedHosts(c.cluster, c.raw) == "" && c.journals.hasHeardAll(c.raw) { // else the list comes soon
-			s.Report("writes are acknowledged only when most disks have them, but " + c.missingDisks())
+			s.Add(membership.Problem{Text: "writes are acknowledged only when most disks have them, but " + c.missingDisks(), Urgent: true})
 		}
 		return
 	}
@@ -349,10 +349,15 @@ func (c *Core) addDisks(s *membership.Status) {
 	}
 	hosts := membership.Printable(strings.Join(bad, ", "))
 	text := "writes are in memory only, because most disks do not keep up: " + hosts
-	s.Trouble = append(s.Trouble, text)
-	s.Problems = append(s.Problems, membership.Problem{Text: text, Steps: []membership.Step{
+	s.Add(membership.Problem{Text: text, Urgent: c.config.Durable && !lists.HasMajority(c.storesAtAll), Steps: []membership.Step{
 		{Text: "look at the log of doozerd on " + hosts + ", or of doozer journal if that runs there: it says what is wrong with the disk"},
 	}})
+}
+
+// storesAtAll reports whether the journal of a host works, however slowly.
+func (c *Core) storesAtAll(host string) bool {
+	m := c.journals.ofHost(c.cluster, host)
+	return m != nil && slices.Contains([]string{"", "slow"}, m.trouble(c.raw))
 }
 
 // addReadOnlyJournals reports the journals of members whose disks would count if the journals had write access.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/wire"
@@ -32,7 +33,7 @@ const hearJournals = 3 * shareInterval
 
 // A journalTable has what each journal of the cluster has reported last, to this node or to another member.
 type journalTable struct {
-	marks    map[string]*journalProgress // by name
+	marks    map[string]*journalProgress // see keyOf
 	own      string                      // the name of the journal that this process keeps; "" if there is none
 	joinedAt time.Duration
 	sharedAt time.Duration
@@ -70,9 +71,27 @@ func (m *journalProgress) counts(now time.Duration) bool {
 	return m != nil && m.host != "" && !m.ended && now-m.reportedAt < JournalPatience
 }
 
+// keyOf returns the key of a report in the table: its name, which is made of a host name and a path. Cloned machines
+// have equal ones. Then the address tells the later ones apart.
+func (t *journalTable) keyOf(r *codec.JournalReport) string {
+	m := t.marks[r.Name]
+	if r.Host == "" || m != nil && m.host == r.Host {
+		return r.Name
+	}
+	key := r.Name + keySeparator + r.Host
+	if m == nil || m.host == "" {
+		delete(t.marks, key)
+		return r.Name
+	}
+	return key
+}
+
+const keySeparator = " of "
+
 // note is called when a journal reports to this node, which has the id self. The journal has stored everything up to rev, or does not know
 // that if rev is 0. newest is the newest rev here.
 func (t *journalTable) note(r codec.JournalReport, self string, newest int64, now time.Duration) {
+	r.Name = t.keyOf(&r)
 	m := t.marks[r.Name]
 	if m == nil {
 		m = t.add(r.Name, &journalProgress{currentAt: now, probeRev: newest, probeAt: now}, now)
@@ -113,6 +132,7 @@ func (t *journalTable) furthestBehind(now time.Duration) string {
 // take takes what another member knows. The newest report of a journal counts: it may have moved on from this node, which has the id self.
 func (t *journalTable) take(reports []codec.JournalReport, self string, now time.Duration) {
 	for _, r := range reports {
+		r.Name = t.keyOf(&r)
 		m := t.marks[r.Name]
 		if r.Member == self || max(r.Age, r.Behind) > JournalMemory || m != nil && m.reportedAt >= now-r.Age && !m.isFollowedBy(&r) {
 			continue
@@ -159,7 +179,7 @@ func (m *journalProgress) report(name string, now time.Duration) codec.JournalRe
 		stored = m.onDisk
 	}
 	return codec.JournalReport{
-		Name: name, Member: m.member, Stored: stored, Age: now - m.reportedAt, Behind: now - m.currentAt, Problem: m.problem, Ended: m.ended, Former: m.former,
+		Name: strings.TrimSuffix(name, keySeparator+m.host), Member: m.member, Stored: stored, Age: now - m.reportedAt, Behind: now - m.currentAt, Problem: m.problem, Ended: m.ended, Former: m.former,
 		Host: m.host, Hosts: m.hosts, Cluster: m.cluster, Took: m.took,
 	}
 }
@@ -235,7 +255,7 @@ func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
 	report := reportOf(r)
 	n.passEvent(func(s stage) {
 		if s, ok := s.(*running); ok && s.core.Joined() {
-			s.core.journals.own = report.Name
+			s.core.journals.own = s.core.journals.keyOf(&report)
 			s.core.NoteJournal(report)
 		}
 	})
@@ -271,18 +291,19 @@ func (c *Core) forgetJournals() {
 
 // NoteJournal takes the report of a journal that follows this node. The members that wait for disks get it at once.
 func (c *Core) NoteJournal(r codec.JournalReport) {
-	if m := c.journals.marks[r.Name]; r.Former != "" && (m == nil || m.former != r.Former) {
+	key := c.journals.keyOf(&r)
+	if m := c.journals.marks[key]; r.Former != "" && (m == nil || m.former != r.Former) {
 		c.log.Warn("a journal has data of another cluster, which this one lacks: if it is missing, run 'doozer restore' with that file", "journal", r.Name, "file", r.Former)
 	}
 	c.journals.note(r, c.config.ID, c.store.Snapshot().Rev(), c.raw)
 	if r.Ended && c.engine != nil { // this node may end next
-		c.tellOthers(codec.Note{Kind: codec.Journals, Journals: []codec.JournalReport{c.journals.marks[r.Name].report(r.Name, c.raw)}})
+		c.tellOthers(codec.Note{Kind: codec.Journals, Journals: []codec.JournalReport{c.journals.marks[key].report(key, c.raw)}})
 	}
 	c.shareReport(&r)
 	if r.Host == "" || !c.disks.wanted {
 		return
 	}
-	c.tellWaiting(c.journals.marks[r.Name].report(r.Name, c.raw))
+	c.tellWaiting(c.journals.marks[key].report(key, c.raw))
 	c.noteDisks()
 }
 

@@ -125,3 +125,15 @@ func TestNewestReportOfJournalCounts(t *testing.T) {
 	assert.Equal(t, 0, len(s.Advice)+len(journalStatus(second, 2*later).Advice))
 	assert.Equal(t, 0, len(journalStatus(first, later+time.Minute+JournalMemory).Journals))
 }
+
+func TestHostsWithOneNameKeepTheirJournalsApart(t *testing.T) {
+	r := founded(t, 3, 3)
+	for _, c := range r.cores {
+		c.NoteJournal(codec.JournalReport{Name: "localhost:/journal", Stored: 1, Host: c.config.Addr, Hosts: threeHosts, Cluster: c.cluster})
+	}
+	r.run(2 * shareInterval)
+	for _, c := range r.cores {
+		assert.Equal(t, threeHosts, c.journals.agreedHosts(c.cluster, c.raw))
+		assert.Equal(t, 3, len(c.journals.marks))
+	}
+}

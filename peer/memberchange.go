@@ -75,8 +75,34 @@ func validateChange(ch membership.Change) error {
 // changeDisksOf takes the next step for the disks. If they are as ch wants them, it returns their number, or 0 for a
 // cluster that is not durable.
 func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
-	if c.config.Durable {
-		return 0, errors.New("the disks of this cluster follow -a: restart the hosts in turn with the new list instead")
+	q := c.DiskQuorum()
+	switch {
+	case q.On:
+	case !c.config.Durable:
+		return 0, nil
+	case !c.hasLevel3():
+		return 0, errors.New("the disks of this cluster still follow -a: run doozer upgrade first. If a host is down, restart the others in turn with the new list instead")
+	default:
+		return 0, membership.Pending("all hosts of -a to run with -durable once. If one is gone, restart the others in turn with the new list instead")
 	}
-	return 0, nil
+	listed := listedHosts(q)
+	isDone := !q.Changing && !slices.Contains(listed, ch.Remove) && (ch.Add == "" || slices.Contains(listed, ch.Add))
+	if isDone && !c.Writable() {
+		return len(listed), nil
+	}
+	err = c.ChangeDisks(strings.Fields(ch.Add), strings.Fields(ch.Remove))
+	if errors.Is(err, ErrDisksPending) {
+		err = membership.Pending(strings.TrimPrefix(err.Error(), ErrDisksPending.Error()+" for "))
+	}
+	return len(listed), err
+}
+
+// listedHosts returns the addresses of the disks that count.
+func listedHosts(q DiskQuorum) (addrs []string) {
+	for _, d := range q.Disks {
+		if d.Listed {
+			addrs = append(addrs, d.Addr)
+		}
+	}
+	return addrs
 }

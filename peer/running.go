@@ -317,7 +317,6 @@ func (s *running) refused(r *link.Refusal) {
 func (s *running) logGreeting(m recovery.Message) {
 	if cluster := m.GreetsFrom(); cluster != "" && cluster != s.core.Cluster() {
 		s.logExpectedBy(m.Addr)
-		s.noteOtherCluster(m.Addr)
 	}
 }
 
@@ -370,6 +369,9 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 		m := recovery.Classify(&note)
 		if m.Role != 0 {
 			s.logGreeting(m)
+			if cluster := m.GreetsFrom(); cluster != "" && cluster != s.core.Cluster() {
+				s.noteOtherCluster(m.Addr)
+			}
 			if m.Left == s.core.Cluster() || m.Assembles() && s.core.raw-s.partAt > lateNotes {
 				s.core.loseSeed(from.ID) // it has left the cluster
 			}

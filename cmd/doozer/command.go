@@ -54,6 +54,7 @@ func commands() []command {
 		restoreCommand(),
 		revCommand(),
 		revokeCommand(),
+		salvageCommand(),
 		selfCommand(),
 		sessionsCommand(),
 		setCommand(),

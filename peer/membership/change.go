@@ -38,6 +38,12 @@ func (r *roster) newestAt(addr string) (newest member) {
 	return newest
 }
 
+// HasMemberAt reports whether a process has registered an address, and has not closed its link.
+func (c *Controller) HasMemberAt(addr string) bool {
+	m := c.roster.newestAt(addr)
+	return addr == c.config.Addr || m.id != "" && !c.isGone(m.id)
+}
+
 // slotAt returns the slot of a host: the one that it holds, or the free one that it has held last.
 func (c *Controller) slotAt(addr string) (slot, bool) {
 	if addr == "" {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/ctl"
 )
 
 // A Problem is something that an operator should repair. Its texts do not change while it lasts.
@@ -111,7 +112,11 @@ func (c *Controller) fewVoters(s *Status) string {
 		number = "two voters"
 	}
 	words := number + " only: when " + strings.Join(voters, " or ") + " ends, nothing can be written"
-	if command := c.command(c.writableMember(), "touch "+c.newSlot()); command != "" {
+	command := c.command(c.writableMember(), "touch "+c.newSlot())
+	if c.isDurable() {
+		command = c.MemberCommand("add", observers[0])
+	}
+	if command != "" {
 		words += `. Let observers vote, by "` + command + `", until there are three voters`
 	}
 	return words
@@ -190,6 +195,10 @@ func (c *Controller) lostMajority(voters []string) Problem {
 	p.Steps = []Step{{Text: bringBack(majority(len(voters))-len(heard), silent, ended)}}
 	for _, g := range c.goneVoters() {
 		missing = append(missing, Printable(g.Addr))
+	}
+	if c.isDurable() { // any quorum of the disks is enough, and their status has the last resort
+		p.Steps = []Step{{Text: "start doozerd on " + list(missing) + ", or repair the network"}}
+		return p
 	}
 	survivor := cmp.Or(c.newestOf(heard), c.config.ID)
 	p.Steps = append(p.Steps,
@@ -343,6 +352,9 @@ func (c *Controller) findFreeSlots(s *Status) {
 			path := calDir + g.Slot
 			p.Steps = append(c.steps(g.Addr, "start doozerd on "+Printable(g.Addr)),
 				Step{Text: "or, if you do not replace it, close its slot", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", path, revOf(c.store.Snapshot(), path)))})
+			if c.isDurable() { // its disk must go, too
+				p.Steps[1] = Step{Text: "or, if you do not replace it, remove it", Command: c.MemberCommand("remove", g.Addr)}
+			}
 		}
 		s.Problems = append(s.Problems, p)
 	}
@@ -353,6 +365,10 @@ func (c *Controller) findFreeSlots(s *Status) {
 		}
 		s.Problems = append(s.Problems, p)
 	}
+}
+
+func (c *Controller) isDurable() bool {
+	return ctl.ParseQuorum(bodyOf(c.store.Snapshot(), ctl.QuorumPath)).Continues()
 }
 
 // fillOrClose returns the steps for free slots whose last voter is not known.

@@ -145,9 +145,9 @@ func untilNext(t *testing.T, addr string) string {
 	assert.Equal(t, nil, err)
 	_, section, _ := strings.Cut(string(text), "\n## Upgrade\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	line := regexp.MustCompile(`(?m)^ +\$ (until .*A:8046.*)$`).FindStringSubmatch(section)
+	line := regexp.MustCompile(`(?m)^ +\$ (until .*db1.example:8046.*)$`).FindStringSubmatch(section)
 	assert.T(t, line != nil, "doc/run.md does not say how to wait for the next host")
-	return "\n" + strings.ReplaceAll(line[1], "A:8046", addr) + "\n"
+	return "\n" + strings.ReplaceAll(line[1], "db1.example:8046", "'doozer:?ca="+addr+"'") + "\n"
 }
 
 // fill makes some thousand files, and some of every size.

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/journal/salvage"
+)
+
+func salvageCommand() command {
+	return command{
+		name:    "salvage",
+		args:    []string{"FILE"},
+		summary: "accept the loss of a disk quorum: continue from one journal",
+		help: `The last resort if most disks of a durable cluster are damaged or gone. It makes the readable
+part of the journal FILE the data of the cluster. Acknowledged writes after that are lost, all
+files get a new rev, and locks are suspended for 72 seconds.
+
+Stop doozerd on all hosts. Compare their journals with -n, which changes nothing. Run the
+command on one host only: that with the highest rev. Then start all hosts as usual.
+
+Make sure that the missing disks never return: they could form a second cluster. The old file
+is kept as FILE.before-salvage. On a terminal, the command asks first.`,
+		example: `$ doozer salvage /var/lib/doozer/journal
+/var/lib/doozer/journal is readable up to rev 1207, written 2026-03-01T02:00:00Z`,
+		options: []string{"n"},
+		run:     salvageJournal,
+	}
+}
+
+func salvageJournal(ctx context.Context, c *call) error {
+	p, err := salvage.Prepare(ctx, c.args[0])
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	if p.Damage != nil {
+		c.Warn("%v", p.Damage)
+	}
+	_, err = fmt.Fprintf(c.Stdout, "%s is readable up to rev %d, written %s\n", p.Source, p.Rev, p.Time.UTC().Format(time.RFC3339))
+	if err != nil || c.dryRun {
+		return console.AsOutputError(err)
+	}
+	if err := c.Confirm(ctx, []string{"All later writes of the cluster will be lost."}, "nothing was changed"); err != nil {
+		return err
+	}
+	kept, err := p.Apply(time.Now())
+	if kept != "" {
+		c.Warn("the old file is kept as %s", kept)
+	}
+	if err == nil {
+		c.Warn("salvaged: start doozerd on all hosts")
+	}
+	return err
+}

@@ -1,0 +1,169 @@
+// Package salvage accepts the loss of a disk quorum. It turns what is readable of one journal into data from which the
+// hosts recover without a quorum, as from a backup.
+//
+// It must delete no data, and must not touch a journal that a process uses. After a crash, it can be repeated.
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/store"
+)
+
+const (
+	// leaps is how many epochs the lost disks may have begun without this one. Clients may know their revs.
+	leaps = 256
+
+	// lockPatience is how long a process that is exiting may still have the mark.
+	lockPatience = time.Second
+
+	clusterIDLength = 16
+	fileMode        = 0o600
+)
+
+// ErrInUse reports a journal that a process uses.
+var ErrInUse = errors.New("the journal is in use: stop doozerd on this host first")
+
+// A Plan says what can be saved.
+type Plan struct {
+	Source string    // the segment with the newest readable state
+	Rev    int64     // of that state; later writes are lost
+	Time   time.Time // of Rev
+	Damage error     // why the rest cannot be read, or nil
+
+	file  string
+	state *journal.State
+	least int64 // that the disk has promised
+	held  []io.Closer
+}
+
+// Prepare locks and reads a journal or a backup. The caller closes the result.
+func Prepare(ctx context.Context, name string) (*Plan, error) {
+	file, err := localfile.ResolveExisting(name)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{file: file}
+	if err = p.lock(ctx); err == nil {
+		err = p.read()
+	}
+	if err != nil {
+		p.Close()
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return p, nil
+}
+
+// lock takes both locks: a member has that of the recorder, and a node that waits for a quorum has that of the mark.
+func (p *Plan) lock(ctx context.Context) error {
+	writer, err := recorder.Exclude(p.file)
+	if errors.Is(err, recorder.ErrLocked) {
+		return ErrInUse
+	} else if err != nil {
+		return err
+	}
+	p.held = append(p.held, writer)
+	ctx, cancel := context.WithTimeout(ctx, lockPatience)
+	defer cancel()
+	mark, err := diskmark.Lock(ctx, p.file, false)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return ErrInUse
+	}
+	p.held, p.least = append(p.held, mark), mark.Mark().Least
+	return err
+}
+
+// read finds the newest segment whose snapshot is intact.
+func (p *Plan) read() error {
+	segments, err := recorder.Parts(p.file)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Backward(segments) {
+		f, err := localfile.Open(name)
+		if err != nil {
+			return err
+		}
+		s, err := journal.ReadState(f, journal.Latest)
+		if err == nil {
+			p.Source, p.Rev, p.Time, p.Damage = name, s.Rev, s.Time, cmp.Or(p.Damage, s.Damage)
+			p.state, p.held = s, append(p.held, f)
+			return nil
+		}
+		f.Close()
+		if errors.Is(err, journal.ErrVersion) { // it is not damaged: a later release can read it
+			return err
+		}
+		p.Damage = cmp.Or(p.Damage, err)
+	}
+	return fmt.Errorf("nothing can be saved, so use another host or copy a backup here: %w", cmp.Or(p.Damage, os.ErrNotExist))
+}
+
+// Close releases the files.
+func (p *Plan) Close() {
+	for _, c := range p.held {
+		c.Close()
+	}
+}
+
+// Apply replaces the journal, and returns the new name of the old file, if there was one.
+func (p *Plan) Apply(now time.Time) (kept string, err error) {
+	tree, err := p.successor(now)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", p.Source, err)
+	}
+	header := journal.Record{Cluster: rand.Text()[:clusterIDLength], Name: p.state.Header.Name, Time: now}
+	err = localfile.Replacement{
+		Mode:  fileMode,
+		Write: func(w io.Writer) error { return journal.WriteBackup(w, header, tree) },
+		Keep: func(file string) (err error) {
+			kept, err = localfile.Keep(file, file+".before-salvage")
+			return err
+		},
+	}.Replace(p.file)
+	if err != nil {
+		return kept, err
+	}
+	return kept, diskmark.Remove(p.file)
+}
+
+// successor returns the tree of a cluster that descends from the lost one, and has no list of disks.
+func (p *Plan) successor(now time.Time) (*store.Snapshot, error) {
+	rev, err := max(p.Rev, p.least), error(nil)
+	for range leaps {
+		if rev, err = store.NextLeap(rev); err != nil {
+			return nil, err
+		}
+	}
+	b := store.NewBuilder(rev)
+	for e, err := range p.state.Files() {
+		if err == nil && e.Path != ctl.QuorumPath && e.Path != ctl.DisksPath {
+			err = b.Add(e)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	s := store.New(1)
+	if err := s.Install(b); err != nil {
+		return nil, err
+	}
+	before, _, _ := s.Snapshot().Get(ctl.OriginPath)
+	origin := ctl.ParseOrigin(before).With(p.state.Header.Cluster, p.Rev).Append(nil)
+	s.SetChanged(now)
+	e := s.Apply(store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: origin}.Append(nil))
+	return s.Snapshot(), e.Err
+}

@@ -1,0 +1,114 @@
+// Package procedures runs the procedures of the operator's manual against the set-up that it recommends: durable, with
+// TLS and secrets. Commands come from the pages, with their host names and paths. Each script in testdata adds the
+// steps that the pages describe in words. Afterwards the cluster must survive the loss of one more host.
+package procedures
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+var bins e2e.Binaries
+
+func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 4, &bins)) }
+
+var (
+	heading   = regexp.MustCompile(`^#+ (.*)`)
+	noLetters = regexp.MustCompile(`[^a-z]+`)
+	prompted  = regexp.MustCompile(`(?m)^ *\$ (.*)$`)
+)
+
+// blocks returns the commands in the code blocks of the pages. The second block under "Log and undo" has the name
+// log-and-undo.2.
+func blocks(t *testing.T) map[string]string {
+	all := map[string]string{}
+	for _, page := range []string{"run.md", "repair.md", "backup.md"} {
+		text, err := os.ReadFile("../../../../../doc/" + page)
+		assert.Equal(t, nil, err)
+		section, count := "", 0
+		for paragraph := range strings.SplitSeq(string(text), "\n\n") {
+			if title := heading.FindStringSubmatch(paragraph); title != nil {
+				section, count = noLetters.ReplaceAllString(strings.ToLower(title[1]), "-"), 0
+			} else if strings.HasPrefix(paragraph, "    ") {
+				count++
+				all[fmt.Sprint(section, ".", count)] = commandsIn(paragraph)
+			}
+		}
+	}
+	return all
+}
+
+// commandsIn leaves out the output of a transcript.
+func commandsIn(block string) (commands string) {
+	for _, line := range prompted.FindAllStringSubmatch(block, -1) {
+		commands += line[1] + "\n"
+	}
+	if commands == "" {
+		return block + "\n"
+	}
+	return commands
+}
+
+// These sections need systemd or a container engine. Package internal/packages tests what they install.
+var installs = regexp.MustCompile(`^(debian-package|containers-and-kubernetes)\.`)
+
+func TestEveryBlockIsUsed(t *testing.T) {
+	for name, commands := range blocks(t) {
+		if !installs.MatchString(name) && exec.Command("grep", "-rqwF", name, "testdata").Run() != nil {
+			t.Errorf("no script runs %s:\n%s", name, commands)
+		}
+	}
+}
+
+func TestProcedures(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "unshare", "ip", "openssl", "curl")
+	scripts, err := filepath.Glob("testdata/*.sh")
+	assert.T(t, len(scripts) > 0, err)
+	for _, script := range scripts {
+		t.Run(strings.TrimSuffix(filepath.Base(script), ".sh"), func(t *testing.T) {
+			t.Parallel()
+			run(t, script)
+		})
+	}
+}
+
+// run runs a script in namespaces of its own. All its processes end with it.
+func run(t *testing.T, script string) {
+	dir := t.TempDir()
+	for name, commands := range blocks(t) {
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), []byte(commands), 0o600))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*e2e.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child",
+		"bash", "testdata/site.bash", dir, script)
+	cmd.Env = append(e2e.Environ(), "PATH="+filepath.Dir(bins.Doozerd)+":"+os.Getenv("PATH"), fmt.Sprint("patience=", e2e.Patience.Seconds()))
+	cmd.WaitDelay = time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	logs, _ := filepath.Glob(filepath.Join(dir, "db*.log")) // the pattern is valid
+	for _, name := range logs {
+		text, err := os.ReadFile(name)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, e2e.Complaints(string(text)))
+		if lines := strings.SplitAfter(string(text), "\n"); t.Failed() {
+			t.Logf("%s:\n%s", filepath.Base(name), strings.Join(lines[max(0, len(lines)-15):], ""))
+		}
+	}
+}

@@ -1,0 +1,13 @@
+old=$DOOZER_RWSECRET new=$(openssl rand -hex 32)
+DOOZER_RWSECRET=$new--or--$old
+rolling
+DOOZER_RWSECRET=$new
+rolling
+fails doozer -a "db1.example&sk=$old" nop
+typed upgrade.2
+
+# A rolling restart needs no pause.
+for host in $list; do
+	stop $host
+	start $host
+done

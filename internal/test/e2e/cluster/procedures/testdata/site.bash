@@ -1,0 +1,109 @@
+# Usage: site.bash DIR SCRIPT, in namespaces of its own. DIR has the code blocks of the manual.
+# Starts the production cluster on db1 to db3, runs SCRIPT, and lets one more host fail.
+set -eEu
+trap 'echo "failed: $BASH_COMMAND, in line $LINENO of ${BASH_SOURCE[0]##*/}, from lines ${BASH_LINENO[*]}" >&2' ERR
+script=$(realpath "$2")
+cd "$1"
+ip link set lo up
+for n in 1 2 3 4 5 6; do echo "127.0.0.1$n db$n.example"; done >hosts
+mount --bind hosts /etc/hosts
+mkdir -p var/lib/doozer var/backups
+mount --bind var /var
+export no_proxy='*'
+
+pids=()      # of the nodes, by host
+list='1 2 3' # the hosts in -a
+edit=        # a script of sed for the command of the nodes
+
+# typed BLOCK [SED] runs a block of the manual. SED selects lines, or fills in placeholders.
+typed() {
+	test -s "$1"
+	eval "$(sed -E "${2-}" "$1")"
+}
+
+# on N COMMAND runs a command on a host, with its disk. It replaces the shell, so call it in a subshell.
+on() {
+	mkdir -p "disk$1"
+	exec unshare --mount bash -ec "mount --bind disk$1 /var/lib/doozer; $2"
+}
+
+# serve N COMMAND starts the node of a host.
+serve() {
+	on "$1" "exec $2" >>"db$1.log" 2>&1 &
+	pids[$1]=$!
+}
+
+# start N... starts nodes with the command that the manual has for db1.
+start() {
+	local n
+	for n; do
+		serve "$n" "$(sed -E "/export/d; s/(-l|-tlscert|-tlskey) db1/\1 db$n/g
+			s/( -a [^ ]+)+/$(printf ' -a db%s.example:8046' $list)/; $edit" a-production-cluster.1)"
+	done
+}
+
+# signal NAME N... ends nodes. After SIGTERM, they must exit with status 0.
+signal() {
+	local n
+	for n in "${@:2}"; do kill "-$1" "${pids[n]}"; done
+	for n in "${@:2}"; do
+		wait "${pids[n]}" 2>/dev/null || [ "$1" = KILL ]
+		unset "pids[n]"
+	done
+}
+stop() { signal TERM "$@"; }
+crash() { signal KILL "$@"; }
+
+eventually() {
+	local until=$((SECONDS + patience))
+	until "$@" >said 2>&1; do
+		[ $SECONDS -lt $until ] || { echo "never: $*"; cat said; return 1; }
+		sleep 0.3
+	done
+}
+
+ask() { doozer -timeout "$patience" -a "db$1.example" "${@:2}"; }
+page() { curl -sS --cacert ca.pem -H "Authorization: Bearer $DOOZER_ROSECRET" "https://db$1.example:8000$2"; }
+fails() { ! "$@"; }
+
+# prints PATTERN COMMAND... succeeds if the output matches, whatever the exit status is.
+prints() {
+	"${@:2}" >printed 2>&1 || :
+	grep -qE -- "$1" printed || { cat printed; return 1; }
+}
+
+# tolerant waits until each host says that the cluster is durable, and that a host may fail.
+tolerant() {
+	local n
+	for n in $list; do eventually prints '"tolerates":[1-9],"durable":true' ask "$n" status -json; done
+}
+
+# rolling restarts the hosts in turn, and waits as in an upgrade.
+rolling() {
+	local n
+	for n in $list; do
+		stop "$n"
+		start "$n"
+		timeout "$patience" bash -c "$(sed "s/db1/db$n/g" upgrade.1)" >said 2>&1 || { tail -n 20 said; return 1; }
+	done
+}
+
+certify() { for n in 1 2 3 4 5 6; do sign "db$n" "DNS:db$n.example"; done 2>/dev/null; }
+
+typed tls.1 2>/dev/null
+typed tls.2 2>/dev/null
+certify
+typed secrets.1
+typed a-production-cluster.2 '/export/!d'
+start 1 2 3
+tolerant
+eventually typed a-production-cluster.2
+doozer put /config/precious before
+
+. "$script"
+
+tolerant
+set -- $list
+crash "$1"
+ask "$2" put /config/after yes
+[ "$(ask "$3" get -latest /config/precious)" = before ]

@@ -1,0 +1,20 @@
+token=$(typed users.1 '1!d')
+typed users.1 "1d; s/billing-[A-Z0-9]+/$token/"
+fails doozer -a "db1.example&sk=$token" put /billing/currency USD
+
+export DOOZER_URI=db1.example
+rev=$(doozer put /config/port 80)
+doozer put /config/port 8080
+eventually grep -q 8080 disk1/journal
+(on 1 "$(<log-and-undo.1)") | grep 8080
+
+# The cluster is younger than the times in the examples, so all of them become a rev.
+for line in 1 2 3; do
+	doozer put /config/port 8080
+	[ $line != 1 ] || { doozer put /config/port 80 && doozer put /config/port 8080; }
+	typed log-and-undo.2 "$line!d; s/ (10m|4710) / $rev /"
+	[ "$(doozer get /config/port)" = 80 ]
+done
+doozer put /etcd/kv/:apisix:routes:1 wrong
+typed log-and-undo.2 "4!d; s/02:40/$rev/"
+[ -z "$(doozer get /etcd/kv/:apisix:routes:1)" ]
