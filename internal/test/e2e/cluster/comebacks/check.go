@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,11 @@ func (s *series) check() error {
 		for _, id := range ids {
 			if err == nil && id != ids[0] {
 				err = failure{fmt.Errorf("there are several clusters: %v", ids)}
+			}
+		}
+		if err == nil && s.durable {
+			if s.identity = cmp.Or(s.identity, ids[0]); s.identity != ids[0] {
+				return failure{fmt.Errorf("the cluster is %s, and was %s", ids[0], s.identity)}
 			}
 		}
 		if (err == nil || errors.As(err, new(failure))) && s.copies.checked(want, changes) {

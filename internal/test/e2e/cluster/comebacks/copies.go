@@ -17,7 +17,11 @@ import (
 //   - a journal
 //   - a majority of the voters, if it was acknowledged and at most half of the hosts have had a fault since the last check
 //   - the successors of a process that has ended by itself after SIGTERM
+//
+// A durable cluster must not lose any number that a client has seen.
 type copies struct {
+	durable bool
+
 	mu        sync.Mutex
 	processes []contents // by host
 	journals  contents
@@ -59,11 +63,11 @@ func (c *contents) merge(other contents) {
 	}
 }
 
-func newCopies(hosts int) *copies {
+func newCopies(hosts int, durable bool) *copies {
 	return &copies{
 		processes: make([]contents, hosts+1), ackedAt: make([]time.Time, hosts+1), lives: make([]int, hosts+1),
-		served: make([]int64, hosts+1),
-		faults: map[int]bool{}, lastAck: time.Now(),
+		served:  make([]int64, hosts+1),
+		durable: durable, faults: map[int]bool{}, lastAck: time.Now(),
 	}
 }
 
@@ -101,6 +105,9 @@ var errEnded = errors.New("the process has ended")
 func (c *copies) take(a answer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.durable {
+		c.journals.add(a.path, a.number, a.rev)
+	}
 	if a.write && c.mostAreWell() {
 		c.acked.add(a.path, a.number, a.rev)
 	}

@@ -29,7 +29,7 @@ type host struct {
 
 func (h *host) logFile() string { return filepath.Join(h.s.dir, fmt.Sprint("host", h.n, ".log")) }
 
-// journal returns the file of the journal, or "" without journals.
+// journal returns the file of doozer journal, or "" if that does not run.
 func (h *host) journal() string {
 	if !h.s.journals {
 		return ""
@@ -67,8 +67,16 @@ func (h *host) keep(command func() *exec.Cmd, started func(*exec.Cmd, chan struc
 	return nil
 }
 
+func (h *host) command() *exec.Cmd {
+	cmd := h.s.c.DaemonCommand(h.n, h.journal())
+	if h.s.durable {
+		cmd.Args = append(cmd.Args, "-durable", "-journal", filepath.Join(h.s.dir, fmt.Sprint("journal", h.n)))
+	}
+	return cmd
+}
+
 func (h *host) keepNode() error {
-	return h.keep(func() *exec.Cmd { return h.s.c.DaemonCommand(h.n, h.journal()) },
+	return h.keep(h.command,
 		func(cmd *exec.Cmd, end chan struct{}) {
 			if h.again != nil {
 				close(h.again)

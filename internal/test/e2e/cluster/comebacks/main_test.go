@@ -20,6 +20,7 @@ func TestComebacks(t *testing.T) {
 	for _, o := range []options{
 		{hosts: 3, rounds: 2, only: "2 of 3 hosts killed"},
 		{hosts: 3, rounds: 2, only: "3 of 3 hosts killed", journals: true},
+		{hosts: 3, rounds: 2, only: "2 of 3 hosts killed", durable: true},
 		{hosts: 2, rounds: 2},
 		{hosts: 3, rounds: 3, only: "in turn"},
 	} {

@@ -26,20 +26,35 @@ const (
 // options of a series.
 type options struct {
 	hosts, rounds int
-	journals      bool
+	journals      bool   // kept by doozer journal
+	durable       bool   // each node has -journal and -durable
 	only          string // see series.choose
+}
+
+// storages are the values of -journals.
+var storages = []string{"no", "yes", "durable"}
+
+func (o options) storage() string {
+	switch {
+	case o.durable:
+		return "durable"
+	case o.journals:
+		return "yes"
+	}
+	return "no"
 }
 
 // A series is some rounds with one cluster.
 type series struct {
 	options
-	c      *cluster.Cluster
-	dir    string // of logs and journals
-	all    []*host
-	copies *copies
-	round  int
-	inRow  int        // rounds since the cluster was healthy
-	failed chan error // has the first failure
+	c        *cluster.Cluster
+	dir      string // of logs and journals
+	all      []*host
+	copies   *copies
+	identity string // of the cluster, as of the first check
+	round    int
+	inRow    int        // rounds since the cluster was healthy
+	failed   chan error // has the first failure
 
 	ctx      context.Context // of clients, and of new processes
 	cancel   context.CancelFunc
@@ -57,7 +72,7 @@ func run(bins e2e.Binaries, o options, r *rand.Rand, t *table) (rounds int, err 
 		return o.rounds, err
 	}
 	defer c.Close()
-	s := &series{options: o, c: c, copies: newCopies(o.hosts), failed: make(chan error, 1)}
+	s := &series{options: o, c: c, copies: newCopies(o.hosts, o.durable), failed: make(chan error, 1)}
 	if s.dir, err = os.MkdirTemp("", "doozer-comebacks-"); err != nil {
 		return o.rounds, err
 	}
@@ -76,7 +91,7 @@ func run(bins e2e.Binaries, o options, r *rand.Rand, t *table) (rounds int, err 
 	}
 	s.end()
 	if err = errors.Join(err, s.complaints()); err != nil {
-		return max(s.round, 1), fmt.Errorf("%d hosts, journals %v, round %d: %w\nlogs: %s", o.hosts, o.journals, s.round, err, s.dir)
+		return max(s.round, 1), fmt.Errorf("%d hosts, journals: %s, round %d: %w\nlogs: %s", o.hosts, o.storage(), s.round, err, s.dir)
 	}
 	return s.round, os.RemoveAll(s.dir)
 }
@@ -146,7 +161,7 @@ func (s *series) play(r *rand.Rand, t *table) error {
 		}
 		gap := s.copies.takeGap()
 		s.note("healthy; the longest time without a write was %v", gap)
-		t.add(row{plan: p, inRow: s.inRow, journals: s.journals}, gap)
+		t.add(row{plan: p, inRow: s.inRow, journals: s.storage()}, gap)
 		if s.inRow = 0; s.round == s.rounds {
 			return nil
 		}

@@ -12,7 +12,7 @@ import (
 type row struct {
 	plan
 	inRow    int // rounds without a pause, of which this was the last
-	journals bool
+	journals string
 }
 
 func (r row) String() string {
@@ -20,11 +20,7 @@ func (r row) String() string {
 	if r.inRow > 1 {
 		fault = fmt.Sprintf("several faults without a pause, %d hosts", r.of)
 	}
-	journals := "no"
-	if r.journals {
-		journals = "yes"
-	}
-	return fault + " | " + journals
+	return fault + " | " + r.journals
 }
 
 // A table has the times without writes for each kind of fault.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,232 +15,255 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
 
-// With -durable, each answer to a write waits for a majority of the disks. After each power cut, a minority of the disks is replaced by
-// empty ones, or missing until the cluster has recovered. Others fail, are full or slow while clients write. Some power cuts fall into the
-// recovery before. Nothing that was acknowledged may be missing, and no rev may go back.
+// With -durable, a power cut is only a pause: see application.go. The power fails while clients write and read, sometimes
+// while a quorum of the disks stalls, or during the recovery before. Afterwards a minority of the hosts stays off, or has an
+// empty disk, or none. Other disks fail, are full or slow while clients write.
 
 // A durable is such a test.
 type durable struct {
 	*site
-	files  []*durableFile
-	lost   map[int]bool // hosts whose disk is off until the cluster has recovered
-	synced atomic.Int64 // acknowledged writes
-	failed atomic.Int64 // writes that were not on a majority of the disks in time
-
-	mayReplace bool // all disks have what was acknowledged
-}
-
-// A durableFile has one writer. mayBe has the last acknowledged value, and all that were written later.
-type durableFile struct {
-	path  string
-	mayBe []string
+	app       *application
+	off       []int // hosts that stay off until the cluster has recovered
+	unmounted []int // hosts whose disk is missing until then
+	mayLose   bool  // all disks counted before the last power cut, so the cluster can do without a minority of them
+	reads     atomic.Int64
 }
 
 const filesPerHost = 8
 
 func runDurable(bins e2e.Binaries, hosts, rounds int, seed uint64) error {
-	return repeat(bins, hosts, rounds, seed, func(b *site) (round func() error, results func() string) {
-		b.flags, b.stored = []string{"-durable"}, make([]int64, hosts) // cutPower checks nothing then
-		d := &durable{site: b, lost: map[int]bool{}}
-		for n := range hosts {
-			for k := range filesPerHost {
-				d.files = append(d.files, &durableFile{path: fmt.Sprintf("/d/%d/%d", n, k), mayBe: []string{""}})
-			}
+	d := new(durable)
+	defer func() {
+		if d.app != nil {
+			d.app.close()
 		}
+	}()
+	return repeat(bins, hosts, rounds, seed, func(b *site) (round func() error, results func() string) {
+		d.site = b
+		b.flags, b.stored = []string{"-durable"}, make([]int64, hosts) // cutPower checks nothing then
 		return d.round, func() string {
-			return fmt.Sprintf("none of %d writes is missing that a majority of the disks had, %d were not there in time", d.synced.Load(), d.failed.Load())
+			return fmt.Sprintf("none of %d writes and %d reads was taken back, and one lock and one watch lasted", d.writes.Load(), d.reads.Load())
 		}
 	})
 }
 
-// round starts the hosts, checks what they have, writes for a while, and cuts the power.
+// round cuts the power, starts the hosts, and checks what they have.
 func (d *durable) round() error {
-	if err := d.replaceDisks(); err != nil {
+	ctx, cancel := context.WithTimeout(context.Background(), e2e.Patience)
+	defer cancel()
+	if d.app == nil {
+		if err := d.found(ctx); err != nil {
+			return err
+		}
+	}
+	if err := d.cutUnderLoad(ctx); err != nil {
 		return err
 	}
-	for _, n := range cluster.UpTo(d.c.Hosts) {
-		os.Remove(d.log(n))
+	if err := d.loseMinority(); err != nil {
+		return err
 	}
-	begin := time.Now()
-	for _, k := range d.r.Perm(d.c.Hosts) {
-		if err := d.startHost(k + 1); err != nil {
+	if len(d.unmounted) == 0 && d.r.IntN(4) == 0 {
+		if err := d.interruptRecovery(); err != nil {
+			return err
+		}
+	}
+	if err := d.recoverAndCheck(ctx); err != nil {
+		return err
+	}
+	return d.bringBack(ctx)
+}
+
+func (d *durable) found(ctx context.Context) (err error) {
+	if err := d.startHosts(d.hostsOn()); err != nil {
+		return err
+	}
+	if err := d.awaitHealth(ctx); err != nil {
+		return err
+	}
+	d.app, err = startApplication(ctx, d.c.Addrs(d.c.Hosts))
+	return err
+}
+
+func (d *durable) hostsOn() []int {
+	return slices.DeleteFunc(cluster.UpTo(d.c.Hosts), func(n int) bool { return slices.Contains(d.off, n) })
+}
+
+func (d *durable) startHosts(hosts []int) error {
+	for _, k := range d.r.Perm(len(hosts)) {
+		if err := d.startHost(hosts[k]); err != nil {
 			return err
 		}
 		wait(time.Duration(d.r.IntN(300)) * time.Millisecond)
 	}
-	if len(d.lost) == 0 && d.r.IntN(4) == 0 {
-		d.counts["power cut during a recovery"]++
-		wait(time.Duration(d.r.IntN(4000)) * time.Millisecond)
-		return d.cutPower()
+	return nil
+}
+
+// minority returns the indexes of fewer than half of the hosts.
+func (d *durable) minority() []int { return d.r.Perm(d.c.Hosts)[:d.r.IntN((d.c.Hosts+1)/2)] }
+
+// loseMinority lets a minority of the hosts stay off, or gives them an empty disk, or none.
+func (d *durable) loseMinority() (err error) {
+	d.off, d.unmounted = nil, nil
+	if !d.mayLose {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if err := d.check(ctx); err != nil {
+	for _, k := range d.minority() {
+		switch dice := d.r.IntN(5); {
+		case dice == 0 && d.disks != nil:
+			d.counts["missing disk"]++
+			d.unmounted = append(d.unmounted, k+1)
+			err = errors.Join(err, d.disks[k].unmount())
+		case dice < 3:
+			d.counts["host stays off"]++
+			d.off = append(d.off, k+1)
+		default:
+			d.counts["empty disk"]++
+			err = errors.Join(err, d.emptyDisk(k+1))
+		}
+	}
+	return errors.Join(err, d.syncDisks())
+}
+
+func (d *durable) interruptRecovery() error {
+	d.counts["further power cut during a recovery"]++
+	if err := d.startHosts(d.hostsOn()); err != nil {
+		return err
+	}
+	wait(time.Duration(d.r.IntN(1500)) * time.Millisecond)
+	return d.cutPower()
+}
+
+func (d *durable) recoverAndCheck(ctx context.Context) error {
+	begin := time.Now()
+	if err := d.startHosts(d.hostsOn()); err != nil {
+		return err
+	}
+	want, err := d.app.catchUp(ctx)
+	if err != nil {
 		return err
 	}
 	took := time.Since(begin)
 	d.downtime, d.longest = d.downtime+took, max(d.longest, took)
-	if err := d.bringDisksBack(); err != nil {
-		return err
-	}
-	if err := d.write(ctx, time.Duration(500+d.r.IntN(2500))*time.Millisecond); err != nil {
-		return err
-	}
-	return d.cutPower()
+	return errors.Join(d.app.checkSeen(), d.onHosts(ctx, d.hostsOn(), func(cl *client.Client) error { return d.app.checkHost(ctx, cl, want) }))
 }
 
-// replaceDisks gives a minority of the hosts an empty disk, or none until the cluster has recovered. A disk is replaced only when all
-// others have what was acknowledged: see write.
-func (d *durable) replaceDisks() error {
-	clear(d.lost)
-	hosts := d.r.Perm(d.c.Hosts)
-	if !d.mayReplace {
-		return nil
-	}
-	d.mayReplace = false
-	for _, k := range hosts[:d.r.IntN((d.c.Hosts+1)/2)] {
-		n := k + 1
-		if d.disks != nil && d.r.IntN(3) == 0 {
-			d.counts["missing disk"]++
-			d.lost[n] = true
-			if err := d.disks[k].unmount(); err != nil {
-				return err
-			}
-			continue
-		}
-		d.counts["empty disk"]++
-		if err := d.emptyDisk(n); err != nil {
-			return err
-		}
-	}
-	return d.syncDisks()
-}
-
-func (d *durable) bringDisksBack() error {
-	for n := range d.lost {
+// bringBack returns the missing hosts and disks. All must count again without an operator.
+func (d *durable) bringBack(ctx context.Context) error {
+	for _, n := range d.unmounted {
 		if err := d.disks[n-1].mount(); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := d.startHosts(d.off); err != nil {
+		return err
+	}
+	return d.awaitHealth(ctx)
 }
 
-// check checks that all hosts are in one cluster, which has what was acknowledged.
-func (d *durable) check(ctx context.Context) error {
-	id := ""
-	for _, n := range cluster.UpTo(d.c.Hosts) {
+func (d *durable) awaitHealth(ctx context.Context) error {
+	return retry(ctx, func() error {
+		return d.onHosts(ctx, cluster.UpTo(d.c.Hosts), func(cl *client.Client) error { return cluster.CheckHealth(ctx, cl) })
+	})
+}
+
+func (d *durable) onHosts(ctx context.Context, hosts []int, check func(*client.Client) error) error {
+	for _, n := range hosts {
 		cl, err := d.dial(ctx, n)
+		if err == nil {
+			err = check(cl)
+			cl.Close()
+		}
 		if err != nil {
 			return fmt.Errorf("host %d: %w", n, err)
-		}
-		defer cl.Close()
-		this, rev, err := cl.Get(ctx, "@cluster", client.Now)
-		switch {
-		case err != nil:
-			return fmt.Errorf("host %d: %w", n, err)
-		case id != "" && id != string(this):
-			return fmt.Errorf("there are two clusters: %s and %s", id, this)
-		case rev <= d.newest:
-			return fmt.Errorf("host %d is at rev %d, and clients have seen rev %d", n, rev, d.newest)
-		}
-		id = string(this)
-		for _, f := range d.files {
-			body, _, err := cl.Get(ctx, f.path, client.Now)
-			if err != nil {
-				return fmt.Errorf("host %d: %w", n, err)
-			}
-			if !slices.Contains(f.mayBe, string(body)) {
-				return fmt.Errorf("host %d has %q in %s, which may be %q", n, body, f.path, f.mayBe)
-			}
-			if n == d.c.Hosts { // what is there now stays
-				f.mayBe = []string{string(body)}
-			}
 		}
 	}
 	return nil
 }
 
-// write lets one client for each host write for some time, while a minority of the disks has trouble.
-func (d *durable) write(ctx context.Context, length time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, length+30*time.Second)
+// cutUnderLoad cuts the power while each host has a writer and a reader.
+func (d *durable) cutUnderLoad(ctx context.Context) error {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	end := time.Now().Add(length)
-	var working sync.WaitGroup
-	hosts := d.r.Perm(d.c.Hosts)
-	for _, k := range hosts[:d.r.IntN((d.c.Hosts+1)/2)] {
-		if d.disks == nil {
-			break
+	for _, n := range cluster.UpTo(d.c.Hosts) {
+		for _, step := range []func(context.Context, *client.Client, string) error{d.writeFile, d.readFile} {
+			r := rand.New(rand.NewPCG(d.r.Uint64(), 1))
+			clients.Go(func() { d.work(ctx, n, r, step) })
 		}
+	}
+	d.mayLose = len(d.unmounted) == 0 // a node may not have noticed yet that it has another disk
+	d.troubleDisks(time.Duration(500+d.r.IntN(2000)) * time.Millisecond)
+	if d.disks != nil && d.r.IntN(3) == 0 {
+		if err := d.killWhileStalled(); err != nil {
+			return err
+		}
+	}
+	return d.cutPower()
+}
+
+// troubleDisks lets some time pass, in which a minority of the disks has trouble.
+func (d *durable) troubleDisks(length time.Duration) {
+	var troubles sync.WaitGroup
+	defer troubles.Wait()
+	defer wait(length)
+	if d.disks == nil || len(d.unmounted) > 0 {
+		return
+	}
+	for _, k := range d.minority() {
 		trouble, begin, last := d.r.IntN(3), time.Duration(d.r.Int64N(int64(length))), time.Duration(d.r.IntN(2000))*time.Millisecond
 		d.counts[[]string{"failing disk", "full disk", "slow disk"}[trouble]]++
-		working.Go(func() {
+		d.mayLose = d.mayLose && trouble != 0 // the power cut may damage this journal
+		troubles.Go(func() {
 			wait(begin)
 			[]func(time.Duration){d.disks[k].fail, d.disks[k].beFull, d.disks[k].stop}[trouble](last)
 		})
 	}
-	newest, errs := make([]int64, d.c.Hosts), make([]error, d.c.Hosts)
-	for n := range d.c.Hosts {
-		seed := d.r.Uint64()
-		working.Go(func() { newest[n], errs[n] = d.writeAt(ctx, n, end, rand.New(rand.NewPCG(seed, 1))) })
-	}
-	working.Wait()
-	for _, rev := range newest {
-		d.newest = max(d.newest, rev)
-	}
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	d.mayReplace = d.allStored(ctx)
-	return nil
 }
 
-// writeAt writes to the files of one client until the end.
-func (d *durable) writeAt(ctx context.Context, n int, end time.Time, r *rand.Rand) (newest int64, err error) {
-	cl, err := d.dial(ctx, n+1)
-	if err != nil {
-		return 0, err
+// killWhileStalled stalls a quorum of the disks, so that the nodes apply writes which the power cut may take back.
+func (d *durable) killWhileStalled() (err error) {
+	d.counts["stalled quorum"]++
+	stalled := d.r.Perm(d.c.Hosts)[len(d.minority()):]
+	for _, k := range stalled {
+		err = errors.Join(err, command("fsfreeze", "-f", d.disks[k].dir))
 	}
-	defer cl.Close()
-	for time.Now().Before(end) {
-		f, value := d.files[n*filesPerHost+r.IntN(filesPerHost)], fmt.Sprintf("%x", r.Uint64())
-		f.mayBe = append(f.mayBe, value)
-		rev, err := cl.Set(ctx, f.path, client.Clobber, []byte(value))
-		switch {
-		case err == nil:
-			f.mayBe, newest = []string{value}, rev
-			d.synced.Add(1)
-		case errors.Is(err, client.ErrNotStored), errors.Is(err, client.ErrUnknownOutcome):
-			d.failed.Add(1)
-		default:
-			return newest, err
-		}
+	wait(time.Duration(100+d.r.IntN(500)) * time.Millisecond)
+	d.kill(cluster.UpTo(d.c.Hosts)...)
+	for _, k := range stalled { // a frozen file system cannot be unmounted
+		err = errors.Join(err, command("fsfreeze", "-u", d.disks[k].dir))
 	}
-	return newest, nil
+	return err
 }
 
-// allStored waits a while until each disk has all that was written, so that any minority of them may be replaced.
-func (d *durable) allStored(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	cl, err := d.dial(ctx, 1)
+// work repeats a step at one host until ctx ends.
+func (d *durable) work(ctx context.Context, n int, r *rand.Rand, step func(context.Context, *client.Client, string) error) {
+	cl, err := d.dial(ctx, n)
 	if err != nil {
-		return false
+		return
 	}
 	defer cl.Close()
-	rev, err := cl.Rev(ctx)
-	for err == nil && ctx.Err() == nil {
-		stored := 0
-		for _, n := range cluster.UpTo(d.c.Hosts) {
-			if s, err := cluster.ReadJournal(d.journal(n)); err == nil && s.Rev >= rev {
-				stored++
-			}
-		}
-		if stored == d.c.Hosts {
-			return d.syncDisks() == nil
-		}
-		if _, err = cl.Set(ctx, "/more", client.Clobber, nil); err == nil {
-			wait(50 * time.Millisecond)
-		}
+	for ctx.Err() == nil {
+		_ = step(ctx, cl, fmt.Sprint("/d/", r.IntN(filesPerHost*d.c.Hosts))) // any request may fail with the power
+		wait(time.Duration(r.IntN(10)) * time.Millisecond)
 	}
-	return false
+}
+
+func (d *durable) writeFile(ctx context.Context, cl *client.Client, path string) error {
+	body := fmt.Sprintf("%x", rand.Uint64())
+	rev, err := cl.Set(ctx, path, client.Clobber, []byte(body))
+	if err == nil {
+		d.writes.Add(1)
+		d.app.note(version{path, body, rev})
+	}
+	return err
+}
+
+func (d *durable) readFile(ctx context.Context, cl *client.Client, path string) error {
+	body, rev, err := cl.Get(ctx, path, client.Now)
+	if err == nil && rev > 0 {
+		d.reads.Add(1)
+		d.app.note(version{path, string(body), rev})
+	}
+	return err
 }

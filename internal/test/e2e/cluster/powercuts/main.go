@@ -2,7 +2,7 @@
 //
 //	go run ./internal/test/e2e/cluster/powercuts                 100 rounds with three hosts, 100 with five
 //	go run ./internal/test/e2e/cluster/powercuts -rounds 10      fewer
-//	go run ./internal/test/e2e/cluster/powercuts -durable        the same for writes that wait for disks: see durable.go
+//	go run ./internal/test/e2e/cluster/powercuts -durable        the same for durable clusters: see durable.go
 //	go run ./internal/test/e2e/cluster/powercuts -separate       let doozer journal keep the journals, and not doozerd
 //
 // Each host has a disk of its own, which loses what it has not stored. Disks fail, are full, or stop for a moment. After each power cut,
@@ -27,7 +27,7 @@ import (
 func main() {
 	rounds := flag.Int("rounds", 100, "how many power cuts of each cluster")
 	hosts := flag.Int("hosts", 0, "how many hosts; 0: one cluster of three and one of five")
-	waits := flag.Bool("durable", false, "let each write wait for a majority of the disks: nothing that was acknowledged may be missing")
+	waits := flag.Bool("durable", false, "test durable clusters: nothing that a client has seen may be missing, and locks and watches continue")
 	separate := flag.Bool("separate", false, "let doozer journal keep the journals, as a process of its own on each host")
 	seed := flag.Uint64("seed", uint64(time.Now().UnixNano()), "of the random choices")
 	flag.Parse()

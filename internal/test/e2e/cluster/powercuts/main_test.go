@@ -19,7 +19,7 @@ func TestPowerCuts(t *testing.T) {
 	assert.Equal(t, nil, run(bins, 3, 4, 1))
 }
 
-// Nothing is missing that a majority of the disks had.
+// Nothing is missing that a client has seen. Revs, a lock and a watch continue.
 func TestPowerCutsOfDurableWrites(t *testing.T) {
 	assert.Equal(t, nil, runDurable(bins, 3, 4, 1))
 }

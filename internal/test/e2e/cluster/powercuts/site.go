@@ -264,13 +264,18 @@ func (b *site) cutPower() error {
 	return nil
 }
 
-// end ends all processes of some hosts at the same moment.
-func (b *site) end(hosts ...int) {
+// kill kills all processes of some hosts at the same moment.
+func (b *site) kill(hosts ...int) {
 	for _, n := range hosts {
 		for _, cmd := range b.running[n] {
 			cluster.KillGroup(cmd)
 		}
 	}
+}
+
+// end is kill, and waits until the processes have exited.
+func (b *site) end(hosts ...int) {
+	b.kill(hosts...)
 	for _, n := range hosts {
 		for _, cmd := range b.running[n] {
 			_ = cmd.Wait() // it was killed
