@@ -55,6 +55,10 @@ func (w *world) startWith(addr string, hostList []string, secret int) {
 func (w *world) ended(n *node, err error) {
 	w.trace("%s ends: %v", n.id, err)
 	n.crash()
+	if w.epochs != nil {
+		w.epochs.exited(n.process)
+		return
+	}
 	w.after(between(w.nodesRand, 100*time.Millisecond, time.Second), func() {
 		if w.at[n.addr] != n {
 			return

@@ -148,7 +148,7 @@ func (c *checker) addTree(n *node) {
 }
 
 func (c *checker) checkSent(n *node, m *consensus.Message) {
-	if m.Kind == consensus.Suggest {
+	if m.Kind == consensus.Suggest && n.history != nil {
 		c.checkSuggest(n, m)
 	}
 	c.checkNoLaterVote(n, m)

@@ -56,11 +56,14 @@ func (d *disks) read(n *node) *peer.Recovery {
 	if j == nil {
 		return nil
 	}
-	shown := codec.Journal{Cluster: j.cluster, Rev: j.tree.Rev(), Time: j.time.UnixMilli(), LogIndex: j.logIndex}
-	now := beginning.Add(d.w.now)
 	if d.clocksReset {
-		now = beginning
+		return n.recoveryOf(j, beginning)
 	}
+	return n.recoveryOf(j, beginning.Add(d.w.now))
+}
+
+func (n *node) recoveryOf(j *journal, now time.Time) *peer.Recovery {
+	shown := codec.Journal{Cluster: j.cluster, Rev: j.tree.Rev(), Time: j.time.UnixMilli(), LogIndex: j.logIndex}
 	r, err := peer.NewRecovery(shown, clusterID, now, func(yield func(store.Event, error) bool) {
 		for e := range j.tree.Files(0) {
 			if !yield(e, nil) {
@@ -69,7 +72,7 @@ func (d *disks) read(n *node) *peer.Recovery {
 		}
 	})
 	if err != nil {
-		d.w.fail("%s cannot recover from its journal: %v", n.id, err)
+		n.w.fail("%s cannot recover from its journal: %v", n.id, err)
 	}
 	return r
 }

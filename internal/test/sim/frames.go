@@ -66,7 +66,7 @@ func (n *node) sendNote(f *frame, alone bool) {
 	if n.w.out != nil && (f.note.Kind != codec.Report || len(f.note.Silent) > 0) {
 		n.w.trace("%v", noteString(f.note))
 	}
-	if f.note.Kind == codec.Forward {
+	if f.note.Kind == codec.Forward && n.history != nil {
 		n.w.check.checkForward(n, f.note)
 	}
 	if f.note.Kind == codec.VotesOf {

@@ -36,6 +36,7 @@ type node struct {
 	attach  []string // the addresses that it was started with
 	stepper *peer.Stepper
 	links   *links
+	process *process // in the drill "epochs"; otherwise nil
 
 	core        *peer.Core         // nil until it founds or joins a cluster
 	founding    *codec.Founding    // what it founded, or nil
@@ -157,8 +158,12 @@ func (w *world) start(id, addr string, attach []string, secret int, f *codec.Fou
 	if w.disks != nil {
 		surroundings.ReadJournal = n.readJournal
 	}
+	config := w.config(id, addr, attach)
+	if w.epochs != nil {
+		w.epochs.equip(n, &config, &surroundings)
+	}
 	var err error
-	if n.stepper, err = peer.NewStepper(w.config(id, addr, attach), surroundings, n.localTime, f); err != nil {
+	if n.stepper, err = peer.NewStepper(config, surroundings, n.localTime, f); err != nil {
 		w.fail("%s: %v", id, err)
 		return n
 	}
@@ -191,7 +196,8 @@ func (n *node) foundedAlone(core *peer.Core) *codec.Founding {
 // follow notes whether n has founded or joined a cluster, or looks for one again.
 func (n *node) follow() {
 	core := n.stepper.Core()
-	if core == n.core {
+	if core == n.core || n.process != nil { // the ledger needs no history
+		n.core = core
 		return
 	}
 	if n.history != nil {
@@ -274,6 +280,9 @@ func (n *node) turn(input func()) {
 	n.stepper.Flush()
 	n.follow()
 	n.noteAbandoned()
+	if n.process != nil {
+		n.process.afterTurn()
+	}
 	if err := n.stepper.Err(); err != nil {
 		n.w.ended(n, err)
 		return
@@ -366,6 +375,10 @@ func noteString(n *codec.Note) string {
 		s += fmt.Sprintf(" %d from file %d", n.Fetch.Instance, n.Fetch.Offset)
 	case codec.PartOf:
 		s += fmt.Sprintf(" %d, rev %d: files %d to %d of %d", n.Part.Snapshot.Instance, n.Part.Rev, n.Part.Offset, n.Part.Offset+len(n.Part.Content), n.Part.Files)
+	case codec.Confirm, codec.Confirmed:
+		s += fmt.Sprintf(" %+v", n.Confirmation)
+	case codec.EpochOf:
+		s += fmt.Sprintf(" %+v, has %d.%d", n.Epoch.EpochStance, epochOf(n.Epoch.Rev), n.Epoch.Rev%store.LeapSize)
 	case codec.Assembling:
 		s += " " + assembleString(n.Assemble)
 	}

@@ -163,6 +163,10 @@ func (l *locker) check() {
 	l.w.traced["lock held"]++
 	l.last = l.w.now > l.w.loadEnd
 	l.w.trace("locker %d has lock %d for %v", l.number, l.lock, l.until-l.clock())
+	if d := l.w.epochs; d != nil {
+		d.lockedAt = l.w.now
+		d.checkHolder(l)
+	}
 	for _, other := range l.w.lockers {
 		if other != l && other.believes() {
 			l.w.fail("lockers %d and %d both have the lock, with revs %d and %d", l.number, other.number, l.lock, other.lock)
@@ -186,7 +190,7 @@ func (l *locker) ask(do func(n *node, answer func(left time.Duration, rev int64,
 			return
 		}
 		n.turn(func() {
-			if n.joined() {
+			if n.joined() && (n.process == nil || n.serves()) {
 				do(n, func(left time.Duration, rev int64, err error) { l.after(l.way(), func() { then(left, rev, err) }) })
 			}
 		})
@@ -257,6 +261,9 @@ func (l *locker) granted(id string, sent, left time.Duration, err error) {
 	l.heardAt = l.clock()
 	switch {
 	case errors.Is(err, session.ErrNoSession):
+		if d := l.w.epochs; d != nil {
+			d.checkEnded(id)
+		}
 		l.session, l.lock, l.until, l.ttl = "", 0, 0, lockTTL // long sessions are rare
 		l.attempt++
 	case err == nil:
@@ -275,11 +282,11 @@ func (l *locker) take() {
 	l.ask(func(n *node, answer func(time.Duration, int64, error)) {
 		m := store.Mutation{Op: store.Set, Path: lockPath, Guard: store.Missing, Session: id}
 		n.core.Propose(m.Append(nil), func(e store.Event, err error) {
-			switch {
+			switch tree := n.view().Snapshot(); {
 			case err != nil:
 				answer(0, 0, err)
-			case n.tree().SessionOf(lockPath) == id && !isSuspended(n.tree()): // as servers answer
-				rev, _ := n.tree().Stat(lockPath)
+			case tree.SessionOf(lockPath) == id && !isSuspended(tree): // as servers answer
+				rev, _ := tree.Stat(lockPath)
 				answer(0, rev, nil)
 			default:
 				answer(0, 0, nil)

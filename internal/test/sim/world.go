@@ -65,6 +65,7 @@ type world struct {
 	comebacks        *comebacks
 	disks            *disks // or nil
 	synced           *synced
+	epochs           *epochs
 }
 
 // Result is the outcome of a run.
@@ -104,7 +105,11 @@ func (w *world) simulate() (result Result) {
 		result = w.result()
 	}()
 	underLoad := func() { w.run(w.loadEnd, w.failed) }
-	for _, stage := range []func(){w.startCluster, w.startLoad, underLoad, w.awaitRecovery, w.check.checkRun} {
+	stages := []func(){w.startCluster, w.startLoad, underLoad, w.awaitRecovery, w.check.checkRun}
+	if w.plan.drill == "epochs" {
+		stages = w.epochStages()
+	}
+	for _, stage := range stages {
 		if !w.failed() {
 			stage()
 		}
@@ -146,6 +151,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.plan.planSyncs(w.syncRand)
 	w.plan.planDiskDrills(source(112))
 	w.plan.planDurable(source(113))
+	w.plan.planEpochs(source(epochsTopic))
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
 	return w

@@ -1,0 +1,284 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/store"
+)
+
+// In the drill "epochs", a quorum of the disks is the only authority of a durable cluster. The run has four stages:
+//
+//  1. The hosts found a cluster. Clients start when one of them shows the record of the quorum.
+//  2. Any faults happen, to any number of hosts, but a quorum of the disks keeps its data: see epochfaults.go.
+//  3. A bare quorum works again, and the other hosts are dead or cut off. Writes and locks must resume.
+//  4. All hosts return. Each disk must count again, without an operator.
+//
+// All the time, the ledger checks that nothing is taken back that a client could see.
+
+const (
+	epochsTopic  = 14235            // of the random source; it changes none of the seeds that have found other bugs
+	epochsShare  = 12               // one seed in epochsShare is such a drill
+	resumeWithin = 60 * time.Second // for each stage without faults
+	lookEvery    = 100 * time.Millisecond
+)
+
+func (p *plan) planEpochs(r *rand.Rand) {
+	if r.IntN(epochsShare) > 0 {
+		return
+	}
+	*p = plan{
+		drill: "epochs", durable: true, voters: pick(r, 1, 3, 3, 3, 3, 3, 5, 5), ns: r.IntN(2) == 0,
+		window: pick(r, 16, 16, 64, 1024), retain: pick(r, 16, 4096), inFlight: pick(r, 1, 8), fillDelay: fill, history: 2000,
+		pulse: time.Second, timeout: pick(r, shortTimeout, time.Minute), writeTimeout: pick(r, 1500*time.Millisecond, 5*time.Second),
+		clients: 2, keys: 3, think: 500 * time.Millisecond, lockers: 2,
+		latency: pick(r, "lan", "lan", "uneven", "wan"), loss: pick(r, 0, 0, 0.05), duplication: pick(r, 0, 0.05), tail: pick(r, 0, 0, 0.02),
+		closesLinks: r.IntN(4) > 0, faults: 2 + r.IntN(8), faultTime: 12 * time.Second,
+	}
+}
+
+// epochs is the state of the drill.
+type epochs struct {
+	*ledger
+	r       *rand.Rand
+	hosts   []*host // that the operator wants
+	retired []*host // that were removed, and may still run
+
+	calm      bool // no further fault begins, and those under way are over
+	lostDisks int  // since all disks last counted
+	changing  bool // the operator changes the hosts
+	cuts      map[[2]*host]int
+	ambushes  map[moment]func(*host)
+
+	watches  []*epochWatch
+	writes   int
+	wroteAt  time.Duration // when the newest acknowledged write was sent
+	lockedAt time.Duration // when a client was last told that it has the lock
+}
+
+// A host has an address, a disk, and at most one living process.
+type host struct {
+	addr        string
+	disk        *disk
+	process     *process
+	off         bool // nothing starts a process
+	withoutFlag bool // its next processes lack -durable, and must take the mode from the log
+}
+
+func (h *host) String() string { return h.addr }
+
+func (w *world) epochStages() []func() {
+	d := &epochs{ledger: newLedger(w), r: w.syncRand, cuts: map[[2]*host]int{}, ambushes: map[moment]func(*host){}}
+	w.epochs = d
+	return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.checkRun}
+}
+
+func (d *epochs) newHost() *host { return &host{addr: d.w.newAddr(), disk: d.newDisk()} }
+
+func (d *epochs) allHosts() []*host { return slices.Concat(d.hosts, d.retired) }
+
+func addrsOf(hosts []*host) (addrs []string) {
+	for _, h := range hosts {
+		addrs = append(addrs, h.addr)
+	}
+	return addrs
+}
+
+// start starts a process with the addresses of all hosts, unless the host has one. A retired host keeps its last list.
+func (d *epochs) start(h *host) {
+	if h.off || h.runs() {
+		return
+	}
+	list := addrsOf(d.hosts)
+	if slices.Contains(d.retired, h) {
+		list = h.process.attach
+	}
+	d.w.startWith(h.addr, list, clusterSecret)
+	d.applyCuts()
+}
+
+func (h *host) runs() bool { return h.process != nil && !h.process.dead }
+
+// equip gives a new process the disk of its host.
+func (d *epochs) equip(n *node, c *peer.Config, s *peer.Surroundings) {
+	hosts := d.allHosts()
+	h := hosts[slices.Index(addrsOf(hosts), n.addr)]
+	p := &process{node: n, drill: d, host: h, disk: h.disk, logs: map[int64]*epochLog{}}
+	h.process, n.process = p, p
+	c.KeepLevel, c.Durable, c.Hosts, c.Journal = false, !h.withoutFlag, n.attach, "journal"
+	s.Storage, s.Go, s.ReadJournal, s.NewID = p, p.onDisk, p.readForAssembly, d.newID
+}
+
+// newID returns the id of a cluster or of a disk.
+func (d *epochs) newID() string {
+	d.w.clusterIDs++
+	return fmt.Sprint("ID", d.w.clusterIDs)
+}
+
+// exited starts the next process when one has exited by itself, as a supervisor does.
+func (d *epochs) exited(p *process) {
+	d.w.after(lookEvery, func() { d.start(p.host) })
+}
+
+// await runs until missing returns "", and fails if that takes too long.
+func (d *epochs) await(goal string, missing func() string) {
+	w := d.w
+	for end := w.now + resumeWithin; !w.failed() && missing() != ""; d.runFor(lookEvery) {
+		if w.now > end {
+			w.fail("%s: %s", goal, missing())
+		}
+	}
+}
+
+func (d *epochs) runFor(length time.Duration) {
+	d.w.after(length, func() {})
+	d.w.run(d.w.now+length, d.w.failed)
+}
+
+func (d *epochs) found() {
+	for range d.w.plan.voters {
+		d.hosts = append(d.hosts, d.newHost())
+	}
+	for _, h := range d.hosts {
+		d.w.after(between(d.r, 0, 200*time.Millisecond), func() { d.start(h) })
+	}
+	if d.r.IntN(6) == 0 {
+		d.ambushes[recordApplied] = d.strike
+	}
+	d.await("the cluster does not become durable", func() string {
+		return unless(d.seen.log != nil, "no host shows the record")
+	})
+}
+
+func unless(holds bool, format string, args ...any) string {
+	if holds {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+func (d *epochs) suffer() {
+	w := d.w
+	w.loadEnd = w.now + w.plan.faultTime
+	d.startClients()
+	w.startLockers()
+	if len(d.hosts) > 1 && d.r.IntN(4) == 0 {
+		d.hosts[0].withoutFlag = true
+	}
+	for range w.plan.faults {
+		d.within(w.plan.faultTime, d.startFault)
+	}
+	d.runFor(w.plan.faultTime)
+}
+
+func (d *epochs) resumeWithQuorum() {
+	d.endFaults()
+	quorum := d.bareQuorum()
+	d.w.trace("a bare quorum remains: %v", quorum)
+	for _, h := range d.allHosts() {
+		switch {
+		case slices.Contains(quorum, h):
+			d.start(h)
+		case d.r.IntN(2) == 0:
+			d.kill(h)
+		default:
+			d.cut([]*host{h}, quorum, 1)
+			d.cut(quorum, []*host{h}, 1)
+		}
+	}
+	d.awaitService("a quorum of the disks does not resume")
+}
+
+// bareQuorum returns hosts whose disks are a quorum, and no longer one without any of them. While the list may change, that
+// takes all hosts.
+func (d *epochs) bareQuorum() []*host {
+	hosts := slices.DeleteFunc(d.shuffled(d.allHosts()), func(h *host) bool { return h.off })
+	if d.changing {
+		return hosts
+	}
+	for k := len(hosts) - 1; k >= 0; k-- {
+		if rest := slices.Delete(slices.Clone(hosts), k, k+1); d.isQuorum(rest) {
+			hosts = rest
+		}
+	}
+	return hosts
+}
+
+// isQuorum reports whether some hosts have a quorum of each list that may count.
+func (d *epochs) isQuorum(hosts []*host) bool {
+	return !slices.ContainsFunc(d.records(), func(q ctl.Quorum) bool {
+		return !isMajority(q.Current, hosts) || q.Next != nil && !isMajority(q.Next, hosts)
+	})
+}
+
+func isMajority(list []ctl.Disk, hosts []*host) bool {
+	count := 0
+	for _, h := range hosts {
+		if h.disk.isIn(list) {
+			count++
+		}
+	}
+	return count > len(list)/2
+}
+
+func recordOf(tree *store.Snapshot) ctl.Quorum { return ctl.ParseQuorum(bodyOf(tree, ctl.QuorumPath)) }
+
+func bodyOf(tree *store.Snapshot, path string) string {
+	body, _, _ := tree.Get(path)
+	return string(body)
+}
+
+func (d *epochs) awaitService(goal string) {
+	since := d.w.now
+	d.await(goal, func() string {
+		if d.wroteAt <= since {
+			return "no write succeeds"
+		}
+		return unless(d.lockedAt > since || d.wasSuspended, "nobody gets the lock")
+	})
+}
+
+func (d *epochs) resumeWithAll() {
+	d.w.trace("all hosts return")
+	clear(d.cuts)
+	d.applyCuts()
+	for _, h := range d.hosts {
+		d.start(h)
+	}
+	d.await("the cluster does not heal", d.unhealed)
+	d.awaitService("the healed cluster does not serve")
+}
+
+// unhealed says why the cluster does not yet tolerate as many failures as its hosts allow, or "".
+func (d *epochs) unhealed() string {
+	q := recordOf(d.tree)
+	if d.changing || q.Next != nil || len(q.Current) != len(d.hosts) {
+		return fmt.Sprintf("the disks of %v are %v, then %v", d.hosts, q.Current, q.Next)
+	}
+	for _, h := range d.hosts {
+		switch j := h.disk.journal; {
+		case !h.disk.isIn(q.Current):
+			return fmt.Sprintf("the disk of %v is not in %v", h, q.Current)
+		case j.cluster != d.seen.log.cluster || bodyOf(j.tree, ctl.QuorumPath) != q.String():
+			return fmt.Sprintf("the disk of %v is behind", h)
+		case !h.runs() || !h.process.serves() || h.process.stepper.Cluster() != d.seen.log.cluster:
+			return fmt.Sprintf("%v is not in %s", h.process, d.seen.log.cluster)
+		}
+	}
+	return ""
+}
+
+func (d *epochs) checkRun() {
+	d.checkEpochWatches()
+	d.checkWrites()
+	d.w.check.checkCounters()
+	for _, n := range d.w.alive() {
+		if err := n.stepper.Store().Check(); err != nil {
+			d.w.fail("%s: %v", n.id, err)
+		}
+	}
+}
