@@ -114,11 +114,12 @@ func (c *Core) hasOwnReport() bool {
 	return own != nil && own.id != "" && c.diskAt(c.config.Addr) == own.id
 }
 
-// copiedDisk returns the identity of the own disk if it is a copy of a listed one that is still in use, or "".
+// copiedDisk returns the identity of the own disk if it is a copy of a listed one that is still in use, or "". Only an
+// answer to this process proves that. A report may be from before the disk was moved, or name its former address.
 func (c *Core) copiedDisk() string {
 	own := c.quorum.own
 	for _, d := range c.commits.record.All() {
-		isElsewhere := d.Addr != c.config.Addr && c.diskAt(d.Addr) == d.ID
+		isElsewhere := d.Addr != c.config.Addr && c.quorum.answers[d.Addr].Disk == d.ID
 		if isElsewhere && own != nil && own.id == d.ID {
 			return d.ID
 		}
