@@ -173,7 +173,7 @@ var (
 func (p *process) ReadMark() (diskmark.Mark, error) { return p.disk.mark, nil }
 
 func (p *process) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark.Mark, error) {
-	if p.isHeld {
+	if p.isHeld && p.core == nil { // otherwise, it waits for the release
 		return diskmark.Mark{}, errLocked
 	}
 	if m := change(p.disk.mark); m != p.disk.mark {

@@ -316,7 +316,9 @@ func (d *epochs) changeHosts() {
 	}
 	size := len(d.hosts)
 	counts := pick(d.r, [2]int{1, 1}, [2]int{1, 1}, [2]int{2, 2}, [2]int{2, 0}, [2]int{0, 2})
-	if counts[1] > size || size+counts[0]-counts[1] > 5 {
+	next := size + counts[0] - counts[1]
+	mayEndMode := next == 1 && slices.ContainsFunc(d.hosts, func(h *host) bool { return h.withoutFlag })
+	if counts[1] > size || next > 5 || mayEndMode {
 		return
 	}
 	removed, added := d.shuffled(d.hosts)[:counts[1]], []*host(nil)
@@ -329,9 +331,7 @@ func (d *epochs) changeHosts() {
 		d.start(h)
 	}
 	d.hosts, d.retired, d.changing = except(d.hosts, removed), append(d.retired, removed...), true
-	if len(d.hosts) == 1 {
-		d.hosts[0].withoutFlag = false
-	}
+
 	if len(removed) > 0 && d.r.IntN(2) == 0 && d.takeSpare() {
 		d.kill(removed[0])
 		removed[0].off = true

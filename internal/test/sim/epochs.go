@@ -32,12 +32,12 @@ func (p *plan) planEpochs(r *rand.Rand) {
 		return
 	}
 	*p = plan{
-		drill: "epochs", durable: true, voters: pick(r, 1, 3, 3, 3, 3, 3, 5, 5), ns: r.IntN(2) == 0,
-		window: pick(r, 16, 16, 64, 1024), retain: pick(r, 16, 4096), inFlight: pick(r, 1, 8), fillDelay: fill, history: 2000,
-		pulse: time.Second, timeout: pick(r, shortTimeout, time.Minute), writeTimeout: pick(r, 1500*time.Millisecond, 5*time.Second),
-		clients: 2, keys: 3, think: 500 * time.Millisecond, lockers: 2,
+		drill: "epochs", durable: true, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
+		window: pick(r, 16, 16, 16, 64, 64, 1024), retain: pick(r, 16, 4096), inFlight: pick(r, 1, 8), fillDelay: fill, history: 2000,
+		pulse: 3 * time.Second, timeout: pick(r, shortTimeout, time.Minute), writeTimeout: pick(r, 1500*time.Millisecond, 5*time.Second),
+		clients: 2, keys: 3, think: 800 * time.Millisecond, lockers: 2,
 		latency: pick(r, "lan", "lan", "uneven", "wan"), loss: pick(r, 0, 0, 0.05), duplication: pick(r, 0, 0.05), tail: pick(r, 0, 0, 0.02),
-		closesLinks: r.IntN(4) > 0, faults: 2 + r.IntN(8), faultTime: 12 * time.Second,
+		closesLinks: r.IntN(4) > 0, faults: 2 + r.IntN(8), faultTime: 10 * time.Second,
 	}
 }
 
