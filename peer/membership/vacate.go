@@ -20,6 +20,7 @@ func Vacate(tree *store.Snapshot, name string, minSlots int) (mutations []store.
 		switch {
 		case slices.ContainsFunc(slots, func(l slot) bool { return l.path == e.Path }):
 			mutations = append(mutations, store.Mutation{Op: store.Set, Path: e.Path, Guard: store.Clobber})
+		case e.Path == store.KeeperPath: // without it, nobody would tell a client that the last session has ended
 		case IsOfMembers(e.Path, name) && e.Path != "/ctl/err":
 			mutations = append(mutations, store.Mutation{Op: store.Del, Path: e.Path, Guard: store.Clobber})
 		}
