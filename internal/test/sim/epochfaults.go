@@ -326,11 +326,11 @@ func (d *epochs) changeHosts() {
 		added = append(added, d.newHost())
 	}
 	d.w.trace("the operator adds %v and removes %v", added, removed)
-	d.hosts = append(d.hosts, added...)
+	d.hosts, d.retired = append(except(d.hosts, removed), added...), append(d.retired, removed...)
+	d.changing, d.removing = true, removed
 	for _, h := range added {
 		d.start(h)
 	}
-	d.hosts, d.retired, d.changing = except(d.hosts, removed), append(d.retired, removed...), true
 
 	if len(removed) > 0 && d.r.IntN(2) == 0 && d.takeSpare() {
 		d.kill(removed[0])
@@ -338,7 +338,7 @@ func (d *epochs) changeHosts() {
 	}
 	d.w.when(lookEvery, func() bool { return d.askForChange(added, removed) }, func() {
 		d.w.trace("the operator has changed the hosts")
-		d.changing = false
+		d.changing, d.removing = false, nil
 		for _, h := range removed {
 			if h.off = d.r.IntN(3) > 0; h.off {
 				d.kill(h)

@@ -48,9 +48,10 @@ type epochs struct {
 	hosts   []*host // that the operator wants
 	retired []*host // that were removed, and may still run
 
-	calm      bool // no further fault begins, and those under way are over
-	lostDisks int  // since all disks last counted
-	changing  bool // the operator changes the hosts
+	calm      bool    // no further fault begins, and those under way are over
+	lostDisks int     // since all disks last counted
+	changing  bool    // the operator changes the hosts
+	removing  []*host // by that change
 	cuts      map[[2]*host]int
 	ambushes  map[moment]func(*host)
 
@@ -93,7 +94,7 @@ func (d *epochs) start(h *host) {
 	if h.off || h.runs() {
 		return
 	}
-	list := addrsOf(d.hosts)
+	list := addrsOf(slices.Concat(d.hosts, d.removing))
 	if slices.Contains(d.retired, h) {
 		list = h.process.attach
 	}
