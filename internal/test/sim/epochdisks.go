@@ -249,16 +249,18 @@ func (p *process) readForAssembly() <-chan peer.JournalResult {
 func (j *segment) read() (*format.State, error) {
 	var records []format.Record
 	for _, e := range withoutPulses(slices.Collect(j.state.Files(0))) {
-		records = append(records, journalRecord(format.File, &e))
+		records = append(records, format.FileOf(&e))
 	}
+	keys, _ := format.KeyHistoryEvent(j.state, 0) // a run has less than one part
+	records = append(records, format.FileOf(&keys))
 	records = append(records, format.Record{Kind: format.StateEnd, Rev: j.state.Rev(), Body: format.EncodeUndoLog(j.past), Time: beginning})
 	for _, e := range j.events {
-		records = append(records, journalRecord(format.Set, &e))
+		records = append(records, format.RecordOf(&e))
 	}
 	records = append(records, format.Record{Kind: format.Position, Rev: j.tree.Rev(), Time: beginning})
 
 	var file bytes.Buffer
-	w, err := format.NewWriter(&file, format.Record{Cluster: j.cluster, Name: clusterID, Time: beginning})
+	w, err := format.NewWriterFor(&file, format.Record{Cluster: j.cluster, Name: clusterID, Time: beginning}, true)
 	for k := 0; err == nil && k < len(records); k++ {
 		err = w.Write(records[k])
 	}
@@ -273,11 +275,4 @@ func (j *segment) read() (*format.State, error) {
 		return nil, err
 	}
 	return state, state.Damage
-}
-
-func journalRecord(kind format.Kind, e *store.Event) format.Record {
-	if e.Op == store.Del {
-		kind = format.Del
-	}
-	return format.Record{Kind: kind, Rev: e.Rev, Path: e.Path, Body: e.Body, Session: e.Session, More: e.More, Time: e.When()}
 }

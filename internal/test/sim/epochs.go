@@ -32,7 +32,7 @@ func (p *plan) planEpochs(r *rand.Rand) {
 		return
 	}
 	*p = plan{
-		drill: "epochs", durable: true, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
+		drill: "epochs", durable: true, level3: true, etcdKeys: r.IntN(2) == 0, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
 		window: pick(r, 16, 16, 16, 64, 64, 1024), retain: pick(r, 16, 4096), inFlight: pick(r, 1, 8), fillDelay: fill, history: 2000,
 		pulse: 3 * time.Second, timeout: pick(r, shortTimeout, time.Minute), writeTimeout: pick(r, 1500*time.Millisecond, 5*time.Second),
 		clients: 2, keys: 3, think: 800 * time.Millisecond, lockers: 2,
@@ -110,7 +110,7 @@ func (d *epochs) equip(n *node, c *peer.Config, s *peer.Surroundings) {
 	h := hosts[slices.Index(addrsOf(hosts), n.addr)]
 	p := &process{node: n, drill: d, host: h, disk: h.disk, logs: map[int64]*epochLog{}}
 	h.process, n.process = p, p
-	c.KeepLevel, c.Durable, c.Hosts, c.Journal = false, !h.withoutFlag, n.attach, "journal"
+	c.Durable, c.Hosts, c.Journal = !h.withoutFlag, n.attach, "journal"
 	s.Storage, s.Go, s.ReadJournal, s.NewID = p, p.onDisk, p.readForAssembly, d.newID
 }
 
@@ -167,6 +167,7 @@ func (d *epochs) suffer() {
 	w.loadEnd = w.now + w.plan.faultTime
 	d.startClients()
 	w.startLockers()
+	w.writeKeys()
 	if len(d.hosts) > 1 && d.r.IntN(4) == 0 {
 		d.hosts[0].withoutFlag = true
 	}

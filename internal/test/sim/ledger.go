@@ -159,6 +159,9 @@ func (g *ledger) begin(p *process) *epochLog {
 		if slices.ContainsFunc(g.logs, func(other *epochLog) bool { return other.first == l.first }) {
 			g.w.fail("%s begins epoch %d a second time", p.id, epochOf(l.first))
 		}
+		if keysSum(tree) != keysSum(j.tree) {
+			g.w.fail("%s begins epoch %d with other keys, or another history of them", p.id, epochOf(l.first))
+		}
 		p.drill.reach(epochBegun, p.host)
 	} else if g.seen.log != nil {
 		g.w.fail("%s founds %s by an assembly, though the cluster is durable", p.id, l.cluster)
@@ -204,6 +207,7 @@ func (g *ledger) checkTree(p *process, l *epochLog, tree *store.Snapshot) {
 		return
 	}
 	p.checked = want.Rev
+	g.w.check.checkKeys(p.node, clusterRev{l.cluster, want.Rev}, tree)
 	sum := uint64(0)
 	for e := range tree.Files(0) {
 		if !store.IsPulse(e.Path) {

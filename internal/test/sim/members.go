@@ -170,7 +170,7 @@ func (c *checker) checkSuggest(n *node, suggest *consensus.Message) {
 func changesNoMembers(b []byte) bool {
 	_, err := store.DecodeTransaction(b)
 	_, raises := codec.DecodeRaise(b)
-	return err == nil || raises
+	return err == nil || raises || store.LevelOf(b) == store.LevelKeys
 }
 
 // hadRev reports whether the file at path was set at rev.

@@ -91,7 +91,7 @@ type answer struct {
 func (w *world) config(id, addr string, attach []string) peer.Config {
 	return peer.Config{
 		ID: id, Addr: addr, Attach: attach, Patience: w.plan.patience(), Cluster: clusterID, Hostname: "host", Version: "1", NS: w.plan.ns,
-		KeepLevel:    true,
+		KeepLevel:    !w.plan.level3,
 		FirstRelease: w.firstRelease[addr], History: w.plan.history, Pulse: w.plan.pulse, FillDelay: w.plan.fillDelay, Timeout: w.plan.timeout, WriteTimeout: w.plan.writeTimeout,
 		Engine: consensus.Config{
 			Rand:        rand.New(rand.NewPCG(w.rand.Uint64(), 2)),
@@ -318,6 +318,9 @@ func (n *node) observe(rev int64) {
 			n.snapshotRev = e.Rev // it came in a snapshot, without the rev before
 		}
 		n.w.check.checkApplied(n, e)
+		if tree := n.tree(); n.w.plan.etcdKeys {
+			n.w.check.checkKeys(n, clusterRev{n.history.cluster, tree.Rev()}, tree)
+		}
 		if strings.HasPrefix(e.Path, groupDir) {
 			n.w.check.checkGroup(n, e.Rev)
 		}

@@ -29,6 +29,7 @@ type plan struct {
 	assembles      bool // its first members found it, and know nothing but a host list
 	releases       bool // some hosts run the first release, and each restart changes that
 	durable        bool // an answer needs a quorum of the disk hosts
+	level3         bool // it is founded at that level
 	mixesLimits    bool // some processes do not support the limit of ttls
 
 	// Clients.
@@ -37,6 +38,7 @@ type plan struct {
 	large                   int           // bytes of large values, or 0
 	retries                 bool          // clients repeat operations if that is harmless
 	transactors             int           // other clients, whose transactions change several files
+	etcdKeys                bool          // another client writes keys of etcd
 	lockers                 int           // other clients, which take a lock in turn
 	loseLocks               bool          // the survivor of a lost majority does not know all of their locks
 
@@ -181,7 +183,8 @@ func (p *plan) becomeLastingFault(r *rand.Rand) {
 func (p *plan) kind() string { return strings.TrimSpace(p.latency + " " + p.drill) }
 
 // label returns the kind, and "mixed" if the level may rise in a cluster with several releases, "locks" if clients take a
-// lock, "founding" if the first members know nothing but a host list, and "grown" if the cluster began with one host.
+// lock, "keys" if they write keys of etcd,
+// "founding" if the first members know nothing but a host list, and "grown" if the cluster began with one host.
 func (p *plan) label() string {
 	label := p.kind()
 	if p.mixed() {
@@ -189,6 +192,9 @@ func (p *plan) label() string {
 	}
 	if p.lockers > 0 {
 		label += " locks"
+	}
+	if p.etcdKeys {
+		label += " keys"
 	}
 	if p.assembles {
 		label += " founding"

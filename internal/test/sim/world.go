@@ -26,7 +26,7 @@ type world struct {
 	failure error
 
 	// Each topic has a source of random numbers: see newWorld.
-	rand, linksRand, nodesRand, secretsRand, releaseRand, transactionRand, sessionRand, powerRand, comebackRand, syncRand *rand.Rand
+	rand, linksRand, nodesRand, secretsRand, releaseRand, transactionRand, sessionRand, powerRand, comebackRand, syncRand, keysRand *rand.Rand
 
 	nodes        []*node // all processes, the dead ones included
 	byID         map[string]*node
@@ -151,6 +151,8 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.plan.planSyncs(w.syncRand)
 	w.plan.planDiskDrills(source(112))
 	w.plan.planDurable(source(113))
+	w.keysRand = source(keysTopic)
+	w.plan.planKeys(w.keysRand)
 	w.plan.planEpochs(source(epochsTopic))
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
@@ -248,6 +250,7 @@ func (w *world) startLoad() {
 	}
 	w.startTransactors()
 	w.startLockers()
+	w.writeKeys()
 	if w.plan.drill != "" && w.foundingDrill == nil {
 		w.after(between(w.rand, 0, w.plan.faultTime/20), w.startDrill)
 	}

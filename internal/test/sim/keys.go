@@ -1,0 +1,113 @@
+package sim
+
+import (
+	"fmt"
+	"hash/maphash"
+	"math/rand/v2"
+	"time"
+
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/store"
+)
+
+// Some clusters are at level 3, or are raised to it by their first transaction of keys. Each member evaluates these
+// transactions itself. All must get the same keys and history, also from a snapshot or a journal.
+
+const (
+	keysTopic = 2115812 // of the random source; it changes none of the seeds that have found other bugs
+	keysShare = 8       // one seed in keysShare may have such a cluster
+
+)
+
+func (p *plan) planKeys(r *rand.Rand) {
+	if r.IntN(keysShare) == 0 && !p.releases && !p.mixesLimits {
+		p.etcdKeys, p.level3 = true, r.IntN(2) == 0
+	}
+}
+
+// writeKeys proposes a transaction of keys from time to time, until the load ends.
+func (w *world) writeKeys() {
+	if !w.plan.etcdKeys || w.now > w.loadEnd {
+		return
+	}
+	w.after(between(w.keysRand, 0, time.Second), w.writeKeys)
+	if voters := votersOf(w.healthy()); len(voters) > 0 {
+		n := pick(w.keysRand, voters...)
+		n.proposeBytes(randomTxn(w.keysRand, n.tree().Keys()).Append(nil), func(a answer) {
+			if a.err == nil && a.event.Err == nil {
+				w.trace("a transaction of keys succeeds")
+			}
+		})
+	}
+}
+
+// randomTxn returns a transaction whose result depends on attributes, leases or history. now may be nil.
+func randomTxn(r *rand.Rand, now keyspace.View) *keyspace.Txn {
+	recent := int64(1)
+	if now != nil {
+		recent = max(1, now.Revision()-r.Int64N(3))
+	}
+	key := func() keyspace.Range { return keyspace.Range{Key: []byte(pick(r, "a", "a/b", "a-b", "c"))} }
+	put := func(lease int64) keyspace.Op {
+		return keyspace.Op{Kind: keyspace.Put, Range: key(), Value: fmt.Append(nil, r.Uint32()), Lease: lease}
+	}
+	prefix, lease := keyspace.Range{Key: []byte("a"), End: []byte("b")}, keyspace.Lease{ID: 1 + r.Int64N(2), TTL: pick[int64](r, 3, 3600)}
+	switch r.IntN(10) {
+	case 0:
+		return keyspace.Do(keyspace.Op{Kind: keyspace.Compact, Revision: recent})
+	case 1:
+		return keyspace.Do(keyspace.Op{Kind: keyspace.Revoke, Lease: lease.ID})
+	case 2, 3:
+		return keyspace.Do(lease.Op(keyspace.Grant), put(lease.ID))
+	case 4:
+		return keyspace.Do(keyspace.Op{Kind: keyspace.Get, Range: key(), Revision: recent}, put(0))
+	case 5, 6:
+		isOld := keyspace.Compare{Range: prefix, Target: pick(r, keyspace.Created, keyspace.Modified), Relation: keyspace.Less, Number: recent}
+		return &keyspace.Txn{If: []keyspace.Compare{isOld}, Then: []keyspace.Op{put(0)}, Else: []keyspace.Op{{Kind: keyspace.Delete, Range: prefix}}}
+	}
+	return keyspace.Do(put(0))
+}
+
+// keysSum returns a checksum of the counters, the keys and their history.
+func keysSum(tree *store.Snapshot) uint64 {
+	keys := tree.Keys()
+	if keys == nil {
+		return 0
+	}
+	var h maphash.Hash
+	h.SetSeed(sumSeed)
+	add := func(k *keyspace.Key) {
+		if k != nil {
+			h.Write(k.Key)
+			h.Write(k.Value)
+			maphash.WriteComparable(&h, k.Attrs)
+		}
+	}
+	maphash.WriteComparable(&h, [2]int64{keys.Revision(), keys.Compacted()})
+	for k := range keys.Ascend(keyspace.Everything()) {
+		add(k)
+	}
+	if changes, err := keys.Changes(keys.Compacted() + 1); err == nil {
+		for c := range changes {
+			maphash.WriteComparable(&h, c.Revision)
+			add(c.Before)
+			add(c.After)
+		}
+	}
+	return h.Sum64()
+}
+
+// A clusterRev is a rev of one cluster, or of one epoch.
+type clusterRev struct {
+	cluster string
+	rev     int64
+}
+
+// checkKeys checks that all nodes have the same keys at one rev.
+func (c *checker) checkKeys(n *node, at clusterRev, tree *store.Snapshot) {
+	sum := keysSum(tree)
+	if first, known := c.keySums[at]; known && first != sum {
+		c.w.fail("%s has other keys or another history of them than another node, at rev %d of %s", n.id, at.rev, at.cluster)
+	}
+	c.keySums[at] = sum
+}
