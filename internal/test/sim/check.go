@@ -19,7 +19,7 @@ type checker struct {
 	histories map[string]*history // by cluster id
 	current   *history            // of the cluster that goes on
 	refused   map[string]bool     // marks of the writes that were answered with an error which says that nothing was done
-	keySums   map[clusterRev]uint64
+	keySums   map[keyFact]uint64
 	records   []*record
 	latencies []nodeLatency
 	ops       uint64
@@ -59,7 +59,7 @@ type outcome struct {
 }
 
 func newChecker(w *world) *checker {
-	return &checker{w: w, histories: map[string]*history{}, refused: map[string]bool{}, keySums: map[clusterRev]uint64{}}
+	return &checker{w: w, histories: map[string]*history{}, refused: map[string]bool{}, keySums: map[keyFact]uint64{}}
 }
 
 func (c *checker) newOp(kind store.Op, path string, guard int64) op {

@@ -1,6 +1,11 @@
 package sim
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
 
 // epochSeeds returns the first seeds of the drill "epochs".
 func epochSeeds(count int) (seeds []uint64) {
@@ -10,6 +15,32 @@ func epochSeeds(count int) (seeds []uint64) {
 		}
 	}
 	return seeds
+}
+
+// The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
+func TestEpochs(t *testing.T) {
+	happened := map[string]int{}
+	for _, seed := range epochSeeds(40) {
+		w := newWorld(seed, nil)
+		assert.Equal(t, nil, w.simulate().Err, seed)
+		for what, count := range w.traced {
+			happened[what] += count
+		}
+	}
+	for _, what := range []string{
+		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
+		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
+		"a fault follows, because " + string(promiseStored), "a fault follows, because " + string(recordApplied),
+		"an applied change is not adopted", "a rev of a former epoch is read", "a transaction of keys succeeds", "lock held",
+	} {
+		assert.T(t, happened[what] > 0, what)
+	}
+}
+
+func TestEpochsAreReplayed(t *testing.T) {
+	for _, seed := range epochSeeds(3) {
+		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
+	}
 }
 
 func BenchmarkEpochs(b *testing.B) {

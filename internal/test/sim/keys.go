@@ -22,6 +22,9 @@ const (
 func (p *plan) planKeys(r *rand.Rand) {
 	if r.IntN(keysShare) == 0 && !p.releases && !p.mixesLimits {
 		p.etcdKeys, p.level3 = true, r.IntN(2) == 0
+		if p.drill == "" {
+			p.windowBytes = pick(r, 0, 1, 2000)
+		}
 	}
 }
 
@@ -33,7 +36,11 @@ func (w *world) writeKeys() {
 	w.after(between(w.keysRand, 0, time.Second), w.writeKeys)
 	if voters := votersOf(w.healthy()); len(voters) > 0 {
 		n := pick(w.keysRand, voters...)
-		n.proposeBytes(randomTxn(w.keysRand, n.tree().Keys()).Append(nil), func(a answer) {
+		txn := randomTxn(w.keysRand, n.tree().Keys())
+		if op := txn.Then[0]; op.Kind == keyspace.Compact {
+			w.compactedTo = max(w.compactedTo, op.Revision)
+		}
+		n.proposeBytes(txn.Append(nil), func(a answer) {
 			if a.err == nil && a.event.Err == nil {
 				w.trace("a transaction of keys succeeds")
 			}
@@ -68,46 +75,45 @@ func randomTxn(r *rand.Rand, now keyspace.View) *keyspace.Txn {
 	return keyspace.Do(put(0))
 }
 
-// keysSum returns a checksum of the counters, the keys and their history.
-func keysSum(tree *store.Snapshot) uint64 {
+// A keyFact is what all nodes of a cluster must agree on: the keys at a rev, or the changes of a revision.
+type keyFact struct {
+	cluster       string
+	rev, revision int64
+}
+
+// checkKeys compares the keys of a tree and their history with those of other nodes. A later compaction may have shortened
+// that history.
+func (c *checker) checkKeys(n *node, cluster string, rev int64, tree *store.Snapshot) {
 	keys := tree.Keys()
 	if keys == nil {
+		return
+	}
+	sum := uint64(keys.Revision())
+	for k := range keys.Ascend(keyspace.Everything()) {
+		sum += sumOfKey(k)
+	}
+	sums := map[keyFact]uint64{{cluster: cluster, rev: rev}: sum}
+	if changes, err := keys.Changes(keys.Compacted() + 1); err == nil {
+		for change := range changes {
+			fact := keyFact{cluster: cluster, revision: change.Revision}
+			sums[fact] = maphash.Comparable(sumSeed, [3]uint64{sums[fact], sumOfKey(change.Before), sumOfKey(change.After)})
+		}
+	}
+	for fact, sum := range sums {
+		if first, known := c.keySums[fact]; known && first != sum {
+			c.w.fail("the keys of %s or their history differ from those of another node, at rev %d of %s", n.id, rev, cluster)
+		}
+		c.keySums[fact] = sum
+	}
+}
+
+func sumOfKey(k *keyspace.Key) uint64 {
+	if k == nil {
 		return 0
 	}
-	var h maphash.Hash
-	h.SetSeed(sumSeed)
-	add := func(k *keyspace.Key) {
-		if k != nil {
-			h.Write(k.Key)
-			h.Write(k.Value)
-			maphash.WriteComparable(&h, k.Attrs)
-		}
+	type key struct {
+		name, value string
+		keyspace.Attrs
 	}
-	maphash.WriteComparable(&h, [2]int64{keys.Revision(), keys.Compacted()})
-	for k := range keys.Ascend(keyspace.Everything()) {
-		add(k)
-	}
-	if changes, err := keys.Changes(keys.Compacted() + 1); err == nil {
-		for c := range changes {
-			maphash.WriteComparable(&h, c.Revision)
-			add(c.Before)
-			add(c.After)
-		}
-	}
-	return h.Sum64()
-}
-
-// A clusterRev is a rev of one cluster, or of one epoch.
-type clusterRev struct {
-	cluster string
-	rev     int64
-}
-
-// checkKeys checks that all nodes have the same keys at one rev.
-func (c *checker) checkKeys(n *node, at clusterRev, tree *store.Snapshot) {
-	sum := keysSum(tree)
-	if first, known := c.keySums[at]; known && first != sum {
-		c.w.fail("%s has other keys or another history of them than another node, at rev %d of %s", n.id, at.rev, at.cluster)
-	}
-	c.keySums[at] = sum
+	return maphash.Comparable(sumSeed, key{string(k.Key), string(k.Value), k.Attrs})
 }

@@ -159,9 +159,8 @@ func (g *ledger) begin(p *process) *epochLog {
 		if slices.ContainsFunc(g.logs, func(other *epochLog) bool { return other.first == l.first }) {
 			g.w.fail("%s begins epoch %d a second time", p.id, epochOf(l.first))
 		}
-		if keysSum(tree) != keysSum(j.tree) {
-			g.w.fail("%s begins epoch %d with other keys, or another history of them", p.id, epochOf(l.first))
-		}
+		g.w.check.checkKeys(p.node, l.cluster, l.first, j.tree)
+		g.w.check.checkKeys(p.node, l.cluster, l.first, tree)
 		p.drill.reach(epochBegun, p.host)
 	} else if g.seen.log != nil {
 		g.w.fail("%s founds %s by an assembly, though the cluster is durable", p.id, l.cluster)
@@ -207,7 +206,10 @@ func (g *ledger) checkTree(p *process, l *epochLog, tree *store.Snapshot) {
 		return
 	}
 	p.checked = want.Rev
-	g.w.check.checkKeys(p.node, clusterRev{l.cluster, want.Rev}, tree)
+	g.w.check.checkKeys(p.node, l.cluster, want.Rev, tree)
+	if from := tree.Keys().Compacted(); g.tree != nil && from > g.w.compactedTo {
+		g.w.fail("%s has lost the history of keys before revision %d", p.id, from)
+	}
 	sum := uint64(0)
 	for e := range tree.Files(0) {
 		if !store.IsPulse(e.Path) {
@@ -241,7 +243,7 @@ func (g *ledger) see(p *process, view *store.Snapshot) {
 func (g *ledger) advance(to position, tree *store.Snapshot) {
 	switch {
 	case g.tree == nil:
-		g.wasSuspended = isSuspended(tree)
+		g.wasSuspended, g.w.compactedTo = isSuspended(tree), tree.Keys().Compacted()
 	case isSuspended(tree) && !g.wasSuspended:
 		g.w.fail("locks are suspended at rev %d", to.rev)
 	case to.log != g.seen.log && recordOf(tree).Identity != recordOf(g.tree).Identity:

@@ -98,6 +98,7 @@ func (w *world) config(id, addr string, attach []string) peer.Config {
 			Window:      w.plan.window,
 			MaxInFlight: w.plan.inFlight,
 			Retain:      w.plan.retain,
+			WindowBytes: w.plan.windowBytes,
 			RetainBytes: w.plan.retainBytes,
 		},
 		Durable: w.plan.durable,
@@ -319,7 +320,7 @@ func (n *node) observe(rev int64) {
 		}
 		n.w.check.checkApplied(n, e)
 		if tree := n.tree(); n.w.plan.etcdKeys {
-			n.w.check.checkKeys(n, clusterRev{n.history.cluster, tree.Rev()}, tree)
+			n.w.check.checkKeys(n, n.history.cluster, tree.Rev(), tree)
 		}
 		if strings.HasPrefix(e.Path, groupDir) {
 			n.w.check.checkGroup(n, e.Rev)

@@ -19,6 +19,7 @@ type plan struct {
 	observers      int // that join later
 	window, retain int
 	retainBytes    int
+	windowBytes    int
 	inFlight       int // batches of a voter at a time
 	fillDelay      time.Duration
 	history        int

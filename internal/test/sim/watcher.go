@@ -22,10 +22,11 @@ type watcher struct {
 
 // waitResult is the answer to one wait.
 type waitResult struct {
-	servedBy *history
-	from     int64       // the rev of the wait
-	fromIn   *history    // the history that has this rev
-	event    store.Event // or none, if the rev was no longer in the server's history
+	servedBy   *history
+	from       int64       // the rev of the wait
+	fromIn     *history    // the history that has this rev
+	event      store.Event // or none, if the rev was no longer in the server's history
+	pulsesFrom int64       // the server has dropped the pulses before this rev
 }
 
 // watchEvery is how often a watcher checks that its server is still there.
@@ -76,12 +77,21 @@ func (v *watcher) wait() {
 
 // receive takes the answer to a wait, and waits for the next event.
 func (v *watcher) receive(e store.Event, err error) {
-	v.results = append(v.results, waitResult{v.server.history, v.next, v.nextIn, e})
+	v.results = append(v.results, waitResult{v.server.history, v.next, v.nextIn, e, v.historyBegins()})
 	v.nextIn, v.next = v.server.history, e.Rev+1
 	if err != nil {
 		v.checkTooLate(err)
 	}
 	v.wait()
+}
+
+// historyBegins returns the first rev from which the server must have every event.
+func (v *watcher) historyBegins() int64 {
+	newest := v.server.tree().Rev()
+	if _, err := v.server.core.Store().At(newest - 1); err != nil { // it has just taken a snapshot
+		return newest
+	}
+	return max(newest-int64(v.w.plan.history)+1, v.server.snapshotRev)
 }
 
 // checkTooLate checks that the server's history does begin after the rev of the wait, and skips what was missed.
@@ -115,7 +125,8 @@ func (c *checker) checkWatches() {
 				return
 			}
 			for _, e := range s.servedBy.since(s.from) {
-				if e.Rev < s.event.Rev && v.glob.Match(e.Path) {
+				isOldPulse := store.IsPulse(e.Path) && e.Rev <= s.pulsesFrom
+				if e.Rev < s.event.Rev && v.glob.Match(e.Path) && !isOldPulse {
 					c.w.fail("watcher %d waited at rev %d, saw rev %d and missed %s at rev %d", v.number, s.from, s.event.Rev, eventString(e.Event), e.Rev)
 					return
 				}

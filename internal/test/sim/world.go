@@ -42,6 +42,7 @@ type world struct {
 	lockers     []*locker
 	sessions    int             // ids given out
 	counted     map[string]bool // the numbers that transactors were told they have set, by cluster
+	compactedTo int64           // the highest revision of keys that a client has asked for
 	watchers    []*watcher
 	foundedAt   time.Duration
 	foundedRev  int64
