@@ -212,9 +212,11 @@ func (d *epochs) bareQuorum() []*host {
 
 // isQuorum reports whether some hosts have a quorum of each list that may count.
 func (d *epochs) isQuorum(hosts []*host) bool {
-	return !slices.ContainsFunc(d.records(), func(q ctl.Quorum) bool {
-		return !isMajority(q.Current, hosts) || q.Next != nil && !isMajority(q.Next, hosts)
-	})
+	return !slices.ContainsFunc(d.records(), func(q ctl.Quorum) bool { return !hasQuorum(q, hosts) })
+}
+
+func hasQuorum(q ctl.Quorum, hosts []*host) bool {
+	return isMajority(q.Current, hosts) && (q.Next == nil || isMajority(q.Next, hosts))
 }
 
 func isMajority(list []ctl.Disk, hosts []*host) bool {
@@ -225,6 +227,28 @@ func isMajority(list []ctl.Disk, hosts []*host) bool {
 		}
 	}
 	return count > len(list)/2
+}
+
+// checkStored checks that a power cut at this moment could not take a position back, whichever hosts return first. So a
+// run need not have that power cut.
+func (d *epochs) checkStored(what string, at position) {
+	hosts := slices.DeleteFunc(d.allHosts(), func(h *host) bool { return !h.disk.isIntact() })
+	for _, newest := range hosts {
+		j := newest.disk.journal
+		if (position{d.logOf(j.cluster), j.tree.Rev()}).includes(at) {
+			continue
+		}
+		older := slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.disk.journal.tree.Rev() > j.tree.Rev() })
+		if hasQuorum(recordOf(j.tree), older) {
+			d.w.fail("%s relies on rev %d, and %v could begin an epoch without it", what, at.rev, older)
+		}
+	}
+}
+
+// checkRenewal checks that the epoch of a renewal cannot be passed over. Another journal may have the end of the session.
+func (d *epochs) checkRenewal(p *process) {
+	l := p.logs[epochOf(p.applied)]
+	d.checkStored("a renewal", position{l, l.first})
 }
 
 func recordOf(tree *store.Snapshot) ctl.Quorum { return ctl.ParseQuorum(bodyOf(tree, ctl.QuorumPath)) }

@@ -235,6 +235,7 @@ func (g *ledger) see(p *process, view *store.Snapshot) {
 	case g.seen.includes(now):
 	case now.includes(g.seen):
 		g.advance(now, view)
+		p.drill.checkStored("a read", now)
 	default:
 		g.w.fail("%s shows rev %d of %s, which contradicts rev %d of %s", p.id, now.rev, l.cluster, g.seen.rev, g.seen.log.cluster)
 	}

@@ -249,7 +249,12 @@ func (l *locker) renew(now time.Duration) {
 	l.askedAt = now
 	id := l.session
 	l.ask(func(n *node, answer func(time.Duration, int64, error)) {
-		n.core.Sessions().Renew(id, func(left time.Duration, err error) { answer(left, 0, err) })
+		n.core.Sessions().Renew(id, func(left time.Duration, err error) {
+			if d := l.w.epochs; d != nil && err == nil {
+				d.checkRenewal(n.process)
+			}
+			answer(left, 0, err)
+		})
 	}, func(left time.Duration, _ int64, err error) { l.granted(id, now, left, err) })
 }
 

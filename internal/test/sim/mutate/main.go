@@ -2,6 +2,7 @@
 // clusters until one fails.
 //
 //	mutate [-seeds 10000] [-only TEXT]       break each rule, or those whose text contains this
+//	mutate -show                             print the source that each mutation replaces
 //	mutate -list PACKAGE FUNCTION...         print the parts of functions that a mutation can change
 //
 // It ends with status 1 if neither the simulation nor the tests of the package notice a mutation.
@@ -23,16 +24,20 @@ func main() {
 	seeds := flag.Int("seeds", 10000, "how many seeds to try for each rule; a rule that belongs to a drill runs only the seeds of that drill")
 	only := flag.String("only", "", "break only rules whose text contains this")
 	parts := flag.Bool("list", false, "print the parts of functions")
+	shows := flag.Bool("show", false, "print the source that each mutation replaces: an edit of a function may have shifted it")
 	flag.Parse()
 	err := error(nil)
-	if *parts {
+	switch {
+	case *shows:
+		err = show(".")
+	case *parts:
 		for _, name := range flag.Args()[min(1, flag.NArg()):] {
 			fmt.Println(name)
 			if err = list(".", flag.Arg(0), name); err != nil {
 				break
 			}
 		}
-	} else {
+	default:
 		err = breakRules(*only, *seeds)
 	}
 	if err != nil {

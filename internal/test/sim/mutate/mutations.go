@@ -87,7 +87,8 @@ var mutations = []mutation{
 	one("a transaction in an instance below the level fails", in("peer", "Core.applicable", never(1))),
 	one("processes that are too old learn nothing more", in("peer", "Core.isTooOld", always(1))),
 	one("frames tell where the level begins", in("peer", "Core.LearnLevel", skip(1))),
-	one("all files of a transaction appear at the same moment", in("store", "Snapshot.transact", instead(7, "$; if i+1 < len(versions) { v.snapshot.root = s.root }"))),
+	one("all files of a transaction appear at the same moment", in("store", "Snapshot.transact",
+		returns(3, "func() []*version { all := $; if len(all) > 1 { all[0].snapshot.root = s.root }; return all }()"))),
 	one("a damaged frame is refused", in("internal/wire", "checkPeerHead", never(3))),
 	one("a write fails if the file is newer than its guard", in("store", "edit.checkGuard", never(1))),
 	one("a watch misses nothing", in("store", "waits.take", instead(3, "if v.snapshot.rev%16 != 0 { $ }"))),
@@ -99,7 +100,7 @@ var mutations = []mutation{
 	lock("a session whose end was proposed is not renewed", in("peer/session", "Keeper.renew", never(4))),
 	lock("a former voter in charge ends no session", in("peer/session", "Keeper.end",
 		instead(3, "k.config.Propose(store.Transaction{{Op: store.Del, Path: store.SessionDir + id, Guard: e.rev, Exact: true}}.Append(nil), func(store.Event, error) {})"))),
-	lock("sessions are suspended after an escape", in("peer", "Core.leap", instead(7, "_ = suspend; c.store.Leap(append(mutations, origin.Append(nil)))"))),
+	lock("sessions are suspended after an escape", in("peer", "Core.leap", instead(11, "_ = suspend; c.store.Leap(append(mutations, origin.Append(nil)))"))),
 	lock("a file is bound only to a session that is there", in("store", "edit.rebind", never(4, 1))),
 	outage("a new cluster goes on from the newest journal", in("internal/recovery", "IsNewer", returns(1, "decidedRev(a) <= decidedRev(b)"))),
 	outage("a process accepts no founding that leaves out data of its journal", in("peer/bootstrap", "Assembly.includesOwnJournal", returns(1, "own != nil"))),
@@ -164,7 +165,7 @@ var mutations = []mutation{
 	drill("rolling-restart grown", "an observer that is leaving gets no slot", in("internal/recovery", "Machine.IsLeaving", returns(1, "false && $"))),
 	drill("synced-lost-disk", "most disks must show data before a cluster goes on", in("peer/bootstrap", "Assembly.chooseDisks", always(3))),
 	drill("synced-stale-survivor", "memory replaces no disk", in("peer/bootstrap", "Assembly.chooseDisks", changed(conditionAt(3, nil), "f.Journal.Complete || $"))),
-	drill("synced-two-sites", "an answer needs a quorum of the disk hosts", in("peer", "Core.answer", never(3))),
+	drill("synced-two-sites", "an answer needs a quorum of the disk hosts", in("peer", "Core.answer", never(4))),
 	drill("synced-two-sites", "a host that has promised a later epoch does not confirm", in("peer", "Core.confirmation", never(1, 2))),
 	drill("synced-two-sites", "a cluster without its disks joins its successor", in("peer", "Core.lacksDiskQuorum", returns(1, "false && $"))),
 	drill("synced-lost-disk", "an empty disk does not count", in("peer/bootstrap", "Assembly.chooseDisks", always(2, 2))),
@@ -176,13 +177,35 @@ var mutations = []mutation{
 	disk("a disk with more than the last members is newer than their votes", in("internal/recovery", "decidedRev", returns(2, "cmp.Or(0, j.Rev)"))),
 	disk("a later cluster is newer than one that has gone on from the same data", in("internal/recovery", "isFromLater", returns(1, "false && $"))),
 	disk("the first list of disks needs all of them", in("internal/ctl", "DiskLists.IsStored", never(1))),
-	disk("while the list changes, a write needs a majority of both", in("peer", "Core.storedRev", never(2))),
+	disk("while the list changes, a write needs a majority of both", in("peer", "Core.storedRev", never(3))),
 	disk("the disks of another cluster do not count", in("peer", "journalTable.ofHost", always(1, 2))),
 	disk("a rev of a former cluster is not called stored", in("peer", "Core.Sync", never(2))),
-	disk("a new disk is marked only after a majority has answered", in("peer", "markJournal", never(4))),
+	disk("a new disk is marked only after a majority has answered", in("peer", "markChange.apply", never(1))),
 	disk("a disk takes no data of an earlier cluster", in("internal/journal/recorder", "follower.trySwitch", never(4))),
 	disk("a disk with a mark of another cluster does not count", in("internal/journal/recorder", "follower.noteDisk", never(2))),
 	disk("the journal stores nothing while its node reads it", in("internal/journal/diskmark", "Lock", always(4))),
+	epochs("clients see only what is committed", in("peer", "Core.installTree", instead(7, "c.store.DeferCommits(false)"))),
+	epochs("a commit needs a quorum of the disks", in("peer", "Core.commit", instead(3, "$; rev = min(max(rev, k.reports[c.config.Addr].stored), k.applied)"))),
+	epochs("an answer waits for the commit", in("peer", "Core.answerCommitted", always(1))),
+	epochs("a barrier needs a confirmation", in("peer", "Core.answerCommitted", changed(conditionAt(4, nil), "p.renews && ($)"))),
+	epochs("a renewal needs a confirmation", in("peer", "Core.answerCommitted", changed(conditionAt(4, nil), "!p.renews && ($)"))),
+	epochs("a disk stores its promise", in("peer", "seeking.hold", instead(3, "j, err := s.surroundings.Storage.Hold(0)"))),
+	epochs("a journal counts only as read after the promise", in("internal/epoch", "Machine.takePart",
+		instead(2, "s.Source = m.findSource(hosts); if h := chooseSource(hosts); s.Leader == s.ID && h != nil { s.Source = h.ID }"))),
+	epochs("one number belongs to one leader", in("internal/epoch", "Host.sharesBallot", returns(1, "h.Promised == other.Promised"))),
+	epochs("the source has the newest journal of a quorum", in("internal/epoch", "Host.mayBegin", returns(3, `h.Disk != "" && h.record.Continues() && h.record.Spare(isCovered) >= -1`))),
+	epochs("an empty disk is no part of a quorum", in("peer", "HeldJournal.disk", never(1, 1))),
+	epochs("a damaged disk is no part of a quorum", in("peer", "HeldJournal.disk", never(1, 2))),
+	epochs("no renewal before the beginning is stored", in("peer", "Core.answerCommitted", instead(2, "c.answerConfirmed(p, e); return"))),
+	epochs("no read before the beginning is stored", in("peer", "Core.installTree", instead(7, "$; c.store.Commit(tree.Rev())"))),
+	epochs("the identity of a disk counts, and not its address", in("peer", "commits.storedOn", returns(1, "k.reports[k.addrOf(d)].stored"))),
+	epochs("a change of the list commits on both lists", in("peer", "Core.commit",
+		instead(3, "q := k.record; if q.Next != nil { q.Current = q.Next }; rev := min(max(q.Reached(k.storedOn), k.heard), k.applied)"))),
+	epochs("a change of the list has two steps", in("peer", "Core.nextRecord", changed(conditionAt(1, nil), "q.Next == nil && $"))),
+	epochs("a recovery needs both lists", in("internal/epoch", "Host.mayBegin",
+		returns(3, `h.Disk != "" && h.record.Continues() && (ctl.Quorum{Current: h.record.Current}).HasQuorum(isCovered)`))),
+	epochs("a member takes the mode from the log", in("peer", "Core.installTree", instead(7, "c.store.DeferCommits(c.config.Durable && c.commits.record.Commits())"))),
+	epochs("a moved disk keeps its identity", in("peer", "Core.copiedDisk", instead(2, "isElsewhere := d.Addr != c.config.Addr"))),
 }
 
 func one(rule string, c change) mutation { return mutation{rule: rule, changes: []change{c}} }
@@ -191,6 +214,9 @@ func one(rule string, c change) mutation { return mutation{rule: rule, changes: 
 func drill(name, rule string, c change) mutation {
 	return mutation{rule: rule, changes: []change{c}, only: name}
 }
+
+// epochs is one for a rule of durable clusters.
+func epochs(rule string, c change) mutation { return drill("epochs", "epochs: "+rule, c) }
 
 // disk is one for a rule of writes that wait for disks.
 func disk(rule string, c change) mutation {

@@ -163,3 +163,21 @@ func list(top, pkg, name string) error {
 	}
 	return nil
 }
+
+// show prints the source that each mutation replaces.
+func show(top string) error {
+	for _, m := range mutations {
+		for _, c := range m.changes {
+			f, err := find(top, c.pkg, c.function)
+			if err != nil {
+				return err
+			}
+			p, err := f.piece(c.part)
+			if err != nil {
+				return err
+			}
+			fmt.Printf("%s\t%s\n", m.rule, strings.Join(strings.Fields(f.source[p.from:p.to]), " "))
+		}
+	}
+	return nil
+}
