@@ -22,6 +22,7 @@ import (
 type commits struct {
 	record    ctl.Quorum // as applied
 	recordRev int64
+	identity  string          // see identityOf
 	data      codec.EpochData // see epochData
 
 	applied    int64
@@ -56,13 +57,14 @@ func recordOf(tree *store.Snapshot) (ctl.Quorum, int64) {
 }
 
 // Identity returns the id of the cluster that clients see. Unlike [Core.Cluster], it is the same in all epochs.
-func (c *Core) Identity() string { return cmp.Or(c.commits.record.Identity, c.cluster) }
+func (c *Core) Identity() string { return cmp.Or(c.commits.identity, c.cluster) }
 
 // readRecord takes the rules from a tree that the store has, or is about to get.
 func (c *Core) readRecord(tree *store.Snapshot) {
 	k := &c.commits
 	before := k.record.Mode
 	k.record, k.recordRev = recordOf(tree)
+	k.identity = identityOf(tree, c.cluster)
 	k.recordAt, k.data.Quorum = c.now, ""
 	if k.record.Mode != "" {
 		k.data.Quorum = k.record.String()
@@ -157,7 +159,7 @@ func (c *Core) commit() bool {
 	return true
 }
 
-// forgetCommits is called after an escape, which has deleted the record.
+// forgetCommits is called after an escape or a clean stop, which has deleted the record.
 func (c *Core) forgetCommits() {
 	tree := c.store.Snapshot()
 	c.commits = commits{applied: tree.Rev(), lastChange: tree.Rev(), reports: map[string]diskReport{}}

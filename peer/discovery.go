@@ -315,9 +315,7 @@ func (s *assembling) tick(now time.Duration) {
 		s.router.keepOnly(with)
 	}
 	s.tickHeld()
-	if s.former != nil {
-		s.lastStatus.Store(s.statusBetween())
-	}
+	s.lastStatus.Store(s.statusBetween())
 	s.readJournal()
 	s.addVotes()
 	s.storeFirst()
@@ -326,11 +324,7 @@ func (s *assembling) tick(now time.Duration) {
 
 // statusBetween returns the status after a cluster was lost, and before the next one. This node hears nothing of the lost one any more.
 func (s *assembling) statusBetween() *membership.Status {
-	step := "wait a moment; if this lasts, the log of this node says what it waits for"
-	if missing := s.assembly.Missing(); len(missing) > 0 {
-		step = fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority",
-			membership.Printable(strings.Join(missing, " and ")), cmp.Or(s.config.Patience, bootstrap.DefaultPatience))
-	}
+	step := cmp.Or(s.assembly.Remedy(membership.Printable), "wait a moment; if this lasts, the log of this node says what it waits for")
 	const text = "nothing can be written until the hosts have created the next cluster, which goes on with the newest data"
 	return s.statusWithout(text, step)
 }
@@ -383,6 +377,7 @@ func (s *assembling) takeJournal(done JournalResult) {
 		s.release(s.recovery) // of an earlier look
 	}
 	s.recovery, s.hasRead, s.epochs.stepAt = done.Recovery, true, 0
+	s.assembly.SetSuccessors(nil)
 	switch {
 	case done.Err != nil:
 		s.log.Error("the journal of this host cannot be used", "cause", done.Err)
@@ -394,6 +389,9 @@ func (s *assembling) takeJournal(done JournalResult) {
 		j.LacksVotes = !j.Memory && j.Known == 0
 		if d := done.Recovery.Disk; d != nil {
 			j.Least, j.Counts = d.Least(), true
+		}
+		if !j.Memory && !j.Backup && !s.config.Durable { // a durable voter serves only with a quorum of the disks
+			s.assembly.SetSuccessors(done.Recovery.members.Successors(s.config.Addr))
 		}
 		s.assembly.SetJournal(j)
 	}

@@ -29,7 +29,7 @@ func (c *Core) firstRecord(hosts []string) (q ctl.Quorum, ok bool) {
 		return q, false
 	}
 	if q = c.commits.record; q.Mode == "" {
-		q.Identity, q.Since = c.cluster, c.commits.applied
+		q.Identity, q.Since = c.Identity(), c.commits.applied
 	}
 	q.Mode, q.Started, q.Current, q.Next = ctl.QuorumOn, ctl.JoinHosts(hosts), c.disksAt(hosts), nil
 	return q, ctl.IsDiskList(q.Current)

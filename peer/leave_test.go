@@ -422,3 +422,16 @@ func TestVoterWaitsForSlowSuccessor(t *testing.T) {
 	r.until("A may go", 5*time.Second, a.Left)
 	assert.T(t, !slices.Contains(r.cores["B"].engine.Voters(), "A"))
 }
+
+// Any other member that stops may miss later decisions, so it must not record a clean stop.
+func TestOnlyTheLastVoterDecidesAlone(t *testing.T) {
+	r := founded(t, 3, 3)
+	last := r.cores["C"]
+	for _, id := range []string{"A", "B"} {
+		assert.T(t, !last.decidesAlone())
+		leaving := r.cores[id]
+		r.leave(id, leaveLimit)
+		assert.T(t, !leaving.decidesAlone())
+	}
+	r.until("C decides alone", leaveLimit, last.decidesAlone)
+}

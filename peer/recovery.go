@@ -26,7 +26,9 @@ type Recovery struct {
 	changed int64           // when the newest file of the former cluster was changed, in milliseconds since 1970; 0 if it is unknown
 	contact time.Duration   // see [Core.contactOf]
 	quorum  string          // the record of a durable cluster, which the new one does not get; or ""
-	tail    logTail         // of data in memory
+	whole   *store.Builder  // the tree as it was, if nothing is lost: see Continue; otherwise nil
+	members membership.LastMembers
+	tail    logTail // of data in memory
 }
 
 // treeFiles are the files of a tree, in directory order.
@@ -65,7 +67,7 @@ func (e *environment) release(r *Recovery) {
 // discard frees the data, which is as large as the store. r may be nil.
 func (r *Recovery) discard() {
 	if r != nil {
-		r.files, r.tree, r.built = nil, nil, nil
+		r.files, r.tree, r.built, r.whole = nil, nil, nil, nil
 	}
 }
 
@@ -125,7 +127,7 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 		return nil, err
 	}
 	b.former.First = rev
-	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed, quorum: b.quorum}, nil
+	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed, quorum: b.quorum, members: b.members}, nil
 }
 
 // withVotes returns the same data after the mutations that the votes of the last members decide. It reads the files of the journal again.
@@ -207,6 +209,7 @@ type recoveryBuilder struct {
 	former   codec.Journal
 	quorum   string // see Recovery
 	hasLevel bool
+	members  membership.LastMembers
 	added    int // number of our own files
 
 	changed int64 // when the newest file of the former cluster was changed
@@ -215,6 +218,7 @@ type recoveryBuilder struct {
 // take adds a file of the former cluster, unless it is about a member.
 func (b *recoveryBuilder) take(e store.Event, name string) error {
 	b.changed = max(b.changed, e.Changed)
+	b.members.Add(e)
 	if e.Path == ctl.OriginPath {
 		b.former.Origin = ctl.ValidOrigin(e.Body)
 	}
@@ -294,6 +298,12 @@ func recoverCore(config Config, f codec.Founding, r *Recovery, via string) (*Cor
 	}
 	if r == nil || r.tree == nil {
 		return nil, errNoData
+	}
+	if r.whole != nil {
+		if err := c.continueAfterStop(r, f.First); err != nil {
+			return nil, fmt.Errorf("recover a cluster: %w", err)
+		}
+		return c, c.found(f)
 	}
 	if err := r.tree.Leap(f.First); err != nil {
 		return nil, fmt.Errorf("recover a cluster: %w", err)

@@ -240,9 +240,7 @@ func (s *seeking) salvageAdvice() string {
 // report tells the operator what this host waits for.
 func (s *seeking) report() {
 	cause, remedy := s.shortage()
-	if s.former != nil {
-		s.lastStatus.Store(s.statusWithout("nothing can be written until a quorum of the disks has begun the next epoch", strings.TrimPrefix(cause+": "+remedy, ": ")))
-	}
+	s.lastStatus.Store(s.statusWithout("nothing can be written until a quorum of the disks has begun the next epoch", strings.TrimPrefix(cause+": "+remedy, ": ")))
 	if cause != "" && s.now-s.since >= quietStart && s.reminder.Due(s.now, cause) {
 		s.log.Error("no quorum of the disks is there, so the cluster cannot continue", "cause", cause, "remedy", remedy)
 	}

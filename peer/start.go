@@ -103,6 +103,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		HasEnded:   func(id string) bool { return !c.regroup.Lives(id) },
 		OthersStay: c.regroup.OthersStay,
 		IsLeaving:  c.regroup.IsLeaving,
+		IsDurable:  func() bool { return c.commits.record.Continues() && c.commits.rev > 0 },
 		HasJournal: c.hasJournal,
 		MayVote:    c.mayVote,
 		RaiseNew:   c.raiseNew,

@@ -48,18 +48,22 @@ type uncommitted struct{ Node }
 func (n uncommitted) Store() *store.Store { return n.Node.(appliedNode).Applied() }
 
 // isReadyFor reports whether the node serves a request. An epoch serves no client until journals have stored its
-// beginning, so these come first.
+// beginning, so these come first. An operator may always ask what the node waits for.
 func (c *conn) isReadyFor(m *wire.Request) bool {
 	if ready := c.config().Ready; ready == nil || ready() {
 		return true
 	}
-	if node, ok := c.node.(appliedNode); !ok || !m.GetApplied() || node.EpochCluster() == "" {
+	node, ok := c.node.(appliedNode)
+	if !ok || !m.GetApplied() {
 		return false
 	}
 	switch m.GetVerb() {
-	case wire.Request_ACCESS, wire.Request_REV, wire.Request_GET, wire.Request_STAT, wire.Request_WALK,
-		wire.Request_WATCH, wire.Request_CANCEL, wire.Request_STORED:
+	case wire.Request_ACCESS:
 		return true
+	case wire.Request_GET:
+		return m.GetPath() == wire.StatusPath || node.EpochCluster() != ""
+	case wire.Request_REV, wire.Request_STAT, wire.Request_WALK, wire.Request_WATCH, wire.Request_CANCEL, wire.Request_STORED:
+		return node.EpochCluster() != ""
 	}
 	return false
 }

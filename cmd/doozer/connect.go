@@ -139,7 +139,7 @@ func (c *call) explainClosed(ctx context.Context, config client.Config, err erro
 		case usesTLS && !waits && config.TLS == nil:
 			return console.Advise(err, "The server uses TLS. Give the certificate of its authority, or set "+variableOf("tlsca")+": "+c.lineWithAuthority())
 		case usesTLS || config.TLS == nil:
-			return console.Advise(err, "doozerd runs at "+failed.Addr+", and waits for its cluster: its log says what is missing.")
+			return console.Advise(err, "doozerd runs at "+failed.Addr+", and waits for its cluster: "+c.whyWaiting(ctx, failed.Addr, config.TLS)+".")
 		}
 	}
 	return err

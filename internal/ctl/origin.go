@@ -11,6 +11,10 @@ import (
 // from a journal. Members write it. Journals read it, to know whether they may continue.
 const OriginPath = "/ctl/origin"
 
+// IdentityPath has two ids after a clean shutdown without a disk quorum: that of the cluster, and the one that clients
+// have seen before and still see. It is void in any other cluster.
+const IdentityPath = "/ctl/identity"
+
 // maxAncestors is how many ancestors the file names. A host can be off while its cluster is lost and recovered again and again. With a
 // journal of a cluster that is no longer named, it would keep the others from recovering.
 const maxAncestors = 512
@@ -46,7 +50,7 @@ func ValidOrigin(body []byte) string { return string(ParseOrigin(body).Append(ni
 
 // IsOfRecovery reports whether path is [OriginPath], [DisksPath] or [QuorumPath], or would make one of them a directory.
 func IsOfRecovery(path string) bool {
-	return slices.ContainsFunc([]string{OriginPath, DisksPath, QuorumPath}, func(file string) bool {
+	return slices.ContainsFunc([]string{OriginPath, DisksPath, QuorumPath, IdentityPath}, func(file string) bool {
 		rest, found := strings.CutPrefix(path, file)
 		return found && (rest == "" || rest[0] == '/')
 	})

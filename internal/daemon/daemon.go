@@ -157,7 +157,7 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 	if err != nil {
 		return joinError(err)
 	}
-	defer node.Close()
+	defer d.closeNode(node)
 	times := web.NewLatencies()
 	port, err := d.newServer(node, times)
 	if err != nil {

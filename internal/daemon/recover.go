@@ -65,6 +65,7 @@ func (d *daemon) readJournal() (*peer.Recovery, error) {
 		j.Close()
 		return nil, fmt.Errorf("%s: %w", d.Recover, err)
 	}
+	d.useCleanStop(r, j.State)
 	r.File = j.File
 	if j.Disk != nil {
 		r.Disk = j.Disk

@@ -62,6 +62,7 @@ type Assembly struct {
 	offer          offer         // the last one of a process that is not in the list
 	unlisted       []*unlistedMember
 	outsiders      []outsider
+	successors     []string // see SetSuccessors
 
 	out      []codec.Note
 	result   *Outcome
@@ -400,6 +401,7 @@ func (a *Assembly) Tick(now time.Duration) {
 	}
 	if a.result == nil {
 		a.logWait(outsiderJournal) // also while another reason comes first
+		a.logWait(silentSuccessor)
 	}
 	a.greet()
 }

@@ -22,7 +22,8 @@ const (
 	offeredData                        // a survivor that is not in the list offers data which is missing here
 	unlistedData                       // a member that is not in the list may have such data
 	outsiderJournal                    // a host that is not in the list may have the newest journal
-	reportedBlocker                    // another process of the list has one of the five reasons above
+	silentSuccessor                    // this host has left a running cluster, and a voter of that is unreachable
+	reportedBlocker                    // another process of the list has one of the six reasons above
 	notOurTurn                         // late hosts may still start, or another process proposes first
 	noPromise                          // a process may have learned a founding
 	noJournal                          // a host of the list may still show a newer journal
@@ -31,8 +32,8 @@ const (
 
 // What each step waits for.
 const (
-	blockers = listedMember | refusingMember | offeredData | unlistedData | outsiderJournal // reported to the others
-	blocked  = blockers | reportedBlocker                                                   // no promise, accept or learning
+	blockers = listedMember | refusingMember | offeredData | unlistedData | outsiderJournal | silentSuccessor // reported to the others
+	blocked  = blockers | reportedBlocker                                                                     // no promise, accept or learning
 
 	beforeSettling = unreachable | minority | listsDiffer | blocked
 	beforePrepare  = notOurTurn | noJournal
@@ -53,6 +54,7 @@ var reasons = []struct {
 	{offeredData, (*Assembly).offerWaits},
 	{unlistedData, (*Assembly).unlistedWaits},
 	{outsiderJournal, (*Assembly).outsiderWaits},
+	{silentSuccessor, eachHost((*Assembly).successorTimeout)},
 	{reportedBlocker, (*Assembly).reportedWaits},
 	{notOurTurn, (*Assembly).turnWaits},
 	{noPromise, eachHost((*Assembly).promiseTimeout)},
@@ -162,6 +164,9 @@ func (a *Assembly) logWait(set reason) bool {
 		case r == noJournal && w.addr != a.config.Addr:
 			a.logOnce(slog.LevelWarn, "journal "+w.addr, "a host of the list has not shown its journal, which may have newer data: no cluster is created yet",
 				"addr", w.addr, "for", a.config.Patience)
+		case r == silentSuccessor:
+			a.logOnce(slog.LevelWarn, "successor "+w.addr, "this host has left a running cluster whose voter is unreachable, so no new cluster is created, however long that lasts",
+				"addr", w.addr, "remedy", a.Remedy(func(addr string) string { return addr }))
 		case r == outsiderJournal:
 			a.logOnce(slog.LevelWarn, "journal "+w.addr, "a host that was not a voter may have the newest journal: no cluster is created yet",
 				"addr", w.addr, "for", a.config.Patience)

@@ -41,6 +41,9 @@ type Config struct {
 
 	// HasJournal reports whether this process keeps a journal that has nearly all data now. nil means no.
 	HasJournal func() bool
+
+	// IsDurable reports whether a quorum of the disks has all that clients have seen. nil means no.
+	IsDurable func() bool
 	// MayVote reports whether this node may claim a free slot now. nil means yes.
 	MayVote func() bool
 
@@ -99,6 +102,9 @@ type Controller struct {
 func New(c Config, s *store.Store) *Controller {
 	if c.HasEnded == nil {
 		c.HasEnded = func(string) bool { return false }
+	}
+	if c.IsDurable == nil {
+		c.IsDurable = func() bool { return false }
 	}
 	if c.HasJournal == nil {
 		c.HasJournal = func() bool { return false }

@@ -47,6 +47,9 @@ func (c *Controller) LeaveOverdue() bool {
 // keepsLastCopy reports whether this node waits for another host to fetch the data, because all others may be ending, too. If
 // several remain, the one with the highest id stays.
 func (c *Controller) keepsLastCopy() bool {
+	if c.config.IsDurable() { // alone it cannot serve, so waiting would only lengthen the outage
+		return false
+	}
 	return c.engine != nil && !c.isSingleHost() && c.staysFor(c.lastCopyTime()) && !c.config.OthersStay()
 }
 
@@ -219,7 +222,7 @@ func (c *Controller) logAbandoned(v *view, others int) {
 	case others > 0 || c.config.OthersStay():
 		c.log.Warn("stopping without a majority: the other hosts cannot write until most hosts run again", "voters", v.voters, "heard", c.heardVoters())
 	case c.isSingleHost():
-	case c.config.HasJournal():
+	case c.config.HasJournal() || c.config.IsDurable():
 		c.log.Info("no other host took over: the hosts go on from their journals when they are started again")
 	default:
 		c.log.Warn("no other host took over: the data is lost when this node stops", "voters", v.voters)

@@ -67,7 +67,7 @@ func (s *site) runOutage(k outage, turn int, down, up time.Duration) error {
 			return err
 		}
 	}
-	begin := time.Now()
+	begin, givenUp := time.Now(), s.givenUp()
 	if err := script(k.begin)(); err != nil {
 		return err
 	}
@@ -78,7 +78,13 @@ func (s *site) runOutage(k outage, turn int, down, up time.Duration) error {
 	if err := inTurn(script(k.end), s.awaitWrite); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "down for %.1f s, over after %.1f s\n", back.Seconds(), time.Since(begin).Seconds())
+	length := time.Since(begin)
+	fmt.Fprintf(s.out, "down for %.1f s, over after %.1f s\n", back.Seconds(), length.Seconds())
 	s.pause(up)
+	if n := s.givenUp() - givenUp; n > 0 && length < releasedPatience {
+		return fmt.Errorf("%d watches of earlier releases have exited", n)
+	} else if n > 0 {
+		fmt.Fprintf(s.out, "    %d watches of earlier releases have reached their own timeout, and resume with -r\n", n)
+	}
 	return inTurn(s.ctx.Err, script(k.repair), script("serving $all; voting $all"))
 }

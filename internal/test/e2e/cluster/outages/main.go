@@ -90,7 +90,7 @@ func run(bins e2e.Binaries, o options) (err error) {
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, s.cluster.Logs())
 	}
-	fmt.Fprintf(s.out, "%d outages, and none of %d programs has noticed one\n", s.outages, len(s.programs))
+	fmt.Fprintf(s.out, "passed: %d outages, %d programs, %d watches of earlier releases resumed\n", s.outages, len(s.programs), s.givenUp())
 	return nil
 }
 

@@ -12,7 +12,7 @@ import (
 
 var programs e2e.Binaries
 
-func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 1, &programs)) }
+func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 2, &programs)) }
 
 // One outage of each kind, without pauses. The ttl is the longest, for busy machines.
 func TestApplicationsDoNotNoticeRestarts(t *testing.T) {

@@ -25,15 +25,43 @@ const (
 	lastBusyFile  = "/busy/last"
 )
 
+// resumingWatch runs the watch of an earlier release. That exits if it finds no server for 8 to 10 seconds, whatever the
+// servers do. Only then is it started again, after its last event; runOutage checks that the outage was that long.
+const resumingWatch = `
+trap 'kill $!; exit' TERM
+rev=$1
+while :; do
+	"$0" -r "$rev" watch "$2" 2>error.$$ &
+	wait $!
+	cat error.$$ >&2
+	grep -qE '^Error: ([0-9.]+:8046: |no server found)' error.$$ && ! grep -q 'another cluster than' error.$$ || exit 1
+	echo >>` + givenUpFile + `
+	last=$(grep -aE '^/[^ ]+ [0-9]+ (set|del) ' /proc/$$/fd/1 | tail -1 | cut -d' ' -f2)
+	rev=$((${last:-rev - 1} + 1))
+	until "$0" nop 2>/dev/null; do sleep 0.5; done
+done`
+
+// givenUpFile has a byte for each time that a resumingWatch has exited.
+const givenUpFile = "given-up"
+
+// releasedPatience is the outage that the watches of earlier releases survive in any case.
+const releasedPatience = client.DefaultRetryFor - client.DefaultMaxBackoff
+
+func (s *site) givenUp() int { return len(contentOf(filepath.Join(s.dir, givenUpFile))) }
+
 func (s *site) startWatches() error {
 	first, err := s.client.Set(s.ctx, "/quiet/first", client.Missing, nil)
 	if err != nil {
 		return err
 	}
 	s.startWriter()
-	for _, doozer := range append([]string{s.bins.Doozer}, s.released...) {
+	for i, doozer := range append([]string{s.bins.Doozer}, s.released...) {
 		for _, w := range [][2]string{{"/quiet/*", "/quiet"}, {"/busy/*", "/busy"}, {"/**", "/busy"}} {
-			p := s.start(doozer, "-r", fmt.Sprint(first), "watch", w[0])
+			command := []string{doozer, "-r", fmt.Sprint(first), "watch", w[0]}
+			if i > 0 {
+				command = []string{"bash", "-c", resumingWatch, doozer, fmt.Sprint(first), w[0]}
+			}
+			p := s.start(command...)
 			s.verdicts = append(s.verdicts, func() error { return s.checkWatch(p, w[1]) })
 		}
 	}

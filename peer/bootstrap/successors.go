@@ -1,0 +1,55 @@
+package bootstrap
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/recovery"
+)
+
+// A host that has left a running cluster knows from its journal who the voters were then: its successors. They need no
+// other host for a quorum. So one that is unreachable may still serve, however long that lasts.
+
+// SetSuccessors names the addresses of the voters, if the journal of this host ends after it has left their cluster.
+func (a *Assembly) SetSuccessors(addrs []string) { a.successors = addrs }
+
+func (a *Assembly) successorTimeout(l *candidate) timeout {
+	if l.presence == silent && slices.Contains(a.successors, l.addr) && a.knowsLastVoters() {
+		return forever
+	}
+	return timeout{}
+}
+
+// knowsLastVoters reports whether no process is present that has seen more of the cluster. That one would decide.
+func (a *Assembly) knowsLastVoters() bool {
+	own := a.own().journal
+	return own.HasData() && !slices.ContainsFunc(a.candidates, func(l candidate) bool {
+		if !l.hasData() {
+			return false
+		}
+		hasStayed := slices.Contains(a.successors, l.addr) && l.journal.Cluster == own.Cluster
+		return hasStayed || recovery.IsBetter(l.journal, own)
+	})
+}
+
+// Remedy tells the operator how to end the wait for hosts that do not answer. It is "" if all answer. show
+// formats addresses, which may come from other processes.
+func (a *Assembly) Remedy(show func(string) string) string {
+	missing := a.Missing()
+	if len(missing) == 0 {
+		return ""
+	}
+	hosts := show(strings.Join(missing, " and "))
+	_, reported := a.waits(reportedBlocker)
+	isSuccessor := func(w wait) bool { return a.at(w.addr) != nil && slices.Contains(missing, w.addr) }
+	if !a.mustWait(silentSuccessor) && !slices.ContainsFunc(reported, isSuccessor) {
+		return fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority", hosts, a.config.Patience)
+	}
+	rest := slices.DeleteFunc(slices.Clone(a.Addrs()), func(addr string) bool { return slices.Contains(missing, addr) })
+	for i := range rest {
+		rest[i] = show(rest[i])
+	}
+	return fmt.Sprintf("the cluster may still run on %s: repair the network, or start doozerd there. If that is gone for good, "+
+		"accept the loss of its writes: restart the other hosts with doozerd -a %s", hosts, strings.Join(rest, ","))
+}
