@@ -2,14 +2,19 @@ for host in 1 2; do
 	stop $host
 	mv disk$host data
 	mkdir disk$host
-	mount -t tmpfs -o size=4m tmpfs disk$host
+	mount -t tmpfs -o size=64m tmpfs disk$host
 	mv data/* disk$host
 	rmdir data
 	start $host
 	tolerant
 done
 for host in 1 2; do fails cp /dev/zero disk$host/filler; done
-head -c 100000 /dev/zero | fails doozer -timeout 1 set /large -1
-eventually prints 'no quorum of the disk hosts' ask 3 status
+
+# Journals have reserved some room.
+fill() {
+	head -c 500000 /dev/zero | doozer -timeout 1 set /large -1 || :
+	prints 'no quorum of the disk hosts' ask 3 status
+}
+eventually fill
 eventually prints 'nothing can be written' page 3 /readyz
 rm disk?/filler
