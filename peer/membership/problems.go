@@ -367,13 +367,22 @@ func (c *Controller) findFreeSlots(s *Status) {
 	}
 }
 
-func (c *Controller) isDurable() bool {
-	return ctl.ParseQuorum(bodyOf(c.store.Snapshot(), ctl.QuorumPath)).Continues()
+// diskHosts returns the addresses of the disks of a durable cluster, or nil.
+func (c *Controller) diskHosts() []string {
+	if q := ctl.ParseQuorum(bodyOf(c.store.Snapshot(), ctl.QuorumPath)); q.Continues() {
+		return q.Hosts().All()
+	}
+	return nil
 }
+
+func (c *Controller) isDurable() bool { return c.diskHosts() != nil }
 
 // fillOrClose returns the steps for free slots whose last voter is not known.
 func (c *Controller) fillOrClose(s *Status) []Step {
 	steps := []Step{{Text: "start doozerd on the missing hosts"}}
+	if len(c.roster.slots) <= len(c.diskHosts()) { // each disk needs one
+		return steps
+	}
 	for _, l := range c.roster.free() {
 		name := l.path[len(calDir):]
 		if !slices.ContainsFunc(s.Gone, func(g GoneVoter) bool { return g.Slot == name }) && inShell().MatchString(name) {

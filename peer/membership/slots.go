@@ -39,6 +39,7 @@ func (c *Controller) slotToRestore(v *view) string {
 // takeSlot claims a free slot, which makes an observer a voter. Observers that wait at the same time claim
 // different slots.
 func (c *Controller) takeSlot(v *view) {
+	c.hasVoted = c.hasVoted || v.voter
 	if v.voter || c.leaving.on || len(v.roster.voters) == 0 || !IsRegistered(v.tree, c.config.ID) {
 		return
 	}
@@ -46,6 +47,9 @@ func (c *Controller) takeSlot(v *view) {
 		return
 	}
 	free := v.roster.free()
+	if len(free) == 0 {
+		free = c.lentSlots(v)
+	}
 	if len(free) == 0 || len(v.voters) >= consensus.MaxVoters {
 		return
 	}
@@ -56,6 +60,24 @@ func (c *Controller) takeSlot(v *view) {
 	}
 	l := free[c.rank(v)%len(free)]
 	c.Request(store.Mutation{Op: store.Set, Path: l.path, Guard: l.rev, Body: []byte(c.config.ID)})
+}
+
+// lentSlots returns the slots that a restarted disk host of a durable cluster takes back: those of voters whose disks do
+// not count. A process that has voted before was demoted on purpose, or is unreliable.
+func (c *Controller) lentSlots(v *view) (lent []slot) {
+	hosts := c.diskHosts()
+	if c.hasVoted || !slices.Contains(hosts, c.config.Addr) {
+		return nil
+	}
+	for _, m := range v.roster.members {
+		switch l, ok := v.roster.slotOf(m.id); {
+		case ok && m.addr == c.config.Addr: // see replaceRestarted
+			return nil
+		case ok && !slices.Contains(hosts, m.addr):
+			lent = append(lent, l)
+		}
+	}
+	return lent
 }
 
 // keepOneSlot frees all slots of this node but the first. A node may claim a slot twice when it does not learn

@@ -79,6 +79,7 @@ var screenshots = []screenshot{
 	{name: "cluster", path: "/_/cluster", window: laptop, prepare: three},
 	{name: "cluster-dark", path: "/_/cluster", window: night, prepare: three},
 	{name: "disks", path: "/_/cluster", window: laptop, prepare: disks},
+	{name: "dead-disk", path: "/_/cluster", window: laptop, prepare: deadDisk},
 	{name: "trouble", path: "/_/cluster", window: laptop, prepare: kills(1, "/app", "#banner.ill")},
 	{name: "majority", path: "/_/cluster", window: laptop, prepare: kills(2, "/_/cluster", ".command")},
 	{name: "phone-trouble", path: "/_/cluster", window: nightP, prepare: kills(2, "/", "#banner.urgent")},

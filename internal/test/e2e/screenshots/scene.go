@@ -260,3 +260,14 @@ func disks(s *scene) error {
 	}
 	return waits(`td[data-title="State"] .late`)(s)
 }
+
+// deadDisk kills one of three durable nodes.
+func deadDisk(s *scene) error {
+	if err := disks(s); err != nil {
+		return err
+	}
+	if err := s.more[2].Kill(); err != nil {
+		return err
+	}
+	return s.page.WaitFor(`document.querySelector("#banner.ill") && document.querySelectorAll(".health > ul > li").length > 1`)
+}

@@ -1,8 +1,16 @@
 ask 3 nop
 crash 1 2
 eventually typed force-a-new-cluster.1
-stop 3
+rm -r disk1 disk2
+start 1 2
+tolerant
+
+# Again, with new addresses.
+crash 1 2
+eventually typed force-a-new-cluster.1
 list='3 4 5'
-start $list
+start 4 5
+stop 3
+start 3
 eventually prints 'locks are suspended' ask 3 status
 eventually prints '^doozerd_locks_suspended 1' page 3 /metrics

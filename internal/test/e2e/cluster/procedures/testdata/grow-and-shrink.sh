@@ -1,4 +1,13 @@
 list='1 2 3 4' start 4
+eventually prints 'db4.example:8046 +observer' ask 1 status
+
+# The observer stands in for a host that restarts, and no longer.
+stop 2
+eventually ask 4 nop
+start 2
+eventually ask 2 nop
+eventually ask 2 status
+
 typed add-replace-or-remove-a-host.3 /remove/d
 prints 'disk of db4' ask 1 status
 typed add-replace-or-remove-a-host.3 /add/d

@@ -1,3 +1,6 @@
+doozer lock -ttl 60 /lock/held sh -c ': >held; until [ -e release ]; do sleep 0.3; done' &
+holder=$!
+eventually test -e held
 crash 3
 eventually prints 'member replace db3.example:8046 NEW' ask 1 status
 prints 'tolerates no failure' ask 1 status
@@ -15,3 +18,5 @@ start 4
 eventually ask 4 put /config/later yes
 start 1
 eventually ask 1 status
+: >release
+wait $holder

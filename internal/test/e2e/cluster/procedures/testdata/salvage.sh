@@ -20,3 +20,10 @@ for host in 2 3; do (on $host "$(<disaster-recovery.1)"); done
 cmp damaged disk3/journal.before-salvage
 start 1 2 3
 eventually prints first-victim ask 1 get /config/a
+tolerant
+
+# Two hosts are gone, and the third is intact.
+crash 1 2 3
+(on 3 "$(<disaster-recovery.2)")
+list='3 4 5'
+start $list
