@@ -54,15 +54,23 @@ type batch struct {
 	changes []keyspace.Change
 	size    int
 
+	// The events of this revision have no previous values. Kubernetes notices a compaction by that.
+	compacted int64
+
 	plain, withPrev struct {
 		once   sync.Once
 		events []*mvccpb.Event
 	}
 }
 
-func (b *batch) add(c keyspace.Change) {
+// with adds a change to b, which may be nil.
+func (b *batch) with(c keyspace.Change) *batch {
+	if b == nil {
+		b = new(batch)
+	}
 	b.changes = append(b.changes, c)
 	b.size += sizeOfKey(c.Before) + sizeOfKey(c.After)
+	return b
 }
 
 // events returns the changes as events. They are made once for all watches, and not by the writer of the store.
@@ -74,7 +82,7 @@ func (b *batch) events(withPrev bool) []*mvccpb.Event {
 	form.once.Do(func() {
 		form.events = make([]*mvccpb.Event, len(b.changes))
 		for i, c := range b.changes {
-			form.events[i] = eventOf(c, withPrev)
+			form.events[i] = eventOf(c, withPrev && c.Revision != b.compacted)
 		}
 	})
 	return form.events
@@ -221,11 +229,12 @@ func (f *feed) catchUp(w *watch) {
 // readHistory returns some changes of keys from a revision on, and the revision to continue at. With an error, that is
 // one at which a new watch can start.
 func readHistory(s *store.Store, keys keyspace.Range, from int64) (b *batch, next int64, err error) {
-	changes, next, err := changesFrom(s, from)
+	now := viewOf(s, s.Snapshot())
+	changes, next, err := changesFrom(s, now, from)
 	if err != nil {
 		return nil, next, err
 	}
-	b = new(batch)
+	b = &batch{compacted: now.Compacted()}
 	seen, last := 0, from
 	for c := range changes {
 		isFull := b.size >= maxChunk || seen >= historyStep
@@ -233,16 +242,14 @@ func readHistory(s *store.Store, keys keyspace.Range, from int64) (b *batch, nex
 			return b, c.Revision, nil
 		}
 		if seen, last = seen+1, c.Revision; keys.Has(c.Key()) {
-			b.add(c)
+			b = b.with(c)
 		}
 	}
 	return b, next, nil
 }
 
 // changesFrom is readHistory for all keys, without a limit.
-func changesFrom(s *store.Store, from int64) (changes iter.Seq[keyspace.Change], next int64, err error) {
-	tree := s.Snapshot()
-	now := viewOf(s, tree)
+func changesFrom(s *store.Store, now keyView, from int64) (changes iter.Seq[keyspace.Change], next int64, err error) {
 	if from > now.Revision() {
 		return func(func(keyspace.Change) bool) {}, from, nil
 	}
@@ -253,10 +260,11 @@ func changesFrom(s *store.Store, from int64) (changes iter.Seq[keyspace.Change],
 		}
 		return slices.Values(old), min(next, last+1), nil
 	}
-	if from < now.Compacted() {
+	keys, ok := now.(keyspace.View)
+	if !ok || from < now.Compacted() {
 		return nil, now.Compacted(), keyspace.ErrCompacted
 	}
-	changes, err = tree.Keys().Changes(from)
+	changes, err = keys.Changes(from)
 	return changes, now.Revision() + 1, err
 }
 

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"errors"
 	"iter"
 	"slices"
 	"sync"
@@ -91,7 +92,7 @@ func (h *hub) pass(keys keyspace.View, events []store.Event) error {
 	if keys == nil {
 		changes, err := level2.ChangesOf(h.store, events)
 		if err == nil {
-			h.queue(slices.Values(changes))
+			err = h.queue(slices.Values(changes))
 		}
 		return err
 	}
@@ -99,33 +100,40 @@ func (h *hub) pass(keys keyspace.View, events []store.Event) error {
 	if first < 0 {
 		return nil
 	}
-	changes, err := keys.Changes(events[first].Key.Modified)
+	h.next = events[first].Key.Modified
+	changes, err := keys.Changes(h.next)
 	if err == nil {
-		h.queue(changes)
+		err = h.queue(changes)
 	}
 	return err
 }
 
-// queue makes one batch for each range that has changed, which all its watches share.
-func (h *hub) queue(changes iter.Seq[keyspace.Change]) {
-	var changed []*watchGroup
+var errTooCostly = errors.New("too many ranges are watched for a change of this size")
+
+// queue makes one batch for each range that has changed, which all its watches share. Many changes times many ranges would
+// stall the writer and fill the memory, so then it queues nothing.
+func (h *hub) queue(changes iter.Seq[keyspace.Change]) error {
+	batches, next, matches := map[*watchGroup]*batch{}, h.next, maxMatches
 	for c := range changes {
-		h.next = max(h.next, c.Revision+1)
-		for g := range h.index.groupsOf(c.Key()) {
-			if g.batch == nil {
-				g.batch, changed = new(batch), append(changed, g)
+		next, matches = max(next, c.Revision+1), matches+matchesPerChange
+		for g := range h.index.candidates(c.Key()) {
+			if matches--; matches < 0 {
+				return errTooCostly
 			}
-			g.batch.add(c)
+			if g.keys.Has(c.Key()) {
+				batches[g] = batches[g].with(c)
+			}
 		}
 	}
-	for _, g := range changed {
+	for g, b := range batches {
 		for w := range g.watches {
-			if !w.feed.enqueue(w, g.batch) {
-				h.drop(w, g.batch.changes[0].Revision)
+			if !w.feed.enqueue(w, b) {
+				h.drop(w, b.changes[0].Revision)
 			}
 		}
-		g.batch = nil
 	}
+	h.next = next
+	return nil
 }
 
 // drop makes w fall behind at a revision.

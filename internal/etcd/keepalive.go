@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 
@@ -41,6 +42,8 @@ func (s *service) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 			if err := s.answerRenewal(stream, r); err != nil {
 				return err
 			}
+		case <-s.closing:
+			return rpctypes.ErrGRPCStopped
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
 		}

@@ -37,6 +37,10 @@ const (
 	queueOverhead  = 16       // bytes of one entry in the queue of a watch
 	historyStep    = 1 << 16  // changes of history that one watch looks at before the others of its stream have their turn
 
+	// How often the writer of the store compares a changed key with a watched range: at once, and more for each change.
+	maxMatches       = 1 << 16
+	matchesPerChange = 8
+
 	// requestSlack is how many bytes a request may have besides the values, as in etcd.
 	requestSlack = 512 << 10
 	// messageSlack lets the server read a request that is too large, and say so.

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -72,6 +73,33 @@ func TestCompactionCancelsOnlyWatchesThatAreBehind(t *testing.T) {
 	assert.Equal(t, []int64{0, second, 0}, []int64{current.lostAt, late.lostAt, just.lostAt})
 }
 
+func TestEventAtTheCompactedRevisionHasNoPreviousValue(t *testing.T) {
+	s := serviceOf(etcdtest.NewNode())
+	_, second, _ := mustPut(t, s, "a", "1"), mustPut(t, s, "a", "2"), mustPut(t, s, "a", "3")
+	_, err := s.Compact(t.Context(), &pb.CompactionRequest{Revision: second})
+	assert.Equal(t, nil, err)
+	events := follow(s, keyspace.Everything(), second).drain()
+	assert.T(t, events[0].PrevKv == nil && events[1].PrevKv != nil, events)
+}
+
+func TestWriterLeavesALargeChangeOfManyRangesToTheWatches(t *testing.T) {
+	const n = 300
+	s := serviceOf(etcdtest.NewNode())
+	var all []*follower
+	for i := range n {
+		mustPut(t, s, fmt.Sprint("k", i), "")
+	}
+	for i := range n {
+		all = append(all, follow(s, keyspace.Range{Key: fmt.Append(nil, i), End: []byte{0}}, s.revision()+1))
+	}
+	_, err := s.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
+	assert.Equal(t, nil, err)
+	for _, f := range all {
+		assert.Equal(t, int64(0), f.queued)
+		assert.Equal(t, n, len(f.drain()))
+	}
+}
+
 // Other files push the start of the watch out of the store's history, before and after the raise.
 func TestQuietWatchLivesThroughTheRaise(t *testing.T) {
 	node := etcdtest.NewLevel2Node()
@@ -103,8 +131,10 @@ func TestIndexFindsExactlyTheWatchesOfAKey(t *testing.T) {
 				want[w] = true
 			}
 		}
-		for g := range x.groupsOf(key) {
-			maps.Copy(got, g.watches)
+		for g := range x.candidates(key) {
+			if g.keys.Has(key) {
+				maps.Copy(got, g.watches)
+			}
 		}
 		for _, w := range x.all() {
 			x.remove(w)

@@ -22,7 +22,6 @@ type prefixLength struct{ bytes, groups int }
 type watchGroup struct {
 	keys    keyspace.Range
 	watches map[*watch]bool
-	batch   *batch // while the hub collects it
 }
 
 func (x *watchIndex) isEmpty() bool { return len(x.byPrefix) == 0 }
@@ -71,15 +70,15 @@ func (x *watchIndex) count(length, groups int) {
 	}
 }
 
-// groupsOf yields the groups whose range has key.
-func (x *watchIndex) groupsOf(key []byte) iter.Seq[*watchGroup] {
+// candidates yields the groups whose range may have key.
+func (x *watchIndex) candidates(key []byte) iter.Seq[*watchGroup] {
 	return func(yield func(*watchGroup) bool) {
 		for _, l := range x.lengths {
 			if l.bytes > len(key) {
 				return
 			}
 			for _, g := range x.byPrefix[string(key[:l.bytes])] {
-				if g.keys.Has(key) && !yield(g) {
+				if !yield(g) {
 					return
 				}
 			}

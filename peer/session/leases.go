@@ -56,6 +56,7 @@ func (k *Keeper) timers(c *lessor) *leaseTimers {
 	if l.watching != nil {
 		return l
 	}
+	before := l.byID
 	*l = leaseTimers{scanned: k.now}
 	keys := k.config.Store.Snapshot().Keys()
 	if keys == nil {
@@ -63,7 +64,11 @@ func (k *Keeper) timers(c *lessor) *leaseTimers {
 	}
 	l.byID = map[int64]*leaseTimer{}
 	for lease := range keys.Leases() {
-		l.set(lease, k.now)
+		if t := before[lease.ID]; t != nil && t.Rev == lease.Rev { // what was proposed for it may still be decided
+			l.add(t)
+		} else {
+			l.set(lease, k.now)
+		}
 	}
 	l.watching, _ = k.config.Store.Watch(leaseGlob, 0, func(events []store.Event, err error) {
 		if err != nil {
@@ -105,7 +110,11 @@ func (l *leaseTimers) set(lease keyspace.Lease, now time.Duration) {
 		}
 	}
 	t.due = min(t.expiry(), t.checkpointAt)
-	l.byID[lease.ID] = t
+	l.add(t)
+}
+
+func (l *leaseTimers) add(t *leaseTimer) {
+	l.byID[t.ID] = t
 	heap.Push(&l.heap, t)
 }
 

@@ -123,6 +123,18 @@ func TestProposedEndOfALeaseStopsRenewalsAndFailsUnderAnotherLeader(t *testing.T
 	c.expiresIn(10, 12*time.Second)
 }
 
+func TestLeaderRemembersAProposedEndAfterItHasFetchedATree(t *testing.T) {
+	c := withLeases(t, 10)
+	c.withheld()
+	b := store.NewBuilder(c.store.Snapshot().Rev() + 5)
+	for e := range c.store.Snapshot().Files(0) {
+		assert.Equal(t, nil, b.Add(e))
+	}
+	assert.Equal(t, nil, c.store.Install(b))
+	assert.Equal(t, "none", c.renewLease(10))
+	c.expiresIn(10, endRetry-time.Second)
+}
+
 func TestRenewalKnowsOfAnEarlierRevoke(t *testing.T) {
 	c := withLeases(t, 900)
 	assert.Equal(t, "15m0s", c.renewLease(900))
