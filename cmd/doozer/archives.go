@@ -104,7 +104,7 @@ nothing is written, or with -partial only the others. On a terminal, it asks.
 
 Files that already have the right content are not written again, so after a failure just repeat
 the command. Files that are only in the store stay. /ctl, which belongs to the servers, is left
-out. Up to 256 files, of 1 MiB together, appear at the same moment, if all servers have release
+out. Up to 256 files, of 1 MiB together, appear in one atomic step, if all servers have release
 1.2.0 or later.
 
 With -n, it only prints what it would write.`,
@@ -147,7 +147,7 @@ below the directory PATH. FILE may be
 
 With -n, it only prints what it would change. On a terminal, it asks before it overwrites or
 deletes something. Files that have the right content are not written again, so after a failure
-just repeat the command. Up to 256 files, of 1 MiB together, change at the same moment.
+just repeat the command. Up to 256 files, of 1 MiB together, change in one atomic step.
 
 Files that are only in the cluster stay, unless -delete is given. /ctl, which belongs to the
 servers, and the files of sessions are never changed.
@@ -194,8 +194,8 @@ FILE begins with the state of the cluster. When it has grown, a new FILE begins,
 called FILE.REV. Old ones are deleted after the time of -maxage, and earlier if all together are
 larger than -maxsize.
 
-No server waits for the disk. If the disk is full, or no server answers, doozer says so, tries again
-and goes on where it was. status shows how far the journals of a server are behind.
+No server waits for the disk. If the disk is full, or no server answers, doozer says so, retries and
+then resumes where it was. status shows how far the journals of a server are behind.
 
 SIGTERM stores what has arrived, and ends the command with status 0.`,
 		example: `$ doozer journal -maxage 90d /var/lib/doozer/journal`,

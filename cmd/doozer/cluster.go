@@ -76,16 +76,16 @@ func escapeCommand() command {
 		name:    "escape",
 		args:    []string{"ID"},
 		summary: "recover from a lost majority: make the server a cluster of one",
-		help: `Recovers a cluster that has permanently lost the majority of its voters. The server ID,
+		help: `Recovers a cluster that has permanently lost its quorum. The server ID,
 to which doozer must be connected, becomes a cluster of one with the data that it has.
 The other servers join it.
 
 "doozer status" shows this command for the voter with the newest data. Writes that only the
 lost voters had are lost.
 
-First make sure that doozerd is stopped on the missing hosts. If a majority of the voters
-still runs there, there are two clusters with different data afterwards. A voter that hears
-a majority refuses the command, and so does an observer that hears any voter.`,
+First make sure that doozerd is stopped on the missing hosts. If a quorum of the voters
+still runs there, the result is split brain: two clusters with different data. A voter that reaches
+a quorum refuses the command, and so does an observer that reaches any voter.`,
 		example: `$ doozer -a 'doozer:?ca=10.0.0.3:8046' escape $(doozer -a 'doozer:?ca=10.0.0.3:8046' self)`,
 		run: func(ctx context.Context, c *call) error {
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return cl.Escape(ctx, c.args[0]) })
@@ -119,7 +119,7 @@ func sessionsCommand() command {
   TTL    how long it lives without its owner; "ends" if somebody has marked it
   ADDR   the address from which it was opened
   OWNER  the program, its host, and the process id of doozer there
-  FILES  the files that are deleted with it. PATH.line/... is a place in the line for PATH
+  FILES  the files that are deleted with it. PATH.line/... is a place in the queue for PATH
 
 With -json, each session is an object, which is easier to read for a script.`,
 		example: `$ doozer sessions
@@ -135,7 +135,7 @@ func unlockCommand() command {
 		name:    "unlock",
 		args:    []string{"SESSION"},
 		summary: "end the session of a program that hangs",
-		help: `Marks a session to be ended. It is not renewed any more, so its owner ends, or at least
+		help: `Marks a session to be ended. It is not renewed any more, so its owner exits, or at least
 stops using its locks. Then all files of the session vanish. That takes up to 1.2 times its ttl.
 
 SESSION is an id from the output of sessions, or the path of a file that the session has.

@@ -31,15 +31,15 @@ environment:
   DOOZER_URI and so on         the cluster, for a doozer in PROGRAM
 
 Signals reach PROGRAM, and the exit status is that of PROGRAM, or 128 + the number of the
-signal that has ended it.`
+signal that has killed it.`
 
 const lockHelp = `If the lock is lost, PROGRAM gets SIGTERM, and SIGKILL before another host can have the lock.
-That is so if no majority of the servers answers for too long, if somebody ends the session
-(see unlock), or deletes PATH. Then the exit status is 124. When PROGRAM ends, or doozer is
+That is so if no quorum of the voters answers for too long, if somebody ends the session
+(see unlock), or deletes PATH. Then the exit status is 124. When PROGRAM exits, or doozer is
 killed, all processes of its process group are killed, also those in the background.
 
 If PROGRAM needs another user, write "sudo doozer lock", not "doozer lock ... sudo": doozer cannot
-end a program of another user, so two hosts could run it at once.
+kill a program of another user, so two hosts could run it at once.
 
 With -n or -t, the exit status is 75 if another host has the lock, and PROGRAM does not run. After
 a recovery of the cluster, nobody can get a lock for up to 72 s. Only -t limits that wait.
@@ -52,7 +52,7 @@ func lockCommand() command {
 		args:    []string{"PATH", "PROGRAM..."},
 		summary: "run a program on one host at a time",
 		help: `Waits until no other host has the lock PATH, and runs PROGRAM. The lock is a file, which is
-there as long as PROGRAM runs. Those who wait stand in line.
+there as long as PROGRAM runs. Waiters queue in FIFO order.
 
 For a cron job of several hosts, give -n and -keep. The clocks of hosts differ, so without -keep a
 short job could run on each of them. -keep must be longer than these differences, and shorter than
@@ -121,21 +121,21 @@ func holdCommand() command {
 		name:    "hold",
 		args:    []string{"PATH", "PROGRAM..."},
 		summary: "run a program, and have a file as long as it runs",
-		help: `Sets the file PATH, runs PROGRAM, and deletes the file when PROGRAM ends. The file vanishes, too,
+		help: `Sets the file PATH, runs PROGRAM, and deletes the file when PROGRAM exits. The file vanishes, too,
 if the host dies. So the files of a directory can say which servers there are. The file is
 empty, or has the TEXT of -body. A TEXT like 10.0.0.7:8080 may also stand before PROGRAM.
 
 For a service that runs already, give its process id instead of PROGRAM. Then the file is there
-until that process ends, which doozer itself never ends.
+until that process exits, which doozer itself never kills.
 
 With -check, the file is there only while the health check CMD passes. CMD runs every 2 seconds
 (-interval), and fails if it takes longer than that, or than 2 seconds if that is more. One success
 creates the file, and 3 failures in a row delete it. PROGRAM starts at once, with the token 0, and
 keeps running.
 
-The file excludes nobody, so PROGRAM goes on if the cluster is away. Then, or if somebody deletes
+The file excludes nobody, so PROGRAM continues if the cluster is down. Then, or if somebody deletes
 the file, doozer creates it again as soon as possible. If somebody ends the session (see unlock),
-PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124. When PROGRAM ends, or doozer
+PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124. When PROGRAM exits, or doozer
 is killed, all processes of its process group are killed.
 
 ` + programHelp,

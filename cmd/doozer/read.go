@@ -24,10 +24,10 @@ it prints nothing and the exit status is 0. Use stat to tell a missing file from
 one. On a terminal, doozer ends the last line, says if there is no such file, and shows control
 characters as text, such as \u001b.
 
-A server answers from what it has, which may be a moment old. If it has no contact with a majority
-of the servers, a line on standard error says since when. With -latest, the server first asks the
-others, so the result has every write that was acknowledged before, by whichever server. Without
-a majority, -latest fails.`,
+A server answers from what it has, which may be a moment old. If it cannot reach a quorum of the
+voters, a line on standard error says since when. With -latest, the server first asks the
+others, so the read is linearizable: it sees every write that was acknowledged before. Without a
+quorum, -latest fails.`,
 		example: `$ doozer get /message
 hello, world`,
 		options: []string{"r", "latest", "json"},

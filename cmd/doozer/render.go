@@ -37,7 +37,7 @@ below that directory, as of one rev. Line ends at the end of a body are left out
 
 -check runs before FILE is replaced, and must succeed. It gets the new content on its
 standard input and in the file $DOOZER_FILE, which has the extension of FILE. -reload runs at the
-start, and after each replacement. Either is ended after 10 minutes. After a failure, doozer tries
+start, and after each replacement. Either is killed after 10 minutes. After a failure, doozer tries
 again every 10 seconds.
 
 With -collect 5s, FILE is replaced at most every 5 seconds, however many services register.`,

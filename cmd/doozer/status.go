@@ -29,7 +29,7 @@ func statusCommand() command {
   SLOT        the slot of a voter
   REV         the newest rev that the member has reported
   BEHIND      how many decisions the member is behind this server
-  ROUND TRIP  how long a message there and back takes
+  ROUND TRIP  the network latency to the member and back
   HEARD       when the last message came from the member
 
 A star marks this server; a dash means unknown. An observer hears only one voter, so ask a

@@ -22,7 +22,7 @@ func txnCommand() command {
 		name:    "txn",
 		args:    []string{"[CHANGE]..."},
 		summary: "change several files at the same moment, or none",
-		help: `Makes all changes at the same moment, or none if one of them is not possible. Each argument is
+		help: `Makes all changes in one atomic step, or none if one of them is not possible. Each argument is
 a change. Without arguments, the changes are read from standard input, one in each line.
 
   check PATH REV         the file has exactly this rev; REV 0: there is no such file
@@ -34,7 +34,7 @@ a change. Without arguments, the changes are read from standard input, one in ea
 Quote words as in a shell. FILE may be -, for standard input. Empty lines, and lines that begin
 with #, are left out.
 
-With -sync, it ends when most hosts have the changes on disk: see set.
+With -sync, it exits when a quorum has the changes on disk: see set.
 
 It prints the path and the new rev of each file that was changed. If a file has another rev,
 nothing is written, the exit status is 1, and the error names that file. No path may occur

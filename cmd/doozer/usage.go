@@ -37,11 +37,11 @@ Exit status:
   1    the rev of the file does not allow the write (REV_MISMATCH)
   2    any other error
   75   others have the lock
-  124  the lock was lost, so the program was ended
+  124  the lock was lost, so the program was killed
   126  the program to run is not executable
   127  no such command, or wrong arguments
-  130  ended by Ctrl-C; for other signals, 128 + their number
-lock, elect and hold end with the exit status of their program.
+  130  interrupted by Ctrl-C; for other signals, 128 + their number
+lock, elect and hold return the exit status of their program.
 
 Commands:
 `

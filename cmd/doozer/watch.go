@@ -32,7 +32,7 @@ cluster, and an error.
 In a GLOB, ? stands for one byte of a name, * for any number of them, and ** for any
 number of bytes, slashes included.
 
-If the server fails, doozer continues at another one. It ends with an error if none
+If the server fails, doozer continues at another one. It exits with an error if none
 answers for 10 seconds, or if the servers that answer are a new cluster without the old
 data.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
@@ -84,7 +84,7 @@ If CMD fails, or still runs after 10 seconds, standard error says so, and the wa
 continues. Use "timeout 30 CMD" for one that may hang. kill $PPID in CMD ends the watch. When
 the watch ends, so does a CMD that is running. CMD has no terminal.
 
-If the server fails, doozer continues at another one. The watch ends with an error if
+If the server fails, doozer continues at another one. The watch exits with an error if
 
   - no server answers for 10 seconds,
   - it is so far behind that no server has the next change any more (TOO_LATE), or

@@ -73,7 +73,7 @@ its new rev. If the file has changed since REV, nothing is written and the exit 
 In a script, use FILE rather than a pipe: if the program before the pipe fails, standard
 input is empty, and doozer writes an empty file.
 
-With -sync, doozer ends when most hosts have the change on disk: no power cut takes it back.
+With -sync, doozer exits when a quorum has the change on disk: no power cut takes it back.
 Each host needs doozerd -journal FILE. If the disks take longer than
 10 seconds, the exit status is 2, but the file is written.`,
 		example: `$ echo "hello again" | doozer set /message 9
@@ -192,7 +192,7 @@ func touchCommand() command {
 a change are notified. If there is no such file, an empty one is created. If another client
 changes the file at the same moment, nothing is written and the exit status is 1.
 
-Do not touch the file of a lock: that ends the program of its holder.`,
+Do not touch the file of a lock: that kills the program of its holder.`,
 		example: `$ doozer touch /config/app.conf`,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.touch) },
 	}

@@ -54,7 +54,7 @@ Examples:
   doozerd -l 127.0.0.1:8046 -w 127.0.0.1:8000
   doozerd -l A:8046 -a A:8046 -a B:8046 -a C:8046 -journal FILE   (one of three hosts)
 
-Jobs of an operator, on one host after the other. Before the next one, doozer status must end with 0:
+Jobs of an operator, on one host after the other. Before the next one, doozer status must exit with 0:
   Survive a power cut  all data is in memory, so always start doozerd with -journal FILE, on each
                        host. -durable saves the last second, too
   Replace a host       start doozerd on the new one, and change the list of -a on all hosts

@@ -31,7 +31,7 @@ export class Banner {
     const {view, stream} = this.page;
     let [kind, text] = states[stream.state](stream);
     if (kind === "live" && view.rev !== null) [kind, text] = ["past", "rev " + number(view.rev) + " of " + number(stream.rev)];
-    else if (kind === "live" && stream.cut) [kind, text] = ["lost", "no majority since " + clock(stream.cut)];
+    else if (kind === "live" && stream.cut) [kind, text] = ["lost", "no quorum since " + clock(stream.cut)];
     else if (kind === "live" && stream.behind > tolerable) [kind, text] = ["busy", Math.round(stream.behind) + " s behind"];
     else if (kind === "live" && view.page === "tree" && catching) [kind, text] = ["busy", "catching up to rev " + number(stream.rev)];
     if (this.state.textContent !== text) this.state.textContent = text;

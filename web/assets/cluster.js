@@ -41,7 +41,7 @@ export class ClusterPage {
     const well = problems.length === 0;
     const works = disks?.some((d) => d.problem) ? "The cluster works, but not every disk keeps up" : "All is well";
     const voters = members.filter((m) => m.role === "voter").length;
-    const title = cut ? "No majority: nothing can be written" : blocked ? "Nothing can be written" : well ? works : problems.length === 1 ? "One thing is wrong" : problems.length + " things are wrong";
+    const title = cut ? "No quorum: nothing can be written" : blocked ? "Nothing can be written" : well ? works : problems.length === 1 ? "One thing is wrong" : problems.length + " things are wrong";
     return el("div", {class: "health " + (well ? "well" : "ill")},
       el("h2", {}, title), el("p", {class: "quiet"}, count(members.length, "member", "members") + ", " + count(voters, "voter", "voters") + (durable ? ", durable" : "") + (well || blocked ? "" : ". The cluster takes writes.")),
       !blocked && tolerates !== undefined && el("p", {class: "tolerance"}, tolerates === 0 ? "No host may fail." : count(tolerates, "more host", "more hosts") + " may fail."),

@@ -74,7 +74,7 @@ export class Editor {
     el("div", {class: "actions"},
       el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
       panel.action("cancel", "Cancel", () => this.discard()),
-      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a majority" : condition)),
+      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : condition)),
     overtaken && this.choice(draft));
   }
 

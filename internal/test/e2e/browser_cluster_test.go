@@ -61,11 +61,11 @@ func TestBrowserAMemberDies(t *testing.T) {
 	s.must(s.page.Click(".tab"))
 	s.wait(rowOf("/still"))
 	s.must(other.Kill())
-	s.wait(`document.querySelector("#state.lost").textContent.startsWith("no majority since") && document.body.matches(".stale")`)
+	s.wait(`document.querySelector("#state.lost").textContent.startsWith("no quorum since") && document.body.matches(".stale")`)
 	s.wait(`document.querySelector("#banner").textContent.includes("may be out of date")`)
 	s.wait(fmt.Sprintf(`document.querySelector("#banner.urgent b").textContent === "Nothing can be written: no answer from %s."`, other.Addr))
 	s.must(s.page.Click(`#banner a`))
-	s.wait(`document.querySelector(".health.ill h2").textContent.startsWith("No majority")`)
+	s.wait(`document.querySelector(".health.ill h2").textContent.startsWith("No quorum")`)
 	s.wait(fmt.Sprintf(`document.querySelector(".command code").textContent === "doozer -a 'doozer:?ca=%s' escape %s"`, s.node.Addr, s.node.ID))
 	s.page.Close()
 	s.must(s.node.Kill()) // otherwise it waits for another host, because it has the only copy of the data
