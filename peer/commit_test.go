@@ -218,3 +218,14 @@ func TestDurableIsTurnedOnHostByHost(t *testing.T) {
 		assert.Equal(t, want, result, k)
 	}
 }
+
+// One voter is silent, and another one has just been restarted. Its pre-vote came two seconds after that of the third.
+func TestObserverMissesTheQuorumAsSoonAsAVoter(t *testing.T) {
+	r := committing(t)
+	r.kill("B", "C")
+	r.join("D", "10.0.0.2:1", "A")
+	r.giveDisk("D", "b")
+	r.run(2500 * time.Millisecond)
+	local := (&running{core: r.cores["D"]}).local()
+	assert.Equal(t, []any{epoch.Member, false}, []any{local.Role, local.Works})
+}

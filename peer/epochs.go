@@ -137,7 +137,7 @@ func (s *running) local() epoch.Local {
 	if c.isFenced() {
 		l.Least = max(l.Least, epoch.Of(l.Data.Rev)+1)
 	}
-	hasVoters := !c.lacksQuorum() && !c.isFenced()
+	hasVoters := !c.lacksQuorum() && !c.isFenced() && !c.members.DoubtsMajority()
 	l.Open = hasVoters && c.Writable()
 	l.Works = hasVoters && (!c.commits.record.Commits() || c.isConfirmedLately())
 	l.IsLost = !hasVoters && c.regroup.IsLost()

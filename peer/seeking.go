@@ -205,7 +205,7 @@ func (s *seeking) fallBack() (stage, error) {
 }
 
 func (s *seeking) next() (stage, error) {
-	isAlone := len(s.hosts) == 0 && len(s.epochs.machine.Addrs()) <= 1 && s.former == nil
+	isAlone := len(s.hosts) == 0 && s.former == nil
 	if isAlone && s.journal != nil && s.journal.Damage != nil && s.now-s.since > startedTogether {
 		if errors.Is(s.journal.Damage, ErrOtherName) {
 			return nil, s.journal.Damage

@@ -339,6 +339,7 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		case <-ctx.Done():
 			d.log.Info("stopping", "cause", context.Cause(ctx))
 			node.Leave(context.Background())
+			d.drain(node, port)
 		case err = <-failed:
 		case <-node.Done():
 			err = node.Close()
@@ -348,6 +349,21 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 	err = errors.Join(err, ignoreClosed(port.Close()))
 	d.web.close()
 	return err
+}
+
+// drainTime is how long a node that has handed over still answers the clients that are connected.
+const drainTime = 250 * time.Millisecond
+
+// drain refuses new clients, and lets the last ones learn that they must write at another server. If their connection
+// closed instead, the outcome of a write would be unknown to them.
+func (d *daemon) drain(node *peer.Node, port *server.Server) {
+	if node.Writable() { // nobody has taken over
+		return
+	}
+	_ = d.clients.Close() // the port closes it again
+	if port.Stats().Conns > 0 {
+		<-time.After(drainTime)
+	}
 }
 
 // keepRegistered keeps this node registered at the DzNS until stop is called.

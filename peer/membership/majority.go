@@ -14,6 +14,11 @@ func (c *Controller) Majority() bool {
 	return c.withoutMajority() == nil
 }
 
+// DoubtsMajority reports whether this observer has not heard of a majority for as long as a voter would wait for it.
+func (c *Controller) DoubtsMajority() bool {
+	return !c.Decides() && c.engine.MajoritySilence() >= c.silenceLimit()
+}
+
 // Decides reports whether a majority may need this node. That is so for a voter, and for a former one until the change of the voters is
 // complete.
 func (c *Controller) Decides() bool {

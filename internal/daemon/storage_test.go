@@ -1,0 +1,71 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/wire"
+)
+
+// seenBy returns the id of the cluster and the rev of /a.
+func seenBy(t *testing.T, cl *client.Client) string {
+	id, _, err := cl.Get(t.Context(), wire.ClusterPath, client.Now)
+	assert.Equal(t, nil, err)
+	_, rev, err := cl.Get(t.Context(), "/a", client.Now)
+	assert.Equal(t, nil, err)
+	return fmt.Sprint(string(id), " ", rev)
+}
+
+// A backup may be older than what clients have seen, although the mark beside it has an identity.
+func TestRestartChangesNothingButABackupDoes(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	var before string
+	withDaemon(t, c, func(cl *client.Client) {
+		appendTo(t, "")(cl)
+		before = seenBy(t, cl)
+	})
+	withDaemon(t, c, func(cl *client.Client) { assert.Equal(t, before, seenBy(t, cl)) })
+
+	content, err := os.ReadFile(c.Journal)
+	assert.Equal(t, nil, err)
+	r, err := journal.NewReader(bytes.NewReader(content))
+	for record := (journal.Record{}); err == nil && record.Kind != journal.StateEnd; {
+		record, err = r.Next()
+	}
+	assert.Equal(t, []error{nil, nil}, []error{err, os.Truncate(c.Journal, r.Offset())})
+	withDaemon(t, c, func(cl *client.Client) {
+		assert.NotEqual(t, before, seenBy(t, cl))
+		appendTo(t, "x")(cl)
+	})
+}
+
+func TestOnlyDiskIsDamaged(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	c.Name = withDaemon(t, c, func(cl *client.Client) {
+		for k := range 6 {
+			appendTo(t, strings.Repeat("x", k))(cl)
+		}
+	})
+	content, err := os.ReadFile(c.Journal)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, os.WriteFile(c.Journal, bytes.Replace(content, []byte("xxx"), []byte("xyx"), 1), 0o600))
+
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	c.Serving = func(string) { stop() }
+	assert.Equal(t, nil, c.Validate())
+	text := fmt.Sprint(Run(ctx, &c, slog.New(slog.DiscardHandler), logbuf.New(t.Output())))
+	assert.T(t, strings.Contains(text, "damaged") && strings.Contains(text, "doozer salvage "+c.Journal), text)
+}
