@@ -249,6 +249,9 @@ func (s *seeking) report() {
 func (s *seeking) shortage() (cause, remedy string) {
 	short := s.epochs.machine.Shortage()
 	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
+		if len(short.Busy) > 0 {
+			return "", "wait until the journal has been read at " + membership.Printable(strings.Join(short.Busy, ", "))
+		}
 		return "", "wait a moment"
 	}
 	var causes []string

@@ -352,7 +352,9 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 }
 
 // drainTime is how long a node that has handed over still answers the clients that are connected.
-const drainTime = 250 * time.Millisecond
+var drainTime = 250 * time.Millisecond
+
+const drainPoll = 10 * time.Millisecond
 
 // drain refuses new clients, and lets the last ones learn that they must write at another server. If their connection
 // closed instead, the outcome of a write would be unknown to them.
@@ -361,8 +363,8 @@ func (d *daemon) drain(node *peer.Node, port *server.Server) {
 		return
 	}
 	_ = d.clients.Close() // the port closes it again
-	if port.Stats().Conns > 0 {
-		<-time.After(drainTime)
+	for begin := time.Now(); port.Stats().Conns > 0 && time.Since(begin) < drainTime; {
+		<-time.After(drainPoll)
 	}
 }
 

@@ -109,3 +109,36 @@ func TestBackupOfDurableClusterStartsOne(t *testing.T) {
 	assert.Equal(t, nil, errors.Join(w.Flush(), f.Close()))
 	withDaemon(t, c, appendTo(t, "x"))
 }
+
+func TestNodeThatStopsStillAnswersItsLastClients(t *testing.T) {
+	defer func(before time.Duration) { drainTime = before }(drainTime)
+	drainTime = time.Hour
+	first := Defaults()
+	first.Name, first.Web, first.Journal = "127.0.0.1:0", "false", filepath.Join(t.TempDir(), "journal")
+	withDaemon(t, first, func(cl *client.Client) {
+		addr, _, err := cl.Get(t.Context(), "/ctl/cal/0", client.Now)
+		assert.Equal(t, nil, err)
+		addr, _, err = cl.Get(t.Context(), "/ctl/node/"+string(addr)+"/addr", client.Now)
+		assert.Equal(t, nil, err)
+		c, serving, exited := Defaults(), make(chan string, 1), make(chan error, 1)
+		c.Name, c.Web, c.Attach, c.Serving = first.Name, first.Web, []string{string(addr)}, func(addr string) { serving <- addr }
+		assert.Equal(t, nil, c.Validate())
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() { exited <- Run(ctx, &c, slog.New(slog.DiscardHandler), logbuf.New(t.Output())) }()
+		second := <-serving
+		last, err := client.DialConfig(t.Context(), client.Config{Addrs: []string{second}})
+		assert.Equal(t, nil, err)
+		stop()
+		for range time.Tick(drainPoll) {
+			conn, err := net.Dial("tcp", second)
+			if err != nil {
+				break
+			}
+			conn.Close()
+		}
+		_, err = last.Rev(t.Context())
+		last.Close()
+		assert.Equal(t, []error{nil, nil}, []error{err, <-exited})
+	})
+}

@@ -62,7 +62,7 @@ func (s *storage) read() (err error) {
 	j.Cluster, j.Rev = state.Header.Cluster, state.Rev
 	var otherName error
 	hasLevel := false
-	for e, err := range state.Files() {
+	for e, err := range state.FilesIn("/ctl/") {
 		if err != nil {
 			return err
 		}

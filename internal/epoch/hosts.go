@@ -88,9 +88,10 @@ func (m *Machine) Addrs() []string {
 type Shortage struct {
 	Silent  []string // of listed disks that no host shows; nobody answers there
 	Lost    []string // the same, but a host answers there with an empty, damaged or other disk
+	Busy    []string // the same, but the host there is still reading its disk
 	Foreign []string // of members of a cluster that this host may not join
 
-	HasQuorum bool // the disks that are shown are enough
+	HasQuorum bool // the disks that are shown or being read are enough
 }
 
 // Shortage returns what is missing now.
@@ -100,9 +101,11 @@ func (m *Machine) Shortage() (s Shortage) {
 		return len(m.hostsIf(func(h *Host) bool { return h.Disk == d.ID && h.isInLineWith(newest) })) > 0
 	}
 	for _, d := range newest.record.All() {
-		switch {
+		switch there := m.hostsIf(func(h *Host) bool { return h.Addr == d.Addr }); {
 		case isShown(d):
-		case len(m.hostsIf(func(h *Host) bool { return h.Addr == d.Addr })) > 0:
+		case slices.ContainsFunc(there, func(h *Host) bool { return !h.Ready && !h.Member }):
+			s.Busy = append(s.Busy, d.Addr)
+		case len(there) > 0:
 			s.Lost = append(s.Lost, d.Addr)
 		default:
 			s.Silent = append(s.Silent, d.Addr)
@@ -113,6 +116,6 @@ func (m *Machine) Shortage() (s Shortage) {
 			s.Foreign = append(s.Foreign, h.Addr)
 		}
 	}
-	s.HasQuorum = newest.record.HasQuorum(isShown)
+	s.HasQuorum = newest.record.HasQuorum(func(d ctl.Disk) bool { return isShown(d) || slices.Contains(s.Busy, d.Addr) })
 	return s
 }

@@ -181,3 +181,11 @@ func TestLateStateIsIgnored(t *testing.T) {
 	a.Take(time.Second, "B", "B:1", &codec.EpochState{Number: 1, Disk: "old"})
 	assert.Equal(t, "new", a.others[0].Disk)
 }
+
+// The log advised to give up a disk whose host was still reading a large journal.
+func TestDiskThatIsBeingReadIsNotLost(t *testing.T) {
+	a, b := seeker("A", 5, "ABC"), seeker("B", 5, "ABC")
+	b.Local = Local{Busy: true}
+	run(a, b)
+	assert.Equal(t, Shortage{Busy: []string{"B:1"}, Silent: []string{"C:1"}, HasQuorum: true}, a.Shortage())
+}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/keyspace"
@@ -159,6 +160,24 @@ func readAgain(in io.ReadSeeker) (*Reader, error) {
 // Files yields the files of the state in directory order, each as the Set that made it. An error is the last pair. Only one
 // loop at a time may use the file.
 func (s *State) Files() iter.Seq2[store.Event, error] { return s.files(nil) }
+
+// FilesIn is Files for those whose paths begin with a prefix. It does not read the changes of others.
+func (s *State) FilesIn(prefix string) iter.Seq2[store.Event, error] {
+	part := *s
+	part.changed = map[string]change{}
+	for path, c := range s.changed {
+		if strings.HasPrefix(path, prefix) {
+			part.changed[path] = c
+		}
+	}
+	return func(yield func(store.Event, error) bool) {
+		for e, err := range part.Files() {
+			if (err != nil || strings.HasPrefix(e.Path, prefix)) && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
 
 // files is Files. For the paths in places, it also notes where the snapshot has them.
 func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
