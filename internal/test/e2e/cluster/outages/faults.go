@@ -36,9 +36,6 @@ signal() {
 }
 `
 
-// recoveryTime is the part of an outage that is left for the nodes to start and to recover.
-const recoveryTime = 2 * time.Second
-
 func (s *site) runOutages() error {
 	possible := slices.DeleteFunc(slices.Clone(kinds), func(k outage) bool {
 		return k.hosts > s.hosts || strings.Contains(k.begin, "cut ") && !cluster.HaveHosts()
@@ -46,15 +43,15 @@ func (s *site) runOutages() error {
 	for i := range s.outages {
 		k, round := possible[i%len(possible)], i/len(possible)
 		var down, up time.Duration
-		if s.paced { // each kind comes with the longest time, with half of it, and with none
-			down, up = (s.ttl/3-recoveryTime)*time.Duration(2-round%3)/2, s.ttl/3
+		if s.down > 0 { // each kind comes with the longest time, with half of it, and with none
+			down, up = s.down*time.Duration(2-round%3)/2, s.ttl/3
 		}
 		fmt.Fprintf(s.out, "%s %2d. %s: ", time.Now().Format(time.TimeOnly), i+1, k.name)
 		if err := s.runOutage(k, i, down, up); err != nil {
 			return err
 		}
 	}
-	if s.paced {
+	if s.down > 0 {
 		s.pause(s.ttl * 5 / 4) // a lease that nobody has renewed since the last outage expires now
 	}
 	return s.ctx.Err()

@@ -2,7 +2,8 @@
 // Patroni with PostgreSQL run while hosts are killed, restarted and cut off. No program may exit or lose its role, no
 // insert may fail, and no event may be missed or repeated.
 //
-// All programs keep their defaults, except for the ttl.
+// All programs keep their defaults, except for the ttl and Patroni's retry_timeout. Patroni gives up as much as 2 seconds
+// before that timeout, also while no server runs. So its default covers outages of 8 seconds, and a third of its ttl needs 12.
 package main
 
 import (
@@ -22,18 +23,19 @@ import (
 type options struct {
 	outages, hosts int
 	ttl            time.Duration
-	paced          bool // hosts stay down for up to a third of the ttl, and up for a third of it
-	patroni        bool
-	released       []string // paths of the doozer of earlier releases
+	down           time.Duration // the longest time for which hosts stay down; 0: no pauses at all
+	patroni        int           // its retry_timeout in seconds; 0: no Patroni
+	released       []string      // paths of the doozer of earlier releases
 	out            io.Writer
 }
 
 func main() {
-	o := options{out: os.Stdout, paced: true}
+	o := options{out: os.Stdout}
 	flag.IntVar(&o.outages, "outages", 20, "number of outages")
 	flag.IntVar(&o.hosts, "hosts", 3, "1 or 3")
 	flag.DurationVar(&o.ttl, "ttl", 30*time.Second, "of the locks; Patroni keeps its default of 30s")
-	flag.BoolVar(&o.patroni, "patroni", false, "also run Patroni with two PostgreSQL servers, which needs root")
+	flag.DurationVar(&o.down, "down", 8*time.Second, "the longest time until hosts are started again; the recovery comes on top")
+	flag.IntVar(&o.patroni, "patroni", 0, "also run Patroni with this retry_timeout (its default is 10) and two PostgreSQL servers; needs root")
 	flag.Func("released", "also run this doozer of an earlier release; may be repeated", func(path string) error {
 		path, err := filepath.Abs(path)
 		o.released = append(o.released, path)

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// patroniConfig leaves ttl, loop_wait and retry_timeout at their defaults, and has no failsafe mode.
+// patroniConfig has the default ttl and no failsafe mode. Patroni requires loop_wait + 2 × retry_timeout ≤ ttl.
 const patroniConfig = `
 scope: outages
 name: pg%[1]d
 restapi: {listen: "127.0.0.%[1]d:8008", connect_address: "127.0.0.%[1]d:8008"}
 etcd3: {hosts: [%[2]s]}
 bootstrap:
-  dcs: {postgresql: {parameters: {shared_buffers: 16MB}}}
+  dcs: {ttl: 30, retry_timeout: %[5]d, loop_wait: %[6]d, postgresql: {parameters: {shared_buffers: 16MB}}}
   pg_hba: [host all all 127.0.0.0/8 trust, host replication all 127.0.0.0/8 trust]
 postgresql:
   listen: 127.0.0.%[1]d:5432
@@ -35,7 +35,7 @@ var roleChange = regexp.MustCompile(`(?i).*(demot|promot).*`)
 // startPatroni starts a primary, a replica, and a client that inserts rows on one connection and exits if that fails. At the
 // end, the primary is stopped, and the replica must take over.
 func (s *site) startPatroni() error {
-	if !s.patroni {
+	if s.patroni == 0 {
 		return nil
 	}
 	primary, err := s.startDatabase(1, "the leader with the lock")
@@ -71,7 +71,7 @@ func (s *site) startDatabase(n int, ready string) (*program, error) {
 		return nil, errors.New("install the packages patroni, python3-etcd and postgresql")
 	}
 	dir := filepath.Join(s.dir, fmt.Sprint("pg", n))
-	config := fmt.Appendf(nil, patroniConfig, n, strings.Join(s.cluster.EtcdAddrs(s.hosts), ","), dir, versions[len(versions)-1])
+	config := fmt.Appendf(nil, patroniConfig, n, strings.Join(s.cluster.EtcdAddrs(s.hosts), ","), dir, versions[len(versions)-1], s.patroni, 30-2*s.patroni)
 	err := errors.Join(os.Chmod(s.dir, 0o755), os.WriteFile(dir+".yml", config, 0o644), exec.Command("install", "-d", "-o", "postgres", dir).Run())
 	if err != nil {
 		return nil, fmt.Errorf("prepare a database, which needs root: %w", err)
