@@ -34,7 +34,7 @@ number of bytes, slashes included.
 
 If the server fails, doozer continues at another one. It exits with an error if none
 answers for 10 seconds, or if the servers that answer are a new cluster without the old
-data.`,
+data. For a durable cluster, it waits as long as that takes to return.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
@@ -86,7 +86,7 @@ the watch ends, so does a CMD that is running. CMD has no terminal.
 
 If the server fails, doozer continues at another one. The watch exits with an error if
 
-  - no server answers for 10 seconds,
+  - no server answers for 10 seconds, unless the cluster is durable,
   - it is so far behind that no server has the next change any more (TOO_LATE), or
   - the servers that answer are a new cluster without the old data.
 
