@@ -271,7 +271,7 @@ func (c *Core) answerCommitted(p proposal, e store.Event) {
 			return
 		}
 		c.awaitStored(diskWait{rev: rev, done: func(err error) {
-			if err != nil && isRead {
+			if err != nil && (isRead || e.Err != nil) { // a change that has failed is written in no epoch
 				err = ErrNoMajority
 			}
 			done(e, err)

@@ -19,6 +19,9 @@ func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.
 		}
 		done(e.KeyResult())
 	}}
+	if err := awaitBacklog(ctx, n.store); err != nil {
+		return err
+	}
 	growth := int64(len(p.mutation))
 	if keys := n.store.Snapshot().Keys(); keys != nil {
 		growth = keys.Growth(t)

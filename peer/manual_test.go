@@ -13,6 +13,7 @@ func TestManualTimes(t *testing.T) {
 	doc.States("bootstrap", manual.Time(bootstrap.DefaultPatience))
 	doc.States("attaching", manual.Time(attachTimeout))
 	doc.States("durable write", manual.Time(SyncTimeout))
+	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(SyncTimeout))
 	doc.States("session requests", manual.Number(maxSessionRequests))
 	doc.States("group commit", manual.Number(minGroup), manual.Time(GroupDelay))
 	manual.Section(t, "backup.md#durable-writes").States("fails", manual.Time(SyncTimeout))

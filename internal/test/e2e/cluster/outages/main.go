@@ -26,6 +26,7 @@ type options struct {
 	down           time.Duration // the longest time for which hosts stay down; 0: no pauses at all
 	patroni        int           // its retry_timeout in seconds; 0: no Patroni
 	released       []string      // paths of the doozer of earlier releases
+	verbose        bool
 	out            io.Writer
 }
 
@@ -36,6 +37,7 @@ func main() {
 	flag.DurationVar(&o.ttl, "ttl", 30*time.Second, "of the locks; Patroni keeps its default of 30s")
 	flag.DurationVar(&o.down, "down", 8*time.Second, "the longest time until hosts are started again; the recovery comes on top")
 	flag.IntVar(&o.patroni, "patroni", 0, "also run Patroni with this retry_timeout (its default is 10) and two PostgreSQL servers; needs root")
+	flag.BoolVar(&o.verbose, "v", false, "print the logs of the nodes at the end")
 	flag.Func("released", "also run this doozer of an earlier release; may be repeated", func(path string) error {
 		path, err := filepath.Abs(path)
 		o.released = append(o.released, path)
@@ -82,6 +84,9 @@ func run(bins e2e.Binaries, o options) (err error) {
 	err = inTurn(s.awaitWrite, s.startWatches, s.startLocks, s.startPatroni, s.runOutages)
 	if err == nil {
 		err = inTurn(append(s.verdicts, s.cluster.Complaints)...)
+	}
+	for n := 1; o.verbose && n <= o.hosts; n++ {
+		fmt.Fprintf(s.out, "--- host %d\n%s", n, s.cluster.Log(n))
 	}
 	if s.ctx.Err() != nil {
 		err = context.Cause(s.ctx)

@@ -12,10 +12,11 @@ import (
 
 var programs e2e.Binaries
 
-func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 2, &programs)) }
+func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 4, &programs)) }
 
 // One outage of each kind, without pauses. The ttl is the longest, for busy machines.
 func TestApplicationsDoNotNoticeRestarts(t *testing.T) {
+	t.Parallel()
 	need.Programs(t, "etcdctl", "prlimit")
 	if err := run(programs, options{outages: len(kinds), hosts: 3, ttl: time.Minute, out: t.Output()}); err != nil {
 		t.Fatal(err)

@@ -159,9 +159,23 @@ func (s *site) startWait(from int64) {
 	s.verdicts = append(s.verdicts, func() error { return s.await("Client.Wait returns", func() bool { return len(done) > 0 }) })
 }
 
+// etcdWatch watches a quiet key. etcdctl asks its server to cancel the watch if that runs without a quorum. Only then is it
+// started again, from the old revision. The waiting etcdctl lock has a watch that does not ask for this.
+const etcdWatch = `
+trap 'kill $!; exit' TERM
+first=$(etcdctl put -w fields quiet first | sed -n 's/"Revision" : //p') && rev=$first
+while :; do
+	etcdctl watch --rev "$rev" quiet 2>error.$$ &
+	wait $!
+	cat error.$$ >&2
+	grep -q 'etcdserver: no leader' error.$$ || exit 1
+	rev=$((first + 1))
+	sleep 0.5
+done`
+
 func (s *site) startEtcdWatch() error {
 	const file, want = "/etcd/kv/quiet", "PUT\nquiet\nfirst\nPUT\nquiet\nlast\n"
-	p := s.start("sh", "-c", `rev=$(etcdctl put -w fields quiet first | sed -n 's/"Revision" : //p'); exec etcdctl watch --rev "$rev" quiet`)
+	p := s.start("sh", "-c", etcdWatch)
 	s.verdicts = append(s.verdicts, s.put(file, "last"), func() error {
 		if err := s.awaitOutput(p, "last\n"); err != nil || p.output() == want {
 			return err
