@@ -53,7 +53,7 @@ func fillKeys(s *Store, n int) *Store {
 }
 
 // keysAt also checks that the other ways to read a range agree.
-func keysAt(t *testing.T, v keyspace.View, revision int64, r keyspace.Range) []modelKey {
+func keysAt(t *testing.T, v keyspace.Reader, revision int64, r keyspace.Range) []modelKey {
 	t.Helper()
 	set, err := v.At(revision, r)
 	assert.Equal(t, nil, err, revision)
