@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -25,6 +27,7 @@ type SessionInfo struct {
 }
 
 // Sessions returns all sessions, in the order of their ids. They may change while the client asks for their files.
+// The leases of etcd's clients count as sessions, with their first 256 keys.
 func (c *Client) Sessions(ctx context.Context) ([]SessionInfo, error) {
 	var sessions []SessionInfo
 	for file, err := range c.Walk(ctx, ctl.SessionDir+"*", Now) {
@@ -37,6 +40,21 @@ func (c *Client) Sessions(ctx context.Context) ([]SessionInfo, error) {
 			Owner: s.Owner, Addr: s.Addr, Since: s.Since, TTL: s.TTL, Marked: s.Marked,
 		})
 	}
+	for file, err := range c.Walk(ctx, keyspace.LeaseDir+"*", Now) {
+		if errors.Is(err, ErrPermission) { // users see their leases only on etcd's port
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if l, ok := keyspace.ParseLease(file.Path, file.Body); ok {
+			sessions = append(sessions, SessionInfo{
+				ID:    strings.TrimPrefix(file.Path, keyspace.LeaseDir),
+				Owner: "etcd client", Addr: l.Addr, Since: file.Time, TTL: time.Duration(l.TTL) * time.Second, Marked: l.Marked,
+			})
+		}
+	}
+	slices.SortFunc(sessions, func(a, b SessionInfo) int { return strings.Compare(a.ID, b.ID) })
 	return c.addFiles(ctx, sessions)
 }
 

@@ -133,7 +133,8 @@ func newCore(config Config, cluster string) (*Core, error) {
 			}
 			return c.cluster
 		},
-		AllSupportLimit: c.allSupportLimit,
+		// A durable recovery suspends nothing, and lifting a limit would delay locks while a voter is down.
+		AllSupportLimit: func() bool { return c.allSupportLimit() && !c.commits.record.Commits() },
 		Applied:         func() uint64 { return c.engine.LastApplied() },
 		AllHaveApplied:  c.allHaveApplied,
 		Request:         func(m store.Mutation) { c.members.Request(m) },

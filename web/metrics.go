@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -224,11 +225,13 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 	s.status(c.Members.Status())
 }
 
-func sessionsIn(snap *store.Snapshot) int {
-	if rev, n := snap.Stat(parent(store.SessionDir)); rev == store.Dir {
-		return n
+func sessionsIn(snap *store.Snapshot) (count int) {
+	for _, dir := range []string{store.SessionDir, keyspace.LeaseDir} {
+		if rev, n := snap.Stat(parent(dir)); rev == store.Dir {
+			count += n
+		}
 	}
-	return 0
+	return count
 }
 
 // A scrape sends the values of one moment.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -60,16 +61,34 @@ func (r *Rights) OwnsSession(body []byte) bool {
 	return r.user != nil && ctl.IsSessionOf(body, r.user.Name)
 }
 
-// SessionFiles is [store.Snapshot.SessionFiles] with what the caller may see.
+// SessionFiles is [store.Snapshot.SessionFiles] with what the caller may see. A lease counts as a session.
 func (r *Rights) SessionFiles(tree *store.Snapshot, id string) (files []string, ok bool) {
 	files, ok = tree.SessionFiles(id)
 	if r.level > None {
+		if !ok {
+			return leaseFiles(tree, keyspace.LeaseNamed(id))
+		}
 		return files, ok
 	}
 	if body, _, _ := tree.Get(store.SessionDir + id); !r.OwnsSession(body) {
 		return nil, false
 	}
 	return slices.DeleteFunc(slices.Clone(files), func(path string) bool { return !r.SeesAll(path) }), ok
+}
+
+// leaseFiles returns the paths of the first keys of a lease, as many as a session can have.
+func leaseFiles(tree *store.Snapshot, id int64) (files []string, ok bool) {
+	keys := tree.Keys()
+	if keys == nil {
+		return nil, false
+	}
+	for k := range keys.LeaseKeys(id) {
+		if files = append(files, k.Path); len(files) == store.MaxSessionFiles {
+			break
+		}
+	}
+	_, ok = keys.Lease(id)
+	return files, ok
 }
 
 // A sessionNode takes the envelope of a client for changes of sessions, as peer.Node does. At other nodes, only

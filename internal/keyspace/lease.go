@@ -25,6 +25,7 @@ type Lease struct {
 	TTL        int64  // in seconds
 	Left       int64  // seconds that were left at the last checkpoint; 0 means the whole TTL
 	User, Addr string // of the client that asked for it
+	Marked     bool   // an operator wants it to expire: it is not renewed
 	Rev        int64  // of the file. Only a View sets it
 }
 
@@ -64,6 +65,9 @@ func (l Lease) Op(kind Kind) Op {
 	if l.User != "" {
 		body = fmt.Appendf(body, "user %s\n", oneLine(l.User))
 	}
+	if l.Marked {
+		body = append(body, "marked\n"...)
+	}
 	return Op{Kind: kind, Lease: l.ID, Value: body}
 }
 
@@ -82,6 +86,8 @@ func ParseLease(path string, body []byte) (Lease, bool) {
 			l.Left, _ = strconv.ParseInt(value, 10, 64)
 		case "addr":
 			l.Addr = value
+		case "marked":
+			l.Marked = true
 		case "user":
 			l.User = value
 		}

@@ -61,5 +61,7 @@ func LeaseOfSession(path string, body []byte) (Lease, bool) {
 		fields[field] = value
 	}
 	ttl, _ := time.ParseDuration(fields["ttl"])
-	return Lease{ID: LeaseNamed(name), TTL: int64(ttl / time.Second), User: fields["user"], Addr: fields["addr"]}, fields["owner"] == "etcd client"
+	l := Lease{ID: LeaseNamed(name), TTL: int64(ttl / time.Second), User: fields["user"], Addr: fields["addr"]}
+	_, l.Marked = fields["marked"]
+	return l, fields["owner"] == "etcd client"
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -132,14 +133,14 @@ func (k *Keeper) EndAs(by *store.Envelope, id string, done func(error)) {
 	k.proposeAs(by, func(_ int64, err error) { done(err) }, store.Change{Op: store.Del, Path: store.SessionDir + id, Guard: store.Clobber})
 }
 
-// Mark makes a session end after its ttl. The error may be ErrNoSession.
+// Mark makes a session or a lease end after its ttl. The error may be ErrNoSession.
 func (k *Keeper) Mark(id string, done func(error)) { k.MarkAs(nil, id, done) }
 
 // MarkAs is Mark for a client. Its envelope may be nil.
 func (k *Keeper) MarkAs(by *store.Envelope, id string, done func(error)) {
 	body, rev, err := k.config.Store.Snapshot().Get(store.SessionDir + id)
 	if err != nil || rev == store.Missing {
-		done(ErrNoSession)
+		k.markLease(by, keyspace.LeaseNamed(id), done)
 		return
 	}
 	s := ctl.ParseSession(body)
@@ -151,6 +152,33 @@ func (k *Keeper) MarkAs(by *store.Envelope, id string, done func(error)) {
 		}
 		done(err)
 	}, store.Change{Op: store.Set, Path: store.SessionDir + id, Guard: rev, Exact: true, Body: s.Append(nil)})
+}
+
+func (k *Keeper) markLease(by *store.Envelope, id int64, done func(error)) {
+	tree, path := k.config.Store.Snapshot(), keyspace.LeasePath(id)
+	body, rev, _ := tree.Get(path)
+	lease, ok := keyspace.ParseLease(path, body)
+	switch {
+	case !ok || rev <= store.Missing || !tree.HasLevel3():
+		done(ErrNoSession)
+		return
+	case lease.Marked:
+		done(nil)
+		return
+	}
+	lease.Marked = true
+	txn := keyspace.Do(lease.Op(keyspace.Checkpoint))
+	txn.If = []keyspace.Compare{keyspace.HasRev(path, rev)}
+	k.config.Propose(txn.Append(by.Append(nil)), func(e store.Event, err error) {
+		if err == nil {
+			_, err = e.KeyResult()
+		}
+		if err != nil {
+			done(err)
+			return
+		}
+		k.markLease(by, id, done) // the compare may have failed
+	})
 }
 
 // proposeAs proposes changes of sessions. done gets the last rev, or why nothing has changed, or why that is not known.

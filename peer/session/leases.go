@@ -131,6 +131,8 @@ func (k *Keeper) answerLease(c *lessor, r request) {
 		k.reply(c, r, codec.Renewal{Ended: true})
 	case r.Peek:
 		k.reply(c, r, codec.Renewal{Left: max(min(t.end-k.now, seconds(t.TTL)), time.Millisecond)})
+	case t.Marked:
+		k.reply(c, r, codec.Renewal{Ended: true})
 	case !t.ending:
 		k.renewLease(c, t, r)
 	}

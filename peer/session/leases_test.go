@@ -78,6 +78,15 @@ func TestLeaseLivesWhileRenewedWithoutWrites(t *testing.T) {
 	}
 }
 
+func TestMarkedLeaseExpiresAfterItsTTL(t *testing.T) {
+	c, err := withLeases(t, 10), ErrNoSession
+	c.keepers["B"].Mark("000000000000000a", func(e error) { err = e })
+	c.decide()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, ErrNoSession.Error(), c.renewLease(10))
+	c.expiresIn(10, 12*time.Second)
+}
+
 func TestLongestLeaseDoesNotOverflow(t *testing.T) {
 	c := withLeases(t, keyspace.MaxTTL)
 	c.pass(2*checkpointInterval, "A", "B")

@@ -231,7 +231,7 @@ func TestWhatIsLeftOutSaysSo(t *testing.T) {
 	_, err := r.client.MoveLeader(t.Context(), 1)
 	assert.Equal(t, "doozerd: it has no MoveLeader: there is no leader, so stop any one member without it", messageOf(err))
 	_, err = r.client.MemberRemove(t.Context(), 1)
-	assert.Equal(t, "doozerd: it has no MemberRemove: see doc/reference.md for what it has", messageOf(err))
-	code, answer := r.post("/v3/maintenance/snapshot", `{}`, "")
-	assert.T(t, code == http.StatusNotImplemented && strings.Contains(answer, "doozerd: it has no Snapshot"), answer)
+	assert.Equal(t, "doozerd: it has no MemberRemove: use doozer member remove", messageOf(err))
+	code, answer := r.post("/v3/maintenance/hash", `{}`, "")
+	assert.T(t, code == http.StatusNotImplemented && strings.Contains(answer, "doozerd: it has no Hash: use HashKV"), answer)
 }
