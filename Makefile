@@ -158,7 +158,8 @@ etcd nats:
 soak: ## three nodes under load for SOAK (30m), with a fault every 20 s: nothing may grow, no lock may have two holders
 	$(GO) run ./internal/test/e2e/cluster/soak -for $(SOAK)
 
-powercuts: ## end all hosts of a cluster at once, 200 times (25 minutes): what the journals have must come back
+powercuts: ## cut the power of all hosts, 200 times with -durable and 200 times without (an hour): the data must come back
+	$(GO) run ./internal/test/e2e/cluster/powercuts -durable
 	$(GO) run ./internal/test/e2e/cluster/powercuts
 
 comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hour): each cluster must come back by itself

@@ -56,9 +56,10 @@ func (k *disk) isIn(list []ctl.Disk) bool {
 // A process is a node with its disk. It implements [peer.Storage].
 type process struct {
 	*node
-	drill *epochs
-	host  *host
-	disk  *disk
+	drill   *epochs
+	host    *host
+	disk    *disk
+	hasDisk bool
 
 	jobs       []func() // that wait for the disk
 	isHeld     bool     // the recorder stores nothing
@@ -100,7 +101,9 @@ func (p *process) afterTurn() {
 	if len(p.unread) > 0 && p.core != nil { // the loop of a real node does this
 		p.unread, p.isHeld = nil, false
 	}
-	p.record()
+	if p.hasDisk {
+		p.record()
+	}
 }
 
 // record begins to store what the node has applied. It reports that after the sync, and once a second.
@@ -251,8 +254,10 @@ func (j *segment) read() (*format.State, error) {
 	for _, e := range withoutPulses(slices.Collect(j.state.Files(0))) {
 		records = append(records, format.FileOf(&e))
 	}
-	keys, _ := format.KeyHistoryEvent(j.state, 0) // a run has less than one part
-	records = append(records, format.FileOf(&keys))
+	if j.state.HasLevel3() {
+		keys, _ := format.KeyHistoryEvent(j.state, 0) // a run has less than one part
+		records = append(records, format.FileOf(&keys))
+	}
 	records = append(records, format.Record{Kind: format.StateEnd, Rev: j.state.Rev(), Body: format.EncodeUndoLog(j.past), Time: beginning})
 	for _, e := range j.events {
 		records = append(records, format.RecordOf(&e))

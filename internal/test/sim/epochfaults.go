@@ -24,7 +24,7 @@ func (d *epochs) startFault() {
 		d.lostDisks = 0
 	}
 	pick(d.r, d.cutPower, d.cutPower, d.crashSome, d.stopSome, d.pauseSome, d.partition, d.partition, d.stallSome, d.stallSome,
-		d.loseTail, d.splitSites, d.alternate, d.loseDisk, d.loseNewestDisk, d.moveDisks, d.changeHosts, d.changeHosts)()
+		d.loseTail, d.splitSites, d.alternate, d.loseDisk, d.loseNewestDisk, d.moveDisks, d.changeHosts, d.changeHosts, d.replaceByRestarts)()
 	if d.r.IntN(3) == 0 {
 		d.ambushes[pick(d.r, promiseStored, epochBegun, epochStored, recordApplied)] = d.strike
 	}
@@ -345,6 +345,19 @@ func (d *epochs) changeHosts() {
 			}
 		}
 	})
+}
+
+// replaceByRestarts replaces a dead host without a command: all others are restarted with the new list.
+func (d *epochs) replaceByRestarts() {
+	if d.changing || len(d.retired) > 0 || !d.takeSpare() {
+		return
+	}
+	dead, added := pick(d.r, d.hosts...), d.newHost()
+	d.w.trace("all hosts are restarted with %v in the place of %v", added, dead)
+	d.hosts, d.retired = append(except(d.hosts, []*host{dead}), added), []*host{dead}
+	dead.off, d.changing = true, true
+	d.cutPower()
+	d.w.when(lookEvery, func() bool { return added.disk.isIn(recordOf(d.tree).Current) }, func() { d.changing = false })
 }
 
 // askForChange asks any voter to change the list, and reports whether that is done.

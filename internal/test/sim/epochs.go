@@ -32,7 +32,7 @@ func (p *plan) planEpochs(r *rand.Rand) {
 		return
 	}
 	*p = plan{
-		drill: "epochs", durable: true, level3: true, etcdKeys: r.IntN(2) == 0, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
+		drill: "epochs", durable: true, level3: r.IntN(8) > 0, observers: pick(r, 0, 0, 0, 0, 0, 1), etcdKeys: r.IntN(2) == 0, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
 		window: pick(r, 16, 16, 16, 64, 64, 1024), retain: pick(r, 16, 4096), inFlight: pick(r, 1, 8), fillDelay: fill, history: 2000,
 		pulse: 3 * time.Second, timeout: pick(r, shortTimeout, time.Minute), writeTimeout: pick(r, 1500*time.Millisecond, 5*time.Second),
 		clients: 2, keys: 3, think: 800 * time.Millisecond, lockers: 2,
@@ -47,6 +47,7 @@ type epochs struct {
 	r       *rand.Rand
 	hosts   []*host // that the operator wants
 	retired []*host // that were removed, and may still run
+	guests  []*host // that have no disk, and may get a slot
 
 	calm      bool    // no further fault begins, and those under way are over
 	lostDisks int     // since all disks last counted
@@ -80,7 +81,7 @@ func (w *world) epochStages() []func() {
 
 func (d *epochs) newHost() *host { return &host{addr: d.w.newAddr(), disk: d.newDisk()} }
 
-func (d *epochs) allHosts() []*host { return slices.Concat(d.hosts, d.retired) }
+func (d *epochs) allHosts() []*host { return slices.Concat(d.hosts, d.retired, d.guests) }
 
 func addrsOf(hosts []*host) (addrs []string) {
 	for _, h := range hosts {
@@ -110,8 +111,11 @@ func (d *epochs) equip(n *node, c *peer.Config, s *peer.Surroundings) {
 	h := hosts[slices.Index(addrsOf(hosts), n.addr)]
 	p := &process{node: n, drill: d, host: h, disk: h.disk, logs: map[int64]*epochLog{}}
 	h.process, n.process = p, p
-	c.Durable, c.Hosts, c.Journal = !h.withoutFlag, n.attach, "journal"
-	s.Storage, s.Go, s.ReadJournal, s.NewID = p, p.onDisk, p.readForAssembly, d.newID
+	s.NewID = d.newID
+	if p.hasDisk = !slices.Contains(d.guests, h); p.hasDisk {
+		c.Durable, c.Hosts, c.Journal = !h.withoutFlag, n.attach, "journal"
+		s.Storage, s.Go, s.ReadJournal = p, p.onDisk, p.readForAssembly
+	}
 }
 
 // newID returns the id of a cluster or of a disk.
@@ -122,7 +126,7 @@ func (d *epochs) newID() string {
 
 // exited starts the next process when one has exited by itself, as a supervisor does.
 func (d *epochs) exited(p *process) {
-	d.w.after(lookEvery, func() { d.start(p.host) })
+	d.w.after(time.Second, func() { d.start(p.host) })
 }
 
 // await runs until missing returns "", and fails if that takes too long.
@@ -151,7 +155,21 @@ func (d *epochs) found() {
 		d.ambushes[recordApplied] = d.strike
 	}
 	d.await("the cluster does not become durable", func() string {
+		d.raiseLevel()
 		return unless(d.seen.log != nil, "no host shows the record")
+	})
+}
+
+// raiseLevel ends the upgrade of a cluster that is durable by the rules of level 2.
+func (d *epochs) raiseLevel() {
+	p := d.anyServer()
+	if p == nil || p.tree().HasLevel3() || len(ctl.ParseDisks(bodyOf(p.tree(), ctl.DisksPath)).Current) == 0 {
+		return
+	}
+	p.turn(func() {
+		if p.writable() {
+			p.core.RaiseLevel(func(error) {})
+		}
 	})
 }
 
@@ -170,6 +188,11 @@ func (d *epochs) suffer() {
 	w.writeKeys()
 	if len(d.hosts) > 1 && d.r.IntN(4) == 0 {
 		d.hosts[0].withoutFlag = true
+	}
+	for range w.plan.observers {
+		h := d.newHost()
+		d.guests = append(d.guests, h)
+		d.start(h)
 	}
 	for range w.plan.faults {
 		d.within(w.plan.faultTime, d.startFault)

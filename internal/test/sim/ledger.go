@@ -207,8 +207,8 @@ func (g *ledger) checkTree(p *process, l *epochLog, tree *store.Snapshot) {
 	}
 	p.checked = want.Rev
 	g.w.check.checkKeys(p.node, l.cluster, want.Rev, tree)
-	if from := tree.Keys().Compacted(); g.tree != nil && from > g.w.compactedTo {
-		g.w.fail("%s has lost the history of keys before revision %d", p.id, from)
+	if keys := tree.Keys(); g.tree != nil && keys != nil && keys.Compacted() > g.w.compactedTo {
+		g.w.fail("%s has lost the history of keys before revision %d", p.id, keys.Compacted())
 	}
 	sum := uint64(0)
 	for e := range tree.Files(0) {
