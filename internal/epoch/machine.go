@@ -18,6 +18,7 @@ const (
 	RepeatEvery = 100 * time.Millisecond // a host without a working cluster repeats its state
 	turnTime    = 300 * time.Millisecond // a host leaves the lead to each one before it
 	Patience    = time.Second            // for a cluster or a ballot; it doubles with each ballot in a row
+	startTime   = 3 * time.Second        // for a new epoch to work for the first time
 	maxBackoff  = 4                      // doublings
 	forgetAfter = 2 * time.Second        // a silent host no longer counts
 	loadTimeout = time.Minute            // for the source to load its journal
@@ -151,7 +152,11 @@ func (m *Machine) isStalled() bool {
 	isOutbid := s.Promised > Of(s.Rev) || slices.ContainsFunc(m.others, func(h *Host) bool {
 		return h.Promised > Of(s.Rev) && h.isInLineWith(s)
 	})
-	hasFailed := m.local.IsLost || m.now-m.worksAt >= m.patience()
+	patience := m.patience()
+	if m.ballots > 0 {
+		patience = max(patience, startTime)
+	}
+	hasFailed := m.local.IsLost || m.now-m.worksAt >= patience
 	return isOutbid || hasFailed || s.Rev%store.LeapSize > fullAt
 }
 

@@ -189,3 +189,16 @@ func TestDiskThatIsBeingReadIsNotLost(t *testing.T) {
 	run(a, b)
 	assert.Equal(t, Shortage{Busy: []string{"B:1"}, Silent: []string{"C:1"}, HasQuorum: true}, a.Shortage())
 }
+
+// On a busy host, the members of a new epoch need more than a second to link up. Another ballot would only repeat that.
+func TestNewEpochHasTimeToBegin(t *testing.T) {
+	h := seeker("A", 5, "A")
+	for h.did != Begin {
+		h.do(h.Tick(h.now+RepeatEvery, h.Local))
+	}
+	h.Works = false
+	begun := h.now
+	for h.Tick(h.now+RepeatEvery, h.Local).Kind == Wait && h.now < time.Minute {
+	}
+	assert.T(t, h.now-begun > 2*Patience && h.now < time.Minute, h.now-begun)
+}

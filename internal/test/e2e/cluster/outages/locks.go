@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"time"
 
 	"github.com/ha/doozerd/client"
 )
@@ -12,12 +13,15 @@ import (
 // service says that it runs, and keeps running.
 var service = []string{"sh", "-c", "echo running; exec sleep 1000000"}
 
+// minEtcdTTL leaves etcd's client the time to notice a silent host: gRPC pings only after 10 seconds.
+const minEtcdTTL = 30 * time.Second
+
 func (s *site) startLocks() error {
 	ttl := "-ttl=" + s.ttl.String()
 	steps := []func() error{
 		s.lockByLibrary,
 		s.pair("/job**", append([]string{s.bins.Doozer, "lock", ttl, "/job"}, service...)),
-		s.pair("/etcd/kv/mutex*", []string{"etcdctl", "lock", fmt.Sprint("--ttl=", int(s.ttl.Seconds())), "mutex"}),
+		s.pair("/etcd/kv/mutex*", []string{"etcdctl", "lock", fmt.Sprint("--ttl=", int(max(s.ttl, minEtcdTTL).Seconds())), "mutex"}),
 		func() error {
 			s.start(append([]string{s.bins.Doozer, "hold", ttl, "/service"}, service...)...)
 			return s.keepFiles("/service", 1)

@@ -34,7 +34,7 @@ func main() {
 	o := options{out: os.Stdout}
 	flag.IntVar(&o.outages, "outages", 20, "number of outages")
 	flag.IntVar(&o.hosts, "hosts", 3, "1 or 3")
-	flag.DurationVar(&o.ttl, "ttl", 30*time.Second, "of the locks; Patroni keeps its default of 30s")
+	flag.DurationVar(&o.ttl, "ttl", 30*time.Second, "of the locks; clients of etcd get at least 30s")
 	flag.DurationVar(&o.down, "down", 8*time.Second, "the longest time until hosts are started again; the recovery comes on top")
 	flag.IntVar(&o.patroni, "patroni", 0, "also run Patroni with this retry_timeout (its default is 10) and two PostgreSQL servers; needs root")
 	flag.BoolVar(&o.verbose, "v", false, "print the logs of the nodes at the end")
@@ -86,7 +86,7 @@ func run(bins e2e.Binaries, o options) (err error) {
 		err = inTurn(append(s.verdicts, s.cluster.Complaints)...)
 	}
 	for n := 1; o.verbose && n <= o.hosts; n++ {
-		fmt.Fprintf(s.out, "--- host %d\n%s", n, s.cluster.Log(n))
+		fmt.Fprintf(s.out, "\n--- host %d\n%s", n, s.cluster.Log(n))
 	}
 	if s.ctx.Err() != nil {
 		err = context.Cause(s.ctx)

@@ -38,7 +38,7 @@ while :; do
 	echo >>` + givenUpFile + `
 	last=$(grep -aE '^/[^ ]+ [0-9]+ (set|del) ' /proc/$$/fd/1 | tail -1 | cut -d' ' -f2)
 	rev=$((${last:-rev - 1} + 1))
-	until "$0" nop 2>/dev/null; do sleep 0.5; done
+	until sleep 3 && "$0" nop 2>/dev/null; do :; done
 done`
 
 // givenUpFile has a byte for each time that a resumingWatch has exited.
