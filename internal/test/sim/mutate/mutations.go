@@ -160,7 +160,7 @@ var mutations = []mutation{
 	rolling("a voter does not rely on a member that lacks its data", in("internal/recovery", "Machine.OthersStay", returns(3, "(!k.isLeaving || outlasts) && (true || hasData)"))),
 	rolling("a voter fetches from the next member if one does not answer", in("peer", "Core.fetchFrom", always(1, 2))),
 	rolling("a voter that leaves waits for one that is about to vote", in("peer/membership", "Controller.giveSlot", changed(conditionAt(2, nil), "$ && len(v.voters) == 1"))),
-	drill("last-copy", "the last host that was asked to stop keeps the data", in("peer/membership", "Controller.keepsLastCopy", returns(1, "false && $"))),
+	drill("last-copy", "the last host that was asked to stop keeps the data", in("peer/membership", "Controller.keepsLastCopy", returns(2, "false && $"))),
 	drill("rolling-restart grown", "the only voter keeps the data for observers that are being restarted", in("peer/membership", "Controller.isSingleHost", returns(1, "c.Slots() <= 1 || $"))),
 	drill("rolling-restart grown", "an observer that is leaving gets no slot", in("internal/recovery", "Machine.IsLeaving", returns(1, "false && $"))),
 	drill("synced-lost-disk", "most disks must show data before a cluster goes on", in("peer/bootstrap", "Assembly.chooseDisks", always(3))),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
@@ -162,7 +163,13 @@ func (d *durable) bringBack(ctx context.Context) error {
 
 func (d *durable) awaitHealth(ctx context.Context) error {
 	return retry(ctx, func() error {
-		return d.onHosts(ctx, cluster.UpTo(d.c.Hosts), func(cl *client.Client) error { return cluster.CheckHealth(ctx, cl) })
+		return d.onHosts(ctx, cluster.UpTo(d.c.Hosts), func(cl *client.Client) error {
+			record, _, err := cl.Get(ctx, ctl.QuorumPath, client.Now)
+			if q := ctl.ParseQuorum(string(record)); err == nil && (!q.Continues() || q.Next != nil) {
+				return fmt.Errorf("the disk quorum is %q", record) // a new cluster serves a moment before it has one
+			}
+			return errors.Join(err, cluster.CheckHealth(ctx, cl))
+		})
 	})
 }
 
