@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -90,11 +91,21 @@ func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
 	if isDone && !c.Writable() {
 		return len(listed), nil
 	}
+	if !isDone && !c.keepsDiskQuorum(listed, ch) {
+		return 0, errors.New("the remaining disk hosts that run are no quorum: start or remove the others first")
+	}
 	err = c.ChangeDisks(strings.Fields(ch.Add), strings.Fields(ch.Remove))
 	if errors.Is(err, ErrDisksPending) {
 		err = membership.Pending(strings.TrimPrefix(err.Error(), ErrDisksPending.Error()+" for "))
 	}
 	return len(listed), err
+}
+
+// keepsDiskQuorum reports whether most of the disk hosts after a change are members.
+func (c *Core) keepsDiskQuorum(listed []string, ch membership.Change) bool {
+	hosts := ctl.DiskLists{Current: listed, Next: strings.Fields(ch.Add)}.All()
+	hosts = slices.DeleteFunc(hosts, func(addr string) bool { return addr == ch.Remove })
+	return ctl.DiskLists{Current: hosts}.HasMajority(c.members.HasMemberAt)
 }
 
 // listedHosts returns the addresses of the disks that count.

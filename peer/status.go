@@ -26,6 +26,6 @@ func addSuspension(s *membership.Status, tree *store.Snapshot) {
 	}
 	seconds := (ctl.LongestBefore(body) * 6 / 5).Seconds()
 	s.Add(membership.Problem{Text: "locks are suspended: clients of the lost cluster may still hold some", Steps: []membership.Step{
-		{Text: fmt.Sprintf("wait: this ends %.0f seconds after the recovery", seconds)},
+		{Text: fmt.Sprintf("wait: this ends after %.0f seconds without a further failure", seconds)},
 	}})
 }

@@ -143,7 +143,7 @@ func TestMetrics(t *testing.T) {
 // The dashboard and the alert rules in doc/ use existing metrics only, and reference.md
 // lists each metric.
 func TestDocumentedMetricsExist(t *testing.T) {
-	disks := fixedStatus{Disks: []Disk{{Host: "a:8046"}}, Journals: []Journal{{Name: "a:/journal"}}}
+	disks := fixedStatus{Tolerates: new(1), Disks: []Disk{{Host: "a:8046"}}, Journals: []Journal{{Name: "a:/journal"}}}
 	metrics := allMetrics(t)
 	withDisks := get(viewOf(t, Config{Node: newTree(t, 10), Members: disks}), "/metrics").Body.String()
 	problems, err := promlint.New(strings.NewReader(metrics)).Lint()

@@ -114,7 +114,10 @@ func diskLines(w io.Writer, s *membership.Status) {
 	for _, d := range s.Disks {
 		state := "no rev reported"
 		if d.Stored > 0 {
-			state = fmt.Sprintf("at rev %d, fsync %v", d.Stored, d.Sync.Round(10*time.Microsecond))
+			state = fmt.Sprintf("at rev %d", d.Stored)
+		}
+		if d.Stored > 0 && d.Sync > 0 {
+			state += fmt.Sprintf(", fsync %v", d.Sync.Round(10*time.Microsecond))
 		}
 		if d.Problem != "" {
 			state += "; " + console.Printable(d.Problem)

@@ -75,7 +75,8 @@ func TestEveryBlockIsUsed(t *testing.T) {
 
 func TestProcedures(t *testing.T) {
 	need.Root(t)
-	need.Programs(t, "unshare", "ip", "openssl", "curl")
+	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
+	need.Programs(t, "ip", "openssl", "curl")
 	scripts, err := filepath.Glob("testdata/*.sh")
 	assert.T(t, len(scripts) > 0, err)
 	for _, script := range scripts {

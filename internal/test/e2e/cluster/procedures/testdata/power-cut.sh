@@ -7,6 +7,8 @@ eventually prints '^ok' page 3 /readyz
 crash 1 3
 start 2 3
 eventually ask 2 put /config/later yes
+eventually ask 3 nop
+prints 'are no quorum' ask 2 member remove db3.example
 
 # A host gets an empty disk.
 rm -r disk1
