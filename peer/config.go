@@ -237,5 +237,5 @@ func (c *Config) shares() memory.Total { return memory.Total(c.Memory) }
 
 func (c *Config) newStore() *store.Store {
 	m := c.shares()
-	return store.NewLimited(c.History, store.Limits{HistoryBytes: m.History(), KeyHistoryBytes: m.History(), HeldBytes: m.Snapshots(), TreeBytes: m.Quota()})
+	return store.NewLimited(c.History, store.Limits{HistoryBytes: m.History(), KeyHistoryBytes: memory.AtMost(m.History(), MaxKeyHistory), HeldBytes: m.Snapshots(), TreeBytes: m.Quota()})
 }

@@ -2,9 +2,12 @@ package peer
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -32,4 +35,19 @@ func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.
 	}
 	p.waits = n.mustWait(store.Change{Op: store.Set, Path: etcdfile.Dir})
 	return n.enqueue(ctx, p, room)
+}
+
+// MaxKeyHistory limits the history of etcd's keys, in bytes, however much memory there is. A recovery reads, sends and
+// stores all of it before it serves.
+const MaxKeyHistory = 128 << 20
+
+// checkRoomForKeys returns why the keys of level 2 cannot be converted, or nil.
+func (c *Core) checkRoomForKeys() error {
+	tree, quota := c.store.Snapshot(), c.config.Quota
+	rev, keys := tree.Stat(strings.TrimSuffix(etcdfile.Dir, "/"))
+	size := tree.Size() + int64(keys)*keyspace.Overhead
+	if rev != store.Dir || quota == 0 || size <= quota {
+		return nil
+	}
+	return errLevel(fmt.Sprintf("level 3 needs %s for this data, and the quota is %s: %s, or %s", memory.Format(size), memory.Format(quota), deleteData, raiseQuota))
 }

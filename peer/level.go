@@ -179,6 +179,10 @@ func (c *Core) mayRaise(level int) bool {
 	if !slices.ContainsFunc(c.level.waiting, func(p proposal) bool { return p.level() == level }) {
 		return false
 	}
+	if err := c.checkRoomForKeys(); err != nil && level == store.LevelKeys {
+		c.refuseWaiting(level, err)
+		return false
+	}
 	old, unreached := c.lacking(level)
 	if old != "" {
 		c.refuseWaiting(level, errLevel(c.tooOld(old, level)))

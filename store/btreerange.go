@@ -7,7 +7,8 @@ import (
 
 // This file has the operations on many entries of a B+tree.
 
-// privateRun is the run of edits whose result nobody else has yet, and which no later edit of this run starts from.
+// privateRun is for a series of edits of a tree that has no node of this run. Once the result is shared, only edits of
+// other runs may start from it.
 const privateRun = -1
 
 // with returns the tree in which name is e, or is missing if e is nil.

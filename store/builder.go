@@ -211,7 +211,7 @@ func (b *Builder) Leap(rev int64) error {
 		b.sets = tree.Len()
 	}
 	if b.keys != nil {
-		b.keys = &keyBuilder{state: tree.keys, isClosed: true}
+		b.keys = &keyBuilder{state: tree.keys, since: tree.keys.Compacted, isClosed: true}
 	}
 	return nil
 }

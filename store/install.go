@@ -42,7 +42,7 @@ func (s *Store) install(b *Builder, r relation) error {
 		return fmt.Errorf("%w: of rev %d, at rev %d", ErrOldSnapshot, v.snapshot.rev, newest)
 	}
 	b.past.complete(v)
-	v.snapshot.keys = b.keys.close()
+	v.snapshot.keys = b.keys.forStore()
 	if s.logIndex > 0 {
 		v.event.LogIndex = s.logIndex - 1
 	}

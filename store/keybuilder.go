@@ -21,7 +21,7 @@ type keyBuilder struct {
 	byKey     *node // before these changes
 	unindexed int
 	since     int64 // all changes from this revision on are there
-	isClosed  bool
+	isClosed  bool  // no more changes are taken
 }
 
 // addKey gives f, the entry for e, its attributes if it is a key. LevelPath comes before all keys.
@@ -86,13 +86,12 @@ func (b *Builder) AddKeyHistory(p keyspace.HistoryPart) error {
 	k := b.keys
 	for _, u := range p.Undos {
 		if !k.undo(u) {
-			k.close()
+			k.isClosed = true
 			return fmt.Errorf("%w: the change of a key at revision %d does not lead to the tree", ErrBadSnapshot, u.Revision)
 		}
 	}
 	if p.IsLast {
-		k.since = min(k.since, p.Since)
-		k.close()
+		k.since, k.isClosed = min(k.since, p.Since), true
 	}
 	return nil
 }
@@ -132,23 +131,18 @@ func keyBefore(u keyspace.Undo, after *keyspace.Key) *keyspace.Key {
 	return k
 }
 
-// close moves the whole revisions of the history so far into the log, and returns the state. b may be nil.
-func (b *keyBuilder) close() *keyState {
+// forStore returns the state with a log of its own, which has the whole revisions of the history so far. b may be nil.
+func (b *keyBuilder) forStore() *keyState {
 	if b == nil {
 		return nil
 	}
-	if b.isClosed {
-		return b.state
-	}
-	slices.Reverse(b.changes)
-	slices.Reverse(b.indexes)
-	b.state = new(*b.state)
-	log := &keyLog{history: keyHistory{indexes: b.indexes}}
-	log.add(b.changes, b.state)
-	log.history = log.history.from(b.since)
-	b.state.log = log
-	b.changes, b.indexes, b.byKey, b.isClosed = nil, nil, nil, true
-	return b.state
+	k, changes, indexes := new(*b.state), slices.Clone(b.changes), slices.Clone(b.indexes)
+	slices.Reverse(changes)
+	slices.Reverse(indexes)
+	k.log = &keyLog{history: keyHistory{indexes: indexes}}
+	k.log.add(changes, k)
+	k.log.history = k.log.history.from(b.since)
+	return k
 }
 
 // checkKeys checks that the indexes have exactly the keys of the tree.

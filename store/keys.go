@@ -63,15 +63,11 @@ func attrsOf(k *keyspace.Key) *keyspace.Attrs {
 	return &k.Attrs
 }
 
-// keyOverhead is what a key adds to [Snapshot.Size] besides its file and its name. It is for the attributes and indexes,
-// and for the versions and events that exist at once when one mutation deletes all keys.
-const keyOverhead = 512
-
 func keySize(k *keyspace.Key) int64 {
 	if k == nil {
 		return 0
 	}
-	return int64(keyOverhead + 2*len(k.Key))
+	return int64(keyspace.Overhead + 2*len(k.Key))
 }
 
 // A keySet implements keyspace.Set with an index by key.

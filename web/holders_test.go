@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -37,4 +38,20 @@ func TestLocksMastersAndServices(t *testing.T) {
 		"service /web/1 job C",
 	}, got)
 	contains(t, get(v, "/metrics").Body.String(), "\ndoozerd_sessions 5\n")
+}
+
+func TestLeasesAreShownAndEndedLikeSessions(t *testing.T) {
+	tr := newTree(t, 100)
+	const first, second = "00000000000000b1", "00000000000000a2"
+	for _, id := range []string{first, second} {
+		tr.set(store.SessionDir+id, "ttl 5s\nowner etcd client\n")
+		tr.apply(store.Mutation{Op: store.Set, Path: "/etcd/kv/:m:" + id[14:], Session: id})
+	}
+	tr.apply(store.RaiseLevel())
+	v := viewOf(t, Config{Node: tr})
+	lock := getJSON[holdings](t, v, "/_/held").All[0]
+	assert.Equal(t, []any{kindLock, first, true, second}, []any{lock.Kind, lock.Holder.ID, lock.Holder.Lease, lock.Line[0].ID})
+	v.config.Writer = tr
+	v.endSession(t.Context(), keyspace.LeaseDir+first)
+	assert.Equal(t, second, getJSON[holdings](t, v, "/_/held").All[0].Holder.ID)
 }

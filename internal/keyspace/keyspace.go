@@ -35,6 +35,10 @@ func (a *Attrs) HasLease() bool { return a != nil && a.Lease != 0 }
 // MaxValue is the size up to which every server takes a value from etcd's clients, in bytes.
 const MaxValue = 1536 << 10
 
+// Overhead is what a key adds to the size of the store besides its file and twice its length. It is for the attributes and
+// indexes, and for the versions and events that exist at once when one mutation deletes or converts all keys.
+const Overhead = 512
+
 // A Key is one version of a key. It is immutable.
 type Key struct {
 	Key, Value []byte
