@@ -9,6 +9,8 @@ type log struct {
 	count    int
 	bytes    int
 	maxBytes int
+	retain   int    // the length of entries, unless the log is extended
+	extended bool   // see Engine.ExtendLog
 	chunk    []byte // memory for the next entries
 }
 
@@ -26,7 +28,32 @@ type packed struct {
 const chunkSize = 64 << 10
 
 func newLog(retain, maxBytes int) log {
-	return log{entries: make([]packed, retain), maxBytes: maxBytes}
+	return log{entries: make([]packed, retain), maxBytes: maxBytes, retain: retain}
+}
+
+// entrySize is about the memory of one entry.
+const entrySize = 64
+
+// ExtendLog says whether the log may have more than Retain instances. Its entries may then take RetainBytes, as its
+// mutations do. That is for the time in which another engine fetches a snapshot and the log after it. Busy voters skip
+// thousands of instances a second, so a large snapshot would be too old whenever it has arrived.
+func (e *Engine) ExtendLog(on bool) {
+	l := &e.log
+	if l.extended = on; !on && len(l.entries) > l.retain {
+		l.resize(l.retain)
+	}
+}
+
+// resize changes the number of entries, and keeps the newest.
+func (l *log) resize(size int) {
+	for l.count > size {
+		l.dropFirst()
+	}
+	old := *l
+	l.entries = make([]packed, size)
+	for i := l.first; i < l.first+uint64(l.count); i++ {
+		*l.at(i) = *old.at(i)
+	}
 }
 
 // restart empties the log. The next instance to append is the one after instance.
@@ -37,7 +64,11 @@ func (l *log) restart(instance uint64) {
 
 func (l *log) append(i uint64, batch Batch) {
 	must(i == l.first+uint64(l.count), "the log has a gap")
-	if l.count == len(l.entries) {
+	switch {
+	case l.count < len(l.entries):
+	case l.extended && 2*l.count*entrySize <= l.maxBytes:
+		l.resize(2 * l.count)
+	default:
 		l.dropFirst()
 	}
 	*l.at(i) = l.pack(&batch)

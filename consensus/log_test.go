@@ -30,3 +30,21 @@ func TestLogReturnsBatchesAsTheyWere(t *testing.T) {
 	}
 	assert.Equal(t, 0, l.bytes)
 }
+
+func TestExtendedLogIsBounded(t *testing.T) {
+	e := newEngineWith(t, Config{Retain: 3, RetainBytes: 20 * entrySize})
+	expect := func(first uint64) {
+		batches, _ := e.log.from(e.log.first, MaxLogBatches)
+		assert.Equal(t, int(101-first), len(batches))
+		for k, b := range batches {
+			assert.Equal(t, first+uint64(k), b.Seq)
+		}
+	}
+	for i := uint64(1); i <= 100; i++ {
+		e.ExtendLog(i > 85)
+		e.log.append(i, Batch{Proposer: "b", Seq: i})
+	}
+	expect(89)
+	e.ExtendLog(false)
+	expect(98)
+}

@@ -230,6 +230,7 @@ func (c *Core) advance() (more bool) {
 	if r.SnapshotFrom != "" {
 		c.fetchFrom(r.SnapshotFrom, fetchTries)
 	}
+	c.engine.ExtendLog(len(c.source.held) > 0)
 	for _, d := range r.Decisions {
 		c.apply(d)
 	}

@@ -27,6 +27,27 @@ func TestLaggingMemberFetchesSnapshot(t *testing.T) {
 	r.until("C has all", 10*time.Second, func() bool { return r.file("C", "/f79") != "" })
 }
 
+// A member whose snapshot took longer than the log lasts fetched one after the other, as long as clients wrote.
+func TestLogReachesBackToASnapshotThatIsFetched(t *testing.T) {
+	r := newRig(t)
+	r.tune = func(c *Config) { c.Engine.Retain = 8 }
+	r.settle(2, 2)
+	a := r.cores["A"]
+	a.Take(codec.Note{Kind: codec.FetchPart, From: "X", To: "A"})
+	notes := a.Ready().Notes
+	next := notes[len(notes)-1].Part.Snapshot.Instance + 1
+	answerToPull := func() consensus.Kind {
+		a.engine.Step(consensus.Message{Kind: consensus.Pull, From: "X", To: "A", Range: consensus.Range{Lo: next, Hi: next + 1}})
+		return a.engine.Ready().Messages[0].Kind
+	}
+	for range 50 {
+		assert.Equal(t, nil, r.set("A", "/f", "x"))
+	}
+	assert.Equal(t, consensus.Log, answerToPull())
+	r.run(snapshotKept + time.Second)
+	assert.Equal(t, consensus.TakeSnapshot, answerToPull())
+}
+
 // A recent snapshot is reused only for processes that can use it.
 func TestSnapshotIsNewerThanStateOfReceiver(t *testing.T) {
 	r := founded(t, 1, 1)
