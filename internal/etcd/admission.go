@@ -71,40 +71,39 @@ func (a *admission) admitWrite(ctx context.Context) (*memory.Pass, error) {
 	return pass, nil
 }
 
-// admitAnswer waits for room for a large answer, which it keeps until the answer is written. conn is nil with JSON.
-func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size int) error {
-	if size <= memory.LargeMessage || a.answers == nil {
-		return nil
+// admitAnswer waits for room for a large answer: see call.reserveAnswer. conn is nil with JSON.
+func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, more int) (*memory.Pass, error) {
+	if conn == nil && a.answers != nil {
+		switch _, ok := a.exchangeOf(ctx); {
+		case !ok: // a stream, whose messages are small or single values
+			return nil, nil
+		case int64(size) > a.maxJSONAnswer:
+			return nil, status.Errorf(codes.ResourceExhausted,
+				"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once", memory.Format(a.maxJSONAnswer))
+		}
+		size *= jsonCopies
 	}
-	if conn == nil {
-		return a.admitJSONAnswer(ctx, int64(size))
-	}
-	pass, err := a.answers.Enter(ctx, int64(size))
-	if err != nil {
-		return status.FromContextError(err).Err()
-	}
-	pass.OnStall(memory.StallTimeout, conn.cut)
-	conn.keepUntilWritten(pass, size)
-	return nil
+	pass, err := a.answers.Enter(ctx, int64(size+more))
+	return pass, status.FromContextError(err).Err()
 }
 
-func (a *admission) admitJSONAnswer(ctx context.Context, size int64) error {
-	found, ok := a.exchanges.Load(strings.Join(metadata.ValueFromIncomingContext(ctx, exchangeKey), ""))
-	switch {
-	case !ok: // a stream, whose messages are small or single values
-		return nil
-	case size > a.maxJSONAnswer:
-		return status.Errorf(codes.ResourceExhausted,
-			"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once", memory.Format(a.maxJSONAnswer))
+// keepUntilWritten releases the room of an answer when the client has it, or has kept others waiting for too long.
+func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass *memory.Pass, size int) {
+	if conn != nil {
+		pass.OnStall(memory.StallTimeout, conn.cut)
+		conn.keepUntilWritten(pass, size)
+	} else if e, ok := a.exchangeOf(ctx); ok {
+		pass.OnStall(memory.StallTimeout, e.evict)
+		context.AfterFunc(e.ctx, pass.Release)
+	} else {
+		pass.Release()
 	}
-	pass, err := a.answers.Enter(ctx, jsonCopies*size)
-	if err != nil {
-		return status.FromContextError(err).Err()
-	}
-	e := found.(exchange)
-	pass.OnStall(memory.StallTimeout, e.evict)
-	context.AfterFunc(e.ctx, pass.Release)
-	return nil
+}
+
+func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
+	found, _ := a.exchanges.Load(strings.Join(metadata.ValueFromIncomingContext(ctx, exchangeKey), ""))
+	e, ok := found.(exchange)
+	return e, ok
 }
 
 // handler limits the calls of the KV service that h serves at once.

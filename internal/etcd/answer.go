@@ -1,18 +1,61 @@
 package etcd
 
 import (
+	"context"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/memory"
 )
 
 // An answer translates the result of one request, and limits its size. Keys and values share the memory of the store.
 type answer struct {
-	service *service
-	size    int
+	service  *service
+	size     int // once it is encoded
+	keys     int
+	measures bool // if it gets large, it is only measured
+}
+
+// respond returns the response that build makes. A large one is first measured, and built once there is room for it:
+// the messages of small keys take more memory than their encoding, and any number of clients may ask at once.
+func respond[R any](ctx context.Context, s *service, build func(*answer) (*R, error)) (*R, error) {
+	c := callOf(ctx)
+	a := &answer{service: s, measures: c != nil && s.admission.answers != nil}
+	resp, err := build(a)
+	if err != nil || !a.isOnlyMeasured() {
+		return resp, err
+	}
+	if err := c.reserveAnswer(a.size, a.keys*messageOverhead); err != nil {
+		return nil, err
+	}
+	return build(&answer{service: s})
+}
+
+func (a *answer) isOnlyMeasured() bool { return a.measures && a.size > memory.LargeMessage }
+
+// check refuses an answer that is too large. One with all keys fits into the memory that the keys themselves may take.
+func (a *answer) check() error {
+	c := a.service.config
+	limit, size := int64(c.maxAnswer()), int64(a.size)
+	if size <= limit && c.Memory > 0 {
+		limit, size = memory.Total(c.Memory).OneAnswer(), size+int64(a.keys*messageOverhead)
+	}
+	if size > limit {
+		return status.Errorf(codes.ResourceExhausted, "doozerd: the answer would have more than %d bytes: ask for fewer keys at once", limit)
+	}
+	return nil
+}
+
+func (a *answer) read(from keyspace.Reader, r *pb.RangeRequest, revision int64) (*pb.RangeResponse, error) {
+	resp, keys, err := readRange(from, r, a.service.header(revision))
+	if err == nil {
+		resp.Kvs, err = a.keyValues(keys, r.KeysOnly)
+	}
+	return resp, err
 }
 
 func (a *answer) txn(r *pb.TxnRequest, result *keyspace.Result) (_ *pb.TxnResponse, err error) {
@@ -32,10 +75,7 @@ func (a *answer) txn(r *pb.TxnRequest, result *keyspace.Result) (_ *pb.TxnRespon
 func (a *answer) operation(op *pb.RequestOp, result *keyspace.Result) (*pb.ResponseOp, error) {
 	switch r := requestOf(op).(type) {
 	case *pb.RangeRequest:
-		resp, keys, err := readRange(result.View, r, a.service.header(result.Revision))
-		if err == nil {
-			resp.Kvs, err = a.keyValues(keys, r.KeysOnly)
-		}
+		resp, err := a.read(result.View, r, result.Revision)
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: resp}}, err
 	case *pb.PutRequest:
 		resp, err := a.put(r, result)
@@ -52,7 +92,7 @@ func (a *answer) put(r *pb.PutRequest, result *keyspace.Result) (*pb.PutResponse
 	resp := &pb.PutResponse{Header: a.service.header(result.Revision)}
 	if r.PrevKv && len(result.Prev) > 0 {
 		kvs, err := a.keyValues(result.Prev, false)
-		if err != nil {
+		if len(kvs) == 0 {
 			return nil, err
 		}
 		resp.PrevKv = kvs[0]
@@ -74,8 +114,9 @@ func (a *answer) keyValues(keys []*keyspace.Key, keysOnly bool) ([]*mvccpb.KeyVa
 			a.size -= len(k.Value)
 		}
 	}
-	if limit := a.service.config.maxAnswer(); a.size > limit {
-		return nil, status.Errorf(codes.ResourceExhausted, "doozerd: the answer would have more than %d bytes: ask for fewer keys at once", limit)
+	a.keys += len(keys)
+	if err := a.check(); err != nil || a.isOnlyMeasured() {
+		return nil, err
 	}
 	return keyValues(keys, keysOnly), nil
 }

@@ -71,6 +71,7 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 	}
 	c.ctx = ctx
 	defer func() { c.pass.Release() }()
+	defer c.releaseAnswer()
 	err := handle(impl, c)
 	switch context.Cause(ctx) {
 	case rpctypes.ErrGRPCNoLeader:
@@ -103,6 +104,8 @@ type call struct {
 	requests *atomic.Uint64 // the call itself counts as its first request
 	received bool
 	pass     *memory.Pass // of the request, if that has values
+
+	answerPass *memory.Pass // of the next answer, if that was reserved
 }
 
 // Context returns the context of the call.
@@ -145,6 +148,17 @@ func (c *call) RecvMsg(m any) error {
 	return nodeError(err)
 }
 
+// reserveAnswer waits for room for the next answer, which has an encoded size and takes some more until then.
+func (c *call) reserveAnswer(size, more int) (err error) {
+	c.answerPass, err = c.service.admission.admitAnswer(c.ctx, c.conn, size, more)
+	return err
+}
+
+func (c *call) releaseAnswer() {
+	c.answerPass.Release()
+	c.answerPass = nil
+}
+
 // SendMsg sends an answer.
 func (c *call) SendMsg(m any) error {
 	size := proto.Size(m.(proto.Message))
@@ -153,8 +167,14 @@ func (c *call) SendMsg(m any) error {
 			return err
 		}
 	}
-	if err := c.service.admission.admitAnswer(c.ctx, c.conn, size); err != nil {
-		return err
+	if c.answerPass == nil && size > memory.LargeMessage {
+		if err := c.reserveAnswer(size, 0); err != nil {
+			return err
+		}
+	}
+	if c.answerPass != nil {
+		c.service.admission.keepUntilWritten(c.ctx, c.conn, c.answerPass, size)
+		c.answerPass = nil
 	}
 	return c.ServerStream.SendMsg(m)
 }

@@ -20,7 +20,11 @@ const (
 	maxUnread     = 64 << 20 // bytes of the answers that one connection has not read, unless one is larger
 	keyOverhead   = 64       // about what a key takes in an answer besides its name and its value, in bytes
 	maxChunk      = 1 << 20  // bytes of keys in a fragment of a watch or a part of RangeStream, unless one key has more
+	maxChunkKeys  = 2048     // in a part of RangeStream
 	maxSnapshots  = 1        // in progress
+
+	// messageOverhead is about the memory of a key in an answer that is not encoded yet, in bytes.
+	messageOverhead = 144
 
 	// An answer may take the share of the memory that is for answers, within these bounds.
 	smallestMaxAnswer = 64 << 20

@@ -4,40 +4,61 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozerd/internal/keyspace"
 )
 
 // Range reads keys.
 func (s *service) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	resp, keys, err := s.read(ctx, r)
-	if err != nil {
+	if err := s.beginRead(ctx, r); err != nil {
 		return nil, err
 	}
-	a := answer{service: s}
-	if resp.Kvs, err = a.keyValues(keys, r.KeysOnly); err != nil {
-		return nil, err
-	}
-	return resp, nil
+	return respond(ctx, s, func(a *answer) (*pb.RangeResponse, error) {
+		now := s.view() // no old values stay in memory while the answer waits for room
+		return a.read(now, r, now.Revision())
+	})
 }
 
-// RangeStream is Range in parts, without a limit for the size. Only the last part has more than keys.
+// RangeStream is Range in parts, without a limit for the size. Only the last part has more than keys. Each part is read
+// from history, so a slow client keeps no old values in memory, and a compaction can end the stream, as in etcd.
 func (s *service) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer) error {
-	last, keys, err := s.read(stream.Context(), r)
-	for err == nil {
+	send := func(part *pb.RangeResponse) error { return stream.Send(&pb.RangeStreamResponse{RangeResponse: part}) }
+	if r.SortTarget != pb.RangeRequest_KEY || r.SortOrder == pb.RangeRequest_DESCEND { // which etcd refuses
+		whole, err := s.Range(stream.Context(), r)
+		if err != nil {
+			return err
+		}
+		return send(whole)
+	}
+	if err := s.beginRead(stream.Context(), r); err != nil {
+		return err
+	}
+	last, rest, left := &pb.RangeResponse{Header: s.headerNow()}, proto.CloneOf(r), cmp.Or(max(r.Limit, 0), math.MaxInt64)
+	rest.Revision = cmp.Or(max(r.Revision, 0), last.Header.Revision)
+	for {
+		rest.Limit = min(left, maxChunkKeys)
+		page, keys, err := readRange(s.view(), rest, nil)
+		if err != nil {
+			return err
+		}
 		n := firstChunk(keys, sizeOfKey)
 		kvs := keyValues(keys[:n], r.KeysOnly)
-		if keys = keys[n:]; len(keys) == 0 {
+		last.Count, last.More = max(last.Count, page.Count), page.More || n < len(keys)
+		if left -= int64(n); left == 0 || !last.More {
 			last.Kvs = kvs
-			return stream.Send(&pb.RangeStreamResponse{RangeResponse: last})
+			return send(last)
 		}
-		err = stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: kvs}})
+		rest.Key = slices.Concat(kvs[n-1].Key, []byte{0})
+		if err := send(&pb.RangeResponse{Kvs: kvs}); err != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // firstChunk returns how many items at the start fit into maxChunk bytes. The first item always fits.
@@ -51,18 +72,12 @@ func firstChunk[T any](items []T, sizeOf func(T) int) int {
 	return len(items)
 }
 
-// read returns the answer to r, and apart from it the keys.
-func (s *service) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, []*keyspace.Key, error) {
-	if err := checkRange(r); err != nil {
-		return nil, nil, err
+// beginRead checks r, and waits until this node may answer it.
+func (s *service) beginRead(ctx context.Context, r *pb.RangeRequest) error {
+	if err := checkRange(r); err != nil || r.Serializable {
+		return err
 	}
-	if !r.Serializable {
-		if err := s.barrier(ctx); err != nil {
-			return nil, nil, err
-		}
-	}
-	now := s.view()
-	return readRange(now, r, s.header(now.Revision()))
+	return s.barrier(ctx)
 }
 
 func checkRange(r *pb.RangeRequest) error {
@@ -85,7 +100,8 @@ func rangeOf(r interface {
 	return keyspace.Range{Key: r.GetKey(), End: r.GetRangeEnd()}
 }
 
-// readRange is read for a given state. In the order of keys, a page costs its own size and not that of the range.
+// readRange returns the answer to r, and apart from it the keys. In the order of keys, a page costs its own size
+// and not that of the range.
 func readRange(from keyspace.Reader, r *pb.RangeRequest, h *pb.ResponseHeader) (*pb.RangeResponse, []*keyspace.Key, error) {
 	set, err := from.At(r.Revision, rangeOf(r))
 	if err != nil {

@@ -160,6 +160,9 @@ func (s *service) checkedTxn(ctx context.Context, condition *pb.Compare, operati
 	if err := s.checkRequest(ctx, s.rightsOf(ctx), r); err != nil {
 		return nil, nodeError(err)
 	}
+	if c := callOf(ctx); c != nil {
+		defer c.releaseAnswer() // this one is not sent, and the call may wait for a lock next
+	}
 	return s.Txn(ctx, r)
 }
 

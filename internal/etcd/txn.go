@@ -27,7 +27,7 @@ func (s *service) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, e
 	if err != nil {
 		return nil, err
 	}
-	resp, err := (&answer{service: s}).txn(r, result)
+	resp, err := respond(ctx, s, func(a *answer) (*pb.TxnResponse, error) { return a.txn(r, result) })
 	return resp, unanswered(err)
 }
 
@@ -38,11 +38,13 @@ func (s *service) readTxn(ctx context.Context, r *pb.TxnRequest, t *keyspace.Txn
 			return nil, err
 		}
 	}
-	result, err := s.view().Read(t)
-	if err != nil {
-		return nil, nodeError(err)
-	}
-	return (&answer{service: s}).txn(r, result)
+	return respond(ctx, s, func(a *answer) (*pb.TxnResponse, error) {
+		result, err := s.view().Read(t)
+		if err != nil {
+			return nil, nodeError(err)
+		}
+		return a.txn(r, result)
+	})
 }
 
 func isReadOnly(t *keyspace.Txn) bool {
@@ -87,7 +89,7 @@ func (s *service) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	resp, err := (&answer{service: s}).delete(r, &result.Ops[0])
+	resp, err := respond(ctx, s, func(a *answer) (*pb.DeleteRangeResponse, error) { return a.delete(r, &result.Ops[0]) })
 	return resp, unanswered(err)
 }
 

@@ -39,6 +39,9 @@ func (t Total) Requests() int64 { return int64(t) / 64 }
 // Answers is for the large answers to clients of etcd, which are copies of the values.
 func (t Total) Answers() int64 { return int64(t) / 16 }
 
+// OneAnswer is for an answer that exceeds Answers, and so is the only one. It has room for all data.
+func (t Total) OneAnswer() int64 { return t.Quota() + t.Answers() }
+
 // LinkQueue is for the frames that wait for one other member.
 func (t Total) LinkQueue() int64 { return int64(t) / 64 }
 
