@@ -76,6 +76,10 @@ func work(c *cluster.Cluster, f *faults, o options) (history []*operation, event
 			for answered.Load() < int64(o.operations) && ctx.Err() == nil {
 				w.step()
 			}
+			for f.ended.Load() < int64(o.faults) && ctx.Err() == nil {
+				wait(ctx, retryPause) // more operations would only make the check longer
+				w.step()
+			}
 			cancel()
 		})
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
@@ -11,14 +13,10 @@ import (
 
 // faults lets nodes fail. All of them are members of the cluster again before the next fault begins.
 type faults struct {
-	c    *cluster.Cluster
-	done map[string]int
-}
-
-func (f *faults) startAll() error {
-	f.done = map[string]int{}
-	_, err := f.c.Sh(cluster.EtcdFunctions + "serve 1 2 3")
-	return err
+	c     *cluster.Cluster
+	kinds []fault
+	done  map[string]int
+	ended atomic.Int64 // the sum of done
 }
 
 // A fault is a script that begins it, and one that ends it. Both get the numbers of the hosts in a random order.
@@ -28,8 +26,15 @@ type fault struct {
 	wires      bool // it needs hosts with networks of their own
 }
 
-// Only one node is killed at a time. The last write may be lost with two.
-var all = []fault{
+// quorumLosses are only for durable clusters. Others may lose their last writes.
+var quorumLosses = []fault{
+	{name: "two killed", begin: "kill -9 $(pid $1) $(pid $2); ended $1 $2", end: "serve $1 $2; voting $3"},
+	{name: "all killed", begin: "kill -9 $(pid 1) $(pid 2) $(pid 3); ended 1 2 3", end: "serve 1 2 3"},
+	{name: "all killed, one returns late", begin: "kill -9 $(pid 1) $(pid 2) $(pid 3); ended 1 2 3; serve $1 $2", end: "serve $3"},
+	{name: "cut off, another killed", begin: "cut $1 $2; cut $1 $3; kill -9 $(pid $2); ended $2; launchDoozerd $2", end: "heal $1; serving $2; voting 1 2 3", wires: true},
+}
+
+var commonFaults = []fault{
 	{name: "killed", begin: "kill -9 $(pid $1); ended $1", end: "serve $1"},
 	{name: "stopped", begin: "kill -STOP $(pid $1)", end: "kill -CONT $(pid $1); voting $1"},
 	{name: "two stopped", begin: "kill -STOP $(pid $1) $(pid $2)", end: "kill -CONT $(pid $1) $(pid $2); voting $1 $2"},
@@ -37,20 +42,27 @@ var all = []fault{
 	{name: "deaf", begin: "deaf $1 $2; deaf $1 $3", end: "heal $1; voting $1", wires: true},
 }
 
+func faultsFor(durable bool) []fault {
+	all := slices.Clone(commonFaults)
+	if durable {
+		all = slices.Concat(quorumLosses, all)
+	}
+	return slices.DeleteFunc(all, func(f fault) bool { return f.wires && !cluster.HaveHosts() })
+}
+
 // longest is how long a fault lasts at most. A voter is evicted after the 3 seconds of -timeout in doc/firedrill.sh.
 const longest = 6 * time.Second
 
-const healthyFor = 5 * time.Second
+// A cluster is healthy for a while after a fault, and has load before the first one.
+const healthyFor, loadedFor = 3 * time.Second, time.Second
 
 // play lets one fault follow another until ctx ends. The first ones are each fault once.
 func (f *faults) play(ctx context.Context, r *rand.Rand) error {
 	for k := 0; ctx.Err() == nil; k++ {
-		next := all[r.IntN(len(all))]
-		if k < len(all) {
-			next = all[k]
-		}
-		if next.wires && !cluster.HaveHosts() {
-			continue
+		wait(ctx, loadedFor)
+		next := f.kinds[r.IntN(len(f.kinds))]
+		if k < len(f.kinds) {
+			next = f.kinds[k]
 		}
 		order := r.Perm(hosts)
 		set := fmt.Sprintf("%sset %d %d %d\n", cluster.EtcdFunctions, order[0]+1, order[1]+1, order[2]+1)
@@ -62,6 +74,7 @@ func (f *faults) play(ctx context.Context, r *rand.Rand) error {
 			return err
 		}
 		f.done[next.name]++
+		f.ended.Add(1)
 		wait(ctx, healthyFor)
 	}
 	return nil

@@ -2,6 +2,7 @@
 //
 //	go run ./histories                   100,000 operations
 //	go run ./histories -operations 5000  fewer
+//	go run ./histories -durable          with journals; two or all nodes are killed at once, too
 //
 // The clients read, write and delete two keys at a time, alone and in transactions, with and without leases. Some know all nodes, and
 // some only one, also while that is cut off. Every answer must fit into one order of all operations, and a watch must see each write.
@@ -23,7 +24,9 @@ func main() {
 	o := options{}
 	flag.IntVar(&o.operations, "operations", 100_000, "how many must be answered")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "of the random choices")
+	flag.BoolVar(&o.durable, "durable", false, "run the nodes with -durable, and also kill a quorum")
 	flag.Parse()
+	o.faults = len(faultsFor(o.durable))
 	err := cluster.EnterNamespaces()
 	if err == nil {
 		err = e2e.WithPrograms(func(bins e2e.Binaries) error {
@@ -42,22 +45,21 @@ func main() {
 // options of a run.
 type options struct {
 	operations int
+	faults     int // clients continue until so many have ended
 	seed       uint64
+	durable    bool
 }
 
 const hosts = 3
 
 // run lets clients work at a new cluster until enough operations are answered, and checks the answers.
 func run(bins e2e.Binaries, o options) (r report, err error) {
-	c, err := cluster.New(bins, cluster.Options{Hosts: hosts})
+	c, err := cluster.StartForEtcdClients(bins, cluster.Options{Hosts: hosts}, o.durable)
 	if err != nil {
 		return r, err
 	}
 	defer c.Close()
-	f := &faults{c: c}
-	if err := f.startAll(); err != nil {
-		return r, err
-	}
+	f := &faults{c: c, kinds: faultsFor(o.durable), done: map[string]int{}}
 	history, events, err := work(c, f, o)
 	r = summarize(history, events, f)
 	if err == nil {

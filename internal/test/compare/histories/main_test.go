@@ -23,6 +23,12 @@ func TestHistory(t *testing.T) {
 	assert.T(t, r.answered >= 3000 && r.faults["killed"] > 0, r)
 }
 
+func TestHistoryWithAKilledQuorum(t *testing.T) {
+	r, err := run(bins, options{operations: 3000, faults: 2, seed: 1, durable: true})
+	assert.Equal(t, nil, err)
+	assert.T(t, r.answered >= 3000 && r.faults["two killed"] > 0 && r.faults["all killed"] > 0, r)
+}
+
 // A trial is a history in which nothing overlaps, unless a test says so.
 type trial struct {
 	history []*operation
