@@ -57,18 +57,18 @@ NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/pee
 RACED = HostileClients|Counter|OneWinner|EachWriteGetsItsOwnRev|NopThenGet|WalkThenWaitMissesNothing|Stopping|CertificateIsReplaced
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
-STAGES = test-programs test-packages test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency lint proto-fresh
+STAGES = test-programs test-packages test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential lint proto-fresh
 
 test: ## install what tests need, then run every check and test, JOBS (3) stages at a time
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(STAGES) AFTER=deps
 	@echo "$(if $(ETCD_SUITES),The etcd suites $(ETCD_SUITES) have passed.,NOT RUN: the etcd suites, which are not in this repository. ETCD_SUITES=PROGRAM adds them.)"
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-concurrency test-nodes test-etcd-suites
-PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites compile-quick quick-packages quick-programs
+.PHONY: compile compile-race compile-quick test-programs test-packages test-concurrency test-nodes test-etcd-suites test-differential
+PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites test-differential compile-quick quick-packages quick-programs
 RACING = compile-race test-concurrency test-nodes
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-compile lint test-programs test-packages $(RACING) race figures histories differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
+compile lint test-programs test-packages test-differential $(RACING) race figures histories differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
 $(PLAIN): export CGO_ENABLED = 0
@@ -76,7 +76,7 @@ $(RACING): export CGO_ENABLED = 1
 $(PLAIN) $(RACING): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 # Two go commands that run at the same time both compile what is not in the cache yet. So what stages share is compiled first.
-lint proto-fresh test-programs test-packages test-etcd-suites: compile $(AFTER)
+lint proto-fresh test-programs test-packages test-etcd-suites test-differential: compile $(AFTER)
 test-concurrency test-nodes: compile-race
 test-concurrency: compile
 
@@ -108,6 +108,10 @@ test-nodes: # with the detector, too. These tests mostly wait
 
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
+
+test-differential: # make differential sends more requests
+	@GO=$(GO) .ci/etcd bin/etcd etcd || exec .ci/missing $@ "etcd, which is built from its Go module"; \
+	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000
 
 race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work
