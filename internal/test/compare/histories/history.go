@@ -41,6 +41,7 @@ type operation struct {
 	entries          [2]entry // that it has read
 
 	seen bool // there was no answer, but the watch has seen the write
+	rank int  // among the operations on its pair: see rankByRevision
 }
 
 func (o *operation) String() string {
@@ -75,6 +76,28 @@ func (o *operation) writes() bool {
 type pair struct {
 	entries  [2]entry
 	revision int64
+	rank     int // of the next operation
+}
+
+// rankByRevision numbers the operations on each pair in the only order that their revisions allow. Without that, the search
+// for an order does not end after an outage, during which dozens of operations overlap.
+func rankByRevision(history []*operation) {
+	position := func(o *operation) int64 { // the reads of a revision follow its write
+		if o.writes() {
+			return 2 * o.revision
+		}
+		return 2*o.revision + 1
+	}
+	inOrder := func(a, b *operation) int {
+		return cmp.Or(cmp.Compare(position(a), position(b)), a.called.Compare(b.called))
+	}
+	next := map[int]int{}
+	for _, o := range slices.SortedFunc(slices.Values(history), inOrder) {
+		if !o.unknown && o.kind != revoke {
+			o.rank = next[o.pair]
+			next[o.pair]++
+		}
+	}
 }
 
 // pairs is the model that both keys of a pair must match. Revisions give the order of all answers, but the revision of revoke says only
@@ -110,8 +133,9 @@ var pairs = porcupine.Model{
 			}
 			return true, next
 		}
-		next.revision = o.revision
-		return fits && (o.revision > now.revision || o.revision == now.revision && !o.writes()), next
+		next.revision, next.rank = o.revision, now.rank+1
+		mayShareRevision := !o.writes() || o.seen && o.kind == remove // the end of a lease can delete both keys
+		return fits && o.rank == now.rank && (o.revision > now.revision || mayShareRevision), next
 	},
 	DescribeOperation: func(input, _ any) string { return input.(*operation).String() },
 }
@@ -132,6 +156,7 @@ func check(history []*operation, events []event) error {
 	if err := checkRevisions(history); err != nil {
 		return err
 	}
+	rankByRevision(history)
 	byPair := map[int][]porcupine.Operation{}
 	for _, o := range history {
 		if !o.unknown { // the watch would have seen what it has changed
@@ -240,14 +265,15 @@ func unansweredDeletions(history []*operation, events []event) (deletions []*ope
 		if r := revoked[lease]; r != nil && e.revision > r.guard && !e.at.Before(r.called) {
 			continue
 		}
+		endsLease := func(o *operation) bool { return o.kind == revoke && o.lease == lease }
 		k := slices.IndexFunc(open, func(o *operation) bool {
-			return o.kind == revoke && o.lease == lease || o.kind == remove && keyOf(o.pair, o.key) == e.key
+			return endsLease(o) || o.kind == remove && keyOf(o.pair, o.key) == e.key
 		})
 		if k < 0 || e.at.Before(open[k].called) {
 			return nil, fmt.Errorf("the watch saw that %s was deleted at revision %d, and nobody has done that", e.key, e.revision)
 		}
 		o := *open[k]
-		if o.kind == remove { // a lease may have had the other key, too
+		if !slices.ContainsFunc(open, endsLease) { // otherwise the request may still explain another deletion
 			open = slices.Delete(open, k, k+1)
 		}
 		o.kind, o.key = remove, int(e.key[len(e.key)-1]-'a')

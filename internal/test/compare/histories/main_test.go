@@ -108,6 +108,17 @@ func TestCheck(t *testing.T) {
 			s.history[3].entries, s.history[3].revision = [2]entry{}, 3
 			s.events[2].at = at(33)
 		}, ""},
+		{"a lease with both keys ends without an answer", func(s *trial) {
+			other := event{key: keyOf(0, 1), entry: entry{value: "b", changed: 3, created: 3, version: 1, lease: 9}}
+			s.history[3] = &operation{kind: put, key: 1, value: "b", lease: 9, revision: 3, called: at(30), returned: at(35)}
+			s.history[4].unknown, s.history = true, s.history[:5]
+			s.events = append(s.events[:2], other, event{key: keyOf(0, 0), revision: 4, at: at(50)}, event{key: other.key, revision: 4, at: at(50)})
+		}, ""},
+		{"many reads overlap during an outage", func(s *trial) {
+			for range 60 {
+				s.history = append(s.history, &operation{kind: read, revision: 7, called: at(0), returned: at(200)})
+			}
+		}, ""},
 		{"a deletion by nobody", func(s *trial) { s.events = append(s.events, event{key: s.events[0].key, revision: 8}) }, "nobody has done"},
 		{"a lost write", func(s *trial) { s.events = s.events[1:] }, "instead of"},
 		{"a write that happens twice", func(s *trial) {
