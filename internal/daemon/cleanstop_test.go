@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -24,8 +25,19 @@ func stoppedWithLock(t *testing.T) (c Config, seen lockView) {
 		_, err = s.Lock(t.Context(), "/lock")
 		assert.Equal(t, nil, err)
 		seen = viewOfLock(t, cl)
+		awaitJournal(t, c, cl)
 	})
 	return c, seen
+}
+
+// awaitJournal waits until the journal has a segment of the present cluster. A shutdown waits only some seconds for that.
+func awaitJournal(t *testing.T, c Config, cl *client.Client) {
+	for ev, err := range cl.Watch(t.Context(), "/ctl/**", client.Now) {
+		assert.Equal(t, nil, err)
+		if tree, _, _ := recorder.TreeAt(c.Journal, time.Now(), 0); tree != nil && tree.Rev()/store.LeapSize == ev.Rev/store.LeapSize {
+			return
+		}
+	}
 }
 
 type lockView struct {
@@ -52,6 +64,7 @@ func TestCleanShutdownKeepsRevsLocksAndHistory(t *testing.T) {
 			assert.Equal(t, before, viewOfLock(t, cl))
 			ev, err := cl.Wait(t.Context(), "/lock", 1)
 			assert.Equal(t, []any{before.token, nil}, []any{ev.Rev, err})
+			awaitJournal(t, c, cl)
 		})
 	}
 }

@@ -35,8 +35,10 @@ func (d *daemon) keepJournal(node *peer.Node) (stop func()) {
 		defer close(done)
 		select {
 		case <-node.HasData():
-			d.recordUntil(ctx, node)
 		case <-ctx.Done():
+		}
+		if ctx.Err() == nil || node.Ready() {
+			d.recordUntil(ctx, node)
 		}
 	}()
 	return func() {
@@ -63,7 +65,10 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 		Log:  func(text string) { d.log.Info(text) },
 		Warn: func(text string) { d.log.Warn(text) },
 	}
-	for logged := ""; ctx.Err() == nil; {
+	if !d.Durable { // otherwise no write is acknowledged before a journal has it
+		c.StartPatience = journalPatience - time.Second
+	}
+	for logged := ""; ; {
 		err := recorder.Run(ctx, c)
 		if err == nil {
 			return
@@ -82,6 +87,7 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 		select {
 		case <-time.After(journalRetry):
 		case <-ctx.Done():
+			return
 		}
 	}
 }

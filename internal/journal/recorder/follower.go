@@ -363,7 +363,4 @@ func (f *follower) finish() {
 	case <-reached:
 	case <-ctx.Done():
 	}
-	for f.durable.Load() == 0 && ctx.Err() == nil { // changes count only once the first segment has its snapshot
-		<-time.After(FinishPatience / 100)
-	}
 }

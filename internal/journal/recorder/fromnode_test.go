@@ -3,9 +3,11 @@ package recorder
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -95,4 +97,15 @@ func TestBacklogIsIntactWhenRecorderStops(t *testing.T) {
 	<-stopped
 	write(s.Take())
 	assert.Equal(t, []string{"/a", "/b"}, paths)
+}
+
+func TestStopRightAfterTheStartLosesNothing(t *testing.T) {
+	c := startCluster(t, 100)
+	rev := c.set(1, "/a", "kept")
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	file := filepath.Join(t.TempDir(), "journal")
+	assert.Equal(t, nil, Run(stopped, Config{File: file, Name: "J", Open: FromNode(c, nil), Log: func(string) {}, StartPatience: patience}))
+	tree, _, err := TreeAt(file, time.Now(), 0)
+	assert.T(t, err == nil && tree != nil && tree.Rev() == rev, err, tree)
 }

@@ -62,6 +62,10 @@ const (
 
 // Config configures [Run]. A zero MaxAge, MaxSize or MinChanges stands for its default.
 type Config struct {
+	// StartPatience is how long Run continues after its context has ended if it has no current segment yet. All changes so
+	// far would be lost otherwise.
+	StartPatience time.Duration
+
 	File string                                // the current part
 	Name string                                // by which the servers know this journal: see NameOf
 	Open func(context.Context) (Source, error) // finds the cluster
@@ -126,6 +130,11 @@ type recorder struct {
 // those that only an operator can remove: [ErrLocked], a file that is no journal, and what the cluster refuses.
 func Run(ctx context.Context, c Config) error {
 	r := &recorder{Config: c.withDefaults(), pause: minPause}
+	if c.StartPatience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = r.untilBegun(ctx)
+		defer cancel()
+	}
 	defer func() {
 		if ctx.Err() != nil {
 			r.reportEnd(ctx)
@@ -168,6 +177,22 @@ func Run(ctx context.Context, c Config) error {
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// untilBegun returns a context that ends after ctx: see Config.StartPatience.
+func (r *recorder) untilBegun(ctx context.Context) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	mayBegin := func() bool { return r.durable.Load() == 0 && r.problem.Load() == nil && later.Err() == nil }
+	stop := context.AfterFunc(ctx, func() {
+		defer cancel()
+		for begin := time.Now(); mayBegin() && time.Since(begin) < r.StartPatience; {
+			<-time.After(minPause)
+		}
+	})
+	return later, func() {
+		stop()
+		cancel()
 	}
 }
 
