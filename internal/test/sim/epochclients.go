@@ -79,12 +79,13 @@ func (c *epochClient) checkAnswer(p *process, e store.Event, before int64) {
 
 // readLatest checks that a read behind a barrier has all that any client could see before.
 func (c *epochClient) readLatest(p *process) {
-	before := c.seen.rev
+	sent, before := c.w.now, c.seen.rev
 	p.barrier(func(a answer) {
 		if a.err != nil {
 			return
 		}
 		c.w.check.ended++
+		c.checkCurrent("a barrier", p, sent)
 		if c.known = p.view().Snapshot(); c.known.Rev() < before {
 			c.w.fail("%s answers a barrier at rev %d, and rev %d was seen before", p.id, c.known.Rev(), before)
 		}

@@ -192,6 +192,7 @@ func (p *process) Hold(least int64) (peer.HeldJournal, error) {
 	if held.Mark.ID != "" && least > held.Mark.Least {
 		p.w.trace("%s promises epoch %d", p.id, epochOf(least))
 		p.disk.mark.Least = least
+		p.drill.notePromise(p.host)
 		p.drill.reach(promiseStored, p.host)
 	}
 	if j := p.disk.journal; j != nil {

@@ -3,6 +3,8 @@ package sim
 import (
 	"slices"
 	"time"
+
+	"github.com/ha/doozerd/store"
 )
 
 // This file has the faults of the drill "epochs", and its operator.
@@ -24,7 +26,7 @@ func (d *epochs) startFault() {
 		d.lostDisks = 0
 	}
 	pick(d.r, d.cutPower, d.cutPower, d.crashSome, d.stopSome, d.pauseSome, d.partition, d.partition, d.stallSome, d.stallSome,
-		d.loseTail, d.splitSites, d.alternate, d.loseDisk, d.loseNewestDisk, d.moveDisks, d.changeHosts, d.changeHosts, d.replaceByRestarts)()
+		d.loseTail, d.splitSites, d.duel, d.alternate, d.loseDisk, d.loseNewestDisk, d.moveDisks, d.changeHosts, d.changeHosts, d.replaceByRestarts)()
 	if d.r.IntN(3) == 0 {
 		d.ambushes[pick(d.r, promiseStored, epochBegun, epochStored, recordApplied)] = d.strike
 	}
@@ -224,19 +226,30 @@ func (d *epochs) alternate() {
 	}
 }
 
-// splitSites stops a majority in order, so that the others are the only voters. It returns behind a partition.
+// splitSites removes the slots of a majority, so that the others are the only voters. The majority is then restarted behind
+// a partition. The voters still have their quorum, and often nothing that waits for a disk.
 func (d *epochs) splitSites() {
 	majority, minority := d.divide()
-	var stop func(rest []*host)
-	stop = func(rest []*host) {
-		if len(rest) > 0 {
-			d.stop(rest[0], func() { stop(rest[1:]) })
-			return
+	if len(minority) == 0 || !minority[0].runs() {
+		return
+	}
+	voter := minority[0].process
+	for e := range voter.tree().All(slotGlob) {
+		if n := d.w.byID[string(e.Body)]; n == nil || !slices.Contains(minority, n.process.host) {
+			voter.propose(store.Mutation{Op: store.Del, Path: e.Path, Guard: e.Rev}, func(answer) {})
 		}
+	}
+	d.within(2*time.Second, func() {
 		d.separate(minority, longestFault)
 		d.restartAfter(0, majority...)
-	}
-	stop(majority)
+	})
+}
+
+// duel restarts all hosts while two do not reach each other. So both may lead a ballot with the same number.
+func (d *epochs) duel() {
+	pair := d.shuffled(d.hosts)[:min(2, len(d.hosts))]
+	d.cutFor(pair, pair, d.faultLength())
+	d.restartAfter(0, d.hosts...)
 }
 
 // takeSpare reports whether each list keeps a quorum without one more disk, and then counts that as lost.
@@ -264,6 +277,7 @@ func (d *epochs) destroyDisk(h *host) {
 	switch d.r.IntN(3) {
 	case 0:
 		d.w.trace("%v gets an empty disk", h)
+		d.unplugged = append(d.unplugged, &host{addr: h.addr, disk: h.disk})
 		h.disk = d.newDisk()
 	case 1:
 		d.w.trace("%v loses its journal, and keeps its mark", h)

@@ -56,6 +56,9 @@ type epochs struct {
 	cuts      map[[2]*host]int
 	ambushes  map[moment]func(*host)
 
+	promises  map[int64][]*host // by the first rev of the epoch
+	unplugged []*host           // with the disks that empty ones have replaced
+
 	watches  []*epochWatch
 	writes   int
 	wroteAt  time.Duration // when the newest acknowledged write was sent
@@ -75,7 +78,7 @@ func (h *host) String() string { return h.addr }
 
 func (w *world) epochStages() []func() {
 	d := &epochs{ledger: newLedger(w), r: w.syncRand, cuts: map[[2]*host]int{}, ambushes: map[moment]func(*host){}}
-	w.epochs = d
+	w.epochs, d.promises = d, map[int64][]*host{}
 	return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.checkRun}
 }
 
@@ -250,28 +253,6 @@ func isMajority(list []ctl.Disk, hosts []*host) bool {
 		}
 	}
 	return count > len(list)/2
-}
-
-// checkStored checks that a power cut at this moment could not take a position back, whichever hosts return first. So a
-// run need not have that power cut.
-func (d *epochs) checkStored(what string, at position) {
-	hosts := slices.DeleteFunc(d.allHosts(), func(h *host) bool { return !h.disk.isIntact() })
-	for _, newest := range hosts {
-		j := newest.disk.journal
-		if (position{d.logOf(j.cluster), j.tree.Rev()}).includes(at) {
-			continue
-		}
-		older := slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.disk.journal.tree.Rev() > j.tree.Rev() })
-		if hasQuorum(recordOf(j.tree), older) {
-			d.w.fail("%s relies on rev %d, and %v could begin an epoch without it", what, at.rev, older)
-		}
-	}
-}
-
-// checkRenewal checks that the epoch of a renewal cannot be passed over. Another journal may have the end of the session.
-func (d *epochs) checkRenewal(p *process) {
-	l := p.logs[epochOf(p.applied)]
-	d.checkStored("a renewal", position{l, l.first})
 }
 
 func recordOf(tree *store.Snapshot) ctl.Quorum { return ctl.ParseQuorum(bodyOf(tree, ctl.QuorumPath)) }

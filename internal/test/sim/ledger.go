@@ -161,6 +161,8 @@ func (g *ledger) begin(p *process) *epochLog {
 		}
 		g.w.check.checkKeys(p.node, l.cluster, l.first, j.tree)
 		g.w.check.checkKeys(p.node, l.cluster, l.first, tree)
+		p.drill.checkPromised(j, l.first)
+		g.w.after(time.Millisecond, p.drill.probe)
 		p.drill.reach(epochBegun, p.host)
 	} else if g.seen.log != nil {
 		g.w.fail("%s founds %s by an assembly, though the cluster is durable", p.id, l.cluster)

@@ -249,9 +249,10 @@ func (l *locker) renew(now time.Duration) {
 	l.askedAt = now
 	id := l.session
 	l.ask(func(n *node, answer func(time.Duration, int64, error)) {
+		arrived := l.w.now
 		n.core.Sessions().Renew(id, func(left time.Duration, err error) {
 			if d := l.w.epochs; d != nil && err == nil {
-				d.checkRenewal(n.process)
+				d.checkRenewal(n.process, arrived+left)
 			}
 			answer(left, 0, err)
 		})

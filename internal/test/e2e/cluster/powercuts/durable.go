@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
@@ -60,7 +62,7 @@ func (d *durable) round() error {
 	if err := d.cutUnderLoad(ctx); err != nil {
 		return err
 	}
-	if err := d.loseMinority(); err != nil {
+	if err := errors.Join(d.removeOldSegments(), d.loseMinority()); err != nil {
 		return err
 	}
 	if len(d.unmounted) == 0 && d.r.IntN(4) == 0 {
@@ -97,6 +99,21 @@ func (d *durable) startHosts(hosts []int) error {
 		wait(time.Duration(d.r.IntN(300)) * time.Millisecond)
 	}
 	return nil
+}
+
+// removeOldSegments makes room: each epoch leaves a segment, and these disks are far smaller than what a journal retains.
+func (d *durable) removeOldSegments() error {
+	const kept = 3
+	for _, n := range cluster.UpTo(d.c.Hosts) {
+		segments, err := recorder.Parts(d.journal(n))
+		for _, name := range segments[:max(0, len(segments)-kept)] {
+			err = errors.Join(err, os.Remove(name))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return d.syncDisks()
 }
 
 // minority returns the indexes of fewer than half of the hosts.
