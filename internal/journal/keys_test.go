@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -102,5 +104,36 @@ func TestBackupHasTheVersionOfItsLevel(t *testing.T) {
 		sum := sha256.Sum256(file.Bytes())
 		state, err := ReadState(bytes.NewReader(append(file.Bytes(), sum[:]...)), Latest)
 		assert.Equal(t, []any{nil, nil}, []any{err, state.Damage})
+	}
+}
+
+// BenchmarkRecoverKeys reads a segment with 20,000 keys and 200,000 retained changes.
+func BenchmarkRecoverKeys(b *testing.B) {
+	s := store.New(1)
+	s.Apply(store.RaiseLevel().Append(nil))
+	file, err := os.Create(filepath.Join(b.TempDir(), "journal"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer file.Close()
+	err = WriteBackup(file, Record{}, s.Snapshot())
+	r, _ := readAgain(file)
+	for err == nil {
+		_, err = r.Next()
+	}
+	w := r.Mark().Append(file)
+	for range 200_000 {
+		key := keyspace.Range{Key: fmt.Appendf(nil, "/registry/pods/default/pod-%d", rand.IntN(20_000))}
+		e := s.Apply(keyspace.Do(keyspace.Op{Kind: keyspace.Put, Range: key, Value: make([]byte, 100)}).Append(nil))
+		_ = w.Write(RecordOf(&e)) // Flush reports an error
+	}
+	for err = w.Flush(); err == nil && b.Loop(); {
+		var state *State
+		if state, err = ReadState(file, Latest); err == nil {
+			_, err = state.Builder(nil, 2000, 1<<20)
+		}
+	}
+	if err != nil {
+		b.Fatal(err)
 	}
 }
