@@ -49,14 +49,16 @@ func (m *Machine) lead(hosts []*Host) {
 	}
 }
 
-// ballotTimeout returns how long the present ballot may take.
+// ballotTimeout returns how long the present ballot may take. The time of a load is noted and added: afterwards, the
+// source may be silent for a moment.
 func (m *Machine) ballotTimeout(hosts []*Host) time.Duration {
 	isLoading := func(h *Host) bool { return h.Source == h.ID && h.Promised >= m.self.Promised && !h.Ready }
 	switch {
 	case slices.ContainsFunc(hosts, isLoading):
-		return loadTimeout
+		m.loadingAt = m.now
+		return loadTimeout << m.backoff()
 	case m.self.Leader != "":
-		return m.patience()
+		return max(m.loadingAt-m.idleAt, 0) + m.patience()
 	}
 	return 0
 }

@@ -21,7 +21,7 @@ const (
 	startTime   = 3 * time.Second        // for a new epoch to work for the first time
 	maxBackoff  = 4                      // doublings
 	forgetAfter = 2 * time.Second        // a silent host no longer counts
-	loadTimeout = time.Minute            // for the source to load its journal
+	loadTimeout = time.Minute            // for the source to load its journal; it doubles, too
 	MaxHosts    = 1024
 
 	// fullAt is the number of revs after which an epoch ends, long before it reaches the revs of the next one.
@@ -91,10 +91,11 @@ type Machine struct {
 	self   *Host
 	others []*Host // by id
 
-	ballots  int           // since the cluster has last worked
-	worksAt  time.Duration // when it last worked, or this node was no member of it
-	idleAt   time.Duration // when this node last had no reason to lead
-	joinFrom time.Duration // before this time, it joins no cluster
+	ballots   int           // since the cluster has last worked
+	worksAt   time.Duration // when it last worked, or this node was no member of it
+	idleAt    time.Duration // when this node last had no reason to lead
+	loadingAt time.Duration // when a source was last known to load its journal
+	joinFrom  time.Duration // before this time, it joins no cluster
 
 	sent   codec.EpochStance
 	sendAt time.Duration
@@ -160,7 +161,9 @@ func (m *Machine) isStalled() bool {
 	return isOutbid || hasFailed || s.Rev%store.LeapSize > fullAt
 }
 
-func (m *Machine) patience() time.Duration { return Patience << min(max(m.ballots-1, 0), maxBackoff) }
+func (m *Machine) patience() time.Duration { return Patience << m.backoff() }
+
+func (m *Machine) backoff() int { return min(max(m.ballots-1, 0), maxBackoff) }
 
 func (m *Machine) decide() Step {
 	l, newest := &m.local, m.newest()

@@ -18,6 +18,9 @@ type host struct {
 	Local
 	hangs bool     // its disk never stores a promise
 	did   StepKind // the last of Begin, Join and Assemble
+
+	loadTime, loadedAt time.Duration // of its journal
+	loaded             int64         // for this epoch
 }
 
 func listOf(letters string) (disks []ctl.Disk) {
@@ -43,6 +46,14 @@ func member(id string, rev int64) *host {
 }
 
 func (h *host) do(step Step) {
+	if h.loadTime > 0 {
+		if step.Kind == Begin && step.Epoch != h.loaded {
+			h.loaded, h.loadedAt = step.Epoch, h.now+h.loadTime
+		}
+		if h.Busy = h.now < h.loadedAt; h.Busy {
+			return
+		}
+	}
 	switch step.Kind {
 	case Seek:
 		h.Role, h.Open, h.Works = Seeker, false, false
@@ -201,4 +212,28 @@ func TestNewEpochHasTimeToBegin(t *testing.T) {
 	for h.Tick(h.now+RepeatEvery, h.Local).Kind == Wait && h.now < time.Minute {
 	}
 	assert.T(t, h.now-begun > 2*Patience && h.now < time.Minute, h.now-begun)
+}
+
+func slowSeekers(loadTime time.Duration) (a, b, c *host) {
+	a, b, c = seeker("A", 5, "ABC"), seeker("B", 5, "ABC"), seeker("C", 5, "ABC")
+	a.loadTime, b.loadTime, c.loadTime = loadTime, loadTime, loadTime
+	return a, b, c
+}
+
+// The two other hosts gave up on each source in turn, for ever.
+func TestLoadThatOutlastsItsTimeoutSucceedsLater(t *testing.T) {
+	a, b, c := slowSeekers(loadTimeout * 3 / 2)
+	for run(a, b, c) == "" {
+		assert.T(t, a.now < 10*loadTimeout, "no epoch begins", a.Stored)
+	}
+}
+
+// Links reopen when an epoch begins. The load had used up the time of the ballot, so the next one began at once.
+func TestSourceMayBeSilentAfterALongLoad(t *testing.T) {
+	a, b, c := slowSeekers(loadTimeout / 2)
+	run(a, b, c)
+	b.Forget("A")
+	assert.Equal(t, Step{}, b.Tick(b.now+Patience/2, b.Local))
+	run(b, c)
+	assert.Equal(t, int64(2), b.Stored) // it has exited
 }
