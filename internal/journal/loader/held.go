@@ -22,7 +22,10 @@ type Held struct {
 	mark *diskmark.File // nil if there is none
 }
 
-var errOnlyOld = errors.New("the journal is damaged: its current segment is missing")
+var (
+	errOnlyOld = errors.New("the journal is damaged: its current segment is missing")
+	errEmptied = errors.New("the journal is damaged: its current segment is empty")
+)
 
 // Hold reads the journal at path. The address in its mark does not matter.
 func Hold(path string, log *slog.Logger) (*Held, error) {
@@ -46,6 +49,9 @@ func (h *Held) read(current string, log *slog.Logger) (err error) {
 		return err
 	}
 	if info, err := h.file.Stat(); err != nil || info.Size() == 0 {
+		if h.mark.Mark().ID != "" { // a segment gets its name only after it is stored
+			h.Damage = fmt.Errorf("%s: %w", current, errEmptied)
+		}
 		return err
 	}
 	if h.State, err = journal.ReadState(h.file, journal.Latest); err != nil {

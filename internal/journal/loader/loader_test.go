@@ -1,6 +1,7 @@
 package loader
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 )
 
 // A crash can leave only old segments. The newest is found however the path of the journal is spelled.
@@ -46,4 +48,18 @@ func TestDatedBackupIsNotTheNewestSegment(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer f.Close()
 	assert.Equal(t, file+".12", f.Name())
+}
+
+// The only host of a durable cluster took it for a first start, and served an empty tree.
+func TestEmptyJournalOfADiskWithAnIdentityIsDamaged(t *testing.T) {
+	for _, id := range []string{"", "DISK"} {
+		file := filepath.Join(t.TempDir(), "journal")
+		mark, err := diskmark.Lock(t.Context(), file, true)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, []error{nil, nil, nil}, []error{mark.Store(diskmark.Mark{ID: id}), mark.Close(), os.WriteFile(file, nil, 0o600)})
+		h, err := Hold(file, slog.New(slog.DiscardHandler))
+		assert.Equal(t, nil, err)
+		h.Close()
+		assert.Equal(t, id != "", h.Damage != nil)
+	}
 }
