@@ -2,9 +2,15 @@ package recorder
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"math"
 	"os"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -74,4 +80,62 @@ func TestTailsThatNoEpochHasAdoptedAreDropped(t *testing.T) {
 	assert.Equal(t, []string{file + ".3", foreign, whole}, partsOf(t, file))
 	revs, _ := revsOf(t, file)
 	assert.Equal(t, []int64{2, 3, 2*epoch + 1}, revs)
+}
+
+// The disk had reported pulses, which no journal has, so it seemed to have lost data. A single host never wrote again.
+func TestDiskKeepsItsIdentityAfterAFailedSync(t *testing.T) {
+	defer setTendInterval(10 * time.Millisecond)()
+	var fails atomic.Bool
+	var synced, reported atomic.Int64
+	defer replaceDisk(func(f *os.File) error {
+		info, err := f.Stat()
+		switch {
+		case err != nil || filepath.Ext(f.Name()) != newSuffix: // the current part was opened under that name
+		case fails.Swap(false):
+			return errors.Join(syscall.EIO, f.Truncate(synced.Load()))
+		default:
+			synced.Store(info.Size())
+		}
+		return err
+	})()
+	c, file := startCluster(t, 1000), journalIn(t)
+	c.report(reported.Store)
+	r := c.record(file, nil)
+	defer r.stop()
+	r.expect(begins)
+	_, err := diskmark.Beside(file).UpdateMark(func(diskmark.Mark) diskmark.Mark { return diskmark.Mark{Host: host, ID: "OLD"} })
+	assert.Equal(t, nil, err)
+	for range 2 { // a change that follows the pulse would hide the bug
+		for _, path := range []string{"/x", "/ctl/node/" + c.ID() + "/applied"} {
+			rev := c.set(1, path, "1")
+			waitFor(t, func() bool { return reported.Load() >= rev })
+		}
+		fails.Store(true)
+		c.set(1, "/x", "2")
+		r.expect(goesOn)
+	}
+	mark, err := diskmark.Read(file)
+	assert.Equal(t, []any{nil, "OLD"}, []any{err, mark.ID})
+}
+
+// A client can read a source between the jump to an epoch and the write of the origin. Then the epoch before seemed not
+// to be adopted, and all of its segments were deleted.
+func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
+	const epoch = store.LeapSize
+	record := ctl.Quorum{Mode: ctl.QuorumOn, Identity: "A", Since: 1, Current: []ctl.Disk{{ID: "D", Addr: host}}}
+	b, s := store.NewBuilder(epoch+2), store.New(10)
+	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 1, Op: store.Set, Path: ctl.OriginPath, Body: []byte("A 3\n")}))
+	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 2, Op: store.Set, Path: ctl.QuorumPath, Body: []byte(record.String())}))
+	assert.Equal(t, nil, b.Jump(2*epoch))
+	assert.Equal(t, nil, s.Install(b))
+	c := startCluster(t, 10)
+	c.shown.Store(s)
+	adopted := func() int64 {
+		d, err := clientSource{c.client()}.Describe(t.Context())
+		assert.Equal(t, nil, err)
+		return (&follower{cluster: d}).adoptedUpTo(epoch + 5)
+	}
+	assert.Equal(t, int64(math.MaxInt64), adopted())
+	s.Apply(store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: fmt.Appendf(nil, "B %d\nA 3\n", epoch+2)}.Append(nil))
+	assert.Equal(t, int64(epoch+2), adopted())
 }

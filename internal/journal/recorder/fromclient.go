@@ -34,7 +34,7 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if err != nil {
 		return d, err
 	}
-	origin, _, err := s.Get(ctx, ctl.OriginPath, client.Now)
+	origin, originRev, err := s.Get(ctx, ctl.OriginPath, client.Now)
 	if err != nil {
 		return d, err
 	}
@@ -49,6 +49,9 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	d.Quorum = ctl.ParseQuorum(string(quorum))
 	if d.Rev, err = s.Rev(ctx); err != nil {
 		return d, err
+	}
+	if d.Quorum.Commits() && originRev/store.LeapSize < d.Rev/store.LeapSize {
+		origin = nil // the epoch has not written it yet, so it does not say what was adopted
 	}
 	again, _, err := s.Get(ctx, wire.ClusterPath, client.Now)
 	if err == nil && string(again) != string(id) { // a survivor has escaped meanwhile

@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,9 +38,13 @@ type cluster struct {
 
 	history *cluster // another member, or nil
 
+	shown atomic.Pointer[store.Store] // what clients read instead of the store of the node, or nil
+
 	mu     sync.Mutex
 	stored func(rev int64) // called for each report of a journal that says what it has
 }
+
+func (c *cluster) Store() *store.Store { return cmp.Or(c.shown.Load(), c.Node.Store()) }
 
 // NoteJournal and NoteOwnJournal replace those of the node.
 func (c *cluster) NoteJournal(r *wire.JournalReport) { c.note(r, c.Node.NoteJournal) }

@@ -158,7 +158,7 @@ func (f *follower) noteStored(mark diskmark.Mark, rev int64) {
 	if f.phase != recording {
 		return
 	}
-	f.highest = max(f.highest, rev)
+	f.highest = max(f.highest, f.part.stored.Load().rev) // only pulses are between that and rev
 	f.noteDisk(mark, rev)
 	if f.durable.Swap(rev) != rev && f.wanted.Load() {
 		f.reportNow()
