@@ -185,7 +185,7 @@ func walkResponse(r *request, e store.Event) response {
 		resp.time = e.When()
 	}
 	if r.hasSession {
-		resp.session, resp.key = e.Session, e.Key
+		resp.session, resp.key = sessionOf(e.Session, e.Key), e.Key
 	}
 	return resp
 }

@@ -80,10 +80,19 @@ func eventResponse(t tag, e store.Event) response {
 // extras are the fields of events that a WATCH gets only if it asks for them.
 type extras struct{ indexed, authors bool }
 
+// sessionOf returns the session that clients are told. A lease counts as one, as at level 2. Otherwise clients of earlier
+// releases would take a lock for plain data: their backups would make it eternal, and restore -delete would delete it.
+func sessionOf(session string, key *keyspace.Attrs) string {
+	if key.HasLease() {
+		return keyspace.LeasePath(key.Lease)[len(keyspace.LeaseDir):]
+	}
+	return session
+}
+
 // watchResponse is an event for a WATCH.
 func watchResponse(t tag, e store.Event, with extras) response {
 	r := eventResponse(t, e)
-	r.session, r.time, r.key = e.Session, e.When(), e.Key
+	r.session, r.time, r.key = sessionOf(e.Session, e.Key), e.When(), e.Key
 	if with.indexed {
 		r.logIndex = e.LogIndex
 	}

@@ -48,6 +48,22 @@ func (b *Builder) addKey(e *Event, f *entry) {
 	b.size += keySize(k)
 }
 
+// bindToLease gives keys the lease that a client of an earlier release has recorded as their session. It returns false
+// if lease is 0, or a file is no key.
+func (b *Builder) bindToLease(lease int64, paths []string) bool {
+	for _, path := range paths {
+		e := b.root.find(path[1:])
+		if lease == 0 || e.key() == nil {
+			return false
+		}
+		e.bound.session, e.bound.key.Lease = "", lease // nobody else has the tree yet
+		if path == b.set.Path {
+			b.set.Session, b.set.Key = "", attrsOf(e.key())
+		}
+	}
+	return true
+}
+
 // complete derives the indexes of a tree. b may be nil.
 func (b *keyBuilder) complete(tree *Snapshot) error {
 	if b == nil {

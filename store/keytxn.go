@@ -140,7 +140,9 @@ func (e *evaluation) put(op *keyspace.Op, r *keyspace.Result) error {
 	if k == nil {
 		return keyspace.ErrBadKey
 	}
-	if k.Lease = op.Lease; op.KeepLease {
+	restoresValue := op.Kind == keyspace.Restore && op.Lease == 0 && old != nil // as a native set does
+	keepsLease := op.KeepLease || restoresValue
+	if k.Lease = op.Lease; keepsLease {
 		k.Lease = old.Lease
 	}
 	if op.KeepValue {
@@ -154,7 +156,7 @@ func (e *evaluation) put(op *keyspace.Op, r *keyspace.Result) error {
 		k.Created, k.Version = min(op.Revision, k.Modified), max(op.Version, 1)
 	}
 	d := setting(k.Path, k.Value)
-	d.key, d.unbinds = k, !op.KeepLease
+	d.key, d.unbinds = k, !keepsLease
 	return e.changeKey(d, old)
 }
 

@@ -146,6 +146,7 @@ func (e *entry) without(path string) *entry {
 func (b *Builder) bindAll() error {
 	for id, files := range b.bound {
 		switch e := b.root.find(SessionDir[1:] + id); {
+		case e == nil && b.bindToLease(keyspace.LeaseNamed(id), files):
 		case e == nil || e.isDir():
 			return fmt.Errorf("%w: %s is bound to the session %s, which is missing", ErrBadSnapshot, files[0], id)
 		case len(files) > MaxSessionFiles:

@@ -111,7 +111,9 @@ func (r *Record) append(dst []byte) []byte {
 	if len(r.Body) > 0 {
 		dst = protowire.AppendBytes(protowire.AppendTag(dst, bodyField, protowire.BytesType), r.Body)
 	}
-	text(sessionField, r.Session)
+	if !r.Key.HasLease() { // servers also send a lease as the session
+		text(sessionField, r.Session)
+	}
 	number(moreField, protowire.EncodeBool(r.More))
 	if !r.Time.IsZero() {
 		number(timeField, uint64(r.Time.UnixMilli()))

@@ -105,7 +105,7 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 		if ev.Path == ctl.OriginPath {
 			b.origin = ctl.ParseOrigin(ev.Body)
 		}
-		if isRestorable(ev.Path, ev.Session) {
+		if isRestorable(ev.Path, ev.Session) || ev.Key.HasLease() {
 			b.files++
 			b.bytes += len(ev.Body)
 		}

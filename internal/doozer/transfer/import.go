@@ -216,6 +216,7 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 	for i, f := range files {
 		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && sizes[i] <= keyspace.MaxValue; {
 		case sizes[i] == unchanged:
+			p.keys.see(f.path, f.key)
 		case limit > 0 && sizes[i] > limit && !fitsAsKey:
 			im.refuse(f, fmt.Sprintf("it is larger than %d bytes, the limit of doozerd -max-value", limit))
 		default:

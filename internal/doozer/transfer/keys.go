@@ -21,17 +21,27 @@ type savedKeys struct {
 	revision int64                      // of the source
 	attrs    map[string]*keyspace.Attrs // of the keys to write, by their paths
 	leases   map[int64]keyspace.Lease
+	hasKeys  bool // even if the cluster has all their values
+}
+
+// see notes a file, whether or not it is written. It reports whether that is a key with the attributes a.
+func (s *savedKeys) see(path string, a *keyspace.Attrs) bool {
+	if _, isKey := etcdfile.KeyOf(path); a == nil || !isKey {
+		return false
+	}
+	s.hasKeys, s.revision = true, max(s.revision, a.Created, a.Modified)
+	return true
 }
 
 // add adds a file to write. a is nil unless it is a key.
 func (s *savedKeys) add(path string, a *keyspace.Attrs) {
-	if _, isKey := etcdfile.KeyOf(path); a == nil || !isKey {
+	if !s.see(path, a) {
 		return
 	}
 	if s.attrs == nil {
 		s.attrs = map[string]*keyspace.Attrs{}
 	}
-	s.attrs[path], s.revision = a, max(s.revision, a.Created, a.Modified)
+	s.attrs[path] = a
 }
 
 // note looks for the counter and the leases, which come before all keys.
@@ -47,14 +57,38 @@ func (s *savedKeys) note(file store.Event) {
 	}
 }
 
-// isShortLived reports whether a saved file belongs to a running program, as a lock does. A long lease is for data.
+// isShortLived reports whether a saved file belongs to a running program, as a lock does. A long lease is for data,
+// unless the key is NAME/LEASE, as in the queue of a lock: that would return ahead of the present holder.
 func (s *savedKeys) isShortLived(file store.Event) bool {
-	return file.Session != "" || file.Key.HasLease() && s.leases[file.Key.Lease].TTL <= keyspace.ShortTTL
+	if !file.Key.HasLease() {
+		return file.Session != ""
+	}
+	key, _ := etcdfile.KeyOf(file.Path)
+	return s.leases[file.Key.Lease].TTL <= keyspace.ShortTTL || bytes.HasSuffix(key, fmt.Appendf(nil, "/%x", file.Key.Lease))
+}
+
+// hasOtherOwner reports whether a file of the cluster belongs to a session, or to another lease than the saved one.
+func hasOtherOwner(present client.Event, saved store.Event) bool {
+	if !present.Key.HasLease() {
+		return present.Session != ""
+	}
+	return !saved.Key.HasLease() || saved.Key.Lease != present.Key.Lease
+}
+
+// isAheadOf reports whether the source has keys, and the cluster is known to have a lower revision.
+func (s *savedKeys) isAheadOf(ctx context.Context, cl *client.Client) bool {
+	if !s.hasKeys {
+		return false
+	}
+	for ev, err := range cl.WatchState(ctx, store.LevelPath) { // a Get lacks the counters
+		return err == nil && ev.Key != nil && ev.Key.Modified < s.revision
+	}
+	return false
 }
 
 // changeWithKeys is change for a plan that may have keys. It writes them after the other files.
 func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan) error {
-	if len(p.keys.attrs) == 0 {
+	if len(p.keys.attrs) == 0 && !p.keys.isAheadOf(ctx, cl) {
 		return t.change(ctx, cl, p)
 	}
 	status := statusOf(ctx, cl)

@@ -199,11 +199,12 @@ func (m *planner) addOther(present client.Event) {
 // addSaved adds a file of the backup. present is what the cluster has there, if it has anything.
 func (m *planner) addSaved(file store.Event, present client.Event) {
 	m.plan.found++
+	m.plan.keys.see(file.Path, file.Key)
 	switch {
 	case paths.IsCtl(file.Path):
 		m.plan.ctl++
 		return
-	case m.plan.keys.isShortLived(file) || present.Session != "" || present.Key.HasLease() && !file.Key.HasLease():
+	case m.plan.keys.isShortLived(file) || hasOtherOwner(present, file):
 		m.plan.bound++
 		return
 	case etcdfile.IsMetadata(file.Path):
