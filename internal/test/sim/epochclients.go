@@ -47,6 +47,9 @@ func (c *epochClient) next() {
 }
 
 func (c *epochClient) write(p *process) {
+	if c.w.now < c.idleUntil {
+		return
+	}
 	c.writes++
 	path, mark := c.w.randomPath(), fmt.Sprint("v", c.writes)
 	m := store.Mutation{Op: store.Set, Path: path, Guard: pick(c.r, store.Clobber, fileAt(c.known, path).rev), Body: []byte(mark)}

@@ -24,6 +24,7 @@ type disk struct {
 	journal      *segment      // or nil
 	syncTime     time.Duration // at most
 	stalledUntil time.Duration
+	fullUntil    time.Duration // the journal cannot grow, but the mark can change
 }
 
 // A segment is a snapshot and the changes since. It never changes.
@@ -108,7 +109,7 @@ func (p *process) afterTurn() {
 
 // record begins to store what the node has applied. It reports that after the sync, and once a second.
 func (p *process) record() {
-	if p.isSyncing || p.isHeld || !p.joined() {
+	if p.isSyncing || p.isHeld || !p.joined() || p.w.now < p.disk.fullUntil {
 		return
 	}
 	j, cluster := p.disk.journal, p.core.Cluster()

@@ -26,7 +26,7 @@ func (d *epochs) startFault() {
 		d.lostDisks = 0
 	}
 	pick(d.r, d.cutPower, d.cutPower, d.crashSome, d.stopSome, d.pauseSome, d.partition, d.partition, d.stallSome, d.stallSome,
-		d.loseTail, d.splitSites, d.duel, d.alternate, d.loseDisk, d.loseNewestDisk, d.moveDisks, d.changeHosts, d.changeHosts, d.replaceByRestarts)()
+		d.loseTail, d.splitSites, d.duel, d.delayBeginning, d.alternate, d.loseDisk, d.loseNewestDisk, d.moveDisks, d.changeHosts, d.changeHosts, d.replaceByRestarts)()
 	if d.r.IntN(3) == 0 {
 		d.ambushes[pick(d.r, promiseStored, epochBegun, epochStored, recordApplied)] = d.strike
 	}
@@ -68,7 +68,7 @@ func (d *epochs) endFaults() {
 	clear(d.cuts)
 	d.applyCuts()
 	for _, h := range d.allHosts() {
-		h.disk.stalledUntil = 0
+		h.disk.stalledUntil, h.disk.fullUntil = 0, 0
 	}
 	for _, n := range d.w.alive() {
 		n.resume()
@@ -239,7 +239,8 @@ func (d *epochs) splitSites() {
 			voter.propose(store.Mutation{Op: store.Del, Path: e.Path, Guard: e.Rev}, func(answer) {})
 		}
 	}
-	d.within(2*time.Second, func() {
+	d.idleUntil = d.w.now + 2*time.Second
+	d.after(between(d.r, 300*time.Millisecond, time.Second), func() {
 		d.separate(minority, longestFault)
 		d.restartAfter(0, majority...)
 	})
@@ -248,8 +249,29 @@ func (d *epochs) splitSites() {
 // duel restarts all hosts while two do not reach each other. So both may lead a ballot with the same number.
 func (d *epochs) duel() {
 	pair := d.shuffled(d.hosts)[:min(2, len(d.hosts))]
-	d.cutFor(pair, pair, d.faultLength())
+	d.cutFor(pair, pair, longestFault/3)
 	d.restartAfter(0, d.hosts...)
+}
+
+// delayBeginning restarts all hosts but the session leader, while no journal can store the next epoch.
+func (d *epochs) delayBeginning() {
+	d.w.trace("all disks are full")
+	for _, h := range d.hosts {
+		if h.disk.fullUntil = d.w.now + longestFault; h.process.id != bodyOf(d.tree, store.KeeperPath) {
+			d.restartAfter(0, h)
+		}
+	}
+}
+
+// interruptChange cuts the power when only the old list has stored a change. A bare quorum of that list returns first.
+func (d *epochs) interruptChange(added, removed []*host) {
+	old := slices.Concat(removed, except(d.hosts, added))
+	first := old[:len(old)/2+1]
+	d.stall(except(d.hosts, first), time.Second)
+	d.after(300*time.Millisecond, func() {
+		d.restartAfter(longestFault/2, except(d.allHosts(), first)...)
+		d.restartAfter(0, first...)
+	})
 }
 
 // takeSpare reports whether each list keeps a quorum without one more disk, and then counts that as lost.
@@ -349,6 +371,9 @@ func (d *epochs) changeHosts() {
 	if len(removed) > 0 && d.r.IntN(2) == 0 && d.takeSpare() {
 		d.kill(removed[0])
 		removed[0].off = true
+	}
+	if d.r.IntN(3) == 0 {
+		d.ambushes[recordApplied] = func(*host) { d.interruptChange(added, removed) }
 	}
 	d.w.when(lookEvery, func() bool { return d.askForChange(added, removed) }, func() {
 		d.w.trace("the operator has changed the hosts")

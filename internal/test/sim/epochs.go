@@ -59,10 +59,11 @@ type epochs struct {
 	promises  map[int64][]*host // by the first rev of the epoch
 	unplugged []*host           // with the disks that empty ones have replaced
 
-	watches  []*epochWatch
-	writes   int
-	wroteAt  time.Duration // when the newest acknowledged write was sent
-	lockedAt time.Duration // when a client was last told that it has the lock
+	watches   []*epochWatch
+	writes    int
+	idleUntil time.Duration // the clients do not write
+	wroteAt   time.Duration // when the newest acknowledged write was sent
+	lockedAt  time.Duration // when a client was last told that it has the lock
 }
 
 // A host has an address, a disk, and at most one living process.

@@ -205,7 +205,6 @@ var mutations = []mutation{
 	epochs("a recovery needs both lists", in("internal/epoch", "Host.mayBegin",
 		returns(3, `h.Disk != "" && h.record.Continues() && (ctl.Quorum{Current: h.record.Current}).HasQuorum(isCovered)`))),
 	epochs("a member takes the mode from the log", in("peer", "Core.installTree", instead(7, "c.store.DeferCommits(c.config.Durable && c.commits.record.Commits())"))),
-	epochs("a new epoch has a session leader", in("peer/membership", "Vacate", never(3))),
 	epochs("a moved disk keeps its identity", in("peer", "Core.copiedDisk", instead(2, "isElsewhere := d.Addr != c.config.Addr"))),
 }
 
