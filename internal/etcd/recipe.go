@@ -62,7 +62,7 @@ func (s *service) campaign(ctx context.Context, r *recipepb.QueueRequest) (*reci
 	own, header := foundBy(resp.Responses[1]), resp.Header
 	term := &recipepb.Term{Name: r.Name, Key: key, Rev: own.GetCreateRevision(), Lease: r.Lease}
 	if foundBy(resp.Responses[2]).GetCreateRevision() < term.Rev {
-		header, err = s.awaitTurn(ctx, term)
+		header, err = s.awaitTurn(ctx, term, own.GetModRevision())
 	}
 	if err != nil {
 		// A client that has lost its connection may have asked again elsewhere. That call has written the key, and owns it.
@@ -73,12 +73,12 @@ func (s *service) campaign(ctx context.Context, r *recipepb.QueueRequest) (*reci
 	return &recipepb.Elected{Header: recipeHeader(header), Leader: term}, nil
 }
 
-// awaitTurn waits until no key of the queue is older than that of t.
-func (s *service) awaitTurn(ctx context.Context, t *recipepb.Term) (*pb.ResponseHeader, error) {
+// awaitTurn waits until no key of the queue is older than that of t, which this call has put at the revision written.
+func (s *service) awaitTurn(ctx context.Context, t *recipepb.Term, written int64) (*pb.ResponseHeader, error) {
 	previous := firstInQueue(t.Name)
 	previous.SortOrder, previous.MaxCreateRevision = pb.RangeRequest_DESCEND, t.Rev-1
 	for {
-		resp, err := s.checkedTxn(ctx, isInQueue(t), rangeOp(previous))
+		resp, err := s.checkedTxn(ctx, isInQueue(t), rangeOp(previous), rangeOp(&pb.RangeRequest{Key: t.Key, KeysOnly: true}))
 		if err != nil {
 			return nil, err
 		}
@@ -87,12 +87,24 @@ func (s *service) awaitTurn(ctx context.Context, t *recipepb.Term) (*pb.Response
 		}
 		ahead := foundBy(resp.Responses[0])
 		if ahead == nil {
+			if foundBy(resp.Responses[1]).GetModRevision() != written {
+				return s.reclaim(ctx, t)
+			}
 			return resp.Header, nil
 		}
 		if err := s.followUntil(ctx, resp.Header.Revision+1, isDelete, keyspace.Range{Key: ahead.Key}, keyspace.Range{Key: t.Key}); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// reclaim writes the key of a winner again. Otherwise a later call with the same lease would delete it when it is cancelled.
+func (s *service) reclaim(ctx context.Context, t *recipepb.Term) (*pb.ResponseHeader, error) {
+	resp, err := s.checkedTxn(context.WithoutCancel(ctx), isInQueue(t), putOp(&pb.PutRequest{Key: t.Key, IgnoreValue: true, IgnoreLease: true}))
+	if err == nil && !resp.Succeeded {
+		return nil, errExpired
+	}
+	return resp.GetHeader(), err
 }
 
 func (s *service) proclaim(ctx context.Context, r *recipepb.TermRequest) (*recipepb.Done, error) {
