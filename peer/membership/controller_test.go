@@ -63,3 +63,14 @@ func TestClientsCannotBlockSessions(t *testing.T) {
 		assert.Equal(t, nil, CheckClientWrite(empty, store.Mutation{Op: store.Set, Path: path}), path)
 	}
 }
+
+func TestClientsCannotBlockLeasesOrCompaction(t *testing.T) {
+	empty := store.New(10).Snapshot()
+	for _, path := range []string{"/ctl/lease", "/ctl/compacted/a", "/ctl/compacted/a/b"} {
+		assert.NotEqual(t, nil, CheckClientWrite(empty, store.Mutation{Op: store.Set, Path: path}), path)
+		assert.Equal(t, nil, CheckClientWrite(empty, store.Mutation{Op: store.Del, Path: path}), path)
+	}
+	for _, path := range []string{"/ctl/leases", "/ctl/compacted2/a", "/lease"} {
+		assert.Equal(t, nil, CheckClientWrite(empty, store.Mutation{Op: store.Set, Path: path}), path)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -151,6 +152,11 @@ func blocksSessions(path string) bool {
 	return path+"/" == store.SessionDir
 }
 
+// blocksKeys is blocksSessions for the leases and the compaction of etcd's keys.
+func blocksKeys(path string) bool {
+	return path == strings.TrimSuffix(keyspace.LeaseDir, "/") || strings.HasPrefix(path, keyspace.CompactedPath+"/")
+}
+
 // CheckClientWrite returns a forbiddenError if m changes a session or what recovery relies on, or would register a
 // process that is no member in s. Only a process registers itself. A client might do it by restoring a copy of /ctl: the
 // process would count as a voter, never answer, and so take away the majority.
@@ -163,6 +169,9 @@ func CheckClientWrite(s *store.Snapshot, m store.Mutation) error {
 	}
 	if m.Path == store.LevelPath || m.Op == store.Set && strings.HasPrefix(m.Path, store.LevelPath+"/") {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s: doozer upgrade raises the level", m.Path))
+	}
+	if m.Op == store.Set && blocksKeys(m.Path) {
+		return forbiddenError(fmt.Sprintf("not written: a file at %s would block etcd's leases or compaction", m.Path))
 	}
 	if ctl.IsOfRecovery(m.Path) {
 		return forbiddenError(fmt.Sprintf("not written: only members change %s, because recovery relies on it", m.Path))

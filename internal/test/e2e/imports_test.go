@@ -27,7 +27,7 @@ var mayImport = map[string]string{
 	"peer/session":          "peer/codec store internal/ctl",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
 	"peer/codec":            "consensus store internal/ctl internal/wire internal/keyspace",
-	"peer/membership":       "peer/codec consensus store internal/ctl internal/version",
+	"peer/membership":       "peer/codec consensus store internal/ctl internal/keyspace internal/version",
 	"peer/link":             "internal/logbuf internal/socket internal/wire",
 	"server":                "store internal/logbuf internal/socket internal/wire internal/ctl internal/resume internal/memory internal/access internal/keyspace",
 	"web":                   "store internal/ctl internal/resume internal/access internal/memory internal/undo internal/etcd/etcdfile internal/keyspace",
