@@ -110,6 +110,7 @@ type Result struct {
 	Format   Format // "" if it could not be detected
 	Files    []File
 	Warnings []string // what is left out, or may mean something else
+	Revision int64    // of an etcd whose keys stay keys, even if all are left out; otherwise 0
 }
 
 // MaxSize returns the limit for a text that begins like this. A format may have a lower one, which Read checks.

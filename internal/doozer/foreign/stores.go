@@ -156,9 +156,12 @@ func (r *reader) etcd(text []byte) error {
 		}
 		return err
 	})
+	if r.dir+"/" == etcdfile.Dir {
+		r.Revision = revisionOf(header.Revision)
+	}
 	for _, f := range r.Files {
 		if f.Key != nil {
-			f.Key.Modified = revisionOf(header.Revision)
+			f.Key.Modified = r.Revision
 		}
 	}
 	switch {

@@ -55,7 +55,7 @@ func TestImportOfForms(t *testing.T) {
 		for form, encode := range forms {
 			source := filepath.Join(t.TempDir(), form)
 			assert.Equal(t, nil, os.WriteFile(source, encode(text), 0o600))
-			files, err := Transfer{Console: console.Console{Stderr: io.Discard}}.readFile(t.Context(), source, "/store")
+			files, err := (&importer{Transfer: Transfer{Console: console.Console{Stderr: io.Discard}}}).readFile(t.Context(), source, "/store")
 			if problem := problems[form]; problem != "" {
 				assert.T(t, err != nil, form)
 				assert.T(t, strings.HasPrefix(err.Error(), source+": ") && strings.HasSuffix(err.Error(), ": "+problem), err)

@@ -38,6 +38,7 @@ type importer struct {
 	Transfer
 	dir, source string
 	unfit       console.Problems // files that the store cannot have
+	revision    int64            // see foreign.Result
 }
 
 // Import copies the files of a source to the directory dir: a local directory, a copy that Export has made, or a file of
@@ -212,6 +213,7 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 	}
 	status := statusOf(ctx, cl)
 	limit, largest := status.MaxValue, 0
+	p.keys = savedKeys{revision: im.revision, hasKeys: im.revision > 0}
 	var changed []sourceFile
 	for i, f := range files {
 		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && sizes[i] <= keyspace.MaxValue; {

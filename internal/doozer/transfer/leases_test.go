@@ -129,3 +129,13 @@ func TestCopyByAnEarlierReleaseKeepsLeases(t *testing.T) {
 	assert.Equal(t, nil, errors.Join(s.Install(b), s.Check()))
 	assert.Equal(t, []string{"leader=A a"}, withLeases(s.Snapshot().Keys()))
 }
+
+func TestImportOfOnlyLeasedKeysRaisesTheRevision(t *testing.T) {
+	r := newLeaseRig(t)
+	const text = `{"header":{"cluster_id":1,"revision":1000},"kvs":[{"key":"aw==","value":"dg==","lease":7}],"count":1}`
+	assert.Equal(t, nil, errors.Join(os.WriteFile(r.file, []byte(text), 0o600), r.Import(t.Context(), "/plain", r.file)))
+	assert.T(t, r.keys().Revision() < 1000)
+	assert.Equal(t, nil, r.Import(t.Context(), "/etcd/kv", r.file))
+	assert.Equal(t, int64(1000), r.keys().Revision())
+	assert.Equal(t, 0, len(withLeases(r.keys())))
+}

@@ -26,13 +26,13 @@ const (
 )
 
 // readFile reads the files that a local file describes.
-func (t Transfer) readFile(ctx context.Context, name, dir string) (files []sourceFile, err error) {
-	in, err := input.OpenAtMost(ctx, t.Console, name, maxSourceSize)
+func (im *importer) readFile(ctx context.Context, name, dir string) (files []sourceFile, err error) {
+	in, err := input.OpenAtMost(ctx, im.Console, name, maxSourceSize)
 	if err != nil {
 		return nil, input.NameError(name, err)
 	}
 	defer in.Close()
-	found, err := t.parse(in, name, dir)
+	found, err := im.parse(in, name, dir)
 	if err != nil {
 		return nil, input.NameError(name, in.Explain(err))
 	}
@@ -43,7 +43,7 @@ func (t Transfer) readFile(ctx context.Context, name, dir string) (files []sourc
 	return files, nil
 }
 
-func (t Transfer) parse(in *input.File, name, dir string) ([]foreign.File, error) {
+func (im *importer) parse(in *input.File, name, dir string) ([]foreign.File, error) {
 	if isJournal(in) {
 		return nil, errors.New("it is a backup or a journal: write it back with restore")
 	}
@@ -52,24 +52,25 @@ func (t Transfer) parse(in *input.File, name, dir string) ([]foreign.File, error
 		return nil, err
 	}
 	start, _ := text.Peek(startSize) // an error comes again
-	if t.Format == "" && archive.IsCopy(start) {
+	if im.Format == "" && archive.IsCopy(start) {
 		return readCopy(in, dir)
 	}
 	all, err := in.AllText(foreign.MaxSize(start))
 	if err != nil {
 		return nil, err
 	}
-	result, err := foreign.Source{Name: name, Format: t.Format, Dir: dir}.Read(all)
-	if t.Format == "" && result.Format != "" {
-		t.Console.Warn("%s is read as %s; -format names another format", input.DisplayName(name), result.Format)
+	result, err := foreign.Source{Name: name, Format: im.Format, Dir: dir}.Read(all)
+	if im.Format == "" && result.Format != "" {
+		im.Console.Warn("%s is read as %s; -format names another format", input.DisplayName(name), result.Format)
 	}
 	for i, warning := range result.Warnings {
 		if i == maxWarnings {
-			t.Console.Warn("and %d more warnings", len(result.Warnings)-i)
+			im.Console.Warn("and %d more warnings", len(result.Warnings)-i)
 			break
 		}
-		t.Console.Warn("%s: %s", input.DisplayName(name), warning)
+		im.Console.Warn("%s: %s", input.DisplayName(name), warning)
 	}
+	im.revision = result.Revision
 	return result.Files, err
 }
 
