@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/wire"
 )
@@ -68,4 +69,30 @@ func TestOnlyDiskIsDamaged(t *testing.T) {
 	assert.Equal(t, nil, c.Validate())
 	text := fmt.Sprint(Run(ctx, &c, slog.New(slog.DiscardHandler), logbuf.New(t.Output())))
 	assert.T(t, strings.Contains(text, "damaged") && strings.Contains(text, "doozer salvage "+c.Journal), text)
+}
+
+func TestLogWarnsOnlyOfChangesThatAreMissing(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	for _, before := range []string{"", "x", "xx"} {
+		withDaemon(t, c, func(cl *client.Client) {
+			rev, err := cl.Rev(t.Context())
+			assert.Equal(t, []error{nil, nil}, []error{err, cl.Sync(t.Context(), rev)}) // the segment has begun
+			appendTo(t, before)(cl)
+		})
+	}
+	count := func() (n struct{ changes, warnings int }) {
+		q := recorder.Query{Matches: func(path string) bool { return path == "/a" }, Warn: func(string) { n.warnings++ }}
+		for _, err := range recorder.Changes(c.Journal, q) {
+			assert.Equal(t, nil, err)
+			n.changes++
+		}
+		return n
+	}
+	assert.Equal(t, "{3 0}", fmt.Sprint(count()))
+
+	parts, err := recorder.Parts(c.Journal)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, os.Remove(parts[len(parts)-2])) // as if this host had missed an epoch
+	assert.Equal(t, "{2 1}", fmt.Sprint(count()))
 }

@@ -142,6 +142,13 @@ func EncodeUndoLog(log store.UndoLog) []byte {
 	return body
 }
 
+// IsUnchangedSince reports whether the history in a StateEnd proves that no matching file has changed after rev.
+func IsUnchangedSince(end Record, rev int64, matches func(path string) bool) bool {
+	log, err := decodeUndoLog(end.Body)
+	isLater := func(u store.Undo) bool { return u.Event.Rev > rev && matches(u.Event.Path) }
+	return err == nil && max(log.Since, log.CtlSince) <= rev && !slices.ContainsFunc(log.Changes, isLater)
+}
+
 // decodeUndoLog fails for an empty body, which backups and the journals of other processes have.
 func decodeUndoLog(body []byte) (log store.UndoLog, err error) {
 	for _, rev := range []*int64{&log.Since, &log.CtlSince} {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/store"
@@ -83,6 +84,7 @@ type changeReader struct {
 	rev    int64             // up to which the parts so far have all changes
 	wanted map[string]bool   // the files whose former bodies are needed
 	bodies map[string][]byte // their bodies
+	quorum ctl.Quorum        // in the snapshot of this part
 }
 
 func (c *changeReader) readPart(name string) error {
@@ -91,7 +93,7 @@ func (c *changeReader) readPart(name string) error {
 		return err
 	}
 	defer file.Close()
-	c.wanted, c.bodies = map[string]bool{}, map[string][]byte{}
+	c.wanted, c.bodies, c.quorum = map[string]bool{}, map[string][]byte{}, ctl.Quorum{}
 	damage := new(journal.DamageError)
 	if c.Before {
 		if err := eachRecord(file, c.want); err != nil && !errors.As(err, &damage) {
@@ -138,12 +140,22 @@ func (c *changeReader) isWanted(r journal.Record) bool {
 	return (r.Kind == journal.Set || r.Kind == journal.Del) && r.Rev > c.rev && c.Matches(r.Path)
 }
 
+// missesNothing reports whether no wanted change lies between the parts so far and the snapshot that ends here. A durable
+// cluster loses none, but this host may have been down.
+func (c *changeReader) missesNothing(end journal.Record) bool {
+	return c.quorum.Continues() && c.quorum.Since <= c.rev && journal.IsUnchangedSince(end, c.rev, c.Matches)
+}
+
 func (c *changeReader) take(r journal.Record) error {
 	change := Change{Record: r}
 	switch r.Kind {
+	case journal.File:
+		if r.Path == ctl.QuorumPath {
+			c.quorum = ctl.ParseQuorum(string(r.Body))
+		}
 	case journal.StateEnd:
 		switch {
-		case c.rev == 0 || r.Rev <= c.rev:
+		case c.rev == 0 || r.Rev <= c.rev || c.missesNothing(r):
 		case r.Rev/store.LeapSize > c.rev/store.LeapSize: // no cluster has the revs between
 			c.Warn(fmt.Sprintf("after rev %d, the cluster stopped, and went on with rev %d: the last changes before may be missing", c.rev, r.Rev))
 		default:
