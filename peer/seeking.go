@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -209,6 +210,9 @@ func (s *seeking) next() (stage, error) {
 	if isAlone && s.journal != nil && s.journal.Damage != nil && s.now-s.since > startedTogether {
 		if errors.Is(s.journal.Damage, ErrOtherName) {
 			return nil, s.journal.Damage
+		}
+		if errors.As(s.journal.Damage, new(*fs.PathError)) { // the content may be intact
+			return nil, fmt.Errorf("%w: check the disk, and the owner and permissions of the journal's files", s.journal.Damage)
 		}
 		return nil, fmt.Errorf("%w: %s", s.journal.Damage, s.salvageAdvice())
 	}
