@@ -26,6 +26,9 @@ func (s *service) checkTxn(r *pb.TxnRequest) error {
 	if _, err := c.txn(r); err != nil {
 		return err
 	}
+	if c.hasDuplicate { // etcd reports any other error first
+		return rpctypes.ErrGRPCDuplicateKey
+	}
 	return nil
 }
 
@@ -39,7 +42,11 @@ func (s *service) checkPut(r *pb.PutRequest) error {
 }
 
 // A txnChecker counts what all operations of a request need together.
-type txnChecker struct{ operations, compares, rangeCompares, depth, values, maxValue int }
+type txnChecker struct {
+	operations, compares, rangeCompares, depth, values, maxValue int
+
+	hasDuplicate bool
+}
 
 // Writes are the keys that operations may write. No key can be written twice.
 type writes struct {
@@ -47,12 +54,9 @@ type writes struct {
 	deletes []keyspace.Range
 }
 
-func (w *writes) addPut(key string) error {
-	if w.puts[key] || w.deleted(key) {
-		return rpctypes.ErrGRPCDuplicateKey
-	}
+func (c *txnChecker) addPut(w *writes, key string) {
+	c.hasDuplicate = c.hasDuplicate || w.puts[key] || w.deleted(key)
 	w.puts[key] = true
-	return nil
 }
 
 func (w *writes) deleted(key string) bool {
@@ -142,17 +146,13 @@ func (c *txnChecker) branch(operations []*pb.RequestOp) (writes, error) {
 	}
 	for _, w := range nested {
 		for key := range w.puts {
-			if err := all.addPut(key); err != nil {
-				return all, err
-			}
+			c.addPut(&all, key)
 		}
 		all.deletes = append(all.deletes, w.deletes...)
 	}
 	for _, op := range operations {
 		if put := op.GetRequestPut(); put != nil {
-			if err := all.addPut(string(put.Key)); err != nil {
-				return all, err
-			}
+			c.addPut(&all, string(put.Key))
 		}
 	}
 	return all, nil
