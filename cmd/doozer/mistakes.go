@@ -158,7 +158,6 @@ func (cmd command) correction(e env, o *options, args []string) string {
 const (
 	metrics    = "http://HOST:8000/metrics, which doozerd serves"
 	serverHelp = "doozerd -h"
-	addMember  = "to run doozerd -l NEW:8046 -a NEW:8046 -a MEMBER:8046 on a new host, which takes the place of one that has ended"
 	register   = "doozer hold PATH PROGRAM, where the file vanishes with the program, or with a process whose id stands there"
 	deleteAll  = "doozer del -r PATH"
 )
@@ -178,10 +177,9 @@ var otherNames = map[string]string{
 	"history": "log", "changes": "log", "diff": "log", "audit": "log", "events": "log",
 	"undelete": "undo", "revert": "undo", "rollback": "undo",
 	"metrics": metrics, "prometheus": metrics,
-	"tls": serverHelp, "secret": serverHelp, "security": serverHelp, "upgrade": serverHelp, "join": serverHelp,
+	"tls": serverHelp, "secret": serverHelp, "security": serverHelp, "join": serverHelp,
 	"auth": serverHelp, "user": serverHelp, "role": serverHelp, "acl": serverHelp, "addauth": serverHelp,
-	"member": "status", "members": "status", "nodes": "status", "health": "status", "info": "status", "endpoint": "status",
-	"member add": addMember, "member remove": addMember,
+	"members": "status", "nodes": "status", "health": "status", "info": "status", "endpoint": "status",
 }
 
 // otherOptions maps the options that commands have in other programs to what does the job.

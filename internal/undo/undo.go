@@ -80,7 +80,9 @@ func IsExempt(path string) bool { return store.IsInCtl(path) || etcdfile.IsMetad
 
 func (c Change) isExempt() bool { return IsExempt(c.Path) || isBound(c.Now) || isBound(c.Past) }
 
-func isBound(file *store.Event) bool { return file != nil && (file.Session != "" || file.Key.HasLease()) }
+func isBound(file *store.Event) bool {
+	return file != nil && (file.Session != "" || file.Key.HasLease())
+}
 
 func (c Change) isVoid() bool {
 	return c.Now != nil && c.Past != nil && bytes.Equal(c.Now.Body, c.Past.Body)

@@ -138,7 +138,7 @@ func TestRenewalsAmongUnknownFields(t *testing.T) {
 		note(wire.PeerNote_RENEW, unknown, field(2, 'S'), number(1, 6), number(1, 7), number(2, 1)),
 		number(6, 1),
 		note(99, number(1, 8)),
-		note(wire.PeerNote_RENEWED, number(1, 9), number(3, 1<<31)),
+		note(wire.PeerNote_RENEWED, number(1, 9), number(3, 1<<62)),
 		note(wire.PeerNote_RENEWED, number(4, 2), unknown, number(1, 10), field(3, 1)),
 	), testLink)
 	assert.Equal(t, nil, err)

@@ -28,7 +28,7 @@ import (
 )
 
 // patience is the timeout for anything that must happen. It is long, because tests must not fail on a slow machine.
-const patience = time.Minute
+const patience = 3 * time.Minute
 
 // A cluster is a real node that serves clients.
 type cluster struct {

@@ -37,7 +37,7 @@ type row struct {
 }
 
 // converse runs each row as a test with a node of its own. Observers are further nodes, given by their names. When the first
-// one has registered, the newest rev is 11.
+// one has registered, the newest rev is 12.
 func converse(t *testing.T, rows []row, observers ...string) {
 	t.Helper()
 	for _, r := range rows {

@@ -23,8 +23,8 @@ const module = "github.com/ha/doozerd/"
 var mayImport = map[string]string{
 	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory",
 	"cmd/doozer":            "client peer/membership store internal/journal/salvage internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access",
-	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/localfile internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace",
-	"peer/session":          "peer/codec store internal/ctl",
+	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace",
+	"peer/session":          "peer/codec store internal/ctl internal/keyspace",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
 	"peer/codec":            "consensus store internal/ctl internal/wire internal/keyspace",
 	"peer/membership":       "peer/codec consensus store internal/ctl internal/keyspace internal/version",
@@ -41,14 +41,16 @@ var mayImport = map[string]string{
 	"internal/wire":         "",
 	"internal/version":      "",
 	"internal/test/e2e":     "internal/test/reaper",
-	"internal/test/sim":     "peer consensus peer/codec peer/link peer/session store internal/ctl",
+	"internal/test/sim":     "peer consensus peer/codec peer/link peer/session store internal/ctl internal/journal internal/journal/diskmark internal/keyspace",
 
-	"internal/access":           "store internal/ctl internal/etcd/etcdfile",
+	"internal/access":           "store internal/ctl internal/etcd/etcdfile internal/keyspace",
 	"internal/keyspace":         "",
 	"internal/boottime":         "",
 	"internal/journal":          "store internal/etcd/etcdfile internal/keyspace",
-	"internal/etcd":             "store internal/etcd/etcdfile internal/ctl internal/resume internal/socket internal/memory internal/access",
-	"internal/test/etcdtest":    "store internal/ctl",
+	"internal/etcd":             "store internal/etcd/etcdfile internal/ctl internal/resume internal/socket internal/memory internal/access internal/etcd/level2 internal/etcd/recipepb internal/journal internal/keyspace internal/wire",
+	"internal/test/etcdtest":    "store internal/ctl internal/keyspace",
+	"internal/etcd/level2":      "internal/ctl internal/etcd/etcdfile internal/keyspace store",
+	"internal/etcd/recipepb":    "",
 	"internal/etcd/etcdfile":    "",
 	"internal/test/isolated":    "internal/test/reaper",
 	"internal/localfile":        "",
@@ -57,7 +59,7 @@ var mayImport = map[string]string{
 	"internal/ctl":              "",
 	"internal/journal/salvage":  "store internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile",
 	"internal/journal/diskmark": "internal/localfile",
-	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark peer/membership internal/journal/loader internal/resume internal/memory",
+	"internal/daemon":           "client internal/daemon/certs internal/daemon/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark peer/membership internal/journal/loader internal/resume internal/memory internal/journal",
 	"internal/journal/loader":   "internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile store",
 	"internal/test/need":        "",
 	"internal/test/reaper":      "",
@@ -82,7 +84,7 @@ var mayImport = map[string]string{
 	"internal/doozer/paths":        "store internal/etcd/etcdfile",
 	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile",
 	"internal/doozer/shell":        "internal/doozer/console",
-	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/etcd/etcdfile internal/keyspace",
+	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/keyspace",
 
 	"internal/test/sim/simulate": "internal/test/sim",
 	"internal/test/sim/mutate":   "",
@@ -95,14 +97,16 @@ var mayImport = map[string]string{
 	"internal/test/e2e/cluster":            "client internal/test/e2e internal/test/e2e/raw internal/journal internal/test/need internal/test/reaper",
 	"internal/test/e2e/cluster/comebacks":  "client internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/e2e/cluster/soak":       "client internal/boottime internal/test/e2e internal/test/e2e/cluster",
-	"internal/test/e2e/cluster/powercuts":  "client internal/test/e2e internal/test/e2e/cluster internal/journal internal/test/need",
+	"internal/test/e2e/cluster/powercuts":  "client internal/test/e2e internal/test/e2e/cluster internal/journal internal/test/need internal/ctl internal/journal/recorder",
+	"internal/test/e2e/cluster/outages":    "client internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/e2e/cluster/upgrade":    "",
 	"internal/test/e2e/cluster/procedures": "",
 	"internal/test/e2e/bench":              "client store internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw internal/test/e2e/report internal/access internal/wire",
 
-	"internal/test/compare/etcdclient": "",
-	"internal/test/compare/figures":    "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",
-	"internal/test/compare/histories":  "internal/test/e2e internal/test/e2e/cluster",
+	"internal/test/compare/differential": "internal/test/e2e internal/test/e2e/cluster",
+	"internal/test/compare/etcdclient":   "",
+	"internal/test/compare/figures":      "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",
+	"internal/test/compare/histories":    "internal/test/e2e internal/test/e2e/cluster",
 }
 
 // mayRequire lists the modules that go.mod may name, the indirect ones below: all of them are in the module graph of each program that
@@ -123,7 +127,7 @@ google.golang.org/genproto/googleapis/api google.golang.org/genproto/googleapis/
 // pure is the part of the standard library that consensus, store and internal/recovery may use:
 // no network, no files, no clock, no randomness of its own, no log. Nor do they
 // start goroutines.
-const pure = "bytes cmp container/heap encoding/binary errors fmt iter maps math math/bits slices strconv strings " +
+const pure = "bytes cmp container/heap encoding/binary errors fmt iter maps math math/bits slices sort strconv strings " +
 	"sync sync/atomic unicode/utf8 unsafe time math/rand/v2"
 
 // harmless is what they may use of packages that also hold a clock and a source of randomness: the types of what
@@ -147,7 +151,7 @@ func TestImports(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			allowed, known := mayImport[name]
 			assert.T(t, known, "a package without a rule: say what it may import")
-			isPure := name == "consensus" || name == "store" || name == "internal/recovery" || name == "internal/epoch"
+			isPure := slices.Contains([]string{"consensus", "store", "internal/recovery", "internal/epoch", "internal/keyspace"}, name)
 			for _, i := range p.Imports {
 				if ours, ok := strings.CutPrefix(i, module); ok {
 					assert.T(t, slices.Contains(strings.Fields(allowed), ours), "imports "+ours)

@@ -232,8 +232,9 @@ func testHistory(t *testing.T) {
 			> STAT path=/ctl/a rev=7          < err=TOO_LATE
 			> GETDIR path=/ctl offset=0 rev=7 < err=TOO_LATE
 			> WALK path=/** offset=0 rev=7    < err=TOO_LATE
-			> WAIT path=/** rev=7             < err=TOO_LATE
-			> WAIT path=/ctl/nothing rev=7    < err=TOO_LATE
+			> WAIT path=/** rev=7             < flags=4 rev=7 path="/ctl/node/$ID/writable" value="true"
+			> WAIT path=/** rev=1             < err=TOO_LATE
+			> WAIT path=/ctl/nothing rev=1    < err=TOO_LATE
 			> GET path=/a rev=7               < rev=0 value=""`},
 		{name: "and so are revs of 0 and below", flags: hist, talk: `
 			> GET path=/ctl/a rev=1                  < err=TOO_LATE

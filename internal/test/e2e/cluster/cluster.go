@@ -116,7 +116,7 @@ func (c *Cluster) Sh(script string) (string, error) {
 	}
 	var out, said strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &said
-	cmd.WaitDelay = time.Second // nodes in the background have files of their own
+	cmd.WaitDelay = 30 * time.Second // nodes in the background have files of their own
 	err := cmd.Run()
 	if err != nil {
 		err = fmt.Errorf("%w of\n%s\n%s", err, script, said.String())

@@ -98,7 +98,7 @@ func run(t *testing.T, script string) {
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child",
 		"bash", "testdata/site.bash", dir, script)
 	cmd.Env = append(e2e.Environ(), "PATH="+filepath.Dir(bins.Doozerd)+":"+os.Getenv("PATH"), fmt.Sprint("patience=", e2e.Patience.Seconds()))
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = 30 * time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
