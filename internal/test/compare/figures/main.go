@@ -1,6 +1,6 @@
 // Command figures measures whole clusters, each node on a host of its own, and prints tables in Markdown.
 //
-//	go run ./figures                                  all parts, in about 20 minutes
+//	go run ./figures                                  all parts, in about 30 minutes
 //	go run ./figures -only faults,keys                some parts
 //	go run ./figures -o ../../../doc/dev/performance.md  writes them into the document's rows as well
 //	go run ./figures -profile DIR                     CPU profiles of three nodes under load

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -40,18 +41,19 @@ func TestUpdateNeedsEachRow(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrRows), err)
 }
 
-// TestPerformance: every row of the document says which program makes it.
+// TestPerformance: every row of the document says which program makes it, and the chart is current.
 func TestPerformance(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "doc", "dev", "performance.md"))
+	file := filepath.Join("..", "..", "..", "..", "doc", "dev", "performance.md")
+	text, err := os.ReadFile(file)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, strings.Count(string(text), "\nMeasured with "))
-	_, rows, found := strings.Cut(string(text), "\n| what | figure | goal | part |\n|---|---|---|---|\n")
-	assert.T(t, found)
-	rows, _, _ = strings.Cut(rows, "\n\n")
-	for row := range strings.SplitSeq(rows, "\n") {
-		cells := strings.Split(row, "|")
-		assert.Equal(t, 6, len(cells), row)
-		program, part, _ := strings.Cut(strings.Trim(cells[4], " `"), " ")
+	drawn, err := os.ReadFile(chartFile(file))
+	assert.Equal(t, nil, err)
+	assert.T(t, string(drawn) == chart(string(text)), "the chart does not show the figures of the tables")
+	rows := regexp.MustCompile("(?m)^.*\\) \\| `(\\w+) (\\w+)` \\|$").FindAllStringSubmatch(string(text), -1)
+	assert.T(t, len(rows) > 0 && len(rows) == strings.Count(string(text), ") |"), "a figure without its part")
+	for _, row := range rows {
+		program, part := row[1], row[2]
 		source, err := os.ReadFile(filepath.Join("..", map[string]string{"bench": "bench", "figures": "../compare/figures"}[program], "main.go"))
 		assert.Equal(t, nil, err)
 		assert.T(t, strings.Contains(string(source), `{Name: "`+part+`", `), row)
