@@ -257,7 +257,7 @@ func (d *epochs) duel() {
 func (d *epochs) delayBeginning() {
 	d.w.trace("all disks are full")
 	for _, h := range d.hosts {
-		if h.disk.fullUntil = d.w.now + longestFault; h.process.id != bodyOf(d.tree, store.KeeperPath) {
+		if h.disk.fullUntil = d.w.now + longestFault; !h.runs() || h.process.id != bodyOf(d.tree, store.KeeperPath) {
 			d.restartAfter(0, h)
 		}
 	}

@@ -292,7 +292,7 @@ func (d *epochs) unhealed() string {
 	}
 	for _, h := range d.hosts {
 		switch j := h.disk.journal; {
-		case !h.disk.isIn(q.Current):
+		case !h.disk.isIntact() || !slices.Contains(q.Current, ctl.Disk{ID: h.disk.mark.ID, Addr: h.addr}):
 			return fmt.Sprintf("the disk of %v is not in %v", h, q.Current)
 		case j.cluster != d.seen.log.cluster || bodyOf(j.tree, ctl.QuorumPath) != q.String():
 			return fmt.Sprintf("the disk of %v is behind", h)
