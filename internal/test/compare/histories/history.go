@@ -148,7 +148,7 @@ func check(history []*operation, events []event) error {
 	if err := compareWithWatch(history, events); err != nil {
 		return err
 	}
-	deletions, err := unansweredDeletions(history, events)
+	deletions, err := unansweredDeletions(history, backdated(events, history))
 	if err != nil {
 		return err
 	}
@@ -231,6 +231,21 @@ func compareWithWatch(history []*operation, events []event) error {
 		return fmt.Errorf("the watch saw what nobody wrote: %s=%s at revision %d", w.key, w.value, e.entry.changed)
 	}
 	return nil
+}
+
+// backdated gives each event the time of the first answer that has its revision or a later one, if that is earlier. A watch at a
+// node that is cut off is seconds late, and a request from that time must not count as the cause of an older deletion.
+func backdated(events []event, history []*operation) []event {
+	events = slices.Clone(events)
+	next := 0
+	for _, o := range slices.SortedFunc(slices.Values(history), func(a, b *operation) int { return a.returned.Compare(b.returned) }) {
+		for ; !o.unknown && next < len(events) && events[next].revision <= o.revision; next++ {
+			if o.returned.Before(events[next].at) {
+				events[next].at = o.returned
+			}
+		}
+	}
+	return events
 }
 
 // unansweredDeletions returns an operation for each deletion that the watch has seen, and that no answer explains. There must be a request

@@ -108,6 +108,10 @@ func TestCheck(t *testing.T) {
 			s.history[3].entries, s.history[3].revision = [2]entry{}, 3
 			s.events[2].at = at(33)
 		}, ""},
+		{"the same, and the watch sees it after the lease has ended", func(s *trial) {
+			s.history = append(s.history, &operation{kind: remove, unknown: true, called: at(21), returned: at(22)})
+			s.history[3].entries, s.history[3].revision = [2]entry{}, 3
+		}, ""},
 		{"a lease with both keys ends without an answer", func(s *trial) {
 			other := event{key: keyOf(0, 1), entry: entry{value: "b", changed: 3, created: 3, version: 1, lease: 9}}
 			s.history[3] = &operation{kind: put, key: 1, value: "b", lease: 9, revision: 3, called: at(30), returned: at(35)}
