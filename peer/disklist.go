@@ -192,6 +192,9 @@ func (c *Core) ChangeDisks(add, remove []string) error {
 	case !c.canChangeTo(q.Next):
 		return fmt.Errorf("%w for a quorum of the new list", ErrDisksPending)
 	}
+	if hosts := ctl.JoinHosts(q.Hosts().Current); hosts == ctl.JoinHosts(c.config.Hosts) {
+		q.Started = hosts // otherwise this -a list would count as new afterwards, and undo the change
+	}
 	c.requestRecord(q)
 	return fmt.Errorf("%w for a quorum of the disks", ErrDisksPending)
 }

@@ -37,6 +37,11 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
+// All hosts restart with a new -a list, and the operator removes two before the record has that list.
+func TestRestartDoesNotUndoRemovalOfDisks(t *testing.T) {
+	assert.Equal(t, nil, Run(731006003, nil).Err)
+}
+
 func TestEpochsAreReplayed(t *testing.T) {
 	for _, seed := range epochSeeds(3) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
