@@ -133,7 +133,7 @@ const pure = "bytes cmp container/heap encoding/binary encoding/hex errors fmt i
 // harmless is what they may use of packages that also hold a clock and a source of randomness: the types of what
 // is handed to them.
 var harmless = map[string]string{
-	"time": "Duration Time UnixMilli Nanosecond Microsecond Millisecond Second Minute Hour",
+	"time": "Duration ParseDuration Time UnixMilli Nanosecond Microsecond Millisecond Second Minute Hour",
 	"rand": "Rand",
 }
 

@@ -25,9 +25,9 @@ func TestMemoryCapOfKeys(t *testing.T) {
 	t.Parallel()
 	ctx, ports := t.Context(), reservePorts(t, 2)
 	c := &cappedCluster{t: t}
-	t.Cleanup(c.kill)
 	capped := cappedBins(t, smallCap)
 	flags := []string{"-l", ports[0], "-etcd", ports[1], "-pulse", "1", "-durable", "-journal", t.TempDir() + "/journal"}
+	t.Cleanup(c.kill) // before its directory is removed
 	dial := func() *grpc.ClientConn {
 		conn, err := grpc.NewClient(ports[1], grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
