@@ -37,6 +37,7 @@ func (d *epochs) reach(m moment, h *host) {
 	if fault := d.ambushes[m]; fault != nil {
 		delete(d.ambushes, m)
 		d.w.trace("a fault follows, because %s", m)
+		d.w.traced[string(m)]++
 		d.within(pick(d.r, 0, 5*time.Millisecond, 200*time.Millisecond), func() { fault(h) })
 	}
 }

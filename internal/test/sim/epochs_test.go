@@ -30,7 +30,7 @@ func TestEpochs(t *testing.T) {
 	for _, what := range []string{
 		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
 		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
-		"a fault follows, because " + string(promiseStored), "a fault follows, because " + string(recordApplied),
+		string(promiseStored), string(recordApplied),
 		"an applied change is not adopted", "a rev of a former epoch is read", "a transaction of keys succeeds", "lock held",
 	} {
 		assert.T(t, happened[what] > 0, what)
