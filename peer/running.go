@@ -301,6 +301,9 @@ func (s *running) hailed(from link.Remote) {
 	s.tellLevel(from.ID)
 	s.linkOpened(from.ID)
 	s.loseSeedsAt(from.Addr, from.ID)
+	if s.epochs.machine.Asks() { // it may be a member of the next epoch, at an address that this node does not know
+		s.router.markActive(from)
+	}
 	s.core.regroup.Hailed(from.Addr, from.ID, from.Cluster)
 }
 

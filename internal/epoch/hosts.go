@@ -38,6 +38,13 @@ func (h *Host) isRelated(other *Host) bool {
 	return isEmpty || h.descendsFrom(other) || other.descendsFrom(h)
 }
 
+// canReplaceDataOf reports whether another host may take its snapshot from h. A member that is behind that host's journal
+// may never catch up, and may not even know the record.
+func (h *Host) canReplaceDataOf(other *Host) bool {
+	isBehind := h.Cluster == other.Cluster && h.Rev < other.Rev
+	return !isBehind && h.isRelated(other)
+}
+
 func (h *Host) descendsFrom(other *Host) bool {
 	return slices.ContainsFunc([]string{other.record.Identity, other.Cluster}, func(id string) bool {
 		isOwn := id == h.Cluster || id == h.record.Identity

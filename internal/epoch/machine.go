@@ -201,7 +201,7 @@ func (m *Machine) joinable() (best *Host) {
 		least = max(least, Of(s.Rev)+1)
 	}
 	for _, h := range m.others {
-		if h.Open && Of(h.Rev) >= least && h.isRelated(s) {
+		if h.Open && Of(h.Rev) >= least && h.canReplaceDataOf(s) {
 			best, least = h, Of(h.Rev)+1
 		}
 	}

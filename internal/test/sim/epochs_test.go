@@ -42,6 +42,16 @@ func TestRestartDoesNotUndoRemovalOfDisks(t *testing.T) {
 	assert.Equal(t, nil, Run(731006003, nil).Err)
 }
 
+// Two hosts store the first record and restart. The third has not applied it, and has not noticed that they are gone.
+func TestHostDoesNotJoinMemberBehindItsJournal(t *testing.T) {
+	assert.Equal(t, nil, Run(731021264, nil).Err)
+}
+
+// All other hosts move, and begin an epoch without the one that keeps running.
+func TestMemberFindsHostsThatHaveMoved(t *testing.T) {
+	assert.Equal(t, nil, Run(732012580, nil).Err)
+}
+
 func TestEpochsAreReplayed(t *testing.T) {
 	for _, seed := range epochSeeds(3) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
