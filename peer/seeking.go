@@ -208,7 +208,7 @@ func (s *seeking) fallBack() (stage, error) {
 func (s *seeking) next() (stage, error) {
 	isAlone := len(s.hosts) == 0 && s.former == nil
 	if isAlone && s.journal != nil && s.journal.Damage != nil && s.now-s.since > startedTogether {
-		if errors.Is(s.journal.Damage, ErrOtherName) {
+		if s.journal.IsForeign {
 			return nil, s.journal.Damage
 		}
 		if errors.As(s.journal.Damage, new(*fs.PathError)) { // the content may be intact
@@ -270,6 +270,9 @@ func (s *seeking) shortage() (cause, remedy string) {
 	add("no answer from ", short.Silent)
 	add("an empty, damaged or other disk at ", short.Lost)
 	add("another cluster at ", short.Foreign)
+	if s.journal.IsForeign {
+		return strings.Join(causes, "; "), "start doozerd with the release and the name (-c) that have written the journal"
+	}
 	if len(short.Foreign) > 0 {
 		return strings.Join(causes, "; "), "to join the other cluster, stop doozerd here and move the directory of its journal away"
 	}

@@ -39,6 +39,7 @@ type HeldJournal struct {
 	Rev            int64
 	Origin, Quorum string // content of these files in /ctl
 	Damage         error  // why something that the journal had stored may be missing, or nil
+	IsForeign      bool   // Damage only says that the journal has another cluster name, or is of a later release
 }
 
 // disk returns the identity of the disk if it counts. An empty or damaged disk does not: it may have been the only one

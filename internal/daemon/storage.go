@@ -2,10 +2,12 @@ package daemon
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/loader"
 	"github.com/ha/doozerd/internal/memory"
@@ -45,9 +47,12 @@ func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
 	}
 	if err != nil {
 		s.Release()
-		return j, fmt.Errorf("%s: %w", s.Beside, err)
+		err = fmt.Errorf("%s: %w", s.Beside, err)
 	}
-	return j, nil
+	if errors.Is(err, journal.ErrVersion) {
+		return peer.HeldJournal{Damage: err, IsForeign: true}, nil
+	}
+	return j, err
 }
 
 func (s *storage) read() (err error) {
@@ -82,7 +87,7 @@ func (s *storage) read() (err error) {
 			break
 		}
 	}
-	j.Damage = cmp.Or(otherName, j.Damage)
+	j.Damage, j.IsForeign = cmp.Or(otherName, j.Damage), otherName != nil
 	return nil
 }
 

@@ -63,12 +63,25 @@ func TestOnlyDiskIsDamaged(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.WriteFile(c.Journal, bytes.Replace(content, []byte("xxx"), []byte("xyx"), 1), 0o600))
 
+	text := errorOfStart(t, c)
+	assert.T(t, strings.Contains(text, "damaged") && strings.Contains(text, "doozer salvage "+c.Journal), text)
+}
+
+func TestJournalOfALaterReleaseIsNoCaseForSalvage(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	c.Name = withDaemon(t, c, appendTo(t, ""))
+	assert.Equal(t, nil, os.WriteFile(c.Journal, []byte("doozer journal 9\n"), 0o600))
+	text := errorOfStart(t, c)
+	assert.T(t, strings.Contains(text, "newer release") && !strings.Contains(text, "doozer salvage"), text)
+}
+
+func errorOfStart(t *testing.T, c Config) string {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	c.Serving = func(string) { stop() }
 	assert.Equal(t, nil, c.Validate())
-	text := fmt.Sprint(Run(ctx, &c, slog.New(slog.DiscardHandler), logbuf.New(t.Output())))
-	assert.T(t, strings.Contains(text, "damaged") && strings.Contains(text, "doozer salvage "+c.Journal), text)
+	return fmt.Sprint(Run(ctx, &c, slog.New(slog.DiscardHandler), logbuf.New(t.Output())))
 }
 
 func TestLogWarnsOnlyOfChangesThatAreMissing(t *testing.T) {
