@@ -178,6 +178,19 @@ func TestDiskMayMoveButACopyDoesNotCount(t *testing.T) {
 	assert.Equal(t, []any{nil, "10.0.0.1:1 10.0.0.2:1 10.0.0.4:1\n"}, []any{*write, r.file("A", ctl.DisksPath)})
 }
 
+func TestDiskIsRemovedByItsNewAddress(t *testing.T) {
+	r := committing(t)
+	r.kill("C")
+	r.join("D", "10.0.0.4:1", "A")
+	r.giveDisk("D", "c")
+	r.store("ABD", time.Second)
+	remove := func() error { return r.cores["A"].ChangeDisks(nil, []string{"10.0.0.4:1"}) }
+	for end := r.now + time.Minute; r.now < end && errors.Is(remove(), ErrDisksPending); {
+		r.store("ABD", 100*time.Millisecond)
+	}
+	assert.Equal(t, "on ab>", r.lists())
+}
+
 func TestModeEndsOnlyAfterTheDisksKnowIt(t *testing.T) {
 	r := committing(t)
 	for _, id := range slices.Sorted(maps.Keys(r.cores)) {
@@ -228,4 +241,18 @@ func TestObserverMissesTheQuorumAsSoonAsAVoter(t *testing.T) {
 	r.run(2500 * time.Millisecond)
 	local := (&running{core: r.cores["D"]}).local()
 	assert.Equal(t, []any{epoch.Member, false}, []any{local.Role, local.Works})
+}
+
+// One voter is silent, and another one is restarted at once. The two that remain waited three seconds for the old epoch.
+func TestRestartBesideASilentVoterEndsTheEpoch(t *testing.T) {
+	for dead, ends := range map[string]bool{"B": false, "BC": true} {
+		r := committing(t)
+		r.kill(strings.Split(dead, "")...)
+		r.join("D", "10.0.0.2:1", "A")
+		r.giveDisk("D", "b")
+		r.cores["A"].Met("10.0.0.2:1", "D")
+		r.store("AD", epoch.Patience+200*time.Millisecond)
+		voter, restarted := (&running{core: r.cores["A"]}).local(), (&running{core: r.cores["D"]}).local()
+		assert.Equal(t, []bool{ends, !ends, !ends}, []bool{voter.IsLost, voter.Open, restarted.Works}, dead)
+	}
 }

@@ -172,6 +172,8 @@ func (c *Core) ChangeDisks(add, remove []string) error {
 		return ErrNoDiskQuorum
 	case q.Next != nil || !c.isRecordCommitted() || !c.isConfirmedLately():
 		return fmt.Errorf("%w for a quorum of the disks", ErrDisksPending)
+	case slices.ContainsFunc(c.disksAt(remove), c.isListedElsewhere):
+		return fmt.Errorf("%w for the list to have the new address of a disk", ErrDisksPending)
 	}
 	q.Next = slices.DeleteFunc(slices.Clone(q.Current), func(d ctl.Disk) bool {
 		return slices.Contains(remove, d.Addr) && !slices.Contains(add, d.Addr)
@@ -197,6 +199,12 @@ func (c *Core) ChangeDisks(add, remove []string) error {
 	}
 	c.requestRecord(q)
 	return fmt.Errorf("%w for a quorum of the disks", ErrDisksPending)
+}
+
+// isListedElsewhere reports whether the list has another address for a disk.
+func (c *Core) isListedElsewhere(d ctl.Disk) bool {
+	q := &c.commits.record
+	return q.Lists(d.ID) && !slices.Contains(q.Current, d)
 }
 
 // A DiskQuorum is how a member sees the disks of a durable cluster.

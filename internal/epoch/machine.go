@@ -55,7 +55,7 @@ type Local struct {
 	// Of a member.
 	Open   bool // it is a voter, and hears a quorum of the voters
 	Works  bool // the voters have a quorum, and the disk hosts confirm the epoch
-	IsLost bool // most voters have exited, so there is nothing to wait for
+	IsLost bool // voters have exited, and the rest have no quorum
 
 	// Of a seeker or an assembler.
 	Busy    bool  // it waits for its disk

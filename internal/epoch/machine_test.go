@@ -101,6 +101,15 @@ func TestAnyQuorumOfDisksBeginsFromTheNewestJournal(t *testing.T) {
 	assert.Equal(t, []any{Join, First(2)}, []any{a.did, a.Data.Rev})
 }
 
+func TestMemberBehindTheJournalIsNotJoined(t *testing.T) {
+	a, b := member("A", 5), seeker("B", 6, "ABC")
+	run(a, b)
+	assert.Equal(t, Seeker, b.Role)
+	a.Data.Rev = 6
+	run(a, b)
+	assert.Equal(t, Join, b.did)
+}
+
 func TestEmptyOrDamagedDiskIsNoPartOfAQuorum(t *testing.T) {
 	for _, disk := range []string{"", "NEW", "A"} { // the last one is a copy
 		a, b := seeker("A", 5, "ABC"), seeker("B", 5, "ABC")
