@@ -172,9 +172,10 @@ comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hou
 RELEASED = bin/46ce3efb/doozer bin/ec746590/doozer bin/deef122c/doozer
 
 .PHONY: outages
-outages: build $(RELEASED) ## Patroni, elections and watches must not notice 20 outages of a durable cluster, twice (15 minutes, as root)
+outages: build $(RELEASED) ## Patroni, elections and watches must not notice 20 outages of a durable cluster, three times (20 minutes, as root)
 	$(GO) run ./internal/test/e2e/cluster/outages -patroni 10 -down 5s $(RELEASED:%=-released %)
 	$(GO) run ./internal/test/e2e/cluster/outages -patroni 14 -down 8s $(RELEASED:%=-released %)
+	$(GO) run ./internal/test/e2e/cluster/outages -ttl 10s -down 2500ms $(RELEASED:%=-released %)
 
 $(RELEASED): bin/%/doozer:
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $* | tar -x -C "$$dir"; \

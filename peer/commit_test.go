@@ -256,3 +256,17 @@ func TestRestartBesideASilentVoterEndsTheEpoch(t *testing.T) {
 		assert.Equal(t, []bool{ends, !ends, !ends}, []bool{voter.IsLost, voter.Open, restarted.Works}, dead)
 	}
 }
+
+// All hosts are stopped at once. Those that were left waited seconds for the others, while their clients got no answer.
+func TestStoppingNodeDoesNotWaitForVotersThatHaveExited(t *testing.T) {
+	r := committing(t)
+	a := r.cores["A"]
+	r.kill("B", "C")
+	for id, addr := range map[string]string{"B": "10.0.0.2:1", "C": "10.0.0.3:1"} {
+		a.Lost(id)
+		a.Refused(addr)
+	}
+	a.Leave()
+	r.run(200 * time.Millisecond)
+	assert.T(t, a.Left())
+}

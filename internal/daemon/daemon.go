@@ -338,6 +338,7 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		select {
 		case <-ctx.Done():
 			d.log.Info("stopping", "cause", context.Cause(ctx))
+			d.etcdPort.beginShutdown()
 			node.Leave(context.Background())
 			d.drain(node, port)
 		case err = <-failed:

@@ -96,6 +96,12 @@ func (p *etcdPort) serve() {
 	}
 }
 
+func (p *etcdPort) beginShutdown() {
+	if p.server != nil {
+		p.server.BeginShutdown()
+	}
+}
+
 // close ends the connections of clients of etcd.
 func (p *etcdPort) close() {
 	if p.server != nil {

@@ -70,7 +70,8 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 	}
 	for logged := ""; ; {
 		err := recorder.Run(ctx, c)
-		if err == nil {
+		stopsBetweenEpochs := d.Durable && ctx.Err() != nil && errors.Is(err, recorder.ErrBusy)
+		if err == nil || stopsBetweenEpochs { // a disk that has promised the next epoch must store no more
 			return
 		}
 		isNew := err.Error() != logged

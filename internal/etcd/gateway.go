@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"go.etcd.io/etcd/api/v3/etcdserverpb/gw"
@@ -26,6 +27,8 @@ type gateway struct {
 	inner   *grpc.Server
 	pipe    *bufconn.Listener
 	conn    *grpc.ClientConn
+
+	isStopping atomic.Bool
 }
 
 func (g *gateway) handler() (http.Handler, error) {
@@ -50,6 +53,9 @@ func (g *gateway) handler() (http.Handler, error) {
 	limit := int64(g.service.config.maxRequest()+messageSlack) * 4 / 3 // base64
 	v3 := g.service.admission.handler(http.MaxBytesHandler(calls, limit))
 	mux.Handle("/v3/", v3)
+	mux.HandleFunc("/v3/lease/keepalive", func(w http.ResponseWriter, r *http.Request) {
+		v3.ServeHTTP(renewalWriter{w, &g.isStopping}, r)
+	})
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the prefix of etcd 3.3
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = "/v3"+strings.TrimPrefix(r.URL.Path, "/v3beta"), ""
@@ -63,6 +69,23 @@ func (g *gateway) handler() (http.Handler, error) {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeProbe(w, g.ready(r.Context())) })
 	return mux, nil
 }
+
+// A renewalWriter closes the connection if a renewal fails while the node stops. Patroni then tries all hosts until its
+// retry_timeout. After an error it begins a new request, and demotes its primary at once if no host is up by then.
+type renewalWriter struct {
+	http.ResponseWriter
+	isStopping *atomic.Bool
+}
+
+func (w renewalWriter) WriteHeader(code int) {
+	if code >= http.StatusInternalServerError && w.isStopping.Load() {
+		panic(http.ErrAbortHandler) // package http recovers from this, and logs nothing
+	}
+	w.ResponseWriter.WriteHeader(code)
+}
+
+// Unwrap lets the gateway flush.
+func (w renewalWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // A marshaler writes errors with the fields of etcd up to release 3.6, and with those of later releases. Clients such as Patroni read the
 // code of an error there, and do not try again if they do not find it.

@@ -195,9 +195,13 @@ func (s *Server) sort(conn *clientConn, binary, text *queue) {
 	}
 }
 
+// BeginShutdown says that the node hands over its duties. The server keeps serving until [Server.Close].
+func (s *Server) BeginShutdown() { s.json.isStopping.Store(true) }
+
 // Close ends all connections. Calls in progress have a short time to end.
 func (s *Server) Close() {
 	s.closing.Do(func() {
+		s.BeginShutdown()
 		close(s.closed)
 		s.health.Shutdown()
 		force := time.AfterFunc(closeTimeout, s.grpc.Stop)

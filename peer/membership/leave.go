@@ -87,6 +87,8 @@ func (c *Controller) leave(v *view) {
 	slot, named := v.roster.slotOf(c.config.ID)
 	switch {
 	case !l.on || l.done:
+	case c.config.IsDurable() && c.hasQuorumExited(v): // nothing can be handed over, and the disks have the data
+		l.done = true
 	case v.voter:
 		c.giveSlot(v)
 	case c.othersGone(v): // keep waiting: restarting hosts may come back for the data
@@ -265,6 +267,12 @@ func (c *Controller) othersGone(v *view) bool {
 		}
 	}
 	return true
+}
+
+// hasQuorumExited reports whether so many voters have exited that the rest can decide nothing.
+func (c *Controller) hasQuorumExited(v *view) bool {
+	running := slices.DeleteFunc(slices.Clone(v.voters), func(id string) bool { return c.isGone(id) && c.isReplaced(v, id) })
+	return len(running) < majority(len(v.voters))
 }
 
 // hasEnded reports whether the process id has ended: this node dialled its address and found nobody or another

@@ -15,7 +15,7 @@ import (
 func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error {
 	patient, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // for the last changes
 	defer cancel(nil)
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(FinishPatience, func() { cancel(errBusy) }) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(FinishPatience, func() { cancel(ErrBusy) }) })()
 	tend := func(m diskmark.Mark) error { return f.tend(ctx, jobs, m) }
 	ticker := time.NewTicker(tendInterval)
 	defer ticker.Stop()
@@ -76,8 +76,8 @@ func (f *follower) takeNear() (isDirty bool, err error) {
 	return f.dirty, err
 }
 
-// errBusy means that the node beside the journal has not found its cluster.
-var errBusy = errors.New("the server beside the journal is looking for its cluster")
+// ErrBusy means that the node beside the journal has not found its cluster.
+var ErrBusy = errors.New("the server beside the journal is looking for its cluster")
 
 // store stores what has come.
 func (f *follower) store(mark diskmark.Mark) error {

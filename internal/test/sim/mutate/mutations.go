@@ -73,7 +73,7 @@ var mutations = []mutation{
 	one("a node registers again when its registration is gone", in("peer/membership", "Controller.keepRegistered", changed(part{kind: condition, n: 1}, "$ || c.leaving.until > 0"))),
 	one("a voter that connects again keeps its slot", in("peer/membership", "Controller.dropMissing", instead(1, "gone := c.isGone(p.ID)"))),
 	one("the last voters restore their slots", in("peer/membership", "Controller.restoreVoterSlot", always(1, 3))),
-	one("a voter that leaves stays until its successors have what it knows", in("peer/membership", "Controller.leave", never(4))),
+	one("a voter that leaves stays until its successors have what it knows", in("peer/membership", "Controller.leave", never(5))),
 	one("a snapshot brings the tree", in("peer", "Core.install", changed(part{kind: condition, n: 5}, "$ && before == 0"))),
 	one("all members know the same time of a change", in("peer", "Core.apply", instead(2, "c.store.SetChanged(c.config.Time())"))),
 	one("a snapshot brings the times of its files", in("peer", "fetching.add", sets(6, "0"))),

@@ -38,8 +38,12 @@ signal() {
 
 func (s *site) runOutages() error {
 	possible := slices.DeleteFunc(slices.Clone(kinds), func(k outage) bool {
-		return k.hosts > s.hosts || strings.Contains(k.begin, "cut ") && !cluster.HaveHosts()
+		lacksWires := strings.Contains(k.begin, "cut ") && !cluster.HaveHosts()
+		return k.hosts > s.hosts || lacksWires || !strings.Contains(k.name, s.only)
 	})
+	if len(possible) == 0 {
+		return fmt.Errorf("no possible outage has %q in its name", s.only)
+	}
 	for i := range s.outages {
 		k, round := possible[i%len(possible)], i/len(possible)
 		var down, up time.Duration

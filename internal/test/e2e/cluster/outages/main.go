@@ -26,6 +26,7 @@ type options struct {
 	down           time.Duration // the longest time for which hosts stay down; 0: no pauses at all
 	patroni        int           // its retry_timeout in seconds; 0: no Patroni
 	released       []string      // paths of the doozer of earlier releases
+	only           string        // text in the names of the kinds to run
 	verbose        bool
 	out            io.Writer
 }
@@ -37,6 +38,7 @@ func main() {
 	flag.DurationVar(&o.ttl, "ttl", 30*time.Second, "of the locks; clients of etcd get at least 30s")
 	flag.DurationVar(&o.down, "down", 8*time.Second, "the longest time until hosts are started again; the recovery comes on top")
 	flag.IntVar(&o.patroni, "patroni", 0, "also run Patroni with this retry_timeout (its default is 10) and two PostgreSQL servers; needs root")
+	flag.StringVar(&o.only, "only", "", "run only the kinds of outages whose name contains this")
 	flag.BoolVar(&o.verbose, "v", false, "print the logs of the nodes at the end")
 	flag.Func("released", "also run this doozer of an earlier release; may be repeated", func(path string) error {
 		path, err := filepath.Abs(path)
