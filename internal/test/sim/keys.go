@@ -17,15 +17,25 @@ const (
 	keysTopic = 2115812 // of the random source; it changes none of the seeds that have found other bugs
 	keysShare = 8       // one seed in keysShare may have such a cluster
 
+	roomyWindowBytes = 2000 // holds about as many batches as the window of a small real node
 )
 
 func (p *plan) planKeys(r *rand.Rand) {
 	if r.IntN(keysShare) == 0 && !p.releases && !p.mixesLimits {
 		p.etcdKeys, p.level3 = true, r.IntN(2) == 0
 		if p.drill == "" {
-			p.windowBytes = pick(r, 0, 1, 2000)
+			p.windowBytes = pick(r, 0, 1, roomyWindowBytes)
 		}
 	}
+}
+
+// windowBytes returns the limit of the window of the newest process. Only the first one may lack room for a single batch.
+// If a quorum did, each batch would wait for a resend, and the cluster would be slower than its clients.
+func (w *world) windowBytes() int {
+	if w.plan.windowBytes == 0 || len(w.nodes) == 1 {
+		return w.plan.windowBytes
+	}
+	return roomyWindowBytes
 }
 
 // writeKeys proposes a transaction of keys from time to time, until the load ends.

@@ -98,7 +98,7 @@ func (w *world) config(id, addr string, attach []string) peer.Config {
 			Window:      w.plan.window,
 			MaxInFlight: w.plan.inFlight,
 			Retain:      w.plan.retain,
-			WindowBytes: w.plan.windowBytes,
+			WindowBytes: w.windowBytes(),
 			RetainBytes: w.plan.retainBytes,
 		},
 		Durable: w.plan.durable,

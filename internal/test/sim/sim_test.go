@@ -199,6 +199,24 @@ func TestSeedsThatOnceFailed(t *testing.T) {
 	}
 }
 
+// Voters ignore batches for lack of room, and must get them later.
+func TestClusterRecoversWithAFullWindow(t *testing.T) {
+	for _, seed := range []uint64{965, 3186, 3953, 4418, 4834, 5254, 6465, 10201, 38515, 128142} {
+		bounded, unbounded := newWorld(seed, nil), newWorld(seed, nil)
+		unbounded.plan.windowBytes = 0
+		r := bounded.simulate()
+		if r.Err != nil {
+			t.Errorf("seed %d: %v", seed, r.Err)
+		}
+		if r.Messages == unbounded.simulate().Messages {
+			t.Errorf("seed %d: the window was never full", seed)
+		}
+		if testing.Short() {
+			break
+		}
+	}
+}
+
 // runsPerDrill is how many seeds of each drill are simulated.
 const runsPerDrill = 2
 
