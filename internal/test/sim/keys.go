@@ -26,6 +26,9 @@ func (p *plan) planKeys(r *rand.Rand) {
 		if p.drill == "" {
 			p.windowBytes = pick(r, 0, 1, roomyWindowBytes)
 		}
+		if p.windowBytes > 0 { // a write may wait for several resends
+			p.writeTimeout = max(p.writeTimeout, 5*time.Second)
+		}
 	}
 }
 

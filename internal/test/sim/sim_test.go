@@ -201,7 +201,7 @@ func TestSeedsThatOnceFailed(t *testing.T) {
 
 // Voters ignore batches for lack of room, and must get them later.
 func TestClusterRecoversWithAFullWindow(t *testing.T) {
-	for _, seed := range []uint64{965, 3186, 3953, 4418, 4834, 5254, 6465, 10201, 38515, 128142} {
+	for _, seed := range []uint64{965, 3186, 3953, 4418, 4834, 5254, 6465, 10201, 30322, 38515, 41165, 52389, 128142} {
 		bounded, unbounded := newWorld(seed, nil), newWorld(seed, nil)
 		unbounded.plan.windowBytes = 0
 		r := bounded.simulate()
