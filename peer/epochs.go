@@ -138,23 +138,15 @@ func (s *running) local() epoch.Local {
 		l.Least = max(l.Least, epoch.Of(l.Data.Rev)+1)
 	}
 	hasVoters := !c.lacksQuorum() && !c.isFenced() && !c.members.DoubtsMajority()
-	if l.IsLost = c.hasLostQuorumByExit() || !hasVoters && c.regroup.IsLost(); l.IsLost || !hasVoters {
+	// A restarted host cannot vote in this epoch, so only the next one ends the outage.
+	needsRestartedHost := c.commits.record.Commits() && c.members.HasLostQuorumByExit()
+	if l.IsLost = needsRestartedHost || !hasVoters && c.regroup.IsLost(); l.IsLost || !hasVoters {
 		return l
 	}
 	hasSeenDecision := s.isMember || membership.IsRegistered(c.store.Snapshot(), c.config.ID)
 	l.Open = c.Writable()
 	l.Works = !c.commits.record.Commits() || hasSeenDecision && c.isConfirmedLately()
 	return l
-}
-
-// hasLostQuorumByExit reports whether a voter has exited, and this one hears no quorum of the rest. A restarted host
-// cannot vote in this epoch, so only the next one ends the outage.
-func (c *Core) hasLostQuorumByExit() bool {
-	if !c.commits.record.Commits() || !c.Writable() {
-		return false
-	}
-	voters, hasExited := c.engine.Voters(), func(id string) bool { return !c.regroup.Lives(id) }
-	return slices.ContainsFunc(voters, hasExited) && len(slices.DeleteFunc(c.members.MajorityHeard(), hasExited)) <= len(voters)/2
 }
 
 func (c *Core) epochData() codec.EpochData {

@@ -271,7 +271,7 @@ func (c *Controller) othersGone(v *view) bool {
 
 // hasQuorumExited reports whether so many voters have exited that the rest can decide nothing.
 func (c *Controller) hasQuorumExited(v *view) bool {
-	running := slices.DeleteFunc(slices.Clone(v.voters), func(id string) bool { return c.isGone(id) && c.isReplaced(v, id) })
+	running := slices.DeleteFunc(slices.Clone(v.voters), func(id string) bool { return c.hasExited(v, id) })
 	return len(running) < majority(len(v.voters))
 }
 

@@ -44,6 +44,23 @@ func (c *Controller) MajorityHeard() (heard []string) {
 	return heard
 }
 
+// HasLostQuorumByExit reports whether this node is a voter, another one has exited, and the rest that it hears are no quorum.
+func (c *Controller) HasLostQuorumByExit() bool {
+	if !c.isWritable() {
+		return false
+	}
+	v := &view{tree: c.store.Snapshot(), voters: c.engine.Voters()}
+	hasExited := func(id string) bool { return c.hasExited(v, id) }
+	return slices.ContainsFunc(v.voters, hasExited) && len(slices.DeleteFunc(c.MajorityHeard(), hasExited)) < majority(len(v.voters))
+}
+
+// hasExited reports whether a voter is no longer at its address. What was found there may be out of date, so its link must
+// also be closed or silent.
+func (c *Controller) hasExited(v *view, id string) bool {
+	isOut := c.isGone(id) || c.engine.Silence(id) >= idleSilence*c.config.FillDelay
+	return isOut && c.isReplaced(v, id)
+}
+
 // withoutMajority returns a set of voters of which this node does not hear a majority, or nil if there is none.
 // While a change of the voters is incomplete, there are several sets, and decisions need a majority of each.
 func (c *Controller) withoutMajority() []string {

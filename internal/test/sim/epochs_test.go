@@ -52,6 +52,11 @@ func TestMemberFindsHostsThatHaveMoved(t *testing.T) {
 	assert.Equal(t, nil, Run(732012580, nil).Err)
 }
 
+// A host was first met as a member of the former epoch. It counted as exited, so each epoch ended when it became a voter.
+func TestVoterFromTheFormerEpochHasNotExited(t *testing.T) {
+	assert.Equal(t, nil, Run(610186932, nil).Err)
+}
+
 func TestEpochsAreReplayed(t *testing.T) {
 	for _, seed := range epochSeeds(3) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
