@@ -175,7 +175,7 @@ RELEASED = bin/46ce3efb/doozer bin/ec746590/doozer bin/deef122c/doozer
 outages: build $(RELEASED) ## Patroni, elections and watches must not notice 20 outages of a durable cluster, three times (20 minutes, as root)
 	$(GO) run ./internal/test/e2e/cluster/outages -patroni 10 -down 5s $(RELEASED:%=-released %)
 	$(GO) run ./internal/test/e2e/cluster/outages -patroni 14 -down 8s $(RELEASED:%=-released %)
-	$(GO) run ./internal/test/e2e/cluster/outages -ttl 10s -down 2500ms $(RELEASED:%=-released %)
+	$(GO) run ./internal/test/e2e/cluster/outages -ttl 10s -down 2500ms # earlier clients need a longer ttl
 
 $(RELEASED): bin/%/doozer:
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $* | tar -x -C "$$dir"; \

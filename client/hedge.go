@@ -76,6 +76,9 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (addr string,
 				} else if !c.background(func() { c.askToTheEnd(ctx, addr, q, answers) }) {
 					return "", ErrClosed
 				}
+				if queue.hasAskedAll { // a silent server must not hold up the next round
+					pause = q.pause / roundsPerPause
+				}
 				next.Reset(pause)
 				pause = q.pause
 			}
@@ -122,17 +125,22 @@ func (c *Client) askToTheEnd(ctx context.Context, addr string, q hedgedRequest, 
 
 // A voterQueue has the addresses of the servers to ask. "" is the client's server.
 type voterQueue struct {
-	next       []string
-	failed     []string // to be asked after all others
-	isRepeated bool
-	hasRefused bool // the client's server
+	next        []string
+	failed      []string // to be asked after all others
+	isRepeated  bool
+	hasRefused  bool // the client's server
+	hasAskedAll bool
 }
 
 func (q *voterQueue) take() (addr string, ok bool) {
 	if len(q.next) == 0 {
+		q.next, q.failed = q.failed, nil
+	}
+	if len(q.next) == 0 {
 		return "", false
 	}
 	addr, q.next = q.next[0], q.next[1:]
+	q.hasAskedAll = q.hasAskedAll || len(q.next) == 0
 	return addr, true
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -591,4 +592,26 @@ func TestSuspendedSessions(t *testing.T) {
 		_, err := cl.connect().OpenSession(t.Context(), client.SessionConfig{})
 		wantErr(t, err, client.ErrSuspended)
 	})
+}
+
+// One server is silent for good, and the others refuse for a third of the ttl. If the silent one was asked last, the
+// client waited for it and did not ask the others again.
+func TestSilentServerDoesNotDelayTheNextRound(t *testing.T) {
+	for _, silent := range []string{"a:1", "b:1", "c:1"} {
+		for begin := time.Duration(0); begin < 3*time.Second; begin += 250 * time.Millisecond {
+			onCluster(t, func(t *testing.T, cl *cluster) {
+				s := cl.open(cl.connect())
+				time.Sleep(ctl.DefaultTTL + begin)                      // on the fake clock
+				end := time.Now().Add(ctl.DefaultTTL/3 + time.Second/2) // and the election of a session leader
+				cl.decide(func(addr string, r *wire.Request) fate {
+					if addr != silent && r.GetVerb() == wire.Request_RENEW && time.Now().Before(end) {
+						return fate{response: errorResponse(wire.Response_OTHER, "not renewed")}
+					}
+					return fate{ignored: addr == silent}
+				})
+				time.Sleep(2 * ctl.DefaultTTL)
+				assert.Equal(t, nil, s.Context().Err(), silent, begin)
+			})
+		}
+	}
 }
