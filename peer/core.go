@@ -228,7 +228,7 @@ func (c *Core) advance() (more bool) {
 		c.answer(f.Tag, store.Event{}, failureOf(f.Err))
 	}
 	if r.SnapshotFrom != "" {
-		c.fetchFrom(r.SnapshotFrom, fetchTries)
+		c.fetchFrom(c.nearestSource(r.SnapshotFrom), fetchTries)
 	}
 	c.engine.ExtendLog(len(c.source.held) > 0)
 	for _, d := range r.Decisions {
@@ -299,6 +299,7 @@ func (c *Core) Status() *membership.Status {
 	}
 	c.journals.addTo(s, c.raw)
 	c.addDiskStatus(s)
+	c.addFetchStatus(s)
 	return s
 }
 

@@ -226,12 +226,9 @@ func (s *running) isCommitted() bool {
 // clients wait meanwhile.
 func (s *running) linkOpened(id string) {
 	c := s.core
+	c.fetchAgain(id)
 	if s.epochs.joins == 0 && !c.commits.record.Commits() {
 		return
-	}
-	if f := c.fetching; f != nil && f.from == id && f.head == nil {
-		f.requests = 0
-		c.ask()
 	}
 	if c.takesPart() {
 		c.members.ForwardAgain()

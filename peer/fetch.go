@@ -6,212 +6,158 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
-
-// maxSnapshots is how many snapshots are kept for other processes at once.
-const maxSnapshots = 4
-
-// A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
-// costs only the memory of what has changed since. If that is too much, the store revokes it, and the fetch starts again.
-type source struct{ held []*servedSnapshot }
-
-// A servedSnapshot is sent in parts to the processes that ask for it.
-type servedSnapshot struct {
-	position   consensus.Snapshot
-	tree       *store.Hold
-	last       store.Event // the event that led to tree
-	founded    bool        // the cluster had its first files, which name the members
-	born, used time.Duration
-
-	undo store.UndoLog // the history of tree
-}
-
-// onFetch sends a part of the snapshot that was asked for. If that one is not kept, it sends the first part of
-// the newest.
-func (c *Core) onFetch(n *codec.Note) {
-	if c.engine == nil || !c.Joined() && !c.foundsWith(n.From) || c.members.Escaping() || n.Fetch.Offset < 0 {
-		return
-	}
-	c.source.forget(c.now)
-	h, offset := c.source.find(n.Fetch.Instance), n.Fetch.Offset
-	continues := offset > 0 && n.Fetch.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
-	if h == nil || !h.mayHave(offset) || h.position.Instance <= n.Fetch.Above && !continues {
-		h, offset = c.newest(n.Fetch.Above), 0
-	}
-	if h.position.Instance > n.Fetch.Above {
-		c.members.Joining() // a process that has applied all of this already is not joining: one that has lost the majority asks again and again
-	}
-	h.used = c.now
-	part := h.part(offset)
-	if c.config.FirstRelease {
-		for k := range part.Content {
-			part.Content[k].Changed = 0
-		}
-		part.History = nil
-	}
-	c.note(codec.Note{Kind: codec.PartOf, To: n.From, Part: part})
-}
-
-// foundsWith reports whether this node is founding a cluster together with id. id may need a snapshot even
-// though the store is still empty. A joining process waits until it is not.
-func (c *Core) foundsWith(id string) bool {
-	f := c.members.Founding()
-	return f != nil && f.Has(id)
-}
-
-func (s *source) find(instance uint64) *servedSnapshot {
-	for _, h := range s.held {
-		if h.position.Instance == instance {
-			return h
-		}
-	}
-	return nil
-}
-
-// newest returns a recent snapshot. If possible, its instance is above the given one. It names the current voters: those before them may
-// have ended, and the process that joins would have to find others first.
-func (c *Core) newest(above uint64) *servedSnapshot {
-	s, position := &c.source, c.engine.Snapshot()
-	if k := len(s.held); k > 0 && c.now-s.held[k-1].born < snapshotFresh {
-		h := s.held[k-1]
-		if h.founded == c.Joined() && lastEra(h.position) == lastEra(position) && (h.position.Instance > above || position.Instance <= above) {
-			return h
-		}
-	}
-	if len(s.held) == maxSnapshots {
-		s.held[0].tree.Release()
-		s.held = slices.Delete(s.held, 0, 1)
-	}
-	h := &servedSnapshot{position: position, tree: c.store.Hold(c.store.Snapshot()), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
-	h.undo = c.store.UndoLog(c.store.Snapshot().Rev(), store.MaxUndoChanges, int(memory.AtMost(c.config.shares().Log(), store.MaxUndoBytes)))
-	s.held = append(s.held, h)
-	return h
-}
-
-// lastEra returns the instance from which the newest voters vote.
-func lastEra(s consensus.Snapshot) uint64 { return s.Eras[len(s.Eras)-1].From }
-
-// forget drops the snapshots that nobody fetches any more, and those that were revoked.
-func (s *source) forget(now time.Duration) {
-	s.drop(func(h *servedSnapshot) bool { return now-h.used > snapshotKept || h.files() == nil })
-}
-
-func (s *source) forgetAll() { s.drop(func(*servedSnapshot) bool { return true }) }
-
-func (s *source) drop(unwanted func(*servedSnapshot) bool) {
-	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool {
-		if !unwanted(h) {
-			return false
-		}
-		h.tree.Release()
-		return true
-	})
-}
-
-// files returns the tree, or nil if the store has revoked it. Only applying a change does that.
-func (h *servedSnapshot) files() *store.Snapshot {
-	tree, _ := h.tree.Snapshot()
-	return tree
-}
-
-// mayHave reports whether a part may begin at offset. The history of keys has no fixed length: compactions shorten it.
-func (h *servedSnapshot) mayHave(offset int) bool {
-	return offset <= h.files().Len()+len(h.undo.Changes) || h.files().HasLevel3()
-}
-
-// part returns the part that begins at offset. The history of keys comes last, and its changes get parts of their own.
-func (h *servedSnapshot) part(offset int) *codec.Part {
-	p := h.filesPart(offset)
-	if keys := h.files().Keys(); keys != nil && p.End() >= p.Length() {
-		size := codec.MaxPartBytes
-		if p.End() > offset {
-			size = 0
-		}
-		p.KeyHistory = keys.HistoryPart(p.End()-p.Length(), size).Append(nil)
-	}
-	return p
-}
-
-// filesPart returns the files from offset on. Their history follows, in the same part if there is room.
-func (h *servedSnapshot) filesPart(offset int) *codec.Part {
-	tree := h.files()
-	p := &codec.Part{Snapshot: h.position, Rev: tree.Rev(), Files: tree.Len(), Offset: offset}
-	if offset == 0 && h.last.Op == store.Del {
-		p.Deleted = h.last.Path
-	}
-	bytes := 0
-	for e := range tree.Files(min(offset, p.Files)) {
-		bytes += len(e.Path) + len(e.Body)
-		if len(p.Content) == codec.MaxPartFiles || bytes > codec.MaxPartBytes && len(p.Content) > 0 {
-			break
-		}
-		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed, Key: e.Key})
-	}
-	if h.undo.Since >= p.Rev {
-		return p
-	}
-	p.History = &codec.History{Since: h.undo.Since, CtlSince: h.undo.CtlSince, Changes: len(h.undo.Changes)}
-	if first := offset + len(p.Content) - p.Files; first >= 0 {
-		for _, u := range h.undo.Changes[min(first, len(h.undo.Changes)):] {
-			bytes += u.Size()
-			if count := len(p.Content) + len(p.History.Undo); count == codec.MaxPartFiles || bytes > codec.MaxPartBytes && count > 0 {
-				break
-			}
-			p.History.Undo = append(p.History.Undo, u)
-		}
-	}
-	return p
-}
 
 // A fetching is a snapshot that this node is fetching.
 type fetching struct {
 	from        string
-	head        *codec.Part // first part of the snapshot; nil until it has arrived
-	builder     *store.Builder
-	changes     int           // of the history, so far
-	keyChanges  int           // likewise, of keys
-	keyBytes    int64         // their size
+	sequence    flow.Receiver
+	hasWindow   bool          // the source counts its parts, so a repeated request costs no second copy
 	askedAt     time.Duration // when the last request was sent
-	requests    int           // number of requests since the last part arrived
-	maxRequests int           // number of requests after which the node asks another member
+	requests    int           // number of requests since the last progress
+	maxRequests int           // number of requests after which the node asks another member, if no part has arrived
+	progressAt  time.Duration // when something last arrived
+	isArriving  bool          // that was a piece of a frame, whose rest is on its way
+
+	beganAt, loggedAt time.Duration // by the clock that Tick gets
+	bytes             int64         // of the parts so far
+
+	head       *codec.Part // first part of the snapshot; nil until it has arrived
+	builder    *store.Builder
+	changes    int   // of the history, so far
+	keyChanges int   // likewise, of keys
+	keyBytes   int64 // their size
 }
 
-// How often one member is asked for a part of a snapshot. An isolated node soon asks the next one, because it does not
+// How often one member is asked for the first part of a snapshot. An isolated node soon asks the next one, because it does not
 // know who is alive.
 const (
 	fetchTries    = 6
-	isolatedTries = 2
+	isolatedTries = 3
 )
 
 // fetchFrom begins to fetch a snapshot from process id. It returns false if another fetch is under way, unless that member has not
 // answered the first request.
 func (c *Core) fetchFrom(id string, tries int) bool {
-	if f := c.fetching; f != nil && (f.from == id || f.head != nil || f.requests < 2) {
+	if f := c.fetching; f != nil && (f.from == id || f.head != nil || f.isArriving || f.requests < 2) {
 		return false
 	}
-	c.fetching = &fetching{from: id, maxRequests: tries}
+	c.fetching = &fetching{from: id, maxRequests: tries, beganAt: c.raw, loggedAt: c.raw}
+	c.fetching.sequence.Begin(c.raw)
 	c.ask()
 	return true
 }
 
-// fetch repeats a request that was not answered. Before the first snapshot it asks the seeds in turn.
+// nearestSource returns the voter to fetch a snapshot from, when process id has offered one. That is id, unless a voter
+// that answers and is ahead of this node has less than half its round trip.
+func (c *Core) nearestSource(id string) string {
+	var limit time.Duration
+	for p := range c.engine.Peers() {
+		if p.ID == id {
+			limit = p.RoundTrip/2 - sameDistance
+		}
+	}
+	for p := range c.engine.Peers() {
+		answers := p.RoundTrip > 0 && p.Silence < fetchKeepAlive
+		if answers && p.RoundTrip < limit && p.Applied > c.engine.LastApplied() {
+			id, limit = p.ID, p.RoundTrip
+		}
+	}
+	return id
+}
+
+// fetch repeats a request that was not answered, and gives up a source without progress. Before the first snapshot it asks the
+// seeds in turn.
 func (c *Core) fetch() {
 	f := c.fetching
+	if f == nil {
+		if c.engine == nil && len(c.seeds) > 0 {
+			c.fetchFrom(c.seeds[0], fetchTries)
+			c.seeds = append(c.seeds[1:], c.seeds[0])
+		}
+		return
+	}
+	c.logProgress()
+	f.isArriving = f.isArriving && c.now-f.progressAt < fetchPatience/2
 	switch {
-	case f == nil && c.engine == nil && len(c.seeds) > 0:
-		c.fetchFrom(c.seeds[0], fetchTries)
-		c.seeds = append(c.seeds[1:], c.seeds[0])
-	case f == nil || c.now-f.askedAt < fetchRetry*c.config.FillDelay<<(f.requests-1):
-	case f.requests >= f.maxRequests:
+	case f.head != nil && c.now-f.progressAt > fetchPatience:
+		c.log.Warn("a member has stopped sending its snapshot", "from", f.from, "percent", f.percent())
+		c.fetching = nil
+	case !f.isDue(c.now, c.config.FillDelay):
+	case f.head == nil && f.requests >= f.maxRequests:
 		c.fetching = nil // the engine names another member, or the next seed is asked
 	default:
 		c.ask()
 	}
+}
+
+// isDue reports whether the request is to be repeated. A source without a window answers each one with a whole part.
+func (f *fetching) isDue(now, fillDelay time.Duration) bool {
+	waited, backoff := now-f.askedAt, fetchRetry*fillDelay<<min(max(f.requests-1, 0), fetchTries)
+	switch {
+	case f.isArriving:
+		return f.hasWindow && waited >= fetchKeepAlive
+	case f.head == nil:
+		return waited >= backoff
+	case f.hasWindow:
+		return waited >= min(backoff, fetchKeepAlive)
+	}
+	return waited >= fetchKeepAlive
+}
+
+// arriving says that a frame from process id is arriving. A part may take any time, as long as it does. It reports whether
+// this node fetches from id.
+func (c *Core) arriving(id string) bool {
+	f := c.fetching
+	if f == nil || f.from != id {
+		return false
+	}
+	f.isArriving, f.progressAt, f.requests = true, c.now, 1
+	return true
+}
+
+// arrived says that a frame from process id is complete. It need not have been a part.
+func (c *Core) arrived(id string) {
+	if f := c.fetching; f != nil && f.from == id {
+		f.isArriving = false
+	}
+}
+
+// fetchAgain repeats the first request to process id, because a link has opened, and there was none for the request or its answer.
+func (c *Core) fetchAgain(id string) {
+	if f := c.fetching; f != nil && f.from == id && f.head == nil && !f.isArriving {
+		f.requests = 0
+		c.ask()
+	}
+}
+
+// percent returns how many of the files and their changes have arrived. Nobody knows the length of the history of keys.
+func (f *fetching) percent() int { return min(100*f.offset()/max(f.head.Length(), 1), 99) }
+
+func (c *Core) logProgress() {
+	if f := c.fetching; f.head != nil && c.raw-f.loggedAt >= fetchLogInterval {
+		f.loggedAt = c.raw
+		c.log.Info("fetching a snapshot", "from", f.from, "percent", f.percent(), "bytes", f.bytes, "files", f.builder.Len(), "of", f.head.Files)
+	}
+}
+
+// addFetchStatus reports the progress of a fetch. A problem keeps its text, so the figures are in its step.
+func (c *Core) addFetchStatus(s *membership.Status) {
+	f := c.fetching
+	if f == nil || f.head == nil {
+		return
+	}
+	took := max(c.raw-f.beganAt, time.Millisecond)
+	megabytes := float64(f.bytes) / 1e6
+	progress := fmt.Sprintf("%d %% (%.1f MB at %.1f MB/s)", f.percent(), megabytes, megabytes/took.Seconds())
+	text := "this node is fetching the data from member " + membership.Printable(f.from)
+	s.Trouble = append(s.Trouble, text+": "+progress)
+	s.Problems = append(s.Problems, membership.Problem{Text: text, For: took, Steps: []membership.Step{{Text: "wait: it has " + progress}}})
 }
 
 // loseSeed records that process id sends no first snapshot.
@@ -225,11 +171,15 @@ func (c *Core) loseSeed(id string) {
 	}
 }
 
+// ask acknowledges the parts that have arrived, and asks for the next ones.
 func (c *Core) ask() {
 	f := c.fetching
 	f.askedAt = c.now
 	f.requests++
 	n := codec.Note{Kind: codec.FetchPart, To: f.from}
+	if !c.config.FirstRelease {
+		n.Sequence = f.sequence.Next()
+	}
 	if f.head != nil {
 		n.Fetch = codec.Fetch{Instance: f.head.Snapshot.Instance, Offset: f.offset()}
 	}
@@ -239,19 +189,46 @@ func (c *Core) ask() {
 	c.note(n)
 }
 
-// onPart handles a part of the snapshot that is being fetched.
+// onPart handles a part of the snapshot that is being fetched, or the count of the parts that were sent.
 func (c *Core) onPart(n *codec.Note) {
 	f, p := c.fetching, n.Part
-	if f == nil || p == nil || n.From != f.from {
+	if f == nil || n.From != f.from {
 		return
 	}
-	if p.Rev == 0 && c.members.Founding() == nil {
-		return // the sender's store is still empty
+	f.hasWindow = n.Sequence.Attempt > 0
+	instance := n.Fetch.Instance
+	if p != nil {
+		if p.Rev == 0 && c.members.Founding() == nil {
+			return // the sender's store is still empty
+		}
+		instance = p.Snapshot.Instance
 	}
-	if c.engine != nil && p.Snapshot.Instance <= c.engine.LastApplied() {
+	if c.engine != nil && instance <= c.engine.LastApplied() {
 		c.fetching = nil // this node has caught up in another way
 		return
 	}
+	isProgress := p != nil && c.takePart(p)
+	if c.fetching == nil {
+		return
+	}
+	if isProgress {
+		f.progressAt, f.requests = c.now, 0
+		f.bytes += int64(partSize(p))
+	}
+	switch {
+	case f.sequence.IsGap(n.Sequence):
+		f.sequence.Begin(c.raw)
+		f.requests = max(f.requests-1, 0) // the source has answered
+		c.ask()
+	case p != nil && f.sequence.Take(n.Sequence), isProgress && !f.hasWindow:
+		c.ask()
+	}
+}
+
+// takePart adds a part to the snapshot if it is the next one, and reports that. The last part ends the fetch, and so does an
+// invalid one.
+func (c *Core) takePart(p *codec.Part) bool {
+	f := c.fetching
 	if p.Offset == 0 && (f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance) {
 		f.head, f.builder = p, store.NewBuilder(p.Rev)
 		f.changes, f.keyChanges, f.keyBytes = 0, 0, 0
@@ -259,27 +236,26 @@ func (c *Core) onPart(n *codec.Note) {
 		f.builder.Reuse(c.store.Snapshot())
 	}
 	if f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance || p.Offset != f.offset() {
-		return // repeated or late
+		return false // repeated or late
 	}
 	if err := f.add(p); err != nil {
 		c.log.Error("a member sent an invalid snapshot", "from", f.from, "err", err)
 		c.fetching = nil
-		return
+		return false
 	}
 	err := f.addHistory(p)
 	wantsMore, keysErr := f.addKeyHistory(p, c.store.KeyHistoryBytes())
 	if err := cmp.Or(err, keysErr); err != nil {
 		c.log.Error("a member sent an invalid history, so watches cannot resume here from an earlier rev", "from", f.from, "err", err)
 	}
-	f.requests = 0
 	if f.offset() < f.head.Length() || wantsMore {
-		c.ask()
-		return
+		return true
 	}
 	c.fetching = nil
 	if err := c.install(f.head, f.builder); err != nil {
 		c.log.Error("a snapshot from a member cannot be used", "from", f.from, "err", err)
 	}
+	return true
 }
 
 // offset returns where the next part begins.

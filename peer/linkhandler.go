@@ -95,6 +95,15 @@ func (h *linkHandler) Receive(from link.Remote, body []byte) {
 	h.pass(f.handle)
 }
 
+// Arriving tells a member that a frame is arriving. No other stage gets large frames.
+func (h *linkHandler) Arriving(from link.Remote) {
+	h.pass(func(s stage) {
+		if r, ok := s.(*running); ok {
+			r.arriving(from)
+		}
+	})
+}
+
 // ReceiveMessage is Receive for a message that nobody has encoded.
 func (h *linkHandler) ReceiveMessage(from link.Remote, cluster string, levelFrom uint64, m consensus.Message) {
 	if cluster != *h.cluster.Load() {

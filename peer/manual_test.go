@@ -12,6 +12,7 @@ func TestManualTimes(t *testing.T) {
 	doc := manual.Section(t, "reference.md#limits")
 	doc.States("bootstrap", manual.Time(bootstrap.DefaultPatience))
 	doc.States("attaching", manual.Time(attachTimeout))
+	doc.States("snapshot transfer", manual.Time(fetchPatience))
 	doc.States("durable write", manual.Time(SyncTimeout))
 	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(SyncTimeout))
 	doc.States("session requests", manual.Number(maxSessionRequests))

@@ -34,6 +34,8 @@ type rig struct {
 	logs       map[string]*bytes.Buffer
 
 	overhear   func(from string, o Output) // called with all output; may be nil
+	divert     func(n *codec.Note) bool    // may change a note, or take it out of the mail; may be nil
+	delays     map[string]time.Duration    // of what one process sends to another, as "A B"
 	met        map[string]string           // addresses at which a core has met a process, with both ids
 	lacksTimes bool                        // data may have come from a process of the first release, without the times of files
 }
@@ -182,14 +184,22 @@ func (r *rig) send(from string, o Output) {
 		r.post(from, m.To, func(c *Core) { c.Step(m) })
 	}
 	for _, n := range o.Notes {
-		r.post(from, n.To, func(c *Core) { c.Take(n) })
+		if r.divert == nil || !r.divert(&n) {
+			r.post(from, n.To, func(c *Core) { c.Take(n) })
+		}
 	}
 }
 
 func (r *rig) post(from, to string, deliver func(*Core)) {
 	sender := r.cores[from]
 	cluster, level := sender.Cluster(), sender.LevelFrom()
-	r.mail = append(r.mail, func() {
+	due := r.now + r.delays[from+" "+to]
+	var arrive func()
+	arrive = func() {
+		if r.now < due {
+			r.mail = append(r.mail, arrive)
+			return
+		}
 		c := r.cores[to]
 		if c == nil || r.cut[from] || r.cut[to] || r.apart[from+" "+to] || r.apart[to+" "+from] || c.Cluster() != cluster {
 			return
@@ -198,7 +208,8 @@ func (r *rig) post(from, to string, deliver func(*Core)) {
 		if c.LearnLevel(level) {
 			deliver(c)
 		}
-	})
+	}
+	r.mail = append(r.mail, arrive)
 }
 
 // until runs the cluster until ok returns true. It fails the test after limit.

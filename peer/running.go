@@ -56,7 +56,7 @@ type running struct {
 
 	// Before the first snapshot. If all seeds have ended, or none sends anything, the node looks for its cluster again.
 	rediscover  func() stage
-	partAt      time.Duration // when the last part arrived
+	partAt      time.Duration // when the last part arrived, or a piece of one
 	seedTimeout time.Duration
 	cannotJoin  bool // as of the last tick
 
@@ -356,17 +356,25 @@ func (s *running) loseSeedsAt(addr, id string) {
 	}
 }
 
+// arriving says that a frame from a process is arriving.
+func (s *running) arriving(from link.Remote) {
+	if s.core.arriving(from.ID) {
+		s.partAt = s.core.raw
+	}
+}
+
 func (s *running) receive(from link.Remote, r codec.Received) {
 	if !s.core.LearnLevel(r.LevelFrom) {
 		s.frameStats.impossible.Add(1)
 		return
 	}
 	s.router.markActive(from)
+	s.core.arrived(from.ID)
 	for _, m := range r.Messages {
 		s.core.Step(m)
 	}
 	for _, note := range r.Notes {
-		if note.Kind == codec.PartOf {
+		if note.Part != nil {
 			s.partAt = s.core.raw
 		}
 		m := recovery.Classify(&note)

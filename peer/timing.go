@@ -17,7 +17,11 @@ import (
 //
 // A node that joins:
 //
-//	fetchRetry             1 fill delay  a part of a snapshot is asked for again, then after twice as long each time
+//	sameDistance           2 ms          round trips that differ by no more do not decide which member sends a snapshot
+//	fetchRetry             1 fill delay  a request for a snapshot is repeated if nothing arrives, then after twice as long each time
+//	fetchKeepAlive         1 s           the longest pause between two requests, once parts arrive
+//	fetchLogInterval       2 s           the log shows the progress of a fetch
+//	fetchPatience          10 s          a member that has sent parts, and then nothing for this long, is given up
 //	redialInterval         0.5 s         members that have no cluster themselves are asked again
 //	startedTogether        1.5 s         a node that attaches gives up if nobody listens there
 //	quietStart             2 s           the log is silent about single addresses
@@ -54,13 +58,17 @@ const (
 	// leastTimeout is the lower limit of the timeout, in fill delays: idle members send only one message in each.
 	leastTimeout = 10
 
-	fetchRetry      = 1 // in fill delays
-	redialInterval  = 500 * time.Millisecond
-	startedTogether = 1500 * time.Millisecond
-	quietStart      = 2 * time.Second
-	lateNotes       = time.Second
-	seedTimeout     = 10 * time.Second
-	attachTimeout   = 30 * time.Second
+	fetchRetry       = 1 // in fill delays
+	sameDistance     = 2 * time.Millisecond
+	fetchKeepAlive   = time.Second
+	fetchLogInterval = 2 * time.Second
+	fetchPatience    = 10 * time.Second
+	redialInterval   = 500 * time.Millisecond
+	startedTogether  = 1500 * time.Millisecond
+	quietStart       = 2 * time.Second
+	lateNotes        = time.Second
+	seedTimeout      = 10 * time.Second
+	attachTimeout    = 30 * time.Second
 
 	copyWait       = 400 * time.Millisecond
 	slotsReserved  = 3 * time.Second

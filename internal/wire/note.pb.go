@@ -204,11 +204,15 @@ type PeerNote struct {
 	Durable    *bool                  `protobuf:"varint,17,opt,name=durable" json:"durable,omitempty"`                         // CONFIRMED: the sender runs with -durable
 	HasJournal *bool                  `protobuf:"varint,18,opt,name=has_journal,json=hasJournal" json:"has_journal,omitempty"` // CONFIRMED: and with a journal
 	// CONFIRMED. Without a round, it only reports these.
-	Host          *string    `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`            // address of a disk
-	Disk          *string    `protobuf:"bytes,20,opt,name=disk" json:"disk,omitempty"`            // its identity
-	Stored        *uint64    `protobuf:"varint,21,opt,name=stored" json:"stored,omitempty"`       // it has everything of this epoch up to this rev
-	Committed     *uint64    `protobuf:"varint,22,opt,name=committed" json:"committed,omitempty"` // a quorum of the disks has
-	Epoch         *PeerEpoch `protobuf:"bytes,23,opt,name=epoch" json:"epoch,omitempty"`          // EPOCH
+	Host      *string    `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`            // address of a disk
+	Disk      *string    `protobuf:"bytes,20,opt,name=disk" json:"disk,omitempty"`            // its identity
+	Stored    *uint64    `protobuf:"varint,21,opt,name=stored" json:"stored,omitempty"`       // it has everything of this epoch up to this rev
+	Committed *uint64    `protobuf:"varint,22,opt,name=committed" json:"committed,omitempty"` // a quorum of the disks has
+	Epoch     *PeerEpoch `protobuf:"bytes,23,opt,name=epoch" json:"epoch,omitempty"`          // EPOCH
+	// FETCH, PART: see package flow. Releases before 1.4.0 send neither. A PART with an attempt may lack its part: then it
+	// only counts the parts that were sent, of the snapshot at instance.
+	Attempt       *uint64 `protobuf:"varint,24,opt,name=attempt" json:"attempt,omitempty"`
+	Parts         *uint64 `protobuf:"varint,25,opt,name=parts" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -402,6 +406,20 @@ func (x *PeerNote) GetEpoch() *PeerEpoch {
 		return x.Epoch
 	}
 	return nil
+}
+
+func (x *PeerNote) GetAttempt() uint64 {
+	if x != nil && x.Attempt != nil {
+		return *x.Attempt
+	}
+	return 0
+}
+
+func (x *PeerNote) GetParts() uint64 {
+	if x != nil && x.Parts != nil {
+		return *x.Parts
+	}
+	return 0
 }
 
 // PeerRenewal is a client's request to renew its session, or the answer of the session leader. Zero values are absent.
@@ -1683,7 +1701,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\x91\a\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xc1\a\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1709,7 +1727,9 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x04disk\x18\x14 \x01(\tR\x04disk\x12\x16\n" +
 	"\x06stored\x18\x15 \x01(\x04R\x06stored\x12\x1c\n" +
 	"\tcommitted\x18\x16 \x01(\x04R\tcommitted\x12,\n" +
-	"\x05epoch\x18\x17 \x01(\v2\x16.doozer.peer.PeerEpochR\x05epoch\"\x9a\x01\n" +
+	"\x05epoch\x18\x17 \x01(\v2\x16.doozer.peer.PeerEpochR\x05epoch\x12\x18\n" +
+	"\aattempt\x18\x18 \x01(\x04R\aattempt\x12\x14\n" +
+	"\x05parts\x18\x19 \x01(\x04R\x05parts\"\x9a\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +

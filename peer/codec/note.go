@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -17,11 +18,13 @@ type Note struct {
 	Mutations [][]byte  // Forward
 	Silent    []string  // Report
 	Heard     []string  // Report
-	Fetch     Fetch     // FetchPart
-	Part      *Part     // PartOf
+	Fetch     Fetch     // FetchPart; in a PartOf without a part, the instance of the snapshot
+	Part      *Part     // PartOf; nil if the note only counts the parts that were sent
 	Assemble  *Assemble // Assembling
 	Renewals  []Renewal // Renew, Renewed
 	Votes     *Votes    // VotesOf
+
+	Sequence flow.Sequence // FetchPart, PartOf
 
 	Journals []JournalReport // Journals
 	Sync     bool            // Journals: somebody waits for the disks

@@ -76,7 +76,8 @@ func checkNote(n *Note) error {
 		{reportsOK(n.Journals) && n.SyncRev >= 0, "journals"},
 		{confirmationOK(&n.Confirmation), "confirmation"},
 		{(n.Kind == EpochOf) == (n.Epoch != nil) && (n.Epoch == nil || epochOK(n.Epoch)), "epoch"},
-		{(n.Kind == PartOf) == (n.Part != nil) && (n.Part == nil || partOK(n.Part)), "part"},
+		{n.Part == nil && (n.Kind != PartOf || n.Sequence.Attempt > 0) || n.Part != nil && n.Kind == PartOf && partOK(n.Part), "part"},
+		{n.Sequence.Parts <= math.MaxInt64, "sequence"},
 		{(n.Kind == VotesOf) == (n.Votes != nil) && (n.Votes == nil || votesNoteOK(n.Votes)), "votes"},
 		{(n.Kind == Assembling) == (n.Assemble != nil) && (n.Assemble == nil || assembleOK(n.Assemble)), "assemble"},
 	} {
@@ -175,6 +176,8 @@ func wireNote(n *Note) *wire.PeerNote {
 		Instance:  optional(n.Fetch.Instance),
 		Offset:    optional(uint64(n.Fetch.Offset)),
 		Above:     optional(n.Fetch.Above),
+		Attempt:   optional(n.Sequence.Attempt),
+		Parts:     optional(n.Sequence.Parts),
 		Sync:      optionalFlag(n.Sync),
 		SyncRev:   optional(uint64(n.SyncRev)),
 		Epoch:     wireEpoch(n.Epoch),
@@ -306,6 +309,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync(), SyncRev: int64(w.GetSyncRev())}
 	ok := w.GetOffset() <= math.MaxInt32
 	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
+	n.Sequence.Attempt, n.Sequence.Parts = w.GetAttempt(), w.GetParts()
 	n.Confirmation, n.Epoch = confirmationOf(w), epochOf(w.Epoch)
 	for _, r := range w.Renewals {
 		ok = ok && r.GetLeft() <= math.MaxInt64/uint64(time.Millisecond)

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -56,6 +57,8 @@ func aNoteOfEach() []Note {
 			EpochStance: EpochStance{Asks: true, Ready: true, Member: true, Open: true, Promised: 2, Leader: "L", Shown: true, Source: "S"},
 		}},
 		{Kind: Renewed, Renewals: []Renewal{{Number: 7, Left: 9900 * time.Millisecond}, {Number: 8, Ended: true}, {Number: 9}}},
+		{Kind: FetchPart, Sequence: flow.Sequence{Attempt: 7, Parts: 3}},
+		{Kind: PartOf, Fetch: Fetch{Instance: 1000}, Sequence: flow.Sequence{Attempt: 7, Parts: 5}},
 	}
 	recovery, journal := *founding, &Journal{Cluster: "OLD", Rev: 1<<32 + 7, Time: 1767355200000, Origin: "OLDER 55\n"}
 	recovery.Source, recovery.Journal = testLink.To, journal

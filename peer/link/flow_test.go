@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -127,4 +128,41 @@ func TestNineConnectedPeers(t *testing.T) {
 			}
 		}
 	}
+}
+
+type progressNode struct {
+	*testNode
+	arriving chan Remote
+}
+
+func (n progressNode) Arriving(from Remote) {
+	select {
+	case n.arriving <- from:
+	default:
+	}
+}
+
+func TestHandlerHearsOfAFrameBeforeItsEnd(t *testing.T) {
+	a, b := start(t, "A"), start(t, "B")
+	h := progressNode{b, make(chan Remote, 1)}
+	b.handler = h
+	passed, rest := 0, make(chan struct{})
+	slow := Peer{"B", startRelay(t, b.addr(), func(bytes []byte) []byte {
+		if passed += len(bytes); passed > 1<<19 {
+			<-rest
+		}
+		return bytes
+	})}
+	a.Want([]Peer{slow})
+	a.await("has a link", func() bool { return len(a.met) > 0 })
+	a.Send(slow, make([]byte, 1<<20))
+	select {
+	case from := <-h.arriving:
+		assert.Equal(t, "A", from.ID)
+	case <-time.After(testPatience):
+		t.Error("the handler has heard nothing")
+	}
+	assert.Equal(t, 0, len(b.received()))
+	close(rest)
+	b.await("got the frame", func() bool { return len(b.got) == 1 })
 }

@@ -114,8 +114,13 @@ func (t *Transport) receive(in *incoming, s *session, source io.Reader) error {
 	t.wake(s.other.Addr, s.secret)
 	t.reportComparison(s)
 	t.handler.Hailed(s.other)
-	frames := wire.NewReader(idleTimeoutReader{in.conn, source, t.config.Silence}, wire.MaxFrame)
+	reader := &idleTimeoutReader{conn: in.conn, in: source, silence: t.config.Silence}
+	if h, ok := t.handler.(progressHandler); ok {
+		reader.arriving = func() { h.Arriving(s.other) }
+	}
+	frames := wire.NewReader(reader, wire.MaxFrame)
 	for {
+		reader.isInFrame = false
 		sealed, err := frames.Next()
 		if errors.Is(err, wire.ErrFrameSize) {
 			return fmt.Errorf("%w: %w", ErrProtocol, err)

@@ -15,8 +15,8 @@ import (
 )
 
 // writeChunk is how many bytes are written under one deadline. A slow network may take long for a whole queue,
-// but not for this.
-const writeChunk = 256 << 10
+// but not for this: about 100 kbit/s are enough.
+const writeChunk = 64 << 10
 
 // dialTCP connects to addr over IPv4 or IPv6, whichever answers first.
 func (c *Config) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
@@ -107,10 +107,21 @@ type idleTimeoutReader struct {
 	conn    net.Conn
 	in      io.Reader // reads from conn
 	silence time.Duration
+
+	arriving   func() // says that a frame has arrived in part; may be nil
+	isInFrame  bool   // something was read since the last frame ended
+	reportedAt time.Time
 }
 
-func (p idleTimeoutReader) Read(b []byte) (int, error) {
-	_ = p.conn.SetReadDeadline(time.Now().Add(p.silence))
+func (p *idleTimeoutReader) Read(b []byte) (int, error) {
+	now := time.Now()
+	if p.isInFrame && p.arriving != nil && now.Sub(p.reportedAt) >= arrivingInterval {
+		p.reportedAt = now
+		p.arriving()
+		now = time.Now() // the handler may block
+	}
+	p.isInFrame = true
+	_ = p.conn.SetReadDeadline(now.Add(p.silence))
 	return p.in.Read(b)
 }
 

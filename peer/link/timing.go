@@ -14,6 +14,7 @@ import (
 //	DefaultMaxBackoff          1 s       the longest pause between two attempts; a restarted process is found after this
 //
 //	minBackoff                 20 ms     the first pause between two attempts
+//	arrivingInterval           20 ms     between two reports that a frame is arriving
 //	heartbeatsPerSilence       4         a link without frames carries a heartbeat every 2.5 s, so three of them may be late
 //	farewellTimeout            1 s       to tell the other side that a link is not needed any more; a busy host takes that long
 //	keepAlive                  25 s      the kernel closes an outgoing connection when the remote host is gone
@@ -25,6 +26,7 @@ const (
 	DefaultMaxBackoff       = time.Second
 
 	minBackoff           = 20 * time.Millisecond
+	arrivingInterval     = 20 * time.Millisecond
 	heartbeatsPerSilence = 4
 	farewellTimeout      = time.Second
 )

@@ -376,8 +376,11 @@ func noteString(n *codec.Note) string {
 	case codec.Report:
 		s += fmt.Sprintf(" silent %v, heard %v", n.Silent, n.Heard)
 	case codec.FetchPart:
-		s += fmt.Sprintf(" %d from file %d", n.Fetch.Instance, n.Fetch.Offset)
+		s += fmt.Sprintf(" %d from file %d", n.Fetch.Instance, n.Fetch.Offset) + fmt.Sprint(" ", n.Sequence)
 	case codec.PartOf:
+		if s += fmt.Sprint(" ", n.Sequence); n.Part == nil {
+			break
+		}
 		s += fmt.Sprintf(" %d, rev %d: files %d to %d of %d", n.Part.Snapshot.Instance, n.Part.Rev, n.Part.Offset, n.Part.Offset+len(n.Part.Content), n.Part.Files)
 	case codec.Confirm, codec.Confirmed:
 		s += fmt.Sprintf(" %+v", n.Confirmation)

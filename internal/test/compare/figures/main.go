@@ -40,6 +40,7 @@ var parts = []report.Part{
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
 	{Name: "stalls", Title: "Clusters: what clients notice of hosts that stand still or join", Measure: measureStalls},
 	{Name: "joining", Title: "Clusters: a node joins", Measure: measureJoining},
+	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},
 	{Name: "returning", Title: "Clusters: a voter is killed and started again", Measure: measureReturning},
 	{Name: "idle", Title: "Clusters: no load", Measure: measureIdle},
 	{Name: "locks", Title: "Clusters: the holder of a lock dies", Measure: measureLocks},

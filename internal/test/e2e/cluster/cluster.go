@@ -37,6 +37,7 @@ type Options struct {
 	Env      []string
 	Secret   string // of the clients, or ""
 	Netem    bool   // the wires can be made rough: see the words rough and smooth
+	Lines    bool   // hosts can be put behind slow lines: see SetLine
 	Loopback string // the first three bytes of the hosts' addresses, such as "127.1.2", for hosts without a network of their own; "": only if there are no others
 }
 
@@ -78,7 +79,7 @@ func New(bins e2e.Binaries, o Options) (*Cluster, error) {
 	if c.dir, err = os.MkdirTemp("", "doozer-cluster-"); err != nil {
 		return nil, err
 	}
-	if o.Netem && !hasNetem() {
+	if o.Lines || o.Netem && !hasNetem() {
 		c.emulator, err = newEmulator(c)
 	} else {
 		_, err = c.Sh(fmt.Sprintf("hosts %d", o.Hosts))

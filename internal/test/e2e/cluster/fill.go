@@ -17,6 +17,11 @@ const (
 
 // Fill makes files of 128 bytes in a directory, through host 1.
 func (c *Cluster) Fill(ctx context.Context, dir string, files int) error {
+	return c.FillWith(ctx, dir, files, make([]byte, 128))
+}
+
+// FillWith is Fill for files with a body of at most 4 kB.
+func (c *Cluster) FillWith(ctx context.Context, dir string, files int, body []byte) error {
 	cl, err := c.Dial(ctx, 1)
 	if err != nil {
 		return err
@@ -24,7 +29,6 @@ func (c *Cluster) Fill(ctx context.Context, dir string, files int) error {
 	defer cl.Close()
 	sets, ctx := errgroup.WithContext(ctx)
 	sets.SetLimit(fillers)
-	body := make([]byte, 128)
 	for begin := 0; begin < files; begin += filledOnce {
 		sets.Go(func() error {
 			txn := cl.Txn()

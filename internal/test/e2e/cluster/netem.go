@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -30,13 +31,15 @@ func hasNetem() bool {
 	return err == nil
 }
 
-// An emulator connects the hosts if the kernel has no netem. Each host has a TUN interface. This process reads the
+// An emulator connects the hosts if the kernel has no netem, or if they get a [Line]. Each host has a TUN interface. This process reads the
 // packets from it, and forwards, delays or drops them.
 type emulator struct {
 	dir      string
 	mu       sync.Mutex
 	ends     map[[4]byte]*os.File // by the address of a host; this machine has one, too
 	impaired map[[4]byte]bool     // hosts of which what they send is lost or late
+	lines    map[byte]*Line       // by the last byte of the address of a host
+	closed   chan struct{}
 	work     sync.WaitGroup
 	commands *os.File
 }
@@ -51,7 +54,7 @@ const maxPacket = 64 << 10
 
 // newEmulator makes the hosts of c.
 func newEmulator(c *Cluster) (*emulator, error) {
-	w := &emulator{dir: c.dir, ends: map[[4]byte]*os.File{}, impaired: map[[4]byte]bool{}}
+	w := &emulator{dir: c.dir, ends: map[[4]byte]*os.File{}, impaired: map[[4]byte]bool{}, lines: map[byte]*Line{}, closed: make(chan struct{})}
 	var k int
 	if _, err := fmt.Sscanf(c.net, "10.77.%d", &k); err != nil {
 		return nil, err
@@ -122,12 +125,12 @@ func (w *emulator) readCommands() {
 
 // forward forwards the packets of one host.
 func (w *emulator) forward(from [4]byte, end *os.File) {
-	for {
-		packet := make([]byte, maxPacket)
-		n, err := end.Read(packet)
+	for buffer := make([]byte, maxPacket); ; {
+		n, err := end.Read(buffer)
 		if err != nil {
 			return
 		}
+		packet := bytes.Clone(buffer[:n])
 		const destination = 16 // in the header of IPv4
 		if n < destination+4 || packet[0]>>4 != 4 {
 			continue
@@ -137,18 +140,23 @@ func (w *emulator) forward(from [4]byte, end *os.File) {
 			continue
 		}
 		w.mu.Lock()
-		rough := w.impaired[from]
+		rough, fromLine, toLine := w.impaired[from], w.lines[from[3]], w.lines[packet[destination+3]]
 		w.mu.Unlock()
 		switch {
+		case fromLine != nil:
+			fromLine.out.send(packet, to)
+		case toLine != nil:
+			toLine.in.send(packet, to)
 		case !rough:
-			_, _ = to.Write(packet[:n])
+			_, _ = to.Write(packet)
 		case rand.Float64() >= netemLoss:
-			time.AfterFunc(rand.N(netemDelay), func() { _, _ = to.Write(packet[:n]) })
+			time.AfterFunc(rand.N(netemDelay), func() { _, _ = to.Write(packet) })
 		}
 	}
 }
 
 func (w *emulator) close() {
+	close(w.closed)
 	for _, end := range w.ends {
 		end.Close()
 	}

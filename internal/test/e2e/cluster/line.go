@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A Line connects a host to all others. It has a rate in each direction, and drops what its buffer cannot take.
+type Line struct{ in, out *direction }
+
+const (
+	lineBuffer  = 100 * time.Millisecond // the longest wait of a packet before it is sent
+	linePackets = 1 << 16                // on their way in one direction
+)
+
+// SetLine puts host n behind a line with a rate in bits per second. The cluster needs [Options.Lines].
+func (c *Cluster) SetLine(n int, rate float64, roundTrip time.Duration) *Line {
+	w := c.emulator
+	l := &Line{in: w.newDirection(rate, roundTrip/2), out: w.newDirection(rate, roundTrip/2)}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lines[byte(n)] = l
+	return l
+}
+
+// Received returns the bytes of all packets that have reached the host.
+func (l *Line) Received() int64 { return l.in.bytes.Load() }
+
+// A direction is one half of a line.
+type direction struct {
+	rate    float64
+	delay   time.Duration
+	packets chan delayedPacket
+	bytes   atomic.Int64
+
+	mu     sync.Mutex
+	freeAt time.Time // when the last packet has been sent
+}
+
+type delayedPacket struct {
+	data []byte
+	to   *os.File
+	due  time.Time
+}
+
+func (w *emulator) newDirection(rate float64, delay time.Duration) *direction {
+	d := &direction{rate: rate, delay: delay, packets: make(chan delayedPacket, linePackets)}
+	w.work.Go(func() {
+		for {
+			select {
+			case <-w.closed:
+				return
+			case p := <-d.packets:
+				time.Sleep(time.Until(p.due))
+				d.bytes.Add(int64(len(p.data)))
+				_, _ = p.to.Write(p.data)
+			}
+		}
+	})
+	return d
+}
+
+func (d *direction) send(data []byte, to *os.File) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := time.Now()
+	wait := max(d.freeAt.Sub(now), 0)
+	if wait > lineBuffer || len(d.packets) == linePackets {
+		return
+	}
+	d.freeAt = now.Add(wait + time.Duration(float64(8*len(data))/d.rate*float64(time.Second)))
+	d.packets <- delayedPacket{data, to, d.freeAt.Add(d.delay)}
+}

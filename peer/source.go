@@ -1,0 +1,268 @@
+package peer
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/flow"
+	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/store"
+)
+
+// maxSnapshots is how many snapshots are kept for other processes at once.
+const maxSnapshots = 4
+
+// leastWindow is the window of a transfer on a slow link, in bytes. One part is on its way while the one before it is
+// acknowledged.
+const leastWindow = codec.MaxPartBytes * 3 / 2
+
+// A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
+// costs only the memory of what has changed since. If that is too much, the store revokes it, and the fetch starts again.
+type source struct {
+	held    []*servedSnapshot
+	uploads map[string]*upload // by the id of the receiver
+}
+
+// An upload is one attempt to send a snapshot to a process.
+type upload struct {
+	*flow.Sender
+	snapshot *servedSnapshot
+	offset   int  // of the next part
+	isSent   bool // there is no next part
+	askedAt  time.Duration
+}
+
+// A servedSnapshot is sent in parts to the processes that ask for it.
+type servedSnapshot struct {
+	position   consensus.Snapshot
+	tree       *store.Hold
+	last       store.Event // the event that led to tree
+	founded    bool        // the cluster had its first files, which name the members
+	born, used time.Duration
+
+	undo store.UndoLog // the history of tree
+}
+
+// onFetch sends parts of the snapshot that was asked for. If that one is not kept, it sends the first parts of
+// the newest.
+func (c *Core) onFetch(n *codec.Note) {
+	if c.engine == nil || !c.Joined() && !c.foundsWith(n.From) || c.members.Escaping() || n.Fetch.Offset < 0 {
+		return
+	}
+	c.source.forget(c.now)
+	if n.Sequence.Attempt == 0 || c.config.FirstRelease {
+		c.sendOnePart(n)
+		return
+	}
+	u := c.source.uploads[n.From]
+	if u == nil || !u.Continues(n.Sequence) {
+		u = c.beginUpload(n)
+	}
+	if u.snapshot == nil || !slices.Contains(c.source.held, u.snapshot) {
+		u.snapshot, u.offset = c.snapshotFor(n.Fetch)
+		u.isSent = n.Fetch.Above > 0 && u.snapshot.position.Instance <= n.Fetch.Above // the count tells the receiver that
+	}
+	u.askedAt = c.now
+	c.use(u.snapshot, n.Fetch)
+	if !u.Acknowledge(c.now, n.Sequence) {
+		c.note(codec.Note{Kind: codec.PartOf, To: n.From, Sequence: u.Next(), Fetch: codec.Fetch{Instance: u.snapshot.position.Instance}})
+	}
+	for !u.isSent && u.HasRoom() {
+		var part *codec.Part
+		part, u.offset, u.isSent = u.snapshot.part(u.offset)
+		c.note(codec.Note{Kind: codec.PartOf, To: n.From, Sequence: u.Send(partSize(part)), Part: part})
+	}
+}
+
+// beginUpload begins the attempt of a request. Its window leaves half of the link's queue to other frames.
+func (c *Core) beginUpload(n *codec.Note) *upload {
+	if c.source.uploads == nil {
+		c.source.uploads = map[string]*upload{}
+	}
+	queue := int(memory.AtMost(c.config.shares().LinkQueue(), link.DefaultMaxQueueBytes))
+	u := &upload{Sender: flow.NewSender(n.Sequence, leastWindow, max(queue/2, 1))}
+	c.source.uploads[n.From] = u
+	return u
+}
+
+// sendOnePart answers a process of a release before 1.4.0, which asks for each part by itself.
+func (c *Core) sendOnePart(n *codec.Note) {
+	h, offset := c.snapshotFor(n.Fetch)
+	c.use(h, n.Fetch)
+	part, _, _ := h.part(offset)
+	if c.config.FirstRelease {
+		for k := range part.Content {
+			part.Content[k].Changed = 0
+		}
+		part.History = nil
+	}
+	c.note(codec.Note{Kind: codec.PartOf, To: n.From, Part: part})
+}
+
+// snapshotFor returns the snapshot that answers a request, and the offset of the first part to send.
+func (c *Core) snapshotFor(f codec.Fetch) (h *servedSnapshot, offset int) {
+	h = c.source.find(f.Instance)
+	continues := f.Offset > 0 && f.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
+	if h == nil || !h.mayHave(f.Offset) || h.position.Instance <= f.Above && !continues {
+		return c.newest(f.Above), 0
+	}
+	return h, f.Offset
+}
+
+// use keeps a snapshot for a request, and this node, too, if it is about to leave.
+func (c *Core) use(h *servedSnapshot, f codec.Fetch) {
+	h.used = c.now
+	if h.position.Instance > f.Above {
+		c.members.Joining() // a process that has applied all of this already is not joining: one that has lost the majority asks again and again
+	}
+}
+
+// partSize returns about how many bytes a part takes on a link.
+func partSize(p *codec.Part) int {
+	const fileOverhead = 24
+	bytes := len(p.KeyHistory)
+	for k := range p.Content {
+		bytes += fileOverhead + len(p.Content[k].Path) + len(p.Content[k].Body)
+	}
+	if p.History != nil {
+		for _, u := range p.History.Undo {
+			bytes += u.Size()
+		}
+	}
+	return bytes
+}
+
+// foundsWith reports whether this node is founding a cluster together with id. id may need a snapshot even
+// though the store is still empty. A joining process waits until it is not.
+func (c *Core) foundsWith(id string) bool {
+	f := c.members.Founding()
+	return f != nil && f.Has(id)
+}
+
+func (s *source) find(instance uint64) *servedSnapshot {
+	for _, h := range s.held {
+		if h.position.Instance == instance {
+			return h
+		}
+	}
+	return nil
+}
+
+// newest returns a recent snapshot. If possible, its instance is above the given one. It names the current voters: those before them may
+// have ended, and the process that joins would have to find others first.
+func (c *Core) newest(above uint64) *servedSnapshot {
+	s, position := &c.source, c.engine.Snapshot()
+	if k := len(s.held); k > 0 && c.now-s.held[k-1].born < snapshotFresh {
+		h := s.held[k-1]
+		if h.founded == c.Joined() && lastEra(h.position) == lastEra(position) && (h.position.Instance > above || position.Instance <= above) {
+			return h
+		}
+	}
+	if len(s.held) == maxSnapshots {
+		idlest, last := slices.MinFunc(s.held, func(a, b *servedSnapshot) int { return cmp.Compare(a.used, b.used) }), s.held[maxSnapshots-1]
+		if s.isUploading(idlest, c.now) && last.founded == c.Joined() && last.position.Instance > above {
+			return last // otherwise, more receivers than snapshots would make each other start again for ever
+		}
+		s.drop(func(h *servedSnapshot) bool { return h == idlest })
+	}
+	h := &servedSnapshot{position: position, tree: c.store.Hold(c.store.Snapshot()), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
+	h.undo = c.store.UndoLog(c.store.Snapshot().Rev(), store.MaxUndoChanges, int(memory.AtMost(c.config.shares().Log(), store.MaxUndoBytes)))
+	s.held = append(s.held, h)
+	return h
+}
+
+// isUploading reports whether a live process waits for further parts of a snapshot.
+func (s *source) isUploading(h *servedSnapshot, now time.Duration) bool {
+	for _, u := range s.uploads {
+		if u.snapshot == h && !u.isSent && now-u.askedAt < 2*fetchKeepAlive {
+			return true
+		}
+	}
+	return false
+}
+
+// lastEra returns the instance from which the newest voters vote.
+func lastEra(s consensus.Snapshot) uint64 { return s.Eras[len(s.Eras)-1].From }
+
+// forget drops the snapshots that nobody fetches any more, and those that were revoked.
+func (s *source) forget(now time.Duration) {
+	s.drop(func(h *servedSnapshot) bool { return now-h.used > snapshotKept || h.files() == nil })
+	maps.DeleteFunc(s.uploads, func(_ string, u *upload) bool { return now-u.askedAt > snapshotKept })
+}
+
+func (s *source) forgetAll() { s.drop(func(*servedSnapshot) bool { return true }) }
+
+func (s *source) drop(unwanted func(*servedSnapshot) bool) {
+	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool {
+		if !unwanted(h) {
+			return false
+		}
+		h.tree.Release()
+		h.undo = store.UndoLog{} // an upload may still point to h
+		return true
+	})
+}
+
+// files returns the tree, or nil if the store has revoked it. Only applying a change does that.
+func (h *servedSnapshot) files() *store.Snapshot {
+	tree, _ := h.tree.Snapshot()
+	return tree
+}
+
+// mayHave reports whether a part may begin at offset. The history of keys has no fixed length: compactions shorten it.
+func (h *servedSnapshot) mayHave(offset int) bool {
+	return offset <= h.files().Len()+len(h.undo.Changes) || h.files().HasLevel3()
+}
+
+// part returns the part that begins at offset, and where the next one begins. The history of keys comes last, and its
+// changes get parts of their own.
+func (h *servedSnapshot) part(offset int) (p *codec.Part, next int, isLast bool) {
+	p = h.filesPart(offset)
+	keys := h.files().Keys()
+	if keys == nil || p.End() < p.Length() {
+		return p, p.End(), p.End() >= p.Length()
+	}
+	size := codec.MaxPartBytes
+	if p.End() > offset {
+		size = 0
+	}
+	history := keys.HistoryPart(p.End()-p.Length(), size)
+	p.KeyHistory = history.Append(nil)
+	return p, p.End() + len(history.Undos), history.IsLast
+}
+
+// filesPart returns the files from offset on. Their history follows, in the same part if there is room.
+func (h *servedSnapshot) filesPart(offset int) *codec.Part {
+	tree := h.files()
+	p := &codec.Part{Snapshot: h.position, Rev: tree.Rev(), Files: tree.Len(), Offset: offset}
+	if offset == 0 && h.last.Op == store.Del {
+		p.Deleted = h.last.Path
+	}
+	bytes := 0
+	for e := range tree.Files(min(offset, p.Files)) {
+		bytes += len(e.Path) + len(e.Body)
+		if len(p.Content) == codec.MaxPartFiles || bytes > codec.MaxPartBytes && len(p.Content) > 0 {
+			break
+		}
+		p.Content = append(p.Content, codec.File{Path: e.Path, Rev: e.Rev, Body: e.Body, Session: e.Session, Changed: e.Changed, Key: e.Key})
+	}
+	if h.undo.Since >= p.Rev {
+		return p
+	}
+	p.History = &codec.History{Since: h.undo.Since, CtlSince: h.undo.CtlSince, Changes: len(h.undo.Changes)}
+	if first := offset + len(p.Content) - p.Files; first >= 0 {
+		for _, u := range h.undo.Changes[min(first, len(h.undo.Changes)):] {
+			bytes += u.Size()
+			if count := len(p.Content) + len(p.History.Undo); count == codec.MaxPartFiles || bytes > codec.MaxPartBytes && count > 0 {
+				break
+			}
+			p.History.Undo = append(p.History.Undo, u)
+		}
+	}
+	return p
+}
