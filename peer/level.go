@@ -62,7 +62,7 @@ func (c *Config) links() int {
 	case c.withoutLimit:
 		return store.LevelTransaction
 	}
-	return linksWithLevel3
+	return linksOfRelease14
 }
 
 // Supports says that process id has proved in a handshake which level it supports.

@@ -72,6 +72,7 @@ type options struct {
 	rules        []access.Rule // of -read and -write
 	certificate  bool
 	newToken     bool
+	admin        bool
 	help         bool
 	version      bool
 	tls          tlsOptions
@@ -130,6 +131,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.who, "who", o.who, "log: also print the user and the address of each change")
 	f.Func("read", "grant, revoke: the right to read at and below `PATH`; may be repeated", o.addRule(false))
 	f.Func("write", "grant, revoke: the right to write at and below `PATH`; may be repeated", o.addRule(true))
+	f.BoolVar(&o.admin, "admin", o.admin, "grant, revoke: the right to do everything, also to manage users")
 	f.BoolVar(&o.certificate, "cert", o.certificate, "grant: a client certificate with the name of the user is enough")
 	f.BoolVar(&o.newToken, "new-token", o.newToken, "grant: print a new token, which replaces the old one")
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")

@@ -20,16 +20,18 @@ func grantCommand() command {
 		args:    []string{"USER"},
 		summary: "let a user read or write below some paths; print its token",
 		help: `Lets USER read below each path of -read, and read and write below each path of -write. A path
-includes the keys of etcd that look like it. grant needs the secret for writing.
+includes the keys of etcd that look like it. With -admin, USER is an administrator: it may do all
+that the secret for writing allows to a client, under its own name. etcd's clients know this right
+as the role root. Only administrators and the secret for writing can run grant.
 
 For a new user, it prints a token, which goes where a secret goes: 'HOST:PORT&sk=TOKEN'. The
 token cannot be shown again. -new-token replaces it. With -cert, a verified client certificate
 whose common name is USER is enough, and a new user gets no token.
 
 An existing user keeps its token and its other paths. All servers need release 1.3.0 or later,
-and servers of earlier releases cannot join while there are users.`,
+and servers of earlier releases cannot join while there are users. -admin needs release 1.4.0.`,
 		example: "$ doozer grant billing -write /billing -read /shared\nbilling-6JXN4QWZLK3T7RBHVD2MYCPA5E",
-		options: []string{"read", "write", "cert", "new-token", "json"},
+		options: []string{"read", "write", "admin", "cert", "new-token", "json"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.grant) },
 	}
 }
@@ -40,12 +42,12 @@ func revokeCommand() command {
 		args:    []string{"USER"},
 		summary: "delete a user, or take some of its paths away",
 		help: `Deletes USER. With -read, it only takes that path away, and with -write, the right to write there.
-Each path must be one that users lists for USER.
+With -admin, USER is no longer an administrator. Each path must be one that users lists for USER.
 
 The open watches of the user end, and none of its writes that need the lost rights is applied
 after revoke has returned. The files of a deleted user stay. Its locks end after their ttl.`,
 		example: "$ doozer revoke billing",
-		options: []string{"read", "write"},
+		options: []string{"read", "write", "admin"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.revoke) },
 	}
 }
@@ -55,8 +57,8 @@ func usersCommand() command {
 		name:    "users",
 		summary: "list the users and their rights",
 		help: `Prints a line for each user: its name, how it proves who it is, and the paths that it may read
-and write. Roles are those of etcd: "etcdctl role get" shows them. users needs the secret for
-writing.`,
+and write. Roles are those of etcd: "etcdctl role get" shows them. Only administrators and the
+secret for writing can run users.`,
 		example: "$ doozer users\nbilling  token  write /billing, read /shared",
 		options: []string{"json"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.users) },
@@ -77,7 +79,7 @@ func explainUsers(err error) error {
 	case errors.Is(err, client.ErrBadPath):
 		return errors.New("this server has no users: it needs release 1.3.0 or later")
 	case errors.Is(err, client.ErrPermission):
-		return console.Advise(err, "Only the secret for writing, DOOZER_RWSECRET, manages users.")
+		return console.Advise(err, "Only an administrator or the secret for writing, DOOZER_RWSECRET, manages users.")
 	}
 	return err
 }
@@ -121,9 +123,10 @@ func (c *call) grant(ctx context.Context, cl *client.Client) error {
 	}
 	name, token := c.args[0], ""
 	err = changeUser(ctx, cl, name, func(u *access.User, isNew bool) error {
-		if isNew && len(c.rules) == 0 {
+		if isNew && len(c.rules) == 0 && !c.admin {
 			return fmt.Errorf("%s would have no rights: give -read PATH or -write PATH", name)
 		}
+		u.SetAdmin(u.IsAdmin() || c.admin)
 		for _, rule := range c.rules {
 			if i := slices.IndexFunc(u.Rules, rule.SameTarget); i >= 0 {
 				u.Rules[i].Write = u.Rules[i].Write || rule.Write
@@ -155,7 +158,7 @@ func (c *call) revoke(ctx context.Context, cl *client.Client) error {
 	}
 	name := c.args[0]
 	noUser := fmt.Errorf("there is no user %s", name)
-	if len(c.rules) == 0 {
+	if len(c.rules) == 0 && !c.admin {
 		_, rev, err := readUser(ctx, cl, name) // a damaged file is deleted, too
 		if rev > client.Missing {
 			return cl.Del(ctx, access.UserPath(name), client.Clobber)
@@ -169,6 +172,10 @@ func (c *call) revoke(ctx context.Context, cl *client.Client) error {
 		if isNew {
 			return noUser
 		}
+		if c.admin && !u.IsAdmin() {
+			return fmt.Errorf("%s is no administrator. It has: %s", name, rightsOf(u))
+		}
+		u.SetAdmin(u.IsAdmin() && !c.admin)
 		return takeRules(u, c.rules)
 	})
 }
@@ -192,6 +199,7 @@ func takeRules(u *access.User, rules []access.Rule) error {
 type userObject struct {
 	User   string   `json:"user"`
 	Proofs []string `json:"proofs"` // token, password, certificate
+	Admin  bool     `json:"admin,omitempty"`
 	Read   []string `json:"read,omitempty"`
 	Write  []string `json:"write,omitempty"`
 	Roles  []string `json:"roles,omitempty"`
@@ -219,7 +227,7 @@ func (c *call) users(ctx context.Context, cl *client.Client) error {
 }
 
 func userObjectOf(u *access.User) userObject {
-	object := userObject{User: u.Name, Proofs: []string{}, Roles: u.Roles}
+	object := userObject{User: u.Name, Proofs: []string{}, Admin: u.IsAdmin(), Roles: u.Roles}
 	for proof, has := range map[string]bool{"token": u.Token != "", "password": u.Password != "", "certificate": u.Certificate} {
 		if has {
 			object.Proofs = append(object.Proofs, proof)
@@ -245,9 +253,12 @@ func rightsOf(u *access.User) string {
 		}
 	}
 	object := userObjectOf(u)
+	if object.Admin {
+		all = append(all, "administrator")
+	}
 	add("write", object.Write)
 	add("read", object.Read)
-	add("role", object.Roles)
+	add("role", slices.DeleteFunc(slices.Clone(object.Roles), func(role string) bool { return role == access.RootRole }))
 	if len(all) == 0 {
 		return "nothing"
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A Level is what a secret of the cluster allows. Each includes the ones before it.
+// A Level is what a secret of the cluster allows. Each includes the ones before it. A user with [RootRole] has Admin.
 type Level int
 
 // The levels.
@@ -40,8 +40,19 @@ type Config struct {
 	// CatchUp returns nil when Store has everything that was decided before the call.
 	CatchUp func(context.Context) error
 
+	// EarlierMember names a member that runs a release before 1.4.0, or returns "".
+	EarlierMember func() string
+
 	// Verify checks a chain of certificates that the TLS handshake has not verified.
 	Verify func([]*x509.Certificate) error
+}
+
+// EarlierMemberOf returns the method of a node for [Config.EarlierMember], or nil if it has none.
+func EarlierMemberOf(node any) func() string {
+	if n, ok := node.(interface{ EarlierMember() string }); ok {
+		return n.EarlierMember
+	}
+	return nil
 }
 
 // An Authority knows the secrets of a node and the users of its cluster. Any goroutine may use it.

@@ -48,7 +48,7 @@ func (c *Caller) Rights() *Rights {
 			user = nil
 		}
 	}
-	if last == nil || last.level != level || last.user != user {
+	if last == nil || last.bySecret != level || last.user != user {
 		last = c.newRights(level, user)
 		c.last.Store(last)
 	}
@@ -63,7 +63,10 @@ func (c *Caller) isAccepted(u *account) bool {
 }
 
 func (c *Caller) newRights(level Level, user *account) *Rights {
-	r := &Rights{authority: c.authority, level: level, user: user}
+	r := &Rights{authority: c.authority, level: level, bySecret: level, user: user}
+	if user != nil && user.IsAdmin() {
+		r.level = Admin
+	}
 	switch author := &r.envelope.Author; {
 	case c.level == Admin:
 		*author = store.Author{User: AdminName, Addr: c.addr}

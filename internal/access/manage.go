@@ -19,6 +19,10 @@ const stampLength = 12
 //
 // If u loses a right, it gets a new stamp. So its writes that are under way fail.
 func (r *Rights) PutUser(ctx context.Context, tree *store.Snapshot, u User, rev int64) (context.Context, store.Mutation, error) {
+	return r.putUser(ctx, tree, u, rev, false)
+}
+
+func (r *Rights) putUser(ctx context.Context, tree *store.Snapshot, u User, rev int64, restamp bool) (context.Context, store.Mutation, error) {
 	if !r.IsAdmin() {
 		return nil, store.Mutation{}, ErrDenied
 	}
@@ -30,11 +34,22 @@ func (r *Rights) PutUser(ctx context.Context, tree *store.Snapshot, u User, rev 
 		envelope.Permit = u.permit() // a guard alone would bring back a user that was revoked meanwhile
 	}
 	body, found, _ := tree.Get(UserPath(u.Name))
-	if old, err := ParseUser(body); err != nil || found != rev || !u.keepsRightsOf(&old) {
+	old, err := ParseUser(body)
+	if restamp || err != nil || found != rev || !u.keepsRightsOf(&old) {
 		u.Stamp = rand.Text()[:stampLength]
+	}
+	if member := r.authority.earlierMember(); member != "" && u.IsAdmin() && !old.IsAdmin() {
+		return nil, store.Mutation{}, refusal("not granted: member " + member + " runs a release before 1.4.0, which has no administrators: upgrade it first")
 	}
 	m := store.Mutation{Op: store.Set, Path: UserPath(u.Name), Guard: rev, Body: u.Marshal()}
 	return context.WithValue(ctx, envelopeKey{}, &envelope), m, nil
+}
+
+func (a *Authority) earlierMember() string {
+	if a.config.EarlierMember == nil {
+		return ""
+	}
+	return a.config.EarlierMember()
 }
 
 func (u *User) keepsRightsOf(old *User) bool {
@@ -57,6 +72,6 @@ func (r *Rights) PutRole(role Role, rev int64) (store.Mutation, error) {
 }
 
 // Restamp is PutUser for a user that has lost a right by a change of a role.
-func (r *Rights) Restamp(ctx context.Context, u User, rev int64) (context.Context, store.Mutation, error) {
-	return r.PutUser(ctx, nothing, u, rev)
+func (r *Rights) Restamp(ctx context.Context, tree *store.Snapshot, u User, rev int64) (context.Context, store.Mutation, error) {
+	return r.putUser(ctx, tree, u, rev, true)
 }

@@ -25,11 +25,12 @@ var errOwnCommand error = refusal("not written: only doozer grant changes users,
 type Rights struct {
 	authority *Authority
 	level     Level
+	bySecret  Level    // the level without that of the user
 	user      *account // nil if the caller is no user, or not any more
 	envelope  store.Envelope
 }
 
-// Level returns the level of the secrets that the caller has shown, or that everybody has.
+// Level returns the level of the secrets that the caller has shown, of its user, or that everybody has.
 func (r *Rights) Level() Level { return r.level }
 
 // IsAdmin reports whether the caller may do everything.

@@ -124,7 +124,7 @@ type Waiter interface{ Cancel() bool }
 
 // Wait calls fire once, with the first visible event from rev on that matches g.
 func (t Tree) Wait(g *store.Glob, rev int64, fire func(store.Event, error)) (Waiter, error) {
-	if r := t.rights(); r.IsAdmin() || r.level == Reader && r.user == nil && !mayBeWithin(g.Prefix(), ctl.AccessDir) {
+	if r := t.rights(); r.bySecret == Admin || r.level == Reader && r.user == nil && !mayBeWithin(g.Prefix(), ctl.AccessDir) {
 		return t.store.Wait(g, rev, fire) // no change of the users hides any of these
 	}
 	w := &waiter{tree: t, glob: g, fire: fire}

@@ -35,6 +35,9 @@ const (
 // AdminName is the author of changes that are made with the secret for writing. No user can have this name.
 const AdminName = "admin"
 
+// RootRole makes a user an administrator. It needs no file. A member of release 1.3.0 takes it for a role without rules.
+const RootRole = "root"
+
 // A Rule allows reading or writing of a subtree, or of keys of etcd.
 type Rule struct {
 	// Path is a file, or a directory with all that is below it. The rule includes the queue of a lock at Path, and the
@@ -93,6 +96,18 @@ type User struct {
 
 	Rules []Rule   `json:"rules,omitempty"`
 	Roles []string `json:"roles,omitempty"`
+}
+
+// IsAdmin reports whether u may do all that the secret for writing allows to a client.
+func (u *User) IsAdmin() bool { return slices.Contains(u.Roles, RootRole) }
+
+// SetAdmin gives u that right, or takes it away.
+func (u *User) SetAdmin(isAdmin bool) {
+	u.Roles = slices.DeleteFunc(slices.Clone(u.Roles), func(role string) bool { return role == RootRole })
+	if isAdmin {
+		u.Roles = append(u.Roles, RootRole)
+		slices.Sort(u.Roles)
+	}
 }
 
 // A Role is the content of a file in RoleDir. Its rules apply to each user that has it.

@@ -18,9 +18,6 @@ var public = []string{
 
 var sessionFiles = store.MustParseGlob(store.SessionDir + "*")
 
-// nothing is the empty tree.
-var nothing = store.New(1).Snapshot()
-
 // SeesAll reports whether the caller may read path and all that is below it.
 func (r *Rights) SeesAll(path string) bool {
 	switch {

@@ -28,7 +28,7 @@ const tokenPurpose = "doozerd etcd token"
 func newAuthority(c *Config) *access.Authority {
 	return access.New(access.Config{
 		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
-		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: resume.CatchUp(c.Node),
+		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: resume.CatchUp(c.Node), EarlierMember: access.EarlierMemberOf(c.Node),
 	})
 }
 

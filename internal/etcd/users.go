@@ -18,7 +18,7 @@ import (
 )
 
 // This file serves etcd's users and roles from those of package access. The secrets decide whether authentication is
-// enabled, and the secret for writing takes the place of the role root.
+// enabled. The role root makes a user an administrator, whether or not anybody has added that role.
 
 // ownRole begins the name of a role that shows what doozer grant has given to one user. It cannot be changed here.
 const ownRole = "user:"
@@ -26,7 +26,6 @@ const ownRole = "user:"
 var (
 	errNoSecret = status.Error(codes.FailedPrecondition, "doozerd: to enable authentication, start all members with DOOZER_RWSECRET and DOOZER_ROSECRET")
 	errSecret   = status.Error(codes.FailedPrecondition, "doozerd: to disable authentication, start all members without DOOZER_RWSECRET")
-	errRoot     = status.Error(codes.InvalidArgument, "doozerd: it has no role root: an administrator uses DOOZER_RWSECRET as the password of any user name")
 	errOwnRole  = status.Error(codes.InvalidArgument, "doozerd: roles that begin with "+ownRole+" are changed by doozer grant and doozer revoke")
 	errHashed   = status.Error(codes.InvalidArgument, "doozerd: it takes no hashed passwords")
 
@@ -71,6 +70,9 @@ func userIn(tree *store.Snapshot, name string) (u access.User, rev int64, err er
 
 func roleIn(tree *store.Snapshot, name string) (r access.Role, rev int64, err error) {
 	body, rev, _ := tree.Get(access.RolePath(name))
+	if name == access.RootRole && rev == store.Missing {
+		return access.Role{Name: name}, rev, nil
+	}
 	if r, err = access.ParseRole(body); err != nil {
 		return r, rev, rpctypes.ErrGRPCRoleNotFound
 	}
@@ -78,7 +80,7 @@ func roleIn(tree *store.Snapshot, name string) (r access.Role, rev int64, err er
 }
 
 // A usersChange returns a mutation of a user or a role, and the context with which to propose it.
-type usersChange func(*store.Snapshot) (context.Context, store.Mutation, error)
+type usersChange func(context.Context, *store.Snapshot) (context.Context, store.Mutation, error)
 
 // change proposes what decide makes of the latest tree, until no other change comes between.
 func (s *service) change(ctx context.Context, decide usersChange) error {
@@ -87,7 +89,11 @@ func (s *service) change(ctx context.Context, decide usersChange) error {
 		if err != nil {
 			return err
 		}
-		proposing, m, err := decide(tree)
+		rights := s.rightsOf(ctx)
+		if !rights.IsAdmin() { // not any more
+			return rpctypes.ErrGRPCPermissionDenied
+		}
+		proposing, m, err := decide(rights.Context(ctx), tree)
 		if err == nil {
 			_, err = await(ctx, func(done func(any, error)) {
 				if err := s.config.Node.Propose(proposing, m, func(e store.Event, err error) { done(nil, cmp.Or(err, e.Err)) }); err != nil {
@@ -108,7 +114,7 @@ func (s *service) change(ctx context.Context, decide usersChange) error {
 
 // changeUser stores what edit makes of a user that exists.
 func (s *service) changeUser(ctx context.Context, name string, edit func(*store.Snapshot, *access.User) error) error {
-	return s.change(ctx, func(tree *store.Snapshot) (context.Context, store.Mutation, error) {
+	return s.change(ctx, func(ctx context.Context, tree *store.Snapshot) (context.Context, store.Mutation, error) {
 		u, rev, err := userIn(tree, name)
 		if err == nil {
 			err = edit(tree, &u)
@@ -122,7 +128,7 @@ func (s *service) changeUser(ctx context.Context, name string, edit func(*store.
 
 // remove deletes the file of a user or a role.
 func (s *service) remove(ctx context.Context, path string, missing error) error {
-	return s.change(ctx, func(tree *store.Snapshot) (context.Context, store.Mutation, error) {
+	return s.change(ctx, func(ctx context.Context, tree *store.Snapshot) (context.Context, store.Mutation, error) {
 		if rev, _ := tree.Stat(path); rev > store.Missing {
 			return ctx, store.Mutation{Op: store.Del, Path: path, Guard: rev}, nil
 		}
@@ -130,18 +136,18 @@ func (s *service) remove(ctx context.Context, path string, missing error) error 
 	})
 }
 
-// UserAdd creates a user. One without a password is named by its certificate.
+// UserAdd creates a user. As in etcd, a certificate with its name is enough, also if it has a password.
 func (s *service) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
-	u := access.User{Name: r.Name, Certificate: r.Options.GetNoPassword()}
+	u := access.User{Name: r.Name, Certificate: true}
 	if r.Name == "" {
 		return nil, rpctypes.ErrGRPCUserEmpty
 	}
-	if !u.Certificate {
+	if !r.Options.GetNoPassword() {
 		if err := setPassword(&u, r.Password, r.HashedPassword); err != nil {
 			return nil, err
 		}
 	}
-	err := s.change(ctx, func(tree *store.Snapshot) (context.Context, store.Mutation, error) {
+	err := s.change(ctx, func(ctx context.Context, tree *store.Snapshot) (context.Context, store.Mutation, error) {
 		if rev, _ := tree.Stat(access.UserPath(r.Name)); rev != store.Missing {
 			return nil, store.Mutation{}, rpctypes.ErrGRPCUserAlreadyExist
 		}
@@ -217,8 +223,6 @@ func checkRole(name string) error {
 	switch {
 	case name == "":
 		return rpctypes.ErrGRPCRoleEmpty
-	case name == "root":
-		return errRoot
 	case strings.HasPrefix(name, ownRole):
 		return errOwnRole
 	}
@@ -267,7 +271,7 @@ func (s *service) eachUserOf(ctx context.Context, role string, change func(user 
 
 // RoleAdd creates a role without rules.
 func (s *service) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
-	err := s.change(ctx, func(tree *store.Snapshot) (context.Context, store.Mutation, error) {
+	err := s.change(ctx, func(ctx context.Context, tree *store.Snapshot) (context.Context, store.Mutation, error) {
 		if rev, _ := tree.Stat(access.RolePath(r.Name)); rev > store.Missing {
 			return nil, store.Mutation{}, rpctypes.ErrGRPCRoleAlreadyExist
 		}
@@ -279,6 +283,9 @@ func (s *service) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.Au
 
 // RoleDelete takes a role from its users, and deletes it.
 func (s *service) RoleDelete(ctx context.Context, r *pb.AuthRoleDeleteRequest) (*pb.AuthRoleDeleteResponse, error) {
+	if r.Role == access.RootRole && s.auth.Anonymous() < access.Admin {
+		return nil, rpctypes.ErrGRPCInvalidAuthMgmt
+	}
 	err := s.eachUserOf(ctx, r.Role, func(user string) error { return s.takeRole(ctx, user, r.Role) })
 	if err == nil {
 		err = s.remove(ctx, access.RolePath(r.Role), cmp.Or(checkRole(r.Role), rpctypes.ErrGRPCRoleNotFound))
@@ -299,6 +306,10 @@ func (s *service) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb.Au
 		}
 	}
 	resp := &pb.AuthRoleGetResponse{Header: s.headerNow()}
+	if r.Role == access.RootRole {
+		resp.Perm = []*authpb.Permission{{PermType: authpb.Permission_READWRITE, RangeEnd: []byte{0}}}
+		return resp, nil
+	}
 	for _, rule := range role.Rules {
 		for _, keys := range rule.KeyRules() {
 			resp.Perm = append(resp.Perm, permissionOf(keys))
@@ -327,7 +338,11 @@ func (s *service) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.
 			resp.Roles = append(resp.Roles, role.Name)
 		}
 	}
+	if slices.ContainsFunc(usersIn(tree), func(u access.User) bool { return u.IsAdmin() }) {
+		resp.Roles = append(resp.Roles, access.RootRole)
+	}
 	slices.Sort(resp.Roles)
+	resp.Roles = slices.Compact(resp.Roles)
 	return resp, err
 }
 
@@ -356,7 +371,7 @@ func (s *service) RoleRevokePermission(ctx context.Context, r *pb.AuthRoleRevoke
 // writes of its users that are under way fail.
 func (s *service) replaceRule(ctx context.Context, name string, rule access.Rule, add bool) error {
 	loses := false
-	err := s.change(ctx, func(tree *store.Snapshot) (context.Context, store.Mutation, error) {
+	err := s.change(ctx, func(ctx context.Context, tree *store.Snapshot) (context.Context, store.Mutation, error) {
 		role, rev, err := roleIn(tree, name)
 		i := slices.IndexFunc(role.Rules, rule.SameTarget)
 		switch {
@@ -378,12 +393,12 @@ func (s *service) replaceRule(ctx context.Context, name string, rule access.Rule
 		return err
 	}
 	return s.eachUserOf(ctx, name, func(user string) error {
-		return s.change(ctx, func(tree *store.Snapshot) (context.Context, store.Mutation, error) {
+		return s.change(ctx, func(ctx context.Context, tree *store.Snapshot) (context.Context, store.Mutation, error) {
 			u, rev, err := userIn(tree, user)
 			if err != nil {
 				return nil, store.Mutation{}, err
 			}
-			return s.rightsOf(ctx).Restamp(ctx, u, rev)
+			return s.rightsOf(ctx).Restamp(ctx, tree, u, rev)
 		})
 	})
 }

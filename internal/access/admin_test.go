@@ -1,0 +1,74 @@
+package access_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
+)
+
+// edit changes a user as doozer grant and revoke do.
+func (c *cluster) edit(name string, change func(*access.User)) {
+	body, rev, _ := c.node.Store().Snapshot().Get(access.UserPath(name))
+	u := must(access.ParseUser(body))
+	change(&u)
+	r := c.dial("rw").call(&wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.UsersPath), Rev: &rev, Value: u.Marshal()})
+	assert.T(c.t, r.ErrCode == nil, r)
+}
+
+func TestUsualRecipeOfEtcdMakesAnAdministrator(t *testing.T) {
+	c := newCluster(t)
+	secret, auth, kv := c.signIn("root", "rw"), pb.NewAuthClient(c.etcd), pb.NewKVClient(c.etcd)
+	must(auth.UserAdd(secret, &pb.AuthUserAddRequest{Name: "root", Password: "chosen"}))
+	must(auth.RoleAdd(secret, &pb.AuthRoleAddRequest{Name: "root"}))
+	must(auth.UserGrantRole(secret, &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"}))
+	must(auth.AuthEnable(secret, new(pb.AuthEnableRequest)))
+
+	root := c.signIn("root", "chosen")
+	rev := must(kv.Put(root, &pb.PutRequest{Key: []byte("a")})).Header.Revision
+	assert.Equal(t, "root", c.node.Store().Last().Author.User)
+	must(kv.Compact(root, &pb.CompactionRequest{Revision: rev}))
+	assert.Equal(t, []string{"root"}, must(auth.RoleList(root, new(pb.AuthRoleListRequest))).Roles)
+	assert.Equal(t, []byte{0}, must(auth.RoleGet(root, &pb.AuthRoleGetRequest{Role: "root"})).Perm[0].RangeEnd)
+	_, err := auth.RoleDelete(root, &pb.AuthRoleDeleteRequest{Role: "root"})
+	assert.Equal(t, rpctypes.ErrInvalidAuthMgmt, rpctypes.Error(err))
+	body, _, _ := c.node.Store().Snapshot().Get(access.UserPath("root"))
+	assert.T(t, must(access.ParseUser(body)).Certificate)
+
+	must(auth.UserRevokeRole(root, &pb.AuthUserRevokeRoleRequest{Name: "root", Role: "root"}))
+	_, err = auth.RoleAdd(root, &pb.AuthRoleAddRequest{Name: "other"})
+	assert.Equal(t, rpctypes.ErrPermissionDenied, rpctypes.Error(err))
+}
+
+func TestFormerAdministratorKeepsOnlyItsPaths(t *testing.T) {
+	c := newCluster(t)
+	token := c.grant("alice", reads("/billing"))
+	c.edit("alice", func(u *access.User) { u.SetAdmin(true) })
+	allowed, native := c.rights(token), c.dial(token)
+	assert.T(t, allowed.IsAdmin())
+	native.send(&wire.Request{Verb: wire.Request_WAIT.Enum(), Path: new("/*/a"), Rev: new(int64(1))})
+	native.call(&wire.Request{Verb: wire.Request_REV.Enum()})
+
+	c.edit("alice", func(u *access.User) { u.SetAdmin(false) })
+	assert.Equal(t, store.ErrRevoked, c.apply(allowed.Context(t.Context()), store.Mutation{Op: store.Set, Path: "/other/a"}).Err)
+	c.set("/other/a", "", "")
+	c.set("/billing/a", "", "")
+	assert.NotEqual(t, "/other/a", native.next().GetPath())
+}
+
+func TestNoAdministratorWhileAMemberIsEarlier(t *testing.T) {
+	c := newCluster(t)
+	a := access.New(access.Config{Store: c.node.Store(), RWSecret: "rw", EarlierMember: func() string { return "10.0.0.2:8046" }})
+	rights, u := a.Caller("", a.BySecret("rw")).Rights(), access.User{Name: "alice"}
+	_, _, err := rights.PutUser(t.Context(), c.node.Store().Snapshot(), u, store.Missing)
+	assert.Equal(t, nil, err)
+	u.SetAdmin(true)
+	_, _, err = rights.PutUser(t.Context(), c.node.Store().Snapshot(), u, store.Missing)
+	assert.T(t, err != nil && strings.Contains(err.Error(), "10.0.0.2:8046"), err)
+}

@@ -1,0 +1,24 @@
+package peer
+
+// linksOfRelease14 is the version of links that says that a process runs release 1.4.0 or later.
+const linksOfRelease14 = 5
+
+// EarlierMember names a member that runs a release before 1.4.0, or returns "". A member that this node has never
+// reached does not count.
+func (n *Node) EarlierMember() string {
+	name := make(chan string, 1)
+	n.withCore(func(c *Core) { name <- c.earlierMember() }, func() { name <- "" })
+	return <-name
+}
+
+func (c *Core) earlierMember() string {
+	if !c.Joined() {
+		return ""
+	}
+	for _, id := range c.levelMembers() {
+		if version, known := c.level.supported[id]; known && version < linksOfRelease14 {
+			return c.members.Named(id)
+		}
+	}
+	return ""
+}
