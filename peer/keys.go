@@ -3,11 +3,13 @@ package peer
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
 
@@ -36,6 +38,41 @@ func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.
 	p.waits = n.mustWait(store.Change{Op: store.Set, Path: etcdfile.Dir})
 	return n.enqueue(ctx, p, room)
 }
+
+// checkKeyGuards refuses a guard for a key of etcd that is above the rev of the cluster. Nobody can have read such a rev,
+// so it is a revision of etcd, and would allow the change whatever has happened to the key.
+func (n *Node) checkKeyGuards(ctx context.Context, changes []store.Change) error {
+	isAhead := func(c store.Change) bool {
+		return !c.Exact && strings.HasPrefix(c.Path, etcdfile.Dir) && c.Guard > n.store.Snapshot().Rev()
+	}
+	if !slices.ContainsFunc(changes, isAhead) {
+		return nil
+	}
+	passed := make(chan error, 1) // the client may have its rev from a member that is ahead
+	if err := n.Barrier(ctx, func(err error) { passed <- err }); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case err := <-passed:
+		if err != nil {
+			return guardError(wire.DetailNoMajority)
+		}
+	}
+	if i := slices.IndexFunc(changes, isAhead); i >= 0 {
+		return guardError(fmt.Sprintf("not written: the cluster has not reached rev %d. A revision of etcd is no guard for %s: take the rev of the file", changes[i].Guard, changes[i].Path))
+	}
+	return nil
+}
+
+// A guardError reports a write that checkKeyGuards has refused.
+type guardError string
+
+func (e guardError) Error() string { return string(e) }
+
+// Forbidden marks the error for package server, which sends the text to the client.
+func (guardError) Forbidden() bool { return true }
 
 // MaxKeyHistory limits the history of etcd's keys, in bytes, however much memory there is. A recovery reads, sends and
 // stores all of it before it serves.

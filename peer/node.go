@@ -122,7 +122,7 @@ func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Ev
 	e := access.EnvelopeOf(ctx)
 	encoded := m.Append(e.Append(make([]byte, 0, e.Size()+mutationOverhead+len(m.Path)+len(m.Body))))
 	p := proposal{mutation: encoded, done: done, needsLevel3: m.Op == store.Set && ctl.IsOfAccess(m.Path)}
-	return n.write(ctx, p, store.Change{Op: m.Op, Path: m.Path, Body: m.Body, Session: m.Session})
+	return n.write(ctx, p, store.Change{Op: m.Op, Path: m.Path, Guard: m.Guard, Body: m.Body, Session: m.Session})
 }
 
 // mutationOverhead is enough bytes for the operation, the guard and the lengths of most mutations.
@@ -137,6 +137,9 @@ func (n *Node) Transact(ctx context.Context, t store.Transaction, done func(stor
 // write queues a client's mutation, which makes these changes, if the quota allows it.
 func (n *Node) write(ctx context.Context, p proposal, changes ...store.Change) error {
 	if err := awaitBacklog(ctx, n.store); err != nil {
+		return err
+	}
+	if err := n.checkKeyGuards(ctx, changes); err != nil {
 		return err
 	}
 	room, err := n.quota.reserve(n.store, changes...)
