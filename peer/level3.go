@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -89,6 +90,30 @@ func (c *Core) raiseAlone() error {
 		c.level.unrecorded = true
 	}
 	return nil
+}
+
+// impliesLevel3 reports whether a file shows that its cluster was founded by [Core.raiseAlone], so that it has reported
+// level 3, whether or not the tree records that.
+func impliesLevel3(e store.Event) bool {
+	release := membership.ReleaseOfLoneFounder(e)
+	if release == "" {
+		return false
+	}
+	var major, minor int
+	n, _ := fmt.Sscanf(release, "%d.%d", &major, &minor)
+	return n == 2 && (major > 1 || major == 1 && minor >= 3)
+}
+
+// withLevel3 returns the tree of some files, as of rev, after the raise.
+func withLevel3(rev int64, files treeFiles) (*store.Snapshot, error) {
+	s, err := scratchStore(rev, files, nil)
+	if err != nil {
+		return nil, err
+	}
+	if e := s.Apply(store.RaiseLevel().Append(nil)); e.Err != nil {
+		return nil, fmt.Errorf("raise the level: %s: %w", store.LevelPath, e.Err)
+	}
+	return s.Snapshot(), nil
 }
 
 // proposeLevel3 proposes the raise, unless one is under way.

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -90,4 +91,18 @@ func TestTransactionAfterUnappliedRaise(t *testing.T) {
 		{Instance: 100, Batch: consensus.Batch{Mutations: [][]byte{raise, txn}}},
 		{Instance: 101, Batch: consensus.Batch{Mutations: [][]byte{txn}}},
 	}))
+}
+
+// A plain node reports level 3 before its tree has the file that says so.
+func TestBackupOfPlainNodeStartsAtItsLevel(t *testing.T) {
+	for release, want := range map[string]bool{"1.2.0": false, "1.3.0": true, "1.10.0": true} {
+		plain := newRig(t)
+		plain.tune = func(c *Config) { c.Version = release }
+		plain.found(1, 1)
+		assert.Equal(t, nil, plain.set("A", "/etcd/kv/key", "value"))
+		r := recovered(t, slices.Collect(plain.cores["A"].Store().Snapshot().Files(0))...)
+		tree := r.cores["A"].Store().Snapshot()
+		key, _ := tree.File("/etcd/kv/key")
+		assert.Equal(t, []any{want, want, "value"}, []any{tree.HasLevel3(), key.Key != nil, string(key.Body)}, release)
+	}
 }

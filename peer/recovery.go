@@ -111,6 +111,13 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 	if otherName != nil {
 		return nil, otherName
 	}
+	if b.hasImpliedLevel && !b.hasLevel {
+		raised, err := withLevel3(last, files)
+		if err != nil {
+			return nil, err
+		}
+		return newRecovery(j, name, now, cmp.Or(changed, b.changed), eachFile(raised), raised)
+	}
 	if err := b.addOwn(""); err != nil {
 		return nil, err
 	}
@@ -213,6 +220,8 @@ type recoveryBuilder struct {
 	added    int // number of our own files
 
 	changed int64 // when the newest file of the former cluster was changed
+
+	hasImpliedLevel bool // see impliesLevel3
 }
 
 // take adds a file of the former cluster, unless it is about a member.
@@ -222,6 +231,7 @@ func (b *recoveryBuilder) take(e store.Event, name string) error {
 	if e.Path == ctl.OriginPath {
 		b.former.Origin = ctl.ValidOrigin(e.Body)
 	}
+	b.hasImpliedLevel = b.hasImpliedLevel || impliesLevel3(e)
 	b.hasLevel = b.hasLevel || e.Path == store.LevelPath
 	if e.Path == ctl.QuorumPath && b.hasLevel && !b.former.Backup {
 		b.quorum = ctl.ValidQuorum(e.Body)

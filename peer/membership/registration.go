@@ -73,6 +73,16 @@ func (c *Controller) FoundAlone() (mutations []store.Mutation) {
 	return mutations
 }
 
+// ReleaseOfLoneFounder returns the version in the file that [Controller.FoundAlone] has written, and "" for any other
+// file. A founding by several voters writes addresses and slots at that rev.
+func ReleaseOfLoneFounder(e store.Event) string {
+	const rev = 4 // after the name, the address and the host name
+	if e.Rev != rev || !strings.HasPrefix(e.Path, nodeDirs) || !strings.HasSuffix(e.Path, "/"+versionFile) {
+		return ""
+	}
+	return string(e.Body)
+}
+
 // LogFounded logs that the cluster was founded.
 func (c *Controller) LogFounded(cluster string) {
 	c.log.Info("cluster founded", "cluster", cluster, "voters", c.engine.Voters())
