@@ -113,10 +113,12 @@ func differences(id, addr string, c link.Comparison) (errs, warnings []string) {
 }
 
 // Withheld reports what this node refuses to clients that show no secret, although it asks for none itself: at
-// least half of the voters ask for one. Who may not read may not write either.
+// least half of the voters ask for one, or the users of the cluster were protected by one. Who may not read may not
+// write either.
 func (n *Node) Withheld() (reading, writing bool) {
-	reading = n.clientRules.readingWithheld.Load()
-	return reading, reading || n.clientRules.writingWithheld.Load()
+	missing := n.missingSecrets()
+	reading = missing.Reading || n.clientRules.readingWithheld.Load()
+	return reading, reading || missing.Writing || n.clientRules.writingWithheld.Load()
 }
 
 // compareRules handles the result of comparing client rules with a process on a new link.

@@ -58,6 +58,8 @@ type Core struct {
 	spare Output // memory of the result before, to be reused
 
 	compacting bool // a proposal of compactKeys is under way
+
+	protectionRecorded bool // see recordProtection
 }
 
 // Output is what the caller of a Core has to send. Its slices are valid until the next call of Ready.
@@ -119,6 +121,7 @@ func (c *Core) Tick(now time.Duration) {
 	if c.Joined() && !c.config.FirstRelease {
 		c.sessions.Tick(c.now)
 		c.compactKeys()
+		c.recordProtection()
 	}
 	if c.now >= c.pulse.at {
 		c.pulse.at = c.now + c.config.Pulse

@@ -211,6 +211,7 @@ func (s *running) nextTick() time.Duration { return s.core.NextTick() }
 
 func (s *running) status() *membership.Status {
 	status := s.clientRules.compare(s.core.Status())
+	s.addMissingSecrets(status)
 	addSuspension(status, s.store.Snapshot())
 	s.addOtherClusters(status)
 	s.quota.review(status, s.store.Snapshot().Size())

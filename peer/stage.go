@@ -3,6 +3,7 @@ package peer
 import (
 	"log/slog"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -91,6 +92,9 @@ type environment struct {
 
 	frameStats  frameStats
 	clientRules clientRules
+
+	tokens            atomic.Pointer[tokenSearch] // see missingSecrets
+	missingSecretsLog sync.Once
 
 	// Only the loop uses these.
 	now          time.Duration // when the current turn began

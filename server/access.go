@@ -75,6 +75,12 @@ func readAccess(_ *conn, r *request) responseError  { return denyUnless(r.rights
 func writeAccess(_ *conn, r *request) responseError { return denyUnless(r.rights.WritesAny()) }
 func adminAccess(_ *conn, r *request) responseError { return denyUnless(r.rights.IsAdmin()) }
 
+// statusAccess also lets everybody ask a node that has no secret. If that refuses clients, its status says why, and no
+// administrator can prove anything to it.
+func statusAccess(c *conn, r *request) responseError {
+	return denyUnless(r.rights.ReadsAny() || !c.srv.authority.HasSecrets())
+}
+
 // secretAccess is for what no user may do, whatever its rules.
 func secretAccess(_ *conn, r *request) responseError {
 	return denyUnless(r.rights.Level() >= access.Reader)

@@ -46,7 +46,7 @@ func readyCheck(n *peer.Node) func(context.Context) error {
 		case !n.Ready():
 			return errors.New("the node has not joined its cluster yet")
 		case reading || writing:
-			return errors.New("clients without a secret are refused: other members require one, and this node has none")
+			return errors.New("clients without a secret are refused: the cluster requires DOOZER_RWSECRET or DOOZER_ROSECRET, and this node was started without it")
 		case n.Writable():
 			return cmp.Or(barrierPasses(ctx, n), n.WriteProblem())
 		case !n.Status().Majority:
