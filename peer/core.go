@@ -423,7 +423,7 @@ func (c *Core) leap(former string) {
 	tree := c.store.Snapshot()
 	before, _, _ := tree.Get(ctl.OriginPath)
 	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
-	if c.needsDiskQuorum() { // the lost hosts have the quorum of the list, so the cluster needs a new one
+	if lists, _ := c.diskLists(); lists.Exists() { // the lost hosts have the quorum of the list, so the cluster needs a new one
 		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.DisksPath, Guard: store.Clobber}.Append(nil))
 	}
 	if c.commits.record.Mode != "" || slices.ContainsFunc(mutations, namesRecord) {

@@ -434,7 +434,7 @@ func (c *Core) nextDiskLists(lists ctl.DiskLists, rev int64) (ctl.DiskLists, boo
 		if lists.IsStored(func(host string) bool { return c.journals.onDisk(c.cluster, host) >= rev }) {
 			return ctl.DiskLists{Current: lists.Next}, true
 		}
-	case len(agreed) > 0 && !slices.Equal(agreed, lists.Current):
+	case len(agreed) > 0 && !slices.Equal(agreed, lists.Current) && !c.restoresRemovedHost(lists, agreed):
 		return ctl.DiskLists{Current: lists.Current, Next: agreed}, true
 	}
 	return lists, false

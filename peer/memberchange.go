@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
 )
 
 // maxHostBytes is the length of the longest DNS name with a port.
@@ -80,7 +81,7 @@ func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
 	switch {
 	case q.On:
 	case !c.config.Durable:
-		return 0, nil
+		return 0, c.changeDiskList(ch)
 	case !c.hasLevel3():
 		return 0, errors.New("the disks of this cluster still follow -a: run doozer upgrade first. If a host is down, restart the others in turn with the new list instead")
 	default:
@@ -99,6 +100,40 @@ func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
 		err = membership.Pending(strings.TrimPrefix(err.Error(), ErrDisksPending.Error()+" for "))
 	}
 	return len(listed), err
+}
+
+// changeDiskList takes the next step for /ctl/disks, which a cluster without -durable has once a client has waited for
+// its disks. The next cluster needs a majority of that list. keepDiskLists completes the change.
+func (c *Core) changeDiskList(ch membership.Change) error {
+	lists, rev := c.diskLists()
+	if !lists.Exists() || !c.Writable() {
+		return nil
+	}
+	c.wantDisks()
+	c.askForReports()
+	hasStored := func(host string) bool { return c.journals.onDisk(c.cluster, host) >= rev }
+	wanted := slices.DeleteFunc(ctl.DiskLists{Current: lists.Current, Next: strings.Fields(ch.Add)}.All(), func(host string) bool { return host == ch.Remove })
+	switch {
+	case len(lists.Next) > 0 || !lists.HasMajority(hasStored):
+		return membership.Pending("a majority of the disks: missing is " + membership.Printable(strings.Join(slices.DeleteFunc(lists.All(), hasStored), ", ")))
+	case slices.Equal(wanted, lists.Current):
+		return nil
+	case ch.Add != "" && !hasStored(ch.Add):
+		return membership.Pending("doozerd with -journal at " + membership.Printable(ch.Add))
+	case !(ctl.DiskLists{Current: wanted}).HasMajority(hasStored):
+		return errors.New("the remaining disk hosts that run are no quorum: start or remove the others first")
+	}
+	lists.Next = wanted
+	c.members.Request(store.Mutation{Op: store.Set, Path: ctl.DisksPath, Guard: rev, Body: []byte(lists.String())})
+	return membership.Pending("the list of disks to change")
+}
+
+// restoresRemovedHost reports whether the list of -a would put back a host that a command has just taken off the list
+// of disks. Such a host runs, and reports, until the operator stops it.
+func (c *Core) restoresRemovedHost(lists ctl.DiskLists, started []string) bool {
+	return len(lists.Current) > 0 && slices.ContainsFunc(started, func(host string) bool {
+		return !slices.Contains(lists.Current, host) && (c.members.IsRemovedAt(host) || !c.members.HasMemberAt(host))
+	})
 }
 
 // keepsDiskQuorum reports whether most of the disk hosts after a change are members.

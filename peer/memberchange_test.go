@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -75,4 +76,36 @@ func TestChangesThatAreRefused(t *testing.T) {
 		err := v.r.cores["A"].ChangeMembers(membership.Change{Add: v.add, Remove: v.remove})
 		assert.T(t, strings.Contains(fmt.Sprint(err), v.want), err)
 	}
+}
+
+// Without -durable, the list of disks exists once a client has waited for them. The next cluster needs a majority of it.
+func TestMemberChangesFollowIntoTheListOfDisks(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.sync("A", r.rev("A"))
+	old := r.storing(threeHosts, "A", "B", "C")
+	r.run(4*time.Second, old)
+	change := func(add, remove string, reports ...func()) {
+		var err error = membership.Pending("")
+		for tries := 0; errors.As(err, new(membership.Pending)) && tries < 200; tries++ {
+			r.run(100*time.Millisecond, reports...)
+			err = r.cores["A"].ChangeMembers(membership.Change{Add: add, Remove: remove})
+		}
+		assert.Equal(t, nil, err)
+	}
+	change("", "10.0.0.3:1", old)
+	r.run(5*time.Second, old) // the removed host still runs, and all have the former -a
+	assert.Equal(t, "10.0.0.1:1 10.0.0.2:1\n", r.file("A", ctl.DisksPath))
+
+	r.join("D", "10.0.0.4:1", "A")
+	change("10.0.0.4:1", "10.0.0.2:1", old, r.storing("10.0.0.1:1 10.0.0.4:1", "D"))
+	assert.Equal(t, "10.0.0.1:1 10.0.0.4:1\n", r.file("A", ctl.DisksPath))
+}
+
+func TestEscapeWithoutDurableGivesUpTheListOfDisks(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.sync("A", r.rev("A"))
+	r.run(4*time.Second, r.storing(threeHosts, "A", "B", "C"))
+	r.kill("A", "B")
+	r.cores["C"].Escape("SECOND")
+	assert.Equal(t, "", r.file("C", ctl.DisksPath))
 }

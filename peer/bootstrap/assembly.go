@@ -63,6 +63,7 @@ type Assembly struct {
 	unlisted       []*unlistedMember
 	outsiders      []outsider
 	successors     []string // see SetSuccessors
+	missingDisks   []string // the hosts for whose data the founding waits
 
 	out      []codec.Note
 	result   *Outcome

@@ -27,6 +27,7 @@ func leapAfter(rev int64) int64 { return (rev/store.LeapSize + 1) * store.LeapSi
 
 // chooseDisks decides with which rev the cluster begins, and which voters store that. It returns false if too few disks have shown data.
 func (a *Assembly) chooseDisks(f *codec.Founding) bool {
+	a.missingDisks = nil
 	f.First = f.Journal.First
 	for _, v := range f.Voters {
 		j := a.at(v.Addr).journal
@@ -42,6 +43,7 @@ func (a *Assembly) chooseDisks(f *codec.Founding) bool {
 		return true
 	}
 	missing := slices.DeleteFunc(lists.All(), func(host string) bool { return a.counts(f, host) })
+	a.missingDisks = missing
 	a.logOnce(slog.LevelError, "disks "+strings.Join(missing, " "), "most disks of the former cluster must show their data, so no cluster is created: start these hosts with their disks",
 		"missing", missing, "list", lists.All())
 	return false

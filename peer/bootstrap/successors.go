@@ -33,10 +33,14 @@ func (a *Assembly) knowsLastVoters() bool {
 	})
 }
 
-// Remedy tells the operator how to end the wait for hosts that do not answer. It is "" if all answer. show
+// Remedy tells the operator how to end the wait for hosts or disks. It is "" if none is missing. show
 // formats addresses, which may come from other processes.
 func (a *Assembly) Remedy(show func(string) string) string {
 	missing := a.Missing()
+	if len(missing) == 0 && len(a.missingDisks) > 0 {
+		return fmt.Sprintf("most disks of the former cluster must show their data: start %s with their disks. If they are lost, see doozer help salvage",
+			show(strings.Join(a.missingDisks, ", ")))
+	}
 	if len(missing) == 0 {
 		return ""
 	}

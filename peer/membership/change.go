@@ -44,6 +44,12 @@ func (c *Controller) HasMemberAt(addr string) bool {
 	return addr == c.config.Addr || m.id != "" && !c.isGone(m.id)
 }
 
+// IsRemovedAt reports whether a command has removed the newest process at an address.
+func (c *Controller) IsRemovedAt(addr string) bool {
+	m := c.roster.newestAt(addr)
+	return m.id != "" && IsRemoved(c.store.Snapshot(), m.id)
+}
+
 // slotAt returns the slot of a host: the one that it holds, or the free one that it has held last.
 func (c *Controller) slotAt(addr string) (slot, bool) {
 	if addr == "" {
