@@ -25,9 +25,14 @@ type commits struct {
 	identity  string          // see identityOf
 	data      codec.EpochData // see epochData
 
+	hasStorage bool // the disk of this host can get an identity, so the cluster can get the record
+
 	applied    int64
 	lastChange int64 // the newest rev that is no pulse
 	isFresh    bool  // the last decision has made that
+
+	// Revs of changes. A pulse does not qualify, because the next epoch may begin before it.
+	newest, awaited int64 // the last one that this node has applied; and one that is not committed yet, or 0
 
 	reports map[string]diskReport // by address
 	moved   map[string]string     // where listed disks are that are not at their listed address, by id
@@ -121,7 +126,7 @@ func (c *Core) applyAll(mutations [][]byte) []store.Event {
 		changed--
 	}
 	if k.isFresh = changed > k.applied; k.isFresh {
-		k.lastChange = changed
+		k.lastChange, k.newest = changed, changed
 	}
 	k.applied = tree.Rev()
 	return events
@@ -155,14 +160,26 @@ func (c *Core) commit() bool {
 		c.disks.lookAt = 0
 	}
 	k.rev, k.idleAt = rev, c.now
+	c.noteCommittedChange()
 	c.noteDisks()
 	return true
+}
+
+// noteCommittedChange raises the lower bound of the committed changes. Journals store it, and hosts find forks by it.
+func (c *Core) noteCommittedChange() {
+	k := &c.commits
+	switch {
+	case k.newest <= k.rev:
+		k.data.Committed, k.awaited = k.newest, 0
+	case k.awaited <= k.rev:
+		k.data.Committed, k.awaited = max(k.data.Committed, k.awaited), k.newest
+	}
 }
 
 // forgetCommits is called after an escape or a clean stop, which has deleted the record.
 func (c *Core) forgetCommits() {
 	tree := c.store.Snapshot()
-	c.commits = commits{applied: tree.Rev(), lastChange: tree.Rev(), reports: map[string]diskReport{}}
+	c.commits = commits{applied: tree.Rev(), lastChange: tree.Rev(), reports: map[string]diskReport{}, hasStorage: c.commits.hasStorage}
 	c.readRecord(tree)
 	c.store.DeferCommits(false)
 }

@@ -239,7 +239,7 @@ func TestObserverMissesTheQuorumAsSoonAsAVoter(t *testing.T) {
 	r.join("D", "10.0.0.2:1", "A")
 	r.giveDisk("D", "b")
 	r.run(2500 * time.Millisecond)
-	local := (&running{core: r.cores["D"]}).local()
+	local := (&running{environment: new(environment), core: r.cores["D"]}).local()
 	assert.Equal(t, []any{epoch.Member, false}, []any{local.Role, local.Works})
 }
 
@@ -252,7 +252,7 @@ func TestRestartBesideASilentVoterEndsTheEpoch(t *testing.T) {
 		r.giveDisk("D", "b")
 		r.cores["A"].Met("10.0.0.2:1", "D")
 		r.store("AD", epoch.Patience+200*time.Millisecond)
-		voter, restarted := (&running{core: r.cores["A"]}).local(), (&running{core: r.cores["D"]}).local()
+		voter, restarted := (&running{environment: new(environment), core: r.cores["A"]}).local(), (&running{environment: new(environment), core: r.cores["D"]}).local()
 		assert.Equal(t, []bool{ends, !ends, !ends}, []bool{voter.IsLost, voter.Open, restarted.Works}, dead)
 	}
 }

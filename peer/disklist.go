@@ -35,6 +35,20 @@ func (c *Core) firstRecord(hosts []string) (q ctl.Quorum, ok bool) {
 	return q, ctl.IsDiskList(q.Current)
 }
 
+// awaitsFirstRecord reports whether this is a new cluster that will be durable, as far as this node knows, and has no record yet.
+func (c *Core) awaitsFirstRecord() bool {
+	k := &c.commits
+	if !c.config.Durable || k.record.Mode != "" || !k.hasStorage || !c.hasLevel3() {
+		return false
+	}
+	lists, _ := c.diskLists()
+	lacksFlag := func(host string) bool {
+		answer, isKnown := c.quorum.answers[host]
+		return isKnown && !answer.Durable
+	}
+	return len(lists.Current) == 0 && len(c.config.Hosts) <= ctl.MaxDisks && !slices.ContainsFunc(c.config.Hosts, lacksFlag)
+}
+
 // areAllStarted reports whether all of some hosts run with -durable, or all without.
 func (c *Core) areAllStarted(hosts []string, durable bool) bool {
 	return !slices.ContainsFunc(hosts, func(host string) bool {
@@ -232,7 +246,7 @@ func (c *Core) DiskQuorum() DiskQuorum {
 	if !k.record.Commits() {
 		return DiskQuorum{}
 	}
-	s := DiskQuorum{On: true, Changing: k.record.Next != nil, Serving: c.canServe(), Committed: k.rev, Tolerates: k.record.Spare(c.keepsUp)}
+	s := DiskQuorum{On: true, Changing: k.record.Next != nil || !c.isRecordCommitted(), Serving: c.canServe(), Committed: k.rev, Tolerates: k.record.Spare(c.keepsUp)}
 	others := slices.DeleteFunc(c.disksAt(slices.Sorted(maps.Keys(k.reports))), func(d ctl.Disk) bool { return d.ID == "" || k.record.Lists(d.ID) })
 	for _, d := range append(k.record.All(), others...) {
 		s.Disks = append(s.Disks, QuorumDisk{

@@ -67,7 +67,7 @@ func (s *running) beginMarking(least int64, mayBeNew bool) {
 	c, m, marks := s.core, &s.marking, s.marks()
 	m.updateAt = s.now + markInterval
 	if c.needsFirstList() || c.commits.record.Commits() && !c.hasOwnReport() { // the journal is being created
-		m.updateAt = s.now + diskInterval
+		m.updateAt = s.now + diskInterval/2
 	}
 	want := markChange{Mark: diskmark.Mark{Host: s.config.Addr, Hosts: ctl.JoinHosts(s.config.Hosts), Least: least}, mayBeNew: mayBeNew}
 	if s.needsIdentity() {

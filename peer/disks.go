@@ -28,6 +28,9 @@ const (
 	// diskInterval is the time between two looks at the list of disks, and between two notes that somebody waits.
 	diskInterval = 250 * time.Millisecond
 
+	// firstRecordInterval replaces it while a new cluster waits for its record.
+	firstRecordInterval = 25 * time.Millisecond
+
 	// quietInterval is the time between two looks at the list while nobody waits.
 	quietInterval = time.Second
 )
@@ -236,6 +239,9 @@ func (c *Core) tickDisks() {
 		return
 	}
 	d.lookAt = c.raw + diskInterval
+	if c.awaitsFirstRecord() {
+		d.lookAt = c.raw + firstRecordInterval
+	}
 	c.reviewReports()
 	if !d.wanted {
 		d.lookAt = c.raw + quietInterval
@@ -410,7 +416,11 @@ func (c *Core) keepDiskLists() {
 	lists, rev := c.diskLists()
 	lists, changes := c.nextDiskLists(lists, rev)
 	record, begins := c.firstRecord(lists.Current)
-	if begins = begins && len(lists.Next) == 0; !changes && !begins {
+	begins = begins && len(lists.Next) == 0
+	if len(lists.Current) > 0 && !begins && c.awaitsFirstRecord() { // the list alone would let writes be acknowledged
+		changes = false
+	}
+	if !changes && !begins {
 		c.disks.changeAt = 0
 		return
 	}

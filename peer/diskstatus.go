@@ -27,11 +27,24 @@ func (c *Core) addDiskStatus(s *membership.Status) {
 		}})
 	default:
 		c.addDisks(s)
+		c.addFirstRecord(s)
 		c.addDiskQuorum(s)
 		if c.config.Durable {
 			limitTolerance(s, c.spareHosts(s.Disks))
 		}
 	}
+}
+
+// addFirstRecord reports that a new durable cluster does not serve yet, unless the status says so already.
+func (c *Core) addFirstRecord(s *membership.Status) {
+	if !c.awaitsFirstRecord() || s.WriteProblem() != nil {
+		return
+	}
+	step := "wait a moment"
+	if missing := slices.DeleteFunc(slices.Clone(c.config.Hosts), func(host string) bool { return c.diskAt(host) != "" }); len(missing) > 0 {
+		step = "start doozerd with the same list of -a, or read its log, on " + membership.Printable(strings.Join(missing, ", "))
+	}
+	s.Add(membership.Problem{Text: "nothing can be written or locked until the disks of all hosts count", Urgent: true, Steps: []membership.Step{{Text: step}}})
 }
 
 func limitTolerance(s *membership.Status, spare int) {
@@ -58,7 +71,7 @@ func (c *Core) addCommittingDisks(s *membership.Status) {
 	}
 	slices.SortFunc(s.Disks, func(a, b membership.DiskStatus) int { return strings.Compare(a.Host, b.Host) })
 	c.addUnlistedVoters(s)
-	if k.record.Next != nil {
+	if k.record.Next != nil || k.rev > 0 && !c.isRecordCommitted() {
 		s.Report("the list of disks is changing: do not stop a host before that is done")
 	}
 	spare := k.record.Spare(func(d ctl.Disk) bool { return c.diskProblem(d) == "" })

@@ -128,9 +128,9 @@ func (e *environment) leastEpoch() int64 {
 func (s *running) local() epoch.Local {
 	c := s.core
 	if !c.Joined() {
-		return epoch.Local{Role: epoch.Joiner}
+		return epoch.Local{Role: epoch.Joiner, Hosts: s.config.Attach}
 	}
-	l := epoch.Local{Role: epoch.Member, Data: c.epochData()}
+	l := epoch.Local{Role: epoch.Member, Data: c.epochData(), Hosts: s.config.Attach}
 	if own := c.quorum.own; own != nil {
 		l.Disk, l.Least = own.id, epoch.Of(own.least)
 	}
@@ -190,7 +190,7 @@ func (s *running) hidesCluster() bool {
 func (s *running) metOtherCluster() { s.epochs.otherClusterUntil = s.now + confirmSilence }
 
 func (s *assembling) local() epoch.Local {
-	l := epoch.Local{Role: epoch.Assembler, Least: s.leastEpoch(), Busy: s.isUnread()}
+	l := epoch.Local{Role: epoch.Assembler, Least: s.leastEpoch(), Busy: s.isUnread(), Hosts: s.config.Attach}
 	if r := s.recovery; r != nil {
 		l.Data = codec.EpochData{Cluster: r.Journal.Cluster, Rev: r.Journal.Rev, Origin: r.Journal.Origin}
 		if s.surroundings.Storage != nil {

@@ -240,6 +240,9 @@ func (n *Node) Tree() (cluster string, tree *store.Snapshot) {
 	return cluster, tree
 }
 
+// LastCommitted returns the rev of a recent change that a quorum of the disks has, or 0. It is for the journal.
+func (n *Node) LastCommitted() int64 { return n.lastCommitted.Load() }
+
 // NoteJournal is NoteStored for a journal that reports more.
 func (n *Node) NoteJournal(r *wire.JournalReport) {
 	report := reportOf(r)

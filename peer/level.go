@@ -137,6 +137,12 @@ func (p *proposal) level() int {
 	return store.LevelOf(p.mutation)
 }
 
+// isHeldBack reports whether p must not be proposed yet. Before the first record, that holds for each change whose answer
+// waits for no disk: a crash would forget a lock without suspending the next one.
+func (c *Core) isHeldBack(p *proposal) bool {
+	return c.awaitsLevel(p) || p.mutation != nil && !p.waits && c.awaitsFirstRecord()
+}
+
 // awaitsLevel reports whether p must wait until the level of the cluster is raised.
 func (c *Core) awaitsLevel(p *proposal) bool {
 	switch p.level() {
@@ -273,7 +279,7 @@ func (c *Core) takeWaiting(matches func(*proposal) bool) (taken []proposal) {
 
 // submitWaiting proposes what has waited for a level, once the next instance has it.
 func (c *Core) submitWaiting() {
-	for _, p := range c.takeWaiting(func(p *proposal) bool { return !c.awaitsLevel(p) }) {
+	for _, p := range c.takeWaiting(func(p *proposal) bool { return !c.isHeldBack(p) }) {
 		c.submit(p)
 	}
 }

@@ -16,6 +16,9 @@ const (
 
 	// otherClusterMemory is how long a sighting counts. A link that was refused is dialled again within a second.
 	otherClusterMemory = 5 * time.Second
+
+	// maxSightings is for how many hosts a sighting is kept, besides those that should belong to this cluster.
+	maxSightings = 16
 )
 
 // A sighting says when a host was first and last found in another cluster. It only serves the status.
@@ -23,11 +26,11 @@ type sighting struct{ first, last time.Duration }
 
 // noteOtherCluster records that the process at addr has proved to belong to another cluster of the same name.
 func (s *running) noteOtherCluster(addr string) {
-	if !s.expects(addr) {
-		return
-	}
 	maps.DeleteFunc(s.sightings, func(_ string, seen sighting) bool { return s.now-seen.last > otherClusterMemory })
 	seen, ok := s.sightings[addr]
+	if !ok && len(s.sightings) >= maxSightings && !s.expects(addr) {
+		return
+	}
 	if !ok {
 		seen.first = s.now
 	}
@@ -66,9 +69,28 @@ func (s *running) addOtherClusters(status *membership.Status) {
 		if seen.last-seen.first < otherClusterDelay || s.now-seen.last > otherClusterMemory {
 			continue
 		}
+		if !s.expects(addr) {
+			status.Advice = append(status.Advice, "another cluster of this name, at "+membership.Printable(addr)+", expects this host: it is ignored")
+			continue
+		}
 		status.OtherClusters++
 		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + membership.Printable(addr), For: s.now - seen.first, Steps: []membership.Step{
 			{Text: "back up both clusters, and compare their data. Then restart the nodes of the wrong one without their journals, and with a host of the right one in -a"},
 		}})
+	}
+}
+
+// addRivals reports the hosts with another history of this cluster. One that is none of its hosts does no harm.
+func (s *running) addRivals(status *membership.Status) {
+	for _, r := range s.epochs.machine.Rivals() {
+		switch {
+		case r.For < otherClusterDelay:
+		case r.Expected:
+			status.Add(membership.Problem{Text: describeRival(r), For: r.For, Steps: []membership.Step{
+				{Text: "compare the data of both. Then restart the nodes with the wrong history, with empty directories for their journals"},
+			}})
+		default:
+			status.Advice = append(status.Advice, describeRival(r)+": it is ignored")
+		}
 	}
 }

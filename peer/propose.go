@@ -146,7 +146,7 @@ func (c *Core) propose(p proposal) {
 	if p.confirms = true; !reliesOnDisks && c.needsDiskQuorum() {
 		p.round = c.quorum.nextRound() // beside consensus, so it costs no further round trip
 	}
-	if c.awaitsLevel(&p) {
+	if c.isHeldBack(&p) {
 		c.await(p)
 		return
 	}

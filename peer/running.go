@@ -117,6 +117,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	now := e.now
 	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now, seedTimeout: seedTimeout}
 	e.setClusterID(c.Cluster())
+	c.commits.hasStorage = e.surroundings.Storage != nil
 	for id := range e.linkVersions {
 		s.tellLevel(id)
 	}
@@ -214,6 +215,7 @@ func (s *running) status() *membership.Status {
 	s.addMissingSecrets(status)
 	addSuspension(status, s.store.Snapshot())
 	s.addOtherClusters(status)
+	s.addRivals(status)
 	s.quota.review(status, s.store.Snapshot().Size())
 	return status
 }
@@ -488,6 +490,7 @@ func (s *running) isCurrent() bool {
 
 func (s *running) flush() {
 	o := s.core.Ready()
+	s.lastCommitted.Store(s.core.commits.data.Committed)
 	s.router.levelFrom = s.core.LevelFrom()
 	if least := s.core.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithLevel3 {
 		s.minLinkVersion.Store(uint32(least))

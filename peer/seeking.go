@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
@@ -32,13 +31,14 @@ type seeking struct {
 	tree   *store.Builder // loaded for the epoch treeOf; or nil
 	treeOf int64
 
-	reportAt time.Duration
-	reminder bootstrap.Reminder
-	refusals bootstrap.Reminder
+	reportAt  time.Duration
+	reminder  bootstrap.Reminder
+	refusals  bootstrap.Reminder
+	refusedBy map[string]*link.Refusal // of the last attempt to connect, by address
 }
 
 func newSeeking(e *environment, assembly *assembling) *seeking {
-	s := &seeking{withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now}
+	s := &seeking{withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now, refusedBy: map[string]*link.Refusal{}}
 	e.setClusterID(codec.Unfounded)
 	e.memberOf.Store(new(string))
 	e.epochs.stepAt = 0
@@ -60,11 +60,12 @@ func (e *environment) hasDiskIdentity() bool {
 }
 
 func (s *seeking) local() epoch.Local {
-	l := epoch.Local{Role: epoch.Seeker, Least: max(s.leastEpoch(), s.stored), Stored: s.stored, Shown: s.shown}
+	l := epoch.Local{Role: epoch.Seeker, Least: max(s.leastEpoch(), s.stored), Stored: s.stored, Shown: s.shown, Hosts: s.config.Attach}
 	l.Busy = s.journal == nil || s.epochs.disk.done != nil
 	if j := s.journal; j != nil {
-		l.Data = codec.EpochData{Cluster: j.Cluster, Rev: j.Rev, Origin: j.Origin, Quorum: j.Quorum}
+		l.Data = codec.EpochData{Cluster: j.Cluster, Rev: j.Rev, Origin: j.Origin, Quorum: j.Quorum, Committed: j.Committed}
 		l.Disk, l.Damaged = j.disk(), j.Damage != nil
+		l.Moved = j.Mark.Host != s.config.Addr || j.Mark.Hosts != ctl.JoinHosts(s.config.Hosts)
 	}
 	if l.Disk == "" && s.former != nil { // it cannot be the source, but it knows which cluster to look for
 		l.Data = s.former.epochData()
@@ -211,6 +212,9 @@ func (s *seeking) next() (stage, error) {
 		if s.journal.IsForeign {
 			return nil, s.journal.Damage
 		}
+		if s.isDeleted() {
+			return nil, fmt.Errorf("%w: %s", s.journal.Damage, s.deletedAdvice())
+		}
 		if errors.As(s.journal.Damage, new(*fs.PathError)) { // the content may be intact
 			return nil, fmt.Errorf("%w: check the disk, and the owner and permissions of the journal's files", s.journal.Damage)
 		}
@@ -237,58 +241,8 @@ func (s *seeking) link() {
 	s.dial(nil, append(with, s.hosts...)...)
 }
 
-func (s *seeking) salvageAdvice() string {
-	return fmt.Sprintf("to accept the loss of the last writes, stop doozerd on the host with the best journal, run 'doozer salvage %s' there, and start it again", s.config.Journal)
-}
-
-// report tells the operator what this host waits for.
-func (s *seeking) report() {
-	cause, remedy := s.shortage()
-	s.lastStatus.Store(s.statusWithout("nothing can be written until a quorum of the disks has begun the next epoch", strings.TrimPrefix(cause+": "+remedy, ": ")))
-	if cause != "" && s.now-s.since >= quietStart && s.reminder.Due(s.now, cause) {
-		s.log.Error("no quorum of the disks is there, so the cluster cannot continue", "cause", cause, "remedy", remedy)
-	}
-}
-
-func (s *seeking) shortage() (cause, remedy string) {
-	short := s.epochs.machine.Shortage()
-	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
-		if len(short.Busy) > 0 {
-			return "", "wait until the journal has been read at " + membership.Printable(strings.Join(short.Busy, ", "))
-		}
-		return "", "wait a moment"
-	}
-	var causes []string
-	add := func(text string, hosts []string) {
-		if len(hosts) > 0 {
-			causes = append(causes, text+membership.Printable(strings.Join(hosts, ", ")))
-		}
-	}
-	if s.journal.Damage != nil {
-		causes = append(causes, s.journal.Damage.Error())
-	}
-	add("no answer from ", short.Silent)
-	add("an empty, damaged or other disk at ", short.Lost)
-	add("another cluster at ", short.Foreign)
-	if s.journal.IsForeign {
-		return strings.Join(causes, "; "), "start doozerd with the release and the name (-c) that have written the journal"
-	}
-	if len(short.Foreign) > 0 {
-		return strings.Join(causes, "; "), "to join the other cluster, stop doozerd here and move the directory of its journal away"
-	}
-	return strings.Join(causes, "; "), "start the hosts with their disks. If these are gone for good: " + s.salvageAdvice()
-}
-
-func (s *seeking) unreachable(addr string, err error) {
-	if r := new(link.Refusal); errors.As(err, &r) && !errors.Is(r, link.ErrCluster) && !errors.Is(r, link.ErrSelf) {
-		if remedy := link.Remedy(r); s.refusals.Due(s.now, remedy) {
-			s.log.Error("this process and another one refuse each other", "addr", addr, "cause", r, "remedy", remedy)
-		}
-	}
-}
-
 func (s *seeking) receive(from link.Remote, _ codec.Received) { s.router.markActive(from) }
 func (s *seeking) hailed(from link.Remote)                    { s.router.markActive(from) }
-func (s *seeking) met(string, link.Remote)                    {}
+func (s *seeking) met(addr string, _ link.Remote)             { delete(s.refusedBy, addr) }
 func (s *seeking) flush()                                     {}
 func (s *seeking) leave(done func())                          { done() } // the disks have all that was committed

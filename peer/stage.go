@@ -123,6 +123,7 @@ type environment struct {
 	identity      atomic.Pointer[string] // the same for clients: see Core.Identity
 	lastStatus    atomic.Pointer[membership.Status]
 	canWrite      atomic.Bool
+	lastCommitted atomic.Int64 // see Node.LastCommitted
 
 	minLinkVersion atomic.Uint32 // other processes must speak it
 	joined         chan struct{} // closed when the node has joined

@@ -38,6 +38,7 @@ type HeldJournal struct {
 	Cluster        string        // id of the epoch; "" if there is no data
 	Rev            int64
 	Origin, Quorum string // content of these files in /ctl
+	Committed      int64  // the rev of a change that a quorum of the disks has; 0 if none is known
 	Damage         error  // why something that the journal had stored may be missing, or nil
 	IsForeign      bool   // Damage only says that the journal has another cluster name, or is of a later release
 }

@@ -74,6 +74,21 @@ func (a Ancestors) Has(cluster string) bool {
 	return slices.ContainsFunc(a, func(one Ancestor) bool { return one.Cluster == cluster })
 }
 
+// InEpochOf returns the ancestor that had the revs between the multiples of 2^32 around rev. It is the zero value if there
+// was none. isKnown is false if the list no longer reaches back so far.
+func (a Ancestors) InEpochOf(rev int64) (ancestor Ancestor, isKnown bool) {
+	const epochBits = 32
+	for _, one := range a {
+		switch {
+		case one.Rev>>epochBits == rev>>epochBits:
+			return one, true
+		case one.Rev < rev:
+			return Ancestor{}, true
+		}
+	}
+	return Ancestor{}, len(a) < maxAncestors
+}
+
 // Shares reports whether two clusters have an ancestor in common.
 func (a Ancestors) Shares(b Ancestors) bool {
 	return slices.ContainsFunc(b, func(one Ancestor) bool { return a.Has(one.Cluster) })

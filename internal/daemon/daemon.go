@@ -52,6 +52,8 @@ type daemon struct {
 	startup startupHandler
 	web     *webServer
 
+	marked chan struct{} // see recorder.Config
+
 	certWarnings logbuf.Limiter
 	noticesOnce  sync.Once
 }
@@ -73,7 +75,7 @@ func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) 
 // runNode runs one node. It first does everything that can fail on this machine, and only then contacts other hosts.
 func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.Logger, logs *logbuf.Writer) error {
 	d := &daemon{
-		Config: o, log: log, logs: logs, manager: manager, id: peer.NewID(),
+		Config: o, log: log, logs: logs, manager: manager, id: peer.NewID(), marked: make(chan struct{}, 1),
 		limits: divideFiles(maxFiles(), o.MaxConns, o.Etcd != ""), wrongSecrets: wrongSecrets{log: log},
 	}
 	var err error
@@ -255,7 +257,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Consensus: consensusCounters{node},
 		Latencies: times,
 		Process:   d.process,
-		Ready:     readyCheck(node),
+		Ready:     readyCheck(node, d.writeCheck(node)),
 		CatchUp:   resume.CatchUp(node),
 		Live:      liveCheck(node, d.Fill),
 		Name:      d.Cluster,

@@ -79,7 +79,7 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 		MaxConns:     d.limits.etcd,
 		HasQuorum:    func() bool { return node.Status().Majority },
 		Live:         liveCheck(node, d.Fill),
-		WriteProblem: node.WriteProblem,
+		WriteProblem: d.writeCheck(node),
 		Times:        times,
 	})
 	if err != nil {

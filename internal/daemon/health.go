@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozerd/peer"
@@ -39,7 +41,7 @@ func liveCheck(n *peer.Node, fill time.Duration) func() error {
 var errEnding = errors.New("the node is ending")
 
 // readyCheck returns the function behind /readyz: why clients should not use this node.
-func readyCheck(n *peer.Node) func(context.Context) error {
+func readyCheck(n *peer.Node, writeProblem func() error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		reading, writing := n.Withheld()
 		switch {
@@ -48,11 +50,33 @@ func readyCheck(n *peer.Node) func(context.Context) error {
 		case reading || writing:
 			return errors.New("clients without a secret are refused: the cluster requires DOOZER_RWSECRET or DOOZER_ROSECRET, and this node was started without it")
 		case n.Writable():
-			return cmp.Or(barrierPasses(ctx, n), n.WriteProblem())
+			return cmp.Or(barrierPasses(ctx, n), writeProblem())
 		case !n.Status().Majority:
 			return errors.New("this node hears no majority: reads may be out of date")
 		}
-		return n.WriteProblem()
+		return writeProblem()
+	}
+}
+
+var errDiskUncounted = errors.New("the disk of this host does not count toward the quorum yet")
+
+// writeCheck returns a function that says why writes cannot succeed. It also fails until the disk of this host has
+// counted once, because whoever waits for a ready node stops the next host afterwards.
+func (d *daemon) writeCheck(n *peer.Node) func() error {
+	var hasCounted atomic.Bool
+	return func() error {
+		if err := n.WriteProblem(); err != nil || hasCounted.Load() || !n.Status().Durable {
+			return err
+		}
+		q := n.DiskQuorum()
+		isLacking := slices.ContainsFunc(q.Disks, func(disk peer.QuorumDisk) bool {
+			return disk.Addr == d.addr && disk.Listed && (q.Changing || !disk.Current)
+		})
+		if isLacking || !q.On {
+			return errDiskUncounted
+		}
+		hasCounted.Store(true)
+		return nil
 	}
 }
 

@@ -64,6 +64,9 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 		Open: recorder.FromNode(node, recorder.FromClient(d.dialOthers)),
 		Log:  func(text string) { d.log.Info(text) },
 		Warn: func(text string) { d.log.Warn(text) },
+
+		Durable: d.Durable,
+		Marked:  d.marked,
 	}
 	if !d.Durable { // otherwise no write is acknowledged before a journal has it
 		c.StartPatience = journalPatience - time.Second

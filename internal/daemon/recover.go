@@ -3,6 +3,7 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -12,9 +13,7 @@ import (
 
 // checkRecover makes sure that the hosts compare their journals before they create a cluster. Only those of a list do.
 func (o *Config) checkRecover() error {
-	option := "-recover"
 	if o.Journal != "" {
-		option = "-journal"
 		if o.Recover != "" && o.Recover != o.Journal {
 			return errors.New("-journal: leave out -recover: doozerd also goes on with the data in the FILE of -journal")
 		}
@@ -26,9 +25,17 @@ func (o *Config) checkRecover() error {
 	case o.Recover == "" || len(o.Attach) == 0 && o.Boot == "":
 		return nil
 	case !o.listsItself():
-		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: they create the cluster together, from the newest of their journals. Here: -a %s", option, o.Name, strings.Join(append([]string{o.Name}, o.Attach...), " -a "))
+		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: they create the cluster together, from the newest of their journals. Here: -a %s", o.journalOption(), o.Name, strings.Join(append([]string{o.Name}, o.Attach...), " -a "))
 	}
 	return nil
+}
+
+// journalOption returns the option by which the operator has named the journal.
+func (o *Config) journalOption() string {
+	if o.Journal != "" {
+		return "-journal"
+	}
+	return "-recover"
 }
 
 // listsItself reports whether -l is among the addresses of -a.
@@ -53,8 +60,10 @@ func (d *daemon) diskHosts() []string {
 func (d *daemon) readJournal() (*peer.Recovery, error) {
 	j, err := loader.Load(d.Recover, d.addr, d.diskHosts(), d.log)
 	switch {
+	case errors.As(err, new(loader.PathError)) && errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%s: %w: create the directory of the journal, or mount its disk", d.journalOption(), err)
 	case errors.As(err, new(loader.PathError)):
-		return nil, fmt.Errorf("-recover: %w", err)
+		return nil, fmt.Errorf("%s: %w", d.journalOption(), err)
 	case err != nil || j.State == nil:
 		return nil, err
 	}

@@ -24,6 +24,8 @@ type storage struct {
 
 	changes, bytes int // limits of the history
 
+	marked chan<- struct{} // see recorder.Config
+
 	held    *loader.Held // nil unless it is held
 	summary peer.HeldJournal
 }
@@ -33,7 +35,23 @@ func (d *daemon) newStorage() peer.Storage {
 		return nil
 	}
 	bytes := int(memory.AtMost(memory.Total(d.Memory).Log(), store.MaxUndoBytes))
-	return &storage{Beside: diskmark.Beside(d.Recover), name: d.Cluster, log: d.log, changes: d.Hist, bytes: bytes}
+	return &storage{Beside: diskmark.Beside(d.Recover), name: d.Cluster, log: d.log, changes: d.Hist, bytes: bytes, marked: d.marked}
+}
+
+// UpdateMark tells the recorder of a change, because the disk may count from now on.
+func (s *storage) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark.Mark, error) {
+	var before diskmark.Mark
+	after, err := s.Beside.UpdateMark(func(now diskmark.Mark) diskmark.Mark {
+		before = now
+		return change(now)
+	})
+	if after != before {
+		select {
+		case s.marked <- struct{}{}:
+		default: // it has an element
+		}
+	}
+	return after, err
 }
 
 // Hold reads a journal that counts only once: while it is held, it reports nothing more as stored.
@@ -64,7 +82,7 @@ func (s *storage) read() (err error) {
 	if *j = (peer.HeldJournal{Damage: s.held.Damage}); state == nil {
 		return nil
 	}
-	j.Cluster, j.Rev = state.Header.Cluster, state.Rev
+	j.Cluster, j.Rev, j.Committed = state.Header.Cluster, state.Rev, state.Committed
 	var otherName error
 	hasLevel := false
 	for e, err := range state.FilesIn("/ctl/") {

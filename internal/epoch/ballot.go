@@ -30,9 +30,9 @@ func (m *Machine) follow(hosts []*Host) {
 
 // lead begins a ballot if the hosts without a working cluster would win it, and nobody else has begun one in time.
 func (m *Machine) lead(hosts []*Host) {
-	ready := only(hosts, func(h *Host) bool { return h.Ready && h.Disk != "" })
+	ready := only(hosts, func(h *Host) bool { return h.Ready && h.counts() })
 	turn, source := slices.Index(ready, m.self), chooseSource(ready)
-	if turn < 0 || source == nil {
+	if turn < 0 || source == nil || !m.mayLead() {
 		m.idleAt = m.now
 		return
 	}
@@ -112,9 +112,9 @@ func chooseSource(hosts []*Host) (best *Host) {
 // epoch has higher revs, so the rev alone says which data is newer.
 func (h *Host) mayBegin(hosts []*Host) bool {
 	isCovered := func(d ctl.Disk) bool {
-		return slices.ContainsFunc(hosts, func(other *Host) bool { return other.Disk == d.ID && other.Rev <= h.Rev })
+		return slices.ContainsFunc(hosts, func(other *Host) bool { return other.Disk == d.ID && other.counts() && other.Rev <= h.Rev })
 	}
-	return h.Disk != "" && h.record.Continues() && h.record.HasQuorum(isCovered)
+	return h.counts() && h.record.Continues() && h.record.HasQuorum(isCovered)
 }
 
 // isBetter prefers a listed disk, because the source becomes a voter.

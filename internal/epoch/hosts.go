@@ -18,9 +18,17 @@ type Host struct {
 	origin  ctl.Ancestors
 	heardAt time.Duration
 	isOwed  bool // an answer
+
+	// See findConflicts.
+	conflict   Conflict
+	conflictAt time.Duration
+	isCopy     bool // the listed address of its disk answers with that disk, too
 }
 
 func (h *Host) compareID(id string) int { return strings.Compare(h.ID, id) }
+
+// counts reports whether the disk of h counts for a ballot.
+func (h *Host) counts() bool { return h.Disk != "" && !h.isCopy }
 
 func (h *Host) setData(d codec.EpochData) {
 	if d.Quorum != h.Quorum {
@@ -64,17 +72,19 @@ func (h *Host) isInLineWith(other *Host) bool {
 func (m *Machine) newest() *Host {
 	newest := m.self
 	for _, h := range m.others {
-		if h.Rev > newest.Rev && h.isRelated(m.self) {
+		if h.Rev > newest.Rev && h.isRelated(m.self) && h.conflict == NoConflict {
 			newest = h
 		}
 	}
 	return newest
 }
 
-// hostsIf returns some of the hosts, this one included, by id.
+// hostsIf returns some of the hosts that are not ignored, this one included, by id.
 func (m *Machine) hostsIf(wanted func(*Host) bool) []*Host {
 	k, _ := slices.BinarySearchFunc(m.others, m.self.ID, (*Host).compareID)
-	return only(slices.Concat(m.others[:k], []*Host{m.self}, m.others[k:]), wanted)
+	return only(slices.Concat(m.others[:k], []*Host{m.self}, m.others[k:]), func(h *Host) bool {
+		return h.conflict == NoConflict && wanted(h)
+	})
 }
 
 func only(hosts []*Host, wanted func(*Host) bool) []*Host {
@@ -96,7 +106,7 @@ type Shortage struct {
 	Silent  []string // of listed disks that no host shows; nobody answers there
 	Lost    []string // the same, but a host answers there with an empty, damaged or other disk
 	Busy    []string // the same, but the host there is still reading its disk
-	Foreign []string // of members of a cluster that this host may not join
+	Foreign []string // of hosts with the data of a cluster that this host may not join
 
 	HasQuorum bool // the disks that are shown or being read are enough
 }
@@ -108,9 +118,9 @@ func (m *Machine) Shortage() (s Shortage) {
 		return len(m.hostsIf(func(h *Host) bool { return h.Disk == d.ID && h.isInLineWith(newest) })) > 0
 	}
 	for _, d := range newest.record.All() {
-		switch there := m.hostsIf(func(h *Host) bool { return h.Addr == d.Addr }); {
+		switch there := only(m.all(), func(h *Host) bool { return h.Addr == d.Addr }); {
 		case isShown(d):
-		case slices.ContainsFunc(there, func(h *Host) bool { return !h.Ready && !h.Member }):
+		case slices.ContainsFunc(there, func(h *Host) bool { return !h.Ready && !h.Member && h.conflict == NoConflict }):
 			s.Busy = append(s.Busy, d.Addr)
 		case len(there) > 0:
 			s.Lost = append(s.Lost, d.Addr)
@@ -119,7 +129,8 @@ func (m *Machine) Shortage() (s Shortage) {
 		}
 	}
 	for _, h := range m.others {
-		if h.Member && !h.isInLineWith(m.self) {
+		isOther := h.conflict == NoConflict && !h.isInLineWith(m.self)
+		if isOther && (h.Member || m.isAmongStrangers()) {
 			s.Foreign = append(s.Foreign, h.Addr)
 		}
 	}

@@ -19,6 +19,7 @@ const (
 	turnTime    = 300 * time.Millisecond // a host leaves the lead to each one before it
 	Patience    = time.Second            // for a cluster or a ballot; it doubles with each ballot in a row
 	startTime   = 3 * time.Second        // for a new epoch to work for the first time
+	askTime     = 3 * time.Second / 2    // for the hosts of both lists to answer a host whose disk has moved
 	maxBackoff  = 4                      // doublings
 	forgetAfter = 2 * time.Second        // a silent host no longer counts
 	loadTimeout = time.Minute            // for the source to load its journal; it doubles, too
@@ -49,8 +50,9 @@ const (
 type Local struct {
 	Role  Role
 	Data  codec.EpochData
-	Disk  string // identity of the disk; "" if it does not count
-	Least int64  // the lowest epoch in which the node may take part
+	Disk  string   // identity of the disk; "" if it does not count
+	Least int64    // the lowest epoch in which the node may take part
+	Hosts []string // the list of -a
 
 	// Of a member.
 	Open   bool // it is a voter, and hears a quorum of the voters
@@ -60,6 +62,7 @@ type Local struct {
 	// Of a seeker or an assembler.
 	Busy    bool  // it waits for its disk
 	Damaged bool  // the journal has lost data
+	Moved   bool  // the disk was last used at another address, or with another list of -a
 	Stored  int64 // the epoch that the disk has promised
 	Shown   int64 // the epoch that the disk has promised for the first time just before Data was read
 }
@@ -91,6 +94,7 @@ type Machine struct {
 	self   *Host
 	others []*Host // by id
 
+	startedAt time.Duration // when this node first had the data of a durable cluster
 	ballots   int           // since the cluster has last worked
 	worksAt   time.Duration // when it last worked, or this node was no member of it
 	idleAt    time.Duration // when this node last had no reason to lead
@@ -131,16 +135,33 @@ func (m *Machine) observe(l Local) {
 	if l.Works {
 		m.ballots = 0
 	}
-	if m.local = l; l.Role != Joiner {
-		s.setData(l.Data)
+	if !s.record.Continues() {
+		m.startedAt = m.now
 	}
+	m.local = l
+	if l.Role != Joiner {
+		m.setOwnData(l.Data)
+		s.Disk = l.Disk
+	}
+	m.findConflicts()
 	if least := max(l.Least, Of(s.Rev)); least > s.Promised || l.Role != Seeker && least == s.Promised {
 		m.promise(least, "")
 	}
-	s.Disk, s.Member, s.Open = l.Disk, l.Role == Member, l.Open && Of(s.Rev) == s.Promised
+	s.Member, s.Open = l.Role == Member, l.Open && Of(s.Rev) == s.Promised
 	s.Shown = l.Role == Seeker && s.Leader != "" && l.Shown == s.Promised
 	s.Ready = l.Role == Seeker && !l.Busy || s.Member && m.isStalled()
 	s.Asks = s.Ready || l.Role == Seeker || l.Role == Assembler && s.record.Continues()
+}
+
+// setOwnData keeps the committed rev of the former epoch until the next one has its own.
+func (m *Machine) setOwnData(d codec.EpochData) {
+	s := m.self
+	committed := s.Committed
+	cluster := s.clusterOf(committed)
+	s.setData(d)
+	if cluster != "" && cluster == s.clusterOf(committed) {
+		s.Committed = max(s.Committed, committed)
+	}
 }
 
 // isStalled reports whether this member wants another epoch. So does one that hears of a higher promise: a host cannot
@@ -151,7 +172,7 @@ func (m *Machine) isStalled() bool {
 		return false
 	}
 	isOutbid := s.Promised > Of(s.Rev) || slices.ContainsFunc(m.others, func(h *Host) bool {
-		return h.Promised > Of(s.Rev) && h.isInLineWith(s)
+		return h.Promised > Of(s.Rev) && h.isInLineWith(s) && h.conflict == NoConflict
 	})
 	patience := m.patience()
 	if m.ballots > 0 {
@@ -201,7 +222,7 @@ func (m *Machine) joinable() (best *Host) {
 		least = max(least, Of(s.Rev)+1)
 	}
 	for _, h := range m.others {
-		if h.Open && Of(h.Rev) >= least && h.canReplaceDataOf(s) {
+		if h.Open && h.conflict == NoConflict && Of(h.Rev) >= least && h.canReplaceDataOf(s) {
 			best, least = h, Of(h.Rev)+1
 		}
 	}

@@ -18,8 +18,8 @@ var (
 	ErrVersion = errors.New("the file has a later format: read it with a newer release")
 )
 
-// A DamageError reports that a file cannot be read from Offset on. Everything before is intact. Torn is set if no intact record follows:
-// that is what a crash leaves of the last write.
+// A DamageError reports that a file cannot be read from Offset on. Everything before is intact. Torn is set if the rest is what a
+// crash leaves of writes that were not synced yet.
 type DamageError struct {
 	Offset int64
 	Torn   bool
@@ -52,6 +52,7 @@ type Reader struct {
 	rev    int64 // of the state and the changes so far
 	buf    []byte
 	err    error
+	synced int64 // see Synced
 
 	skipsFiles bool // of a File record, Next checks only the checksum, and returns only the Kind
 }
@@ -88,6 +89,9 @@ func (r *Reader) Header() Record { return r.header }
 
 // Offset returns how many bytes were read without an error.
 func (r *Reader) Offset() int64 { return r.offset }
+
+// Synced returns up to which offset the file was on the disk when the last record was written, or 0 if that is unknown.
+func (r *Reader) Synced() int64 { return r.synced }
 
 // Next returns the next record. The error is io.EOF at the end, a *DamageError, or one of the underlying reader. It stays.
 func (r *Reader) Next() (Record, error) {
@@ -133,6 +137,7 @@ func (r *Reader) next() (record Record, err error) {
 	if !r.mayFollow(record) {
 		return Record{}, r.damage(errOrder)
 	}
+	r.synced = record.syncedAt(r.offset)
 	r.sum, r.offset = sum, r.offset+int64(headSize)+int64(n)
 	if record.Kind == KeyHistory {
 		return record, nil

@@ -52,6 +52,13 @@ type Record struct {
 
 	// Key is that of [store.Event], for a File, a Set or a Del. Only files of version 2 have it.
 	Key *keyspace.Attrs
+
+	// Committed is the rev of an earlier change that a quorum of the disks has, or 0. Only some records have it.
+	Committed int64
+
+	// Unsynced is one more than the number of bytes before this record that may not have been on the disk when it was
+	// written. It is 0 if that is unknown, as in files of earlier releases.
+	Unsynced int64
 }
 
 // FileOf returns the record for a file of a snapshot, or for the result of [KeyHistoryEvent].
@@ -69,6 +76,14 @@ func RecordOf(e *store.Event) Record {
 		r.Kind = Del
 	}
 	return r
+}
+
+// syncedAt returns up to which offset the file was on the disk when r was written at an offset, or 0.
+func (r *Record) syncedAt(offset int64) int64 {
+	if r.Unsynced == 0 {
+		return 0
+	}
+	return max(offset-(r.Unsynced-1), 0)
 }
 
 // MaxRecord is the maximum length of an encoded record, in bytes. No server has a larger value.
@@ -89,6 +104,8 @@ const (
 	userField
 	addrField
 	keyField
+	committedField
+	unsyncedField
 )
 
 var errMalformed = errors.New("malformed record")
@@ -127,6 +144,8 @@ func (r *Record) append(dst []byte) []byte {
 		var buf [4 * binary.MaxVarintLen64]byte
 		dst = protowire.AppendBytes(protowire.AppendTag(dst, keyField, protowire.BytesType), r.Key.Append(buf[:0]))
 	}
+	number(committedField, uint64(r.Committed))
+	number(unsyncedField, uint64(r.Unsynced)) // last, so that such a record never ends with a zero
 	return dst
 }
 
@@ -187,9 +206,13 @@ func decodeRecord(b []byte) (r Record, err error) {
 			r.Key = keyspace.DecodeAttrs(text)
 		case addrField:
 			r.Addr = string(text)
+		case committedField:
+			r.Committed = int64(number)
+		case unsyncedField:
+			r.Unsynced = int64(number)
 		}
 	}
-	if r.Kind == 0 || r.Kind >= kinds || r.Rev < 0 || r.Key != nil && !r.Key.IsValid() {
+	if r.Kind == 0 || r.Kind >= kinds || min(r.Rev, r.Committed, r.Unsynced) < 0 || r.Key != nil && !r.Key.IsValid() {
 		return r, fmt.Errorf("%w: kind %d, rev %d", errMalformed, r.Kind, r.Rev)
 	}
 	return r, nil

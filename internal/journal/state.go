@@ -36,6 +36,8 @@ type State struct {
 
 	IsContinued bool // a record follows Begin
 
+	Committed int64 // the highest [Record.Committed] up to Rev
+
 	// Damage is why the rest of the file could not be read, or nil. The state is then an older one, but complete.
 	Damage error
 
@@ -128,6 +130,7 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 		case !belongs(record):
 			return s, nil
 		}
+		s.Committed = max(s.Committed, record.Committed)
 		if record.Kind == Set || record.Kind == Del {
 			recent := recentChange{path: record.Path, rev: record.Rev, own: change{at: at, size: uint32(r.Offset() - at.Offset)}}
 			if group = append(group, pathChange{s.newChange(record, at, r.Offset()), recent, record.Key}); record.More {

@@ -13,10 +13,13 @@ const (
 
 	// maxTailChecks is how many bytes may be checked for that: values may look like thousands of large records.
 	maxTailChecks = 1 << 30
+
+	// sectorSize is the smallest unit that a disk stores atomically.
+	sectorSize = 512
 )
 
-// atUnreadable returns the error for a record that cannot be read, of which these bytes were taken from the file. A power cut can store
-// any part of the last write, with zeros for the rest. So the file ends here if no intact record follows. Otherwise it is damaged.
+// atUnreadable returns the error for a record that cannot be read, of which these bytes were taken from the file. It says whether
+// the file is torn or damaged.
 func (r *Reader) atUnreadable(cause error, taken ...[]byte) error {
 	tail, err := io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(bytes.Join(taken, nil)), r.in), maxTail+1))
 	isShort, written := len(tail) <= maxTail, len(bytes.TrimRight(tail, "\x00"))
@@ -29,10 +32,41 @@ func (r *Reader) atUnreadable(cause error, taken ...[]byte) error {
 		if r.last >= StateEnd {
 			return io.EOF // the zeros mean nothing
 		}
-	case !isShort || hasRecord(tail, written, r.rev):
+	case !isShort || !r.isTorn(tail, written):
 		return &DamageError{Offset: r.offset, cause: cause}
 	}
 	return &DamageError{Offset: r.offset, Torn: true, cause: io.ErrUnexpectedEOF}
+}
+
+// isTorn reports whether a crash explains why the first record of tail cannot be read. Behind written, tail has only zeros.
+//
+// Until a sync returns, sectors reach the disk in any order, and the missing ones read as zeros. So intact records may
+// follow such a hole, unless one of them was written after the hole was synced. Other wrong bytes are damage. Files of
+// earlier releases do not say what was synced: they are torn if no intact record follows.
+func (r *Reader) isTorn(tail []byte, written int) bool {
+	end := headSize
+	if len(tail) >= headSize {
+		end += int(binary.BigEndian.Uint32(tail))
+	}
+	hasHole := hasZeroSector(tail, r.offset, end)
+	if r.synced > 0 && !hasHole && end <= written {
+		return false
+	}
+	return !hasRecord(tail, written, r.rev, func(at int, later Record) bool {
+		return !hasHole || later.Unsynced == 0 || later.syncedAt(r.offset+int64(at)) > r.offset
+	})
+}
+
+// hasZeroSector reports whether a sector that begins before end has only zeros in tail, which is at an offset of its file.
+func hasZeroSector(tail []byte, offset int64, end int) bool {
+	for from := 0; from < min(end, len(tail)); {
+		to := min(from+sectorSize-int((offset+int64(from))%sectorSize), len(tail))
+		if len(bytes.TrimLeft(tail[from:to], "\x00")) == 0 {
+			return true
+		}
+		from = to
+	}
+	return false
 }
 
 // isTrailer reports whether the tail at an offset is what etcdctl snapshot save needs behind a backup: zeros up to a
@@ -54,10 +88,10 @@ func (r *Reader) onlyZeros() bool {
 	}
 }
 
-// hasRecord reports whether tail has an intact record behind its first one, which cannot be read. Behind written, it has only zeros. A
+// hasRecord reports whether tail has an intact record that matches behind its first one, which cannot be read. A
 // checksum proves a record only together with that of the record before, which may be lost. So a record counts if its checksum continues
 // the one in any head before it, or if it is the last one and its rev is above rev.
-func hasRecord(tail []byte, written int, rev int64) bool {
+func hasRecord(tail []byte, written int, rev int64, matches func(at int, r Record) bool) bool {
 	checked := 0
 	for at := range max(0, written-headSize) {
 		body := recordAt(tail, at)
@@ -69,11 +103,13 @@ func hasRecord(tail []byte, written int, rev int64) bool {
 			checked += len(next)
 			before := binary.BigEndian.Uint32(tail[at+4:])
 			if checksum(before, tail[end:end+4], next) == binary.BigEndian.Uint32(tail[end+4:]) {
-				return true
+				if record, err := decodeRecord(next); err != nil || matches(end, record) {
+					return true
+				}
 			}
 		} else if at > 0 && end >= written {
 			checked += len(body)
-			if last, err := decodeRecord(body); err == nil && last.Rev > rev {
+			if last, err := decodeRecord(body); err == nil && last.Rev > rev && matches(at, last) {
 				return true
 			}
 		}

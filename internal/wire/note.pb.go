@@ -1555,10 +1555,11 @@ type PeerEpoch struct {
 	// The tree of a member, or the journal of any other host.
 	Cluster       *string `protobuf:"bytes,3,opt,name=cluster" json:"cluster,omitempty"`
 	Rev           *uint64 `protobuf:"varint,4,opt,name=rev" json:"rev,omitempty"`
-	Origin        *string `protobuf:"bytes,5,opt,name=origin" json:"origin,omitempty"` // the content of /ctl/origin
-	Quorum        *string `protobuf:"bytes,6,opt,name=quorum" json:"quorum,omitempty"` // the content of /ctl/quorum
-	Asks          *bool   `protobuf:"varint,7,opt,name=asks" json:"asks,omitempty"`    // it wants an answer
-	Ready         *bool   `protobuf:"varint,8,opt,name=ready" json:"ready,omitempty"`  // it has no working cluster, and could promise now
+	Origin        *string `protobuf:"bytes,5,opt,name=origin" json:"origin,omitempty"`         // the content of /ctl/origin
+	Quorum        *string `protobuf:"bytes,6,opt,name=quorum" json:"quorum,omitempty"`         // the content of /ctl/quorum
+	Committed     *uint64 `protobuf:"varint,15,opt,name=committed" json:"committed,omitempty"` // the rev of a change in this data that a quorum of the disks has
+	Asks          *bool   `protobuf:"varint,7,opt,name=asks" json:"asks,omitempty"`            // it wants an answer
+	Ready         *bool   `protobuf:"varint,8,opt,name=ready" json:"ready,omitempty"`          // it has no working cluster, and could promise now
 	Member        *bool   `protobuf:"varint,9,opt,name=member" json:"member,omitempty"`
 	Open          *bool   `protobuf:"varint,10,opt,name=open" json:"open,omitempty"`         // others can join it
 	Promised      *uint64 `protobuf:"varint,11,opt,name=promised" json:"promised,omitempty"` // it takes part in no lower epoch
@@ -1639,6 +1640,13 @@ func (x *PeerEpoch) GetQuorum() string {
 		return *x.Quorum
 	}
 	return ""
+}
+
+func (x *PeerEpoch) GetCommitted() uint64 {
+	if x != nil && x.Committed != nil {
+		return *x.Committed
+	}
+	return 0
 }
 
 func (x *PeerEpoch) GetAsks() bool {
@@ -1861,14 +1869,15 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05disks\x18\a \x03(\tR\x05disks\"/\n" +
 	"\tPeerVoter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\tR\x04addr\"\xcb\x02\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\"\xe9\x02\n" +
 	"\tPeerEpoch\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x10\n" +
 	"\x03rev\x18\x04 \x01(\x04R\x03rev\x12\x16\n" +
 	"\x06origin\x18\x05 \x01(\tR\x06origin\x12\x16\n" +
-	"\x06quorum\x18\x06 \x01(\tR\x06quorum\x12\x12\n" +
+	"\x06quorum\x18\x06 \x01(\tR\x06quorum\x12\x1c\n" +
+	"\tcommitted\x18\x0f \x01(\x04R\tcommitted\x12\x12\n" +
 	"\x04asks\x18\a \x01(\bR\x04asks\x12\x14\n" +
 	"\x05ready\x18\b \x01(\bR\x05ready\x12\x16\n" +
 	"\x06member\x18\t \x01(\bR\x06member\x12\x12\n" +

@@ -21,6 +21,7 @@ type EpochData struct {
 	Cluster        string // id of the epoch
 	Rev            int64
 	Origin, Quorum string // content of these files in /ctl
+	Committed      int64  // the rev of a change in this data that a quorum of the disks has; 0 if none is known
 }
 
 // An EpochStance is what a host does and has promised.
@@ -42,7 +43,7 @@ const MaxEpoch = math.MaxInt64/2/store.LeapSize - 1
 func epochOK(s *EpochState) bool {
 	idsFit := max(len(s.Disk), len(s.Cluster), len(s.Leader), len(s.Source)) <= wire.MaxPeerID
 	filesFit := len(s.Origin) <= wire.MaxPeerList && len(s.Quorum) <= ctl.MaxQuorumBytes
-	inRange := min(s.Rev, s.Promised) >= 0 && max(s.Rev/store.LeapSize, s.Promised) <= MaxEpoch
+	inRange := min(s.Rev, s.Promised, s.Committed) >= 0 && max(s.Rev/store.LeapSize, s.Promised) <= MaxEpoch
 	return idsFit && filesFit && inRange
 }
 
@@ -53,7 +54,8 @@ func wireEpoch(s *EpochState) *wire.PeerEpoch {
 	return &wire.PeerEpoch{
 		Number: optional(s.Number), Disk: optionalText(s.Disk),
 		Cluster: optionalText(s.Cluster), Rev: optional(uint64(s.Rev)), Origin: optionalText(s.Origin), Quorum: optionalText(s.Quorum),
-		Asks: optionalFlag(s.Asks), Ready: optionalFlag(s.Ready), Member: optionalFlag(s.Member), Open: optionalFlag(s.Open),
+		Committed: optional(uint64(s.Committed)),
+		Asks:      optionalFlag(s.Asks), Ready: optionalFlag(s.Ready), Member: optionalFlag(s.Member), Open: optionalFlag(s.Open),
 		Promised: optional(uint64(s.Promised)), Leader: optionalText(s.Leader), Shown: optionalFlag(s.Shown), Source: optionalText(s.Source),
 	}
 }
@@ -64,7 +66,7 @@ func epochOf(w *wire.PeerEpoch) *EpochState {
 	}
 	return &EpochState{
 		Number: w.GetNumber(), Disk: w.GetDisk(),
-		EpochData: EpochData{Cluster: w.GetCluster(), Rev: int64(w.GetRev()), Origin: w.GetOrigin(), Quorum: w.GetQuorum()},
+		EpochData: EpochData{Cluster: w.GetCluster(), Rev: int64(w.GetRev()), Origin: w.GetOrigin(), Quorum: w.GetQuorum(), Committed: int64(w.GetCommitted())},
 		EpochStance: EpochStance{
 			Asks: w.GetAsks(), Ready: w.GetReady(), Member: w.GetMember(), Open: w.GetOpen(),
 			Promised: int64(w.GetPromised()), Leader: w.GetLeader(), Shown: w.GetShown(), Source: w.GetSource(),

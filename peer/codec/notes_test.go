@@ -53,7 +53,7 @@ func aNoteOfEach() []Note {
 		{Kind: Confirmed, Confirmation: Confirmation{Round: 7, Marked: true}},
 		{Kind: Confirmed, Confirmation: Confirmation{Durable: true, HasJournal: true, Host: "A:1", Disk: "D", Stored: 9, Committed: 8}},
 		{Kind: EpochOf, Epoch: &EpochState{
-			Number: 3, Disk: "D", EpochData: EpochData{"C", 9, "B 4\n", "mode on\n"},
+			Number: 3, Disk: "D", EpochData: EpochData{"C", 9, "B 4\n", "mode on\n", 0},
 			EpochStance: EpochStance{Asks: true, Ready: true, Member: true, Open: true, Promised: 2, Leader: "L", Shown: true, Source: "S"},
 		}},
 		{Kind: Renewed, Renewals: []Renewal{{Number: 7, Left: 9900 * time.Millisecond}, {Number: 8, Ended: true}, {Number: 9}}},

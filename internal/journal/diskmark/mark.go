@@ -316,7 +316,11 @@ func (b Beside) UpdateMark(change func(Mark) Mark) (Mark, error) {
 		return Mark{}, err
 	}
 	defer f.Close()
-	if m := change(f.mark); m != f.mark {
+	m := change(f.mark)
+	if _, err := os.Stat(journal); err != nil { // an identity says that the disk has had data
+		m.ID = f.mark.ID
+	}
+	if m != f.mark {
 		err = f.Store(m)
 	}
 	return f.mark, err

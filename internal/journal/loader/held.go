@@ -27,6 +27,9 @@ var (
 	errEmptied = errors.New("the journal is damaged: its current segment is empty")
 )
 
+// ErrDeleted reports a disk whose mark says that it has had data, and that has no segment. It is an [fs.ErrNotExist].
+var ErrDeleted = fmt.Errorf("the journal is missing, although this disk has had data: %w", fs.ErrNotExist)
+
 // Hold reads the journal at path. The address in its mark does not matter.
 func Hold(path string, log *slog.Logger) (*Held, error) {
 	h := new(Held)
@@ -45,7 +48,11 @@ func Hold(path string, log *slog.Logger) (*Held, error) {
 }
 
 func (h *Held) read(current string, log *slog.Logger) (err error) {
-	if h.file, err = openNewest(current); err != nil {
+	h.file, err = openNewest(current)
+	if errors.Is(err, errNoJournal) && h.mark.Mark().ID != "" {
+		h.Damage = fmt.Errorf("%s: %w", current, ErrDeleted)
+	}
+	if err != nil {
 		return err
 	}
 	if info, err := h.file.Stat(); err != nil || info.Size() == 0 {

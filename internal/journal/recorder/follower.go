@@ -178,7 +178,7 @@ func (f *follower) run(ctx context.Context) error {
 		f.finish()
 		stop(nil)
 	})()
-	f.wanted.Store(f.cluster.Quorum.Commits()) // clients wait for the beginning of an epoch
+	f.wanted.Store(f.Durable || f.cluster.Quorum.Commits()) // clients wait for the beginning of an epoch
 	var jobs sync.WaitGroup
 	var storeErr error
 	jobs.Go(func() {
@@ -293,7 +293,9 @@ func (f *follower) recordOne(ev *store.Event) error {
 		return errLeap
 	}
 	if !store.IsPulse(ev.Path) {
-		if err := f.part.write(recordOf(ev)); err != nil {
+		record := recordOf(ev)
+		record.Committed = f.newlyCommitted()
+		if err := f.part.write(record); err != nil {
 			return err
 		}
 		f.dirty = true
@@ -305,6 +307,34 @@ func (f *follower) recordOne(ev *store.Event) error {
 		f.dirty = true
 	}
 	return nil
+}
+
+// newlyCommitted returns the newest committed change that the part has, or 0 if it already says so. The caller holds f.mu.
+func (f *follower) newlyCommitted() int64 {
+	if f.near == nil {
+		return 0
+	}
+	rev := f.near.node.LastCommitted()
+	if rev <= f.part.committed || rev > f.seen {
+		return 0
+	}
+	return rev
+}
+
+// noteCommitted records that the last changes are committed, because no further change may come to say that. It does not
+// sync: a lower bound is enough.
+func (f *follower) noteCommitted() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	position := f.position()
+	position.Committed = f.newlyCommitted()
+	if position.Committed == 0 || f.seen < f.part.rev {
+		return nil
+	}
+	if err := f.part.write(position); err != nil {
+		return err
+	}
+	return f.part.w.Flush()
 }
 
 // writePosition writes up to where a part has everything that has come, unless its last record says so. The caller holds f.mu.

@@ -24,6 +24,9 @@ type Node interface {
 	// Tree returns the newest tree, and the id of the cluster to which it belongs. The id is "" while the node has no cluster.
 	Tree() (cluster string, tree *store.Snapshot)
 
+	// LastCommitted returns the rev of a recent change that a quorum of the disks has, or 0.
+	LastCommitted() int64
+
 	// NoteOwnJournal takes a report. It does not wait for the loop of the node.
 	NoteOwnJournal(r *wire.JournalReport)
 

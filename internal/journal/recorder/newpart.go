@@ -155,7 +155,7 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 	if err := os.Rename(n.name, f.File); err != nil {
 		return err
 	}
-	n.name = f.File
+	n.name, n.isNew = f.File, false
 	f.logf("%s begins with rev %d%s", f.File, n.stateRev, former)
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 // A part is a file that this process writes.
 type part struct {
 	name       string
+	isNew      bool   // it is not the current part yet
 	cluster    string // id of the cluster whose data it has
 	file       *os.File
 	out        *localfile.Appender
@@ -25,6 +26,7 @@ type part struct {
 	logIndex   uint64          // of the last record; 0 if it is unknown
 	end        place           // behind the last record that does not end within a transaction
 	isVersion2 bool            // it is known to be
+	committed  int64           // the highest Committed that this process has written
 
 	stored   atomic.Pointer[place] // up to where the disk has the file; nil before the first sync
 	took     time.Duration         // of the last sync
@@ -54,7 +56,7 @@ func createPart(name string, header journal.Record) (*part, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &part{name: name, cluster: header.Cluster, file: file, out: localfile.NewAppender(file)}
+	p := &part{name: name, isNew: true, cluster: header.Cluster, file: file, out: localfile.NewAppender(file)}
 	if p.w, err = journal.NewWriter(p.out, header); err != nil {
 		p.close()
 		return nil, err
@@ -82,12 +84,25 @@ func (p *part) write(r journal.Record) error {
 			return err
 		}
 	}
+	if r.Kind > journal.StateEnd && r.Kind != journal.KeyHistory {
+		r.Unsynced = 1 + p.unsynced()
+		p.committed = max(p.committed, r.Committed)
+	}
 	err := p.w.Write(r)
 	p.rev, p.logIndex = r.Rev, r.LogIndex
 	if !r.More {
 		p.end = place{p.w.Mark(), r.Rev, r.LogIndex}
 	}
 	return err
+}
+
+// unsynced returns how many bytes at the end of the part a power cut may take. A new part is stored before it gets the
+// name of the journal, so none of it can be torn then.
+func (p *part) unsynced() int64 {
+	if p.isNew {
+		return 0
+	}
+	return p.w.Size() - p.storedSize()
 }
 
 // endState ends the state, which is as of rev.

@@ -66,6 +66,12 @@ type Config struct {
 	// far would be lost otherwise.
 	StartPatience time.Duration
 
+	// Durable says that clients wait for this journal from its start.
+	Durable bool
+
+	// Marked gets an element when the node in this process has changed the mark of the disk. It may be nil.
+	Marked <-chan struct{}
+
 	File string                                // the current part
 	Name string                                // by which the servers know this journal: see NameOf
 	Open func(context.Context) (Source, error) // finds the cluster

@@ -47,8 +47,10 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 		case <-ticker.C:
 			f.closeMark()
 			err = f.withDisk(patient, tend)
+		case <-f.Marked:
+			err = f.withDisk(patient, tend)
 		case <-ctx.Done():
-			return f.withDisk(patient, f.store)
+			return f.withDisk(patient, f.storeLast)
 		}
 	}
 }
@@ -113,6 +115,13 @@ func (f *follower) store(mark diskmark.Mark) error {
 	return f.trySwitch(mark)
 }
 
+func (f *follower) storeLast(mark diskmark.Mark) error {
+	if err := f.store(mark); err != nil {
+		return err
+	}
+	return f.noteCommitted()
+}
+
 // replaceByCopy gives the copy of the current part its name, if there is one and the disk has it.
 func (f *follower) replaceByCopy(mark diskmark.Mark) error {
 	if f.phase != copied {
@@ -159,8 +168,10 @@ func (f *follower) noteStored(mark diskmark.Mark, rev int64) {
 		return
 	}
 	f.highest = max(f.highest, f.part.stored.Load().rev) // only pulses are between that and rev
+	disk := f.disk.Load()
 	f.noteDisk(mark, rev)
-	if f.durable.Swap(rev) != rev && f.wanted.Load() {
+	hasMore := f.durable.Swap(rev) != rev
+	if hasMore && f.wanted.Load() || f.disk.Load() != disk {
 		f.reportNow()
 	}
 	if f.resumedAt > 0 && f.problem.Load() == nil {
@@ -217,6 +228,9 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 	f.mu.Unlock()
 	if idle {
 		f.noteStored(disk, seen)
+		if err := f.noteCommitted(); err != nil {
+			return err
+		}
 	}
 	if begin {
 		f.isBuilding = true

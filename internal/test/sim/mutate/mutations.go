@@ -193,7 +193,7 @@ var mutations = []mutation{
 	epochs("a journal counts only as read after the promise", in("internal/epoch", "Machine.takePart",
 		instead(2, "s.Source = m.findSource(hosts); if h := chooseSource(hosts); s.Leader == s.ID && h != nil { s.Source = h.ID }"))),
 	epochs("one number belongs to one leader", in("internal/epoch", "Host.sharesBallot", returns(1, "h.Promised == other.Promised"))),
-	epochs("the source has the newest journal of a quorum", in("internal/epoch", "Host.mayBegin", returns(3, `h.Disk != "" && h.record.Continues() && h.record.Spare(isCovered) >= -1`))),
+	epochs("the source has the newest journal of a quorum", in("internal/epoch", "Host.mayBegin", returns(3, `h.counts() && h.record.Continues() && h.record.Spare(isCovered) >= -1`))),
 	epochs("an empty disk is no part of a quorum", in("peer", "HeldJournal.disk", never(1, 1))),
 	epochs("a damaged disk is no part of a quorum", in("peer", "HeldJournal.disk", never(1, 2))),
 	epochs("no renewal before the beginning is stored", in("peer", "Core.answerCommitted", instead(2, "c.answerConfirmed(p, e); return"))),
@@ -203,7 +203,7 @@ var mutations = []mutation{
 		instead(3, "q := k.record; if q.Next != nil { q.Current = q.Next }; rev := min(max(q.Reached(k.storedOn), k.heard), k.applied)"))),
 	epochs("a change of the list has two steps", in("peer", "Core.nextRecord", changed(conditionAt(1, nil), "q.Next == nil && $"))),
 	epochs("a recovery needs both lists", in("internal/epoch", "Host.mayBegin",
-		returns(3, `h.Disk != "" && h.record.Continues() && (ctl.Quorum{Current: h.record.Current}).HasQuorum(isCovered)`))),
+		returns(3, `h.counts() && h.record.Continues() && (ctl.Quorum{Current: h.record.Current}).HasQuorum(isCovered)`))),
 	epochs("a member takes the mode from the log", in("peer", "Core.installTree", instead(7, "c.store.DeferCommits(c.config.Durable && c.commits.record.Commits())"))),
 	epochs("a moved disk keeps its identity", in("peer", "Core.copiedDisk", instead(2, "isElsewhere := d.Addr != c.config.Addr"))),
 }

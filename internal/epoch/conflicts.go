@@ -1,0 +1,215 @@
+package epoch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+)
+
+// The view change assumes that each disk exists once. Operators copy disks, and start clusters from backups. This file
+// finds the hosts of such other histories. The machine ignores them, which is as safe as losing their messages.
+
+// A Conflict is why a host with related data is ignored.
+type Conflict uint8
+
+// The conflicts.
+const (
+	NoConflict Conflict = iota
+
+	// Fork: one of the two hosts has a committed change, and the other one has begun an epoch without it.
+	Fork
+
+	// Stray: the other host has a later epoch that did not come from the disks of this cluster.
+	Stray
+
+	// Successor: a backup, a salvage or an escape has made its data, and the disks of this cluster are or may be intact.
+	Successor
+)
+
+// A Rival is a host that is ignored.
+type Rival struct {
+	Addr     string
+	Conflict Conflict
+	For      time.Duration // how long that has been so
+	Expected bool          // it is in the list of -a or in the record
+}
+
+// Rivals returns the hosts that are ignored now.
+func (m *Machine) Rivals() (rivals []Rival) {
+	for _, h := range m.others {
+		if h.conflict != NoConflict {
+			rivals = append(rivals, Rival{h.Addr, h.conflict, m.now - h.conflictAt, m.expects(h)})
+		}
+	}
+	return rivals
+}
+
+// findConflicts decides which hosts are ignored, and which disks count.
+func (m *Machine) findConflicts() {
+	for _, h := range m.others {
+		conflict := m.conflictWith(h)
+		if h.conflict == NoConflict {
+			h.conflictAt = m.now
+		}
+		h.conflict = conflict
+	}
+	record := m.newest().record
+	hosts := m.hostsIf(func(*Host) bool { return true })
+	for _, h := range hosts {
+		h.isCopy = slices.ContainsFunc(hosts, func(original *Host) bool {
+			isListed := slices.Contains(record.All(), ctl.Disk{ID: h.Disk, Addr: original.Addr})
+			return isListed && original.Disk == h.Disk && original.Addr != h.Addr
+		})
+	}
+}
+
+func (m *Machine) conflictWith(h *Host) Conflict {
+	s := m.self
+	switch {
+	case !s.record.Continues() || h.Cluster == "" || !h.isRelated(s):
+	case h.isForkOf(s):
+		return Fork
+	case h.isSuccessorOf(s) && !m.yieldsTo(h):
+		return Successor
+	case h.isInLineWith(s) && !h.isSuccessorOf(s) && m.isStray(h):
+		return Stray
+	}
+	return NoConflict
+}
+
+// isForkOf reports whether h has a history that other must not take. Within one identity, that holds in both directions.
+func (h *Host) isForkOf(other *Host) bool {
+	isSameCluster := h.record.Identity == other.record.Identity
+	return h.lacksCommitted(other) || isSameCluster && other.lacksCommitted(h)
+}
+
+// lacksCommitted reports whether the epoch of h has begun without a change that other knows to be committed. A host in
+// an earlier epoch is only behind.
+func (h *Host) lacksCommitted(other *Host) bool {
+	rev := other.Committed
+	cluster := other.clusterOf(rev)
+	switch {
+	case cluster == "" || Of(h.Rev) < Of(rev):
+		return false
+	case Of(h.Rev) == Of(rev):
+		return h.record.Mode != "" && h.Cluster != cluster // a backup is named after the identity
+	}
+	ancestor, isKnown := h.origin.InEpochOf(rev)
+	isSame := ancestor.Cluster == cluster || ancestor.Cluster == other.record.Identity
+	return isKnown && (!isSame || ancestor.Rev < rev)
+}
+
+// clusterOf returns the id of the epoch in which the data of h has a rev, or "" if it does not have it.
+func (h *Host) clusterOf(rev int64) string {
+	if rev <= 0 || rev > h.Rev {
+		return ""
+	}
+	if Of(rev) == Of(h.Rev) {
+		return h.Cluster
+	}
+	if ancestor, _ := h.origin.InEpochOf(rev); rev <= ancestor.Rev {
+		return ancestor.Cluster
+	}
+	return ""
+}
+
+// isSuccessorOf reports whether h has newer data than a related host, and another identity or none.
+func (h *Host) isSuccessorOf(other *Host) bool {
+	return h.Rev > other.Rev && h.record.Identity != other.record.Identity
+}
+
+// yieldsTo reports whether a forced successor may replace the cluster of this host. It may if too many disks are lost,
+// or if it was forced on a listed disk.
+func (m *Machine) yieldsTo(successor *Host) bool {
+	record := m.self.record
+	if m.local.Works || record.HasQuorum(m.isShownInLine) {
+		return false
+	}
+	isOnListedDisk := slices.ContainsFunc(m.others, func(h *Host) bool {
+		return h.Cluster == successor.Cluster && slices.Contains(record.All(), ctl.Disk{ID: h.Disk, Addr: h.Addr})
+	})
+	return isOnListedDisk || !record.HasQuorum(m.mayBeIntact)
+}
+
+// all returns all hosts, also those that are ignored.
+func (m *Machine) all() []*Host { return append([]*Host{m.self}, m.others...) }
+
+// isInLine reports whether h has data of the cluster of this host.
+func (m *Machine) isInLine(h *Host) bool {
+	return h.Cluster != "" && h.isInLineWith(m.self) && !h.isSuccessorOf(m.self) && !h.isForkOf(m.self)
+}
+
+func (m *Machine) isShownInLine(d ctl.Disk) bool {
+	return slices.ContainsFunc(m.all(), func(h *Host) bool { return h.Disk == d.ID && m.isInLine(h) })
+}
+
+// mayBeIntact is false if the host of a disk has another one, or if the operator has dropped it from the list of -a.
+func (m *Machine) mayBeIntact(d ctl.Disk) bool {
+	there := only(m.all(), func(h *Host) bool { return h.Addr == d.Addr })
+	if len(there) == 0 {
+		return m.isShownInLine(d) || slices.Contains(m.local.Hosts, d.Addr)
+	}
+	return m.isShownInLine(d) || slices.ContainsFunc(there, (*Host).isReading)
+}
+
+// isReading reports whether h is a seeker that has not read its journal yet.
+func (h *Host) isReading() bool { return h.Asks && !h.Ready && h.Cluster == "" }
+
+// expects reports whether h is at an address that this host knows as one of its cluster.
+func (m *Machine) expects(h *Host) bool {
+	return h == m.self || slices.Contains(m.local.Hosts, h.Addr) || slices.Contains(m.self.record.Hosts().All(), h.Addr)
+}
+
+// isStray reports whether the epoch of h was begun by copies of the disks, although it lacks nothing that is known to be
+// committed. No later epoch exists while a quorum confirms this one. Otherwise an epoch is a stray if only unexpected
+// hosts have it, and the expected ones have a quorum or the original of one of its disks.
+func (m *Machine) isStray(h *Host) bool {
+	s := m.self
+	if h.Cluster == s.Cluster || Of(h.Rev) < Of(s.Rev) {
+		return false
+	}
+	if m.local.Works {
+		return true
+	}
+	members := only(m.others, func(other *Host) bool { return other.Cluster == h.Cluster })
+	if slices.ContainsFunc(members, func(other *Host) bool { return m.expects(other) || other.ID == s.Source }) {
+		return false
+	}
+	expected := only(m.all(), func(other *Host) bool { return m.expects(other) && m.isInLine(other) })
+	hasDisk := func(id string) bool {
+		return id != "" && slices.ContainsFunc(expected, func(other *Host) bool { return other.Disk == id })
+	}
+	hasOriginal := slices.ContainsFunc(members, func(other *Host) bool { return hasDisk(other.Disk) })
+	return hasOriginal || s.record.HasQuorum(func(d ctl.Disk) bool { return hasDisk(d.ID) })
+}
+
+// mayLead reports whether this host may begin a ballot. One whose disk was at another address, or had another list,
+// first hears the hosts of both lists: its disk may be a copy, or belong to another cluster than these.
+func (m *Machine) mayLead() bool {
+	if !m.local.Moved {
+		return true
+	}
+	s, waited := m.self, m.now-m.startedAt
+	for _, d := range s.record.All() {
+		isRead := func(h *Host) bool { return h.Addr == d.Addr && h.isReading() }
+		if d.ID == s.Disk && slices.ContainsFunc(m.others, isRead) && waited < loadTimeout {
+			return false
+		}
+	}
+	for _, addr := range slices.Concat(m.local.Hosts, s.record.Hosts().All()) {
+		hasAnswered := slices.ContainsFunc(m.all(), func(h *Host) bool { return h.Addr == addr && !h.isReading() })
+		if !hasAnswered && waited < askTime {
+			return false
+		}
+	}
+	return !m.isAmongStrangers()
+}
+
+// isAmongStrangers reports whether most hosts in the list of -a have the data of another durable cluster.
+func (m *Machine) isAmongStrangers() bool {
+	strangers := only(m.others, func(h *Host) bool {
+		return slices.Contains(m.local.Hosts, h.Addr) && h.record.Continues() && !m.isInLine(h)
+	})
+	return m.local.Moved && 2*len(strangers) > len(m.local.Hosts)
+}

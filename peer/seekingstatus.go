@@ -1,0 +1,110 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/epoch"
+	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// This file tells the operator why a host of a durable cluster is in no epoch.
+
+func (s *seeking) salvageAdvice() string {
+	return fmt.Sprintf("to accept the loss of the last writes, stop doozerd on the host with the best journal, run 'doozer salvage %s' there, and start it again", s.config.Journal)
+}
+
+// isDeleted reports whether the disk has a mark and no journal.
+func (s *seeking) isDeleted() bool {
+	return s.journal.Mark.ID != "" && errors.Is(s.journal.Damage, fs.ErrNotExist)
+}
+
+func (s *seeking) deletedAdvice() string {
+	return fmt.Sprintf("put the journal back, or copy a backup there. To start empty on purpose, stop doozerd and delete %s.disk on each host", s.config.Journal)
+}
+
+const joinAdvice = "to join the other cluster, stop doozerd here and move the directory of its journal away"
+
+// report tells the operator what this host waits for.
+func (s *seeking) report() {
+	cause, remedy := s.shortage()
+	s.lastStatus.Store(s.statusWithout("nothing can be written until a quorum of the disks has begun the next epoch", strings.TrimPrefix(cause+": "+remedy, ": ")))
+	if cause != "" && s.now-s.since >= quietStart && s.reminder.Due(s.now, cause) {
+		s.log.Error("no quorum of the disks is there, so the cluster cannot continue", "cause", cause, "remedy", remedy)
+	}
+}
+
+func (s *seeking) shortage() (cause, remedy string) {
+	short := s.epochs.machine.Shortage()
+	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
+		if len(short.Busy) > 0 {
+			return "", "wait until the journal has been read at " + membership.Printable(strings.Join(short.Busy, ", "))
+		}
+		return "", "wait a moment"
+	}
+	var causes []string
+	add := func(text string, hosts []string) {
+		if len(hosts) > 0 {
+			causes = append(causes, text+membership.Printable(strings.Join(hosts, ", ")))
+		}
+	}
+	if s.journal.Damage != nil {
+		causes = append(causes, s.journal.Damage.Error())
+	}
+	refusing := slices.Sorted(maps.Keys(s.refusedBy))
+	for _, addr := range refusing {
+		causes = append(causes, membership.Printable(fmt.Sprintf("%s and this node refuse each other: %v", addr, s.refusedBy[addr])))
+	}
+	rivals := s.epochs.machine.Rivals()
+	for _, r := range rivals {
+		causes = append(causes, describeRival(r))
+	}
+	add("no answer from ", slices.DeleteFunc(short.Silent, func(addr string) bool { return s.refusedBy[addr] != nil }))
+	add("an empty, damaged or other disk at ", short.Lost)
+	add("another cluster at ", short.Foreign)
+	switch {
+	case s.journal.IsForeign:
+		remedy = "start doozerd with the release and the name (-c) that have written the journal"
+	case len(refusing) > 0:
+		remedy = link.Remedy(s.refusedBy[refusing[0]])
+	case len(rivals) > 0:
+		remedy = "to continue this cluster, start its other hosts with their disks. Or, " + joinAdvice
+	case len(short.Foreign) > 0:
+		remedy = joinAdvice
+	case s.isDeleted():
+		remedy = "start the hosts that have their journals. If none has: " + s.deletedAdvice()
+	default:
+		remedy = "start the hosts with their disks. If these are gone for good: " + s.salvageAdvice()
+	}
+	return strings.Join(causes, "; "), remedy
+}
+
+func (s *seeking) unreachable(addr string, err error) {
+	r, isRefusal := errors.AsType[*link.Refusal](err)
+	if !isRefusal || errors.Is(r, link.ErrCluster) || errors.Is(r, link.ErrSelf) || errors.Is(r, link.ErrOther) {
+		delete(s.refusedBy, addr)
+		return
+	}
+	if slices.Contains(s.hosts, link.Peer{Addr: addr}) {
+		s.refusedBy[addr] = r
+	}
+	if remedy := link.Remedy(r); s.refusals.Due(s.now, remedy) {
+		s.log.Error("this process and another one refuse each other", "addr", addr, "cause", r, "remedy", remedy)
+	}
+}
+
+func describeRival(r epoch.Rival) string {
+	host := membership.Printable(r.Addr)
+	switch r.Conflict {
+	case epoch.Fork:
+		return host + " has another history of this cluster, as from a copied disk or a backup"
+	case epoch.Successor:
+		return host + " has a cluster that was started from a backup, a salvage or an escape"
+	}
+	return host + " has an epoch that was begun by copies of the disks"
+}
