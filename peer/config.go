@@ -61,7 +61,7 @@ type Config struct {
 	// history is limited in revs only.
 	Memory int64
 
-	// Quota limits the stored bytes: see [store.Snapshot.Size]. Above the lowest quota of all members, the node refuses
+	// Quota limits the stored bytes: see [store.Snapshot.Size]. Above the lowest quota of all voters, the node refuses
 	// the writes of clients that add data. 0 means that this node has none.
 	Quota int64
 

@@ -36,6 +36,7 @@ type Core struct {
 	proposals proposals
 	level     level
 	pulse     pulse
+	lag       lagMeter
 	source    source
 	fetching  *fetching
 	journals  journalTable

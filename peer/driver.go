@@ -3,6 +3,8 @@ package peer
 import (
 	"slices"
 	"time"
+
+	"github.com/ha/doozerd/internal/health"
 )
 
 // A driver takes a node through its stages. It needs no goroutine: a [Node] calls it from its loop, and a simulation from its
@@ -55,6 +57,9 @@ func (d *driver) flush() {
 	d.stage.flush()
 	d.changeStage()
 	d.stepEpochs()
+	if _, isRunning := d.stage.(*running); !isRunning {
+		d.condition.Store(int32(health.NoQuorum))
+	}
 }
 
 // changeStage begins the next stage if the current one has ended.

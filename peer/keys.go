@@ -33,6 +33,9 @@ func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.
 	}
 	room, err := n.quota.reserveBytes(n.store, growth, nil)
 	if err != nil {
+		room, err = n.quota.spare.take(n.store, claimOfKeys(by, n.store.Snapshot(), t), err)
+	}
+	if err != nil {
 		return err
 	}
 	p.waits = n.mustWait(store.Change{Op: store.Set, Path: etcdfile.Dir})

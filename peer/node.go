@@ -142,7 +142,7 @@ func (n *Node) write(ctx context.Context, p proposal, changes ...store.Change) e
 	if err := n.checkKeyGuards(ctx, changes); err != nil {
 		return err
 	}
-	room, err := n.quota.reserve(n.store, changes...)
+	room, err := n.quota.reserveFor(access.EnvelopeOf(ctx), n.store, changes...)
 	if err != nil {
 		return err
 	}

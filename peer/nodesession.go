@@ -18,7 +18,7 @@ func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, don
 // OpenSessionAs is OpenSession with the envelope of a client.
 func (n *Node) OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error)) {
 	s.Since = time.Now()
-	room, err := n.quota.reserve(n.store, store.Change{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)})
+	room, err := n.quota.reserveFor(by, n.store, store.Change{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)})
 	if err != nil {
 		done(0, err)
 		return

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,7 +33,8 @@ var membershipFiles = []*store.Glob{
 // A quota refuses the writes of clients that add data to a full store. It does so before they are proposed: a decided
 // mutation has the same result on every member, whatever its options and its release.
 //
-// All members have all data, so the lowest quota of any member applies. They learn each other's in the handshake of a link.
+// All members have all data, so the lowest quota of any voter applies. They learn each other's in the handshake of a link.
+// An observer with less room ends instead: see observerroom.go.
 type quota struct {
 	own    int64
 	exempt []*store.Glob
@@ -40,6 +42,7 @@ type quota struct {
 	limit    atomic.Int64 // the lowest quota; 0 if there is none
 	reserved atomic.Int64 // by the writes in progress
 	exempted atomic.Int64 // the same for exempt files
+	spare    reserve
 
 	others map[string]int64 // the quotas of other processes, by id; only the loop uses it
 }
@@ -52,12 +55,16 @@ func newQuota(c *Config) *quota {
 
 // A reservation is the room for one write in progress.
 type reservation struct {
-	bytes int64
-	in    *atomic.Int64
+	bytes    int64
+	in       *atomic.Int64
+	giveBack func() // instead of in, for room in the reserve
 }
 
 func (r reservation) release() {
-	if r.bytes > 0 {
+	switch {
+	case r.giveBack != nil:
+		r.giveBack()
+	case r.bytes > 0:
 		r.in.Add(-r.bytes)
 	}
 }
@@ -70,13 +77,22 @@ func (q *quota) reserve(s *store.Store, changes ...store.Change) (reservation, e
 	return q.reserveBytes(s, s.Snapshot().Growth(changes...), changes)
 }
 
-// reserveBytes does the same if the growth is known. Without changes, no exemption applies.
+// reserveFor is reserve for a client. Above the quota, some changes get room in the reserve.
+func (q *quota) reserveFor(by *store.Envelope, s *store.Store, changes ...store.Change) (reservation, error) {
+	room, err := q.reserve(s, changes...)
+	if err == nil {
+		return room, nil
+	}
+	return q.spare.take(s, claimOfChanges(by, s.Snapshot(), changes), err)
+}
+
+// reserveBytes does the same as reserve if the growth is known. Without changes, no exemption applies.
 func (q *quota) reserveBytes(s *store.Store, growth int64, changes []store.Change) (reservation, error) {
 	limit := q.limit.Load()
 	if limit == 0 || growth == 0 {
 		return reservation{}, nil
 	}
-	r := reservation{growth, &q.reserved}
+	r := reservation{bytes: growth, in: &q.reserved}
 	// The size is read last. A write that is applied in between counts twice, and not never.
 	before := q.reserved.Add(r.bytes) - r.bytes
 	before += s.Snapshot().Size()
@@ -130,15 +146,27 @@ func (q *quota) met(other link.Remote) {
 	}
 }
 
-// review sets the limit to the lowest quota of the members in a status, and adds the use of the quota to that.
-func (q *quota) review(s *membership.Status, size int64) {
-	limit, of := q.own, ""
-	for _, m := range s.Members {
-		if other := q.others[m.ID]; other > 0 && (limit == 0 || other < limit) {
-			limit, of = other, m.Addr
+// lowest returns the lowest quota of the voters, and the address of that voter unless it is this node. If no voter is
+// known to have a quota, that of this node applies.
+func (q *quota) lowest(members []membership.MemberStatus) (limit int64, of string) {
+	for _, m := range members {
+		quota, addr := q.others[m.ID], m.Addr
+		if m.Self {
+			quota, addr = q.own, ""
+		}
+		if m.Voter && quota > 0 && (limit == 0 || quota < limit || quota == limit && m.Self) {
+			limit, of = quota, addr
 		}
 	}
+	return cmp.Or(limit, q.own), of
+}
+
+// review sets the limit to the lowest quota of the voters in a status, and adds the use of the quota to that.
+func (q *quota) review(s *membership.Status, size int64) {
+	limit, of := q.lowest(s.Members)
 	q.limit.Store(limit)
+	q.spare.review(limit, size)
+	q.adviseOfObservers(s, limit, size)
 	q.forgetStrangers(s.Members)
 	s.Size, s.Quota = size, limit
 	if limit == 0 || float64(size) < float64(limit)*quotaWarning/100 {
@@ -168,5 +196,5 @@ func (q *quota) forgetStrangers(members []membership.MemberStatus) {
 	}
 }
 
-// Quota returns the lowest quota of all members, in bytes, or 0 if none has one. See [Config.Quota].
+// Quota returns the lowest quota of all voters, in bytes, or 0 if none has one. See [Config.Quota].
 func (n *Node) Quota() int64 { return n.quota.limit.Load() }

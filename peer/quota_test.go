@@ -69,12 +69,12 @@ func TestQuotaCountsWritesInProgress(t *testing.T) {
 	assert.Equal(t, nil, err)
 }
 
-func TestLowestQuotaOfMembersApplies(t *testing.T) {
+func TestLowestQuotaOfVotersApplies(t *testing.T) {
 	q := newQuota(&Config{Quota: 4 << 20})
 	q.met(link.Remote{ID: "small", Quota: 1 << 20})
 	q.met(link.Remote{ID: "stranger", Quota: 1})
 	q.met(link.Remote{ID: "released"})
-	members := []membership.MemberStatus{{ID: "released"}, {ID: "small", Addr: "10.0.0.2:8046"}}
+	members := []membership.MemberStatus{{ID: "released", Voter: true}, {ID: "small", Addr: "10.0.0.2:8046", Voter: true}}
 	review := func(members []membership.MemberStatus, size int64) *membership.Status {
 		s := &membership.Status{Members: members}
 		q.review(s, size)
@@ -93,4 +93,13 @@ func TestLowestQuotaOfMembersApplies(t *testing.T) {
 
 	s = review(members[:1], 1<<20)
 	assert.Equal(t, []int{4 << 20, 0}, []int{int(s.Quota), len(s.Problems)})
+}
+
+func TestQuotaOfObserverDoesNotApply(t *testing.T) {
+	q := newQuota(&Config{Quota: 4 << 20})
+	q.met(link.Remote{ID: "small", Quota: 1 << 20})
+	s := &membership.Status{Members: []membership.MemberStatus{{ID: "own", Self: true, Voter: true}, {ID: "small", Addr: "10.0.0.2:8046"}}}
+	q.review(s, 1<<20)
+	assert.Equal(t, []int{4 << 20, 0}, []int{int(s.Quota), len(s.Trouble)})
+	assert.T(t, strings.HasPrefix(s.Advice[0], "observer 10.0.0.2:8046 has room for only 1 MiB"), s.Advice)
 }

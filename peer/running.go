@@ -38,10 +38,11 @@ var (
 // running is the stage of a member, and of a node that fetches its first snapshot.
 type running struct {
 	*environment
-	core     *Core
-	statusAt time.Duration // when to publish the next status
-	onLeft   func()        // called when the other members no longer need this node
-	err      error         // why the node ends
+	core        *Core
+	statusAt    time.Duration // when to publish the next status
+	conditionAt time.Duration // when the condition is reviewed next
+	onLeft      func()        // called when the other members no longer need this node
+	err         error         // why the node ends
 
 	sightings map[string]sighting // of other clusters, by host
 	marking   marking
@@ -58,6 +59,7 @@ type running struct {
 	rediscover  func() stage
 	partAt      time.Duration // when the last part arrived, or a piece of one
 	seedTimeout time.Duration
+	fetched     fetchedSize
 	cannotJoin  bool // as of the last tick
 
 	// While the cluster is being founded: the addresses of founders that have ended.
@@ -193,7 +195,9 @@ func (s *running) tick(now time.Duration) {
 	if now >= s.statusAt {
 		s.statusAt = now + statusInterval
 		s.lastStatus.Store(s.status())
+		s.checkRoom(s.lastStatus.Load())
 	}
+	s.reviewCondition()
 	s.readMark()
 	s.markDisk()
 	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > s.seedTimeout)
@@ -379,6 +383,7 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 	for _, note := range r.Notes {
 		if note.Part != nil {
 			s.partAt = s.core.raw
+			s.checkRoomForPart(from, note.Part)
 		}
 		m := recovery.Classify(&note)
 		if m.Role != 0 {
@@ -519,6 +524,8 @@ func (s *running) flush() {
 			s.rediscover = nil // it may keep the data of a journal
 		}
 		s.former, s.survivingData, s.hailers, s.dialled = nil, nil, nil, nil
+		s.conditionAt = 0
+		s.reviewCondition()
 		s.takeHeld()
 	}
 	if s.onLeft != nil && (s.core.Left() || s.core.LeaveOverdue()) {

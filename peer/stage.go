@@ -124,6 +124,7 @@ type environment struct {
 	lastStatus    atomic.Pointer[membership.Status]
 	canWrite      atomic.Bool
 	lastCommitted atomic.Int64 // see Node.LastCommitted
+	condition     atomic.Int32 // a health.Condition
 
 	minLinkVersion atomic.Uint32 // other processes must speak it
 	joined         chan struct{} // closed when the node has joined

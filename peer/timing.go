@@ -33,6 +33,9 @@ import (
 // A member:
 //
 //	statusInterval         0.25 s      the published status is renewed
+//	quorumSilence          4 fill delays  a voter that misses its quorum sends clients to other nodes
+//	observerQuorumSilence  8 fill delays  so does an observer, which may only be switching to another voter
+//	maxLag                 2 s         so does a node that has lacked a decision for so long
 //	DefaultPulse           1 s         the applied file is written
 //	confirmInterval        1 s         a voter of a durable cluster asks the disk hosts for a confirmation
 //	confirmSilence         3 s         it has got none: it reports that, and looks for a later epoch
@@ -74,6 +77,10 @@ const (
 	slotsReserved  = 3 * time.Second
 	rereadInterval = 3 * time.Second
 	jointTimeout   = 5 * time.Second
+
+	quorumSilence         = 4 // in fill delays
+	observerQuorumSilence = 8
+	maxLag                = 2 * time.Second
 
 	statusInterval   = 250 * time.Millisecond
 	confirmInterval  = time.Second

@@ -30,6 +30,7 @@ type adminRequest struct {
 var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_GET, wire.ClusterPath}: {[]precondition{readAccess, knowsCluster}, clusterID},
 	{wire.Request_GET, wire.StatusPath}:  {[]precondition{statusAccess}, nodeStatus},
+	{wire.Request_GET, wire.UsagePath}:   {[]precondition{adminAccess}, largestDirectories},
 	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
 	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
 	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -25,6 +26,8 @@ type request struct {
 	wantsTime bool // of files
 	applied   bool // see appliedFor
 	resumes   bool // the client has seen the rev before rev
+
+	needsWorking bool // see nodeWorks
 
 	session      string
 	moreSessions string // their ids, with a space between two
@@ -61,6 +64,8 @@ func newRequest(m *wire.Request) request {
 		wantsTime: m.GetTimes(),
 		applied:   m.GetApplied(),
 		changes:   m.Changes,
+
+		needsWorking: m.GetWorking(),
 
 		session:      m.GetSession(),
 		moreSessions: m.GetMoreSessions(),
@@ -132,6 +137,10 @@ func (c *conn) handle(r *request) error {
 	if admin := c.adminHandler(r); admin != nil {
 		h = admin
 	}
+	if err := nodeWorks(c, r); err.code != 0 {
+		c.respond(errorResponse(r.tag, err))
+		return nil
+	}
 	for _, check := range h.preconditions {
 		if err := check(c, r); err.code != 0 {
 			c.respond(errorResponse(r.tag, err))
@@ -197,7 +206,11 @@ var unknownVerb = &handler{serve: func(c *conn, r *request) error {
 }}
 
 func currentRev(c *conn, r *request) error {
-	c.respond(response{tag: r.tag, fields: hasRev, rev: c.storeFor(r).Snapshot().Rev()})
+	answer := response{tag: r.tag, fields: hasRev, rev: c.storeFor(r).Snapshot().Rev()}
+	if condition := c.conditionFor(r); condition != health.Working {
+		answer.fields, answer.flags = hasRev|hasFlags, int32(condition)
+	}
+	c.respond(answer)
 	return nil
 }
 

@@ -16,6 +16,9 @@ const smallReserve = 80 << 20
 // tree until it has fetched a newer one.
 func (t Total) Quota() int64 { return min(int64(t)/5*2, max((int64(t)-smallReserve)/2, int64(t)/8)) }
 
+// For returns about the least memory whose Quota is so many bytes.
+func For(quota int64) Total { return Total(max((quota+1)/2*5, min(2*quota+smallReserve, 8*quota))) }
+
 // History is for older versions of the tree.
 func (t Total) History() int64 { return int64(t) / 16 }
 

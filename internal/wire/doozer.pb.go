@@ -313,6 +313,7 @@ type Request struct {
 	Authors      *bool         `protobuf:"varint,36,opt,name=authors" json:"authors,omitempty"`                              // WATCH: the client wants the author of each event
 	Applied      *bool         `protobuf:"varint,51,opt,name=applied" json:"applied,omitempty"`                              // reads, REV, WATCH: a journal wants changes before they are committed
 	Resume       *bool         `protobuf:"varint,35,opt,name=resume" json:"resume,omitempty"`                                // WAIT, WATCH: the client has seen the rev before rev, so the cluster must have it
+	Working      *bool         `protobuf:"varint,60,opt,name=working" json:"working,omitempty"`                              // a server without a quorum, or far behind, refuses the request; for REV it sets flags
 	// STORED, by the journal of a host whose disk counts: see package diskmark.
 	Host          *string `protobuf:"bytes,26,opt,name=host" json:"host,omitempty"`       // address of the node beside the journal
 	Hosts         *string `protobuf:"bytes,27,opt,name=hosts" json:"hosts,omitempty"`     // the list with which that node was started
@@ -478,6 +479,13 @@ func (x *Request) GetApplied() bool {
 func (x *Request) GetResume() bool {
 	if x != nil && x.Resume != nil {
 		return *x.Resume
+	}
+	return false
+}
+
+func (x *Request) GetWorking() bool {
+	if x != nil && x.Working != nil {
+		return *x.Working
 	}
 	return false
 }
@@ -795,7 +803,7 @@ var File_internal_wire_doozer_proto protoreflect.FileDescriptor
 
 const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\n" +
-	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\x83\a\n" +
+	"\x1ainternal/wire/doozer.proto\x12\x06doozer\"\x9d\a\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -814,7 +822,8 @@ const file_internal_wire_doozer_proto_rawDesc = "" +
 	"\aindexed\x18  \x01(\bR\aindexed\x12\x18\n" +
 	"\aauthors\x18$ \x01(\bR\aauthors\x12\x18\n" +
 	"\aapplied\x183 \x01(\bR\aapplied\x12\x16\n" +
-	"\x06resume\x18# \x01(\bR\x06resume\x12\x12\n" +
+	"\x06resume\x18# \x01(\bR\x06resume\x12\x18\n" +
+	"\aworking\x18< \x01(\bR\aworking\x12\x12\n" +
 	"\x04host\x18\x1a \x01(\tR\x04host\x12\x14\n" +
 	"\x05hosts\x18\x1b \x01(\tR\x05hosts\x12\x18\n" +
 	"\acluster\x18\x1c \x01(\tR\acluster\x12\x12\n" +

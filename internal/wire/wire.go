@@ -67,7 +67,10 @@ const (
 	// majority of the disks.
 	DetailNotStored = "written, but not on a majority of disks: "
 
-	// DetailNotRead is the same for a read that needs a majority.
+	// DetailNotWorking refuses a request that asks for a working server. Nothing was done. The cause follows.
+	DetailNotWorking = "try another server: "
+
+	// DetailNotRead is like DetailNoMajority, for a read that needs a majority.
 	DetailNotRead = "not read: no majority of the voters answered in time"
 )
 
@@ -81,6 +84,9 @@ const (
 	// StatusPath is for GET. The value of the answer is how the node sees
 	// itself and its cluster, as JSON.
 	StatusPath = "@status"
+
+	// UsagePath is for GET, by administrators. The value of the answer is the largest directories, as a JSON array of Usage.
+	UsagePath = "@usage"
 
 	// EscapePath is for SET, with a node's id as the value and any rev. It
 	// makes that node, if a majority is lost, a cluster of one.
@@ -100,6 +106,12 @@ const (
 	// the whole. A value of etcd's clients may be larger than a request.
 	KeysPath = "@keys"
 )
+
+// A Usage says how many bytes of the quota the files at or below a path take.
+type Usage struct {
+	Path string `json:"path"`
+	Size int64  `json:"size"`
+}
 
 // A MemberChange has the addresses of a host to add and of one to remove.
 type MemberChange struct {

@@ -35,7 +35,7 @@ type Status struct {
 	OnDisks  int64              `json:"onDisks,omitempty"`  // a majority of the disks has everything up to this rev
 	MaxValue int                `json:"maxValue,omitempty"` // the largest value that this server accepts, in bytes; 0 if unknown
 	Size     int64              `json:"size,omitempty"`     // the stored bytes
-	Quota    int64              `json:"quota,omitempty"`    // the lowest one of all members, in bytes; 0 if there is none
+	Quota    int64              `json:"quota,omitempty"`    // the lowest one of all voters, in bytes; 0 if there is none
 	Counters consensus.Counters `json:"counters"`           // of consensus
 
 	// Tolerates is how many more hosts may fail before writes stop, by voters and disks. Observers do not know it.

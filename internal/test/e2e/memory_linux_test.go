@@ -258,8 +258,10 @@ func TestMemoryCap(t *testing.T) {
 	// The cluster is full, and says so everywhere.
 	assert.Equal(t, nil, clients[2].Nop(ctx))
 	assert.T(t, strings.Contains(call(t, dial(t, c.nodes[2].Addr), "SET path=/more rev=0"), "the quota is 24 MiB: delete files"))
-	_, err = first.OpenSession(ctx, client.SessionConfig{})
-	assert.T(t, errors.Is(err, client.ErrNoSpace), err)
+	flood(t, 1, func(int, int) error { // the reserve ends, too
+		_, err := first.OpenSession(ctx, client.SessionConfig{})
+		return err
+	})
 	alarms, err := maintenance.Alarm(ctx, &pb.AlarmRequest{})
 	assert.T(t, err == nil && len(alarms.Alarms) == 1 && alarms.Alarms[0].Alarm == pb.AlarmType_NOSPACE, alarms, err)
 	_, metrics := httpCall(t, "GET", web+"/metrics", "")

@@ -1,0 +1,76 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/ha/doozerd/internal/health"
+)
+
+// This file finds the condition that the node reports to clients. Its limits are much shorter than those of the status
+// and of evictions: after a false alarm, clients only move to a node that works.
+
+func init() {
+	health.OfDesk = func(desk any) health.Condition {
+		d, ok := desk.(Desk)
+		if !ok {
+			return health.Working
+		}
+		return health.Condition(d.Node.condition.Load())
+	}
+}
+
+// A lagMeter measures for how long a node has lacked a decision that another member has applied.
+type lagMeter struct {
+	instance uint64        // the newest one that another member had applied
+	at       time.Duration // at this time
+}
+
+// measureLag returns that time. Under load a node is always some decisions behind, so their number says little.
+func (c *Core) measureLag() time.Duration {
+	if c.engine.LastApplied() >= c.lag.instance {
+		c.lag = lagMeter{at: c.now}
+		for p := range c.engine.Peers() {
+			if p.Voter {
+				c.lag.instance = max(c.lag.instance, p.Applied)
+			}
+		}
+	}
+	return c.now - c.lag.at
+}
+
+// condition returns the condition of the node. Call it regularly.
+func (c *Core) condition() health.Condition {
+	if !c.takesPart() {
+		return health.NoQuorum
+	}
+	lag := c.measureLag()
+	switch {
+	case c.missesQuorum():
+		return health.NoQuorum
+	case lag >= maxLag:
+		return health.Lagging
+	}
+	return health.Working
+}
+
+func (c *Core) missesQuorum() bool {
+	silence := c.engine.MajoritySilence()
+	if !c.engine.Writable() {
+		return silence >= observerQuorumSilence*c.config.FillDelay
+	}
+	isAlone := len(c.engine.Voters()) == 1
+	return !isAlone && silence >= quorumSilence*c.config.FillDelay || !c.members.Majority() || c.lacksDiskQuorum()
+}
+
+// reviewCondition publishes the condition of the node.
+func (s *running) reviewCondition() {
+	if s.now < s.conditionAt {
+		return
+	}
+	s.conditionAt = s.now + s.config.FillDelay/2
+	condition := s.core.condition()
+	if !s.isMember { // clients still read the data of the former cluster
+		condition = health.NoQuorum
+	}
+	s.condition.Store(int32(condition))
+}

@@ -1,0 +1,49 @@
+package peer
+
+import (
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/health"
+)
+
+func (r *rig) hasCondition(id string, want health.Condition) func() bool {
+	return func() bool { return r.cores[id].condition() == want }
+}
+
+func TestConditionFollowsTheQuorum(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.observe("D", "10.0.0.4:1", "A")
+	work := func(ids ...string) func() {
+		return func() {
+			for _, id := range ids {
+				assert.Equal(t, health.Working, r.cores[id].condition(), id, r.now)
+			}
+		}
+	}
+	r.run(time.Second)
+	r.run(5*time.Second, work("A", "B", "C", "D"))
+	r.cut["A"] = true
+	r.run(1500*time.Millisecond, work("B", "C"))
+	assert.Equal(t, health.NoQuorum, r.cores["A"].condition())
+	r.cut["D"] = true
+	r.until("the observer has no quorum", time.Second, r.hasCondition("D", health.NoQuorum))
+	clear(r.cut)
+	r.until("the voter works", 2*time.Second, r.hasCondition("A", health.Working))
+	r.until("the observer works", 2*time.Second, r.hasCondition("D", health.Working))
+}
+
+func TestOnlyVoterWorks(t *testing.T) {
+	r := founded(t, 1, 1)
+	r.run(5*time.Second, func() { assert.Equal(t, health.Working, r.cores["A"].condition()) })
+}
+
+func TestNodeThatLacksADecisionLags(t *testing.T) {
+	r := founded(t, 3, 3)
+	c := r.cores["A"]
+	c.lag = lagMeter{instance: c.engine.LastApplied() + 1_000_000, at: c.now}
+	r.run(maxLag/2, func() { assert.Equal(t, health.Working, c.condition()) })
+	r.until("it lags", maxLag, r.hasCondition("A", health.Lagging))
+}

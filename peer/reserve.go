@@ -1,0 +1,220 @@
+package peer
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/store"
+)
+
+// Limits of the reserve.
+const (
+	reserveShare           = 32 // it is this part of the quota
+	minReserve, maxReserve = 512 << 10, 8 << 20
+	accountShare           = 4       // one account may take this part of it
+	maxReservedValue       = 4 << 10 // of a file that is bound to a session or a lease
+)
+
+// A reserve is room above the quota for what keeps services available: sessions, leases, their small files, and the
+// files of users and roles.
+//
+// It counts the files that this node has admitted since the data reached the quota, as long as they exist. So it does
+// not matter how many sessions a user had before, nor how far the data is above a quota that was lowered.
+type reserve struct {
+	mu       sync.Mutex
+	size     int64 // 0 until the first review
+	accounts map[account]*ledger
+}
+
+// An account is a user, or the administration. All clients without a token are one user.
+type account struct {
+	user             string
+	isAdministration bool // its share comes on top, so that no user can take it
+}
+
+// A ledger has the files of one account.
+type ledger struct {
+	files     map[string]*charge // by path
+	used      int64
+	checkedAt int64 // the rev at which all files existed or were being written; 0 if that may have changed
+}
+
+type charge struct {
+	cost
+	writes int // in progress
+}
+
+// A cost is the bytes of one file. Its parts are kept apart, because later writes change only the value.
+type cost struct{ entry, value int64 }
+
+func (c cost) bytes() int64 { return c.entry + c.value }
+
+// with returns the cost of a file that has had both.
+func (c cost) with(other cost) cost {
+	return cost{max(c.entry, other.entry), max(c.value, other.value)}
+}
+
+// A claim asks for room for some files. Without files, it stands for a write that may not use the reserve.
+type claim struct {
+	account account
+	files   map[string]cost // by path
+}
+
+func newClaim(by *store.Envelope) claim {
+	c := claim{files: map[string]cost{}}
+	if by != nil {
+		c.account.user = by.Author.User
+	}
+	return c
+}
+
+// add adds a file that gets a value, and so grows by some bytes.
+func (c claim) add(tree *store.Snapshot, path string, value []byte, growth int64) {
+	_, before := tree.Stat(path)
+	entry := growth - int64(max(len(value)-before, 0))
+	c.files[path] = c.files[path].with(cost{max(entry, 0), int64(len(value))})
+}
+
+// claimOfChanges returns the claim of changes that do not fit into the quota.
+func claimOfChanges(by *store.Envelope, tree *store.Snapshot, changes []store.Change) claim {
+	c, ofAccess := newClaim(by), 0
+	for _, change := range changes {
+		growth := tree.Growth(change)
+		isBound := change.Session != "" || strings.HasPrefix(change.Path, store.SessionDir)
+		switch {
+		case growth == 0:
+			continue
+		case ctl.IsOfAccess(change.Path):
+			ofAccess++
+		case !isBound || len(change.Body) > maxReservedValue:
+			return claim{}
+		}
+		c.add(tree, change.Path, change.Body, growth)
+	}
+	if ofAccess == len(c.files) {
+		c.account = account{isAdministration: true}
+	}
+	return c
+}
+
+// claimOfKeys is claimOfChanges for a transaction of etcd's keys.
+func claimOfKeys(by *store.Envelope, tree *store.Snapshot, t *keyspace.Txn) claim {
+	keys := tree.Keys()
+	if keys == nil {
+		return claim{}
+	}
+	c := newClaim(by)
+	for op := range t.Ops() {
+		if op.Kind == keyspace.Nested {
+			continue
+		}
+		growth := keys.Growth(keyspace.Do(*op))
+		switch {
+		case growth == 0:
+		case op.Kind == keyspace.Grant:
+			c.add(tree, keyspace.LeasePath(op.Lease), op.Value, growth)
+		case op.Kind == keyspace.Put && op.Lease != 0 && len(op.Value) <= maxReservedValue:
+			path, _ := etcdfile.Path(op.Key) // a key without one fails when it is applied
+			c.add(tree, path, op.Value, growth)
+		default:
+			return claim{}
+		}
+	}
+	return c
+}
+
+// review takes the quota and the size of the data. Well below the quota, the files in the reserve are ordinary data again.
+func (r *reserve) review(quota, size int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.size = min(max(quota/reserveShare, minReserve), maxReserve)
+	if size < quota-quota/lastWriteShare {
+		r.accounts = nil
+	}
+}
+
+// take gives room to a claim, or returns the refusal. Any goroutine may call it.
+func (r *reserve) take(s *store.Store, c claim, refusal error) (reservation, error) {
+	if len(c.files) == 0 {
+		return reservation{}, refusal
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.fits(c) {
+		r.dropDeleted(s.Snapshot()) // not an earlier one, which may lack a file whose write has just ended
+	}
+	if !r.fits(c) {
+		return reservation{}, refusal
+	}
+	l := r.ledgerOf(c.account)
+	room := reservation{giveBack: func() { r.endWrite(l, c) }}
+	for path, claimed := range c.files {
+		if l.files[path] == nil {
+			l.files[path] = new(charge)
+		}
+		f := l.files[path]
+		l.used += f.with(claimed).bytes() - f.bytes()
+		f.cost = f.with(claimed)
+		f.writes++
+		room.bytes += claimed.bytes()
+	}
+	return room, nil
+}
+
+func (r *reserve) ledgerOf(a account) *ledger {
+	if r.accounts == nil {
+		r.accounts = map[account]*ledger{}
+	}
+	if r.accounts[a] == nil {
+		r.accounts[a] = &ledger{files: map[string]*charge{}}
+	}
+	return r.accounts[a]
+}
+
+func (r *reserve) endWrite(l *ledger, c claim) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for path := range c.files {
+		l.files[path].writes--
+	}
+	l.checkedAt = 0
+}
+
+func (r *reserve) fits(c claim) bool {
+	var growth, own, ofUsers int64
+	for _, claimed := range c.files {
+		growth += claimed.bytes()
+	}
+	for a, l := range r.accounts {
+		if a == c.account {
+			own = l.used
+		}
+		if !a.isAdministration {
+			ofUsers += l.used
+		}
+	}
+	size := max(r.size, minReserve)
+	return own+growth <= size/accountShare && (c.account.isAdministration || ofUsers+growth <= size)
+}
+
+// dropDeleted frees the room of files that do not exist any more.
+func (r *reserve) dropDeleted(tree *store.Snapshot) {
+	for a, l := range r.accounts {
+		if l.checkedAt == tree.Rev() {
+			continue
+		}
+		l.checkedAt = tree.Rev()
+		for path, f := range l.files {
+			if rev, _ := tree.Stat(path); rev <= store.Missing && f.writes == 0 {
+				l.used -= f.bytes()
+				delete(l.files, path)
+			}
+		}
+		if len(l.files) == 0 {
+			delete(r.accounts, a)
+		}
+	}
+}
