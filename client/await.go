@@ -1,6 +1,9 @@
 package client
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
 // awaitChange returns nil when the file has another rev than this one. That of a missing file is Missing.
 func (c *Client) awaitChange(ctx context.Context, path string, rev int64) error {
@@ -50,9 +53,20 @@ func (c *Client) newestBefore(ctx context.Context, glob string, rev int64) (newe
 // retryTransient calls f again as long as it fails for a reason that may pass. Before it reports a lost connection, the client has tried to
 // find another server for some time.
 func (c *Client) retryTransient(ctx context.Context, f func() error) error {
+	blocked := trouble{report: &c.troubles}
+	defer blocked.abandon()
 	for {
 		err := f()
-		if err == nil || !IsTemporary(err) || !sleep(ctx, c.randomTime(c.cfg.MaxBackoff/10)) {
+		if err == nil || errors.Is(err, ErrLocked) {
+			blocked.end()
+		}
+		if err == nil || !IsTemporary(err) {
+			return err
+		}
+		if errors.Is(err, ErrNoSpace) { // c.outage has the other causes
+			blocked.note(err)
+		}
+		if !sleep(ctx, c.randomTime(c.cfg.MaxBackoff/10)) {
 			return err
 		}
 	}

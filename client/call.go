@@ -15,6 +15,8 @@ type call struct {
 	mayBlock bool   // the server may hold it for long, so it is worth a CANCEL
 	atRev    int64  // the rev at which it reads the tree, 0 if it names none
 
+	asksCondition bool // see conditionRequest
+
 	sent      bool // bytes of it may have left this process
 	abandoned bool // nobody waits for the response, but the tag is in use until it comes
 	isWrite   bool // see isWrite; set only for requests of the program

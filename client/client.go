@@ -48,14 +48,14 @@ type Client struct {
 	continuity       atomic.Pointer[continuity] // nil until a server has named its cluster
 	outlastsRestarts bool                       // see Config.RetryFor
 
-	members []string // their addresses, if FindMembers is set; mu guards them, too
+	servers  *serverList
+	troubles troubleReport
+	outage   trouble // no server works
 
 	current atomic.Pointer[conn] // nil while there is none; set with mu held
 
 	// Used only by the goroutine of reconnect.
-	addrs         []string // the next one to try is the first
-	failures      int      // rounds in a row that found no server
-	otherClusters int      // addresses at which another cluster answered in the last round
+	failures int // rounds in a row that found no server
 }
 
 // Dial connects to one address, host:port (by default port 8046), with the defaults of [Config].
@@ -63,27 +63,28 @@ func Dial(ctx context.Context, addr string) (*Client, error) {
 	return DialConfig(ctx, Config{Addrs: []string{addr}})
 }
 
-// DialConfig connects to the first address that answers. It tries each address once. The error
-// wraps a *[ConnError] for each address; a wrong secret is an *[Error] that is [ErrPermission]. ctx
-// applies only to DialConfig, not to the client that it returns.
+// DialConfig connects to the first server that works, or else to one that answers. It tries each address
+// once. The error wraps a *[ConnError] for each address; a wrong secret is an *[Error] that is
+// [ErrPermission]. ctx applies only to DialConfig, not to the client that it returns.
 func DialConfig(ctx context.Context, cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	c := newClient(cfg.withDefaults())
 	c.outlastsRestarts = cfg.RetryFor == 0
-	cn, err := c.tryAddrs(ctx)
+	cn, err := c.connectToBest(ctx, &choice{})
 	if err != nil {
 		c.stop()
 		return nil, err
 	}
 	c.current.Store(cn)
-	c.findMembers()
+	c.beginToUse(cn)
 	return c, nil
 }
 
 func newClient(cfg Config) *Client {
-	c := &Client{cfg: cfg, addrs: shuffled(cfg.Addrs, cfg.Rand), now: boottime.Now, spares: map[string]*spare{}, sessions: map[renewalGroup][]*Session{}}
+	c := &Client{cfg: cfg, servers: newServerList(cfg), now: boottime.Now, spares: map[string]*spare{}, sessions: map[renewalGroup][]*Session{}}
+	c.troubles.tell, c.outage.report = cfg.OnTrouble, &c.troubles
 	c.renewalPhase = sync.OnceValue(c.random)
 	ctx, stop := context.WithCancelCause(context.Background())
 	c.ctx, c.stop = ctx, func() { stop(ErrClosed) }

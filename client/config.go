@@ -21,14 +21,20 @@ const MaxAddrs = 256
 // Config says how to reach a cluster. Only Addrs is required. A zero value of another field stands
 // for its default.
 type Config struct {
-	// Addrs are addresses of members, host:port, by default port 8046. The client tries them in
-	// random order until one answers; if that takes longer than 0.25 s, it tries the next one at the
-	// same time. One is enough, but several let the client survive the loss of one.
+	// Addrs are addresses of members, host:port, by default port 8046. Every address of a host name counts as a
+	// server. One is enough, but several let the client survive the loss of one: see "Which server" in the package
+	// documentation.
 	Addrs []string
 
-	// FindMembers lets the client also use the addresses of the other members, which it reads from the
-	// cluster when it has connected. Then it survives the loss of all servers in Addrs.
+	// FindMembers lets the client follow the membership of the cluster, and use the addresses of the members after
+	// those in Addrs. Then it survives the loss of all servers in Addrs. It has no effect unless one of Addrs is the
+	// address of a member: behind a tunnel, the others may belong to somebody else.
 	FindMembers bool
+
+	// OnTrouble, if not nil, is called with the cause when the client has had no working server for a second, or when
+	// the quota keeps it from taking a lock. It is called with nil when that is over. Calls do not overlap. It must
+	// neither block nor use the client.
+	OnTrouble func(cause error)
 
 	// Uncommitted is for journals. Reads and watches then show changes that no disk quorum has yet, so a
 	// recovery may take them back. It has no effect with the token of a user.
@@ -59,7 +65,8 @@ type Config struct {
 	// Heartbeat is how long a server may send nothing while it owes a response that may take long, to
 	// a Wait for example, or while a large request is on its way. Then the client sends it a request,
 	// and gives it up if no byte comes within another Heartbeat. So a dead server is detected at most
-	// three Heartbeats after its last response. With other requests, that takes a second. Default: 5 s.
+	// three Heartbeats after its last response. With other requests, that takes a second. So it does
+	// for waits if the client knows several servers, unless Heartbeat is above its default. Default: 5 s.
 	Heartbeat time.Duration
 
 	// Rand returns random numbers in [0,1) for the order of addresses and for delays. It is called
@@ -69,6 +76,10 @@ type Config struct {
 	// DialFunc makes TCP connections, several at a time if servers do not answer. Default: that of a
 	// net.Dialer.
 	DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// LookupHost returns the IP addresses of a host name. Default: that of net.DefaultResolver. If only DialFunc is
+	// set, that gets the names, and each name counts as one server.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
 // Validate returns an error for the first invalid field.
@@ -123,6 +134,9 @@ func (c Config) withDefaults() Config {
 	c.Heartbeat = cmp.Or(c.Heartbeat, DefaultHeartbeat)
 	if c.Rand == nil {
 		c.Rand = rand.Float64
+	}
+	if c.DialFunc == nil && c.LookupHost == nil {
+		c.LookupHost = net.DefaultResolver.LookupHost
 	}
 	if c.DialFunc == nil {
 		c.DialFunc = dialDirect

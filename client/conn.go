@@ -27,7 +27,7 @@ var (
 // conn is one connection. It passes each response to the call with the same tag. It has two
 // goroutines, the reader and the writer, which end when it breaks.
 type conn struct {
-	addr      string
+	endpoint  endpoint
 	nc        net.Conn
 	direct    *socket.TryWriter // nil if nc is not direct. Used under mu, while the writer has nothing to write
 	heartbeat time.Duration
@@ -46,7 +46,9 @@ type conn struct {
 	reads    atomic.Uint64 // how often the connection has delivered bytes
 	received atomic.Int64  // how many bytes that were
 
-	hang hangCheck
+	hang     hangCheck
+	reported atomic.Int32           // the condition of the server
+	search   atomic.Pointer[search] // for a better server; nil if none is in progress
 
 	lacksWatch atomic.Bool // the server does not know WATCH
 
@@ -71,9 +73,9 @@ type conn struct {
 	broken   chan struct{}
 }
 
-func newConn(addr string, nc net.Conn, heartbeat time.Duration, noteRev func(rev int64)) *conn {
+func newConn(s endpoint, nc net.Conn, heartbeat time.Duration, noteRev func(rev int64)) *conn {
 	cn := &conn{
-		addr:      addr,
+		endpoint:  s,
 		nc:        nc,
 		direct:    socket.NewDirectWriter(nc),
 		heartbeat: heartbeat,
@@ -94,6 +96,7 @@ func newConn(addr string, nc net.Conn, heartbeat time.Duration, noteRev func(rev
 func (cn *conn) start(r *wire.Request, mayBlock bool) (*call, error) {
 	cl := newCall(cn)
 	cl.mayBlock, cl.isWrite = mayBlock, isWrite(r)
+	cl.asksCondition = r.GetVerb() == wire.Request_REV && r.GetWorking()
 	if r.GetVerb() == wire.Request_WATCH {
 		cl.stream = newStream(r.Delay != nil)
 	}
@@ -106,7 +109,7 @@ func (cn *conn) start(r *wire.Request, mayBlock bool) (*call, error) {
 // sendAndForget sends a request whose response is not needed.
 func (cn *conn) sendAndForget(r *wire.Request) {
 	cl := newCall(cn)
-	cl.abandoned = true
+	cl.abandoned, cl.asksCondition = true, r.GetWorking()
 	// An error means that the connection has broken, and then the request is not needed either.
 	_ = cn.send([]*call{cl}, []*wire.Request{r})
 }
@@ -292,7 +295,7 @@ func (cn *conn) connError(err error) error {
 	if errors.Is(err, ErrClosed) {
 		return err
 	}
-	return &ConnError{Addr: cn.addr, Err: fmt.Errorf("connection lost: %w", err)}
+	return &ConnError{Addr: cn.endpoint.name, Err: fmt.Errorf("connection lost: %w", err)}
 }
 
 // close breaks the connection and waits for its goroutines.

@@ -7,103 +7,34 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/internal/wire"
 )
 
-// An attempt is the result of connecting to one address.
-type attempt struct {
-	at  int // the index of the address
-	cn  *conn
-	id  string // of the cluster
-	rev int64
-	err error
-}
-
-// tryAddrs tries each address once and moves the one that answers first to the front. While an
-// address does not answer, it also tries the next one. If a server refuses the secrets, it stops:
-// they are the same for the whole cluster.
-func (c *Client) tryAddrs(ctx context.Context) (*conn, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	attempts := make(chan attempt, len(c.addrs))
-	var dialing sync.WaitGroup
-	defer func() {
-		cancel()
-		dialing.Wait()
-		close(attempts)
-		for late := range attempts {
-			if late.err == nil {
-				late.cn.close(errReplaced)
-			}
-		}
-	}()
-
-	var failed error
-	c.otherClusters = 0
-	next := time.NewTimer(0)
-	defer next.Stop()
-	for begun, ended := 0, 0; ended < len(c.addrs); {
-		select {
-		case <-next.C:
-			if begun < len(c.addrs) {
-				at, addr := begun, c.addrs[begun]
-				dialing.Go(func() { attempts <- c.dial(ctx, at, addr) })
-				begun++
-				next.Reset(nextAddrDelay)
-			}
-		case a := <-attempts:
-			ended++
-			switch {
-			case a.err == nil:
-				c.joinCluster(a.id, a.rev)
-				a.cn.hang.c = c
-				a.cn.sameCluster.Store(true)
-				c.addrs = slices.Concat(c.addrs[a.at:], c.addrs[:a.at])
-				return a.cn, nil
-			case errors.Is(a.err, ErrPermission):
-				return nil, a.err
-			case errors.Is(a.err, ErrNewCluster):
-				c.otherClusters++
-			}
-			failed = joinErrors(failed, a.err)
-			next.Reset(0)
-		}
-	}
-	return nil, failed
-}
-
-// joinErrors joins the errors of several addresses on one line.
-func joinErrors(a, b error) error {
-	if a == nil {
-		return b
-	}
-	return fmt.Errorf("%w; %w", a, b)
-}
-
 // dial makes a connection that is ready for requests: the server has accepted the secrets, belongs
 // to the client's cluster, and has applied everything that the client has seen.
-func (c *Client) dial(ctx context.Context, at int, addr string) attempt {
-	a := attempt{at: at}
-	a.cn, a.err = c.connect(ctx, addr, func(ctx context.Context, cn *conn) (err error) {
+func (c *Client) dial(ctx context.Context, s endpoint) attempt {
+	a, begun := attempt{endpoint: s}, time.Now()
+	a.cn, a.err = c.connect(ctx, s, func(ctx context.Context, cn *conn) (err error) {
 		a.id, a.rev, err = c.handshake(ctx, cn)
+		a.condition = cn.condition()
 		return err
 	})
+	a.took = time.Since(begun)
 	return a
 }
 
 // connect makes a connection and calls handshake for it.
-func (c *Client) connect(ctx context.Context, addr string, handshake func(context.Context, *conn) error) (*conn, error) {
+func (c *Client) connect(ctx context.Context, s endpoint, handshake func(context.Context, *conn) error) (*conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.DialTimeout, errDialTimeout)
 	defer cancel()
-	nc, err := c.dialNet(ctx, addr)
+	nc, err := c.dialNet(ctx, s)
 	if err != nil {
-		return nil, &ConnError{Addr: addr, Err: dialCause(ctx, err)}
+		return nil, &ConnError{Addr: s.name, Err: dialCause(ctx, err)}
 	}
-	cn := newConn(addr, nc, c.cfg.Heartbeat, c.noteRev)
+	cn := newConn(s, nc, c.cfg.Heartbeat, c.noteRev)
 	if c.cfg.Uncommitted {
 		cn.applied = new(true)
 	}
@@ -115,8 +46,8 @@ func (c *Client) connect(ctx context.Context, addr string, handshake func(contex
 }
 
 // dialNet makes the TCP connection, with TLS if configured.
-func (c *Client) dialNet(ctx context.Context, addr string) (net.Conn, error) {
-	nc, err := c.cfg.DialFunc(ctx, "tcp", addr)
+func (c *Client) dialNet(ctx context.Context, s endpoint) (net.Conn, error) {
+	nc, err := c.cfg.DialFunc(ctx, "tcp", s.addr)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +55,7 @@ func (c *Client) dialNet(ctx context.Context, addr string) (net.Conn, error) {
 	if c.cfg.TLS == nil {
 		return nc, nil
 	}
-	t := tls.Client(nc, tlsConfig(c.cfg.TLS, addr))
+	t := tls.Client(nc, tlsConfig(c.cfg.TLS, s.name))
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("tls: %w", err), nc.Close())
 	}
@@ -177,7 +108,7 @@ func (cn *conn) handshakeError(ctx context.Context, err error) error {
 	case errors.As(err, &response), errors.As(err, &lost):
 		return err
 	}
-	return &ConnError{Addr: cn.addr, Err: dialCause(ctx, err)}
+	return &ConnError{Addr: cn.endpoint.name, Err: dialCause(ctx, err)}
 }
 
 // handshake sends the secrets, checks that the server belongs to the client's cluster, and waits
@@ -189,7 +120,7 @@ func (c *Client) handshake(ctx context.Context, cn *conn) (id string, rev int64,
 		seen, ours := c.requiredRev(id, rev)
 		switch {
 		case !ours:
-			return "", 0, &ConnError{Addr: cn.addr, Err: ErrNewCluster}
+			return "", 0, &ConnError{Addr: cn.endpoint.name, Err: ErrNewCluster}
 		case rev >= seen:
 			return id, rev, nil
 		}
@@ -208,7 +139,7 @@ func (c *Client) greet(ctx context.Context, cn *conn) (rev int64, err error) {
 		return 0, err
 	}
 	if _, ours := c.requiredRev(id, rev); !ours {
-		return 0, &ConnError{Addr: cn.addr, Err: ErrNewCluster}
+		return 0, &ConnError{Addr: cn.endpoint.name, Err: ErrNewCluster}
 	}
 	return rev, nil
 }
@@ -225,22 +156,28 @@ func (c *Client) sendHandshake(ctx context.Context, cn *conn) (id string, rev in
 		r.Value = []byte(secret)
 		requests = append(requests, r)
 	}
-	requests = append(requests, bareRequest(wire.Request_REV), clusterRequest())
+	requests = append(requests, conditionRequest(), clusterRequest())
 	calls := make([]*call, len(requests))
 	for i := range calls {
 		calls[i] = newCall(cn)
 	}
+	last := len(calls) - 2
+	calls[last].asksCondition = true
+	sent := time.Now()
 	if err := cn.send(calls, requests); err != nil {
 		return "", 0, err
 	}
-	last := len(calls) - 2
 	if err := checkSecrets(ctx, calls[:last]); err != nil {
+		limited, cancel := context.WithTimeout(ctx, nextAddrDelay)
+		defer cancel()
+		_, _ = calls[last].wait(limited) // for the condition, on which it depends whether the refusal is final
 		return "", 0, err
 	}
 	resp, err := awaitResponse(ctx, calls[last])
 	if err != nil {
 		return "", 0, err
 	}
+	cn.hang.allowFor(time.Since(sent))
 	id, _, err = c.clusterFrom(ctx, calls[last+1])
 	return id, resp.GetRev(), err
 }
@@ -283,7 +220,7 @@ func (cn *conn) awaitRev(ctx context.Context, rev, seen int64) error {
 		return err
 	}
 	if _, err = cl.wait(ctx); ctx.Err() != nil {
-		return &ConnError{Addr: cn.addr, Err: fmt.Errorf("%w: it is at rev %d, not yet %d", ErrBehind, rev, seen)}
+		return &ConnError{Addr: cn.endpoint.name, Err: fmt.Errorf("%w: it is at rev %d, not yet %d", ErrBehind, rev, seen)}
 	}
 	return err
 }

@@ -13,6 +13,17 @@
 // The package logs nothing and has no global state. [Client.Close] ends every goroutine that a
 // client has started.
 //
+// # Which server
+//
+// The client tries the addresses in [Config] in random order, and those of one name in the order of
+// the resolver. If a server does not answer within 0.25 s, it tries the next one at the same time.
+// With [Config.FindMembers], the addresses of other members follow.
+//
+// The client prefers a server that works: one that has a quorum and is not far behind. It leaves its
+// server if that stops working and another one works. Reads and watches continue there. A write that
+// the old server had taken waits for 2 s more, and then fails with [ErrUnknownOutcome]. If no server
+// works, the client stays, and reads may be old. Servers before release 1.4.0 always count as working.
+//
 // # Revisions
 //
 // Each change of the tree has a number, its rev. Reads take a rev, or [Now]. Writes take a guard:

@@ -121,7 +121,8 @@ type remote struct {
 	cluster string // the id that it reports
 	greeted bool
 
-	knowsWatch bool
+	knowsWatch    bool
+	answersProbes bool // next answers the requests for the condition
 }
 
 // next returns the next request, or nil when the client has disconnected. It answers requests for
@@ -133,6 +134,8 @@ func (p *remote) next() *wire.Request {
 		case r.GetPath() == wire.ClusterPath:
 			p.greeted = true
 			p.send(r, file(p.rev, p.cluster))
+		case r.GetVerb() == wire.Request_REV && r.GetWorking() && p.answersProbes:
+			p.send(r, &wire.Response{Rev: &p.rev})
 		case r.GetVerb() == wire.Request_WATCH && !p.knowsWatch:
 			p.send(r, errorResponse(wire.Response_UNKNOWN_VERB, ""))
 		default:

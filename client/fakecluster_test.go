@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -23,15 +24,16 @@ type cluster struct {
 	*network
 	addrs []string
 
-	mu       sync.Mutex // guards what follows
-	fate     func(addr string, r *wire.Request) fate
-	rev      int64
-	files    map[string]boundFile
-	events   []*wire.Response
-	changed  chan struct{} // closed at the next event
-	sessions map[string]*fakeSession
-	seen     []seenRequest
-	isOld    bool // a RENEW renews only one session, as in release 1.2.0
+	mu         sync.Mutex // guards what follows
+	fate       func(addr string, r *wire.Request) fate
+	rev        int64
+	files      map[string]boundFile
+	events     []*wire.Response
+	changed    chan struct{} // closed at the next event
+	sessions   map[string]*fakeSession
+	seen       []seenRequest
+	conditions map[string]health.Condition // by address
+	isOld      bool                        // a RENEW renews only one session, as in release 1.2.0
 }
 
 type boundFile struct {
@@ -181,6 +183,12 @@ func (cl *cluster) fateOf(addr string, r *wire.Request) fate {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	cl.seen = append(cl.seen, seenRequest{addr, time.Now(), r})
+	if condition := cl.conditions[addr]; r.GetWorking() && condition != health.Working {
+		if r.GetVerb() == wire.Request_REV {
+			return fate{response: &wire.Response{Rev: ptr(cl.rev), Flags: ptr(int32(condition))}}
+		}
+		return fate{response: errorResponse(wire.Response_OTHER, wire.DetailNotWorking+condition.String())}
+	}
 	if cl.fate == nil {
 		return fate{}
 	}

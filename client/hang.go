@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
-
-	"github.com/ha/doozerd/internal/wire"
 )
 
 // A server hangs if it owes an answer and sends nothing. The client looks at that every silenceInterval, and counts how often in a
@@ -13,37 +11,50 @@ import (
 //
 // Before it leaves the server, the client asks for the rev, because a write may take long at a server that works. So a server has to
 // stand still completely: one with little processor time does not.
+//
+// A client that only waits, and has another server to go to, asks in the same way. The answer also has the condition of the server.
 const (
 	silenceInterval = 250 * time.Millisecond
 	probeAfter      = 2  // the client asks for the rev
 	leaveAfter      = 4  // 1 s: it connects to another server, and asks that one what it wants to read
 	failAfter       = 12 // 3 s: writes end with ErrUnknownOutcome
+
+	probeEvery = 4 // the client also asks a server that is never silent, because that may lag
+	maxSlack   = 4 // further looks for a server that is far away
 )
 
-// A hangCheck notices that the server of a connection hangs. It costs nothing while the server owes no answer.
+// A hangCheck notices that the server of a connection hangs. It costs nothing while the connection has no request.
 type hangCheck struct {
 	c        *Client // set before conn.sameCluster
 	cn       *conn
+	slack    int         // further looks before the client gives the server up; set before conn.sameCluster
 	isActive atomic.Bool // the timer runs
 
 	// Only the goroutine that has set isActive uses these, and then the timer that it starts.
-	reads  uint64 // conn.reads at the last look
-	silent int    // looks in a row
+	reads    uint64 // conn.reads at the last look
+	silent   int    // looks in a row
+	unprobed int    // looks since the last probe
+}
+
+// allowFor takes the round trip to the server.
+func (h *hangCheck) allowFor(roundTrip time.Duration) {
+	h.slack = min(int(2*roundTrip/silenceInterval), maxSlack)
 }
 
 // start begins to look, unless the client does not use the connection yet.
 func (h *hangCheck) start() {
 	if !h.isActive.Load() && h.cn.sameCluster.Load() && h.isActive.CompareAndSwap(false, true) {
-		h.reads, h.silent = h.cn.reads.Load(), 0
+		h.reads, h.silent, h.unprobed = h.cn.reads.Load(), 0, 0
 		time.AfterFunc(silenceInterval, h.look)
 	}
 }
 
 func (h *hangCheck) look() {
-	owes, mayBeBusy := h.cn.owesAnswer()
-	if !owes {
+	probesWaits := h.c.probesWaits()
+	isDue, mayBeBusy := h.cn.needsLook(probesWaits)
+	if !isDue {
 		h.isActive.Store(false)
-		if owes, _ = h.cn.owesAnswer(); owes { // to a request that was sent just now
+		if isDue, _ = h.cn.needsLook(h.c.probesWaits()); isDue { // for a request that was sent just now
 			h.start()
 		}
 		return
@@ -52,27 +63,34 @@ func (h *hangCheck) look() {
 	if h.silent++; reads != h.reads || mayBeBusy {
 		h.reads, h.silent = reads, 0
 	}
-	switch h.silent {
-	case probeAfter:
-		h.cn.sendAndForget(bareRequest(wire.Request_REV))
-	case leaveAfter:
+	h.unprobed++
+	switch {
+	case h.silent == probeAfter, probesWaits && h.silent == 0 && !mayBeBusy && h.unprobed >= probeEvery:
+		h.unprobed = 0
+		h.cn.sendAndForget(conditionRequest())
+	case h.silent == leaveAfter+h.slack:
 		h.c.leave(&reconnect{old: h.cn, hangs: true})
-	case failAfter:
+	case h.silent == failAfter+h.slack:
 		h.cn.fail(errNotResponding)
 	}
 	time.AfterFunc(silenceInterval, h.look)
 }
 
-// owesAnswer reports whether a request has no response that the server should give at once, and whether the server may still be
-// receiving a large one. Then only livenessCheck counts.
-func (cn *conn) owesAnswer() (owes, mayBeBusy bool) {
+// probesWaits reports whether the hangCheck also runs while the client only waits. Otherwise livenessCheck has to do.
+func (c *Client) probesWaits() bool {
+	return c.cfg.Heartbeat <= DefaultHeartbeat && c.servers.count() > 1
+}
+
+// needsLook reports whether a request has no response that the server should give at once, or with waits, any request. It also reports
+// whether the server may still be receiving a large one. Then only livenessCheck counts.
+func (cn *conn) needsLook(waits bool) (isDue, mayBeBusy bool) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	for _, cl := range cn.calls {
-		owes = owes || !cl.mayBlock
+		isDue = isDue || waits || !cl.mayBlock
 		mayBeBusy = mayBeBusy || cl.isLarge
 	}
-	return owes, mayBeBusy
+	return isDue, mayBeBusy
 }
 
 // catchUp waits until the server of the present connection has applied what the client has seen. It is called when a server that the

@@ -166,7 +166,19 @@ func TestDeadServerIsReplaced(t *testing.T) {
 		ev, err := n.client("a:1", "b:1").Wait(t.Context(), "/a", 2)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, int64(5), ev.Rev)
-		assert.Equal(t, 2*client.DefaultHeartbeat+time.Second, n.dials[1].at)
+		assert.Equal(t, time.Second, n.dials[1].at)
+	})
+}
+
+// A program can save the requests by which a waiting client finds that out.
+func TestLongHeartbeatCountsForWaits(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.serve("a:1", script(at(1), read(wire.Request_WAIT), (*remote).ignoreRest))
+		n.serve("b:1", answering(wire.Request_WAIT, event(5, "/a", "")))
+		cfg := n.config("a:1", "b:1")
+		cfg.Heartbeat = time.Minute
+		assert.Equal(t, nil, wait(2)(t.Context(), n.dial(cfg)))
+		assert.Equal(t, 2*time.Minute+time.Second, n.dials[1].at)
 	})
 }
 

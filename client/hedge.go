@@ -27,15 +27,18 @@ const roundsPerPause = 4
 // lateAnswer is how long the client waits for an answer that is not needed any more.
 const lateAnswer = time.Minute
 
+// ownServer stands for the server of the client's connection, whichever that is.
+var ownServer endpoint
+
 // A reply is the result of a hedgedRequest at one server.
 type reply struct {
-	req  *wire.Request
-	resp *wire.Response
-	err  error
-	sent time.Duration // the request was sent at this time or later
-	addr string        // of the server, "" if the client's own was asked
-	rev  int64         // of the server, 0 if it is not known
-	left bool          // the request may have left this process; not set if addr is ""
+	req      *wire.Request
+	resp     *wire.Response
+	err      error
+	sent     time.Duration // the request was sent at this time or later
+	endpoint endpoint      // that was asked, or ownServer
+	rev      int64         // of the server, 0 if it is not known
+	left     bool          // the request may have left this process; not set for ownServer
 }
 
 func (a reply) ttl() time.Duration { return time.Duration(a.resp.GetTtl()) * time.Millisecond }
@@ -43,7 +46,7 @@ func (a reply) ttl() time.Duration { return time.Duration(a.resp.GetTtl()) * tim
 // isFinal reports whether the other servers would answer the same. What they say about the verb and the secrets counts only if the
 // client's own server says it.
 func (a reply) isFinal(fault error) bool {
-	if a.addr != "" {
+	if a.endpoint != ownServer {
 		return isGone(fault)
 	}
 	if isGone(fault) {
@@ -55,26 +58,26 @@ func (a reply) isFinal(fault error) bool {
 }
 
 // raceServers asks the client's server. If that gives no good answer within the delay, raceServers also asks the other servers, one after the
-// other, on connections of their own, until one does. It returns the address of that one, or "" for the client's server.
-func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (addr string, err error) {
+// other, on connections of their own, until one does. It returns that one.
+func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, err error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	queue := voterQueue{next: append([]string{""}, c.otherAddrs()...), isRepeated: q.isRepeated}
+	queue := voterQueue{next: append([]endpoint{ownServer}, c.servers.besides(c.current.Load())...), isRepeated: q.isRepeated}
 	answers := make(chan reply)
 	next, pause := time.NewTimer(0), q.delay
 	defer next.Stop()
 	for asked := 0; asked > 0 || len(queue.next) > 0; {
 		select {
 		case <-next.C:
-			if addr, ok := queue.take(); ok {
+			if s, ok := queue.take(); ok {
 				asked++
 				if q.unused == nil {
-					asking.Go(func() { deliver(ctx, c.ask(ctx, addr, q.request()), answers) })
-				} else if !c.background(func() { c.askToTheEnd(ctx, addr, q, answers) }) {
-					return "", ErrClosed
+					asking.Go(func() { deliver(ctx, c.ask(ctx, s, q.request()), answers) })
+				} else if !c.background(func() { c.askToTheEnd(ctx, s, q, answers) }) {
+					return ownServer, ErrClosed
 				}
 				if queue.hasAskedAll { // a silent server must not hold up the next round
 					pause = q.pause / roundsPerPause
@@ -86,21 +89,21 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (addr string,
 			asked--
 			fault := q.check(a)
 			if fault == nil || a.isFinal(fault) {
-				return a.addr, fault
+				return a.endpoint, fault
 			}
 			if err == nil {
 				err = fault
 			}
-			if queue.requeue(a.addr, fault) {
+			if queue.requeue(a.endpoint, fault) {
 				next.Reset(0)
 			} else {
 				next.Reset(q.pause / roundsPerPause)
 			}
 		case <-ctx.Done():
-			return "", ctx.Err()
+			return ownServer, ctx.Err()
 		}
 	}
-	return "", err
+	return ownServer, err
 }
 
 // deliver sends an answer. It returns false if ctx ends, because nobody waits for the answer any more.
@@ -114,46 +117,46 @@ func deliver(ctx context.Context, a reply, to chan<- reply) bool {
 }
 
 // askToTheEnd asks a server, and goes on for lateAnswer when ctx has ended.
-func (c *Client) askToTheEnd(ctx context.Context, addr string, q hedgedRequest, answers chan<- reply) {
+func (c *Client) askToTheEnd(ctx context.Context, s endpoint, q hedgedRequest, answers chan<- reply) {
 	longer, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lateAnswer, cancel) })()
-	if a := c.ask(longer, addr, q.request()); !deliver(ctx, a, answers) {
+	if a := c.ask(longer, s, q.request()); !deliver(ctx, a, answers) {
 		q.unused(a)
 	}
 }
 
-// A voterQueue has the addresses of the servers to ask. "" is the client's server.
+// A voterQueue has the servers to ask.
 type voterQueue struct {
-	next        []string
-	failed      []string // to be asked after all others
+	next        []endpoint
+	failed      []endpoint // to be asked after all others
 	isRepeated  bool
 	hasRefused  bool // the client's server
 	hasAskedAll bool
 }
 
-func (q *voterQueue) take() (addr string, ok bool) {
+func (q *voterQueue) take() (s endpoint, ok bool) {
 	if len(q.next) == 0 {
 		q.next, q.failed = q.failed, nil
 	}
 	if len(q.next) == 0 {
-		return "", false
+		return ownServer, false
 	}
-	addr, q.next = q.next[0], q.next[1:]
+	s, q.next = q.next[0], q.next[1:]
 	q.hasAskedAll = q.hasAskedAll || len(q.next) == 0
-	return addr, true
+	return s, true
 }
 
 // requeue is called when a server has given no good answer. It reports whether the next server can be asked at once.
-func (q *voterQueue) requeue(addr string, fault error) bool {
+func (q *voterQueue) requeue(s endpoint, fault error) bool {
 	switch {
 	case !q.isRepeated:
-	case addr == "" && !q.hasRefused && errors.As(fault, new(*Error)):
+	case s == ownServer && !q.hasRefused && errors.As(fault, new(*Error)):
 		// While the cluster replaces the voter in charge of sessions, the others would refuse as well.
 		q.hasRefused = true
-		q.next = slices.Insert(q.next, 0, "")
+		q.next = slices.Insert(q.next, 0, ownServer)
 	default:
-		q.failed = append(q.failed, addr)
+		q.failed = append(q.failed, s)
 	}
 	if len(q.next) > 0 {
 		return true
@@ -162,27 +165,18 @@ func (q *voterQueue) requeue(addr string, fault error) bool {
 	return false
 }
 
-// ask sends a request to the server at addr, or to the client's server.
-func (c *Client) ask(ctx context.Context, addr string, r *wire.Request) reply {
-	if addr == "" {
+// ask sends a request to a server, which may be ownServer.
+func (c *Client) ask(ctx context.Context, s endpoint, r *wire.Request) reply {
+	if s == ownServer {
 		a := reply{req: r, sent: c.now()}
 		a.resp, a.err = c.do(ctx, r)
 		return a
 	}
-	return c.askOther(ctx, addr, r)
-}
-
-// otherAddrs returns the addresses of the other servers in random order. If there is only one address, it may lead to several servers.
-func (c *Client) otherAddrs() []string {
-	addrs := shuffled(c.cfg.Addrs, c.random)
-	if cn := c.current.Load(); cn != nil && len(addrs) > 1 {
-		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == cn.addr })
-	}
-	return addrs
+	return c.askOther(ctx, s, r)
 }
 
 func (c *Client) askOn(ctx context.Context, cn *conn, r *wire.Request) reply {
-	a := reply{req: r, addr: cn.addr, sent: c.now()}
+	a := reply{req: r, endpoint: cn.endpoint, sent: c.now()}
 	cl, err := cn.start(r, false)
 	if err != nil {
 		a.err = err

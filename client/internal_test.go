@@ -95,7 +95,7 @@ func TestConnectionFoundAfterCloseIsClosed(t *testing.T) {
 	c := newClient(Config{Addrs: []string{"a:1"}}.withDefaults())
 	c.Close()
 	here, _ := net.Pipe()
-	s := &reconnect{cn: newConn("a:1", here, DefaultHeartbeat, c.noteRev), done: make(chan struct{})}
+	s := &reconnect{cn: newConn(endpoint{name: "a:1"}, here, DefaultHeartbeat, c.noteRev), done: make(chan struct{})}
 	found := s.cn
 	c.publish(s)
 	<-s.done
@@ -145,7 +145,7 @@ func FuzzResponses(f *testing.F) {
 	f.Add([]byte{3, 0, 0, 0}, []byte{8, 1})
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		here, there := net.Pipe()
-		cn := newConn("fuzz", here, time.Hour, func(int64) {})
+		cn := newConn(endpoint{name: "fuzz"}, here, time.Hour, func(int64) {})
 		var calls []*call
 		for range 2 {
 			cl, err := cn.start(bareRequest(wire.Request_REV), false)

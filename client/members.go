@@ -1,45 +1,83 @@
 package client
 
-import "slices"
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ha/doozerd/internal/wire"
+)
 
 // memberAddrs matches the files with the addresses of the members.
 const memberAddrs = "/ctl/node/*/addr"
 
-// findMembers reads the addresses of all members in the background, if the program wants that.
-func (c *Client) findMembers() {
+// followMembers keeps the servers of the client up to date while it uses cn, if the program wants that. It never makes
+// the client reconnect or change its server: the next connection gets a watch of its own.
+func (c *Client) followMembers(cn *conn) {
 	if !c.cfg.FindMembers {
 		return
 	}
 	c.background(func() {
-		var found []string
-		for ev, err := range c.Walk(c.ctx, memberAddrs, Now) {
-			if err != nil {
-				return // after the next reconnect, the client tries again
-			}
-			if addr, err := withPort(string(ev.Body)); err == nil && len(found) < MaxAddrs {
-				found = append(found, addr)
-			}
+		end := c.watchMembers(cn)
+		for end.GetErrCode() == wire.Response_TOO_LATE && sleep(c.ctx, c.cfg.MaxBackoff) {
+			end = c.watchMembers(cn)
 		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.members = found
+		if end.GetErrCode() == wire.Response_UNKNOWN_VERB {
+			c.listMembers()
+		}
 	})
 }
 
-// withMembers returns the addresses of the program, in the order of addrs, and then those of other members.
-func (c *Client) withMembers(addrs []string) []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.members == nil {
-		return addrs
+// watchMembers returns the response with which the server has ended the watch, or nil if the connection has ended.
+func (c *Client) watchMembers(cn *conn) *wire.Response {
+	watch, err := cn.start(readAt(wire.Request_WATCH, memberAddrs, Now), true)
+	if err != nil {
+		return nil
 	}
-	kept := slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool {
-		return !slices.Contains(c.cfg.Addrs, addr) && !slices.Contains(c.members, addr)
-	})
-	for _, addr := range c.members {
-		if !slices.Contains(kept, addr) {
-			kept = append(kept, addr)
+	defer cn.abandon(watch)
+	members, hasState := memberFiles{}, false
+	for {
+		events, end, err := watch.next(c.ctx)
+		if end != nil || err != nil {
+			return end
+		}
+		isNew := false
+		for _, ev := range events {
+			isNew = isNew || ev.isChange() || !hasState
+			hasState = hasState || ev.IsStateEnd()
+			members.apply(ev)
+		}
+		if hasState && isNew {
+			c.learn(members)
+			cn.hang.start() // now there may be another server
 		}
 	}
-	return kept
+}
+
+// listMembers reads the members once, from a server of the first release.
+func (c *Client) listMembers() {
+	members := memberFiles{}
+	for ev, err := range c.Walk(c.ctx, memberAddrs, Now) {
+		if err != nil {
+			return // after the next reconnect, the client tries again
+		}
+		members.apply(ev)
+	}
+	c.learn(members)
+}
+
+func (c *Client) learn(members memberFiles) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.DialTimeout)
+	defer cancel()
+	c.servers.learn(ctx, shuffled(slices.Sorted(maps.Values(members)), c.random))
+}
+
+// memberFiles has the addresses of the members, by the paths of their files.
+type memberFiles map[string]string
+
+func (m memberFiles) apply(ev Event) {
+	delete(m, ev.Path)
+	if addr, err := withPort(string(ev.Body)); ev.IsSet() && err == nil && len(m) < MaxAddrs {
+		m[ev.Path] = addr
+	}
 }

@@ -48,6 +48,13 @@ func (c *Client) begin(ctx context.Context, r *wire.Request) (*operation, error)
 func (c *Client) finish(ctx context.Context, op *operation) (*wire.Response, error) {
 	for {
 		resp, err := op.await(ctx)
+		if err == nil && isNotWorking(resp) && op.req.GetWorking() {
+			c.awaitSearch(ctx, op.call.cn)
+			if op.call, err = c.send(ctx, op.req); err != nil {
+				return nil, op.wrapError(err)
+			}
+			continue
+		}
 		if err == nil && op.needsRev(resp) {
 			err = op.askRev(ctx)
 		}
@@ -82,8 +89,12 @@ func (c *Client) send(ctx context.Context, r *wire.Request) (*call, error) {
 		if err != nil {
 			return nil, err
 		}
+		r.Working = nil
+		if c.asksForWorking(cn, r) {
+			r.Working = new(true)
+		}
 		cl, err := cn.start(r, c.mayBlock(r))
-		if err == nil && !cl.mayBlock {
+		if err == nil && (!cl.mayBlock || c.probesWaits()) {
 			cn.hang.start()
 		}
 		if !errors.Is(err, errConnClosed) {
@@ -157,7 +168,7 @@ func (op *operation) wrapError(err error) error {
 // tryNextServer leaves the server if another one may do what it refused, and reports whether it
 // did.
 func (c *Client) tryNextServer(op *operation, resp *wire.Response) bool {
-	if !op.mayWorkElsewhere(resp) || c.isFromBeforeLeap(op.req.GetRev(), resp) || op.refusals >= len(c.cfg.Addrs)-1 {
+	if !op.mayWorkElsewhere(resp) || c.isFromBeforeLeap(op.req.GetRev(), resp) || op.refusals >= c.servers.count()-1 {
 		return false
 	}
 	op.refusals++

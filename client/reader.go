@@ -53,6 +53,9 @@ func (cn *conn) deliver(body []byte) error {
 	if cn.watching == cl {
 		cn.watching = nil // it may have ended
 	}
+	if cl.asksCondition {
+		cn.noteCondition(resp)
+	}
 	if !isActive {
 		return nil
 	}

@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 )
 
 // A reconnect is the search for a new connection. All requests that need one wait for the same
 // reconnect. cn and err are set before done is closed.
 type reconnect struct {
-	old   *conn  // the connection to replace, nil if there is none
-	drain bool   // old still works: let its calls finish first
-	hangs bool   // old does not answer, but may still do so: its writes wait for that meanwhile
-	first string // the address to try first, "" if none is known to be better
+	old   *conn    // the connection to replace, nil if there is none
+	drain bool     // old still works: let its calls finish first
+	hangs bool     // old does not answer or has no quorum, but that may change: its writes wait for that meanwhile
+	first endpoint // to try first; zero if none is known to be better
 
 	done chan struct{}
 	cn   *conn
@@ -58,8 +57,8 @@ func (c *Client) joinReconnect() (*reconnect, *conn, error) {
 // replace replaces cn. With drain, the calls in progress are completed first.
 func (c *Client) replace(cn *conn, drain bool) { c.leave(&reconnect{old: cn, drain: drain}) }
 
-// moveTo replaces cn, whose server does not answer in time, by a connection to addr. Writes in progress on cn fail.
-func (c *Client) moveTo(addr string, cn *conn) { c.leave(&reconnect{old: cn, first: addr}) }
+// moveTo replaces cn, whose server does not answer in time, by a connection to s. Writes in progress on cn fail.
+func (c *Client) moveTo(s endpoint, cn *conn) { c.leave(&reconnect{old: cn, first: s}) }
 
 // leave starts r unless the connection that it replaces has already been replaced.
 func (c *Client) leave(r *reconnect) {
@@ -91,22 +90,30 @@ func (c *Client) closeOld(r *reconnect) {
 	switch {
 	case r.hangs:
 		r.old.retire(true)
-		c.wg.Go(func() { c.closeDrained(r.old) })
+		c.wg.Go(func() { c.closeLate(r.old) })
 	case r.drain:
 		r.old.retire(false)
-		c.closeDrained(r.old)
+		r.old.awaitDrained(c.ctx)
+		c.closeConn(r.old)
 	default:
 		c.closeConn(r.old)
 	}
-	c.addrs = rotated(c.withMembers(c.addrs))
-	if i := slices.Index(c.addrs, r.first); i > 0 {
-		c.addrs = slices.Concat(c.addrs[i:], c.addrs[:i])
+	if !r.drain {
+		c.servers.forgetTries()
 	}
+	c.servers.tried(r.old.endpoint)
 	c.failures = c.failuresAfter(r)
 }
 
-func (c *Client) closeDrained(cn *conn) {
-	cn.awaitDrained(c.ctx)
+// closeLate closes a connection that the client has left, when its writes are answered. The hangCheck limits that if the
+// server is silent. One without a quorum would hold them until its write timeout.
+func (c *Client) closeLate(cn *conn) {
+	ctx, cancel := c.ctx, func() {}
+	if !cn.works() {
+		ctx, cancel = context.WithTimeout(ctx, lateWrites)
+	}
+	defer cancel()
+	cn.awaitDrained(ctx)
 	c.closeConn(cn)
 }
 
@@ -140,11 +147,16 @@ func (c *Client) findServer(r *reconnect) {
 	}
 	ctx, cancel := context.WithTimeoutCause(c.ctx, limit, errDialTimeout)
 	defer cancel()
+	c.outage.begin()
 	for {
 		if !sleep(ctx, c.backoff()) {
 			break
 		}
-		cn, err := c.tryAddrs(ctx)
+		round := choice{first: r.first}
+		if r.drain {
+			round.refuser = r.old.endpoint
+		}
+		cn, err := c.connectToBest(ctx, &round)
 		if err == nil {
 			r.cn, r.err = cn, nil
 			return
@@ -153,8 +165,11 @@ func (c *Client) findServer(r *reconnect) {
 		if r.err == nil || ctx.Err() == nil {
 			r.err = err
 		}
-		if errors.Is(err, ErrPermission) || c.otherClusters == len(c.addrs) {
+		if errors.Is(err, ErrPermission) || !round.isOurs {
 			break
+		}
+		if c.ctx.Err() == nil {
+			c.outage.note(r.err)
 		}
 	}
 	if r.err == nil {
@@ -191,8 +206,18 @@ func (c *Client) publish(r *reconnect) {
 	}
 	close(r.done)
 	if r.cn != nil {
-		c.findMembers()
+		c.beginToUse(r.cn)
 	}
+}
+
+// beginToUse is called when cn has become the current connection.
+func (c *Client) beginToUse(cn *conn) {
+	if cn.works() {
+		c.outage.end()
+	} else {
+		c.startSearch(cn, true)
+	}
+	c.followMembers(cn)
 }
 
 // backoff returns the delay before the next round.
@@ -221,18 +246,4 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// rotated moves the first address to the end.
-func rotated(addrs []string) []string {
-	return append(addrs[1:len(addrs):len(addrs)], addrs[0])
-}
-
-func shuffled(addrs []string, random func() float64) []string {
-	r := slices.Clone(addrs)
-	for i := len(r) - 1; i > 0; i-- {
-		j := int(random() * float64(i+1))
-		r[i], r[j] = r[j], r[i]
-	}
-	return r
 }

@@ -74,8 +74,8 @@ func (c *Client) endUnused(a reply) {
 // second server after the delay.
 func (s *Session) renew(ctx context.Context, delay time.Duration) error {
 	here := s.c.current.Load()
-	addr, err := s.c.raceServers(ctx, hedgedRequest{delay: delay, pause: s.hedgeDelay() / 2, request: s.renewal, check: s.checkRenewal, isRepeated: true})
-	if err != nil || addr == "" || here == nil {
+	other, err := s.c.raceServers(ctx, hedgedRequest{delay: delay, pause: s.hedgeDelay() / 2, request: s.renewal, check: s.checkRenewal, isRepeated: true})
+	if err != nil || other == ownServer || here == nil {
 		return err
 	}
 	// Perhaps its server was slow for a reason that has passed, such as the death of another server.
@@ -85,7 +85,7 @@ func (s *Session) renew(ctx context.Context, delay time.Duration) error {
 	a := s.c.askOn(again, here, s.renewal())
 	isBusy := !a.left || here.received.Load()-received >= maxBatch // the request or its answer waits for a large value
 	if s.checkRenewal(a) != nil && !isBusy {
-		s.c.moveTo(addr, here)
+		s.c.moveTo(other, here)
 	}
 	return nil
 }

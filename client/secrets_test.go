@@ -108,8 +108,7 @@ func TestAccessWhileServerIsDrained(t *testing.T) {
 
 func TestRefusedSecretIsFinal(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		// The client may disconnect before or after it sends the REV.
-		n.serve("a:1", script(deny(wire.Request_ACCESS), (*remote).ignoreRest))
+		n.serve("a:1", script(deny(wire.Request_ACCESS), (*remote).answerRevs))
 		cfg := n.config("a:1", "b:1")
 		cfg.Secret = ptr("wrong")
 		begun := time.Now()

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/ha/doozerd/internal/wire"
 )
@@ -17,6 +18,9 @@ type spare struct {
 	users   int                // Client.mu guards it
 	release context.CancelFunc // is called when nobody uses it any more
 }
+
+// spareLinger is how long a spare stays open after an answer. A server that has refused is asked again soon.
+const spareLinger = time.Second
 
 // isBroken reports whether the spare is of no use to another session.
 func (s *spare) isBroken() bool {
@@ -36,39 +40,46 @@ func (s *spare) isBroken() bool {
 	}
 }
 
-// askOther sends a request to the server at addr.
-func (c *Client) askOther(ctx context.Context, addr string, r *wire.Request) reply {
-	s := c.useSpare(addr)
+// askOther sends a request to another server.
+func (c *Client) askOther(ctx context.Context, to endpoint, r *wire.Request) reply {
+	s := c.useSpare(to)
 	if s == nil {
-		return reply{req: r, addr: addr, err: ErrClosed}
+		return reply{req: r, endpoint: to, err: ErrClosed}
 	}
-	defer c.leaveSpare(s)
+	hasAnswered := false
+	defer func() {
+		if hasAnswered {
+			time.AfterFunc(spareLinger, func() { c.leaveSpare(s) })
+		} else {
+			c.leaveSpare(s)
+		}
+	}()
 	select {
 	case <-s.ready:
 	case <-ctx.Done():
-		return reply{req: r, addr: addr, err: ctx.Err()}
+		return reply{req: r, endpoint: to, err: ctx.Err()}
 	}
 	if s.err != nil {
-		return reply{req: r, addr: addr, err: s.err}
+		return reply{req: r, endpoint: to, err: s.err}
 	}
 	a := c.askOn(ctx, s.cn, r)
-	a.rev = s.rev
+	a.rev, hasAnswered = s.rev, a.resp != nil
 	return a
 }
 
-// useSpare returns the spare for addr, or nil if the client is closed.
-func (c *Client) useSpare(addr string) *spare {
+// useSpare returns the spare for a server, or nil if the client is closed.
+func (c *Client) useSpare(to endpoint) *spare {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil
 	}
-	s := c.spares[addr]
+	s := c.spares[to.addr]
 	if s == nil || s.users == 0 || s.isBroken() {
 		ctx, release := context.WithCancel(c.ctx)
 		s = &spare{ready: make(chan struct{}), release: release}
-		c.spares[addr] = s
-		c.wg.Go(func() { c.keepSpare(ctx, s, addr) })
+		c.spares[to.addr] = s
+		c.wg.Go(func() { c.keepSpare(ctx, s, to) })
 	}
 	s.users++
 	return s
@@ -83,8 +94,8 @@ func (c *Client) leaveSpare(s *spare) {
 }
 
 // keepSpare connects s, and closes it when ctx ends.
-func (c *Client) keepSpare(ctx context.Context, s *spare, addr string) {
-	s.cn, s.err = c.connect(ctx, addr, func(ctx context.Context, cn *conn) (err error) {
+func (c *Client) keepSpare(ctx context.Context, s *spare, to endpoint) {
+	s.cn, s.err = c.connect(ctx, to, func(ctx context.Context, cn *conn) (err error) {
 		s.rev, err = c.greet(ctx, cn)
 		return err
 	})

@@ -4,8 +4,8 @@ import "time"
 
 // Defaults of [Config]. They fit together as follows:
 //
-//   - A server that dies is given up after at most 3 Heartbeat, 15 s, even if the client only waits for
-//     events: see livenessCheck, and hangCheck for other requests.
+//   - A server that dies is given up after about a second: see hangCheck. If the client only waits for
+//     events and knows no other server, that takes at most 3 Heartbeat, 15 s: see livenessCheck.
 //   - After that, RetryFor is long enough to find another server, even one that needs most of
 //     DialTimeout: addresses that do not answer delay the client only by nextAddrDelay each.
 //   - MaxBackoff is a fifth of RetryFor, so a server that is restarted is found soon.
@@ -29,4 +29,16 @@ const nextAddrDelay = 250 * time.Millisecond
 const (
 	firstProgressCheck  = time.Second
 	maxProgressInterval = 15 * time.Second
+)
+
+const (
+	// searchPatience is how long requests wait while the client looks for a server that works. After that, their own
+	// server gets them.
+	searchPatience = 3 * nextAddrDelay
+
+	// lateWrites is how long writes wait for a server without a quorum after the client has left it.
+	lateWrites = 2 * time.Second
+
+	// troubleDelay is how long a trouble lasts before [Config.OnTrouble] is called.
+	troubleDelay = time.Second
 )

@@ -334,14 +334,18 @@ func (w *watcher) await(ctx context.Context, r *wire.Request) error {
 	}
 	if end != nil {
 		w.watch = nil
-		return w.refused(cn, end)
+		return w.refused(ctx, cn, end)
 	}
 	w.received = events
 	return nil
 }
 
 // refused returns the error for a WATCH that the server has ended with resp.
-func (w *watcher) refused(cn *conn, resp *wire.Response) error {
+func (w *watcher) refused(ctx context.Context, cn *conn, resp *wire.Response) error {
+	if isNotWorking(resp) {
+		w.c.awaitSearch(ctx, cn)
+		return errRepeat
+	}
 	err := responseError(resp)
 	if errors.Is(err, ErrUnknownRev) {
 		return fmt.Errorf("%w: %w", ErrNewCluster, err)
@@ -353,7 +357,7 @@ func (w *watcher) refused(cn *conn, resp *wire.Response) error {
 		if w.c.isFromBeforeLeap(w.next, resp) {
 			return fmt.Errorf("%w: %w", ErrNewCluster, err)
 		}
-		if w.refusals < len(w.c.withMembers(w.c.cfg.Addrs))-1 {
+		if w.refusals < w.c.servers.count()-1 {
 			w.refusals++
 			w.c.replace(cn, true)
 			return errRepeat

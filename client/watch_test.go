@@ -95,6 +95,7 @@ func TestIdleWatchAdvances(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.serve("a:1", func(p *remote) {
 			p.handshake(10)
+			p.answersProbes = true
 			p.want(wire.Request_WAIT)
 			for rev := range int64(3) {
 				newest := 5000 + rev
@@ -185,6 +186,7 @@ func TestIdleWatchAdvancesOnlyWithProof(t *testing.T) {
 			onNetwork(t, func(t *testing.T, n *network) {
 				n.serve("a:1", func(p *remote) {
 					p.handshake(10)
+					p.answersProbes = true
 					p.want(wire.Request_WAIT)
 					newest := int64(5000)
 					p.send(p.want(wire.Request_REV), &wire.Response{Rev: &newest})

@@ -4,8 +4,6 @@ import (
 	"runtime"
 	"slices"
 	"time"
-
-	"github.com/ha/doozerd/internal/wire"
 )
 
 // maxBatch is how many bytes of small frames share one write.
@@ -123,7 +121,7 @@ func (l *livenessCheck) check() error {
 		return errNotResponding
 	}
 	if l.probed = silent; silent {
-		l.cn.sendAndForget(bareRequest(wire.Request_REV))
+		l.cn.sendAndForget(conditionRequest())
 		l.cn.hang.start()
 	}
 	return nil

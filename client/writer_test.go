@@ -48,7 +48,7 @@ func expectValue(t *testing.T, there net.Conn, value []byte) *server {
 // A caller returns before the socket has taken its request.
 func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 	here, there := narrowSockets(t)
-	cn := newConn("a:1", here, time.Hour, func(int64) {})
+	cn := newConn(endpoint{name: "a:1"}, here, time.Hour, func(int64) {})
 	defer cn.close(ErrClosed)
 
 	value := bytes.Repeat([]byte("0123456789abcdef"), 1<<14) // more than the sockets of both sides keep
@@ -75,7 +75,7 @@ func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 // A caller writes a single request itself. What the socket does not take at once goes out before the next request.
 func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
 	here, there := narrowSockets(t)
-	cn := newConn("a:1", socket.Direct(here), time.Hour, func(int64) {})
+	cn := newConn(endpoint{name: "a:1"}, socket.Direct(here), time.Hour, func(int64) {})
 	defer cn.close(ErrClosed)
 
 	set := requestAt(wire.Request_SET, "/a", Clobber)

@@ -1,0 +1,196 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ha/doozerd/internal/health"
+)
+
+// A choice is one round through the servers, in the order of the serverList. While a server does not answer, the next
+// one is tried, too. The first server that works wins. If none does, the first that has answered is the result.
+type choice struct {
+	first    endpoint // is tried before all others, unless it is zero
+	except   endpoint // is not tried
+	refuser  endpoint // has refused a request, so any other one that answers is better
+	takesAny bool     // a server that answers is good enough
+
+	c        *Client
+	running  sync.WaitGroup
+	results  chan attempt
+	pending  int             // attempts without a result
+	begun    map[string]bool // addresses that were dialled
+	lookedUp map[string]bool // names whose lookup has begun
+
+	fallback *attempt // the best of those that have answered and have not won
+	failures []error
+	isOurs   bool // not every failure is due to another cluster
+}
+
+// An attempt is the result of connecting to one server, or of looking up its name.
+type attempt struct {
+	endpoint  endpoint
+	isLookup  bool
+	cn        *conn
+	id        string // of the cluster
+	rev       int64
+	condition health.Condition // may be known despite an error
+	took      time.Duration
+	err       error
+}
+
+// choose returns a connection that is ready for requests. The caller must adopt or close it. The error has that of each
+// server. If a server refuses the secrets, choose stops: they are the same for the whole cluster.
+func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
+	ch.c, ch.results, ch.begun, ch.lookedUp = c, make(chan attempt), map[string]bool{}, map[string]bool{}
+	ctx, cancel := context.WithCancel(ctx)
+	defer ch.end(cancel)
+	next := time.NewTimer(0)
+	defer next.Stop()
+	var enough <-chan time.Time
+	for {
+		select {
+		case <-next.C:
+			switch {
+			case ch.beginNext(ctx):
+				enough = nil
+				next.Reset(nextAddrDelay)
+			case ch.pending == 0:
+				return ch.settle()
+			case ch.fallback != nil && enough == nil:
+				enough = time.After(nextAddrDelay + 2*ch.fallback.took)
+			}
+		case <-enough:
+			return ch.settle()
+		case a := <-ch.results:
+			ch.pending--
+			if ch.decides(a) {
+				return a, a.err
+			}
+			ch.keep(a)
+			next.Reset(0)
+		}
+	}
+}
+
+// beginNext begins the next attempt. It returns false if there is none at the moment.
+func (ch *choice) beginNext(ctx context.Context) bool {
+	list := ch.c.servers
+	servers := list.ordered()
+	if ch.first != (endpoint{}) {
+		servers = slices.Insert(servers, 0, ch.first)
+	}
+	for _, s := range servers {
+		isName := list.needsLookup(s.name)
+		switch {
+		case isName && !ch.lookedUp[s.name] && s != ch.first:
+			ch.lookedUp[s.name] = true
+			ch.start(func() attempt { return ch.c.lookUp(ctx, s) })
+			return true
+		case ch.begun[s.addr], s.addr == ch.except.addr, isName && s.addr == s.name && s != ch.first:
+		default:
+			ch.begun[s.addr] = true
+			list.tried(s)
+			ch.start(func() attempt { return ch.c.dial(ctx, s) })
+			return true
+		}
+	}
+	return false
+}
+
+func (ch *choice) start(try func() attempt) {
+	ch.pending++
+	ch.running.Go(func() { ch.results <- try() })
+}
+
+func (c *Client) lookUp(ctx context.Context, s endpoint) attempt {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.DialTimeout, errDialTimeout)
+	defer cancel()
+	a := attempt{endpoint: s, isLookup: true}
+	if err := c.servers.lookUp(ctx, s.name); err != nil {
+		a.err = &ConnError{Addr: s.name, Err: dialCause(ctx, err)}
+	}
+	return a
+}
+
+// decides reports whether a is the result. A server without a quorum may not know a new token yet, and a learned
+// address may have passed to another cluster. So their refusals of the secrets are not final.
+func (ch *choice) decides(a attempt) bool {
+	works := a.condition == health.Working
+	switch {
+	case a.isLookup:
+		return false
+	case a.err != nil:
+		return errors.Is(a.err, ErrPermission) && works && !a.endpoint.isLearned
+	}
+	return (works || ch.takesAny) && a.endpoint.addr != ch.refuser.addr
+}
+
+// keep records an attempt that is not the result, or not yet.
+func (ch *choice) keep(a attempt) {
+	switch {
+	case a.err != nil:
+		ch.isOurs = ch.isOurs || !errors.Is(a.err, ErrNewCluster)
+		if !slices.ContainsFunc(ch.failures, func(err error) bool { return err.Error() == a.err.Error() }) { // of one name
+			ch.failures = append(ch.failures, a.err)
+		}
+	case a.isLookup:
+	case ch.fallback == nil:
+		ch.fallback = &a
+	case ch.fallback.endpoint.addr == ch.refuser.addr:
+		ch.fallback.cn.close(errReplaced)
+		ch.fallback = &a
+	default:
+		a.cn.close(errReplaced)
+	}
+}
+
+var errNoOtherServer = errors.New("there is no other server")
+
+// settle returns the result if no server has won.
+func (ch *choice) settle() (attempt, error) {
+	if a := ch.fallback; a != nil {
+		ch.fallback = nil
+		return *a, nil
+	}
+	if len(ch.failures) == 0 {
+		return attempt{}, errNoOtherServer
+	}
+	err := ch.failures[0]
+	for _, next := range ch.failures[1:] {
+		err = fmt.Errorf("%w; %w", err, next) // on one line
+	}
+	return attempt{}, err
+}
+
+// end ends the attempts in progress, and closes all connections but the result.
+func (ch *choice) end(cancel context.CancelFunc) {
+	cancel()
+	for ; ch.pending > 0; ch.pending-- {
+		if late := <-ch.results; late.cn != nil {
+			late.cn.close(errReplaced)
+		}
+	}
+	ch.running.Wait()
+	if ch.fallback != nil {
+		ch.fallback.cn.close(errReplaced)
+	}
+}
+
+// connectToBest chooses a server for the requests of the program. A journal takes any: a node that waits for its
+// journal has no quorum yet.
+func (c *Client) connectToBest(ctx context.Context, ch *choice) (*conn, error) {
+	ch.takesAny = c.cfg.Uncommitted
+	a, err := c.choose(ctx, ch)
+	if err != nil {
+		return nil, err
+	}
+	c.joinCluster(a.id, a.rev)
+	a.cn.hang.c = c
+	a.cn.sameCluster.Store(true)
+	return a.cn, nil
+}
