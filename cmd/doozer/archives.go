@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path"
 	"path/filepath"
 	"runtime"
@@ -216,7 +217,7 @@ func (c *call) journal(ctx context.Context) error {
 		return err
 	}
 	// When the server beside the journal is restarted, the new process has no history, but another one has.
-	c.dialConfig = client.Config{DialFunc: recorder.Dial, FindMembers: true, Uncommitted: true}
+	c.dialConfig = client.Config{DialFunc: recorder.Dial, LookupHost: net.DefaultResolver.LookupHost, FindMembers: true, Uncommitted: true}
 	err = recorder.Run(ctx, recorder.Config{
 		File:    file,
 		Name:    recorder.NameOf(file),

@@ -37,6 +37,7 @@ func (c *call) withClient(ctx context.Context, f func(context.Context, *client.C
 // does not limit f.
 func (c *call) withEvents(ctx context.Context, f func(cl *client.Client, from int64) error) error {
 	var from int64
+	c.runsLong(unavailable)
 	cl, err := c.dialAnd(ctx, func(ctx context.Context, cl *client.Client) (err error) {
 		from, err = c.firstWanted(ctx, cl)
 		return err
@@ -129,6 +130,14 @@ func (c *call) dial(ctx context.Context) (*client.Client, error) {
 	return cl, nil
 }
 
+// A startingError means that no server serves yet, but one is starting.
+type startingError struct {
+	error
+	why string // what it waits for
+}
+
+func (e startingError) Unwrap() error { return e.error }
+
 // explainClosed adds to err why a server has closed the connection at once, if it has.
 func (c *call) explainClosed(ctx context.Context, config client.Config, err error) error {
 	for _, failed := range connErrors(err) {
@@ -139,7 +148,8 @@ func (c *call) explainClosed(ctx context.Context, config client.Config, err erro
 		case usesTLS && !waits && config.TLS == nil:
 			return console.Advise(err, "The server uses TLS. Give the certificate of its authority, or set "+variableOf("tlsca")+": "+c.lineWithAuthority())
 		case usesTLS || config.TLS == nil:
-			return console.Advise(err, "doozerd runs at "+failed.Addr+", and waits for its cluster: "+c.whyWaiting(ctx, failed.Addr, config.TLS)+".")
+			why := "doozerd runs at " + failed.Addr + ", and waits for its cluster: " + c.whyWaiting(ctx, failed.Addr, config.TLS)
+			return console.Advise(startingError{err, why}, why+".")
 		}
 	}
 	return err

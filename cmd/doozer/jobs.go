@@ -44,6 +44,9 @@ kill a program of another user, so two hosts could run it at once.
 With -n or -t, the exit status is 75 if another host has the lock, and PROGRAM does not run. After
 a recovery of the cluster, nobody can get a lock for up to 72 s. Only -t limits that wait.
 
+Without -n, doozer also waits for a cluster that is still starting. If nobody listens at any
+address, it fails at once, unless -t allows more time.
+
 ` + programHelp
 
 func lockCommand() command {
@@ -133,6 +136,12 @@ With -check, the file is there only while the health check CMD passes. CMD runs 
 creates the file, and 3 failures in a row delete it. PROGRAM starts at once, with the token 0, and
 keeps running.
 
+With -drain, SIGTERM first deletes the file. PROGRAM gets the signal after TIME, so its clients
+can move away while it still serves. A second SIGTERM reaches it at once. Under systemd, set
+KillMode=mixed: otherwise PROGRAM gets the signal from there.
+
+If the cluster is still starting or has no quorum, PROGRAM starts after 5 seconds with the token 0.
+
 The file excludes nobody, so PROGRAM continues if the cluster is down. Then, or if somebody deletes
 the file, doozer creates it again as soon as possible. If somebody ends the session (see unlock),
 PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124. When PROGRAM exits, or doozer
@@ -143,7 +152,7 @@ is killed, all processes of its process group are killed.
 $ doozer hold -check 'curl -fsS localhost:8080/health' /service/web/10.0.0.7:8080 ./web
 $ doozer hold /service/web/7 10.0.0.7:8080 ./web
 $ doozer hold /service/db/10.0.0.7:5432 $(pgrep -o postgres)`,
-		options: []string{"body", "ttl", "check", "interval"},
+		options: []string{"body", "ttl", "check", "interval", "drain"},
 		run: func(ctx context.Context, c *call) error {
 			program := c.args[1:]
 			if !c.given["body"] && startsWithText(program) {
@@ -233,11 +242,14 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 	if err := findProgram(program); err != nil {
 		return err
 	}
-	cl, err := c.dialLimited(ctx)
+	c.runsLong(unavailable)
+	cl, dial, err := c.dialForJob(ctx)
 	if err != nil {
-		return err
+		return withStatus(err)
 	}
-	defer cl.Close()
+	if cl != nil {
+		defer cl.Close()
+	}
 	return withStatus(run(ctx, cl, job.Config{
 		Path:     c.args[0],
 		Body:     body,
@@ -250,6 +262,8 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		NoWait:   c.noWait,
 		Timeout:  c.waitTimeout,
 		Keep:     c.keep,
+		Drain:    c.drain,
+		Dial:     dial,
 	}))
 }
 

@@ -53,6 +53,7 @@ type call struct {
 	run     func(context.Context, *call) error
 
 	dialConfig client.Config // of the connection, without addresses, secret and TLS
+	outage     *outageLog    // nil unless the command runs for long
 }
 
 // parse turns the arguments of e into a call. Its error is a *callError.

@@ -26,6 +26,7 @@ import (
 //	-rw, -ro SECRET   its secrets
 //	-history N        how many revs it keeps
 //	-max-value N      its value limit, which it reports only then
+//	-quota N          its quota, in bytes
 //	-isolated         say that there is no majority for 34 s
 //	-recovered        go on from a journal
 //	-tls              use TLS; the certificate, for the name "doozer.test",
@@ -36,6 +37,7 @@ func nodeCommand(ts *testscript.TestScript, args []string) {
 	var s server.Config
 	f := flag.NewFlagSet("node", flag.ContinueOnError)
 	f.StringVar(&p.ID, "id", "", "")
+	f.Int64Var(&p.Quota, "quota", 0, "")
 	f.IntVar(&p.History, "history", 0, "")
 	f.StringVar(&s.RWSecret, "rw", "", "")
 	f.StringVar(&s.ROSecret, "ro", "", "")

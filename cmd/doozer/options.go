@@ -41,6 +41,7 @@ type options struct {
 	waitTimeout  time.Duration // 0: none
 	noWait       bool
 	keep         time.Duration
+	drain        time.Duration
 	ttl          time.Duration
 	body         string
 	timeout      time.Duration // 0: none
@@ -107,6 +108,7 @@ func (o *options) flags() *flag.FlagSet {
 	define(f, &o.waitTimeout, "t", "how long to wait: a `TIME` like 5 (seconds) or 1m30s; 0s: no limit", o.waitTimeout.String(), parseDuration)
 	define(f, &o.ttl, "ttl", "how long a dead holder keeps its file: a `TIME` from 3s to 60s", o.ttl.String(), parseDuration)
 	define(f, &o.keep, "keep", "lock: keep it for this `TIME` at least; in cron, less than the period", o.keep.String(), parseDuration)
+	define(f, &o.drain, "drain", "hold: delete the file this `TIME` before PROGRAM gets SIGTERM", o.drain.String(), parseDuration)
 	f.StringVar(&o.body, "body", o.body, "hold and elect: the `TEXT` in the file")
 	define(f, &o.timeout, "timeout", "give up after this `TIME` without an answer; 0s: no limit", o.timeout.String(), parseDuration)
 	f.BoolVar(&o.json, "json", o.json, "print JSON, one object per line")

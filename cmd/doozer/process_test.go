@@ -58,13 +58,19 @@ func processOf(ts *testscript.TestScript, name string) *process {
 	return p
 }
 
-// lineCommand waits for the next lines of a process.
+// lineCommand waits for the next lines of a process. A pattern that begins with ? is for a line that may be missing,
+// because it depends on how long something takes. Another pattern must follow.
 func lineCommand(ts *testscript.TestScript, args []string) {
+	line, isUsed := "", true
 	for _, pattern := range args[1:] {
-		line, err := processOf(ts, args[0]).lines.ReadString('\n')
-		ts.Check(err)
-		line = strings.TrimRight(line, "\r\n")
-		if !regexp.MustCompile(pattern).MatchString(line) {
+		if isUsed {
+			read, err := processOf(ts, args[0]).lines.ReadString('\n')
+			ts.Check(err)
+			line = strings.TrimRight(read, "\r\n")
+		}
+		pattern, isOptional := strings.CutPrefix(pattern, "?")
+		isUsed = regexp.MustCompile(pattern).MatchString(line)
+		if !isUsed && !isOptional {
 			ts.Fatalf("%s wrote %q, which does not match %q", args[0], line, pattern)
 		}
 	}

@@ -86,7 +86,10 @@ func (c *call) render(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.dialConfig.RetryFor = client.DefaultRetryFor // the renderer reports an outage, and tries again by itself
+	if !c.once {
+		c.runsLong(c.args[1] + " stays as it is")
+	}
+	c.dialConfig.RetryFor = client.DefaultRetryFor // the renderer tries again by itself
 	cl, err := c.dialLimited(ctx)
 	if err != nil {
 		return err

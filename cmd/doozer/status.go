@@ -16,6 +16,8 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/job"
 	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -38,7 +40,8 @@ voter.
 Below the table are the journals that follow this server (see journal). If writes wait for disks
 (see set -sync), each disk follows, with the time of its last fsync. A voter says how many more
 hosts may fail. Then come the problems, and what helps. If there are any, the exit status is 2.
-Advice for the operator may follow, which does not change the exit status.`,
+Advice for the operator may follow, which does not change the exit status. From 80 % of the
+quota on, an administrator also sees the largest directories.`,
 		example: `$ doozer status
    ID                ADDR            ROLE      SLOT  REV  BEHIND  ROUND TRIP  HEARD     VERSION
 *  4ANWTLXGE3OCDTQP  10.0.0.1:8046   voter     0     87   0       -           -         1.4.0
@@ -57,7 +60,8 @@ func (c *call) status(ctx context.Context, cl *client.Client) error {
 		return err
 	}
 	c.completeCommands(&s)
-	if err := c.print(statusTable(&s), json.RawMessage(text)); err != nil {
+	table, text := addLargest(ctx, cl, &s, statusTable(&s), text)
+	if err := c.print(table, json.RawMessage(text)); err != nil {
 		return err
 	}
 	if left, err := job.SuspensionLeft(ctx, cl); err == nil && left > 0 && !c.json {
@@ -73,6 +77,28 @@ func (c *call) status(ctx context.Context, cl *client.Client) error {
 		return errUnhealthy
 	}
 	return nil
+}
+
+// usageShownFrom is the percentage of the quota from which status names the largest directories. From there on, servers warn.
+const usageShownFrom = 80
+
+// addLargest adds the largest directories to a status, as text and as JSON, if the cluster is almost full. Only
+// administrators get them, and only from servers since release 1.4.0.
+func addLargest(ctx context.Context, cl *client.Client, s *membership.Status, table, object []byte) (_, _ []byte) {
+	if s.Quota == 0 || s.Size < s.Quota/100*usageShownFrom {
+		return table, object
+	}
+	list, _, err := cl.Get(ctx, wire.UsagePath, client.Now)
+	var largest []wire.Usage
+	if err != nil || json.Unmarshal(list, &largest) != nil || len(largest) == 0 {
+		return table, object
+	}
+	var parts []string
+	for _, u := range largest {
+		parts = append(parts, fmt.Sprintf("%s (%s)", console.Printable(u.Path), memory.Format(u.Size)))
+	}
+	fields := bytes.TrimSuffix(bytes.TrimSpace(object), []byte("}"))
+	return fmt.Appendf(table, "most data is in %s\n", strings.Join(parts, ", ")), fmt.Appendf(nil, `%s,"largest":%s}`, fields, list)
 }
 
 // completeCommands adds to the commands that the server recommends what this user needs to reach servers. A secret does not belong on a
@@ -268,6 +294,7 @@ func (c *call) warnIfOld(ctx context.Context, cl *client.Client) (finish func())
 		case i := <-found:
 			if i != nil {
 				c.Warn("this may be old: %v", i)
+				c.outage.skip()
 			}
 		case <-time.After(agePatience):
 		}

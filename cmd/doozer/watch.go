@@ -32,9 +32,10 @@ cluster, and an error.
 In a GLOB, ? stands for one byte of a name, * for any number of them, and ** for any
 number of bytes, slashes included.
 
-If the server fails, doozer continues at another one. It exits with an error if none
-answers for 10 seconds, or if the servers that answer are a new cluster without the old
-data. For a durable cluster, it waits as long as that takes to return.`,
+If the server fails or loses its quorum, doozer continues at another member. If none works,
+standard error says so. doozer exits with an error if none answers for 10 seconds, or if the
+servers that answer are a new cluster without the old data. For a durable cluster, it waits as
+long as that takes to return.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
@@ -84,7 +85,8 @@ If CMD fails, or still runs after 10 seconds, standard error says so, and the wa
 continues. Use "timeout 30 CMD" for one that may hang. kill $PPID in CMD ends the watch. When
 the watch ends, so does a CMD that is running. CMD has no terminal.
 
-If the server fails, doozer continues at another one. The watch exits with an error if
+If the server fails or loses its quorum, doozer continues at another member. If none works,
+standard error says so. The watch exits with an error if
 
   - no server answers for 10 seconds, unless the cluster is durable,
   - it is so far behind that no server has the next change any more (TOO_LATE), or

@@ -16,6 +16,9 @@ import (
 // holdPause is the time after which hold tries again to create its file.
 const holdPause = time.Second
 
+// beginPatience is how long hold waits for its file before it starts the program without it.
+const beginPatience = 5 * time.Second
+
 // forever is longer than any program runs.
 const forever = 100 * 365 * 24 * time.Hour
 
@@ -26,38 +29,52 @@ type heldFile struct {
 	session *client.Session // nil: none
 	health  *monitor
 	ended   chan struct{} // closed when somebody has ended the session
+
+	isReported bool // standard error has said that the file is not there
 }
 
 // Hold runs a program, and sets its file whenever that is missing and the service is healthy.
-// The errors are those of [leased.Run].
+// cl is nil if the cluster is still starting. The errors are those of [leased.Run].
 func Hold(ctx context.Context, cl *client.Client, config Config) error {
 	h := heldFile{job: &job{config, cl}, FailureLog: console.FailureLog{Stderr: config.Console.Stderr}, ended: make(chan struct{})}
-	defer h.leave()
+	defer func() {
+		h.leave()
+		if cl == nil && h.client != nil {
+			h.client.Close()
+		}
+	}()
 	h.health = h.startMonitor(h.Check)
 	defer h.health.stop()
 	rev, err := h.begin(ctx)
-	switch {
-	case isOutage(err) && ctx.Err() == nil: // the program matters more than its file, which comes later
-		h.LogFailure(fmt.Errorf("%s is missing: %w", h.Path, err))
-	case err != nil:
+	if err != nil {
 		return console.EndOf(ctx, err)
 	}
 	session := h.session                                            // the keeper may change it
 	keeping, stop := context.WithCancel(context.WithoutCancel(ctx)) // signals are for the program
 	var keeper sync.WaitGroup
-	keeper.Go(func() { h.keep(keeping) })
+	keeper.Go(func() {
+		h.keep(keeping)
+		h.leave()
+	})
 	defer keeper.Wait()
 	defer stop()
-	watchdog := h.Watchdog
-	if session != nil {
-		watchdog = append(watchdog, session.ID()) // if the keeper has opened another one, its file stays for the ttl after a kill -9
-	}
-	return h.run(ctx, rev, session, leased.Lease{
+	lease := leased.Lease{
 		Remaining: func() time.Duration { return forever },
 		Lost:      h.ended,
 		Cause:     func() error { return h.lostError(client.ErrNoSession) },
-		Watchdog:  watchdog,
-	})
+		Watchdog:  h.Watchdog,
+	}
+	if session != nil {
+		lease.Watchdog = append(h.Watchdog, session.ID()) // if the keeper has opened another one, its file stays for the ttl after a kill -9
+	}
+	if h.Drain > 0 {
+		lease.Drain = func() {
+			stop()
+			keeper.Wait()
+			time.Sleep(h.Drain)
+		}
+	}
+	return h.run(ctx, rev, session, lease)
 }
 
 // leave ends the session, if there is one.
@@ -79,15 +96,64 @@ func (h *heldFile) forgetSession() {
 	}
 }
 
-// begin creates the file, unless that has to wait for a check. The program may have to run before the check can pass.
+// begin creates the file, unless that has to wait for a check or for the cluster. The program may have to run before the
+// check can pass, and it matters more than its file.
 func (h *heldFile) begin(ctx context.Context) (rev int64, err error) {
-	if h.Check.Line == "" {
-		return h.create(ctx)
-	}
-	if store.CheckPath(h.Path) != nil {
+	if (h.Check.Line != "" || h.client == nil) && store.CheckPath(h.Path) != nil {
 		return client.Missing, &client.Error{Code: client.BadPath}
 	}
-	return client.Missing, h.ensureSession(ctx)
+	if h.client == nil {
+		h.isReported = true
+		return client.Missing, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, beginPatience)
+	defer cancel()
+	if h.Check.Line == "" {
+		rev, err = h.create(limited)
+	} else {
+		err = h.ensureSession(limited)
+	}
+	if err != nil && ctx.Err() == nil && (isOutage(err) || limited.Err() != nil) {
+		h.report(fmt.Errorf("%s is missing: %w", h.Path, err))
+		return client.Missing, nil
+	}
+	return rev, err
+}
+
+// report prints why the file is not as it should be.
+func (h *heldFile) report(failure error) {
+	h.isReported = true
+	h.LogFailure(failure)
+}
+
+// reportRegistered is called when the session has the file.
+func (h *heldFile) reportRegistered() {
+	switch {
+	case !h.isReported:
+	case h.Check.Line != "":
+		h.Console.Warn("%s is registered: -check passes", h.Path)
+	default:
+		h.Console.Warn("%s is registered", h.Path)
+	}
+	h.isReported = false
+}
+
+// connect returns when there is a client, or ctx has ended.
+func (h *heldFile) connect(ctx context.Context) {
+	for h.client == nil && ctx.Err() == nil {
+		cl, err := h.Dial(ctx)
+		if err == nil {
+			h.client = cl
+			return
+		}
+		if ctx.Err() == nil {
+			h.report(fmt.Errorf("%s is missing: %w", h.Path, err))
+		}
+		select {
+		case <-time.After(holdPause):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // ensureSession opens a session, unless there is one.
@@ -116,14 +182,12 @@ func (h *heldFile) create(ctx context.Context) (rev int64, err error) {
 
 // keep makes the file follow the health of the service, until ctx ends or somebody ends the session.
 func (h *heldFile) keep(ctx context.Context) {
-	for hasFailed := false; ctx.Err() == nil && !h.wasEnded(); {
+	h.connect(ctx)
+	for ctx.Err() == nil && !h.wasEnded() {
 		p := h.health.phase()
-		switch {
-		case p.failure != nil:
+		if p.failure != nil {
 			h.Console.Warn("%s is not registered: %v", h.Path, p.failure)
-			hasFailed = true
-		case hasFailed:
-			h.Console.Warn("%s is registered: -check passes", h.Path)
+			h.isReported = true
 		}
 		during, stop := p.bound(ctx)
 		h.keepPhase(during, p.isHealthy)
@@ -141,7 +205,7 @@ func (h *heldFile) wasEnded() bool {
 
 // keepPhase creates the file whenever it is missing or, for an unhealthy service, deletes it whenever it is there.
 func (h *heldFile) keepPhase(ctx context.Context, isHealthy bool) {
-	isDue := h.Check.Line != "" // a file that is there may be that of a predecessor
+	isDue := h.Check.Line != "" || h.isReported // a file that is there may be that of a predecessor
 	for ctx.Err() == nil {
 		var err error
 		doubt := "may be missing"
@@ -157,6 +221,9 @@ func (h *heldFile) keepPhase(ctx context.Context, isHealthy bool) {
 		if err == nil && isHealthy && ctx.Err() == nil {
 			_, err = h.create(ctx)
 			isDue = isDue && err != nil
+			if err == nil {
+				h.reportRegistered()
+			}
 		}
 		if errors.Is(err, client.ErrNewCluster) {
 			h.forgetSession()
@@ -169,7 +236,7 @@ func (h *heldFile) keepPhase(ctx context.Context, isHealthy bool) {
 			h.LogFailure(nil)
 			continue
 		}
-		h.LogFailure(fmt.Errorf("%s %s: %w", h.Path, doubt, err))
+		h.report(fmt.Errorf("%s %s: %w", h.Path, doubt, err))
 		select {
 		case <-time.After(holdPause):
 		case <-ctx.Done():
@@ -216,6 +283,9 @@ func (h *heldFile) awaitLoss(ctx context.Context) error {
 			return err
 		case ev.IsSet():
 			exists = true
+			if ev.Session == h.session.ID() {
+				h.reportRegistered()
+			}
 		case ev.IsDel(), !exists: // !exists: the state has ended without the file
 			return nil
 		}

@@ -49,6 +49,10 @@ type Config struct {
 	// Limited makes requests with the time limit of the user.
 	Limited func(context.Context, func(context.Context) error) error
 
+	// These are for Hold.
+	Drain time.Duration                                 // SIGTERM deletes the file, and reaches the program so much later; 0: at once
+	Dial  func(context.Context) (*client.Client, error) // connects later, if there is no client yet
+
 	// These are for locks.
 	NoWait  bool
 	Timeout time.Duration // of waiting; 0: none

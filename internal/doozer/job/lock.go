@@ -131,10 +131,13 @@ func isOutage(err error) bool {
 func (j *job) awaitSession(ctx, waiting context.Context) (*client.Session, error) {
 	for reason := ""; ; {
 		s, err := j.openSession(ctx)
+		if err == nil && reason != "" {
+			j.Console.Warn("the cluster accepts locks again")
+		}
 		if !isOutage(err) || j.NoWait && !errors.Is(err, client.ErrSuspended) {
 			return s, err
 		}
-		if reason == "" {
+		if reason == "" && !errors.As(err, new(*client.ConnError)) { // the client reports that itself
 			reason = j.explainSuspension(ctx, err)
 			fmt.Fprintf(j.Console.Stderr, "Waiting: %s.\n", reason)
 		}
@@ -142,11 +145,16 @@ func (j *job) awaitSession(ctx, waiting context.Context) (*client.Session, error
 		case <-time.After(openPause):
 		case <-waiting.Done():
 			if context.Cause(waiting) == errTimeout {
-				return nil, BusyError{fmt.Errorf("%w: nobody can get a lock: %s", errTimeout, j.explainSuspension(ctx, err))}
+				return nil, NoLockInTime(j.explainSuspension(ctx, err))
 			}
 			return nil, waiting.Err()
 		}
 	}
+}
+
+// NoLockInTime returns the error for an outage that has lasted until the time of waiting was over.
+func NoLockInTime(why string) error {
+	return BusyError{fmt.Errorf("%w: nobody can get a lock: %s", errTimeout, why)}
 }
 
 // lock gets the lock for a session.

@@ -19,6 +19,10 @@ type Lease struct {
 	Cause     func() error         // says why
 	Warn      func(format string, args ...any)
 	Watchdog  []string // the arguments with which this program calls [Watch]
+
+	// Drain, if it is not nil, is called for the first SIGTERM, on a goroutine of its own. The program gets the signal when
+	// it returns.
+	Drain func()
 }
 
 // The program gets SIGTERM before the lease ends, and SIGKILL a little later. The rest of the time is for a machine that is busy.

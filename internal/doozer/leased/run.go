@@ -39,6 +39,7 @@ type job struct {
 	signals chan os.Signal
 	states  chan syscall.WaitStatus // how the command was stopped, or has ended
 	done    chan struct{}           // closed when nobody receives from states any more
+	drained chan struct{}           // closed when the SIGTERM is due that Lease.Drain holds back; nil if there is none
 	suspend bool                    // Ctrl-Z was passed on, and has not stopped the command yet
 }
 
@@ -64,6 +65,9 @@ func Run(ctx context.Context, cmd *exec.Cmd, l Lease) error {
 		case s := <-j.signals:
 			j.suspend = s == syscall.SIGTSTP || j.suspend && s != syscall.SIGCONT
 			j.passOn(s.(syscall.Signal))
+		case <-j.drained:
+			j.drained = nil
+			signalJob(j.group, j.plan.pid, syscall.SIGTERM)
 		case <-renewals.C:
 			j.extend()
 		case <-check:
@@ -168,15 +172,39 @@ func (j *job) startWatchdog(environ []string) error {
 // passOn sends a signal to the command. By default, systemd sends SIGTERM to all processes of a service. So if the watchdog got that, too,
 // the command has it already, and many programs take a second one as an order to end at once.
 func (j *job) passOn(s syscall.Signal) {
-	isOfService := os.Getenv("INVOCATION_ID") != "" // systemd sets it
-	if s != syscall.SIGTERM || !isOfService {
+	if s != syscall.SIGTERM {
 		signalJob(j.group, j.plan.pid, s)
 		return
 	}
-	if !j.watchdogGotTerm() {
+	isOfService := os.Getenv("INVOCATION_ID") != "" // systemd sets it
+	hasIt := isOfService && j.watchdogGotTerm()
+	drained := j.beginDrain()
+	j.drained = nil
+	switch {
+	case hasIt:
+	case drained != nil:
+		j.drained = drained
+	default:
 		signalJob(j.group, j.plan.pid, s)
-		j.watchdogGotTerm() // this one
+		if isOfService {
+			j.watchdogGotTerm() // this one
+		}
 	}
+}
+
+// beginDrain calls Lease.Drain, and returns a channel that is closed after that. It returns nil if there is nothing to call any more.
+func (j *job) beginDrain() chan struct{} {
+	drain := j.lease.Drain
+	if drain == nil {
+		return nil
+	}
+	j.lease.Drain = nil
+	drained := make(chan struct{})
+	go func() {
+		drain()
+		close(drained)
+	}()
+	return drained
 }
 
 // watchdogGotTerm reports whether the watchdog gets a SIGTERM now.

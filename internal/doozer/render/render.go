@@ -71,7 +71,7 @@ func New(ctx context.Context, c Config) (r *Renderer, err error) {
 	return r, err
 }
 
-// Run renders the file, and again after each change.
+// Run renders the file, and again after each change. It leaves it to the client to report that no server answers.
 func (r *Renderer) Run(ctx context.Context, cl *client.Client) error {
 	r.client = cl
 	return console.EndOf(ctx, r.follow(ctx))
@@ -157,8 +157,9 @@ func (r *Renderer) canContinue(err error) bool {
 	case errors.Is(err, client.ErrTooLate): // only the current state matters
 	case errors.As(err, new(*client.Error)): // such as a secret that is no longer valid
 		return false
+	case errors.As(err, new(*client.ConnError)): // see client.Config.OnTrouble
 	default:
-		r.LogFailure(fmt.Errorf("%s stays as it is: %w", r.File, err)) // the client has already tried other servers
+		r.LogFailure(fmt.Errorf("%s stays as it is: %w", r.File, err))
 	}
 	return true
 }

@@ -37,7 +37,7 @@ func measureBaseline(r *report.Run) error {
 				r.Add(results.rates(load.name + "s, 64 clients").AtLeast(0.9))
 				r.Add(results.cpu("CPU time of a " + load.name).Figure())
 			}
-			return nil
+			return compareGets(r, timeOfGet(r.Bins, ours), timeOfGet(old.Bins, theirs))
 		})
 	})
 }

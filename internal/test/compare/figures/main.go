@@ -38,6 +38,7 @@ var parts = []report.Part{
 	{Name: "slowdisk", Title: "Clusters: writes that wait for disks, one of which is slow", Measure: measureSlowDisk},
 	{Name: "nats", Title: "Clusters: beside NATS JetStream", Measure: measureNATS},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
+	{Name: "failover", Title: "Clusters: what clients of a node notice of its fault", Measure: measureFailover},
 	{Name: "stalls", Title: "Clusters: what clients notice of hosts that stand still or join", Measure: measureStalls},
 	{Name: "joining", Title: "Clusters: a node joins", Measure: measureJoining},
 	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},

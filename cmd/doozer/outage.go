@@ -1,0 +1,155 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/doozer/job"
+)
+
+// This file takes the commands that run for long through outages of the cluster.
+
+// An outageLog prints one line when a command cannot go on, and one when it does.
+type outageLog struct {
+	console console.Console
+	effect  string // of an outage, for the user
+
+	mu     sync.Mutex
+	isTold bool
+}
+
+// tell takes the cause of an outage, or nil at its end.
+func (l *outageLog) tell(cause error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case cause != nil && !l.isTold:
+		effect := l.effect
+		if errors.Is(cause, client.ErrNoSpace) {
+			effect = "waiting for the lock"
+		}
+		l.console.Warn("%s: %s", effect, console.Printable(console.Simplify(cause.Error())))
+	case cause == nil && l.isTold:
+		l.console.Warn("the cluster is available again")
+	}
+	l.isTold = cause != nil
+}
+
+// unavailable is the effect of an outage on most commands.
+const unavailable = "the cluster is unavailable"
+
+// skip records that the user has been told of the present outage in another way. l may be nil.
+func (l *outageLog) skip() {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isTold = true
+}
+
+// runsLong makes the client follow the membership, and report outages with their effect.
+func (c *call) runsLong(effect string) {
+	c.outage = &outageLog{console: c.Console, effect: effect}
+	c.dialConfig.FindMembers, c.dialConfig.OnTrouble = true, c.outage.tell
+}
+
+// redialPause is the time between two attempts to reach a cluster that is starting.
+const redialPause = 500 * time.Millisecond
+
+// dialForJob connects for lock, elect or hold, and waits as awaitCluster does. The program of hold must not wait for a
+// cluster that is starting: then there is no client, but a function that connects later.
+func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(context.Context) (*client.Client, error), err error) {
+	begun, isHold := time.Now(), c.command == "hold"
+	waiting := ctx
+	if c.waitTimeout > 0 {
+		var cancel context.CancelFunc
+		waiting, cancel = context.WithTimeoutCause(ctx, c.waitTimeout, errWaitTimeout)
+		defer cancel()
+	}
+	cl, uri, err := c.dialCopy(ctx)
+	if cause, isStarting := outageCause(err); !c.noWait && cause != nil && (c.waitTimeout > 0 || isStarting) && ctx.Err() == nil {
+		c.outage.tell(cause)
+		if isHold && isStarting {
+			return nil, c.dialLater, nil
+		}
+		cl, uri, err = c.awaitCluster(waiting, err)
+		if c.waitTimeout > 0 {
+			c.waitTimeout = max(c.waitTimeout-time.Since(begun), time.Nanosecond)
+		}
+	}
+	starting := new(startingError)
+	switch {
+	case err == nil, !errors.As(err, starting):
+	case isHold && ctx.Err() == nil:
+		return nil, c.dialLater, nil
+	case context.Cause(waiting) == errWaitTimeout && !c.noWait:
+		err = job.NoLockInTime(starting.why)
+	}
+	c.uri = uri
+	return cl, nil, console.EndOf(ctx, err)
+}
+
+// dialLater connects for hold, while its program runs.
+func (c *call) dialLater(ctx context.Context) (*client.Client, error) {
+	cl, _, err := c.awaitCluster(ctx, nil)
+	return cl, err
+}
+
+// awaitCluster connects again and again while no server listens or all are starting. If ctx ends or -timeout has passed,
+// it returns the last error, which may be the given one.
+func (c *call) awaitCluster(ctx context.Context, last error) (cl *client.Client, uri string, err error) {
+	if c.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+	}
+	for {
+		select {
+		case <-time.After(redialPause):
+		case <-ctx.Done():
+			return nil, c.uri, cmp.Or(last, ctx.Err())
+		}
+		cl, uri, err = c.dialCopy(ctx)
+		cause, _ := outageCause(err)
+		switch {
+		case err == nil:
+			c.outage.tell(nil)
+			return cl, uri, nil
+		case cause != nil && (ctx.Err() == nil || last == nil):
+			last = err
+		case ctx.Err() == nil:
+			return nil, uri, err
+		}
+	}
+}
+
+// dialCopy connects without changing c. It also returns the URI, with the secret and the address that it has chosen.
+func (c *call) dialCopy(ctx context.Context) (*client.Client, string, error) {
+	attempt, options := *c, *c.options
+	attempt.options = &options
+	cl, err := attempt.dialLimited(ctx)
+	return cl, attempt.uri, err
+}
+
+// outageCause returns why a connection has failed if that may pass, and otherwise nil.
+func outageCause(err error) (cause error, isStarting bool) {
+	if starting := new(startingError); errors.As(err, starting) {
+		return errors.New(starting.why), true
+	}
+	isAbsent := func(absent error) bool { return errors.Is(err, absent) }
+	absent := []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ENETUNREACH, os.ErrDeadlineExceeded}
+	if !errors.Is(err, client.ErrPermission) && (slices.ContainsFunc(absent, isAbsent) || errors.As(err, new(*net.DNSError))) {
+		return err, false
+	}
+	return nil, false
+}

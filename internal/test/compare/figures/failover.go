@@ -1,0 +1,106 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/report"
+)
+
+// maxFailover is the longest time from a fault until a watcher has the next change, in seconds.
+const maxFailover = 5
+
+// measureFailover measures that time for a doozer watch at the faulty host, in a durable cluster and in one without journals in turn.
+func measureFailover(r *report.Run) error {
+	for _, f := range cluster.ServerFaults {
+		if f.Wires && !cluster.HaveHosts() {
+			continue
+		}
+		var seconds []float64
+		for k := range rounds {
+			took, err := timeOfFailover(r.Bins, f, k%2 == 0)
+			if err != nil {
+				return fmt.Errorf("%s: %w", f.Name, err)
+			}
+			seconds = append(seconds, took.Seconds())
+		}
+		r.Add(report.Plain("next change of a watcher whose server is "+f.Name, "%s", report.Spread(seconds, "s")).EachAtMost(maxFailover, "s", seconds))
+	}
+	return nil
+}
+
+// timeOfFailover counts from the end of the script of the fault. Then another host gets the change.
+func timeOfFailover(bins e2e.Binaries, f cluster.ServerFault, durable bool) (time.Duration, error) {
+	c, err := f.Start(bins, durable)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), outageTimeout)
+	defer cancel()
+	if _, err := c.Sh("ask 1 put /master old"); err != nil {
+		return 0, err
+	}
+	watch := exec.CommandContext(ctx, bins.Doozer, "-a", c.Addr(1), "watch", "-state", "-json", "/master")
+	watch.Env = e2e.Environ()
+	out, err := watch.StdoutPipe()
+	if err := errors.Join(err, watch.Start()); err != nil {
+		return 0, err
+	}
+	defer func() {
+		cancel()
+		_ = watch.Wait() // it was killed
+	}()
+	events := bufio.NewReader(out)
+	if _, err := events.ReadString('\n'); err != nil {
+		return 0, err
+	}
+	time.Sleep(time.Second + rand.N(time.Second)) // the fault may come at any time between two probes
+	if err := f.Inject(c); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	writer, err := c.Dial(ctx, f.Survivor)
+	if err != nil {
+		return 0, err
+	}
+	defer writer.Close()
+	if _, err := writer.Set(ctx, "/master", client.Clobber, []byte("new")); err != nil {
+		return 0, err
+	}
+	_, err = events.ReadString('\n')
+	return time.Since(began), err
+}
+
+// timeOfGet measures a doozer get that knows three nodes, in milliseconds.
+func timeOfGet(bins e2e.Binaries, c *cluster.Cluster) func() (float64, error) {
+	const runs = 20
+	return func() (float64, error) {
+		began := time.Now()
+		for range runs {
+			get := exec.Command(bins.Doozer, "-a", strings.Join(c.Addrs(3), ","), "get", "/ctl/name")
+			get.Env = e2e.Environ()
+			if err := get.Run(); err != nil {
+				return 0, err
+			}
+		}
+		return milliseconds(time.Since(began)) / runs, nil
+	}
+}
+
+func compareGets(r *report.Run, ours, theirs func() (float64, error)) error {
+	times, err := report.Interleave(10*rounds, ours, theirs)
+	if err == nil {
+		r.Add(report.Comparison{What: "time of doozer get", Unit: "ms", Ours: times[0], Theirs: times[1]}.AtMost(1.1))
+	}
+	return err
+}
