@@ -86,6 +86,7 @@ func changeMember(ctx context.Context, c *call) error {
 	default:
 		return errors.New("use member add NEW, member remove OLD, member replace OLD NEW or member list")
 	}
+	c.dialConfig.FindMembers = true // a server that removes itself may lose its slot before the last step
 	return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		s, _, err := readStatus(ctx, cl)
 		if err != nil {

@@ -22,7 +22,7 @@ var ServerFaults = []ServerFault{
 		for n in 3 2 1; do
 			run $((n + 3)) -a $(addr 1) -a $(addr $((n + 3))) ${durable:+-durable -journal "$dir/journal.$((n + 3))"}
 			serving $((n + 3))
-			ask 1 member replace $(addr $n) $(addr $((n + 3)))
+			ask 1 -timeout "$patience" member replace $(addr $n) $(addr $((n + 3)))
 			kill $(pid $n)
 		done`, 5, false},
 }
