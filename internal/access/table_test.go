@@ -149,7 +149,7 @@ func (w *world) verbs() []row {
 		w.verb(anyToken, wire.Request_GET, wire.StatusPath),
 		w.verb(anyToken, wire.Request_GET, wire.ClusterPath),
 		w.verb(adminOnly, wire.Request_GET, wire.UsersPath),
-		w.verb(adminOnly, wire.Request_GET, wire.UsagePath),
+		w.verb(showsToAdmin, wire.Request_GET, wire.UsagePath),
 		w.verb(adminOnly, wire.Request_SET, wire.UsersPath, at(store.Missing), value(string(newUser.Marshal()))),
 		w.verb(adminFails, wire.Request_SET, wire.EscapePath, clobber),
 		w.verb(adminFails, wire.Request_SET, wire.MemberPath, clobber),
