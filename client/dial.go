@@ -200,6 +200,9 @@ func checkSecrets(ctx context.Context, calls []*call) (refused error) {
 	if accepted {
 		return nil
 	}
+	if answer, ok := errors.AsType[*Error](refused); ok && answer.Reason == "" {
+		answer.Reason = "the secret is wrong"
+	}
 	return refused
 }
 

@@ -20,7 +20,7 @@ var (
 	ErrIsDir       = errors.New("is a directory")                          // the path of a read or write is a directory
 	ErrNotDir      = errors.New("not a directory")                         // the path to list is a file, or a parent of a path to write is
 	ErrRange       = errors.New("offset out of range")                     // the listing has no entry at this offset
-	ErrPermission  = errors.New("permission denied")                       // the secret is wrong or missing
+	ErrPermission  = errors.New("permission denied")                       // the secret is wrong or missing, or does not allow this
 	ErrCancelled   = errors.New("cancelled")                               // a CANCEL ended the request
 	ErrMissingArg  = errors.New("missing argument")                        // does not occur with the requests of this package
 	ErrUnknownVerb = errors.New("verb unknown to the server")              // the server is older than the request
@@ -116,6 +116,10 @@ func (c Code) String() string { return wire.Response_Err(c).String() }
 type Error struct {
 	Code   Code
 	Detail string // only with Other
+
+	// Reason explains [ErrPermission]: the secret or token is wrong, or a user lacks a right. It is meant for people.
+	// It is "" if a secret does not allow the request, or if a server before release 1.4.0 refuses one.
+	Reason string
 
 	change *int32 // the index of the change in a transaction
 }

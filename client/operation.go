@@ -193,7 +193,11 @@ func responseError(resp *wire.Response) error {
 	if resp.ErrCode == nil {
 		return nil
 	}
-	return &Error{Code: Code(resp.GetErrCode()), Detail: resp.GetErrDetail(), change: resp.ErrChange}
+	err := &Error{Code: Code(resp.GetErrCode()), Detail: resp.GetErrDetail(), change: resp.ErrChange}
+	if err.Detail == wire.DetailPermission {
+		err.Reason = string(resp.Value)
+	}
+	return err
 }
 
 func isWrite(r *wire.Request) bool {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"strings"
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/resume"
@@ -41,7 +42,7 @@ func (c *conn) identifyCaller() {
 func (c *conn) setCaller(caller *access.Caller) {
 	c.forgetCaller()
 	c.caller.Store(caller)
-	c.stopLossWatch = caller.OnLoss(caller.Rights(), c.denyPending)
+	c.stopLossWatch = caller.OnLoss(caller.Rights(), c.denyForbidden)
 }
 
 func (c *conn) forgetCaller() {
@@ -54,8 +55,10 @@ func (c *conn) forgetCaller() {
 func grantAccess(c *conn, r *request) error {
 	authority := c.srv.authority
 	granted := authority.Anonymous() > access.None || r.rights.User() != ""
+	why := ""
 	if len(r.value) > 0 {
 		shown := authority.BySecret(string(r.value))
+		why = shown.WhyNoToken()
 		if granted = !shown.IsZero(); granted {
 			c.setCaller(c.caller.Load().With(shown))
 		} else {
@@ -65,9 +68,47 @@ func grantAccess(c *conn, r *request) error {
 	if granted {
 		c.respond(response{tag: r.tag})
 	} else {
-		c.respond(errorResponse(r.tag, denied))
+		c.respond(denial(r.tag, why))
 	}
 	return nil
+}
+
+// denial refuses a request. The reason is in the value, because clients compare the detail. Only users get one.
+func denial(t tag, why string) response {
+	if why == "" {
+		return errorResponse(t, denied)
+	}
+	return response{tag: t, responseError: denied, fields: hasValue, value: []byte(why)}
+}
+
+// deny is denial for a client that may not do something, such as access.ToRead.
+func (c *conn) deny(t tag, action string) response {
+	return denial(t, c.caller.Load().WhyNotAsUser(action))
+}
+
+// refuse returns the response to a request that does not meet a precondition.
+func (c *conn) refuse(r *request, err responseError) response {
+	if err != denied {
+		return errorResponse(r.tag, err)
+	}
+	return c.deny(r.tag, r.action())
+}
+
+// action says what r asks for.
+func (r *request) action() string {
+	switch {
+	case strings.HasPrefix(r.path, "@"):
+		return access.ToDo
+	case r.verb == wire.Request_SET, r.verb == wire.Request_DEL:
+		return access.ToWrite
+	case r.verb == wire.Request_TXN:
+		return access.ToChange
+	case r.verb == wire.Request_RENEW, r.verb == wire.Request_END, r.verb == wire.Request_MARK:
+		return access.ToUseSession
+	case r.hasPath:
+		return access.ToRead
+	}
+	return access.ToDo
 }
 
 // These preconditions come first. They ask whether the client may use the verb at all.
@@ -96,11 +137,27 @@ func denyUnless(allowed bool) responseError {
 // mayLook is the precondition that the client may ask for the path or glob.
 func mayLook(_ *conn, r *request) responseError { return denyUnless(r.isAllowedBy(r.rights)) }
 
-func (r *request) isAllowedBy(rights *access.Rights) bool {
-	if r.glob != nil {
-		return rights.MayLookFor(r.glob)
+func (r *request) isAllowedBy(rights *access.Rights) bool { return r.need().isMetBy(rights) }
+
+// A need is what a request that reads or waits requires of the client, as long as it is in progress.
+type need struct {
+	verb wire.Request_Verb
+	path string
+	glob *store.Glob
+}
+
+func (r *request) need() need { return need{r.verb, r.path, r.glob} }
+
+func (n need) isMetBy(rights *access.Rights) bool {
+	switch {
+	case n.verb == wire.Request_SYNC:
+		return rights.WritesAny()
+	case n.verb == wire.Request_STORED:
+		return rights.Level() >= access.Reader
+	case n.glob != nil:
+		return rights.MayLookFor(n.glob)
 	}
-	return rights.MayLook(r.path)
+	return rights.MayLook(n.path)
 }
 
 // visible returns a snapshot in which r finds only what the client may read, or nil if it may not ask any more.
@@ -156,6 +213,17 @@ func refusalOf(err error) responseError {
 	return errorOf(err)
 }
 
+// proposeChanges calls propose for changes that the client may make, and again if it loses another right meanwhile. Only
+// the reader calls it.
+func (c *conn) proposeChanges(r *request, changes []store.Change, propose func(context.Context, func(store.Event, error)) error, done func(store.Event, error)) error {
+	return c.caller.Load().Propose(r.rights, access.Write{
+		Check: func(rights *access.Rights) error { return rights.Check(c.ctx, changes...) },
+		Propose: func(rights *access.Rights, done func(store.Event, error)) error {
+			return propose(rights.Context(c.ctx), done)
+		},
+	}, done)
+}
+
 // proposing returns the context for the writes that rights have allowed. Only the reader calls it.
 func (c *conn) proposing(rights *access.Rights) context.Context {
 	if c.proposer != rights {
@@ -166,7 +234,7 @@ func (c *conn) proposing(rights *access.Rights) context.Context {
 
 // describeUsers tells an administrator what clients without a secret may do.
 func describeUsers(c *conn, r *request) error {
-	value, _ := json.Marshal(wire.UsersInfo{AnonymousReads: c.srv.authority.Anonymous() >= access.Reader}) // cannot fail for plain values
+	value, _ := json.Marshal(wire.UsersInfo{AnonymousReads: c.srv.authority.Anonymous() >= access.Reader, Administrators: true}) // cannot fail for plain values
 	c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: c.node.Store().Snapshot().Rev(), value: value})
 	return nil
 }

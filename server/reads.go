@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -130,7 +131,7 @@ func (c *conn) nextDueRead() *pendingRequest {
 // respondFrom evaluates f on the part of s that the client may read.
 func (c *conn) respondFrom(f read, s *store.Snapshot, r *request) response {
 	if s = c.visible(s, r); s == nil {
-		return errorResponse(r.tag, denied)
+		return c.deny(r.tag, access.ToRead)
 	}
 	resp, err := f(s, r)
 	if err != nil {

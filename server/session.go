@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -79,10 +80,12 @@ func validOpening(_ *conn, r *request) responseError {
 func openSession(c *conn, r *request) error {
 	t, id := r.tag, r.session
 	s := ctl.Session{TTL: r.ttl, Owner: string(r.value), Addr: c.nc.RemoteAddr().String()}
-	return c.askKeeper(func(node SessionNode) {
-		r.rights.OpenSession(node, id, s, func(rev int64, err error) {
-			c.finishSession(response{tag: t, fields: hasRev | hasTTL, rev: rev, ttl: s.TTL}, err)
-		})
+	open := func(rights *access.Rights, done func(store.Event, error)) error {
+		rights.OpenSession(c.node.(SessionNode), id, s, func(rev int64, err error) { done(store.Event{Rev: rev}, err) })
+		return nil
+	}
+	return c.changeSession(r, "", open, func(e store.Event, err error) {
+		c.finishSession(response{tag: t, fields: hasRev | hasTTL, rev: e.Rev, ttl: s.TTL}, err)
 	})
 }
 
@@ -94,18 +97,30 @@ func endSession(c *conn, r *request) error {
 		c.respond(response{tag: t})
 		return nil
 	default:
-		c.respond(errorResponse(t, refused))
+		c.respond(c.refuse(r, refused))
 		return nil
 	}
-	return c.askKeeper(func(node SessionNode) {
-		r.rights.EndSession(node, id, func(err error) { c.finishSession(response{tag: t}, err) })
-	})
+	end := func(rights *access.Rights, done func(store.Event, error)) error {
+		rights.EndSession(c.node.(SessionNode), id, func(err error) { done(store.Event{}, err) })
+		return nil
+	}
+	return c.changeSession(r, id, end, func(_ store.Event, err error) { c.finishSession(response{tag: t}, err) })
 }
 
 func markSession(c *conn, r *request) error {
 	t, id := r.tag, r.session
-	return c.askKeeper(func(node SessionNode) {
-		r.rights.MarkSession(node, id, func(err error) { c.finishSession(response{tag: t}, err) })
+	mark := func(rights *access.Rights, done func(store.Event, error)) error {
+		rights.MarkSession(c.node.(SessionNode), id, func(err error) { done(store.Event{}, err) })
+		return nil
+	}
+	return c.changeSession(r, id, mark, func(_ store.Event, err error) { c.finishSession(response{tag: t}, err) })
+}
+
+// changeSession is proposeChanges for a session of the client. id is "" for a new one. propose must return nil.
+func (c *conn) changeSession(r *request, id string, propose func(*access.Rights, func(store.Event, error)) error, done func(store.Event, error)) error {
+	check := func(rights *access.Rights) error { return rights.CheckSession(c.ctx, id) }
+	return c.askKeeper(func(SessionNode) {
+		_ = c.caller.Load().Propose(r.rights, access.Write{Check: check, Propose: propose}, done)
 	})
 }
 

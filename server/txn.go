@@ -56,7 +56,10 @@ func changeOf(w *wire.Change) store.Change {
 func applyTransaction(c *conn, r *request) error {
 	t, transaction := r.tag, r.transaction
 	return c.submit(t, func() error {
-		return c.node.(Transactor).Transact(c.proposing(r.rights), transaction, c.answerWrite(t, transactionResponse))
+		propose := func(ctx context.Context, done func(store.Event, error)) error {
+			return c.node.(Transactor).Transact(ctx, transaction, done)
+		}
+		return c.proposeChanges(r, transaction, propose, c.answerWrite(t, transactionResponse))
 	})
 }
 

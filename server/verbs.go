@@ -143,7 +143,7 @@ func (c *conn) handle(r *request) error {
 	}
 	for _, check := range h.preconditions {
 		if err := check(c, r); err.code != 0 {
-			c.respond(errorResponse(r.tag, err))
+			c.respond(c.refuse(r, err))
 			return nil
 		}
 	}

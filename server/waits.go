@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -13,12 +14,13 @@ import (
 // completed, cancelled or dropped, whichever comes first.
 type pendingRequest struct {
 	tag        tag
-	length     int             // of its path, in bytes
+	length     int // of its path, in bytes
+	need       need
 	waiter     canceller       // set by the reader, under conn.mu
 	watch      *watch          // nil unless it is a WATCH
 	evaluate   func() response // set once it is a due read
 	listed     bool
-	denied     bool            // denyPending has ended it
+	denied     bool            // denyForbidden has ended it
 	prev, next *pendingRequest // with the same tag
 }
 
@@ -111,6 +113,22 @@ func (w *pendingRequests) takeTag(t tag) []*pendingRequest {
 	return taken
 }
 
+// takeIf removes and returns the requests that match.
+func (w *pendingRequests) takeIf(matches func(*pendingRequest) bool) []*pendingRequest {
+	var taken []*pendingRequest
+	for _, l := range w.tags {
+		for p := l.first; p != nil; p = p.next {
+			if matches(p) {
+				taken = append(taken, p)
+			}
+		}
+	}
+	for _, p := range taken {
+		w.remove(p)
+	}
+	return taken
+}
+
 func (w *pendingRequests) takeAll() []*pendingRequest {
 	var taken []*pendingRequest
 	for t := range w.tags {
@@ -159,16 +177,17 @@ func (c *conn) startPending(r *request, start func(*pendingRequest) (canceller, 
 	if isDenied {
 		w.Cancel()
 	} else if c.rights().HasLost(r.rights) { // before p was listed
-		c.denyPending()
+		c.denyForbidden()
 	}
 }
 
-// denyPending ends all pending requests, because the user has lost a right. The node's loop may call it.
-func (c *conn) denyPending() {
+// denyForbidden ends the pending requests that the client may not make any more. The node's loop may call it.
+func (c *conn) denyForbidden() {
+	rights := c.rights()
 	c.mu.Lock()
 	var waiters []canceller
-	for _, p := range c.pending.takeAll() {
-		c.enqueue(errorResponse(p.tag, denied))
+	for _, p := range c.pending.takeIf(func(p *pendingRequest) bool { return !p.need.isMetBy(rights) }) {
+		c.enqueue(c.deny(p.tag, access.ToRead))
 		if p.denied = true; p.waiter != nil { // otherwise startPending cancels it
 			waiters = append(waiters, p.waiter)
 		}
@@ -202,7 +221,7 @@ func (w checkedWaiter) Cancel() bool {
 
 // addPending lists r. If that would exceed a limit, it returns nil and the limit.
 func (c *conn) addPending(r *request) (p *pendingRequest, limit string) {
-	p = &pendingRequest{tag: r.tag, length: len(r.path)}
+	p = &pendingRequest{tag: r.tag, length: len(r.path), need: r.need()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {

@@ -49,7 +49,7 @@ type watch struct {
 	glob    *store.Glob
 	tree    *store.Store
 	state   *store.Hold    // the files with which the watch begins; nil if it begins at a rev
-	rights  *access.Rights // select among these files. If the client loses one, the watch ends
+	rights  *access.Rights // select among these files, so that their ranks stay
 
 	// Used by the goroutine that begins the watch, and then only by the writer.
 	inState   bool      // files of the state are still to be written
@@ -170,7 +170,7 @@ func (w *watch) send(shared *sharedEvents) {
 	switch {
 	case !w.request.listed:
 	case !c.rights().ReadsAny():
-		w.fail(denied)
+		w.deny()
 	case w.behind || c.outbox.size+shared.size > pauseUnread:
 		w.hold(shared)
 	default:
@@ -184,7 +184,7 @@ func (w *watch) endLate(err error) {
 	switch {
 	case !w.request.listed:
 	case !w.conn.rights().ReadsAny():
-		w.fail(denied)
+		w.deny()
 	case w.behind:
 		w.late = true
 	default:
@@ -280,7 +280,7 @@ func (w *watch) nextPart() *responseList {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.rights().ReadsAny() {
-		w.fail(denied)
+		w.deny()
 	}
 	switch {
 	case !w.request.listed: // nothing may follow the error that has ended the watch
@@ -340,8 +340,11 @@ func (w *watch) readFiles(part *responseList) error {
 	if !w.rights.SeesAllOf(w.glob) {
 		files = w.rights.View(files)
 	}
-	size := 0
+	size, rights := 0, w.conn.rights()
 	for rank, e := range files.From(w.glob, w.rank) {
+		if rights != w.rights && !rights.Sees(&e) {
+			continue
+		}
 		r := watchResponse(w.request.tag, e, extras{})
 		r.flags |= wire.FlagState
 		if !w.wantsTime {
@@ -378,6 +381,12 @@ func (w *watch) takeHeld(part *responseList) {
 func (w *watch) fail(err responseError) {
 	w.end()
 	w.conn.complete(w.request, errorResponse(w.request.tag, err))
+}
+
+// deny is fail for a client that may not read anything any more.
+func (w *watch) deny() {
+	w.end()
+	w.conn.complete(w.request, w.conn.deny(w.request.tag, access.ToRead))
 }
 
 // Cancel ends the watch after its request was removed from the pending ones.

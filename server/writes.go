@@ -10,11 +10,11 @@ import (
 )
 
 func setFile(c *conn, r *request) error {
-	return c.propose(c.proposing(r.rights), r.tag, store.Mutation{Op: store.Set, Path: r.path, Guard: r.rev, Body: r.value, Session: r.session}, setResponse)
+	return c.mutate(r, store.Mutation{Op: store.Set, Path: r.path, Guard: r.rev, Body: r.value, Session: r.session}, setResponse)
 }
 
 func deleteFile(c *conn, r *request) error {
-	return c.propose(c.proposing(r.rights), r.tag, store.Mutation{Op: store.Del, Path: r.path, Guard: r.rev}, deleteResponse)
+	return c.mutate(r, store.Mutation{Op: store.Del, Path: r.path, Guard: r.rev}, deleteResponse)
 }
 
 func setResponse(t tag, e store.Event) response {
@@ -29,6 +29,21 @@ func deleteResponse(t tag, e store.Event) response {
 		return errorResponse(t, errorOf(e.Err))
 	}
 	return response{tag: t}
+}
+
+// mutate is propose for the mutation of a request.
+func (c *conn) mutate(r *request, m store.Mutation, toResponse func(tag, store.Event) response) error {
+	if !r.rights.HasPermit() {
+		return c.propose(c.proposing(r.rights), r.tag, m, toResponse)
+	}
+	return c.mutateAsUser(r, m, toResponse)
+}
+
+func (c *conn) mutateAsUser(r *request, m store.Mutation, toResponse func(tag, store.Event) response) error {
+	return c.submit(r.tag, func() error {
+		propose := func(ctx context.Context, done func(store.Event, error)) error { return c.node.Propose(ctx, m, done) }
+		return c.proposeChanges(r, []store.Change{{Op: m.Op, Path: m.Path, Session: m.Session}}, propose, c.answerWrite(r.tag, toResponse))
+	})
 }
 
 // propose submits m. The response is toResponse(t, event), unless m was not decided in time.

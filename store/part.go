@@ -9,7 +9,8 @@ import (
 // shares its files with the whole. Its Size is 0.
 
 // Only returns the part of s that has the files and directories at these valid paths. Sessions list only the files that
-// are in the part. It sorts paths. The cost depends on their number, and not on what is below them.
+// are in the part. It sorts paths. A path that ends in * stands for all entries of its directory whose names begin like
+// that. The cost depends on their number, and not on what is below them.
 func (s *Snapshot) Only(paths []string) *Snapshot {
 	slices.SortFunc(paths, ComparePaths)
 	part := &Snapshot{rev: s.rev, root: emptyDir()}
@@ -38,22 +39,74 @@ func (e *entry) only(paths []string, n int) *entry {
 		name, _, _ := strings.Cut(path[n+1:], "/")
 		return name
 	}
+	var prefixes []string
 	dir, isEmpty := newOpenDir(""), true
 	for len(paths) > 0 {
 		name, count := nameIn(paths[0]), 1
 		for count < len(paths) && nameIn(paths[count]) == name {
 			count++
 		}
-		if child := e.sub.get(name).only(paths[:count], n+1+len(name)); child != nil {
+		if prefix, isPrefix := strings.CutSuffix(name, "*"); isPrefix {
+			prefixes = append(prefixes, prefix)
+		} else if child := e.sub.get(name).only(paths[:count], n+1+len(name)); child != nil {
 			dir.add(name, child)
 			isEmpty = false
 		}
 		paths = paths[count:]
 	}
-	if isEmpty {
+	part := e.sub.beginningWith(prefixes, "", endOfNames)
+	switch {
+	case part == nil && isEmpty:
+		return nil
+	case part == nil:
+		return &entry{rev: Dir, sub: dir.tree()}
+	}
+	for named, i := dir.tree(), 0; i < named.entryCount; i++ {
+		if name, child := named.nth(i); part.get(name) == nil {
+			part = part.with(0, name, child)
+		}
+	}
+	return &entry{rev: Dir, sub: part}
+}
+
+// endOfNames is greater than anything that may follow a prefix in a name.
+const endOfNames = "\xff"
+
+// beginningWith returns the part of n whose names begin with one of the prefixes, or nil if that is empty. All names in n
+// are at least from, and less than to. The part shares all nodes but those at the ends of the prefixes.
+func (n *node) beginningWith(prefixes []string, from, to string) *node {
+	var near []string
+	for _, prefix := range prefixes {
+		switch end := prefix + endOfNames; {
+		case prefix <= from && to <= end && n.entryCount > 0:
+			return n
+		case prefix < to && from < end:
+			near = append(near, prefix)
+		}
+	}
+	if near == nil {
 		return nil
 	}
-	return &entry{rev: Dir, sub: dir.tree()}
+	var kept level
+	names := n.names.unpack()
+	for i, e := range n.items {
+		if slices.ContainsFunc(near, func(prefix string) bool { return strings.HasPrefix(names[i], prefix) }) {
+			kept.names, kept.items = append(kept.names, names[i]), append(kept.items, e)
+		}
+	}
+	for i, child := range n.children {
+		end := to
+		if i+1 < len(names) {
+			end = names[i+1]
+		}
+		if child = child.beginningWith(near, max(from, names[i]), end); child != nil {
+			kept.names, kept.children = append(kept.names, names[i]), append(kept.children, child)
+		}
+	}
+	if len(kept.names) == 0 {
+		return nil
+	}
+	return kept.node()
 }
 
 // dropMissingFiles removes the files that s lacks from the list of the session at path.

@@ -63,7 +63,7 @@ func (v *View) requireRead(next http.Handler) http.Handler {
 		case isPage(r):
 			v.showSigninForm(w, r, signinForm{Next: r.URL.RequestURI()})
 		default:
-			unauthorized(w, r)
+			unauthorized(w, r, caller)
 		}
 	})
 }
@@ -75,11 +75,15 @@ func isPage(r *http.Request) bool {
 
 // unauthorized answers 401. Requests from the scripts of a page (/_/...) get no
 // WWW-Authenticate header: it would make the browser open its own password dialog.
-func unauthorized(w http.ResponseWriter, r *http.Request) {
+func unauthorized(w http.ResponseWriter, r *http.Request, c *access.Caller) {
 	if !strings.HasPrefix(r.URL.Path, "/_/") || strings.HasPrefix(r.URL.Path, filesRoute) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="doozerd", charset="UTF-8"`)
 	}
-	http.Error(w, "any user name, and a secret of this cluster as the password", http.StatusUnauthorized)
+	text := "any user name, and a secret of this cluster as the password"
+	if r.Header.Get("Authorization") != "" {
+		text = c.Why(access.ToRead)
+	}
+	http.Error(w, text, http.StatusUnauthorized)
 }
 
 // A signinForm is the data of the sign-in page.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/ha/doozerd/internal/access"
@@ -36,11 +37,33 @@ func (v *View) as(c *access.Caller) *View {
 	return &own
 }
 
+// denial says why a client may not do something, such as access.ToRead.
+func denial(c *access.Caller, action string) string {
+	return access.ErrDenied.Error() + ": " + c.Why(action)
+}
+
+// mayLook responds and returns false if the client may read nothing at a path or below it.
+func (v *View) mayLook(w http.ResponseWriter, p string) bool {
+	allowed := v.isOpen(p)
+	if !allowed {
+		http.Error(w, denial(v.caller, access.ToRead), http.StatusForbidden)
+	}
+	return allowed
+}
+
+// isOpen reports whether the client may ask for a path, or for a prefix of etcd keys.
+func (v *View) isOpen(p string) bool {
+	if g, err := store.ParseGlob(p); err == nil && isKeyDir(p) {
+		return v.rights.MayLookFor(g)
+	}
+	return v.rights.MayLook(p)
+}
+
 // wholeNode returns a handler for what describes the whole node. Users do not get it.
 func wholeNode(h http.Handler) handler {
 	return func(v *View, w http.ResponseWriter, r *http.Request) {
 		if v.rights.Level() < access.Reader {
-			http.Error(w, "this needs a secret of the cluster, and not the token of a user", http.StatusForbidden)
+			http.Error(w, denial(v.caller, access.ToDo)+": it needs a secret of the cluster, or an administrator", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -63,11 +86,23 @@ func (forbiddenError) Forbidden() bool { return true }
 
 // Propose proposes m if the client may.
 func (w checkedWriter) Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error {
+	propose := func(rights *access.Rights, done func(store.Event, error)) error {
+		return w.node.Propose(rights.Context(ctx), m, done)
+	}
+	return w.write(ctx, []store.Change{{Op: m.Op, Path: m.Path, Session: m.Session}}, propose, done)
+}
+
+// write calls propose if the client may make the changes.
+func (w checkedWriter) write(ctx context.Context, changes []store.Change, propose func(*access.Rights, func(store.Event, error)) error, done func(store.Event, error)) error {
+	check := func(rights *access.Rights) error { return rights.Check(ctx, changes...) }
 	rights := w.caller.Rights()
-	if err := rights.Check(ctx, store.Change{Op: m.Op, Path: m.Path, Session: m.Session}); err != nil {
+	switch err := check(rights); {
+	case errors.Is(err, access.ErrDenied):
+		return forbiddenError(denial(w.caller, access.ToWrite))
+	case err != nil:
 		return err
 	}
-	return w.node.Propose(rights.Context(ctx), m, done)
+	return w.caller.Propose(rights, access.Write{Check: check, Propose: propose}, done)
 }
 
 // Transact proposes t if the client may.
@@ -76,11 +111,10 @@ func (w checkedWriter) Transact(ctx context.Context, t store.Transaction, done f
 	if !ok {
 		return forbiddenError("this node changes only one file at a time")
 	}
-	rights := w.caller.Rights()
-	if err := rights.Check(ctx, t...); err != nil {
-		return err
+	propose := func(rights *access.Rights, done func(store.Event, error)) error {
+		return node.Transact(rights.Context(ctx), t, done)
 	}
-	return node.Transact(rights.Context(ctx), t, done)
+	return w.write(ctx, t, propose, done)
 }
 
 // EndSession ends a session if the client may.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/store"
 )
 
@@ -174,6 +175,8 @@ func (v *View) await(ctx context.Context, begin func(context.Context, func(store
 		switch {
 		case o.err != nil:
 			return http.StatusServiceUnavailable, editAnswer{Error: unavailable(o.err)}
+		case errors.Is(o.event.Err, store.ErrRevoked):
+			return http.StatusForbidden, editAnswer{Error: denial(v.caller, access.ToWrite)}
 		case o.event.Err != nil:
 			return http.StatusConflict, editAnswer{Rev: o.event.Rev, Error: o.event.Err.Error()}
 		}

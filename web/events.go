@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -61,6 +62,10 @@ func (v *View) events(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	if !v.rights.MayLookFor(g) {
+		http.Error(w, denial(v.caller, access.ToRead), http.StatusForbidden)
+		return
+	}
 	last, resumed, err := lastEventID(r)
 	if !resumed {
 		last.rev, err = v.revBefore(args.Get("rev"))
@@ -87,7 +92,7 @@ func (v *View) events(w http.ResponseWriter, r *http.Request) {
 		cancelCheck := v.resumes.Check(required, func(int64) { close(t.foreign) })
 		defer cancelCheck()
 	}
-	ctx, cancel := v.whileSignedIn(r)
+	ctx, cancel := v.whileSignedIn(r, func(rights *access.Rights) bool { return rights.MayLookFor(g) })
 	defer cancel()
 	t.run(ctx)
 }

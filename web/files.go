@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/store"
 )
 
@@ -60,11 +61,7 @@ func etagOf(rev int64) string { return fmt.Sprintf(`"%d"`, rev) }
 // getFile responds with the body of a file, or with the entries of a directory.
 func (v *View) getFile(w http.ResponseWriter, r *http.Request) {
 	p, ok := filePath(w, r)
-	if !ok {
-		return
-	}
-	if !v.rights.MayLook(p) {
-		http.Error(w, "permission denied", http.StatusForbidden)
+	if !ok || !v.mayLook(w, p) {
 		return
 	}
 	args := r.URL.Query()
@@ -184,9 +181,9 @@ func (v *View) mayWriteFile(w http.ResponseWriter, r *http.Request, p string) bo
 	case v.config.Writer == nil:
 		http.Error(w, "this server is read-only: doozerd was started without -web-edit", http.StatusForbidden)
 	case !v.rights.WritesAny() && r.Header.Get("Authorization") == "" && v.rights.User() == "":
-		unauthorized(w, r)
+		unauthorized(w, r, v.caller)
 	case !v.rights.MayWrite(p):
-		http.Error(w, "permission denied", http.StatusForbidden)
+		http.Error(w, denial(v.caller, access.ToWrite), http.StatusForbidden)
 	case now.lost() != nil:
 		http.Error(w, "nothing can be written now, because there is no quorum", http.StatusServiceUnavailable)
 	case r.Header.Get("Content-Range") != "":

@@ -169,6 +169,9 @@ func (v *View) snapshotAndPath(w http.ResponseWriter, r *http.Request, field str
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return nil, "", false
 	}
+	if !v.mayLook(w, p) {
+		return nil, "", false
+	}
 	snap, err := v.snapshotAt(args.Get("rev"), p)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusGone)

@@ -108,9 +108,10 @@ func (v *View) signout(w http.ResponseWriter, r *http.Request) {
 	redirect(w, r, "/")
 }
 
-// whileSignedIn returns a context that ends with the request, with its session, or when its user loses a right.
-func (v *View) whileSignedIn(r *http.Request) (context.Context, context.CancelFunc) {
-	ctx, release := v.caller.UntilLoss(r.Context(), v.rights)
+// whileSignedIn returns a context that ends with the request, with its session, or when its user loses a right and the
+// rest is not enough.
+func (v *View) whileSignedIn(r *http.Request, isEnough func(*access.Rights) bool) (context.Context, context.CancelFunc) {
+	ctx, release := v.caller.While(r.Context(), v.rights, isEnough)
 	s := v.auth.sessionOf(r)
 	if !s.isValid() {
 		return ctx, release

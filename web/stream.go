@@ -138,7 +138,7 @@ func (v *View) stream(w http.ResponseWriter, r *http.Request) {
 	v.frames.subscribe()
 	defer v.frames.unsubscribe()
 	p := &pageStream{View: v, sseWriter: s, rev: v.resumeAt(r), signedIn: v.auth.sessionOf(r).isValid()}
-	ctx, cancel := v.whileSignedIn(r)
+	ctx, cancel := v.whileSignedIn(r, func(*access.Rights) bool { return false }) // the page reconnects, and learns its new rights
 	defer cancel()
 	p.run(ctx)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -37,9 +38,11 @@ func (c *call) dialWithSecret(ctx context.Context, config client.Config) (*clien
 	if u, err := client.ParseURI(bare); err == nil && u.Secret == nil {
 		for _, secret := range environmentSecrets(c.environ) {
 			c.uri = bare + "&sk=" + url.QueryEscape(secret)
-			if cl, err := c.dialHost(ctx, config); !errors.Is(err, client.ErrPermission) {
+			cl, err := c.dialHost(ctx, config)
+			if !errors.Is(err, client.ErrPermission) {
 				return cl, err
 			}
+			c.refusedSecret = cmp.Or(c.refusedSecret, denialOf(err))
 		}
 		c.uri = bare
 	}
@@ -52,6 +55,9 @@ func (c *call) explainAccess(err error) error {
 	known := console.Known(err)
 	switch {
 	case uriErr != nil || known.Why != "" || known.Advice != "":
+	case strings.HasPrefix(denialOf(err), "user "): // a certificate has named it
+	case errors.Is(err, client.ErrPermission) && u.Secret == nil && c.refusedSecret != "":
+		return console.Advise(err, "The server has refused what is in "+strings.Join(secretVariables, " or ")+": "+c.refusedSecret+".")
 	case errors.Is(err, client.ErrPermission) && u.Secret == nil:
 		return console.Advise(err, "No secret was sent. To send one: export "+uriVariable+"='"+strings.Join(u.Addrs, ",")+"&sk=SECRET'")
 	case errors.Is(err, syscall.ECONNREFUSED) && c.uri == defaultURI: // perhaps the shell has cut off the URI
@@ -60,6 +66,14 @@ func (c *call) explainAccess(err error) error {
 		return console.Advise(err, "If you trust the server, take the certificate of its authority: "+c.lineWithAuthority())
 	}
 	return err
+}
+
+// denialOf returns why a server has denied access, or "".
+func denialOf(err error) string {
+	if answer, ok := errors.AsType[*client.Error](err); ok {
+		return answer.Reason
+	}
+	return ""
 }
 
 // lineWithAuthority returns the command as it was typed, with -tlsca.

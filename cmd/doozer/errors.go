@@ -179,11 +179,14 @@ func reason(err error) string {
 	if answer := new(client.Error); errors.As(err, &answer) && (answer.Detail == wire.DetailNoMajority || answer.Detail == wire.DetailNotRead) {
 		return "doozer status says which servers are missing, and what helps"
 	}
+	if why := denialOf(err); why != "" {
+		return whyDenied(why)
+	}
 	for _, known := range []struct {
 		answer error
 		why    string
 	}{
-		{client.ErrPermission, "the secret or token is wrong, or does not allow this: put the right one into the URI 'HOST:PORT&sk=SECRET', preferably in " + uriVariable},
+		{client.ErrPermission, "the secret or token does not allow this: put the right one into the URI 'HOST:PORT&sk=SECRET', preferably in " + uriVariable},
 		{client.ErrRevMismatch, "another client changed the file at the same moment"},
 		{client.ErrIsDir, "this is a directory, not a file: ls lists it, and show prints its files"},
 		{client.ErrNotDir, "a part of this path is a file, not a directory"},
@@ -200,6 +203,14 @@ func reason(err error) string {
 		}
 	}
 	return ""
+}
+
+// whyDenied adds what helps to the reason that a server gives for a refusal.
+func whyDenied(reason string) string {
+	if strings.HasPrefix(reason, "user ") { // its token is right
+		return reason + ". An administrator gives rights with doozer grant"
+	}
+	return reason + ": put the right one into the URI 'HOST:PORT&sk=SECRET', preferably in " + uriVariable
 }
 
 // otherPath returns the path that was probably meant, "" if there is none.

@@ -82,7 +82,7 @@ func TestReportServerError(t *testing.T) {
 		err    error
 		stderr string
 	}{
-		{&client.Error{Code: client.Other, Detail: "permission denied"}, "Error: OTHER: permission denied\n/x: the secret or token is wrong, .*&sk=SECRET.*\n"},
+		{&client.Error{Code: client.Other, Detail: "permission denied"}, "Error: OTHER: permission denied\n/x: the secret or token does not allow this: .*&sk=SECRET.*\n"},
 		{&client.Error{Code: client.Other, Detail: "invalid glob pattern: x"}, "Error: OTHER: invalid glob pattern: x\n/x: a glob is a path .*\n"},
 		{&client.Error{Code: client.Other, Detail: "outcome unknown: x"}, "Error: OTHER: outcome unknown: x\nThe write of /x may still happen, .* Repeat it: .*\n"},
 		{&client.Error{Code: client.BadPath}, "Error: BAD_PATH\n/x: a path is / or .*\n"},

@@ -54,6 +54,8 @@ type call struct {
 
 	dialConfig client.Config // of the connection, without addresses, secret and TLS
 	outage     *outageLog    // nil unless the command runs for long
+
+	refusedSecret string // why the server has refused the secret in the environment
 }
 
 // parse turns the arguments of e into a call. Its error is a *callError.

@@ -73,6 +73,7 @@ type options struct {
 	rules        []access.Rule // of -read and -write
 	certificate  bool
 	newToken     bool
+	keepOld      time.Duration
 	admin        bool
 	help         bool
 	version      bool
@@ -136,6 +137,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.admin, "admin", o.admin, "grant, revoke: the right to do everything, also to manage users")
 	f.BoolVar(&o.certificate, "cert", o.certificate, "grant: a client certificate with the name of the user is enough")
 	f.BoolVar(&o.newToken, "new-token", o.newToken, "grant: print a new token, which replaces the old one")
+	define(f, &o.keepOld, "keep-old", "grant -new-token: the old token stays valid for this `TIME`", o.keepOld.String(), parseDuration)
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")
 	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
 	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)

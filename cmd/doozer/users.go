@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/access"
@@ -25,13 +26,16 @@ that the secret for writing allows to a client, under its own name. etcd's clien
 as the role root. Only administrators and the secret for writing can run grant.
 
 For a new user, it prints a token, which goes where a secret goes: 'HOST:PORT&sk=TOKEN'. The
-token cannot be shown again. -new-token replaces it. With -cert, a verified client certificate
-whose common name is USER is enough, and a new user gets no token.
+token cannot be shown again. -new-token replaces it at once. With -keep-old, the old token stays
+valid for that time, so that programs can change over. A user has at most one old token. With
+-cert, a verified client certificate whose common name is USER is enough, and a new user gets no
+token.
 
 An existing user keeps its token and its other paths. All servers need release 1.3.0 or later,
-and servers of earlier releases cannot join while there are users. -admin needs release 1.4.0.`,
+and servers of earlier releases cannot join while there are users. -admin and -keep-old need
+release 1.4.0.`,
 		example: "$ doozer grant billing -write /billing -read /shared\nbilling-6JXN4QWZLK3T7RBHVD2MYCPA5E",
-		options: []string{"read", "write", "admin", "cert", "new-token", "json"},
+		options: []string{"read", "write", "admin", "cert", "new-token", "keep-old", "json"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.grant) },
 	}
 }
@@ -42,10 +46,12 @@ func revokeCommand() command {
 		args:    []string{"USER"},
 		summary: "delete a user, or take some of its paths away",
 		help: `Deletes USER. With -read, it only takes that path away, and with -write, the right to write there.
-With -admin, USER is no longer an administrator. Each path must be one that users lists for USER.
+With -admin, USER is no longer an administrator. Each path must be one that users lists for
+USER. If a wider rule would still give the right, revoke changes nothing, and names that rule.
 
-The open watches of the user end, and none of its writes that need the lost rights is applied
-after revoke has returned. The files of a deleted user stay. Its locks end after their ttl.`,
+Only what needs a lost right ends. Such watches are cancelled, and no such write is applied after
+revoke has returned. A session or lease with a file that USER may not write any more expires after
+its ttl, with all its files. The other files of a deleted user stay.`,
 		example: "$ doozer revoke billing",
 		options: []string{"read", "write", "admin"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.revoke) },
@@ -117,9 +123,15 @@ func changeUser(ctx context.Context, cl *client.Client, name string, edit func(u
 }
 
 func (c *call) grant(ctx context.Context, cl *client.Client) error {
+	if c.keepOld > 0 && !c.newToken {
+		return errors.New("-keep-old needs -new-token")
+	}
 	info, err := usersInfo(ctx, cl)
 	if err != nil {
 		return err
+	}
+	if (c.admin || c.keepOld > 0) && !info.Administrators {
+		return errors.New("this server knows neither -admin nor -keep-old: it needs release 1.4.0 or later")
 	}
 	name, token := c.args[0], ""
 	err = changeUser(ctx, cl, name, func(u *access.User, isNew bool) error {
@@ -135,7 +147,10 @@ func (c *call) grant(ctx context.Context, cl *client.Client) error {
 			}
 		}
 		token, u.Certificate = "", u.Certificate || c.certificate
-		if c.newToken || isNew && !c.certificate {
+		switch {
+		case c.keepOld > 0:
+			token = u.RotateToken(time.Now().Add(c.keepOld))
+		case c.newToken || isNew && !c.certificate:
 			token = u.NewToken()
 		}
 		return nil
@@ -176,8 +191,55 @@ func (c *call) revoke(ctx context.Context, cl *client.Client) error {
 			return fmt.Errorf("%s is no administrator. It has: %s", name, rightsOf(u))
 		}
 		u.SetAdmin(u.IsAdmin() && !c.admin)
-		return takeRules(u, c.rules)
+		if err := takeRules(u, c.rules); err != nil {
+			return err
+		}
+		return checkTaken(ctx, cl, u, c.rules)
 	})
+}
+
+// checkTaken returns an error if u still has the right of one of the rules, by a wider rule or as an administrator.
+func checkTaken(ctx context.Context, cl *client.Client, u *access.User, taken []access.Rule) error {
+	sources := []access.Role{{Rules: u.Rules}}
+	for _, name := range u.Roles {
+		body, _, err := cl.Get(ctx, access.RolePath(name), client.Now)
+		if err != nil {
+			return err
+		}
+		if role, err := access.ParseRole(body); err == nil { // any other file gives no rights
+			sources = append(sources, role)
+		}
+	}
+	for _, rule := range taken {
+		if wider := widerRule(u, sources, rule); wider != "" {
+			return fmt.Errorf("nothing was revoked: %s could still %s %s, because %s", u.Name, verbOf(rule), rule.Path, wider)
+		}
+	}
+	return nil
+}
+
+// widerRule describes what gives u the right of a rule, or returns "". The source without a name has u's own rules.
+func widerRule(u *access.User, sources []access.Role, rule access.Rule) string {
+	if u.IsAdmin() {
+		return "it is an administrator"
+	}
+	for _, source := range sources {
+		i := slices.IndexFunc(source.Rules, func(r access.Rule) bool { return r.Includes(rule) && (r.Write || r.Read && !rule.Write) })
+		switch {
+		case i >= 0 && source.Name != "":
+			return "it has the role " + source.Name
+		case i >= 0:
+			return "it has the rule: " + verbOf(source.Rules[i]) + " " + source.Rules[i].Path
+		}
+	}
+	return ""
+}
+
+func verbOf(r access.Rule) string {
+	if r.Write {
+		return "write"
+	}
+	return "read"
 }
 
 // takeRules takes the right to write from the paths of rules that allow writing, and all rights from the others.
@@ -203,6 +265,8 @@ type userObject struct {
 	Read   []string `json:"read,omitempty"`
 	Write  []string `json:"write,omitempty"`
 	Roles  []string `json:"roles,omitempty"`
+
+	OldTokenUntil time.Time `json:"oldTokenUntil,omitzero"`
 }
 
 func (c *call) users(ctx context.Context, cl *client.Client) error {
@@ -219,7 +283,12 @@ func (c *call) users(ctx context.Context, cl *client.Client) error {
 			continue
 		}
 		object := userObjectOf(&u)
-		if err := c.print(fmt.Appendf(nil, "%s  %s  %s\n", u.Name, strings.Join(object.Proofs, ","), rightsOf(&u)), object); err != nil {
+		line := fmt.Appendf(nil, "%s  %s  %s", u.Name, strings.Join(object.Proofs, ","), rightsOf(&u))
+		if u.HasOldToken() {
+			object.OldTokenUntil = u.OldUntil.Truncate(time.Second)
+			line = fmt.Appendf(line, "  old token until %s", u.OldUntil.Format(time.RFC3339))
+		}
+		if err := c.print(append(line, '\n'), object); err != nil {
 			return err
 		}
 	}

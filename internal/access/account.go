@@ -14,7 +14,7 @@ import (
 // queueSuffix follows the path of a lock in that of the directory of those who wait for it.
 const queueSuffix = ".line"
 
-// An account is a user with the rules of its roles, prepared for checks. Only lastView changes.
+// An account is a user with the rules of its roles, prepared for checks. Only its caches change.
 type account struct {
 	User
 	permit  store.Permit
@@ -24,6 +24,11 @@ type account struct {
 	reads, writes scope
 
 	lastView atomic.Pointer[weak.Pointer[cachedView]]
+
+	checkedLeases struct { // see MayWriteLeaseKeys
+		byID  sync.Map
+		added atomic.Int64
+	}
 }
 
 // A source is a file from which an account was made. Its body is nil if it was missing.
@@ -36,10 +41,21 @@ type source struct {
 type scope struct {
 	roots []string // files, and directories with all that is below them
 	keys  keySet
+
+	// The same keys, for views: files and prefixes as store.Snapshot.Only takes them, and the other ranges.
+	keyFiles  []string
+	otherKeys keySet
 }
 
 func (s *scope) add(r Rule) {
-	s.keys.add(r)
+	for _, rule := range r.KeyRules() {
+		keys := rangeOf(rule.Key, rule.End)
+		s.keys.add(keys)
+		files := keys.files()
+		if s.keyFiles = append(s.keyFiles, files...); files == nil {
+			s.otherKeys.add(keys)
+		}
+	}
 	if r.Path == "" {
 		return
 	}

@@ -107,13 +107,17 @@ type Credential struct {
 	level  Level
 	digest [sha256.Size]byte // keys are derived from it
 	user   string            // the path of its file
-	proof  string            // what the client knew: User.proof, or byCertificate
+	proof  string            // what the client knew: User.proof, User.oldProof or byCertificate
+	wrong  string            // why the secret or token that the client has shown proves nothing
 }
 
 const byCertificate = "certificate"
 
 // proof changes with the token and the password of u. It is "" if there is neither.
 func (u *User) proof() string { return u.Token + u.Password }
+
+// oldProof is what proof was before the token was rotated.
+func (u *User) oldProof() string { return u.OldToken + u.Password }
 
 // IsZero reports whether c proves nothing.
 func (c Credential) IsZero() bool { return c.level == None && c.user == "" }
@@ -128,9 +132,15 @@ func (a *Authority) BySecret(text string) (found Credential) {
 		}
 	}
 	if end := strings.LastIndexByte(text, '-'); found.IsZero() && end > 0 {
-		if u := a.account(UserDir + text[:end]); u != nil && isSame(hashOf(text), u.Token) {
-			return a.credentialsOf(u)[0]
+		switch u := a.account(UserDir + text[:end]); {
+		case u != nil && isSame(hashOf(text), u.Token):
+			return a.credentialsOf(u, u.proof())[0]
+		case u != nil && isSame(hashOf(text), u.OldToken) && u.HasOldToken():
+			return a.credentialsOf(u, u.oldProof())[0]
 		}
+	}
+	if found.IsZero() {
+		found.wrong = whyWrong(text)
 	}
 	return found
 }
@@ -152,10 +162,10 @@ func (a *Authority) ByPassword(ctx context.Context, name, password string) Crede
 	case <-ctx.Done():
 		return Credential{}
 	}
-	if !u.hasPassword(password) {
+	if !u.HasPassword(password) {
 		return Credential{}
 	}
-	return a.credentialsOf(u)[0]
+	return a.credentialsOf(u, u.proof())[0]
 }
 
 // ByCertificate returns the credential for the verified certificate of a connection, which may be nil. It counts whenever
@@ -181,11 +191,10 @@ func (a *Authority) Refused(from string) {
 	}
 }
 
-// credentialsOf returns the credentials for the token or password of u, one for each secret for writing. That secret is a
+// credentialsOf returns the credentials for a proof of u, one for each secret for writing. That secret is a
 // part of the key, so that a backup is not enough to derive it.
-func (a *Authority) credentialsOf(u *account) (all []Credential) {
+func (a *Authority) credentialsOf(u *account, proof string) (all []Credential) {
 	add := func(secret []byte) {
-		proof := u.proof()
 		all = append(all, Credential{user: u.permit.Path, proof: proof, digest: sha256.Sum256(append(secret, proof...))})
 	}
 	for _, s := range a.secrets {
@@ -218,7 +227,10 @@ func (a *Authority) ByKey(hint, purpose string, fits func(key []byte) bool) (fou
 		if u == nil || u.proof() == "" {
 			return Credential{}
 		}
-		candidates = a.credentialsOf(u)
+		candidates = a.credentialsOf(u, u.proof())
+		if u.HasOldToken() {
+			candidates = append(candidates, a.credentialsOf(u, u.oldProof())...)
+		}
 	}
 	for _, c := range candidates {
 		if fits(c.Key(purpose)) && found.level <= c.level {

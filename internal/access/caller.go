@@ -1,9 +1,11 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
@@ -15,6 +17,7 @@ type Caller struct {
 	addr        string
 	level       Level
 	user, proof string // as in Credential
+	wrong       string // likewise
 
 	last atomic.Pointer[Rights]
 }
@@ -23,6 +26,7 @@ type Caller struct {
 func (a *Authority) Caller(addr string, credentials ...Credential) *Caller {
 	c := &Caller{authority: a, addr: addr}
 	for _, shown := range credentials {
+		c.wrong = cmp.Or(shown.wrong, c.wrong)
 		if c.level = max(c.level, shown.level); shown.user != "" {
 			c.user, c.proof = shown.user, shown.proof
 		}
@@ -41,7 +45,7 @@ func (c *Caller) Rights() *Rights {
 	var user *account
 	switch {
 	case c.user == "":
-	case last != nil && last.user != nil && last.user.isCurrent(c.authority.config.Store.Snapshot()):
+	case last != nil && last.user != nil && !last.hasExpired() && last.user.isCurrent(c.authority.config.Store.Snapshot()):
 		user = last.user
 	default:
 		if user = c.authority.account(c.user); user != nil && !c.isAccepted(user) {
@@ -59,13 +63,18 @@ func (c *Caller) isAccepted(u *account) bool {
 	if c.proof == byCertificate {
 		return u.Certificate
 	}
-	return c.proof == u.proof()
+	return c.proof == u.proof() || u.HasOldToken() && c.proof == u.oldProof()
 }
+
+func (r *Rights) hasExpired() bool { return !r.expires.IsZero() && !time.Now().Before(r.expires) }
 
 func (c *Caller) newRights(level Level, user *account) *Rights {
 	r := &Rights{authority: c.authority, level: level, bySecret: level, user: user}
 	if user != nil && user.IsAdmin() {
 		r.level = Admin
+	}
+	if user != nil && c.proof != byCertificate && c.proof != user.proof() {
+		r.expires = user.OldUntil
 	}
 	switch author := &r.envelope.Author; {
 	case c.level == Admin:
@@ -94,13 +103,18 @@ func (c *Caller) OnLoss(had *Rights, lost func()) (stop func()) {
 	return w.stop
 }
 
-// UntilLoss returns a context that ends with the cause [ErrDenied] when the user of c loses one of the rights that it had.
-func (c *Caller) UntilLoss(ctx context.Context, had *Rights) (context.Context, context.CancelFunc) {
+// While returns a context that ends with the cause [ErrDenied] when the user of c loses one of the rights that it had,
+// unless the remaining ones are enough. isEnough must not block.
+func (c *Caller) While(ctx context.Context, had *Rights, isEnough func(*Rights) bool) (context.Context, context.CancelFunc) {
 	if c.user == "" {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := c.OnLoss(had, func() { cancel(ErrDenied) })
+	stop := c.OnLoss(had, func() {
+		if !isEnough(c.Rights()) {
+			cancel(ErrDenied)
+		}
+	})
 	return ctx, func() {
 		stop()
 		cancel(nil)
@@ -114,6 +128,7 @@ type lossWatch struct {
 	mu      sync.Mutex
 	had     *Rights
 	watcher *store.Watcher
+	expiry  *time.Timer // nil unless the client has shown an old token
 	stopped bool
 }
 
@@ -129,6 +144,9 @@ func (w *lossWatch) check(register bool) {
 	}
 	had, now := w.had, w.caller.Rights()
 	w.had = now
+	if w.stopTimer(); !now.expires.IsZero() {
+		w.expiry = time.AfterFunc(time.Until(now.expires), func() { w.check(false) })
+	}
 	w.mu.Unlock()
 	if now.HasLost(had) {
 		w.lost()
@@ -140,4 +158,12 @@ func (w *lossWatch) stop() {
 	defer w.mu.Unlock()
 	w.stopped = true
 	w.watcher.Cancel()
+	w.stopTimer()
+}
+
+func (w *lossWatch) stopTimer() {
+	if w.expiry != nil {
+		w.expiry.Stop()
+		w.expiry = nil
+	}
 }

@@ -100,11 +100,17 @@ func (c *cluster) revoke(name string) {
 func reads(path string) access.Rule  { return access.Rule{Path: path, Read: true} }
 func writes(path string) access.Rule { return access.Rule{Path: path, Read: true, Write: true} }
 
+func (c *cluster) idOf(user string) string {
+	body, _, _ := c.node.Store().Snapshot().Get(access.UserPath(user))
+	u, _ := access.ParseUser(body)
+	return u.ID
+}
+
 // open opens a session of a user.
 func (c *cluster) open(user string) string {
 	id := ctl.NewSessionID()
 	done := make(chan error, 1)
-	c.node.OpenSessionAs(nil, id, ctl.Session{TTL: ctl.MaxTTL, Owner: "HIDDEN-owner", User: user}, func(_ int64, err error) { done <- err })
+	c.node.OpenSessionAs(nil, id, ctl.Session{TTL: ctl.MaxTTL, Owner: "HIDDEN-owner", User: user, UserID: c.idOf(user)}, func(_ int64, err error) { done <- err })
 	assert.Equal(c.t, nil, <-done)
 	return id
 }
@@ -112,7 +118,7 @@ func (c *cluster) open(user string) string {
 // lease grants a lease to a user, and attaches keys to it.
 func (c *cluster) lease(user string, keys ...string) int64 {
 	id := c.node.Store().Snapshot().Rev()
-	c.do(keyspace.Lease{ID: id, TTL: 3600, User: user, Addr: "HIDDEN-addr"}.Op(keyspace.Grant))
+	c.do(keyspace.Lease{ID: id, TTL: 3600, User: user, UserID: c.idOf(user), Addr: "HIDDEN-addr"}.Op(keyspace.Grant))
 	for _, key := range keys {
 		c.do(keyspace.Op{Kind: keyspace.Put, Range: keyspace.Range{Key: []byte(key)}, Lease: id})
 	}

@@ -47,14 +47,7 @@ func (r Rule) KeyRules() []Rule {
 	return []Rule{keys(r.Path, ""), keys(r.Path+"/", r.Path+"0")} // 0 follows the slash
 }
 
-// add adds the keys of a rule.
-func (s *keySet) add(r Rule) {
-	for _, keys := range r.KeyRules() {
-		s.addRange(rangeOf(keys.Key, keys.End))
-	}
-}
-
-func (s *keySet) addRange(added keyRange) {
+func (s *keySet) add(added keyRange) {
 	if added.isEmpty() {
 		return
 	}
@@ -93,7 +86,52 @@ func (s keySet) hasFile(path string) bool {
 	return false
 }
 
-// appendFiles appends the paths in tree that belong to the keys in s.
+// mayHaveFiles reports whether a file of a key in s can have a path that begins with prefix.
+func (s keySet) mayHaveFiles(prefix string) bool {
+	for _, dir := range keyDirs {
+		name, isInDir := strings.CutPrefix(prefix, dir)
+		key, isKey := etcdfile.Key(name)
+		switch {
+		case isInDir && strings.Contains(name, "/"): // keys are no directories
+			return false
+		case isInDir && isKey && !strings.HasSuffix(name, etcdfile.OtherName):
+			return slices.ContainsFunc(s, func(r keyRange) bool {
+				return strings.HasPrefix(r.from, string(key)) || r.from <= string(key) && (r.to == "" || string(key) < r.to)
+			})
+		case isInDir, strings.HasPrefix(dir, prefix):
+			return len(s) > 0
+		}
+	}
+	return false
+}
+
+// maxFilePrefix is the length up to which the names of files begin alike if their keys do.
+const maxFilePrefix = 128
+
+// files returns the files of r as store.Snapshot.Only takes them. It returns nil unless r is a key or a prefix.
+func (r keyRange) files() (paths []string) {
+	prefix, n := r.from, len(r.from)
+	switch {
+	case n > maxFilePrefix || n == 0:
+		return nil
+	case r.to == r.from+"\x00":
+		for _, dir := range keyDirs {
+			first := dir + etcdfile.Name([]byte(r.from))
+			paths = append(paths, first, first+etcdfile.OtherName)
+		}
+		return paths
+	case r == keyRange{from: "\x00"}:
+		prefix = ""
+	case len(r.to) != n || r.to[:n-1] != r.from[:n-1] || r.to[n-1] != r.from[n-1]+1:
+		return nil
+	}
+	for _, dir := range keyDirs {
+		paths = append(paths, dir+etcdfile.Name([]byte(prefix))+"*")
+	}
+	return paths
+}
+
+// appendFiles appends the paths in tree that belong to the keys in s. It visits each of them.
 func (s keySet) appendFiles(paths []string, tree *store.Snapshot) []string {
 	for _, r := range s {
 		for _, dir := range keyDirs {

@@ -35,11 +35,20 @@ func (r *Rights) putUser(ctx context.Context, tree *store.Snapshot, u User, rev 
 	}
 	body, found, _ := tree.Get(UserPath(u.Name))
 	old, err := ParseUser(body)
+	member := r.authority.earlierMember()
+	switch {
+	case member != "" && (u.IsAdmin() && !old.IsAdmin() || u.OldToken != "" && u.OldToken != old.OldToken):
+		return nil, store.Mutation{}, refusal("not granted: member " + member +
+			" runs a release before 1.4.0, which knows neither administrators nor old tokens: upgrade it first")
+	case rev == store.Missing && member != "": // it would leave the ID out of sessions and leases
+		u.ID = ""
+	case rev == store.Missing:
+		u.ID = rand.Text()[:stampLength]
+	case u.Stamp == old.Stamp: // a client of release 1.3.0 leaves it out
+		u.ID = old.ID
+	}
 	if restamp || err != nil || found != rev || !u.keepsRightsOf(&old) {
 		u.Stamp = rand.Text()[:stampLength]
-	}
-	if member := r.authority.earlierMember(); member != "" && u.IsAdmin() && !old.IsAdmin() {
-		return nil, store.Mutation{}, refusal("not granted: member " + member + " runs a release before 1.4.0, which has no administrators: upgrade it first")
 	}
 	m := store.Mutation{Op: store.Set, Path: UserPath(u.Name), Guard: rev, Body: u.Marshal()}
 	return context.WithValue(ctx, envelopeKey{}, &envelope), m, nil
@@ -54,7 +63,7 @@ func (a *Authority) earlierMember() string {
 
 func (u *User) keepsRightsOf(old *User) bool {
 	keepsRoles := !slices.ContainsFunc(old.Roles, func(role string) bool { return !slices.Contains(u.Roles, role) })
-	keepsProofs := u.proof() == old.proof() && (u.Certificate || !old.Certificate)
+	keepsProofs := u.proof() == old.proof() && u.OldToken == old.OldToken && (u.Certificate || !old.Certificate)
 	return u.Stamp == old.Stamp && keepsRoles && keepsProofs && includesAll(u.Rules, old.Rules)
 }
 

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
@@ -16,7 +17,7 @@ func (e refusal) Error() string { return string(e) }
 func (refusal) Forbidden() bool { return true }
 
 // ErrDenied reports that the caller lacks a right. It never depends on what the caller may not read, except that
-// the id of a session is in use.
+// the id of a session is in use, or that its own session has a file which it may not write.
 var ErrDenied error = refusal("permission denied")
 
 var errOwnCommand error = refusal("not written: only doozer grant changes users, in " + ctl.AccessDir)
@@ -28,6 +29,7 @@ type Rights struct {
 	bySecret  Level    // the level without that of the user
 	user      *account // nil if the caller is no user, or not any more
 	envelope  store.Envelope
+	expires   time.Time // zero unless the caller has shown an old token
 }
 
 // Level returns the level of the secrets that the caller has shown, of its user, or that everybody has.
@@ -42,6 +44,14 @@ func (r *Rights) User() string {
 		return ""
 	}
 	return r.user.Name
+}
+
+// UserID returns the ID of that user, for its leases.
+func (r *Rights) UserID() string {
+	if r.user == nil {
+		return ""
+	}
+	return r.user.ID
 }
 
 // ReadsAny reports whether the caller may read anything. Every user may read what clients need to find the members.

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -10,7 +11,9 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A session belongs to the user that has opened it. Only that user and administrators may use it.
+// A session belongs to the user that has opened it. Only that user and administrators may use it. A renewal keeps its
+// files, and its end deletes them. So the user may do neither once it has lost the right to write one of them. The
+// session then expires like that of a dead client, and nobody else gets its locks before their holder knows that.
 
 // catchUpTimeout limits how long CheckSession waits for the other members.
 const catchUpTimeout = 5 * time.Second
@@ -38,19 +41,22 @@ func (r *Rights) CheckSession(ctx context.Context, id string) error {
 		return ErrDenied
 	}
 	config := &r.authority.config
-	body, rev, _ := config.Store.Snapshot().Get(store.SessionDir + id)
+	tree := config.Store.Snapshot()
+	body, rev, _ := tree.Get(store.SessionDir + id)
 	if rev == store.Missing && config.CatchUp != nil {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		if config.CatchUp(ctx) != nil {
 			return ErrBehind
 		}
-		body, rev, _ = config.Store.Snapshot().Get(store.SessionDir + id)
+		tree = config.Store.Snapshot()
+		body, rev, _ = tree.Get(store.SessionDir + id)
 	}
+	files, _ := tree.SessionFiles(id)
 	switch {
 	case rev == store.Missing:
 		return store.ErrNoSession
-	case !r.OwnsSession(body):
+	case !r.OwnsSession(body), slices.ContainsFunc(files, func(path string) bool { return !r.MayWrite(path) }):
 		return ErrDenied
 	}
 	return nil
@@ -58,7 +64,43 @@ func (r *Rights) CheckSession(ctx context.Context, id string) error {
 
 // OwnsSession reports whether the session with this file belongs to the user of r.
 func (r *Rights) OwnsSession(body []byte) bool {
-	return r.user != nil && ctl.IsSessionOf(body, r.user.Name)
+	return r.user != nil && ctl.IsSessionOf(body, r.user.Name, r.user.ID)
+}
+
+// OwnsLease is OwnsSession for a lease.
+func (r *Rights) OwnsLease(l keyspace.Lease) bool {
+	return r.user != nil && l.User == r.user.Name && l.UserID == r.user.ID
+}
+
+// A user's lease with manyKeys is checked once, and not for each key that is attached to it. The answer holds as long as
+// the account does, because the user attaches only keys that it may write.
+const (
+	manyKeys         = 64
+	maxCheckedLeases = 1024
+)
+
+// MayWriteLeaseKeys reports whether the caller may write all keys of a lease. The keys must not be older than r.
+func (r *Rights) MayWriteLeaseKeys(id int64, keys iter.Seq[*keyspace.Key]) bool {
+	if r.level == Admin || r.user == nil {
+		return r.level == Admin
+	}
+	checked := &r.user.checkedLeases
+	if _, ok := checked.byID.Load(id); ok {
+		return true
+	}
+	count := 0
+	for k := range keys {
+		if count++; !r.MayWriteKeys(k.Key, nil) {
+			return false
+		}
+	}
+	if count >= manyKeys {
+		if checked.added.Add(1)%maxCheckedLeases == 0 {
+			checked.byID.Clear()
+		}
+		checked.byID.Store(id, nil)
+	}
+	return true
 }
 
 // SessionFiles is [store.Snapshot.SessionFiles] with what the caller may see. A lease counts as a session.
@@ -114,11 +156,11 @@ type Marker interface {
 	MarkSession(id string, done func(error))
 }
 
-// OpenSession opens a session that belongs to the caller. It sets s.User.
+// OpenSession opens a session that belongs to the caller. It sets s.User and s.UserID.
 func (r *Rights) OpenSession(node Opener, id string, s ctl.Session, done func(rev int64, err error)) {
 	switch n, ok := node.(sessionNode); {
 	case ok && r.WritesAny():
-		s.User = r.User()
+		s.User, s.UserID = r.User(), r.UserID()
 		n.OpenSessionAs(&r.envelope, id, s, done)
 	case r.IsAdmin():
 		node.OpenSession(id, s.TTL, s.Owner, s.Addr, done)

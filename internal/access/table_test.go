@@ -73,9 +73,14 @@ type world struct {
 	began               string
 }
 
-func newWorld(t *testing.T) *world {
+// newWorld makes a world. With asAdministrator, the token of one takes the place of the secret for writing.
+func newWorld(t *testing.T, asAdministrator bool) *world {
 	w := &world{cluster: newCluster(t), began: time.Now().Add(-time.Hour).UTC().Format(time.RFC3339)}
 	w.secrets = []string{"", w.grant("gone", writes("/billing")), w.grant("other", writes("/other")), w.grant("auditor", reads("/billing")), w.grant("payer", writes("/billing")), "ro", "rw"}
+	if asAdministrator {
+		w.secrets[len(w.secrets)-1] = w.grant("root")
+		w.edit("root", func(u *access.User) { u.SetAdmin(true) })
+	}
 	for _, secret := range w.secrets {
 		resp, _ := pb.NewAuthClient(w.etcd).Authenticate(t.Context(), &pb.AuthenticateRequest{Name: "any", Password: secret})
 		w.etcdTokens = append(w.etcdTokens, resp.GetToken())
@@ -144,7 +149,9 @@ func (w *world) verbs() []row {
 		w.verb(readsOnly, wire.Request_GET, "/billing/file"),
 		w.verb(readsOnly, wire.Request_GET, "/billing/HIDDEN-deleted", at(w.old)),
 		w.verb("-----BB", wire.Request_GET, "/ctl/err"),
-		w.verb("-----.U", wire.Request_GET, access.UserPath("other")),
+		w.verb(readsOnly, wire.Request_GET, "/etcd/kv/:billing:key"),
+		w.verb(readsOnly, wire.Request_WALK, "/etcd/kv/:billing:*"),
+		w.verb("------U", wire.Request_GET, access.UserPath("other")),
 		w.verb("--..BBB", wire.Request_GET, store.SessionDir+w.session),
 		w.verb(anyToken, wire.Request_GET, wire.StatusPath),
 		w.verb(anyToken, wire.Request_GET, wire.ClusterPath),
@@ -173,7 +180,7 @@ func (w *world) verbs() []row {
 		w.verb(writesOnly, wire.Request_SET, "/billing/new", clobber),
 		w.verb(adminOnly, wire.Request_SET, "/ctl/x", clobber),
 		w.verb(adminFails, wire.Request_SET, access.UserPath("other"), clobber),
-		w.verb(adminOnly, wire.Request_SET, "/other/bound", clobber, own),
+		w.verb(adminOnly, wire.Request_SET, "/other/bound", clobber, fresh),
 		w.verb(writesOnly, wire.Request_DEL, "/billing/new", clobber),
 		w.verb(adminOnly, wire.Request_DEL, access.UserPath("new"), clobber),
 		w.verb(writesOnly, wire.Request_TXN, "", txn(wire.Change_DEL, "/billing/a", "/billing/b")),
@@ -237,12 +244,13 @@ func (w *world) routes() []row {
 		w.route("-------", "POST /_/signin", "", ""),
 		w.route(everybody, "POST /_/signout", "", ""),
 		get(filtered, "/_/list", "?dir=/"),
-		get(filtered, "/_/list", "?dir=/billing"+old),
-		get(anyToken, "/_/list", "?dir=/ctl/access/user"),
-		get(filtered, "/_/file", "?path=/billing/file&sessions&time"),
-		get(anyToken, "/_/file", "?path="+access.UserPath("other")),
-		get(notFound, "/_/raw", "?path=/billing/file"),
-		get(filtered, "/_/history", "?path=/billing/file&time"),
+		get(readsOnly, "/_/list", "?dir=/billing"+old),
+		get(readsOnly, "/_/list", "?dir=/etcd/kv/:billing:*"),
+		get(adminOnly, "/_/list", "?dir=/ctl/access/user"),
+		get(readsOnly, "/_/file", "?path=/billing/file&sessions&time"),
+		get(adminOnly, "/_/file", "?path="+access.UserPath("other")),
+		get(readsOnly, "/_/raw", "?path=/billing/file"),
+		get(readsOnly, "/_/history", "?path=/billing/file&time"),
 		get(filtered, "/_/find", "?glob=/**"),
 		get(filtered, "/_/find", "?text=hid&values"),
 		get(notFound, "/_/event", rev),
@@ -267,6 +275,7 @@ func (w *world) routes() []row {
 		edit("--x----", `{"op":"undo","path":"/billing","from":`+fmt.Sprint(w.old)+`}`).only(0, 1, 3, 5),
 		edit("-------", `{"op":"set","path":"`+access.UserPath("other")+`","rev":-1}`),
 		get(filtered, "/events", "?rev=1"),
+		get(readsOnly, "/events", "?rev=1&glob=/billing/**"),
 		get(secretsOnly, "/metrics", ""),
 		get(secretsOnly, "/debug/pprof/", ""),
 		w.route(filtered, "GET /{path...}", "/", ""),
@@ -333,20 +342,21 @@ func (w *world) calls() []row {
 		call(readsOnly, pb.KV_RangeStream_FullMethodName, &pb.RangeRequest{Key: key}),
 		call(readsOnly, pb.Watch_Watch_FullMethodName, &pb.WatchRequest{RequestUnion: watch}),
 		call(writesOnly, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte("/billing/new")}),
-		call(adminOnly, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte("/other/new"), Lease: w.number}),
+		call(adminOnly, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte("/other/new"), Lease: w.lease("payer")}),
 		call(writesOnly, pb.KV_DeleteRange_FullMethodName, &pb.DeleteRangeRequest{Key: []byte("/billing/new")}),
 		call("---....", pb.KV_Txn_FullMethodName, &pb.TxnRequest{Compare: []*pb.Compare{{Key: key}}}),
 		call(adminOnly, pb.KV_Txn_FullMethodName, &pb.TxnRequest{Compare: []*pb.Compare{{Key: key}}, Success: put("/other/new")}),
 		call(writesOnly, pb.KV_Txn_FullMethodName, &pb.TxnRequest{Failure: nested}),
 		call(writesOwn, pb.Lease_LeaseGrant_FullMethodName, &pb.LeaseGrantRequest{TTL: 60}),
 		call(writesOnly, pb.Lease_LeaseKeepAlive_FullMethodName, &pb.LeaseKeepAliveRequest{ID: w.number}),
-		call("--..BBB", pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: w.number, Keys: true}),
+		call(anyToken, pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: w.number}),
+		call(readsOnly, pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: w.number, Keys: true}),
 		call(anyToken, pb.Lease_LeaseLeases_FullMethodName, new(pb.LeaseLeasesRequest)),
 		w.call(writesOnly, pb.Lease_LeaseRevoke_FullMethodName, func() proto.Message {
 			return &pb.LeaseRevokeRequest{ID: w.lease("payer")}
 		}),
 		call(writesOnly, "/v3lockpb.Lock/Lock", queue),
-		call(adminOnly, "/v3lockpb.Lock/Lock", &recipepb.QueueRequest{Name: []byte("/other/lock"), Lease: w.number}),
+		call(adminOnly, "/v3lockpb.Lock/Lock", &recipepb.QueueRequest{Name: []byte("/other/lock"), Lease: w.lease("payer")}),
 		call(writesOnly, "/v3lockpb.Lock/Unlock", &recipepb.KeyRequest{Key: []byte("/billing/new")}),
 		call(writesOnly, "/v3electionpb.Election/Campaign", queue),
 		call(readsOnly, "/v3electionpb.Election/Leader", queue),
@@ -410,7 +420,11 @@ func allNames() (names []string) {
 }
 
 func TestEveryVerbRouteAndCall(t *testing.T) {
-	w := newWorld(t)
+	t.Run("secret", func(t *testing.T) { tryAll(t, newWorld(t, false)) })
+	t.Run("administrator", func(t *testing.T) { tryAll(t, newWorld(t, true)) })
+}
+
+func tryAll(t *testing.T, w *world) {
 	tried := map[string]bool{}
 	for _, r := range append(append(w.verbs(), w.routes()...), w.calls()...) {
 		tried[r.name] = true

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -76,6 +77,13 @@ func (r Rule) Validate() error {
 	return nil
 }
 
+// Includes reports whether r names all that the path of another rule does.
+func (r Rule) Includes(other Rule) bool {
+	var s scope
+	s.add(r)
+	return other.Path != "" && s.has(other.Path)
+}
+
 // includesAll reports whether rules allow at least what the old ones do. It may miss that a rule includes one with another
 // target.
 func includesAll(rules, old []Rule) bool {
@@ -90,9 +98,17 @@ type User struct {
 	Stamp string `json:"stamp"`
 	Name  string `json:"name"`
 
+	// ID is random, and stays until the user is deleted. Sessions and leases have it, so a later user of the same name
+	// does not inherit them. A user that was created while a member ran release 1.3.0 has none.
+	ID string `json:"id,omitempty"`
+
 	Token       string `json:"token,omitempty"`       // its SHA-256: see NewToken
 	Password    string `json:"password,omitempty"`    // its slow hash: see SetPassword
 	Certificate bool   `json:"certificate,omitempty"` // a verified certificate with Name as its common name is enough
+
+	// The token before the last one is still valid until a time.
+	OldToken string    `json:"oldToken,omitempty"`
+	OldUntil time.Time `json:"oldUntil,omitzero"`
 
 	Rules []Rule   `json:"rules,omitempty"`
 	Roles []string `json:"roles,omitempty"`
@@ -196,12 +212,25 @@ func (u *User) permit() store.Permit {
 }
 
 // NewToken gives u a new token, and returns it. It is the name of the user's file, a hyphen, and 130 random bits. Only its
-// hash is stored.
+// hash is stored. All earlier tokens end.
 func (u *User) NewToken() string {
 	token := fileName(u.Name) + "-" + rand.Text()
-	u.Token = hashOf(token)
+	u.Token, u.OldToken, u.OldUntil = hashOf(token), "", time.Time{}
 	return token
 }
+
+// RotateToken is NewToken, except that the present token stays valid until a time.
+func (u *User) RotateToken(until time.Time) string {
+	old := u.Token
+	token := u.NewToken()
+	if old != "" {
+		u.OldToken, u.OldUntil = old, until.UTC()
+	}
+	return token
+}
+
+// HasOldToken reports whether the token before the last one is still valid.
+func (u *User) HasOldToken() bool { return u.OldToken != "" && time.Now().Before(u.OldUntil) }
 
 func hashOf(token string) string {
 	sum := sha256.Sum256([]byte(token))
@@ -224,7 +253,8 @@ func slowHash(password, salt string) (string, error) {
 	return hex.EncodeToString(key), err
 }
 
-func (u *User) hasPassword(password string) bool {
+// HasPassword reports whether u has this password. It is slow.
+func (u *User) HasPassword(password string) bool {
 	salt, want, ok := strings.Cut(u.Password, " ")
 	if !ok {
 		return false

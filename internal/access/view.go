@@ -67,14 +67,13 @@ func (r *Rights) MayLookFor(g *store.Glob) bool {
 // mayLook reports whether the caller may be allowed to read a path that begins with prefix.
 func (r *Rights) mayLook(prefix string) bool {
 	if r.level > None || r.user == nil {
-		return r.level > None
+		return r.level == Admin || r.level == Reader && !strings.HasPrefix(prefix, ctl.AccessDir+"/")
 	}
 	overlaps := func(root string) bool { return mayBeWithin(prefix, root) }
-	overlapsDir := func(dir string) bool { return overlaps(strings.TrimSuffix(dir, "/")) }
 	if store.IsInCtl(strings.TrimSuffix(prefix, "/")) || strings.HasPrefix("/ctl", prefix) {
-		return slices.ContainsFunc(public, overlaps) || overlapsDir(store.SessionDir)
+		return slices.ContainsFunc(public, overlaps) || overlaps(strings.TrimSuffix(store.SessionDir, "/"))
 	}
-	return slices.ContainsFunc(r.user.reads.roots, overlaps) || len(r.user.reads.keys) > 0 && slices.ContainsFunc(keyDirs[:], overlapsDir)
+	return slices.ContainsFunc(r.user.reads.roots, overlaps) || r.user.reads.keys.mayHaveFiles(prefix)
 }
 
 // Sees reports whether the caller may see an event. Of its sessions, a user sees the files but not their deletion, which
@@ -140,7 +139,7 @@ func (r *Rights) readable(s *store.Snapshot) []string {
 		}
 	}
 	if !slices.Contains(r.user.reads.roots, "/") {
-		return r.user.reads.keys.appendFiles(append(paths, r.user.reads.roots...), s)
+		return r.user.reads.otherKeys.appendFiles(slices.Concat(paths, r.user.reads.roots, r.user.reads.keyFiles), s)
 	}
 	for i := 0; ; i++ {
 		name, err := s.Entry("/", i)

@@ -32,6 +32,7 @@ type Session struct {
 	Addr   string        // from which it was opened
 	Since  time.Time     // when
 	User   string        // to whom it belongs; "" if it was opened with a secret, or without
+	UserID string        // tells that user from others that have had its name; "" for one of release 1.3.0
 	Marked bool          // somebody wants it to end: it is not renewed
 }
 
@@ -47,6 +48,9 @@ func (s Session) Append(dst []byte) []byte {
 	if s.User != "" {
 		dst = fmt.Appendf(dst, "user %s\n", oneLine(s.User))
 	}
+	if s.UserID != "" {
+		dst = fmt.Appendf(dst, "user-id %s\n", oneLine(s.UserID))
+	}
 	if s.Marked {
 		dst = append(dst, "marked\n"...)
 	}
@@ -54,9 +58,15 @@ func (s Session) Append(dst []byte) []byte {
 }
 
 // IsSessionOf reports whether the session with this file belongs to a user. It is faster than ParseSession.
-func IsSessionOf(body []byte, user string) bool {
-	_, rest, ok := bytes.Cut(body, []byte("\nuser "))
-	return ok && len(rest) > len(user) && string(rest[:len(user)]) == user && rest[len(user)] == '\n'
+func IsSessionOf(body []byte, user, id string) bool {
+	return user != "" && string(field(body, "\nuser ")) == user && string(field(body, "\nuser-id ")) == id
+}
+
+// field returns the rest of the line after prefix, or nothing.
+func field(body []byte, prefix string) []byte {
+	_, rest, _ := bytes.Cut(body, []byte(prefix))
+	value, _, _ := bytes.Cut(rest, []byte("\n"))
+	return value
 }
 
 // oneLine replaces control characters, so that an owner cannot add lines to the file.
@@ -88,6 +98,8 @@ func ParseSession(body []byte) Session {
 			s.Since, _ = time.Parse(time.RFC3339, value)
 		case "user":
 			s.User = value
+		case "user-id":
+			s.UserID = value
 		case "marked":
 			s.Marked = true
 		}

@@ -1,10 +1,12 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -249,18 +251,38 @@ func (s *service) checkLease(ctx context.Context, rights *access.Rights, id int6
 		return nil
 	}
 	l, err := s.findLease(ctx, id)
-	if err == nil && !owns(rights, l) {
+	switch {
+	case err != nil:
+		return err
+	case !rights.OwnsLease(l):
 		return access.ErrDenied
+	case !rights.MayWriteLeaseKeys(id, s.view().LeaseKeys(id)):
+		return errLostKeys
 	}
-	return err
+	return nil
 }
 
-func owns(rights *access.Rights, l keyspace.Lease) bool {
-	return l.User != "" && l.User == rights.User()
+// errLostKeys reports a lease of the client with a key that the client may not write any more.
+var errLostKeys = fmt.Errorf("%w: the lease has a key that its user may not write", access.ErrDenied)
+
+type requestKey struct{}
+
+// permitted returns the context for proposing again a write of a call that has failed because its client has lost a
+// right. It returns nil if the write needs that right. See [access.Caller.Propose].
+func (s *service) permitted(ctx context.Context) context.Context {
+	c := callOf(ctx)
+	if c == nil {
+		return nil
+	}
+	rights, request := c.client.Rights(), cmp.Or(ctx.Value(requestKey{}), c.request)
+	if !rights.Supersedes(access.EnvelopeOf(ctx)) || !c.required(rights) || s.checkRequest(ctx, rights, request) != nil {
+		return nil
+	}
+	return rights.Context(ctx)
 }
 
 func seesLease(rights *access.Rights, l keyspace.Lease) bool {
-	return readsAll(rights) || owns(rights, l)
+	return readsAll(rights) || rights.OwnsLease(l)
 }
 
 func requestOf(op *pb.RequestOp) any {

@@ -49,14 +49,15 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 	requests.Add(1)
 	client := s.clientOf(ctx)
 	rights := client.Rights()
-	if !requiredFor(info.FullMethod)(rights) {
+	required := requiredFor(info.FullMethod)
+	if !required(rights) {
 		return s.refusal(client, rights)
 	}
-	c := &call{ServerStream: stream, service: s, client: client, rights: rights, conn: connOf(ctx), long: info.IsClientStream, requests: requests}
+	c := &call{ServerStream: stream, service: s, client: client, rights: rights, required: required, conn: connOf(ctx), long: info.IsClientStream, requests: requests}
 	ctx = context.WithValue(rights.Context(ctx), callKey{}, c)
 	if c.long {
 		var release func()
-		ctx, release = client.UntilLoss(ctx, rights)
+		ctx, release = client.While(ctx, rights, required)
 		defer release()
 	}
 	if requiresLeader(ctx) {
@@ -101,6 +102,9 @@ type call struct {
 	conn    *clientConn
 	long    bool // the client sends requests whenever it wants, so waiting for one must not keep others out
 
+	required requirement
+	request  any // the one that was checked, unless the call is long
+
 	requests *atomic.Uint64 // the call itself counts as its first request
 	received bool
 	pass     *memory.Pass // of the request, if that has values
@@ -138,11 +142,13 @@ func (c *call) RecvMsg(m any) error {
 	if c.long { // the handler checks each watch and each lease
 		return nil
 	}
-	if c.client.Rights().HasLost(c.rights) { // the client may have held back its request
-		return c.service.refusal(c.client, c.rights)
+	rights := c.rights
+	if now := c.client.Rights(); now.HasLost(rights) { // the client may have held back its request
+		rights = now
 	}
-	err := c.service.checkRequest(c.ctx, c.rights, m)
-	if isDenied(err) {
+	c.request = m
+	err := c.service.checkRequest(c.ctx, rights, m)
+	if isDenied(err) || !c.required(rights) {
 		return c.service.refusal(c.client, c.rights)
 	}
 	return nodeError(err)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/etcd/level2"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
@@ -275,6 +276,11 @@ func (s *service) followUntil(ctx context.Context, from int64, isOver func(*mvcc
 		return status.Error(codes.ResourceExhausted, s.tooManyWatches())
 	}
 	defer s.watchMemory.Release(streamOverhead)
+	if c := callOf(ctx); c != nil {
+		var release func()
+		ctx, release = c.client.While(ctx, c.rights, func(r *access.Rights) bool { return r.MayReadKeys(ranges[0].Key, ranges[0].End) })
+		defer release()
+	}
 	over := false
 	f := s.hub.newFeed(func(w *watch, events []*mvccpb.Event) {
 		over = over || !s.rightsOf(ctx).MayReadKeys(w.keys.Key, w.keys.End) || slices.ContainsFunc(events, isOver)
@@ -292,6 +298,9 @@ func (s *service) followUntil(ctx context.Context, from int64, isOver func(*mvcc
 		case <-s.closing:
 			return rpctypes.ErrGRPCStopped
 		case <-ctx.Done():
+			if isDenied(context.Cause(ctx)) {
+				return rpctypes.ErrGRPCPermissionDenied
+			}
 			return status.FromContextError(ctx.Err()).Err()
 		}
 	}

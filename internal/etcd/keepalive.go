@@ -90,7 +90,7 @@ func (s *service) beginRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAl
 	}
 }
 
-// renew renews a lease, and returns 0 if it has ended.
+// renew renews a lease, and returns 0 if it has ended or is left to expire.
 func (s *service) renew(ctx context.Context, id int64) (ttl time.Duration, err error) {
 	_, err = s.findLease(ctx, id) // before the first lease there is no session leader that could answer
 	if err == nil {
@@ -102,7 +102,7 @@ func (s *service) renew(ctx context.Context, id int64) (ttl time.Duration, err e
 	if errors.Is(err, errRaised) {
 		ttl, err = askLeader(ctx, s.config.Node.RenewLease, id)
 	}
-	if errors.Is(err, keyspace.ErrNoLease) {
+	if errors.Is(err, keyspace.ErrNoLease) || errors.Is(err, errLostKeys) { // an error would end the renewals of all leases of the stream
 		return 0, nil
 	}
 	return ttl, nodeError(err)

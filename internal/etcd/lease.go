@@ -22,9 +22,10 @@ func (s *service) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.
 	if r.TTL > keyspace.MaxTTL {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
+	rights := s.rightsOf(ctx)
 	l := keyspace.Lease{
 		ID: cmp.Or(r.ID, rand.Int64N(math.MaxInt64)+1), TTL: max(r.TTL, int64(ctl.MinTTL/time.Second)),
-		User: s.rightsOf(ctx).User(), Addr: addrOf(ctx),
+		User: rights.User(), UserID: rights.UserID(), Addr: addrOf(ctx),
 	}
 	err := s.grantAtLevel2(ctx, l)
 	if errors.Is(err, errRaised) {
@@ -111,13 +112,11 @@ func (s *service) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*p
 	return &pb.LeaseRevokeResponse{Header: s.header(result.Revision)}, nil
 }
 
-// LeaseTimeToLive describes a lease. Only the session leader knows when it was last renewed.
+// LeaseTimeToLive describes a lease. Only the session leader knows when it was last renewed. As in etcd, every
+// user may ask for the time, and for the keys if it may read all of them.
 func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
 	l, err := s.latestLease(ctx, r.ID)
 	rights, left := s.rightsOf(ctx), time.Duration(l.Left)*time.Second
-	if err == nil && !seesLease(rights, l) {
-		err = keyspace.ErrNoLease
-	}
 	if err == nil && s.hasLevel3() {
 		left, err = askLeader(ctx, s.config.Node.LeaseTimeLeft, r.ID)
 	}
@@ -132,9 +131,10 @@ func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequ
 	resp.GrantedTTL, resp.TTL = l.TTL, int64(left/time.Second)
 	if r.Keys {
 		for k := range now.LeaseKeys(r.ID) {
-			if rights.MayReadKeys(k.Key, nil) {
-				resp.Keys = append(resp.Keys, k.Key)
+			if !rights.MayReadKeys(k.Key, nil) {
+				return nil, rpctypes.ErrGRPCPermissionDenied
 			}
+			resp.Keys = append(resp.Keys, k.Key)
 		}
 	}
 	return resp, nil

@@ -95,6 +95,18 @@ func (s *service) barrier(ctx context.Context) error {
 
 // propose proposes t and waits for its result. Below level 3, the node raises the level first.
 func (s *service) propose(ctx context.Context, t *keyspace.Txn) (*keyspace.Result, error) {
+	for {
+		result, err := s.proposeOnce(ctx, t)
+		if !errors.Is(err, store.ErrRevoked) {
+			return result, err
+		}
+		if ctx = s.permitted(ctx); ctx == nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *service) proposeOnce(ctx context.Context, t *keyspace.Txn) (*keyspace.Result, error) {
 	return await(ctx, func(done func(*keyspace.Result, error)) {
 		begin := time.Now()
 		err := s.config.Node.ProposeKeys(ctx, access.EnvelopeOf(ctx), t, func(r *keyspace.Result, err error) {

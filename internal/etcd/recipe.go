@@ -175,7 +175,7 @@ func (s *service) checkedTxn(ctx context.Context, condition *pb.Compare, operati
 	if c := callOf(ctx); c != nil {
 		defer c.releaseAnswer() // this one is not sent, and the call may wait for a lock next
 	}
-	return s.Txn(ctx, r)
+	return s.Txn(context.WithValue(ctx, requestKey{}, r), r)
 }
 
 func firstInQueue(name []byte) *pb.RangeRequest {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -173,7 +174,10 @@ func (s *service) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePa
 		return nil, err
 	}
 	err := s.changeUser(ctx, r.Name, func(_ *store.Snapshot, u *access.User) error {
-		u.Password, u.Token = hashed.Password, ""
+		if !u.HasPassword(r.Password) { // a new salt would end all sign-ins
+			u.Password = hashed.Password
+		}
+		u.Token, u.OldToken, u.OldUntil = "", "", time.Time{}
 		return nil
 	})
 	return &pb.AuthUserChangePasswordResponse{Header: s.headerNow()}, err

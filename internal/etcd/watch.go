@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -43,6 +44,8 @@ type watchStream struct {
 	// Progress reports that are due: for the stream, and for each watch that has asked for periodic ones.
 	reportAll, reportEach bool
 
+	hasLost atomic.Bool // the client has lost a right since its watches were checked
+
 	mu      sync.Mutex
 	foreign []*watch // start at a revision that this cluster never had
 }
@@ -60,6 +63,11 @@ func (s *service) Watch(stream pb.Watch_WatchServer) error {
 	}
 	ws.feed = s.hub.newFeed(ws.sendEvents, ws.cancelCompacted)
 	defer ws.close()
+	stop := ws.client.OnLoss(callOf(ctx).rights, func() {
+		ws.hasLost.Store(true)
+		ws.feed.signal()
+	})
+	defer stop()
 	requests := make(chan *pb.WatchRequest)
 	go func() {
 		if err := receive(ctx, stream, requests); err != io.EOF { // a client that speaks JSON sends one request, and then reads
@@ -140,6 +148,11 @@ func (s *watchStream) handle(r *pb.WatchRequest) {
 // flush sends what is due.
 func (s *watchStream) flush() {
 	s.cancelForeign()
+	if s.hasLost.Swap(false) {
+		for _, w := range s.watches {
+			s.cancelUnlessAllowed(w)
+		}
+	}
 	if passed, isCurrent := s.feed.poll(); isCurrent && (s.reportAll || s.reportEach) {
 		s.reportProgress(passed)
 	}
@@ -178,10 +191,21 @@ func (s *watchStream) isAllowed(w *watch) bool {
 	return s.client.Rights().MayReadKeys(w.keys.Key, w.keys.End)
 }
 
+// cancelUnlessAllowed ends a watch whose keys the client may not read any more. An error would end all watches of the stream.
+func (s *watchStream) cancelUnlessAllowed(w *watch) {
+	switch {
+	case s.isAllowed(w):
+	case !s.client.Rights().ReadsAny():
+		s.err = rpctypes.ErrGRPCPermissionDenied
+		s.cancel(w, &pb.WatchResponse{})
+	default:
+		s.cancel(w, &pb.WatchResponse{CancelReason: rpctypes.ErrGRPCPermissionDenied.Error()})
+	}
+}
+
 // sendEvents sends the events that the client wants, in fragments if they are large and it accepts that.
 func (s *watchStream) sendEvents(w *watch, events []*mvccpb.Event) {
-	if !s.isAllowed(w) { // they may be newer than the change that has taken the right away
-		s.err = rpctypes.ErrGRPCPermissionDenied
+	if s.cancelUnlessAllowed(w); w.ended { // they may be newer than the change that has taken the right away
 		return
 	}
 	header := s.service.header(w.next - 1)

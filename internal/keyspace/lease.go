@@ -25,6 +25,7 @@ type Lease struct {
 	TTL        int64  // in seconds
 	Left       int64  // seconds that were left at the last checkpoint; 0 means the whole TTL
 	User, Addr string // of the client that asked for it
+	UserID     string // as in a session
 	Marked     bool   // an operator wants it to expire: it is not renewed
 	Rev        int64  // of the file. Only a View sets it
 }
@@ -65,6 +66,9 @@ func (l Lease) Op(kind Kind) Op {
 	if l.User != "" {
 		body = fmt.Appendf(body, "user %s\n", oneLine(l.User))
 	}
+	if l.UserID != "" {
+		body = fmt.Appendf(body, "user-id %s\n", oneLine(l.UserID))
+	}
 	if l.Marked {
 		body = append(body, "marked\n"...)
 	}
@@ -90,6 +94,8 @@ func ParseLease(path string, body []byte) (Lease, bool) {
 			l.Marked = true
 		case "user":
 			l.User = value
+		case "user-id":
+			l.UserID = value
 		}
 	}
 	l.TTL = min(max(l.TTL, 1), MaxTTL)

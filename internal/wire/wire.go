@@ -138,4 +138,5 @@ const (
 // UsersInfo is the answer to a GET of UsersPath.
 type UsersInfo struct {
 	AnonymousReads bool `json:"anonymousReads"` // clients need no secret to read
+	Administrators bool `json:"administrators"` // the server knows administrators and old tokens
 }
