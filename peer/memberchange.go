@@ -3,11 +3,13 @@ package peer
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
@@ -111,6 +113,9 @@ func (c *Core) changeDiskList(ch membership.Change) error {
 	}
 	c.wantDisks()
 	c.askForReports()
+	if added := c.members.NewestAt(ch.Add); ch.Add != "" && added != "" && added != c.config.ID { // an observer may follow another voter
+		c.note(codec.Note{Kind: codec.Journals, To: added, Sync: true, SyncRev: math.MaxInt64})
+	}
 	hasStored := func(host string) bool { return c.journals.onDisk(c.cluster, host) >= rev }
 	wanted := slices.DeleteFunc(ctl.DiskLists{Current: lists.Current, Next: strings.Fields(ch.Add)}.All(), func(host string) bool { return host == ch.Remove })
 	switch {
