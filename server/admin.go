@@ -1,6 +1,7 @@
 package server
 
 import (
+	"encoding/json"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -32,6 +33,7 @@ var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_GET, wire.StatusPath}:  {[]precondition{statusAccess}, nodeStatus},
 	{wire.Request_GET, wire.UsagePath}:   {[]precondition{adminAccess}, largestDirectories},
 	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
+	{wire.Request_GET, wire.ScopePath}:   {[]precondition{readAccess}, describeScope},
 	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
 	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},
 	{wire.Request_SET, wire.MemberPath}:  {[]precondition{adminAccess, isOperated}, changeMembers},
@@ -77,6 +79,13 @@ func clusterID(c *conn, r *request) error {
 
 func nodeStatus(c *conn, r *request) error {
 	c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: c.node.Store().Snapshot().Rev(), value: c.config().Desk.Status()})
+	return nil
+}
+
+func describeScope(c *conn, r *request) error {
+	tree := c.node.Store().Snapshot()
+	value, _ := json.Marshal(r.rights.Scope(tree)) // cannot fail for plain values
+	c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: tree.Rev(), value: value})
 	return nil
 }
 

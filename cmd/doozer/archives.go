@@ -8,6 +8,7 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 
 	"github.com/ha/doozerd/client"
@@ -23,7 +24,7 @@ import (
 // transfer returns what copies files for this call. That is worth all processors.
 func (c *call) transfer() transfer.Transfer {
 	runtime.SetDefaultGOMAXPROCS()
-	return transfer.Transfer{Console: c.Console, Connect: c.withClient, Rev: c.rev, DryRun: c.dryRun, Partial: c.partial, Format: c.format}
+	return transfer.Transfer{Console: c.Console, Connect: c.withClient, Rev: c.rev, DryRun: c.dryRun, Partial: c.partial, Format: c.format, Document: c.document}
 }
 
 func backupCommand() command {
@@ -36,6 +37,9 @@ are. FILE is replaced when the new backup is complete and on the disk; until the
 an error, it stays as it is. If it has files of another cluster, as after a total loss, it is
 kept as FILE.ID, with the id of that cluster. Without FILE, or with -, the backup goes to
 standard output.
+
+With the token of a user, the backup has only what that user may read. It records and prints this
+scope, and does not replace a FILE that has more.
 
 restore writes the files back, and inspect shows what is in FILE. Keep backups on another host
 than those of the cluster: run backup there, and name a host of the cluster with -a. A pipe to that
@@ -95,13 +99,15 @@ Without -format, the extension or the content decides, and standard error names 
 that is not certain, nothing is written. An object, a table or a section becomes a directory, and
 each other value a file, as it is written: no, 010 and 1.10 stay so. A list becomes JSON. import
 never runs a command and never reads the environment. Where programs read a line differently,
-it warns or refuses.
+it warns or refuses. Of a file with several documents, as Spring has them, -document 2 takes the
+second.
 
 The slashes in a key separate the names of directories. /etcd/kv takes any key: there, clients of
 doozerd -etcd find it. Left out are keys with a lease, and the locks and folders of Consul.
 
 First, all names and sizes are checked: if the store cannot have some files, they are listed and
-nothing is written, or with -partial only the others. On a terminal, it asks.
+nothing is written, or with -partial only the others. On a terminal, it asks. Nothing is written
+either if the quota has no room for all files, or the user may not write one of them.
 
 Files that already have the right content are not written again, so after a failure just repeat
 the command. Files that are only in the store stay. /ctl, which belongs to the servers, is left
@@ -115,12 +121,16 @@ set /config/app.conf
 $ doozer import /env/web .env
 $ doozer import -format ini /config/db my.cnf
 $ etcdctl get --prefix "" -w json | doozer import /etcd/kv`,
-		options: []string{"n", "partial", "format"},
+		options: []string{"n", "partial", "format", "document"},
 		run:     func(ctx context.Context, c *call) error { return c.importFiles(ctx) },
 	}
 }
 
+// importMemory is the size of the heap from which import collects garbage more often. Its largest sources need less.
+const importMemory = 400 << 20
+
 func (c *call) importFiles(ctx context.Context) error {
+	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), importMemory))
 	dir := c.args[0]
 	if paths.IsCtl(dir) || store.CheckPath(dir) == nil {
 		return c.transfer().Import(ctx, dir, c.fileArgument(1))
@@ -151,8 +161,10 @@ deletes something. Files that have the right content are not written again, so a
 just repeat the command. Up to 256 files, of 1 MiB together, change in one atomic step.
 
 Files that are only in the cluster stay, unless -delete is given. /ctl, which belongs to the
-servers, and the files of sessions are never changed.
+servers, and the files of sessions are never changed. If a user has made FILE, -delete deletes only
+what that user could read.
 
+Nothing is written if the quota has no room for all files, or the user may not write one of them.
 If FILE is damaged or not complete, nothing is written. -partial restores what is intact.
 
 With -etcd, PATH is a prefix of etcd keys. To take back a mistake, undo is simpler.`,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
@@ -63,23 +64,25 @@ func (c *call) inspect(s *archive.State) error {
 
 // summaryObject is the object of inspect -json. FirstRev and FirstTime tell where the history of a journal begins.
 type summaryObject struct {
-	Format       string    `json:"format"`
-	Cluster      string    `json:"cluster"`
-	Name         string    `json:"name"`
-	Rev          int64     `json:"rev"`
-	Time         time.Time `json:"time,omitzero"`
-	FirstRev     int64     `json:"firstRev,omitempty"`
-	FirstTime    time.Time `json:"firstTime,omitzero"`
-	Files        int       `json:"files"`
-	Len          int       `json:"len"`
-	CtlFiles     int       `json:"ctlFiles"`
-	SessionFiles int       `json:"sessionFiles"`
-	Damage       string    `json:"damage,omitempty"`
+	Format       string        `json:"format"`
+	Cluster      string        `json:"cluster"`
+	Name         string        `json:"name"`
+	Rev          int64         `json:"rev"`
+	Time         time.Time     `json:"time,omitzero"`
+	FirstRev     int64         `json:"firstRev,omitempty"`
+	FirstTime    time.Time     `json:"firstTime,omitzero"`
+	Scope        *access.Scope `json:"scope,omitempty"`
+	Files        int           `json:"files"`
+	Len          int           `json:"len"`
+	CtlFiles     int           `json:"ctlFiles"`
+	SessionFiles int           `json:"sessionFiles"`
+	Damage       string        `json:"damage,omitempty"`
 }
 
 func (c *call) showSummary(s *archive.State) error {
 	o := summaryObject{
 		Format: s.Kind, Cluster: s.Cluster, Name: s.Name, Rev: s.Rev, Time: s.Time.UTC(), FirstRev: s.Begin.Rev, FirstTime: s.Begin.Time.UTC(),
+		Scope: s.Scope,
 	}
 	if s.Damage != nil {
 		o.Damage = s.Damage.Error()
@@ -114,6 +117,9 @@ func (o summaryObject) table() []byte {
 	}
 	if o.FirstRev != 0 {
 		line("since", "%s", revAndTime(o.FirstRev, o.FirstTime))
+	}
+	if o.Scope != nil {
+		line("scope", "%s", console.Printable(o.Scope.String()))
 	}
 	line("files", "%d, with %d bytes", o.Files, o.Len)
 	if o.CtlFiles > 0 {

@@ -61,6 +61,7 @@ type options struct {
 	deleteOthers bool
 	partial      bool
 	format       foreign.Format // empty: detect it
+	document     int            // import: 0 if none is chosen
 	directory    bool           // del -r
 	maxAge       time.Duration
 	maxSize      int64
@@ -141,6 +142,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")
 	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
 	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)
+	define(f, &o.document, "document", "import: take document `N`, from 1 on, of several in YAML or properties", "", parseNumber)
 	f.BoolVar(&o.once, "once", o.once, "render once, then exit")
 	define(f, &o.collect, "collect", "render: after a change, wait this `TIME` for others", o.collect.String(), parseDuration)
 	f.BoolVar(&o.tls.on, "tls", o.tls.on, "use TLS; each of the next four options implies it")
@@ -214,7 +216,7 @@ func (o *options) parseAll(cmd command, words []string) (args []string, err erro
 			}
 		}
 		isEnd := len(parsed) > 0 && parsed[len(parsed)-1] == "--"
-		for words = rest; len(words) > 0 && (isEnd || !cmd.allowsOption(len(args), words[0])); words = words[1:] {
+		for words = rest; len(words) > 0 && (isEnd || !cmd.allowsOption(len(args), words)); words = words[1:] {
 			isEnd = isEnd || cmd.argument(len(args)) == "PROGRAM..." || cmd.argument(len(args)) == "BODY" && isProgram(words) // the rest belongs to the program
 			args = append(args, words[0])
 		}
@@ -224,8 +226,9 @@ func (o *options) parseAll(cmd command, words []string) (args []string, err erro
 	}
 }
 
-// allowsOption reports whether a word in the place of argument i can only be an option. A program and a local file may have any name.
-func (cmd command) allowsOption(i int, word string) bool {
+// allowsOption reports whether the first word, in the place of argument i, can only be an option. A program and a local file may have any name.
+func (cmd command) allowsOption(i int, words []string) bool {
+	word := words[0]
 	if _, noRev := parseRev(word); len(word) < 2 || word[0] != '-' || noRev == nil {
 		return false
 	}
@@ -233,7 +236,7 @@ func (cmd command) allowsOption(i int, word string) bool {
 	case "BODY":
 		return word == "--" || word == "-body" || word == "--body"
 	case "VALUE", "[FILE]": // any text, also by mistake
-		return false
+		return word == "--" && len(words) > 1
 	case "FILE", "[SOURCE]", "[TARGET]":
 		_, err := os.Lstat(word)
 		return err != nil && isOption(word)

@@ -35,6 +35,10 @@ below that directory, as of one rev. Line ends at the end of a body are left out
   {{sh .Body}}                   quotes a text as one word for sh
   key, keyOrDefault, ls, .Key and .Value work as in consul-template.
 
+null is printed as nothing. It is an error if a default or an empty list would stand for files that
+exist outside of GLOB, or that the user may not read. Such files, and new rights of the user, are
+noticed within 10 seconds.
+
 -check runs before FILE is replaced, and must succeed. It gets the new content on its
 standard input and in the file $DOOZER_FILE, which has the extension of FILE. -reload runs at the
 start, and after each replacement. Either is killed after 10 minutes. After a failure, doozer tries

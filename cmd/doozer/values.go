@@ -25,6 +25,15 @@ func parseRev(s string) (int64, error) {
 	return rev, nil
 }
 
+// parseNumber reads a number that counts from 1.
+func parseNumber(s string) (int, error) {
+	n, err := strconv.Atoi(s)
+	if err != nil || n < 1 {
+		return 0, errors.New("write a number, from 1 on")
+	}
+	return n, nil
+}
+
 // define adds an option with a value. preset is its default, for people.
 func define[T any](f *flag.FlagSet, to *T, name, usage, preset string, parse func(string) (T, error)) {
 	f.Func(name, usage, func(text string) error {

@@ -155,6 +155,7 @@ func (w *world) verbs() []row {
 		w.verb("--..BBB", wire.Request_GET, store.SessionDir+w.session),
 		w.verb(anyToken, wire.Request_GET, wire.StatusPath),
 		w.verb(anyToken, wire.Request_GET, wire.ClusterPath),
+		w.verb(anyToken, wire.Request_GET, wire.ScopePath),
 		w.verb(adminOnly, wire.Request_GET, wire.UsersPath),
 		w.verb(showsToAdmin, wire.Request_GET, wire.UsagePath),
 		w.verb(adminOnly, wire.Request_SET, wire.UsersPath, at(store.Missing), value(string(newUser.Marshal()))),

@@ -59,6 +59,9 @@ type Record struct {
 	// Unsynced is one more than the number of bytes before this record that may not have been on the disk when it was
 	// written. It is 0 if that is unknown, as in files of earlier releases.
 	Unsynced int64
+
+	// Scope is in the Header of a backup that has only a part of its cluster. It is an access.Scope as JSON.
+	Scope string
 }
 
 // FileOf returns the record for a file of a snapshot, or for the result of [KeyHistoryEvent].
@@ -108,6 +111,8 @@ const (
 	unsyncedField
 )
 
+const scopeField protowire.Number = 20
+
 var errMalformed = errors.New("malformed record")
 
 // append appends the encoding of r to dst. Fields with a zero value are left out.
@@ -140,6 +145,7 @@ func (r *Record) append(dst []byte) []byte {
 	number(logIndexField, r.LogIndex)
 	text(userField, r.User)
 	text(addrField, r.Addr)
+	text(scopeField, r.Scope)
 	if r.Key != nil {
 		var buf [4 * binary.MaxVarintLen64]byte
 		dst = protowire.AppendBytes(protowire.AppendTag(dst, keyField, protowire.BytesType), r.Key.Append(buf[:0]))
@@ -200,6 +206,8 @@ func decodeRecord(b []byte) (r Record, err error) {
 			r.Name = string(text)
 		case logIndexField:
 			r.LogIndex = number
+		case scopeField:
+			r.Scope = string(text)
 		case userField:
 			r.User = string(text)
 		case keyField:

@@ -96,6 +96,9 @@ const (
 	// The answer to a GET is a UsersInfo as JSON.
 	UsersPath = "@users"
 
+	// ScopePath is for GET. The value of the answer is the access.Scope of the client, as JSON.
+	ScopePath = "@scope"
+
 	// MemberPath is for SET, with a MemberChange as JSON. The value of the answer is what the change waits for.
 	MemberPath = "@member"
 

@@ -6,13 +6,16 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"slices"
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/journal"
@@ -21,10 +24,11 @@ import (
 
 // A State is the state of a cluster, or of a directory, in a local file.
 type State struct {
-	Kind          string // of the file, for people
-	Cluster, Name string // id and name of the cluster, "" if the file does not tell
-	Dir           string // of which it has all files, "" if it may lack some
-	Rev           int64  // 0 if the file has no complete state
+	Kind          string        // of the file, for people
+	Cluster, Name string        // id and name of the cluster, "" if the file does not tell
+	Dir           string        // of which it has all files, "" if it may lack some
+	Scope         *access.Scope // the part of Dir that its author could read; nil: all
+	Rev           int64         // 0 if the file has no complete state
 	Time          time.Time
 	Begin         journal.Record // the rev and the time with which a journal begins
 	Damage        error          // why the rest of the file cannot be read, or nil
@@ -111,6 +115,9 @@ func readJournal(in *input.File, rev int64) (*State, error) {
 	s := &State{
 		Kind: "backup", Dir: "/", Cluster: state.Header.Cluster, Name: state.Header.Name, Rev: state.Rev, Time: state.Time, Files: state.Files(),
 	}
+	if s.Scope, err = ScopeOf(in, state); err != nil {
+		return nil, err
+	}
 	if state.Damage != nil {
 		s.Damage = in.Explain(state.Damage)
 	}
@@ -118,6 +125,36 @@ func readJournal(in *input.File, rev int64) (*State, error) {
 		s.Kind, s.Begin = "journal", state.Begin
 	}
 	return s, nil
+}
+
+// ScopeOf returns the part of its cluster that a backup or a journal has, or nil for the whole.
+func ScopeOf(in io.ReadSeeker, s *journal.State) (scope *access.Scope, err error) {
+	if s.Header.Scope != "" {
+		if err := json.Unmarshal([]byte(s.Header.Scope), &scope); err != nil {
+			return nil, fmt.Errorf("its scope cannot be read: %w", err)
+		}
+		return scope, nil
+	}
+	// Release 1.3.0 records no scope. It writes version 2 for a cluster at level 3, and no user sees the file of that level.
+	const version2 = journalStart + " 2\n"
+	line := make([]byte, len(version2))
+	if _, err := in.Seek(0, io.SeekStart); err != nil {
+		return nil, err
+	}
+	if _, err := io.ReadFull(in, line); err != nil || string(line) != version2 || hasLevel3(s.Files()) {
+		return nil, err
+	}
+	return &access.Scope{}, nil
+}
+
+// hasLevel3 reports whether some files, in directory order, include the one that says so.
+func hasLevel3(files iter.Seq2[store.Event, error]) bool {
+	for file, err := range files {
+		if err != nil || store.ComparePaths(file.Path, store.LevelPath) >= 0 {
+			return file.Path == store.LevelPath
+		}
+	}
+	return false
 }
 
 // intactFiles yields the files before the damage, in a file without a complete state.
@@ -147,7 +184,7 @@ func readExport(text *bufio.Reader) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &State{Kind: "copy of " + copied.Dir, Dir: copied.Dir, Rev: copied.Rev, Files: InOrder(copied.Files)}, nil
+	return &State{Kind: "copy of " + copied.Dir, Dir: copied.Dir, Scope: copied.Scope, Rev: copied.Rev, Files: InOrder(copied.Files)}, nil
 }
 
 // InOrder yields files in directory order.

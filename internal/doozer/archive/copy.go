@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 )
@@ -17,6 +18,7 @@ import (
 type Copy struct {
 	Dir   string
 	Rev   int64
+	Scope *access.Scope // the part of Dir that its author could read; nil: all
 	Files []client.Event
 }
 
@@ -33,11 +35,13 @@ type copyHeader struct {
 	Dir     string `json:"dir"`
 	Rev     int64  `json:"rev"`
 	Files   int    `json:"files"`
+
+	Scope *access.Scope `json:"scope,omitempty"`
 }
 
 // Encode returns c as JSON.
 func (c Copy) Encode() ([]byte, error) {
-	header, err := console.JSONLine(copyHeader{copyFormat, copyVersion, c.Dir, c.Rev, len(c.Files)})
+	header, err := console.JSONLine(copyHeader{copyFormat, copyVersion, c.Dir, c.Rev, len(c.Files), c.Scope})
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +67,20 @@ func IsCopy(start []byte) bool {
 }
 
 // DecodeCopy reads the output of [Copy.Encode].
-func DecodeCopy(r io.Reader) (c Copy, err error) {
-	d := json.NewDecoder(input.ValidText(r))
+func DecodeCopy(r io.Reader) (Copy, error) {
+	var files []client.Event
+	c, err := ScanCopy(r, func(file client.Event) error {
+		files = append(files, file)
+		return nil
+	})
+	c.Files = files
+	return c, err
+}
+
+// ScanCopy is DecodeCopy for a copy that may not fit into memory. It passes each file to add, and returns none.
+func ScanCopy(r io.Reader, add func(client.Event) error) (c Copy, err error) {
+	object := &io.LimitedReader{R: input.ValidText(r), N: input.MaxJSONValue}
+	d := json.NewDecoder(object)
 	var header copyHeader
 	switch err := d.Decode(&header); {
 	case errors.Is(err, input.ErrEncoding):
@@ -74,26 +90,28 @@ func DecodeCopy(r io.Reader) (c Copy, err error) {
 	case header.Version != copyVersion:
 		return c, fmt.Errorf("it is a copy of version %d, and this doozer reads version %d: take a newer one", header.Version, copyVersion)
 	}
-	c.Dir, c.Rev = header.Dir, header.Rev
-	for {
-		var object File
-		err := d.Decode(&object)
-		if errors.Is(err, io.EOF) {
-			break
+	c = Copy{Dir: header.Dir, Rev: header.Rev, Scope: header.Scope}
+	for n := 0; ; n++ {
+		var file File
+		object.N = input.MaxJSONValue
+		err := d.Decode(&file)
+		body := file.bytes()
+		switch {
+		case err != nil && object.N == 0:
+			return c, fmt.Errorf("after %d of %d files: the next takes more than %d MiB, the limit", n, header.Files, input.MaxJSONValue>>20)
+		case errors.Is(err, io.EOF) && n != header.Files:
+			return c, fmt.Errorf("it has %d files, and should have %d", n, header.Files)
+		case errors.Is(err, io.EOF):
+			return c, nil
+		case err != nil:
+			return c, fmt.Errorf("after %d of %d files: %w", n, header.Files, err)
+		case len(body) != file.Len:
+			return c, fmt.Errorf("%s has %d bytes in it, and should have %d", file.Path, len(body), file.Len)
 		}
-		if err != nil {
-			return c, fmt.Errorf("after %d of %d files: %w", len(c.Files), header.Files, err)
+		if err := add(client.Event{Path: file.Path, Rev: file.Rev, Body: body}); err != nil {
+			return c, err
 		}
-		body := object.bytes()
-		if len(body) != object.Len {
-			return c, fmt.Errorf("%s has %d bytes in it, and should have %d", object.Path, len(body), object.Len)
-		}
-		c.Files = append(c.Files, client.Event{Path: object.Path, Rev: object.Rev, Body: body})
 	}
-	if len(c.Files) != header.Files {
-		return c, fmt.Errorf("it has %d files, and should have %d", len(c.Files), header.Files)
-	}
-	return c, nil
 }
 
 // A File is a file in JSON: as copies have it, and as doozer prints it with -json.

@@ -11,7 +11,7 @@ import (
 )
 
 var extensions = map[string]Format{
-	".env": Dotenv, ".yaml": YAML, ".yml": YAML, ".toml": TOML, ".ini": INI, ".properties": Properties,
+	".env": Dotenv, ".yaml": YAML, ".yml": YAML, ".toml": TOML, ".ini": INI, ".cnf": INI, ".properties": Properties,
 }
 
 // detect returns the formats that a text may have, the most likely one first.

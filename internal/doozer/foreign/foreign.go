@@ -30,6 +30,7 @@ const (
 	maxAliased    = 100_000  // YAML values that are reached through an alias
 	maxExpansion  = 32 << 20 // bytes that YAML aliases, or references in a .env file, add
 	maxPathBytes  = 128 << 20
+	maxWarnings   = 100
 )
 
 // A File is a file to be written to the store.
@@ -103,14 +104,22 @@ type Source struct {
 	Name   string // of its file, which may tell the format
 	Format Format // "": detect it
 	Dir    string // of the store, for the files
+
+	// Document chooses one of several documents in YAML or properties, from 1 on. 0 is none.
+	Document int
+
+	// Add gets the files instead of the Result, unless it is nil. It may get some before Read fails. The attributes of keys
+	// are complete only when Read returns.
+	Add func(File) error
 }
 
 // A Result is what a text has.
 type Result struct {
-	Format   Format // "" if it could not be detected
-	Files    []File
-	Warnings []string // what is left out, or may mean something else
-	Revision int64    // of an etcd whose keys stay keys, even if all are left out; otherwise 0
+	Format       Format // "" if it could not be detected
+	Files        []File
+	Warnings     []string // what is left out, or may mean something else
+	MoreWarnings int      // beyond maxWarnings
+	Revision     int64    // of an etcd whose keys stay keys, even if all are left out; otherwise 0
 }
 
 // MaxSize returns the limit for a text that begins like this. A format may have a lower one, which Read checks.
@@ -123,6 +132,20 @@ func MaxSize(start []byte) int {
 
 // Read returns the files that a text describes. With an error, the result has only the format.
 func (s Source) Read(text []byte) (Result, error) {
+	result, err := s.read(text)
+	if s.Add == nil {
+		return result, err
+	}
+	for _, f := range result.Files {
+		if err := s.Add(f); err != nil {
+			return Result{Format: result.Format}, err
+		}
+	}
+	result.Files = nil
+	return result, err
+}
+
+func (s Source) read(text []byte) (Result, error) {
 	if s.Format != "" {
 		return s.readAs(s.Format, text)
 	}
@@ -135,9 +158,14 @@ func (s Source) Read(text []byte) (Result, error) {
 
 func (s Source) readAs(format Format, text []byte) (Result, error) {
 	p := parserOf(format)
-	r := reader{dir: s.Dir, isNamed: s.Format != "", Result: Result{Format: format}}
+	r := reader{dir: s.Dir, isNamed: s.Format != "", document: s.Document, Result: Result{Format: format}}
+	if p.maxSize == maxJSONSize { // the files of the other formats fit into memory
+		r.emit = s.Add
+	}
 	var err error
 	switch {
+	case s.Document > 1 && format != YAML && format != Properties:
+		err = fmt.Errorf("%s has only one document: leave out -document", format)
 	case len(text) > p.maxSize:
 		err = fmt.Errorf("it is larger than %d MiB, the limit for %s", p.maxSize>>20, format)
 	case bytes.IndexByte(text, 0) >= 0:
@@ -167,14 +195,43 @@ func firstInvalid(text []byte) (offset int) {
 // A reader collects the files of one text.
 type reader struct {
 	Result
-	dir       string
-	isNamed   bool // the user has named the format
-	pathBytes int
+	dir      string
+	isNamed  bool // the user has named the format
+	document int
+	emit     func(File) error // see Source.Add
+	limits   Limits
+}
+
+// Limits counts the files of a source.
+type Limits struct{ files, pathBytes int }
+
+// Add counts a file. The error names the limit that it exceeds.
+func (l *Limits) Add(path string) error {
+	l.files++
+	if l.files > maxFiles {
+		return errTooManyValues
+	}
+	return l.addPath(path)
+}
+
+var errTooManyValues = fmt.Errorf("it has more than %d values, the limit", maxFiles)
+
+func (l *Limits) addPath(path string) error {
+	l.pathBytes += len(path)
+	if l.pathBytes > maxPathBytes {
+		return fmt.Errorf("its paths have more than %d MiB together, the limit", maxPathBytes>>20)
+	}
+	return nil
 }
 
 // add adds the file for a key. Each slash in the key separates names. In the directory of the keys of etcd's clients, the
 // file gets the name under which they find the key.
 func (r *reader) add(key string, body []byte, line int) error {
+	return r.addFile(key, File{Body: body, Line: line})
+}
+
+// addFile is add for a file that lacks only its path.
+func (r *reader) addFile(key string, f File) error {
 	path := paths.Join(r.dir, key)
 	if r.dir+"/" == etcdfile.Dir {
 		path = etcdfile.Dir + etcdfile.Name([]byte(key))
@@ -182,26 +239,42 @@ func (r *reader) add(key string, body []byte, line int) error {
 			path = short
 		}
 	}
-	switch r.pathBytes += len(path); {
-	case len(r.Files) == maxFiles:
-		return errorAt(line, "it has more than %d values, the limit", maxFiles)
-	case r.pathBytes > maxPathBytes:
-		return errorAt(line, "its paths have more than %d MiB together, the limit", maxPathBytes>>20)
+	if err := r.limits.Add(path); err != nil {
+		return errorAt(f.Line, "%w", err)
 	}
-	r.Files = append(r.Files, File{Path: path, Body: body, Line: line})
+	f.Path = path
+	if r.emit != nil {
+		return r.emit(f)
+	}
+	r.Files = append(r.Files, f)
 	return nil
 }
 
 // addStored adds the file for a key of another store, which may begin with a slash.
-func (r *reader) addStored(key string, body []byte, line int) error {
+func (r *reader) addStored(key string, f File) error {
 	if r.dir+"/" != etcdfile.Dir {
 		key = strings.TrimPrefix(key, "/")
 	}
-	return r.add(key, body, line)
+	return r.addFile(key, f)
 }
 
 func (r *reader) warn(format string, args ...any) {
+	if len(r.Warnings) == maxWarnings {
+		r.MoreWarnings++
+		return
+	}
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// choose returns the index of the document to read, of some that begin in these lines.
+func (r *reader) choose(lines []int) (int, error) {
+	switch {
+	case r.document > len(lines):
+		return 0, errorAt(lines[len(lines)-1], "its last document begins here, and has the number %d", len(lines))
+	case r.document == 0 && len(lines) > 1:
+		return 0, errorAt(lines[1], "a second document begins: choose one with -document, from 1 to %d", len(lines))
+	}
+	return max(r.document-1, 0), nil
 }
 
 func errorAt(line int, format string, args ...any) error {

@@ -139,6 +139,12 @@ func TestTOML(t *testing.T) {
 		{"a = 1\nb = 2\na = 3", `error: line 3: `},
 		{"[a]\nb = 1\n[a]\nc = 1", `error: line 3: `},
 		{"a = 1\n[[a]]", `error: line 2: `},
+		{"a = {b = 1}\na.c = 2", `error: line 2: a is defined in line 1`},
+		{"a = [{b = 1}]\n[a.c]", `error: line 2: a is defined in line 1`},
+		{"a.b = 1\n[a]", `error: line 2: a is defined in line 1`},
+		{"[a.b]\nc = 1\n[a]\nb.d = 2", `error: line 4: b is defined in line 1`},
+		{"a = {b = 1, b = 2}", `error: line 1: b is defined in line 1`},
+		{"a = 1\nb = [2026-13-01]", `error: line 2: `},
 		{"a = 1\nb = word", `error: line 2: `},
 		{"a = 1\nb = 010", `error: line 2: `},
 	})
@@ -153,7 +159,13 @@ func TestINI(t *testing.T) {
 		{"[a]\nb = 1\n  c = 2", `error: line 3: it may be a key, or continue line 2`},
 		{"[a]\nb = 1\n[a]\nb = 2", `error: line 4: b is in line 2 already`},
 		{"[a]\nb = `date`", `error: line 2: the value of b begins with a backtick`},
-		{"[a]\n!includedir /etc", `error: line 2: it is not like NAME = VALUE`},
+		{"[a]\n!includedir /etc", `error: it has no values`},
+		{"[a]\nb c", `error: line 2: it is not like NAME = VALUE`},
+		{"[a]\nb = \"db1\"\t; old\nc = 'x # y'#z\nd = \"x\" y", `a/b=db1|a/c=x # y|a/d="x" y ! line 4: d keeps its quotes`},
+		{"b = \"x\\\"y ; z\"\nc = \"C:\\d\\\"", `b=x"y ; z|c=C:\d\ ! line 1: in b, ! line 2: in c,`},
+		{"[mysqld]\nport = 3307\nskip-name-resolve  # faster\n!includedir /etc/more/", `mysqld/port=3307|mysqld/skip-name-resolve= ! line 4: !includedir is left out`},
+		{"[PHP]\nextension=curl\nextension=gd\nlevel = E_ALL & ~E_NOTICE\n[CLI Server]\nin[] = 1\nin[] = 2\nserver string = x",
+			`CLI_Server/in=["1","2"]|CLI_Server/server_string=x|PHP/extension=["curl","gd"]|PHP/level=E_ALL & ~E_NOTICE`},
 		{"[a\nb = 1", `error: line 1: it is not like [SECTION]`},
 	})
 }
@@ -167,6 +179,20 @@ func TestProperties(t *testing.T) {
 		{"a=1\nb=C:\\users", `error: line 2: \u needs four`},
 		{"a=1\n=2", `error: line 2: it is not like NAME=VALUE`},
 	})
+}
+
+func TestDocuments(t *testing.T) {
+	const properties, yaml = "db=live\n#---\nspring.config.activate.on-profile=test\ndb=scratch\n", "db: live\n---\ndb: scratch"
+	for document, want := range [][2]string{
+		{"error: line 2: a second document begins: choose one with -document, from 1 to 2", "error: line 3: a second document begins"},
+		{"db=live", "db=live"},
+		{"db=scratch|spring.config.activate.on-profile=test", "db=scratch"},
+		{"error: line 2: its last document", "error: line 3: its last document"},
+	} {
+		check(t, Source{Dir: "/d", Format: Properties, Document: document}, []example{{properties, want[0]}})
+		check(t, Source{Dir: "/d", Format: YAML, Document: document}, []example{{yaml, want[1]}})
+	}
+	check(t, Source{Dir: "/d", Format: Properties}, []example{{"#---\na=1\n#---\na=2\nb=3", "a=2|b=3"}})
 }
 
 // Nested names become one key.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/bmizerany/assert"
+	"github.com/pelletier/go-toml/v2"
 
 	"github.com/ha/doozerd/internal/doozer/shell"
 )
@@ -52,6 +53,19 @@ func FuzzFormats(f *testing.F) {
 		checkAny(t, "", text)
 		for _, p := range parsers {
 			checkAny(t, p.format, text)
+		}
+	})
+}
+
+// The converter judges redefinitions itself. It must accept nothing that the decoder refuses.
+func FuzzTOML(f *testing.F) {
+	f.Add("a.b = [1, {c.d = 'x', c.e = 1e3}]\n[[d]]\n[d.e.g]\nf = 1\n[d.e]\n[[d]]\n[a.c]")
+	f.Fuzz(func(t *testing.T, text string) {
+		c := tomlConverter{lines: lineCounter{text: []byte(text)}}
+		_, err := c.document(c.lines.text)
+		want := toml.Unmarshal([]byte(text), new(map[string]any))
+		if err == nil || !strings.Contains(err.Error(), "the limit") {
+			assert.Equal(t, want == nil, err == nil, want, err)
 		}
 	})
 }

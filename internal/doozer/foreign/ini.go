@@ -20,6 +20,9 @@ func (r *reader) ini(text []byte) error {
 		var err error
 		switch {
 		case content == "" || content[0] == '#' || content[0] == ';':
+		case strings.HasPrefix(content, "!include ") || strings.HasPrefix(content, "!includedir "):
+			last.finish()
+			r.warn("line %d: %s is left out: import these files one by one", number, strings.Fields(content)[0])
 		case last.node != nil && indent > last.indent:
 			err = last.extend(content, number)
 		case content[0] == '[':
@@ -46,7 +49,7 @@ type iniValue struct {
 }
 
 func (v *iniValue) extend(content string, line int) error {
-	if v.node.kind == bare || v.node.text != "" && (strings.Contains(content, "=") || strings.HasSuffix(v.node.text, `\`)) {
+	if v.node.kind != quoted || v.node.text != "" && (strings.Contains(content, "=") || strings.HasSuffix(v.node.text, `\`)) {
 		return errorAt(line, "it may be a key, or continue line %d: indent keys equally, or write the value on one line", v.node.line)
 	}
 	v.more = append(v.more, content)
@@ -73,8 +76,11 @@ func iniSection(content string, line int) (string, error) {
 	if name == "" || len(name) > maxSection {
 		return "", errorAt(line, "the name of a section must have 1 to %d bytes", maxSection)
 	}
-	return name + "/", nil
+	return withoutBlanks(name) + "/", nil
 }
+
+// withoutBlanks joins the words of a name, such as [mail function]. No path has a blank.
+func withoutBlanks(name string) string { return strings.Join(strings.Fields(name), "_") }
 
 // maxSection limits what each key of a section repeats.
 const maxSection = 256
@@ -82,37 +88,88 @@ const maxSection = 256
 // iniKey adds the key of a line to the table. A key without a value, such as skip-networking, is an empty bare node.
 func (r *reader) iniKey(t *node, section, content string, line int) (*node, error) {
 	name, n := content, &node{line: line, kind: bare}
-	if strings.ContainsAny(content, "= \t:") {
+	if words := strings.Fields(content); !strings.ContainsAny(words[0], "=:") && isINIComment(content[len(words[0]):]) {
+		name = words[0]
+	} else {
 		file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, IgnoreContinuation: true}, []byte(content))
 		if err != nil || len(file.Section("").Keys()) != 1 {
 			return nil, errorAt(line, "it is not like NAME = VALUE")
 		}
 		key := file.Section("").Keys()[0]
 		name, n = key.Name(), &node{line: line, text: key.Value()}
-		if err := r.checkINIValue(content, name, n); err != nil {
+		if err := r.settleINIValue(content, name, n); err != nil {
 			return nil, err
 		}
 	}
-	if earlier := t.table[section+name]; earlier != nil && (earlier.text != n.text || n.text == "") {
+	name, isItem := strings.CutSuffix(withoutBlanks(name), "[]")
+	earlier := t.table[section+name]
+	isExtension := name == "extension" || name == "zend_extension" // PHP loads each of them
+	switch {
+	case earlier == nil && isItem:
+		n = &node{line: line, kind: list, items: []*node{n}}
+	case earlier == nil:
+	case earlier.kind == list && (isItem || isExtension):
+		earlier.items = append(earlier.items, n)
+		n = earlier
+	case isExtension && earlier.text != n.text:
+		n = &node{line: earlier.line, kind: list, items: []*node{earlier, n}}
+	case earlier.text != n.text || n.text == "":
 		return nil, errorAt(line, "%s is in line %d already, and programs disagree about which value counts", excerpt(name), earlier.line)
 	}
 	t.table[section+name] = n
 	return n, nil
 }
 
-// checkINIValue finds what programs read differently.
-func (r *reader) checkINIValue(content, name string, n *node) error {
+// isINIComment reports whether the rest of a line is empty, or a comment.
+func isINIComment(rest string) bool {
+	rest = strings.TrimSpace(rest)
+	return rest == "" || rest[0] == ';' || rest[0] == '#'
+}
+
+// settleINIValue finds what programs read differently. The library knows neither escapes nor all comments behind quotes.
+func (r *reader) settleINIValue(content, name string, n *node) error {
 	written := strings.TrimSpace(content[strings.IndexAny(content, "=:")+1:])
 	switch {
 	case strings.HasPrefix(written, "`"):
 		return errorAt(n.line, "the value of %s begins with a backtick, which programs disagree about: put it in quotes", excerpt(name))
 	case strings.HasSuffix(written, `\`):
 		r.warn(`line %d: %s keeps the backslash at its end, which some programs take for a continuation`, n.line, excerpt(name))
+	case strings.HasPrefix(written, `"""`):
 	case strings.HasPrefix(written, `"`), strings.HasPrefix(written, "'"):
+		r.unquoteINI(written, name, n)
 	case written != n.text:
 		r.warn("line %d: %s ends before a comment, which some programs keep in the value", n.line, excerpt(name))
 	case strings.HasPrefix(written, ";"), strings.HasPrefix(written, "# "), strings.Contains(written, "\t;"), strings.Contains(written, "\t#"):
 		r.warn("line %d: %s keeps what some programs take for a comment", n.line, excerpt(name))
 	}
 	return nil
+}
+
+// unquoteINI sets the text of a value that begins with a quote.
+func (r *reader) unquoteINI(written, name string, n *node) {
+	quote := written[0]
+	var text []byte
+	for i := 1; i < len(written); i++ {
+		c, rest := written[i], written[i+1:]
+		switch {
+		case c == quote && isINIComment(rest):
+			n.text = string(text)
+			if quote == '"' && strings.Contains(written[:i], `\`) {
+				r.warn(`line %d: in %s, \" is a quote, and any other backslash stays. Programs disagree about that`, n.line, excerpt(name))
+			}
+			return
+		case c == quote:
+			i = len(written)
+		case c == '\\' && quote == '"' && strings.HasPrefix(rest, `\`):
+			text = append(text, c, c)
+			i++
+		case c == '\\' && quote == '"' && strings.HasPrefix(rest, `"`) && strings.Contains(rest[1:], `"`): // not in "C:\dir\"
+			text = append(text, quote)
+			i++
+		default:
+			text = append(text, c)
+		}
+	}
+	n.text = written
+	r.warn("line %d: %s keeps its quotes, because they do not enclose the whole value", n.line, excerpt(name))
 }

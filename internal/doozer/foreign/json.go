@@ -2,109 +2,203 @@ package foreign
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
+
+	"github.com/ha/doozerd/internal/doozer/input"
 )
 
-// A jsonCursor reads valid JSON, and knows where it is.
-type jsonCursor struct {
-	*json.Decoder
-	lines lineCounter
+// A jsonValue is a valid value. It is a part of the text of the source, which may take half of the memory: a decoder or
+// a tree would copy it.
+type jsonValue struct {
+	text []byte
+	line int
 }
 
-// openJSON checks the whole text, so that the cursor meets no syntax errors.
-func openJSON(text []byte) (*jsonCursor, error) {
-	if syntax := new(json.SyntaxError); errors.As(json.Unmarshal(text, new(ignored)), &syntax) {
+const jsonSpace = " \t\r\n"
+
+// openJSON checks the whole text, so that its values have no syntax errors.
+func openJSON(text []byte) (jsonValue, error) {
+	if syntax := new(json.SyntaxError); errors.As(json.Unmarshal(text, new(rawJSON)), &syntax) {
 		line := lineAt(text, int(syntax.Offset)-1)
 		if strings.Contains(syntax.Error(), "exceeded max depth") {
-			return nil, tooDeep(line)
+			return jsonValue{}, tooDeep(line)
 		}
-		return nil, errorAt(line, "it is no valid JSON: %w", syntax)
+		return jsonValue{}, errorAt(line, "it is no valid JSON: %w", syntax)
 	}
-	return &jsonCursor{json.NewDecoder(bytes.NewReader(text)), lineCounter{text: text}}, nil
+	value := bytes.TrimLeft(text, jsonSpace)
+	return jsonValue{bytes.TrimRight(value, jsonSpace), lineAt(text, len(text)-len(value))}, nil
 }
 
-type ignored struct{}
+// rawJSON is a json.RawMessage that shares the memory of the text.
+type rawJSON []byte
 
-func (*ignored) UnmarshalJSON([]byte) error { return nil }
-
-// peek returns the first byte of the next key or value, and its line.
-func (c *jsonCursor) peek() (first byte, line int) {
-	rest := bytes.TrimLeft(c.lines.text[c.InputOffset():], " \t\r\n:,")
-	return rest[0], c.lines.at(len(c.lines.text) - len(rest))
+func (r *rawJSON) UnmarshalJSON(text []byte) error {
+	*r = text
+	return nil
 }
 
-// each calls f for each element of the next value, which is a list or an object. f must read the element.
-func (c *jsonCursor) each(f func(key string, line int) error) error {
-	opening, err := c.Token()
-	for err == nil && c.More() {
-		_, line := c.peek()
-		var key json.Token = ""
-		if opening == json.Delim('{') {
-			key, err = c.Token()
+// unquoted is the content of a string, without a further copy.
+type unquoted []byte
+
+func (u *unquoted) UnmarshalText(text []byte) error {
+	*u = text
+	return nil
+}
+
+// each calls f for each element of a list or an object. The line of a member is that of its key.
+func (v jsonValue) each(f func(key []byte, element jsonValue) error) error {
+	lines := lineCounter{text: v.text, ended: v.line - 1}
+	rest := v.text[1 : len(v.text)-1]
+	next := func() (text []byte) {
+		n := lenOfJSON(rest)
+		text, rest = rest[:n], bytes.TrimLeft(rest[n:], jsonSpace+":,")
+		return text
+	}
+	for rest = bytes.TrimLeft(rest, jsonSpace); len(rest) > 0; {
+		line := lines.at(len(v.text) - 1 - len(rest))
+		var key []byte
+		if v.text[0] == '{' {
+			name := jsonValue{next(), line}
+			if err := name.checkSize(); err != nil {
+				return err
+			}
+			key = jsonBody(name.text)
 		}
-		if err == nil {
-			err = f(key.(string), line)
+		element := jsonValue{line: lines.at(len(v.text) - 1 - len(rest))}
+		element.text = next()
+		if element.text[0] != '{' && element.text[0] != '[' {
+			element.line = line
+		}
+		if err := f(key, element); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		_, err = c.Token()
+	return nil
+}
+
+// lenOfJSON returns the length of the valid value with which a text begins.
+func lenOfJSON(text []byte) int {
+	if !strings.ContainsRune(`"[{`, rune(text[0])) {
+		if n := bytes.IndexAny(text, jsonSpace+","); n >= 0 {
+			return n
+		}
+		return len(text)
 	}
-	return err
+	for i, depth := 0, 0; ; i++ {
+		switch text[i] {
+		case '"':
+			for i++; text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case '[', '{':
+			depth++
+		case ']', '}':
+			depth--
+		}
+		if depth == 0 {
+			return i + 1
+		}
+	}
+}
+
+// checkSize returns an error if v is too large to be decoded.
+func (v jsonValue) checkSize() error {
+	if len(v.text) > input.MaxJSONValue {
+		return errorAt(v.line, "a value takes more than %d MiB, the limit", input.MaxJSONValue>>20)
+	}
+	return nil
 }
 
 // json reads an object. An object in it is a directory. A string is the content of a file, and the content of the other
 // files is JSON.
 func (r *reader) json(text []byte) error {
-	c, err := openJSON(text)
+	root, err := openJSON(text)
 	if err != nil {
 		return err
 	}
-	first, line := c.peek()
-	if first != '{' {
-		return errorAt(line, "it is no JSON object, so its values have no names. To store it as one file, use put")
+	if root.text[0] != '{' {
+		return errorAt(root.line, "it is no JSON object, so its values have no names. To store it as one file, use put")
 	}
 	values := 0
-	root, err := c.object(line, 1, &values)
+	return r.addObject("", root, 1, &values)
+}
+
+type jsonMember struct {
+	key   []byte
+	value jsonValue
+}
+
+// addObject adds the files of an object, in the order of their names. Of a repeated key, the last value counts.
+func (r *reader) addObject(prefix string, object jsonValue, depth int, values *int) error {
+	if depth > maxDepth {
+		return tooDeep(object.line)
+	}
+	before := *values
+	err := object.each(func(_ []byte, v jsonValue) error {
+		*values++
+		if *values > 2*maxFiles { // directories count, too
+			return errorAt(v.line, "%w", errTooManyValues)
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	if t := root.table; !r.isNamed && t["path"] != nil && t["rev"] != nil && t["len"] != nil {
-		return errorAt(line, "it is what -json prints for a file: write only its body, or give -format json")
-	}
-	return r.addTable("", root)
-}
-
-// object reads the next value, which is an object. Of a repeated key, the last value counts.
-func (c *jsonCursor) object(line, depth int, values *int) (*node, error) {
-	if depth > maxDepth {
-		return nil, tooDeep(line)
-	}
-	t := newTable(line)
-	return t, c.each(func(key string, line int) (err error) {
-		if *values++; *values > 2*maxFiles { // directories count, too
-			return errorAt(line, "it has more than %d values, the limit", maxFiles)
-		}
-		if first, _ := c.peek(); first == '{' {
-			t.table[key], err = c.object(line, depth+1, values)
-			return err
-		}
-		var raw json.RawMessage
-		if err := c.Decode(&raw); err != nil {
-			return err
-		}
-		t.table[key] = &node{line: line, text: jsonBody(raw)}
+	members := make([]jsonMember, 0, *values-before) // a growing list would be in memory twice
+	_ = object.each(func(key []byte, v jsonValue) error {
+		members = append(members, jsonMember{key, v})
 		return nil
 	})
+	has := func(key string) bool {
+		return slices.ContainsFunc(members, func(m jsonMember) bool { return string(m.key) == key })
+	}
+	if depth == 1 && !r.isNamed && has("path") && has("rev") && has("len") {
+		return errorAt(object.line, "it is what -json prints for a file: write only its body, or give -format json")
+	}
+	slices.SortFunc(members, func(a, b jsonMember) int { // of two parts of the text, the later has less capacity
+		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(cap(b.value.text), cap(a.value.text)))
+	})
+	for i, m := range members {
+		if i+1 < len(members) && bytes.Equal(members[i+1].key, m.key) {
+			continue
+		}
+		if err := r.addMember(prefix, m, depth, values); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// jsonBody returns the text of a valid string, or any other valid value as compact JSON.
-func jsonBody(raw json.RawMessage) (text string) {
-	if raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
+func (r *reader) addMember(prefix string, m jsonMember, depth int, values *int) error {
+	if m.value.text[0] != '{' {
+		if err := m.value.checkSize(); err != nil {
+			return err
+		}
+		return r.add(prefix+string(m.key), jsonBody(m.value.text), m.value.line)
+	}
+	if err := r.limits.addPath(prefix); err != nil { // also for objects without files
+		return errorAt(m.value.line, "%w", err)
+	}
+	return r.addObject(prefix+string(m.key)+"/", m.value, depth+1, values)
+}
+
+// jsonBody returns the text of a valid string, or any other valid value as compact JSON. It may be a part of raw.
+func jsonBody(raw []byte) []byte {
+	switch {
+	case raw[0] == '"' && bytes.IndexByte(raw, '\\') < 0:
+		return raw[1 : len(raw)-1]
+	case raw[0] == '"':
+		var text unquoted
+		_ = json.Unmarshal(raw, &text) // it is valid
 		return text
 	}
 	var body bytes.Buffer
-	_ = json.Compact(&body, raw) // it is valid
-	return body.String()
+	_ = json.Compact(&body, raw)
+	return body.Bytes()
 }

@@ -18,10 +18,14 @@ func (r *reader) properties(text []byte) error {
 		r.warn("line %d is not in UTF-8, so the file is read as ISO 8859-1", lineAt(text, firstInvalid(text)))
 		text = fromLatin1(text)
 	}
-	root := newTable(1)
+	documents := []*node{newTable(1)}
 	lines := strings.Split(strings.ReplaceAll(withLineFeeds(text), "\r", "\n"), "\n")
 	for next := 0; next < len(lines); {
 		number := next + 1
+		last := documents[len(documents)-1]
+		if isSeparator(lines[next]) && len(last.table) > 0 {
+			documents = append(documents, newTable(number))
+		}
 		entry, used := logicalLine(lines[next:])
 		if next += used; entry == "" {
 			continue
@@ -34,9 +38,39 @@ func (r *reader) properties(text []byte) error {
 			return errorAt(number, "it is not like NAME=VALUE")
 		}
 		value, _ := p.Get(p.Keys()[0])
-		root.table[p.Keys()[0]] = &node{line: number, text: value}
+		last.table[p.Keys()[0]] = &node{line: number, text: value}
 	}
-	return r.addDocument(root)
+	return r.addChosen(documents)
+}
+
+// isSeparator reports whether a line is the comment with which Spring begins another document.
+func isSeparator(line string) bool {
+	line = strings.TrimRight(line, " \t\f")
+	return line == "#---" || line == "!---"
+}
+
+// addChosen adds the document that the user has chosen. Java and Spring both merge documents that have no condition.
+func (r *reader) addChosen(documents []*node) error {
+	if n := len(documents); n > 1 && len(documents[n-1].table) == 0 {
+		documents = documents[:n-1]
+	}
+	merged, hasCondition := newTable(1), false
+	var lines []int
+	for _, d := range documents {
+		lines = append(lines, d.line)
+		for name, value := range d.table {
+			merged.table[name] = value
+			hasCondition = hasCondition || name == "spring.profiles" || strings.HasPrefix(name, "spring.config.activate.")
+		}
+	}
+	if r.document == 0 && !hasCondition {
+		return r.addDocument(merged)
+	}
+	chosen, err := r.choose(lines)
+	if err != nil {
+		return err
+	}
+	return r.addDocument(documents[chosen])
 }
 
 func fromLatin1(text []byte) (converted []byte) {

@@ -15,7 +15,7 @@ func detectJSON(text []byte) (Format, error) {
 	if bytes.TrimSpace(text)[0] == '{' {
 		var out struct {
 			Header struct {
-				ClusterID json.RawMessage `json:"cluster_id"`
+				ClusterID rawJSON `json:"cluster_id"`
 			}
 		}
 		if json.Unmarshal(text, &out) == nil && out.Header.ClusterID != nil { // all that etcdctl prints has that
@@ -46,28 +46,32 @@ func detectJSON(text []byte) (Format, error) {
 // A pair is an element of a list of keys and values. Only Consul prints the other fields.
 type pair struct {
 	Key       *string
-	Value     json.RawMessage
+	Value     rawJSON
 	Flags     *uint64
 	Namespace *string
 }
 
 // eachPair calls f for each element of a list, which must not be empty.
 func eachPair(text []byte, f func(p pair, line int) error) error {
-	c, err := openJSON(text)
+	list, err := openJSON(text)
 	if err != nil {
 		return err
 	}
-	first, line := c.peek()
-	if first != '[' {
+	line := list.line
+	if list.text[0] != '[' {
 		return errorAt(line, "it is no JSON list of keys and values")
 	}
 	isEmpty := true
-	err = c.each(func(_ string, line int) error {
-		var p pair
-		if isEmpty = false; c.Decode(&p) != nil || p.Key == nil {
-			return errorAt(line, `an element of the list is not like {"key": ..., "value": ...}. To store the list as one file, use put`)
+	err = list.each(func(_ []byte, element jsonValue) error {
+		isEmpty = false
+		if err := element.checkSize(); err != nil {
+			return err
 		}
-		return f(p, line)
+		var p pair
+		if json.Unmarshal(element.text, &p) != nil || p.Key == nil {
+			return errorAt(element.line, `an element of the list is not like {"key": ..., "value": ...}. To store the list as one file, use put`)
+		}
+		return f(p, element.line)
 	})
 	if err == nil && isEmpty {
 		err = errorAt(line, "the list has no keys")
@@ -80,7 +84,7 @@ func (r *reader) pairs(text []byte) error {
 		if p.Value == nil {
 			return errorAt(line, "%s has no value", excerpt(*p.Key))
 		}
-		return r.addStored(*p.Key, []byte(jsonBody(p.Value)), line)
+		return r.addStored(*p.Key, File{Body: jsonBody(p.Value), Line: line})
 	})
 }
 
@@ -102,7 +106,7 @@ func (r *reader) consul(text []byte) error {
 		case strings.HasSuffix(*p.Key, "/") && len(value) == 0:
 			r.warn("%s is left out: it is a folder", excerpt(*p.Key))
 		default:
-			return r.addStored(*p.Key, value, line)
+			return r.addStored(*p.Key, File{Body: value, Line: line})
 		}
 		return nil
 	})
@@ -110,59 +114,63 @@ func (r *reader) consul(text []byte) error {
 
 // etcd reads what etcdctl get -w json prints.
 func (r *reader) etcd(text []byte) error {
-	c, err := openJSON(text)
+	root, err := openJSON(text)
 	if err != nil {
 		return err
 	}
 	const other = "it is not what etcdctl get -w json prints"
-	first, line := c.peek()
-	if first != '{' {
+	line := root.line
+	if root.text[0] != '{' {
 		return errorAt(line, other)
 	}
 	keys, hasValues := 0, false
-	readKey := func(_ string, line int) error {
+	var attrs []*keyspace.Attrs
+	readKey := func(_ []byte, element jsonValue) error {
+		if err := element.checkSize(); err != nil {
+			return err
+		}
 		var k struct {
 			Key, Value     []byte
 			Lease, Version json.Number
 			Created        json.Number `json:"create_revision"`
 		}
-		if err := c.Decode(&k); err != nil {
-			return errorAt(line, other+": %w", err)
+		if err := json.Unmarshal(element.text, &k); err != nil {
+			return errorAt(element.line, other+": %w", err)
 		}
 		keys, hasValues = keys+1, hasValues || len(k.Value) > 0
 		if k.Lease != "" && k.Lease != "0" {
 			r.warn("%s is left out: it has a lease, which belongs to a running program", excerpt(string(k.Key)))
 			return nil
 		}
-		err := r.addStored(string(k.Key), k.Value, line)
-		if err == nil && r.dir+"/" == etcdfile.Dir {
-			r.Files[len(r.Files)-1].Key = &keyspace.Attrs{Created: revisionOf(k.Created), Version: revisionOf(k.Version)}
+		file := File{Body: k.Value, Line: element.line}
+		if r.dir+"/" == etcdfile.Dir {
+			file.Key = &keyspace.Attrs{Created: revisionOf(k.Created), Version: revisionOf(k.Version)}
+			attrs = append(attrs, file.Key)
 		}
-		return err
+		return r.addStored(string(k.Key), file)
 	}
 	var header struct{ Revision json.Number }
 	count := "" // of all keys, even if the list lacks some
-	err = c.each(func(field string, _ int) error {
-		if first, _ := c.peek(); field == "kvs" && first == '[' {
-			return c.each(readKey)
+	err = root.each(func(field []byte, v jsonValue) error {
+		if string(field) == "kvs" && v.text[0] == '[' {
+			return v.each(readKey)
 		}
-		var raw json.RawMessage
-		err := c.Decode(&raw)
-		if err == nil && field == "count" {
-			count = jsonBody(raw)
+		if err := v.checkSize(); err != nil {
+			return err
 		}
-		if err == nil && field == "header" {
-			_ = json.Unmarshal(raw, &header) // without a revision, those of the keys count
+		switch string(field) {
+		case "count":
+			count = string(jsonBody(v.text))
+		case "header":
+			_ = json.Unmarshal(v.text, &header) // without a revision, those of the keys count
 		}
-		return err
+		return nil
 	})
 	if r.dir+"/" == etcdfile.Dir {
 		r.Revision = revisionOf(header.Revision)
 	}
-	for _, f := range r.Files {
-		if f.Key != nil {
-			f.Key.Modified = r.Revision
-		}
+	for _, a := range attrs {
+		a.Modified = r.Revision
 	}
 	switch {
 	case err != nil:

@@ -9,11 +9,12 @@ import (
 
 // A node is a value in a document. A table becomes a directory, and any other value a file.
 type node struct {
-	line  int
-	kind  kind
-	text  string           // of a scalar
-	items []*node          // of a list
-	table map[string]*node // of a table
+	line   int
+	kind   kind
+	origin origin           // of a table or a list in TOML
+	text   string           // of a scalar
+	items  []*node          // of a list
+	table  map[string]*node // of a table
 }
 
 type kind uint8
@@ -33,8 +34,8 @@ func (r *reader) addTable(prefix string, t *node) error {
 		var err error
 		switch n := t.table[name]; n.kind {
 		case table:
-			if r.pathBytes += len(prefix); r.pathBytes > maxPathBytes { // also for tables without files
-				return r.add(name, nil, n.line)
+			if err := r.limits.addPath(prefix); err != nil { // also for tables without files
+				return errorAt(n.line, "%w", err)
 			}
 			err = r.addTable(prefix+name+"/", n)
 		case list:
@@ -54,7 +55,7 @@ func (r *reader) addTable(prefix string, t *node) error {
 // addDocument adds the files of a configuration, which must have some.
 func (r *reader) addDocument(t *node) error {
 	err := r.addTable("", t)
-	if err == nil && len(r.Files) == 0 {
+	if err == nil && r.limits.files == 0 {
 		err = errNoValues
 	}
 	return err

@@ -13,7 +13,8 @@ import (
 // yaml reads one document that is a mapping. It uses the syntax tree, because decoding would turn no into false and 1.10
 // into 1.1.
 func (r *reader) yaml(text []byte) error {
-	var root *yaml.Node
+	var documents []*yaml.Node
+	var lines []int
 	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
 		err := d.Decode(&document)
@@ -23,18 +24,20 @@ func (r *reader) yaml(text []byte) error {
 		if err != nil {
 			return yamlError(err, text)
 		}
-		switch n := document.Content[0]; {
-		case n.Kind == yaml.ScalarNode && n.Value == "": // only a separator
-		case root != nil:
-			return errorAt(n.Line, "a second document begins: import each into a directory of its own")
-		case n.Kind != yaml.MappingNode:
-			return errorAt(n.Line, "it is no mapping, so its values have no names. To store it as one file, use put")
-		default:
-			root = n
+		if n := document.Content[0]; n.Kind != yaml.ScalarNode || n.Value != "" { // else it is only a separator
+			documents, lines = append(documents, n), append(lines, n.Line)
 		}
 	}
-	if root == nil {
+	if len(documents) == 0 {
 		return errNoValues
+	}
+	chosen, err := r.choose(lines)
+	if err != nil {
+		return err
+	}
+	root := documents[chosen]
+	if root.Kind != yaml.MappingNode {
+		return errorAt(root.Line, "it is no mapping, so its values have no names. To store it as one file, use put")
 	}
 	t, err := new(yamlConverter).convert(root, 1)
 	if err != nil {

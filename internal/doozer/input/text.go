@@ -13,6 +13,9 @@ import (
 	"golang.org/x/text/transform"
 )
 
+// MaxJSONValue limits the text of one value in JSON, in bytes. The largest file of any server fits, also in base64.
+const MaxJSONValue = 96 << 20
+
 const byteOrderMark = "\ufeff"
 
 // plainText returns text as UTF-8 without a byte order mark. Text with such a mark may be in UTF-16: some editors and shells write that.

@@ -13,11 +13,10 @@ import (
 // valueFunctions are the functions of templates that do not read the store. Each takes its subject last, so that it
 // works in a pipeline.
 var valueFunctions = template.FuncMap{
-	"split":     split,
-	"join":      join,
-	"parseJSON": parseJSON,
-	"toJSON":    toJSON,
-	"default":   orDefault,
+	"split":   split,
+	"join":    join,
+	"toJSON":  toJSON,
+	"default": orDefault,
 }
 
 // split returns no part for an empty text, so that a range over an empty list writes nothing.
@@ -60,6 +59,8 @@ func parseJSON(text string) (any, error) {
 // float64, a large one would be rounded or printed with an exponent.
 func withIntegers(value any) any {
 	switch v := value.(type) {
+	case nil:
+		return null(nil)
 	case json.Number:
 		if n, err := v.Int64(); err == nil {
 			return n
@@ -83,7 +84,7 @@ func toJSON(value any) (string, error) {
 
 // orDefault keeps 0 and false: a weight of 0 is a decision, not a missing value.
 func orDefault(fallback, value any) any {
-	if value == nil || value == "" {
+	if _, isNull := value.(null); isNull || value == nil || value == "" {
 		return fallback
 	}
 	return value

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/doozer/rights"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/localfile"
 )
@@ -56,6 +58,9 @@ type Renderer struct {
 
 	glob string // of the files that may match
 	has  func(path string) bool
+
+	scope  *access.Scope // of the user, when the sources were read
+	unseen []string      // see noteMissing
 }
 
 // New checks the configuration, and reads the template.
@@ -87,7 +92,7 @@ func (r *Renderer) follow(ctx context.Context) error {
 				return failure
 			}
 			r.LogFailure(failure)
-			err = cmp.Or(r.waitForChange(ctx, rev, failure != nil), r.waitForMore(ctx))
+			err = cmp.Or(r.waitForChange(ctx, rev, failure != nil || len(r.unseen) > 0), r.waitForMore(ctx))
 		}
 		if r.Once || ctx.Err() != nil || !r.canContinue(err) {
 			return err
@@ -98,6 +103,11 @@ func (r *Renderer) follow(ctx context.Context) error {
 // readSources reads the matching files, as of the rev that it returns.
 func (r *Renderer) readSources(ctx context.Context) (rev int64, err error) {
 	err = r.Limited(ctx, func(ctx context.Context) error {
+		if r.template != nil {
+			if r.scope, err = rights.Scope(ctx, r.client); err != nil {
+				return err
+			}
+		}
 		if rev, err = r.client.Rev(ctx); err != nil {
 			return err
 		}
@@ -119,13 +129,13 @@ func (r *Renderer) readSources(ctx context.Context) (rev int64, err error) {
 	return rev, err
 }
 
-// waitForChange returns when a matching file has changed after rev. After a failure, it also returns when it is
+// waitForChange returns when a matching file has changed after rev. With retries, it also returns when it is
 // time to try again.
-func (r *Renderer) waitForChange(ctx context.Context, rev int64, failed bool) error {
-	waiting := ctx
-	if failed {
-		var cancel context.CancelFunc
-		waiting, cancel = context.WithTimeout(ctx, RetryInterval)
+func (r *Renderer) waitForChange(ctx context.Context, rev int64, retries bool) error {
+	waiting, cancel := r.untilNewRights(ctx)
+	defer cancel()
+	if retries {
+		waiting, cancel = context.WithTimeout(waiting, RetryInterval)
 		defer cancel()
 	}
 	ev, err := r.client.Wait(waiting, r.glob, rev+1)
@@ -176,7 +186,11 @@ func (r *Renderer) templateLines() string {
 // updateFile renders the sources, which are as of rev, to the local file, and runs -reload.
 func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 	file := r.File
+	r.unseen = nil
 	body, err := r.sources.render(r.template)
+	if err == nil {
+		err = r.checkUnseen(ctx, rev)
+	}
 	if len(r.sources) == 0 && !r.Empty {
 		err = r.noMatch()
 	}

@@ -57,19 +57,38 @@ func (r *Renderer) parseTemplate(ctx context.Context) (*template.Template, error
 	if err != nil {
 		return nil, fmt.Errorf("-template: %w", err)
 	}
-	get := func(path string, fallback ...any) (string, error) { return r.sources.get(path, fallback) }
+	get := func(path string, fallback ...any) (string, error) {
+		if len(fallback) == 1 && !r.sources.has(absolute(path)) {
+			r.noteMissing(absolute(path))
+		}
+		return r.sources.get(path, fallback)
+	}
+	noteEmpty := func(found []source, arg string) []source {
+		if len(found) == 0 {
+			r.noteMissing(path.Clean(absolute(arg)))
+		}
+		return found
+	}
+	files := func(glob string) ([]source, error) {
+		found, err := r.sources.files(glob)
+		return noteEmpty(found, glob), err
+	}
 	t, err := template.New(path.Base(r.Template)).Option("missingkey=error").Funcs(valueFunctions).Funcs(template.FuncMap{
-		"get":   get,
-		"sh":    shell.Quote,
-		"files": func(glob string) ([]source, error) { return r.sources.files(glob) },
+		"get":       get,
+		"sh":        shell.Quote,
+		"files":     files,
+		"parseJSON": func(text string) (any, error) { return r.sources.parseJSON(text) },
 
 		// consul-template has these.
 		"key":          get,
 		"keyOrDefault": func(path string, fallback any) (string, error) { return get(path, fallback) },
-		"ls":           func(dir string) []source { return r.sources.in(dir) },
+		"ls":           func(dir string) []source { return noteEmpty(r.sources.in(dir), path.Join(dir, "*")) },
 	}).Parse(text)
 	if err != nil && strings.Contains(err.Error(), "not defined") {
 		err = console.Advise(err, templateAdvice+": see "+r.Console.Name+" help render")
+	}
+	if err == nil {
+		refuseMissing(t)
 	}
 	return t, err
 }
@@ -102,14 +121,31 @@ func (s sources) withPrefix(prefix string) sources {
 	return s[:sort.Search(len(s), func(i int) bool { return !strings.HasPrefix(s[i].Path, prefix) })]
 }
 
+func (s sources) has(path string) bool {
+	from := s.from(path)
+	return len(from) > 0 && from[0].Path == path
+}
+
+// parseJSON names the file whose body is no JSON. The text itself may be a secret.
+func (s sources) parseJSON(text string) (any, error) {
+	value, err := parseJSON(text)
+	if err == nil {
+		return value, nil
+	}
+	if i := slices.IndexFunc(s, func(ev client.Event) bool { return sourceOf(ev).Body == text }); i >= 0 {
+		err = fmt.Errorf("%s: %w", s[i].Path, err)
+	}
+	return nil, err
+}
+
 // get returns the body of a source. If it is missing, the result is the fallback, of which there may be one.
 func (s sources) get(path string, fallback []any) (string, error) {
 	if len(fallback) > 1 {
 		return "", fmt.Errorf("%d defaults: give at most one", len(fallback))
 	}
 	path = absolute(path)
-	if from := s.from(path); len(from) > 0 && from[0].Path == path {
-		return sourceOf(from[0]).Body, nil
+	if s.has(path) {
+		return sourceOf(s.from(path)[0]).Body, nil
 	}
 	if len(fallback) == 1 {
 		return fmt.Sprint(fallback[0]), nil

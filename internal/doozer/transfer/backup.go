@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/doozer/rights"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/peer/membership"
@@ -43,6 +45,7 @@ func (t Transfer) Backup(ctx context.Context, file string) error {
 		}
 		if err == nil {
 			fmt.Fprintf(t.Console.Stderr, "%d files with %d bytes, as of rev %d.\n", b.files, b.bytes, b.rev)
+			t.printScope(b.scope)
 		}
 		return err
 	})
@@ -65,6 +68,7 @@ type backup struct {
 	rev          int64
 	cluster      string // its id
 	origin       ctl.Ancestors
+	scope        *access.Scope
 }
 
 // write writes a backup of the state at the rev of t.
@@ -81,6 +85,14 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 	}
 	b.cluster = status.Cluster
 	header := journal.Record{Time: time.Now(), Cluster: status.Cluster, Name: status.Name}
+	var err error
+	if b.scope, err = rights.Scope(ctx, cl); err != nil {
+		return err
+	}
+	if b.scope != nil {
+		text, _ := json.Marshal(b.scope) // cannot fail for plain values
+		header.Scope = string(text)
+	}
 	isLevel3 := status.Level > 0 && !isBelowLevel3(ctx, cl, t.Rev)
 	w, err := journal.NewWriterFor(to, header, isLevel3)
 	if err != nil {
@@ -110,6 +122,9 @@ func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io
 			b.bytes += len(ev.Body)
 		}
 		progress.Step()
+	}
+	if err := checkSameScope(ctx, cl, b.scope); err != nil {
+		return err
 	}
 	end := journal.Record{Kind: journal.StateEnd, Rev: b.rev}
 	if t.Rev == client.Now {
@@ -167,12 +182,23 @@ func (b *backup) keepFormer(t Transfer, file string) error {
 	case err == nil && !hasFiles(old):
 		return nil
 	case cluster != "" && cluster != b.cluster && (err != nil || !b.origin.Includes(cluster, old.Rev)):
+	case err == nil && b.scope != nil && b.isNarrowerThan(f, old):
+		return widerError(file, b.scope)
 	case b.files == 0 && t.Rev == client.Now: // somebody may have deleted all by mistake
 		reason = "The old backup has files, and now there are none"
 	default:
 		return nil
 	}
 	return t.keepAs(file, reason, cmp.Or(localfile.PlainID(cluster), "old"))
+}
+
+// isNarrowerThan reports whether an old backup has files that are outside the scope of the new one.
+func (b *backup) isNarrowerThan(f *os.File, old *journal.State) bool {
+	if b.scope.IsUnknown() {
+		scope, _ := archive.ScopeOf(f, old)
+		return !scope.IsUnknown()
+	}
+	return hasMoreThan(b.scope, old.Files())
 }
 
 // hasFiles reports whether restore would write a file of the state, or cannot read it.
@@ -193,6 +219,13 @@ func (t Transfer) keepFormerCopy(f archive.Copy, file string) error {
 	}
 	defer in.Close()
 	old, err := archive.DecodeCopy(in)
+	isWider := hasMoreThan(f.Scope, archive.InOrder(old.Files))
+	if f.Scope.IsUnknown() {
+		isWider = !old.Scope.IsUnknown() && len(old.Files) > 0
+	}
+	if err == nil && isWider {
+		return widerError(file, f.Scope)
+	}
 	if err != nil || len(old.Files) == 0 || old.Rev <= f.Rev && len(f.Files) > 0 {
 		return nil
 	}

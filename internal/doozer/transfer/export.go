@@ -8,6 +8,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/doozer/rights"
 	"github.com/ha/doozerd/internal/localfile"
 )
 
@@ -31,6 +32,7 @@ func (t Transfer) Export(ctx context.Context, dir, target string, asJSON bool) e
 	if err != nil {
 		return err
 	}
+	t.printScope(copied.Scope)
 	if toFiles {
 		return t.writeDirectory(target, copied)
 	}
@@ -65,6 +67,13 @@ func (t Transfer) read(ctx context.Context, cl *client.Client, dir string) (copi
 	case rev > client.Missing:
 		return copied, fmt.Errorf("%s is a file, not a directory: copy it with get", copied.Dir)
 	}
+	scope, err := rights.Scope(ctx, cl)
+	if err != nil {
+		return copied, err
+	}
+	if !scope.Reads()(dir) {
+		copied.Scope = scope
+	}
 	progress := t.Console.StartProgress("read", 0)
 	defer progress.End()
 	for ev, err := range cl.Walk(ctx, paths.Join(copied.Dir, "**"), copied.Rev) {
@@ -76,5 +85,5 @@ func (t Transfer) read(ctx context.Context, cl *client.Client, dir string) (copi
 			progress.Step()
 		}
 	}
-	return copied, nil
+	return copied, checkSameScope(ctx, cl, scope)
 }

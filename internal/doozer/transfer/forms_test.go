@@ -55,7 +55,8 @@ func TestImportOfForms(t *testing.T) {
 		for form, encode := range forms {
 			source := filepath.Join(t.TempDir(), form)
 			assert.Equal(t, nil, os.WriteFile(source, encode(text), 0o600))
-			files, err := (&importer{Transfer: Transfer{Console: console.Console{Stderr: io.Discard}}}).readFile(t.Context(), source, "/store")
+			im := &importer{Transfer: Transfer{Console: console.Console{Stderr: io.Discard}}}
+			files, err := im.readFile(t.Context(), source, "/store")
 			if problem := problems[form]; problem != "" {
 				assert.T(t, err != nil, form)
 				assert.T(t, strings.HasPrefix(err.Error(), source+": ") && strings.HasSuffix(err.Error(), ": "+problem), err)
@@ -63,7 +64,7 @@ func TestImportOfForms(t *testing.T) {
 			}
 			assert.Equal(t, nil, err, form)
 			assert.Equal(t, 1, len(files), form)
-			body, err := files[0].body()
+			body, err := im.body(files[0])
 			assert.Equal(t, []any{"/store/size", "Größe 1", nil}, []any{files[0].path, string(body), err}, form)
 		}
 	}

@@ -2,15 +2,20 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"iter"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
@@ -20,25 +25,47 @@ import (
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/undo"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
-// A sourceFile is a local file, or a value in one, to be written to the store.
+// maxUnfit is how many files that the store cannot have are named.
+const maxUnfit = 10_000
+
+// A sourceFile is a local file, or a value in one, to be written to the store. There may be a million.
 type sourceFile struct {
-	path string
-	line int // in the source; 0 if it has none
-	body func() ([]byte, error)
-	key  *keyspace.Attrs // see foreign.File
+	path   string
+	key    *keyspace.Attrs // see foreign.File
+	offset int64           // of its body in the spool
+	size   int32
+	line   int32 // in the source; 0 if it has none
 }
 
 // An importer is one run of Import.
 type importer struct {
 	Transfer
 	dir, source string
+	values      *spool           // nil if the source is a local directory
 	unfit       console.Problems // files that the store cannot have
+	moreUnfit   int              // beyond maxUnfit
 	revision    int64            // see foreign.Result
+}
+
+// body reads the content of a file.
+func (im *importer) body(f sourceFile) ([]byte, error) {
+	if im.values != nil {
+		return im.values.read(f.offset, int(f.size))
+	}
+	name, _ := paths.Below(im.dir, f.path)
+	return input.ReadFile(filepath.Join(im.source, filepath.FromSlash(name)))
+}
+
+func (im *importer) close() {
+	if im.values != nil {
+		im.values.close()
+	}
 }
 
 // Import copies the files of a source to the directory dir: a local directory, a copy that Export has made, or a file of
@@ -49,6 +76,7 @@ func (t Transfer) Import(ctx context.Context, dir, source string) error {
 	}
 	t.asks = !t.Partial && !t.DryRun && source != input.Stdio && t.Console.Terminal.Stdin && t.Console.Terminal.Stderr
 	im := importer{Transfer: t, dir: dir, source: source}
+	defer im.close()
 	files, err := im.readSource(ctx)
 	if err != nil {
 		return err
@@ -61,7 +89,7 @@ func (t Transfer) Import(ctx context.Context, dir, source string) error {
 		case t.DryRun:
 			return t.print(p.plan)
 		}
-		if err := p.tryLargest(ctx, cl); err != nil {
+		if err := im.tryLargest(ctx, cl, p.trial); err != nil {
 			return err
 		}
 		return t.count(p.plan, t.changeWithKeys(ctx, cl, p.plan))
@@ -81,33 +109,69 @@ func (im *importer) readSource(ctx context.Context) (files []sourceFile, err err
 	if err != nil {
 		return nil, err
 	}
-	there := map[string]bool{}
-	files = slices.DeleteFunc(files, func(f sourceFile) bool {
-		wasThere, err := there[f.path], store.CheckPath(f.path)
-		switch {
-		case paths.IsCtl(f.path):
-			return true
-		case err != nil:
-			im.refuse(f, err.Error())
-		case wasThere:
-			im.refuse(f, "it is there twice")
-		}
-		there[f.path] = true
-		return err != nil || wasThere
-	})
-	files = slices.DeleteFunc(files, func(f sourceFile) bool {
-		for dir := parent(f.path); dir != ""; dir = parent(dir) {
-			if there[dir] {
-				im.refuse(f, dir+" is a file, too")
-				return true
-			}
-		}
-		return false
-	})
+	files = im.withoutUnfit(slices.DeleteFunc(files, func(f sourceFile) bool { return paths.IsCtl(f.path) }))
 	if i := slices.IndexFunc(files, isHiddenFromEtcd); i >= 0 {
 		im.Console.Warn("clients of etcd will not find %s: each of their keys is one file directly in %s", files[i].path, etcdfile.Dir)
 	}
 	return files, im.settleUnfit(ctx)
+}
+
+// withoutUnfit refuses the files whose paths are not valid, or in the way of each other.
+func (im *importer) withoutUnfit(files []sourceFile) []sourceFile {
+	const isTwice = -1
+	conflicts := make([]int32, len(files)) // isTwice, or the length of the path of a file above
+	var above []string
+	for i, path := range inDirectoryOrder(files) {
+		for len(above) > 0 && above[len(above)-1] != path && !isInside(above[len(above)-1], path) {
+			above = above[:len(above)-1]
+		}
+		switch {
+		case len(above) == 0:
+		case above[len(above)-1] == path:
+			conflicts[i] = isTwice
+			continue
+		default:
+			conflicts[i] = int32(len(above[len(above)-1]))
+		}
+		above = append(above, path)
+	}
+	isFit := func(i int) bool { return store.CheckPath(files[i].path) == nil && conflicts[i] != isTwice }
+	for i, f := range files {
+		if err := store.CheckPath(f.path); err != nil {
+			im.refuse(f, err.Error())
+		} else if conflicts[i] == isTwice {
+			im.refuse(f, "it is there twice")
+		}
+	}
+	kept := files[:0]
+	for i, f := range files {
+		switch {
+		case !isFit(i):
+		case conflicts[i] > 0:
+			im.refuse(f, f.path[:conflicts[i]]+" is a file, too")
+		default:
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+// inDirectoryOrder yields the index and the path of each file. Those with the same path keep their order.
+func inDirectoryOrder(files []sourceFile) iter.Seq2[int, string] {
+	order := make([]int32, len(files))
+	for i := range order {
+		order[i] = int32(i)
+	}
+	slices.SortFunc(order, func(a, b int32) int {
+		return cmp.Or(store.ComparePaths(files[a].path, files[b].path), cmp.Compare(a, b))
+	})
+	return func(yield func(int, string) bool) {
+		for _, i := range order {
+			if !yield(int(i), files[i].path) {
+				return
+			}
+		}
+	}
 }
 
 func isHiddenFromEtcd(f sourceFile) bool {
@@ -121,6 +185,10 @@ func isHiddenFromEtcd(f sourceFile) bool {
 
 // refuse notes that the store cannot have a file.
 func (im *importer) refuse(f sourceFile, why string) {
+	if len(im.unfit) == maxUnfit {
+		im.moreUnfit++
+		return
+	}
 	if f.line > 0 {
 		why += " (" + im.place(f) + ")"
 	}
@@ -134,7 +202,10 @@ func (im *importer) place(f sourceFile) string {
 // settleUnfit returns an error if the store cannot have some files, unless the user wants to leave them out.
 func (im *importer) settleUnfit(ctx context.Context) error {
 	unfit := im.unfit
-	im.unfit = nil
+	if im.moreUnfit > 0 {
+		unfit = append(unfit, fmt.Sprintf("%d more files", im.moreUnfit))
+	}
+	im.unfit, im.moreUnfit = nil, 0
 	switch {
 	case len(unfit) == 0:
 		return nil
@@ -166,13 +237,18 @@ func (t Transfer) importLine(dir, source string, partial bool) string {
 	if t.Format != "" {
 		words = append(words, "-format", string(t.Format))
 	}
+	if t.Document != 0 {
+		words = append(words, "-document", strconv.Itoa(t.Document))
+	}
 	return shell.Line(append(words, dir, source))
 }
 
 // ImportLine returns the command that imports as much of a local source as the store can have.
 func (t Transfer) ImportLine(ctx context.Context, dir, source string) string {
 	t.Console.Stderr = io.Discard // the command itself will say what there is to say
-	_, err := (&importer{Transfer: t, dir: dir, source: source}).readSource(ctx)
+	im := importer{Transfer: t, dir: dir, source: source}
+	defer im.close()
+	_, err := im.readSource(ctx)
 	return t.importLine(dir, source, errors.As(err, new(unfitError)))
 }
 
@@ -194,97 +270,98 @@ type importPlan struct {
 }
 
 // tryLargest writes the trial alone, so that a refusal leaves the store as it was.
-func (p importPlan) tryLargest(ctx context.Context, cl *client.Client) error {
-	if p.trial.path == "" {
+func (im *importer) tryLargest(ctx context.Context, cl *client.Client, trial sourceFile) error {
+	if trial.path == "" {
 		return nil
 	}
-	body, err := p.trial.body()
+	body, err := im.body(trial)
 	if err == nil {
-		_, err = cl.Set(ctx, p.trial.path, client.Clobber, body)
+		_, err = cl.Set(ctx, trial.path, client.Clobber, body)
 	}
-	return console.WithPath(p.trial.path, err)
+	return console.WithPath(trial.path, err)
 }
 
 // plan returns a plan to set the files whose content differs from the store's. It finds what would stop that halfway.
+// It reuses the memory of files.
 func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceFile) (p importPlan, err error) {
-	sizes, err := im.compare(ctx, cl, files)
+	stored, err := im.compare(ctx, cl, files)
 	if err != nil {
 		return p, err
 	}
 	status := statusOf(ctx, cl)
-	limit, largest := status.MaxValue, 0
-	p.keys = savedKeys{revision: im.revision, hasKeys: im.revision > 0}
-	var changed []sourceFile
+	limit := status.MaxValue
+	p.keys = savedKeys{revision: im.revision, hasKeys: im.revision > 0, isForeign: im.revision > 0}
+	p.set = make([]storedFile, 0, len(files))
+	changed := files[:0]
 	for i, f := range files {
-		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && sizes[i] <= keyspace.MaxValue; {
-		case sizes[i] == unchanged:
+		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && f.size <= keyspace.MaxValue; {
+		case stored[i] == unchanged:
 			p.keys.see(f.path, f.key)
-		case limit > 0 && sizes[i] > limit && !fitsAsKey:
+		case limit > 0 && int(f.size) > limit && !fitsAsKey:
 			im.refuse(f, fmt.Sprintf("it is larger than %d bytes, the limit of doozerd -max-value", limit))
 		default:
 			changed = append(changed, f)
-			p.set = append(p.set, storedFile{f.path, client.Clobber})
+			p.set = append(p.set, storedFile{f.path, client.Clobber, int(stored[i]), int(f.size)})
 			p.keys.add(f.path, f.key)
-			if sizes[i] > largest {
-				largest, p.trial = sizes[i], f
+			if f.size > p.trial.size {
+				p.trial = f
 			}
 		}
 	}
-	if limit > 0 || largest <= wire.DefaultMaxValue {
+	if limit > 0 || p.trial.size <= wire.DefaultMaxValue {
 		p.trial = sourceFile{}
 	} else if im.DryRun {
-		im.Console.Warn("%s has %d bytes. The server does not report its limit, which is %d by default", p.trial.path, largest, wire.DefaultMaxValue)
+		im.Console.Warn("%s has %d bytes. The server does not report its limit, which is %d by default", p.trial.path, p.trial.size, wire.DefaultMaxValue)
 	}
 	p.bodies = func(yield func([]byte, error) bool) {
 		for _, f := range changed {
-			if body, err := f.body(); !yield(body, err) || err != nil {
+			if body, err := im.body(f); !yield(body, err) || err != nil {
 				return
 			}
 		}
 	}
-	if err := im.checkDirectories(ctx, cl, changed); err != nil {
+	newDirs, err := sizeOfNewDirs(ctx, cl, inDirectoryOrder(changed), func(i int, err error) error { return im.blame(changed[i], err) })
+	if err != nil {
 		return p, err
 	}
-	return p, im.settleUnfit(ctx)
+	if err := im.settleUnfit(ctx); err != nil {
+		return p, err
+	}
+	return p, p.check(ctx, cl, status, newDirs)
 }
 
-// unchanged is in the place of a size if the store has the file already.
-const unchanged = -1
+// unchanged is in the place of a length if the store has the file already.
+const unchanged = undo.Absent - 1
 
-// compare returns the size of each file that has to be written.
-func (im *importer) compare(ctx context.Context, cl *client.Client, files []sourceFile) ([]int, error) {
+// compare returns the length that each file has in the store, or undo.Absent, or unchanged. It corrects the sizes of the
+// files: a local one may not be as large as it says.
+func (im *importer) compare(ctx context.Context, cl *client.Client, files []sourceFile) ([]int32, error) {
 	progress := im.Console.StartProgress("compared", len(files))
 	defer progress.End()
-	sizes := make([]int, len(files))
-	return sizes, parallel.Each(len(files), func(i int) error {
+	stored := make([]int32, len(files))
+	room := semaphore.NewWeighted(maxInFlight)
+	return stored, parallel.Each(len(files), func(i int) error {
 		defer progress.Step()
-		want, err := files[i].body()
+		size := min(int64(files[i].size), maxInFlight)
+		if err := room.Acquire(ctx, size); err != nil {
+			return err
+		}
+		defer room.Release(size)
+		want, err := im.body(files[i])
 		if err != nil {
 			return err
 		}
+		files[i].size = int32(len(want))
 		body, rev, err := cl.Get(ctx, files[i].path, client.Now)
-		if sizes[i] = len(want); rev != client.Missing && bytes.Equal(body, want) {
-			sizes[i] = unchanged
+		switch {
+		case rev == client.Missing:
+			stored[i] = undo.Absent
+		case bytes.Equal(body, want):
+			stored[i] = unchanged
+		default:
+			stored[i] = int32(len(body))
 		}
 		return im.blame(files[i], err)
-	})
-}
-
-// checkDirectories returns ErrNotDir if the store has a file where one of these needs a directory.
-func (im *importer) checkDirectories(ctx context.Context, cl *client.Client, files []sourceFile) error {
-	needs := map[string]sourceFile{}
-	for _, f := range files {
-		for dir := parent(f.path); dir != "" && needs[dir].path == ""; dir = parent(dir) {
-			needs[dir] = f
-		}
-	}
-	dirs := slices.Sorted(maps.Keys(needs))
-	return parallel.Each(len(dirs), func(i int) error {
-		rev, _, err := cl.Stat(ctx, dirs[i], client.Now)
-		if err == nil && rev > client.Missing {
-			err = &client.Error{Code: client.NotDir}
-		}
-		return im.blame(needs[dirs[i]], err)
 	})
 }
 

@@ -18,10 +18,11 @@ import (
 
 // savedKeys is what a source has of keys besides their values.
 type savedKeys struct {
-	revision int64                      // of the source
-	attrs    map[string]*keyspace.Attrs // of the keys to write, by their paths
-	leases   map[int64]keyspace.Lease
-	hasKeys  bool // even if the cluster has all their values
+	revision  int64                      // of the source
+	attrs     map[string]*keyspace.Attrs // of the keys to write, by their paths
+	leases    map[int64]keyspace.Lease
+	hasKeys   bool // even if the cluster has all their values
+	isForeign bool // the revisions of the source have another meaning in this cluster
 }
 
 // see notes a file, whether or not it is written. It reports whether that is a key with the attributes a.
@@ -75,20 +76,32 @@ func hasOtherOwner(present client.Event, saved store.Event) bool {
 	return !saved.Key.HasLease() || saved.Key.Lease != present.Key.Lease
 }
 
-// isAheadOf reports whether the source has keys, and the cluster is known to have a lower revision.
-func (s *savedKeys) isAheadOf(ctx context.Context, cl *client.Client) bool {
-	if !s.hasKeys {
-		return false
-	}
+// revisionOf returns the revision of etcd's keys, or 0 if the tree does not show it to this client.
+func revisionOf(ctx context.Context, cl *client.Client) int64 {
 	for ev, err := range cl.WatchState(ctx, store.LevelPath) { // a Get lacks the counters
-		return err == nil && ev.Key != nil && ev.Key.Modified < s.revision
+		if err == nil && ev.Key != nil {
+			return ev.Key.Modified
+		}
+		break
 	}
-	return false
+	return 0
+}
+
+// recordLevel makes a plain new node record the level that it reports, and reports whether it has done so. The first
+// transaction of keys would do that, too, and give all keys new revs after a plan was made.
+func recordLevel(ctx context.Context, cl *client.Client) bool {
+	rev, _, err := cl.Stat(ctx, store.LevelPath, client.Now)
+	return err == nil && rev == client.Missing && statusOf(ctx, cl).Level >= store.LevelKeys && cl.RaiseLevel(ctx) == nil
 }
 
 // changeWithKeys is change for a plan that may have keys. It writes them after the other files.
 func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan) error {
-	if len(p.keys.attrs) == 0 && !p.keys.isAheadOf(ctx, cl) {
+	if !p.keys.hasKeys {
+		return t.change(ctx, cl, p)
+	}
+	revision := revisionOf(ctx, cl)
+	isAhead := revision > 0 && revision < p.keys.revision
+	if len(p.keys.attrs) == 0 && !isAhead {
 		return t.change(ctx, cl, p)
 	}
 	status := statusOf(ctx, cl)
@@ -103,6 +116,13 @@ func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan)
 	} else if err != nil {
 		return err
 	}
+	// This cluster lacks the history of the source. A reader with one of its revisions must be told to begin anew.
+	lacksHistory := p.keys.isForeign || revision < p.keys.revision
+	if lacksHistory {
+		if err := w.compact(ctx); err != nil {
+			return err
+		}
+	}
 	isKey := func(f storedFile) bool { _, ok := etcdfile.KeyOf(f.path); return ok }
 	if err := t.change(ctx, cl, p.without(isKey)); err != nil {
 		return err
@@ -113,8 +133,12 @@ func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan)
 	err := w.write(ctx, keys)
 	if progress.End(); err != nil {
 		t.Console.Warn("%d of %d keys were changed. Repeat the command to change the others.", progress.Done(), len(keys.del)+len(keys.set))
+		return err
 	}
-	return err
+	if lacksHistory { // at the last revision of the source, its keys were not here yet
+		return w.compact(ctx)
+	}
+	return nil
 }
 
 // changeWithoutAttrs writes keys as plain files. It refuses those with a lease, which would then never expire, unless
@@ -132,7 +156,7 @@ func (t Transfer) changeWithoutAttrs(ctx context.Context, cl *client.Client, p p
 
 // without returns the plan without some files.
 func (p plan) without(isLeftOut func(storedFile) bool) plan {
-	rest := plan{del: slices.DeleteFunc(slices.Clone(p.del), isLeftOut), set: slices.DeleteFunc(slices.Clone(p.set), isLeftOut)}
+	rest := plan{del: filesWithout(p.del, isLeftOut), set: filesWithout(p.set, isLeftOut)}
 	rest.bodies = func(yield func([]byte, error) bool) {
 		i := 0
 		for body, err := range p.bodies {
@@ -140,6 +164,19 @@ func (p plan) without(isLeftOut func(storedFile) bool) plan {
 				return
 			}
 			i++
+		}
+	}
+	return rest
+}
+
+// filesWithout does not copy the list if it keeps all of it, or nothing.
+func filesWithout(files []storedFile, isLeftOut func(storedFile) bool) (rest []storedFile) {
+	if !slices.ContainsFunc(files, isLeftOut) {
+		return files
+	}
+	for _, f := range files {
+		if !isLeftOut(f) {
+			rest = append(rest, f)
 		}
 	}
 	return rest
@@ -222,6 +259,15 @@ func (w *keyWriter) flush(ctx context.Context) error {
 	}
 	w.txn, w.keys, w.size = keyspace.Txn{}, 0, 0
 	return nil
+}
+
+// compact discards the history before the present revision.
+func (w *keyWriter) compact(ctx context.Context) error {
+	_, err := w.send(ctx, keyspace.Do(keyspace.Op{Kind: keyspace.Compact, Revision: revisionOf(ctx, w.client)}))
+	if refused := new(client.Error); errors.As(err, &refused) && refused.Detail == keyspace.ErrCompacted.Error() {
+		return nil
+	}
+	return err
 }
 
 // send repeats a transaction once if the connection was lost.

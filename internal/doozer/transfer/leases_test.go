@@ -139,3 +139,28 @@ func TestImportOfOnlyLeasedKeysRaisesTheRevision(t *testing.T) {
 	assert.Equal(t, int64(1000), r.keys().Revision())
 	assert.Equal(t, 0, len(withLeases(r.keys())))
 }
+
+// A reader that comes with a revision of the source must list again. This cluster never had that history.
+func TestRevisionsOfTheSourceAreCompacted(t *testing.T) {
+	isCompacted := func(r *leaseRig, revision int64) {
+		_, readErr := r.keys().At(revision, keyspace.Everything())
+		_, watchErr := r.keys().Changes(revision)
+		assert.Equal(t, []error{keyspace.ErrCompacted, keyspace.ErrCompacted}, []error{readErr, watchErr}, revision)
+	}
+	r := newLeaseRig(t)
+	r.importKey(5000)
+	isCompacted(r, 4000)
+	isCompacted(r, 5000)
+
+	r.backup()
+	other := newLeaseRig(t) // its own revisions are higher
+	other.do(keyspace.Op{Kind: keyspace.Advance, Revision: 9000})
+	other.file = r.file
+	other.restore()
+	isCompacted(other, 5001)
+
+	r.put("k", "changed", 0) // a cluster keeps its own history
+	r.restore()
+	_, err := r.keys().At(5001, keyspace.Everything())
+	assert.Equal(t, nil, err)
+}

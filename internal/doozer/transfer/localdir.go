@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/parallel"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/localfile"
@@ -129,9 +129,11 @@ func (t Transfer) readDirectory(local, dir string) (files []sourceFile, err erro
 				return fs.SkipDir
 			}
 		case !entry.IsDir():
-			files = append(files, sourceFile{path: paths.Join(dir, name), body: func() ([]byte, error) {
-				return input.ReadFile(filepath.Join(local, filepath.FromSlash(name)))
-			}})
+			info, err := fs.Stat(root, name)
+			if err != nil {
+				return err
+			}
+			files = append(files, sourceFile{path: paths.Join(dir, name), size: int32(min(info.Size(), math.MaxInt32))})
 		}
 		return nil
 	})

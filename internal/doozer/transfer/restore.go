@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/undo"
 	"github.com/ha/doozerd/store"
 )
 
@@ -79,7 +80,13 @@ func (r Restore) checkComplete(s *archive.State) error {
 
 // restore restores the file at the path, or all files below it.
 func (r Restore) restore(ctx context.Context, cl *client.Client, s *archive.State) error {
+	if r.DeleteOthers && s.Scope.IsUnknown() {
+		return input.NameError(r.File, fmt.Errorf("it has %v, so -delete could delete too much: leave that out", s.Scope))
+	}
 	p, err := r.compare(ctx, cl, s)
+	if err == nil && len(p.keys.attrs) > 0 && !r.DryRun && recordLevel(ctx, cl) {
+		p, err = r.compare(ctx, cl, s) // the keys have new revs
+	}
 	switch {
 	case err != nil:
 		return err
@@ -87,9 +94,17 @@ func (r Restore) restore(ctx context.Context, cl *client.Client, s *archive.Stat
 		return input.NameError(r.File, fmt.Errorf("%w key with the prefix %s", ErrAbsent, console.Printable(*r.keyPrefix)))
 	case p.found == 0 && r.Path != "/":
 		return input.NameError(r.File, fmt.Errorf("%w %s", ErrAbsent, r.Path))
-	case r.DryRun:
+	}
+	if err := p.checkSorted(ctx, cl, true); err != nil {
+		return err
+	}
+	if r.DeleteOthers && !s.Scope.Reads()(r.Path) {
+		r.Console.Warn("%s has %s. Nothing else is deleted", input.DisplayName(r.File), console.Printable(s.Scope.String()))
+	}
+	if r.DryRun {
 		return r.print(p.plan)
 	}
+	p.keys.isForeign = len(p.keys.attrs) > 0 && s.Cluster != "" && !isOwnPast(ctx, cl, s)
 	if err := r.Console.Confirm(ctx, p.losses(), "nothing was restored"); err != nil {
 		return err
 	}
@@ -115,7 +130,7 @@ func (r Restore) compare(ctx context.Context, cl *client.Client, s *archive.Stat
 	next, stop := iter.Pull2(selectedFiles(ctx, cl, selected))
 	defer stop()
 	present, err, more := next()
-	m := planner{keepOthers: !r.DeleteOthers}
+	m := planner{keepOthers: !r.DeleteOthers, inScope: s.Scope.Reads()}
 	m.plan.keys.revision = s.Rev // at level 2
 	progress := r.Console.StartProgress("compared", 0)
 	defer progress.End()
@@ -174,7 +189,8 @@ func selectedFiles(ctx context.Context, cl *client.Client, s paths.Selection) it
 // A planner makes a restorePlan. It gets the files of both sides in directory order.
 type planner struct {
 	plan       restorePlan
-	keepOthers bool // files that only the cluster has
+	keepOthers bool                   // files that only the cluster has
+	inScope    func(path string) bool // of the backup, which tells nothing about other files
 	unfit      console.Problems
 	kept       string // the last file that only the cluster has, and that stays
 	created    string // the last file that the cluster does not have yet
@@ -185,8 +201,9 @@ type planner struct {
 func (m *planner) addOther(present client.Event) {
 	isBound := present.Session != "" || present.Key.HasLease()
 	hidesKey := present.Path == m.key+etcdfile.OtherName // at level 2
-	if (!m.keepOthers || hidesKey) && !isBound && !etcdfile.IsMetadata(present.Path) {
-		m.plan.del = append(m.plan.del, storedFile{present.Path, present.Rev})
+	isUnwanted := !m.keepOthers && m.inScope(present.Path)
+	if (isUnwanted || hidesKey) && !isBound && !etcdfile.IsMetadata(present.Path) {
+		m.plan.del = append(m.plan.del, storedFile{present.Path, present.Rev, len(present.Body), undo.Absent})
 		return
 	}
 	m.kept = present.Path
@@ -225,10 +242,11 @@ func (m *planner) addSaved(file store.Event, present client.Event) {
 	if isInside(m.created, file.Path) {
 		m.unfit.Add(file.Path, m.created+" is a file, too")
 	}
+	before := len(present.Body)
 	if present.Rev == client.Missing {
-		m.created = file.Path
+		m.created, before = file.Path, undo.Absent
 	}
-	m.plan.set = append(m.plan.set, storedFile{file.Path, present.Rev})
+	m.plan.set = append(m.plan.set, storedFile{file.Path, present.Rev, before, len(file.Body)})
 	m.plan.keys.add(file.Path, file.Key)
 }
 

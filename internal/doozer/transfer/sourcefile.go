@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/store"
 )
 
 const (
@@ -20,9 +22,6 @@ const (
 
 	// startSize is how many bytes of a file tell whether it is a copy, and which limit it has.
 	startSize = 4 << 10
-
-	// maxWarnings is how many warnings about one file are printed.
-	maxWarnings = 100
 )
 
 // readFile reads the files that a local file describes.
@@ -32,73 +31,131 @@ func (im *importer) readFile(ctx context.Context, name, dir string) (files []sou
 		return nil, input.NameError(name, err)
 	}
 	defer in.Close()
-	found, err := im.parse(in, name, dir)
+	found := spooledFiles{spool: new(spool)}
+	im.values = found.spool
+	err = im.parse(in, name, dir, found.add)
+	if err == nil {
+		files, err = found.list()
+	}
 	if err != nil {
 		return nil, input.NameError(name, in.Explain(err))
 	}
-	files = make([]sourceFile, len(found))
-	for i, f := range found {
-		files[i] = sourceFile{f.Path, f.Line, func() ([]byte, error) { return found[i].Body, nil }, f.Key}
-	}
 	return files, nil
 }
 
-func (im *importer) parse(in *input.File, name, dir string) ([]foreign.File, error) {
+// spooledFiles collects the files of a source. While its text is in memory, their paths stay in the spool, too.
+type spooledFiles struct {
+	spool     *spool
+	files     []sourceFile // without paths
+	pathSizes []int32      // each path precedes its body
+}
+
+func (s *spooledFiles) add(f foreign.File) error {
+	if _, err := s.spool.add([]byte(f.Path)); err != nil {
+		return err
+	}
+	offset, err := s.spool.add(f.Body)
+	s.files = append(s.files, sourceFile{key: f.Key, offset: offset, size: int32(len(f.Body)), line: int32(f.Line)})
+	s.pathSizes = append(s.pathSizes, int32(len(f.Path)))
+	return err
+}
+
+// list returns the files with their paths.
+func (s *spooledFiles) list() ([]sourceFile, error) {
+	if err := s.spool.flush(); err != nil {
+		return nil, err
+	}
+	for i, n := range s.pathSizes {
+		path, err := s.spool.read(s.files[i].offset-int64(n), int(n))
+		if err != nil {
+			return nil, err
+		}
+		s.files[i].path = string(path)
+	}
+	return s.files, nil
+}
+
+func (im *importer) parse(in *input.File, name, dir string, add func(foreign.File) error) error {
 	if isJournal(in) {
-		return nil, errors.New("it is a backup or a journal: write it back with restore")
+		return errors.New("it is a backup or a journal: write it back with restore")
 	}
 	text, err := in.Text()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	start, _ := text.Peek(startSize) // an error comes again
 	if im.Format == "" && archive.IsCopy(start) {
-		return readCopy(in, dir)
+		return readCopy(in, dir, add)
 	}
 	all, err := in.AllText(foreign.MaxSize(start))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	result, err := foreign.Source{Name: name, Format: im.Format, Dir: dir}.Read(all)
+	result, err := foreign.Source{Name: name, Format: im.Format, Dir: dir, Document: im.Document, Add: add}.Read(all)
 	if im.Format == "" && result.Format != "" {
 		im.Console.Warn("%s is read as %s; -format names another format", input.DisplayName(name), result.Format)
 	}
-	for i, warning := range result.Warnings {
-		if i == maxWarnings {
-			im.Console.Warn("and %d more warnings", len(result.Warnings)-i)
-			break
-		}
+	for _, warning := range result.Warnings {
 		im.Console.Warn("%s: %s", input.DisplayName(name), warning)
 	}
+	if result.MoreWarnings > 0 {
+		im.Console.Warn("and %d more warnings", result.MoreWarnings)
+	}
 	im.revision = result.Revision
-	return result.Files, err
+	return err
 }
 
-func readCopy(in *input.File, dir string) (files []foreign.File, err error) {
-	if _, err := in.TextSize(maxSourceSize); errors.Is(err, input.ErrTooLarge) { // DecodeCopy says more about other errors
-		return nil, fmt.Errorf("%w: copy it with backup and restore", err)
+func readCopy(in *input.File, dir string, add func(foreign.File) error) error {
+	const remedy = "copy it with backup and restore"
+	if _, err := in.TextSize(maxSourceSize); errors.Is(err, input.ErrTooLarge) { // ScanCopy says more about other errors
+		return fmt.Errorf("%w: %s", err, remedy)
 	}
 	text, err := in.Text()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	copied, err := archive.DecodeCopy(text)
+	unsorted := spooledFiles{spool: new(spool)}
+	defer unsorted.spool.close()
+	var revs []int64
+	var limits foreign.Limits
+	copied, err := archive.ScanCopy(text, func(ev client.Event) error {
+		if err := limits.Add(ev.Path); err != nil {
+			return fmt.Errorf("%w: %s", err, remedy)
+		}
+		revs = append(revs, ev.Rev)
+		return unsorted.add(foreign.File{Path: ev.Path, Body: ev.Body})
+	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for i, ev := range copied.Files {
-		name, ok := paths.Below(copied.Dir, ev.Path)
+	files, err := unsorted.list()
+	if err != nil {
+		return err
+	}
+	for i, f := range files {
+		name, ok := paths.Below(copied.Dir, f.path)
 		if !ok {
-			return nil, fmt.Errorf("%s is not in %s", ev.Path, copied.Dir)
+			return fmt.Errorf("%s is not in %s", f.path, copied.Dir)
 		}
-		copied.Files[i].Path = paths.Join(dir, name)
+		files[i].path = paths.Join(dir, name)
 	}
-	for file := range archive.WithKeys(archive.InOrder(copied.Files)) {
-		if !etcdfile.IsMetadata(file.Path) {
-			files = append(files, foreign.File{Path: file.Path, Body: file.Body, Key: file.Key})
+	sorted := func(yield func(store.Event, error) bool) {
+		for i, path := range inDirectoryOrder(files) {
+			body, err := unsorted.spool.read(files[i].offset, int(files[i].size))
+			if !yield(store.Event{Op: store.Set, Rev: revs[i], Path: path, Body: body}, err) {
+				return
+			}
 		}
 	}
-	return files, nil
+	for file, err := range archive.WithKeys(sorted) {
+		if err == nil && !etcdfile.IsMetadata(file.Path) {
+			err = add(foreign.File{Path: file.Path, Body: file.Body, Key: file.Key})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func isJournal(in *input.File) bool {

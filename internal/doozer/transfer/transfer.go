@@ -3,37 +3,48 @@
 package transfer
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/parallel"
+	"github.com/ha/doozerd/peer/membership"
 )
 
 // maxAtOnce is how many bytes are written in one transaction. It is the limit of a server, unless that was changed.
 const maxAtOnce = 1 << 20
 
+// maxInFlight limits the bytes of the values that are read or written at the same time. A larger value is alone.
+const maxInFlight = 32 << 20
+
 // A Transfer is one run of a command that copies or deletes files.
 type Transfer struct {
-	Console console.Console
-	Connect func(context.Context, func(context.Context, *client.Client) error) error // calls a function with a client
-	Rev     int64                                                                    // of the state to read; client.Now: the present one
-	DryRun  bool                                                                     // only print what would change
-	Partial bool                                                                     // leave out what cannot be copied
-	Format  foreign.Format                                                           // of the source of an import; "": detect it
-	asks    bool                                                                     // ask whether to do that
+	Console  console.Console
+	Connect  func(context.Context, func(context.Context, *client.Client) error) error // calls a function with a client
+	Rev      int64                                                                    // of the state to read; client.Now: the present one
+	DryRun   bool                                                                     // only print what would change
+	Partial  bool                                                                     // leave out what cannot be copied
+	Format   foreign.Format                                                           // of the source of an import; "": detect it
+	Document int                                                                      // of a source with several, from 1 on; 0: none is chosen
+	asks     bool                                                                     // ask whether to do that
 }
 
 // Delete deletes files, whatever they are by now. In a dry run, it prints them instead.
 func (t Transfer) Delete(ctx context.Context, cl *client.Client, files []string) error {
 	p := plan{}
 	for _, path := range files {
-		p.del = append(p.del, storedFile{path, client.Clobber})
+		p.del = append(p.del, storedFile{path: path, rev: client.Clobber})
+	}
+	if err := p.check(ctx, cl, membership.Status{}, 0); err != nil {
+		return err
 	}
 	if t.DryRun {
 		return t.print(p)
@@ -53,17 +64,19 @@ type plan struct {
 type storedFile struct {
 	path string
 	rev  int64
+
+	before, after int // its length, or undo.Absent
 }
 
 func (t Transfer) print(p plan) error {
-	var lines bytes.Buffer
+	out := bufio.NewWriter(t.Console.Stdout)
 	for _, f := range p.del {
-		fmt.Fprintln(&lines, "del", f.path)
+		_ = t.Console.Show(out, fmt.Appendln(nil, "del", f.path)) // Flush returns the error
 	}
 	for _, f := range p.set {
-		fmt.Fprintln(&lines, "set", f.path)
+		_ = t.Console.Show(out, fmt.Appendln(nil, "set", f.path))
 	}
-	return t.Console.Show(t.Console.Stdout, lines.Bytes())
+	return console.AsOutputError(out.Flush())
 }
 
 // count prints on a terminal how many files were written or deleted, unless err is an error. It returns err.
@@ -130,9 +143,9 @@ func changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, er
 // changeEach makes the changes one by one, many at the same time. A deleted file may have been in the way of a directory, so
 // all deletes come first.
 func (t Transfer) changeEach(ctx context.Context, cl *client.Client, p plan) error {
-	err := t.inParallel(len(p.del), func(yield func(string, func() error) bool) {
+	err := t.inParallel(len(p.del), func(yield func(storedFile, func() error) bool) {
 		for _, f := range p.del {
-			if !yield(f.path, func() error { return cl.Del(ctx, f.path, f.rev) }) {
+			if !yield(f, func() error { return cl.Del(ctx, f.path, f.rev) }) {
 				return
 			}
 		}
@@ -140,15 +153,15 @@ func (t Transfer) changeEach(ctx context.Context, cl *client.Client, p plan) err
 	if err != nil || len(p.set) == 0 {
 		return err
 	}
-	return t.inParallel(len(p.set), func(yield func(string, func() error) bool) {
+	return t.inParallel(len(p.set), func(yield func(storedFile, func() error) bool) {
 		left := p.set
 		for body, err := range p.bodies {
 			if err != nil {
-				yield("", func() error { return err })
+				yield(storedFile{}, func() error { return err })
 				return
 			}
 			f := left[0]
-			if !yield(f.path, func() error { return f.write(ctx, cl, body) }) {
+			if !yield(f, func() error { return f.write(ctx, cl, body) }) {
 				return
 			}
 			left = left[1:]
@@ -169,20 +182,30 @@ func (f storedFile) write(ctx context.Context, cl *client.Client, body []byte) e
 
 // inParallel changes the files with these paths, many at the same time, and repeats a change with an unknown outcome. It stops at the first
 // error, and then prints how many were changed.
-func (t Transfer) inParallel(total int, changes iter.Seq2[string, func() error]) error {
+func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() error]) error {
+	room := semaphore.NewWeighted(maxInFlight)
 	progress := t.Console.StartProgress("changed", total)
 	err := parallel.All(func(yield func(func() error) bool) {
-		for path, change := range changes {
+		for f, change := range changes {
+			path, size := f.path, min(int64(max(f.after, 1)), maxInFlight)
+			_ = room.Acquire(context.Background(), size) // cannot fail, and each change ends with its context
 			if !yield(func() error {
 				err := change()
 				if errors.Is(err, client.ErrUnknownOutcome) {
 					err = change()
+				}
+				room.Release(size)
+				if errors.Is(err, client.ErrNoSpace) { // the server counts too much for writes in progress
+					_ = room.Acquire(context.Background(), maxInFlight)
+					err = change()
+					room.Release(maxInFlight)
 				}
 				if err == nil {
 					progress.Step()
 				}
 				return console.WithPath(path, err)
 			}) {
+				room.Release(size)
 				return
 			}
 		}

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -14,6 +17,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
@@ -97,4 +101,36 @@ func TestRestoreAfterUnknownOutcome(t *testing.T) {
 	_, last, err := tree.Get("/config/new")
 	assert.Equal(t, []any{first + 3, nil}, []any{last, err})
 	assert.Equal(t, last+4, tree.Rev()) // the guards have refused to write them again
+}
+
+// Release 1.3.0 has recorded no scope in the backup of a user.
+func TestOldBackupOfAUserDeletesNothing(t *testing.T) {
+	r := newLeaseRig(t)
+	var file bytes.Buffer
+	w, err := journal.NewWriterFor(&file, journal.Record{}, true)
+	assert.Equal(t, nil, errors.Join(err, w.Write(journal.Record{Kind: journal.File, Rev: 1, Path: "/own"}),
+		w.Write(journal.Record{Kind: journal.StateEnd, Rev: 1}), w.Flush(), os.WriteFile(r.file, file.Bytes(), 0o600)))
+	err = Restore{Transfer: r.Transfer, File: r.file, Path: "/", DeleteOthers: true}.Run(t.Context())
+	assert.T(t, err != nil && strings.Contains(err.Error(), "one user may read"), err)
+	r.restore()
+}
+
+// The values of a large source do not stay in memory.
+func TestLargeSourceIsSpooled(t *testing.T) {
+	value := strings.Repeat("v", 1<<20)
+	var text bytes.Buffer
+	for i := range 2 * spoolInMemory >> 20 {
+		fmt.Fprintf(&text, `,"%02d":"%[1]d%s"`, i, value)
+	}
+	source := filepath.Join(t.TempDir(), "large.json")
+	assert.Equal(t, nil, os.WriteFile(source, fmt.Appendf(nil, "{%s}", text.Bytes()[1:]), 0o600))
+	im := importer{Transfer: Transfer{Console: console.Console{Stderr: io.Discard}}, dir: "/d", source: source}
+	defer im.close()
+	files, err := im.readSource(t.Context())
+	assert.Equal(t, []any{2 * spoolInMemory >> 20, nil}, []any{len(files), err})
+	assert.T(t, len(im.values.head) <= spoolInMemory)
+	for i, f := range files {
+		body, err := im.body(f)
+		assert.T(t, err == nil && f.path == fmt.Sprintf("/d/%02d", i) && string(body) == fmt.Sprint(i, value), f.path, err)
+	}
 }

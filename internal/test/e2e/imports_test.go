@@ -69,13 +69,14 @@ var mayImport = map[string]string{
 	"internal/flow":             "",
 	"internal/epoch":            "internal/ctl peer/codec store",
 	"internal/memory":           "",
-	"internal/undo":             "store internal/etcd/etcdfile",
+	"internal/undo":             "store internal/etcd/etcdfile internal/keyspace",
+	"internal/doozer/rights":    "client store internal/access internal/wire",
 	"internal/secret":           "",
 
 	"internal/daemon/discovery": "client store internal/socket",
 	"internal/test/testnode":    "peer server store",
 
-	"internal/doozer/archive":      "client store internal/doozer/console internal/doozer/input internal/journal internal/journal/recorder internal/etcd/etcdfile internal/keyspace",
+	"internal/doozer/archive":      "client store internal/doozer/console internal/doozer/input internal/journal internal/journal/recorder internal/etcd/etcdfile internal/keyspace internal/access",
 	"internal/doozer/console":      "",
 	"internal/doozer/foreign":      "internal/doozer/console internal/doozer/input internal/doozer/paths internal/etcd/etcdfile internal/keyspace",
 	"internal/doozer/input":        "internal/doozer/console internal/wire",
@@ -84,9 +85,9 @@ var mayImport = map[string]string{
 	"internal/doozer/oneprocessor": "",
 	"internal/doozer/parallel":     "",
 	"internal/doozer/paths":        "store internal/etcd/etcdfile",
-	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile",
+	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile internal/access internal/doozer/rights",
 	"internal/doozer/shell":        "internal/doozer/console",
-	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/keyspace",
+	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/keyspace internal/access internal/doozer/rights internal/memory internal/undo",
 
 	"internal/test/sim/simulate": "internal/test/sim",
 	"internal/test/sim/mutate":   "",

@@ -1,0 +1,81 @@
+package access
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ha/doozerd/store"
+)
+
+// A Scope is the part of a cluster that a caller may use. A nil Scope is the whole cluster. Servers send it for
+// wire.ScopePath, and backups record it, as JSON.
+type Scope struct {
+	User  string `json:"user,omitempty"`
+	Rules []Rule `json:"rules,omitempty"` // none: a server or a file of release 1.3.0 does not tell them
+}
+
+// Scope returns what the caller may use of a tree.
+func (r *Rights) Scope(tree *store.Snapshot) *Scope {
+	if r.IsAdmin() || r.level == Reader && CountUsers(tree) == 0 {
+		return nil
+	}
+	s := &Scope{User: r.User()}
+	if r.level == Reader {
+		s.Rules = []Rule{{Path: "/", Read: true}}
+	}
+	if r.user != nil {
+		s.Rules = append(s.Rules, r.user.rules...)
+	}
+	return s
+}
+
+// IsUnknown reports whether s is a part of the cluster, and nothing says which.
+func (s *Scope) IsUnknown() bool { return s != nil && s.User == "" && len(s.Rules) == 0 }
+
+// Reads returns a function that reports whether s has a path outside /ctl, with all that is below it.
+func (s *Scope) Reads() func(path string) bool { return s.having(func(r Rule) bool { return r.Read }) }
+
+// Writes is Reads for the right to write.
+func (s *Scope) Writes() func(path string) bool {
+	return s.having(func(r Rule) bool { return r.Write })
+}
+
+func (s *Scope) having(counts func(Rule) bool) func(string) bool {
+	if s == nil {
+		return func(string) bool { return true }
+	}
+	var named scope
+	for _, r := range s.Rules {
+		if counts(r) {
+			named.add(r)
+		}
+	}
+	return named.has
+}
+
+// String says what can be read. It may have control characters if s comes from a file.
+func (s *Scope) String() string {
+	switch {
+	case s == nil:
+		return "all files"
+	case s.IsUnknown():
+		return "only the files that one user may read"
+	case s.Reads()("/"):
+		return "all files, but not the users"
+	}
+	var names []string
+	for _, r := range s.Rules {
+		switch {
+		case !r.Read:
+		case r.Path != "":
+			names = append(names, r.Path)
+		case len(r.End) == 0:
+			names = append(names, "the key "+strconv.Quote(string(r.Key)))
+		default:
+			names = append(names, "the keys from "+strconv.Quote(string(r.Key))+" to "+strconv.Quote(string(r.End)))
+		}
+	}
+	slices.Sort(names)
+	return "only what " + s.User + " may read: " + strings.Join(slices.Compact(names), ", ")
+}
