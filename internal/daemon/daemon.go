@@ -168,7 +168,9 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 	if err := d.newEtcdServer(node, times); err != nil {
 		return err
 	}
-	pages := http.NotFoundHandler()
+	late := &lateView{create: func() (*web.View, error) { return d.newView(node, port, times) }}
+	defer late.close()
+	pages := http.Handler(late)
 	if d.pages != nil { // a view takes samples and keeps former trees, also if nobody can see them
 		view, err := d.newView(node, port, times)
 		if err != nil {
@@ -297,7 +299,11 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 func (d *daemon) ownHosts() []string {
 	web, _ := d.WebAddr()
 	host, _, _ := net.SplitHostPort(web)
-	return append(d.WebName, d.host(), host, hostname())
+	hosts := append(d.WebName, d.host(), host, hostname())
+	if ofEtcd, _, _ := net.SplitHostPort(d.Etcd); !isWildcard(ofEtcd) { // for the metrics
+		hosts = append(hosts, ofEtcd)
+	}
+	return hosts
 }
 
 // fullNameTimeout limits the lookup of the machine's fully qualified name.
@@ -324,9 +330,10 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 	failed := make(chan error, 1)
 	go func() { failed <- port.Serve(d.clients) }()
 	defer d.keepJournal(node)()
+	d.etcdPort.serve()
 	err := d.awaitJoined(ctx, node)
 	if err == nil && ctx.Err() == nil {
-		d.etcdPort.serve()
+		d.etcdPort.metrics.switchTo(d.requireCertificate(view))
 		d.startup.switchTo(d.requireCertificate(view))
 		d.logServing()
 		d.manager.serving(d.addr, d.Cluster)

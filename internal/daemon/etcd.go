@@ -3,18 +3,22 @@ package daemon
 import (
 	"crypto/tls"
 	"net"
+	"net/http"
+	"sync"
 
 	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/web"
 )
 
 const defaultEtcd = "127.0.0.1:2379"
 
-// An etcdPort is the port for clients of etcd. Both fields are nil without -etcd.
+// An etcdPort is the port for clients of etcd. Without -etcd, it has neither listener nor server.
 type etcdPort struct {
 	listener net.Listener
 	server   *etcd.Server
+	metrics  startupHandler
 }
 
 func (o *Config) checkEtcd() error {
@@ -25,8 +29,7 @@ func (o *Config) checkEtcd() error {
 	return err
 }
 
-// listenEtcd listens on the address of -etcd, with TLS if the client port has it. HTTP/1.1 comes first, because the port has JSON only
-// there: clients that use JSON may offer both, and those of gRPC offer only HTTP/2.
+// listenEtcd listens on the address of -etcd, with TLS if the client port has it.
 func (d *daemon) listenEtcd() error {
 	if d.Etcd == "" {
 		return nil
@@ -41,7 +44,7 @@ func (d *daemon) listenEtcd() error {
 		if d.TLSClients {
 			auth = tls.RequireAndVerifyClientCert
 		}
-		l = d.listenTLS(l, d.tls.Server(auth, "http/1.1", "h2"))
+		l = etcd.ListenTLS(l, d.tls.Server(auth, etcd.Protocols...), d.listenTLS)
 	} else {
 		l = socket.DirectListener(l)
 	}
@@ -77,6 +80,9 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 		Memory:       d.Memory,
 		Quota:        node.Quota,
 		MaxConns:     d.limits.etcd,
+		Durable:      d.Durable,
+		Joined:       node.Joined(),
+		Metrics:      &d.etcdPort.metrics,
 		HasQuorum:    func() bool { return node.Status().Majority },
 		Live:         liveCheck(node, d.Fill),
 		WriteProblem: d.writeCheck(node),
@@ -89,7 +95,31 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 	return nil
 }
 
-// serve begins to serve clients of etcd.
+// A lateView is a WebView that is created for its first request. Without -w, only the metrics on the port of etcd need one.
+type lateView struct {
+	create func() (*web.View, error)
+	once   sync.Once
+	view   *web.View
+	err    error
+}
+
+func (l *lateView) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	l.once.Do(func() { l.view, l.err = l.create() })
+	if l.err != nil {
+		http.Error(w, l.err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	l.view.ServeHTTP(w, r)
+}
+
+func (l *lateView) close() {
+	l.once.Do(func() { l.err = errEnding })
+	if l.view != nil {
+		l.view.Close()
+	}
+}
+
+// serve begins to serve the probes, and clients of etcd as soon as the node has joined.
 func (p *etcdPort) serve() {
 	if p.server != nil {
 		go p.server.Serve(p.listener)

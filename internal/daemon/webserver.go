@@ -131,7 +131,7 @@ func (d *daemon) requireCertificate(h http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path := r.URL.EscapedPath() // as in the routes of package web
-		if path != livePath && path != readyPath && d.tls.Verify(r.TLS.PeerCertificates) != nil {
+		if path != livePath && path != readyPath && (r.TLS == nil || d.tls.Verify(r.TLS.PeerCertificates) != nil) {
 			http.Error(w, "show a certificate that this cluster's authority has signed", http.StatusForbidden)
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"strconv"
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -54,6 +55,13 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 		return s.refusal(client, rights)
 	}
 	c := &call{ServerStream: stream, service: s, client: client, rights: rights, required: required, conn: connOf(ctx), long: info.IsClientStream, requests: requests}
+	if c.conn != nil && info.FullMethod != pb.Watch_Watch_FullMethodName { // which always counts as a watch
+		release, err := s.admitCall(c.conn)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
 	ctx = context.WithValue(rights.Context(ctx), callKey{}, c)
 	if c.long {
 		var release func()
@@ -83,7 +91,19 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 	return explained(info.FullMethod, err)
 }
 
-// connOf returns the connection of a call, or nil with JSON: there, a connection has one call at a time.
+// admitCall counts a call until release is called. Those beyond maxCalls take room among the watches: they may wait for
+// as long, for a lock or on a stream of renewals.
+func (s *service) admitCall(conn *clientConn) (release func(), err error) {
+	if conn.calls.TryAcquire(1) {
+		return func() { conn.calls.Release(1) }, nil
+	}
+	if reason := s.takeWatchRoom(conn.watches, 1, callOverhead); reason != "" {
+		return nil, status.Error(codes.ResourceExhausted, reason+". Calls beyond "+strconv.Itoa(maxCalls)+" count as watches")
+	}
+	return func() { s.releaseWatchRoom(conn.watches, 1, callOverhead) }, nil
+}
+
+// connOf returns the connection of a call, or nil with JSON: the HTTP server limits those calls.
 func connOf(ctx context.Context) *clientConn {
 	if p, ok := peer.FromContext(ctx); ok {
 		if addr, ok := p.Addr.(clientAddr); ok {

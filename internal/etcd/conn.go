@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"math"
@@ -26,10 +27,15 @@ type clientConn struct {
 	net.Conn
 	reader *bufio.Reader // has the first bytes, which were looked at
 	count  *connCounters
+	outer  *clientConn // whose calls this one relays; nil for a connection of the network
+
+	life context.Context // ends when the connection is closed
+	end  context.CancelFunc
 
 	once, cutOnce sync.Once
 
 	receiving *semaphore.Weighted // for requests that arrive
+	calls     *semaphore.Weighted
 	watches   *semaphore.Weighted
 	renewals  *semaphore.Weighted
 
@@ -49,12 +55,16 @@ type largeAnswer struct {
 }
 
 func newClientConn(conn net.Conn, count *connCounters) *clientConn {
-	return &clientConn{Conn: conn, reader: bufio.NewReader(conn), count: count,
+	life, end := context.WithCancel(context.Background())
+	return &clientConn{Conn: conn, reader: bufio.NewReader(conn), count: count, life: life, end: end, calls: semaphore.NewWeighted(maxCalls),
 		receiving: semaphore.NewWeighted(MaxReceiving), watches: semaphore.NewWeighted(MaxWatches), renewals: semaphore.NewWeighted(maxRenewals)}
 }
 
 // tlsState returns the result of the TLS handshake, or nil without TLS.
 func (c *clientConn) tlsState() *tls.ConnectionState {
+	if c.outer != nil {
+		return c.outer.tlsState()
+	}
 	if secure := socket.TLS(c.Conn); secure != nil {
 		return new(secure.ConnectionState())
 	}
@@ -102,12 +112,15 @@ func (c *clientConn) releaseWritten(n int) {
 // cut closes the connection of a client that does not read.
 func (c *clientConn) cut() {
 	c.cutOnce.Do(func() { c.count.cut.Add(1) })
-	c.Close()
+	cmp.Or(c.outer, c).Close()
 }
 
 // Close closes the connection.
 func (c *clientConn) Close() error {
-	c.once.Do(func() { c.count.open.Add(-1) })
+	if c.outer == nil {
+		c.once.Do(func() { c.count.open.Add(-1) })
+	}
+	c.end()
 	c.mu.Lock()
 	c.closed = true
 	c.releaseWritten(math.MaxInt)
@@ -116,7 +129,9 @@ func (c *clientConn) Close() error {
 }
 
 // RemoteAddr returns the address of the client, which also leads a call to its connection: gRPC passes nothing else on.
-func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c} }
+func (c *clientConn) RemoteAddr() net.Addr {
+	return clientAddr{cmp.Or(c.outer, c).Conn.RemoteAddr(), c}
+}
 
 type clientAddr struct {
 	net.Addr

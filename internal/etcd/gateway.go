@@ -64,9 +64,6 @@ func (g *gateway) handler() (http.Handler, error) {
 	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, fmt.Sprintf(`{"etcdserver":%q,"etcdcluster":%q}`, version, version))
 	})
-	mux.HandleFunc("GET /health", g.health)
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, g.service.config.Live()) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeProbe(w, g.ready(r.Context())) })
 	return mux, nil
 }
 
@@ -117,8 +114,19 @@ func writeJSON(w http.ResponseWriter, code int, text string) {
 	fmt.Fprint(w, text)
 }
 
+// live returns an error if the process should be restarted.
+func (g *gateway) live() error {
+	if !g.service.config.hasJoined() {
+		return nil
+	}
+	return g.service.config.Live()
+}
+
 // ready returns an error if the node cannot serve a linearizable read or a write.
 func (g *gateway) ready(ctx context.Context) error {
+	if !g.service.config.hasJoined() {
+		return errNotJoined
+	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if !g.service.config.HasQuorum() || g.service.barrier(ctx) != nil {
@@ -129,7 +137,7 @@ func (g *gateway) ready(ctx context.Context) error {
 
 // health answers like /readyz, or with serializable=true like /livez, in JSON.
 func (g *gateway) health(w http.ResponseWriter, r *http.Request) {
-	err := g.service.config.Live()
+	err := g.live()
 	if r.URL.Query().Get("serializable") != "true" {
 		err = g.ready(r.Context())
 	}

@@ -8,10 +8,10 @@ const (
 	DefaultMaxConns = 4096
 	// MaxReceiving is how many requests arrive at the same time on one connection, without those of watches and renewals.
 	MaxReceiving = 16
-	// MaxWatches is how many watches one connection has.
+	// MaxWatches is how many watches one connection has. A stream without one counts as one, and so does a call beyond maxCalls.
 	MaxWatches = 1 << 16
 
-	maxStreams    = 1024     // calls in progress on one connection
+	maxCalls      = 1024     // in progress on one connection that need no room among the watches
 	maxRenewals   = 256      // renewals of leases in progress on one connection
 	workers       = 128      // goroutines that are kept for calls: a new one takes time until its stack is large enough
 	maxHeader     = 16 << 10 // bytes of the header of a request
@@ -22,6 +22,9 @@ const (
 	maxChunk      = 1 << 20  // bytes of keys in a fragment of a watch or a part of RangeStream, unless one key has more
 	maxChunkKeys  = 2048     // in a part of RangeStream
 	maxSnapshots  = 1        // in progress
+
+	// maxStreams is the limit of HTTP/2, at which clients would wait without an error. The limits above come first.
+	maxStreams = MaxWatches + 2*maxCalls
 
 	// messageOverhead is about the memory of a key in an answer that is not encoded yet, in bytes.
 	messageOverhead = 144
@@ -35,11 +38,16 @@ const (
 	streamWindow = 64 << 10
 	connWindow   = 1 << 20
 
-	watchOverhead  = 1 << 10  // about the bytes of an idle watch
-	streamOverhead = 16 << 10 // the same for a stream of watches, or a call that waits for a lock
-	maxQueue       = 4 << 20  // bytes of changes that wait for the watches of one stream
-	queueOverhead  = 16       // bytes of one entry in the queue of a watch
-	historyStep    = 1 << 16  // changes of history that one watch looks at before the others of its stream have their turn
+	// Package http counts unread bytes in the window of the connection, too. Calls that wait must not use it up.
+	httpConnWindow = 1 << 30
+	relayBuffer    = 4 << 10
+
+	watchOverhead  = 1 << 10                       // about the bytes of an idle watch
+	streamOverhead = 16 << 10                      // the same for a stream of watches, or a call that waits for a lock
+	callOverhead   = streamOverhead + streamWindow // the same for any call, whose request may wait
+	maxQueue       = 4 << 20                       // bytes of changes that wait for the watches of one stream
+	queueOverhead  = 16                            // bytes of one entry in the queue of a watch
+	historyStep    = 1 << 16                       // changes of history that one watch looks at before the others of its stream have their turn
 
 	// How often the writer of the store compares a changed key with a watched range: at once, and more for each change.
 	maxMatches       = 1 << 16
@@ -56,6 +64,7 @@ const (
 	keepAlive        = 30 * time.Second // of silence until the server asks whether the client is there
 	keepAliveTimeout = 20 * time.Second
 	unreadTimeout    = 30 * time.Second // for which an answer waits until the client has read earlier ones
+	joinTimeout      = 30 * time.Second // for which a request waits until the node has joined its cluster
 	closeTimeout     = 2 * time.Second
 
 	progressInterval = time.Minute           // between two reports of a watch that has asked for them
@@ -66,6 +75,6 @@ const (
 	quorumInterval  = time.Second      // between two checks of the quorum, while a stream requires a leader
 	noQuorumTimeout = 3 * time.Second  // without a quorum, until such a stream is closed
 
-	advertiseInterval = 10 * time.Second       // between two checks that the tree has the URL of this node
-	advertiseRetry    = 100 * time.Millisecond // while it does not
+	advertiseInterval = time.Second            // between two checks that the tree has the URLs
+	advertiseRetry    = 100 * time.Millisecond // while it lacks that of this node
 )

@@ -55,7 +55,7 @@ func leaderOf(tree *store.Snapshot) uint64 {
 }
 
 // MemberList lists the members of the cluster. This one comes first: clients try the first one first, and any other
-// one may have crashed.
+// one may have crashed. A disk host counts as a voter, whatever its process does at the moment.
 func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	if r.GetLinearizable() && s.config.Node.Writable() { // an observer still tells its clients where the voters are
 		if err := s.barrier(ctx); err != nil {
@@ -64,7 +64,7 @@ func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.
 	}
 	tree := s.store.Snapshot()
 	resp := &pb.MemberListResponse{Header: s.headerNow()}
-	listed := map[string]bool{}
+	listed, disks, urls := map[string]bool{}, s.diskHosts(tree), s.hostURLs(tree)
 	add := func(addr, url string, voter bool) {
 		if listed[addr] {
 			return
@@ -76,10 +76,13 @@ func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.
 		}
 		resp.Members = append(resp.Members, m)
 	}
-	add(s.config.Addr, s.config.URL, s.config.Node.Writable())
+	add(s.config.Addr, s.config.URL, s.config.Node.Writable() || slices.Contains(disks, s.config.Addr))
 	voters := votersOf(tree)
 	for _, id := range voters { // first: a restarted host is registered twice for a moment
 		add(nodeFile(tree, id, "addr"), s.urlOf(tree, id), true)
+	}
+	for _, addr := range disks {
+		add(addr, urls[addr], true)
 	}
 	for e := range tree.All(addrGlob) {
 		if id := path.Base(path.Dir(e.Path)); !slices.Contains(voters, id) {
@@ -102,7 +105,7 @@ func (s *service) urlOf(tree *store.Snapshot, id string) string {
 	return s.config.scheme() + net.JoinHostPort(host, s.config.port()) // that release required the same port on all hosts
 }
 
-// advertise keeps the URL of this node in the tree until stop is closed.
+// advertise keeps the URLs of this node and of the disk hosts in the tree until stop is closed.
 func (s *service) advertise(stop <-chan struct{}) {
 	id := s.config.Node.ID()
 	for {
@@ -110,6 +113,7 @@ func (s *service) advertise(stop <-chan struct{}) {
 		switch {
 		case nodeFile(tree, id, urlFile) == s.config.URL:
 			delay = advertiseInterval
+			s.recordHosts(tree)
 		case nodeFile(tree, id, "addr") != "": // nobody would delete the file of a process that is no member
 			m := store.Mutation{Op: store.Set, Path: nodeDir + id + "/" + urlFile, Body: []byte(s.config.URL)}
 			m.Guard, _ = tree.Stat(m.Path)

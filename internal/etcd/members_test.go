@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 	"github.com/ha/doozerd/store"
 )
@@ -83,4 +84,35 @@ func TestNodeAdvertisesItsURLWhileItIsAMember(t *testing.T) {
 		later()
 		assert.Equal(t, rev, node.Store().Snapshot().Rev())
 	})
+}
+
+func TestDurableHostIsListedUntilItIsRemoved(t *testing.T) {
+	node := etcdtest.NewNode()
+	change := func(op store.Op, path, body string) {
+		node.Request(store.Mutation{Op: op, Path: path, Guard: store.Clobber, Body: []byte(body)})
+	}
+	register(node, "A", "addr", "a:8046", "slot", "0", urlFile, "http://a:2379")
+	register(node, "B", "addr", "b:8046", "slot", "1", urlFile, "http://b:1")
+	change(store.Set, ctl.DisksPath, "a:8046 b:8046\n")
+	last := func() string {
+		s := newService(Config{Node: node, Addr: "a:8046", Durable: true}) // it remembers nothing
+		s.recordHosts(node.Store().Snapshot())
+		list, err := s.MemberList(t.Context(), nil)
+		assert.Equal(t, nil, err)
+		m := list.Members[len(list.Members)-1]
+		return fmt.Sprint(m.Name, " ", m.ClientURLs, " ", m.IsLearner)
+	}
+	const want = "b:8046 [http://b:1] false"
+	assert.Equal(t, want, last())
+	rev := node.Store().Snapshot().Rev()
+	assert.Equal(t, want, last())
+	assert.Equal(t, rev, node.Store().Snapshot().Rev())
+	for _, path := range []string{"/ctl/cal/1", nodeDir + "B/" + urlFile, nodeDir + "B/addr"} {
+		change(store.Del, path, "")
+		assert.Equal(t, want, last())
+	}
+	change(store.Set, ctl.DisksPath, "a:8046\n")
+	assert.T(t, strings.HasPrefix(last(), "a:8046 "))
+	body, _, _ := node.Store().Snapshot().Get(hostsPath)
+	assert.Equal(t, "a:8046 http://a:2379\n", string(body))
 }

@@ -51,6 +51,13 @@ type Config struct {
 	// Quota returns the limit of the stored bytes, or 0 if there is none. It may be nil.
 	Quota func() int64
 
+	// Durable says that the hosts in the list of disks stay members while they are down.
+	Durable bool
+	// Joined is closed when the node has joined its cluster. Until then, only the probes and Metrics answer. nil: at once.
+	Joined <-chan struct{}
+	// Metrics serves /metrics, and checks the access itself. Default: there are none.
+	Metrics http.Handler
+
 	// HasQuorum reports whether the node hears a majority of the voters. Default: always.
 	HasQuorum func() bool
 	// Live returns an error if the process should be restarted. Default: never.
@@ -64,6 +71,9 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	c.MaxConns = cmp.Or(c.MaxConns, DefaultMaxConns)
 	c.Times = cmp.Or[Times](c.Times, noTimes{})
+	if c.Metrics == nil {
+		c.Metrics = http.NotFoundHandler()
+	}
 	if c.HasQuorum == nil {
 		c.HasQuorum = func() bool { return true }
 	}
@@ -107,6 +117,8 @@ type Server struct {
 	http *http.Server
 	json gateway
 
+	binary, text *queue // the connections for grpc and for http
+
 	closing sync.Once
 	closed  chan struct{}
 }
@@ -124,8 +136,16 @@ func New(c Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true) // TLS has ended below
 	s.http = &http.Server{
-		Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		Protocols: &protocols, ConnContext: s.withConn,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: maxStreams, MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: httpConnWindow,
+			SendPingTimeout: keepAlive, PingTimeout: keepAliveTimeout,
+		},
+		Handler: s.routes(handler), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 	}
 	return s, nil
@@ -145,9 +165,9 @@ func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
 
 // Serve serves the connections that l accepts until [Server.Close]. It closes l.
 func (s *Server) Serve(l net.Listener) error {
-	binary, text := newQueue(l.Addr()), newQueue(l.Addr())
-	go s.grpc.Serve(binary)
-	go s.http.Serve(text)
+	s.binary, s.text = newQueue(l.Addr()), newQueue(l.Addr())
+	go s.grpc.Serve(s.binary)
+	go s.http.Serve(s.text)
 	go s.json.inner.Serve(s.json.pipe)
 	go s.service.advertise(s.closed)
 	go func() {
@@ -175,12 +195,12 @@ func (s *Server) Serve(l net.Listener) error {
 			conn.Close()
 			continue
 		}
-		go s.sort(newClientConn(conn, &s.conns), binary, text)
+		go s.sort(newClientConn(conn, &s.conns))
 	}
 }
 
-// sort gives conn to the server whose protocol the first bytes have. gRPC uses HTTP/2, and JSON only HTTP/1.
-func (s *Server) sort(conn *clientConn, binary, text *queue) {
+// sort gives conn to the server whose protocol the first bytes have. A client that speaks only HTTP/2 uses gRPC.
+func (s *Server) sort(conn *clientConn) {
 	conn.SetReadDeadline(time.Now().Add(helloTimeout))
 	first, err := conn.reader.Peek(4)
 	if err != nil {
@@ -188,10 +208,13 @@ func (s *Server) sort(conn *clientConn, binary, text *queue) {
 		return
 	}
 	conn.SetReadDeadline(time.Time{})
-	if string(first) == http2.ClientPreface[:4] {
-		binary.put(conn)
-	} else {
-		text.put(conn)
+	switch {
+	case string(first) != http2.ClientPreface[:4] || offersHTTP1(conn):
+		s.text.put(conn)
+	case s.awaitJoin(context.Background()): // meanwhile the client prefers other servers, because its handshake is not complete
+		s.binary.put(conn)
+	default:
+		conn.Close()
 	}
 }
 

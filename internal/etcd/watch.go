@@ -61,6 +61,10 @@ func (s *service) Watch(stream pb.Watch_WatchServer) error {
 	if conn := connOf(ctx); conn != nil {
 		ws.open = conn.watches
 	}
+	if reason := s.takeWatchRoom(ws.open, 1, streamOverhead); reason != "" {
+		return status.Error(codes.ResourceExhausted, reason)
+	}
+	defer s.releaseWatchRoom(ws.open, 1, streamOverhead)
 	ws.feed = s.hub.newFeed(ws.sendEvents, ws.cancelCompacted)
 	defer ws.close()
 	stop := ws.client.OnLoss(callOf(ctx).rights, func() {
@@ -270,15 +274,8 @@ func (s *watchStream) check(w *watch) (reason string) {
 // add starts w. It returns why there is no room for it, or "".
 func (s *watchStream) add(w *watch) (reason string) {
 	cost := int64(watchOverhead + 2*len(w.keys.Key) + len(w.keys.End) + 4*len(w.request.Filters))
-	if len(s.watches) == 0 {
-		cost += streamOverhead
-	}
-	if !s.open.TryAcquire(1) {
-		return "doozerd: too many watches on one connection"
-	}
-	if !s.service.watchMemory.Take(cost) {
-		s.open.Release(1)
-		return s.service.tooManyWatches()
+	if reason := s.service.takeWatchRoom(s.open, s.placesOfNext(), cost); reason != "" {
+		return reason
 	}
 	if w.id == 0 {
 		for s.lastID++; s.watches[s.lastID] != nil; s.lastID++ {
@@ -293,12 +290,32 @@ func (s *watchStream) add(w *watch) (reason string) {
 	})
 	w.release = func() {
 		cancelCheck()
-		s.open.Release(1)
-		s.service.watchMemory.Release(cost)
+		s.service.releaseWatchRoom(s.open, s.placesOfNext(), cost)
 	}
 	s.watches[w.id] = w
 	s.feed.add(w)
 	return ""
+}
+
+// placesOfNext returns how much one more watch counts. The first one has the place of its stream.
+func (s *watchStream) placesOfNext() int64 { return int64(min(len(s.watches), 1)) }
+
+// takeWatchRoom takes places among the watches of a connection, and memory of all watches. It returns why there is no
+// room, or "".
+func (s *service) takeWatchRoom(open *semaphore.Weighted, places, bytes int64) (reason string) {
+	if !open.TryAcquire(places) {
+		return "doozerd: too many watches on one connection"
+	}
+	if !s.watchMemory.Take(bytes) {
+		open.Release(places)
+		return s.tooManyWatches()
+	}
+	return ""
+}
+
+func (s *service) releaseWatchRoom(open *semaphore.Weighted, places, bytes int64) {
+	open.Release(places)
+	s.watchMemory.Release(bytes)
 }
 
 func (s *service) tooManyWatches() string {

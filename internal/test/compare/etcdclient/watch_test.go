@@ -119,13 +119,19 @@ func TestWatchRefusals(t *testing.T) {
 	many, err := pb.NewWatchClient(r.client.ActiveConnection()).Watch(ctx)
 	r.must(err)
 	go func() {
-		for range etcd.MaxWatches - 1 {
+		for range etcd.MaxWatches - 2 {
 			many.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: new(pb.WatchCreateRequest)}})
 		}
 	}()
-	for range etcd.MaxWatches - 1 {
+	for range etcd.MaxWatches - 2 {
 		assert.Equal(t, "", r.receive(many).CancelReason)
 	}
+	assert.Equal(t, "", second(&pb.WatchCreateRequest{Key: []byte("a")})) // in the place of its stream
+	third, err := pb.NewWatchClient(r.client.ActiveConnection()).Watch(ctx)
+	r.must(err)
+	_, err = third.Recv()
+	assert.Equal(t, "ResourceExhausted: doozerd: too many watches on one connection", said(err))
+	r.put("\x01=1")
 	assert.Equal(t, "doozerd: too many watches on one connection", second(&pb.WatchCreateRequest{Key: []byte("a")}))
 	end()
 	for second(&pb.WatchCreateRequest{Key: []byte("a")}) != "" { // until the server has noticed the end
