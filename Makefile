@@ -95,7 +95,7 @@ test-programs:
 test-packages: export SIM_SEEDS = $(SEEDS)
 test-packages: # the detector replaces the system calls that the first tests are about
 	$(GO) test -vet=off -timeout $(PATIENCE) -run 'Descriptor|DirectWrite' ./client ./server
-	$(GO) test -p 2 -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS))")
+	$(GO) test -p 2 -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS) $(MIGRATION))")
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).
 test-concurrency:
@@ -109,9 +109,12 @@ test-nodes: # with the detector, too. These tests mostly wait
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
 
-test-differential: # make differential sends more requests
+MIGRATION = ./internal/test/compare/migration
+
+test-differential: # what needs a real etcd. make differential sends more requests
 	@GO=$(GO) .ci/etcd bin/etcd etcd || exec .ci/missing $@ "etcd, which is built from its Go module"; \
-	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000
+	export PATH="$(CURDIR)/bin/etcd:$$PATH"; $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000 && \
+	$(GO) test -count=1 -vet=off -timeout $(PATIENCE) $(MIGRATION)
 
 race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work

@@ -264,3 +264,21 @@ func putUser(c *conn, r *request) error {
 		return setResponse(t, e)
 	})
 }
+
+// addRole creates the role in the value of r. It replaces none, because that may take rights from users.
+func addRole(c *conn, r *request) error {
+	if c.srv.authority.Anonymous() == access.Admin {
+		c.respond(errorResponse(r.tag, errOpenCluster))
+		return nil
+	}
+	role, err := access.ParseRole(r.value)
+	var m store.Mutation
+	if err == nil {
+		m, err = r.rights.PutRole(role, store.Missing)
+	}
+	if err != nil {
+		c.respond(errorResponse(r.tag, otherError(err.Error())))
+		return nil
+	}
+	return c.propose(c.proposing(r.rights), r.tag, m, setResponse)
+}

@@ -35,6 +35,7 @@ var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
 	{wire.Request_GET, wire.ScopePath}:   {[]precondition{readAccess}, describeScope},
 	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
+	{wire.Request_SET, wire.RolesPath}:   {[]precondition{adminAccess, writable, validValue}, addRole},
 	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},
 	{wire.Request_SET, wire.MemberPath}:  {[]precondition{adminAccess, isOperated}, changeMembers},
 	{wire.Request_SET, wire.LevelPath}:   {[]precondition{adminAccess, isOperated, writable}, raiseLevel},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/internal/doozer/etcdsource"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/doozer/shell"
@@ -98,7 +99,7 @@ compressed with gzip. It is the output of export -json, or has one of these form
 Without -format, the extension or the content decides, and standard error names the format. If
 that is not certain, nothing is written. An object, a table or a section becomes a directory, and
 each other value a file, as it is written: no, 010 and 1.10 stay so. A list becomes JSON. import
-never runs a command and never reads the environment. Where programs read a line differently,
+never runs a command and never expands a variable. Where programs read a line differently,
 it warns or refuses. Of a file with several documents, as Spring has them, -document 2 takes the
 second.
 
@@ -114,14 +115,21 @@ the command. Files that are only in the store stay. /ctl, which belongs to the s
 out. Up to 256 files, of 1 MiB together, appear in one atomic step, if all servers have release
 1.2.0 or later.
 
+SOURCE may be the URL of a running etcd if PATH is /etcd/kv. Then import copies all keys of one
+revision, all leases with their ids and the time that they have left, and all users and roles, but
+no passwords. It signs in by the variables ETCDCTL_USER (root:PASSWORD), ETCDCTL_PASSWORD,
+ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY. It refuses to copy a protected etcd into a cluster
+that anybody may read. At the end it compares both, and fails if keys differ. -delete also deletes
+the keys that only the cluster has.
+
 With -n, it only prints what it would write.`,
 		example: `$ doozer import / copy
 $ doozer import -n /config copy/config
 set /config/app.conf
 $ doozer import /env/web .env
 $ doozer import -format ini /config/db my.cnf
-$ etcdctl get --prefix "" -w json | doozer import /etcd/kv`,
-		options: []string{"n", "partial", "format", "document"},
+$ ETCDCTL_USER=root:PASSWORD doozer import /etcd/kv https://old1.example:2379`,
+		options: []string{"n", "partial", "format", "document", "delete"},
 		run:     func(ctx context.Context, c *call) error { return c.importFiles(ctx) },
 	}
 }
@@ -132,6 +140,12 @@ const importMemory = 400 << 20
 func (c *call) importFiles(ctx context.Context) error {
 	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), importMemory))
 	dir := c.args[0]
+	if source := c.fileArgument(1); etcdsource.IsURL(source) {
+		return c.importEtcd(ctx, source)
+	}
+	if c.deleteOthers {
+		return errors.New("import takes -delete only for a running etcd: restore has it for backups")
+	}
 	if paths.IsCtl(dir) || store.CheckPath(dir) == nil {
 		return c.transfer().Import(ctx, dir, c.fileArgument(1))
 	}

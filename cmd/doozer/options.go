@@ -139,7 +139,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.certificate, "cert", o.certificate, "grant: a client certificate with the name of the user is enough")
 	f.BoolVar(&o.newToken, "new-token", o.newToken, "grant: print a new token, which replaces the old one")
 	define(f, &o.keepOld, "keep-old", "grant -new-token: the old token stays valid for this `TIME`", o.keepOld.String(), parseDuration)
-	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore: also delete files that are only in the cluster")
+	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore, import of etcd: also delete what only the cluster has")
 	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
 	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)
 	define(f, &o.document, "document", "import: take document `N`, from 1 on, of several in YAML or properties", "", parseNumber)

@@ -159,6 +159,7 @@ func (w *world) verbs() []row {
 		w.verb(adminOnly, wire.Request_GET, wire.UsersPath),
 		w.verb(showsToAdmin, wire.Request_GET, wire.UsagePath),
 		w.verb(adminOnly, wire.Request_SET, wire.UsersPath, at(store.Missing), value(string(newUser.Marshal()))),
+		w.verb(adminOnly, wire.Request_SET, wire.RolesPath, value(`{"name":"imported"}`)),
 		w.verb(adminFails, wire.Request_SET, wire.EscapePath, clobber),
 		w.verb(adminFails, wire.Request_SET, wire.MemberPath, clobber),
 		w.verb(adminFails, wire.Request_SET, wire.KeysPath, clobber),

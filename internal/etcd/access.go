@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -254,10 +255,22 @@ func (s *service) checkLease(ctx context.Context, rights *access.Rights, id int6
 	switch {
 	case err != nil:
 		return err
+	case l.Shared:
+		return checkSharedLease(rights, s.view().LeaseKeys(id))
 	case !rights.OwnsLease(l):
 		return access.ErrDenied
 	case !rights.MayWriteLeaseKeys(id, s.view().LeaseKeys(id)):
 		return errLostKeys
+	}
+	return nil
+}
+
+// checkSharedLease looks at all keys each time, because other users may attach theirs.
+func checkSharedLease(rights *access.Rights, keys iter.Seq[*keyspace.Key]) error {
+	for k := range keys {
+		if !rights.MayWriteKeys(k.Key, nil) {
+			return access.ErrDenied
+		}
 	}
 	return nil
 }

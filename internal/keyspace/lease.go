@@ -27,6 +27,7 @@ type Lease struct {
 	User, Addr string // of the client that asked for it
 	UserID     string // as in a session
 	Marked     bool   // an operator wants it to expire: it is not renewed
+	Shared     bool   // it comes from an etcd, which knows no owners: any user that may write its keys can use it
 	Rev        int64  // of the file. Only a View sets it
 }
 
@@ -69,6 +70,9 @@ func (l Lease) Op(kind Kind) Op {
 	if l.UserID != "" {
 		body = fmt.Appendf(body, "user-id %s\n", oneLine(l.UserID))
 	}
+	if l.Shared {
+		body = append(body, "shared\n"...)
+	}
 	if l.Marked {
 		body = append(body, "marked\n"...)
 	}
@@ -90,6 +94,8 @@ func ParseLease(path string, body []byte) (Lease, bool) {
 			l.Left, _ = strconv.ParseInt(value, 10, 64)
 		case "addr":
 			l.Addr = value
+		case "shared":
+			l.Shared = true
 		case "marked":
 			l.Marked = true
 		case "user":

@@ -96,6 +96,9 @@ const (
 	// The answer to a GET is a UsersInfo as JSON.
 	UsersPath = "@users"
 
+	// RolesPath is for SET, by administrators. It creates the role in its value, unless one has that name.
+	RolesPath = "@roles"
+
 	// ScopePath is for GET. The value of the answer is the access.Scope of the client, as JSON.
 	ScopePath = "@scope"
 

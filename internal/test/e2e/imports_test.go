@@ -22,7 +22,7 @@ const module = "github.com/ha/doozerd/"
 // cmd → peer, server, web, client → consensus, store, wire.
 var mayImport = map[string]string{
 	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory",
-	"cmd/doozer":            "client peer/membership store internal/journal/salvage internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory",
+	"cmd/doozer":            "client peer/membership store internal/journal/salvage internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory internal/doozer/etcdsource",
 	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/flow internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health",
 	"peer/session":          "peer/codec store internal/ctl internal/keyspace",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
@@ -87,7 +87,8 @@ var mayImport = map[string]string{
 	"internal/doozer/paths":        "store internal/etcd/etcdfile",
 	"internal/doozer/render":       "client store internal/doozer/console internal/doozer/input internal/doozer/paths internal/doozer/shell internal/localfile internal/access internal/doozer/rights",
 	"internal/doozer/shell":        "internal/doozer/console",
-	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/keyspace internal/access internal/doozer/rights internal/memory internal/undo",
+	"internal/doozer/etcdsource":   "internal/access internal/keyspace",
+	"internal/doozer/transfer":     "client peer/membership store internal/doozer/archive internal/doozer/console internal/doozer/foreign internal/doozer/input internal/doozer/parallel internal/doozer/paths internal/doozer/shell internal/journal internal/localfile internal/ctl internal/etcd/etcdfile internal/wire internal/keyspace internal/access internal/doozer/rights internal/memory internal/undo internal/doozer/etcdsource",
 
 	"internal/test/sim/simulate": "internal/test/sim",
 	"internal/test/sim/mutate":   "",

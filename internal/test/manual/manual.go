@@ -25,17 +25,17 @@ func Says(t testing.TB, page string, phrases ...string) {
 	}
 }
 
-// root returns the directory of the module.
+// root returns the directory of the repository, which has more than one module.
 func root(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()
 	for err == nil && dir != filepath.Dir(dir) {
-		if _, missing := os.Stat(filepath.Join(dir, "go.mod")); missing == nil {
+		if _, missing := os.Stat(filepath.Join(dir, "doc", "hacking.md")); missing == nil {
 			return dir
 		}
 		dir = filepath.Dir(dir)
 	}
-	t.Fatal("no go.mod above the test", err)
+	t.Fatal("no manual above the test", err)
 	return ""
 }
 

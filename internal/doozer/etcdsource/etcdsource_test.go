@@ -1,0 +1,68 @@
+package etcdsource
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/test/manual"
+)
+
+func TestManualLimits(t *testing.T) {
+	manual.Section(t, "etcd.md#migration").States("answer may take", manual.Time(RequestTimeout), manual.MiB(MaxAnswer))
+}
+
+// readFrom reads the keys of a server that gives these answers in turn. One that begins with ! has the status 400.
+func readFrom(t *testing.T, config Config, answers ...string) (keys string, err error) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		answer, isError := strings.CutPrefix(answers[0], "!")
+		if answers = answers[1:]; isError {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		io.WriteString(w, answer)
+	}))
+	defer server.Close()
+	config.URL = server.URL
+	s, err := Open(t.Context(), config)
+	assert.Equal(t, nil, err)
+	defer s.Close()
+	err = s.Keys(t.Context(), 1, func(k *keyspace.Key) error {
+		keys += string(k.Key)
+		return nil
+	})
+	return keys, err
+}
+
+const firstOfTwo = `{"count":"2","more":true,"kvs":[{"key":"YQ=="}]}`
+
+func TestExpiredTokenIsReplaced(t *testing.T) {
+	keys, err := readFrom(t, Config{User: "root", Password: "secret"},
+		`{"token":"1"}`, firstOfTwo, `!{"message":"etcdserver: invalid auth token"}`, `{"token":"2"}`, `{"count":"1","kvs":[{"key":"Yg=="}]}`)
+	assert.Equal(t, []any{"ab", nil}, []any{keys, err})
+}
+
+func TestBadPagesAreErrors(t *testing.T) {
+	for second, want := range map[string]string{
+		`{}`:            "as many keys as it has counted",
+		`{"more":true}`: "as many keys as it has counted",
+		firstOfTwo:      "not in order",
+		`<html>`:        "not one of etcd",
+		`!{"message":"etcdserver: mvcc: required revision has been compacted"}`: "compacted",
+	} {
+		_, err := readFrom(t, Config{}, firstOfTwo, second)
+		assert.T(t, strings.Contains(fmt.Sprint(err), want), second, err)
+	}
+}
+
+func TestErrorOfURLHasNoPassword(t *testing.T) {
+	for _, url := range []string{"https://root:hidden@a:1", "https://root:hidden@a:x", "https://a:1,https://b:1", "http://", "http://a/v3"} {
+		err := Config{URL: url}.Validate()
+		assert.T(t, err != nil && !strings.Contains(err.Error(), "hidden"), url, err)
+	}
+}
