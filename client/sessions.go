@@ -18,6 +18,7 @@ const maxHeldAhead = 64
 // SessionInfo describes a session for operators.
 type SessionInfo struct {
 	ID     string
+	User   string    // to whom it belongs; "" if it was opened with a secret, or without
 	Owner  string    // who has opened it, in its own words
 	Addr   string    // from where
 	Since  time.Time // when
@@ -36,8 +37,8 @@ func (c *Client) Sessions(ctx context.Context) ([]SessionInfo, error) {
 		}
 		s := ctl.ParseSession(file.Body)
 		sessions = append(sessions, SessionInfo{
-			ID:    strings.TrimPrefix(file.Path, ctl.SessionDir),
-			Owner: s.Owner, Addr: s.Addr, Since: s.Since, TTL: s.TTL, Marked: s.Marked,
+			ID:   strings.TrimPrefix(file.Path, ctl.SessionDir),
+			User: s.User, Owner: s.Owner, Addr: s.Addr, Since: s.Since, TTL: s.TTL, Marked: s.Marked,
 		})
 	}
 	for file, err := range c.Walk(ctx, keyspace.LeaseDir+"*", Now) {
@@ -49,8 +50,8 @@ func (c *Client) Sessions(ctx context.Context) ([]SessionInfo, error) {
 		}
 		if l, ok := keyspace.ParseLease(file.Path, file.Body); ok {
 			sessions = append(sessions, SessionInfo{
-				ID:    strings.TrimPrefix(file.Path, keyspace.LeaseDir),
-				Owner: "etcd client", Addr: l.Addr, Since: file.Time, TTL: time.Duration(l.TTL) * time.Second, Marked: l.Marked,
+				ID:   strings.TrimPrefix(file.Path, keyspace.LeaseDir),
+				User: l.User, Owner: "etcd client", Addr: l.Addr, Since: file.Time, TTL: time.Duration(l.TTL) * time.Second, Marked: l.Marked,
 			})
 		}
 	}

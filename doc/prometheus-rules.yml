@@ -55,6 +55,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $value }} problems"
           description: "doozer status and the cluster page of its WebView (/_/cluster) list them."
+      - alert: DoozerdQuotaFull
+        # Large writes are refused a little below the quota.
+        expr: doozerd_stored_bytes / doozerd_quota_bytes >= 0.98
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "the data at {{ $labels.instance }} has reached the quota, and writes that add data are refused"
+          description: "An administrator's doozer status names the largest directories. Delete files, or restart the nodes one by one with more memory or a higher -quota."
       - alert: DoozerdQuotaAlmostFull
         expr: doozerd_stored_bytes / doozerd_quota_bytes >= 0.8
         for: 1m
@@ -66,13 +74,13 @@ groups:
         expr: doozerd_member_silence_seconds > 15
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.member }} has not been heard for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.addr }} has not been heard for {{ $value | humanizeDuration }}"
       - alert: DoozerdMemberBehind
         expr: doozerd_member_lag > 1000
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.member }} is {{ $value }} decisions behind {{ $labels.instance }}"
+          summary: "{{ $labels.addr }} is {{ $value }} decisions behind {{ $labels.instance }}"
       - alert: DoozerdJournalBehind
         expr: doozerd_journal_behind_seconds > 30
         for: 1m

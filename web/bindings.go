@@ -25,13 +25,35 @@ type bindings struct {
 
 // A clientSession is a session of a client, as the page of a file shows it. A [session] is one of a browser.
 type clientSession struct {
-	ID     string    `json:"id"`
-	Lease  bool      `json:"lease,omitempty"` // its file is in keyspace.LeaseDir
-	Owner  string    `json:"owner,omitempty"`
-	Addr   string    `json:"addr,omitempty"`
-	Since  time.Time `json:"since,omitzero"`
-	Marked bool      `json:"marked,omitempty"` // it is not renewed any more
-	Files  []string  `json:"files,omitempty"`  // that are bound to it
+	ID      string    `json:"id"`
+	Lease   bool      `json:"lease,omitempty"`   // its file is in keyspace.LeaseDir
+	Foreign bool      `json:"foreign,omitempty"` // the reader may not read that file, and learns only the user
+	User    string    `json:"user,omitempty"`
+	Owner   string    `json:"owner,omitempty"`
+	Addr    string    `json:"addr,omitempty"`
+	Since   time.Time `json:"since,omitzero"`
+	Marked  bool      `json:"marked,omitempty"` // it is not renewed any more
+	Files   []string  `json:"files,omitempty"`  // that are bound to it
+}
+
+// bindingsOf is bindingsAt, with the users of sessions that the reader does not own.
+func (v *View) bindingsOf(snap *store.Snapshot, p string) bindings {
+	b := bindingsAt(snap, p)
+	if id := holderAt(snap, p); b.Session == nil && id != "" {
+		b.Session = clientSessionAt(snap, id)
+	}
+	v.nameUsers(b.Session)
+	v.nameUsers(b.Line...)
+	return b
+}
+
+// nameUsers adds their users to the foreign sessions of visible files. A session may be nil.
+func (v *View) nameUsers(sessions ...*clientSession) {
+	for _, s := range sessions {
+		if s != nil && s.Foreign {
+			s.User = printable(v.history.UserOfSession(s.ID))
+		}
+	}
 }
 
 func bindingsAt(snap *store.Snapshot, p string) (b bindings) {
@@ -58,9 +80,6 @@ func bindingsAt(snap *store.Snapshot, p string) (b bindings) {
 
 // lineAt returns the files of those who wait for the lock at p, the next one first.
 func lineAt(snap *store.Snapshot, p string) (line []store.Event) {
-	if rev, _ := snap.Stat(parent(store.SessionDir)); rev != store.Dir {
-		return nil // nobody has sessions, so such a directory is something else
-	}
 	g, err := store.ParseGlob(p + lineSuffix + "/*")
 	if err != nil {
 		return nil // the path is so long that it can have no line
@@ -76,11 +95,14 @@ func lineAt(snap *store.Snapshot, p string) (line []store.Event) {
 
 func clientSessionAt(snap *store.Snapshot, id string) *clientSession {
 	if l, ok := leaseAt(snap, id); ok {
-		return &clientSession{ID: id, Lease: true, Owner: "etcd client", Addr: printable(l.Addr)}
+		return &clientSession{ID: id, Lease: true, User: printable(l.User), Owner: "etcd client", Addr: printable(l.Addr)}
 	}
-	body, _, _ := snap.Get(store.SessionDir + id) // there is one, because a file is bound to it
+	body, rev, _ := snap.Get(store.SessionDir + id) // there is one, because a file is bound to it
+	if rev == store.Missing {
+		return &clientSession{ID: id, Foreign: true}
+	}
 	s := ctl.ParseSession(body)
-	return &clientSession{ID: id, Owner: printable(s.Owner), Addr: printable(s.Addr), Since: s.Since, Marked: s.Marked}
+	return &clientSession{ID: id, User: printable(s.User), Owner: printable(s.Owner), Addr: printable(s.Addr), Since: s.Since, Marked: s.Marked}
 }
 
 // printable returns the beginning of a text with � instead of characters that could reorder or hide parts of the page.

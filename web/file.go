@@ -42,7 +42,7 @@ func (v *View) file(w http.ResponseWriter, r *http.Request) {
 	}
 	f := fileAt(snap, p)
 	if r.URL.Query().Has("sessions") {
-		f.bindings = bindingsAt(snap, p)
+		f.bindings = v.bindingsOf(snap, p)
 	}
 	if r.URL.Query().Has("time") {
 		f.Time = v.timeAt(snap, p)

@@ -55,7 +55,7 @@ type frameDir struct {
 }
 
 // newFrame returns the frame between two versions. paths has every file that differs, or maxChangedFiles of them. The frame has rows for
-// up to maxFiles of them.
+// up to maxFiles of them. See history.signed.
 func newFrame(from, to *store.Snapshot, paths map[string]bool, maxFiles int) *frame {
 	if len(paths) >= maxChangedFiles {
 		return allFrame(from.Rev(), to.Rev())
@@ -66,7 +66,7 @@ func newFrame(from, to *store.Snapshot, paths map[string]bool, maxFiles int) *fr
 	} else {
 		f.fillDirs(from, to, paths)
 	}
-	return f.encoded()
+	return f
 }
 
 // allFrame returns the frame between two revs whose difference is unknown.
@@ -148,7 +148,7 @@ func (h history) frameBetween(rev int64, to *store.Snapshot) *frame {
 		}
 		next = after
 	}
-	return newFrame(from, to, paths, maxOwnFrameFiles)
+	return h.signed(newFrame(from, to, paths, maxOwnFrameFiles))
 }
 
 // parent returns the directory of a path. Names may be . and .. here, so package path,

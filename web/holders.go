@@ -8,10 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
-	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -44,8 +41,7 @@ type holdings struct {
 
 // held responds with the locks, masters and services.
 func (v *View) held(w http.ResponseWriter, r *http.Request) {
-	snap := v.history.Snapshot()
-	sendJSON(w, r, http.StatusOK, holdingsOf(snap, v.boundFiles(snap)))
+	sendJSON(w, r, http.StatusOK, v.holdings())
 }
 
 // locksPage responds with their page.
@@ -55,37 +51,11 @@ func (v *View) locksPage(w http.ResponseWriter, r *http.Request) {
 	v.sendPage(w, r, http.StatusOK, b)
 }
 
-var sessionFiles = store.MustParseGlob(store.SessionDir + "*")
-
-var leaseGlob = store.MustParseGlob(keyspace.LeaseDir + "*")
-
-// boundFiles yields the files of sessions and leases. A user may read files of sessions that are not its own, so its part of the
-// tree is searched instead.
-func (v *View) boundFiles(snap *store.Snapshot) iter.Seq[store.Event] {
-	return func(yield func(store.Event) bool) {
-		if v.rights.Level() < access.Reader {
-			for f := range snap.All(allFiles) {
-				if f.Session = holderOf(f); f.Session != "" && !yield(f) {
-					return
-				}
-			}
+// boundFiles yields the files of sessions and leases, each with the id of its holder as its session.
+func (v *View) boundFiles(yield func(store.Event) bool) {
+	for f := range v.history.BoundFiles() {
+		if f.Session = holderOf(f); f.Session != "" && !yield(f) {
 			return
-		}
-		for lease := range snap.All(leaseGlob) {
-			for _, p := range leaseFiles(snap, keyspace.LeaseAt(lease.Path)) {
-				f, _ := snap.File(p)
-				if f.Session = holderOf(f); !yield(f) {
-					return
-				}
-			}
-		}
-		for session := range snap.All(sessionFiles) {
-			paths, _ := snap.SessionFiles(base(session.Path))
-			for _, p := range paths {
-				if f, err := snap.File(p); err == nil && f.Session != "" && !yield(f) {
-					return
-				}
-			}
 		}
 	}
 }
@@ -97,10 +67,10 @@ type queue struct {
 	kind    string
 }
 
-func holdingsOf(snap *store.Snapshot, files iter.Seq[store.Event]) holdings {
-	queues := queuesOf(files)
+func (v *View) holdings() holdings {
+	queues, snap := queuesOf(v.boundFiles), v.history.Snapshot()
 	for i := range queues {
-		queues[i].kind = queues[i].guessKind(snap)
+		queues[i].kind = queues[i].guessKind(v.history)
 	}
 	slices.SortFunc(queues, func(a, b queue) int { // lock < master < service
 		return cmp.Or(cmp.Compare(a.kind, b.kind), store.ComparePaths(a.file.Path, b.file.Path))
@@ -111,6 +81,8 @@ func holdingsOf(snap *store.Snapshot, files iter.Seq[store.Event]) holdings {
 		for _, waiter := range q.waiters[:min(len(q.waiters), MaxWaiting)] {
 			one.Line = append(one.Line, clientSessionAt(snap, waiter.Session))
 		}
+		v.nameUsers(one.Holder)
+		v.nameUsers(one.Line...)
 		h.All = append(h.All, one)
 	}
 	return h
@@ -154,12 +126,10 @@ var masterName = regexp.MustCompile(`(?i)(master|leader|primary|elect(ion|ed)?)%
 
 // guessKind tells the kinds apart. The store does not record which call has created a file. A lock has the name of its
 // holder as its body, and nobody waits for a service. A master without a standby is known only by its name.
-func (q queue) guessKind(snap *store.Snapshot) string {
-	session, _, _ := snap.Get(store.SessionDir + q.file.Session)
-	body := string(q.file.Body)
+func (q queue) guessKind(h history) string {
 	_, isRecipe := recipePrefix(q.file)
 	switch {
-	case isRecipe && body == "", body != "" && body == ctl.ParseSession(session).Owner:
+	case isRecipe && len(q.file.Body) == 0, h.NamesOwner(q.file):
 		return kindLock
 	case isRecipe, len(q.waiters) > 0, masterName.MatchString(q.file.Path):
 		return kindMaster

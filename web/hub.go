@@ -131,7 +131,7 @@ func (h *hub) follow(ctx context.Context) {
 			if c.err != nil {
 				return
 			}
-			h.add(newFrame(from, c.to, c.paths, MaxFrameFiles), c.to)
+			h.add(h.history.signed(newFrame(from, c.to, c.paths, MaxFrameFiles)), c.to)
 			from = c.to
 		case <-ctx.Done():
 			return

@@ -43,6 +43,9 @@ type row struct {
 	Bound  string `json:"b,omitempty"` // of a file: the session to which it is bound
 	Masked bool   `json:"m,omitempty"` // of a file: the value looks like a secret, so there is no preview
 	preview
+
+	Changed int64  `json:"w,omitempty"` // of a file: when it was set, in milliseconds since 1970
+	Author  string `json:"u,omitempty"` // of a file: who has set it, if that is in memory
 }
 
 // rowAt returns the row of the file or directory at p, nil if there is none.
@@ -54,12 +57,14 @@ func rowAt(snap *store.Snapshot, p, name string) *row {
 	case store.Dir:
 		return &row{Name: name, Dir: true, Count: n}
 	}
-	body, _, err := snap.Get(p)
+	f, err := snap.File(p)
 	if err != nil {
 		return nil
 	}
-	r := fileRow(p, name, rev, body)
-	r.Bound = holderAt(snap, p)
+	r := fileRow(p, name, rev, f.Body)
+	if r.Bound = holderOf(f); f.Changed != 0 {
+		r.Changed = f.When().UnixMilli()
+	}
 	return r
 }
 
@@ -117,7 +122,8 @@ func join(dir, name string) string {
 
 // list answers with rows of a directory. The parameter first is the offset of the first row; instead, near may be a name, which gets
 // rows around it. If the request is from a page that follows the tree (live) and its rev has left history, it gets the newest version.
-// The rows have no sessions unless the request asks for them (sessions). With keys, etcd keys form a tree.
+// The rows have no sessions unless the request asks for them (sessions), and no times and authors unless it asks for these
+// (time). With keys, etcd keys form a tree.
 func (v *View) list(w http.ResponseWriter, r *http.Request) {
 	if q := r.URL.Query(); q.Has("live") {
 		if _, err := v.snapshotAt(q.Get("rev"), q.Get("dir")); err != nil {
@@ -146,6 +152,13 @@ func (v *View) list(w http.ResponseWriter, r *http.Request) {
 	if !r.URL.Query().Has("sessions") {
 		for _, row := range l.Rows {
 			row.Bound = ""
+		}
+	}
+	if r.URL.Query().Has("time") {
+		v.history.signAll(l)
+	} else {
+		for _, row := range l.Rows {
+			row.Changed = 0
 		}
 	}
 	sendJSON(w, r, http.StatusOK, l)

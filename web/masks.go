@@ -10,7 +10,7 @@ import (
 
 // A mask keeps a value off the screen until the reader asks for it. It is no access control.
 var (
-	secretParts = []string{"password", "passwd", "passphrase", "secret", "token", "credential", "apikey", "accesskey", "privatekey"}
+	secretParts = []string{"password", "passwd", "passphrase", "secret", "token", "credential", "apikey", "accesskey", "privatekey", "signingkey", "encryptionkey"}
 	secretEnds  = []string{"key", "pass", "pwd", "pw", "dsn"} // as the last word of a name
 	secretDirs  = []string{"secret", "secrets", "passwords", "credentials", "tokens"}
 )
@@ -20,12 +20,24 @@ func looksSecret(p string) bool {
 	if key, ok := etcdfile.KeyAt(p); ok {
 		p = key
 	}
-	names := strings.Split(strings.ToLower(p), "/")
-	name := names[len(names)-1]
-	lastWord := name[1+strings.LastIndexFunc(name, func(r rune) bool { return r < unicode.MaxASCII && !unicode.IsLetter(r) }):]
-	return slices.Contains(secretEnds, lastWord) ||
-		slices.ContainsFunc(secretParts, func(part string) bool { return strings.Contains(name, part) }) ||
-		slices.ContainsFunc(names, func(dir string) bool { return slices.Contains(secretDirs, dir) })
+	return isSecretName(base(p)) ||
+		slices.ContainsFunc(strings.Split(strings.ToLower(p), "/"), func(dir string) bool { return slices.Contains(secretDirs, dir) })
+}
+
+func isSecretName(name string) bool {
+	lower := strings.ToLower(name)
+	return slices.Contains(secretEnds, strings.ToLower(lastWord(name))) ||
+		slices.ContainsFunc(secretParts, func(part string) bool { return strings.Contains(lower, part) })
+}
+
+// lastWord returns the last word of a name such as db_pass or signingKey.
+func lastWord(name string) string {
+	word := name[1+strings.LastIndexFunc(name, func(r rune) bool { return r < unicode.MaxASCII && !unicode.IsLetter(r) }):]
+	capital := strings.LastIndexFunc(word, unicode.IsUpper)
+	if capital > 0 && strings.ContainsFunc(word[capital:], unicode.IsLower) {
+		return word[capital:]
+	}
+	return word
 }
 
 // fileRow returns the row of a file. A row never has the value of a secret, so lists and frames do not carry it.
@@ -33,6 +45,9 @@ func fileRow(p, name string, rev int64, body []byte) *row {
 	r := &row{Name: name, Rev: rev, Size: len(body), Masked: len(body) > 0 && looksSecret(p)}
 	if !r.Masked {
 		r.preview = previewOf(body, MaxPreview, MaxHexPreview)
+	}
+	if r.Redacted != "" {
+		r.Text, r.Redacted = r.Redacted, ""
 	}
 	return r
 }

@@ -37,9 +37,11 @@ type boot struct {
 	Page string `json:"page,omitempty"` // "locks" for that page
 	Bad  string `json:"bad"`            // why it is not a valid path
 
-	Edit     bool `json:"edit"`     // the WebView allows editing
-	MayWrite bool `json:"mayWrite"` // this reader may write
-	SignedIn bool `json:"signedIn"` // this reader has a session
+	Denied string `json:"denied,omitempty"` // why the page shows the root instead of the path that was asked for
+
+	Edit    bool `json:"edit"`              // the WebView allows editing
+	Journal bool `json:"journal,omitempty"` // the node knows the authors of changes that are not in memory
+	reader
 
 	Open string `json:"open,omitempty"` // see openTo
 
@@ -67,7 +69,7 @@ func (v *View) bootAt(now *store.Snapshot, r *http.Request) boot {
 	b := boot{
 		ClusterID: v.config.ClusterID(), Name: v.config.Name, Node: v.config.Node.ID(), Addr: v.config.Addr, Version: v.config.Version,
 		Rev: now.Rev(), Oldest: v.history.oldestFilesRev(), At: r.URL.Query().Get("rev"),
-		Edit: v.config.Writer != nil, MayWrite: v.rights.WritesAny(), SignedIn: v.auth.sessionOf(r).isValid(),
+		Edit: v.config.Writer != nil, Journal: v.config.PastAuthor != nil, reader: v.readerOf(r),
 		Open: v.openTo(r),
 	}
 	if last := v.history.lastChange(now.Rev()); !last.When().IsZero() {
@@ -97,6 +99,9 @@ func (v *View) fill(b *boot, r *http.Request, snap *store.Snapshot) int {
 		b.Bad = err.Error()
 		return http.StatusNotFound
 	}
+	if !v.isOpen(b.Path) {
+		b.Path, b.Denied = "/", v.caller.Why("read "+b.Path)
+	}
 	if b.At != "" {
 		old, err := v.snapshotAt(b.At, b.Path)
 		if b.Gone = err != nil; !b.Gone {
@@ -106,7 +111,7 @@ func (v *View) fill(b *boot, r *http.Request, snap *store.Snapshot) int {
 	dir := b.Path
 	if rev, _ := snap.Stat(dir); rev != store.Dir && !isKeyDir(dir) {
 		b.File = fileAt(snap, b.Path)
-		b.File.bindings = bindingsAt(snap, b.Path)
+		b.File.bindings = v.bindingsOf(snap, b.Path)
 		b.File.Time = v.timeAt(snap, b.Path)
 		for rev != store.Dir && dir != "/" { // the path may have a mistake in it
 			dir = parent(dir)
@@ -114,7 +119,10 @@ func (v *View) fill(b *boot, r *http.Request, snap *store.Snapshot) int {
 		}
 	}
 	b.Lists = initialListings(snap, dir)
+	v.history.signAll(b.Lists...)
 	switch {
+	case b.Denied != "":
+		return http.StatusForbidden
 	case b.Gone:
 		return http.StatusGone
 	case b.File != nil && b.File.Rev == store.Missing && b.Path != "/":

@@ -28,7 +28,13 @@ type preview struct {
 	Text string `json:"t,omitempty"` // as text, or in hex if Hex is set
 	Hex  bool   `json:"x,omitempty"`
 	Cut  bool   `json:"c,omitempty"` // the body is longer
+
+	// Redacted is Text without the secrets inside it, if there are any. A page shows it until the reader asks for Text.
+	Redacted string `json:"p,omitempty"`
 }
+
+// lookAhead is how many bytes after a preview are read to recognise a secret that begins in it.
+const lookAhead = 256
 
 // previewOf returns the first maxText bytes of body. A body with bytes that are not
 // printable UTF-8 is shown in hex, up to maxHex bytes: control characters could
@@ -39,7 +45,12 @@ func previewOf(body []byte, maxText, maxHex int) preview {
 		head = trimPartialRune(head)
 	}
 	if isText(head) {
-		return preview{Text: string(head), Cut: len(head) < len(body)}
+		known := string(body[:min(len(body), maxText+lookAhead)])
+		p := preview{Text: known[:len(head)], Cut: len(head) < len(body)}
+		if redacted, found := redact(known, len(head), len(known) < len(body)); found {
+			p.Redacted = redacted
+		}
+		return p
 	}
 	head = body[:min(len(body), maxHex)]
 	return preview{Text: hex.EncodeToString(head), Hex: true, Cut: len(head) < len(body)}

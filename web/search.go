@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/store"
 )
@@ -39,6 +40,10 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	g, err := store.ParseGlob(glob)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if !v.rights.MayLookFor(g) && !args.Has("keys") { // with keys, the glob may match one that looks different as a file
+		http.Error(w, denial(v.caller, access.ToRead), http.StatusForbidden)
 		return
 	}
 	below := g.String()

@@ -110,9 +110,8 @@ type hello struct {
 	Rev       int64    `json:"rev"`
 	Oldest    int64    `json:"oldest"`
 	Cut       *float64 `json:"cut,omitempty"` // seconds without a majority; absent if there is one
-	MayWrite  bool     `json:"mayWrite"`      // this reader may write
-	SignedIn  bool     `json:"signedIn"`
-	At        int64    `json:"at"` // see streamClock
+	reader
+	At int64 `json:"at"` // see streamClock
 
 	Problems []Problem `json:"problems,omitempty"`
 }
@@ -137,7 +136,7 @@ func (v *View) stream(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	v.frames.subscribe()
 	defer v.frames.unsubscribe()
-	p := &pageStream{View: v, sseWriter: s, rev: v.resumeAt(r), signedIn: v.auth.sessionOf(r).isValid()}
+	p := &pageStream{View: v, sseWriter: s, rev: v.resumeAt(r), reader: v.readerOf(r)}
 	ctx, cancel := v.whileSignedIn(r, func(*access.Rights) bool { return false }) // the page reconnects, and learns its new rights
 	defer cancel()
 	p.run(ctx)
@@ -166,7 +165,7 @@ type pageStream struct {
 	sent *clusterHealth // the last one that was sent
 	late bool           // the last frame was sent late, so the page is behind
 
-	signedIn bool
+	reader reader
 }
 
 func (p *pageStream) run(ctx context.Context) error {
@@ -178,8 +177,11 @@ func (p *pageStream) run(ctx context.Context) error {
 	}
 	beats := time.NewTicker(heartbeatInterval)
 	defer beats.Stop()
-	for ctx.Err() == nil {
+	for greeted := p.history.Rev(); ctx.Err() == nil; {
 		f, more := p.nextFrame()
+		if f == nil && p.rev < greeted { // the page waits for this rev, and the hub does not see changes of users
+			f = p.history.frameBetween(p.rev, p.history.Snapshot())
+		}
 		if f != nil {
 			if err := p.sendFrame(f); err != nil {
 				return err
@@ -213,7 +215,7 @@ func (p *pageStream) sendHello() error {
 	data, err := json.Marshal(hello{
 		ClusterID: p.config.ClusterID(), Node: p.config.Node.ID(), Addr: p.config.Addr,
 		Rev: max(p.history.Rev(), p.rev), Oldest: p.history.oldestFilesRev(), Cut: p.sent.lost(), Problems: p.sent.present(),
-		MayWrite: p.rights.WritesAny(), SignedIn: p.signedIn, At: streamClock(),
+		reader: p.reader, At: streamClock(),
 	})
 	if err != nil {
 		return err

@@ -53,3 +53,21 @@ func TestTeamsStayApart(t *testing.T) {
 	tr.del(access.UserPath(user.Name))
 	assert.Equal(t, http.StatusUnauthorized, request(v, "PUT", filesRoute+"mine/a", "4", token...).Code)
 }
+
+// The holder's session is hidden from a user that may only read the lock.
+func TestReaderSeesLockAndItsUser(t *testing.T) {
+	tr := newTree(t, 100, store.SessionDir+"S", "owner cron on h1\naddr hidden\nuser billing\n", store.SessionDir+"W", "owner hidden\nuser search\n")
+	user := access.User{Name: "auditor", Rules: []access.Rule{{Path: "/lock", Read: true}}}
+	token := []string{"Authorization", "Bearer " + user.NewToken()}
+	tr.set(access.UserPath(user.Name), string(user.Marshal()))
+	tr.apply(store.Mutation{Op: store.Set, Path: "/lock", Guard: store.Clobber, Body: []byte("cron on h1"), Session: "S"})
+	tr.apply(store.Mutation{Op: store.Set, Path: "/lock.line/W", Guard: store.Clobber, Session: "W"})
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r"})
+	var held holdings
+	assert.Equal(t, nil, json.Unmarshal(get(v, "/_/held", token...).Body.Bytes(), &held))
+	holder, line := &clientSession{ID: "S", Foreign: true, User: "billing"}, []*clientSession{{ID: "W", Foreign: true, User: "search"}}
+	assert.Equal(t, []any{kindLock, holder, line}, []any{held.All[0].Kind, held.All[0].Holder, held.All[0].Line})
+	var file fileView
+	assert.Equal(t, nil, json.Unmarshal(get(v, "/_/file?path=/lock&sessions", token...).Body.Bytes(), &file))
+	assert.Equal(t, bindings{holder, line, 1}, file.bindings)
+}

@@ -309,6 +309,7 @@ func (v *View) routes() http.Handler {
 	read.Handle("GET /_/file", v.serve((*View).file))
 	read.Handle("GET /_/raw", v.serve((*View).raw))
 	read.Handle("GET /_/history", v.serve((*View).fileHistory))
+	read.Handle("GET /_/authors", v.serve((*View).authors))
 	read.Handle("GET /_/find", v.serve((*View).find))
 	read.Handle("GET /_/event", v.serve((*View).eventAt))
 	read.Handle("GET /_/recent", v.serve((*View).recent))

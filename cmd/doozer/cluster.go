@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -118,6 +119,7 @@ func sessionsCommand() command {
   SINCE  when it was opened
   TTL    how long it lives without its owner; "ends" if somebody has marked it
   ADDR   the address from which it was opened
+  USER   the user to whom it belongs; the column is left out if no session has one
   OWNER  the program, its host, and the process id of doozer there
   FILES  the files that are deleted with it. PATH.line/... is a place in the queue for PATH
 
@@ -156,6 +158,7 @@ type sessionObject struct {
 	TTL    int64     `json:"ttlMs"`
 	Marked bool      `json:"marked"`
 	Files  []string  `json:"files"`
+	User   string    `json:"user,omitempty"`
 }
 
 func (c *call) printSessions(ctx context.Context, cl *client.Client) error {
@@ -169,7 +172,7 @@ func (c *call) printSessions(ctx context.Context, cl *client.Client) error {
 	}
 	var lines bytes.Buffer
 	for _, s := range sessions {
-		object := sessionObject{s.ID, s.Owner, s.Addr, s.Since.UTC(), s.TTL.Milliseconds(), s.Marked, append([]string{}, s.Files...)}
+		object := sessionObject{s.ID, s.Owner, s.Addr, s.Since.UTC(), s.TTL.Milliseconds(), s.Marked, append([]string{}, s.Files...), s.User}
 		if err := c.printTo(&lines, nil, object); err != nil {
 			return err
 		}
@@ -180,14 +183,18 @@ func (c *call) printSessions(ctx context.Context, cl *client.Client) error {
 func sessionTable(sessions []client.SessionInfo) []byte {
 	var b bytes.Buffer
 	w := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tSINCE\tTTL\tADDR\tOWNER\tFILES")
+	userColumn := func(string) string { return "" }
+	if slices.ContainsFunc(sessions, func(s client.SessionInfo) bool { return s.User != "" }) {
+		userColumn = func(user string) string { return cmp.Or(console.Printable(user), "-") + "\t" }
+	}
+	fmt.Fprintln(w, "ID\tSINCE\tTTL\tADDR\t"+userColumn("USER")+"OWNER\tFILES")
 	for _, s := range sessions {
 		ttl := s.TTL.String()
 		if s.Marked {
 			ttl = "ends"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", console.Printable(s.ID), s.Since.UTC().Format(time.RFC3339), ttl,
-			console.Printable(s.Addr), console.Printable(s.Owner), console.Printable(strings.Join(s.Files, " ")))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s%s\t%s\n", console.Printable(s.ID), s.Since.UTC().Format(time.RFC3339), ttl,
+			console.Printable(s.Addr), userColumn(s.User), console.Printable(s.Owner), console.Printable(strings.Join(s.Files, " ")))
 	}
 	w.Flush()
 	return b.Bytes()

@@ -89,7 +89,8 @@ func newWorld(t *testing.T, asAdministrator bool) *world {
 	w.session, w.number = w.open("payer"), w.lease("payer", "/billing/HIDDEN-leased")
 	w.old = w.set("/billing/HIDDEN-deleted", "HIDDEN", "")
 	w.apply(t.Context(), store.Mutation{Op: store.Del, Path: "/billing/HIDDEN-deleted", Guard: store.Clobber})
-	w.rev = w.set("/billing/file", "HIDDEN", "")
+	byAuthor := w.authority().Caller("HIDDEN-host:1").Rights().Context(t.Context())
+	w.rev = w.apply(byAuthor, store.Mutation{Op: store.Set, Path: "/billing/file", Guard: store.Clobber, Body: []byte("HIDDEN")}).Rev
 	w.set("/billing/HIDDEN-lock", "HIDDEN", w.session)
 	w.set("/etcd/kv/:billing:key", "HIDDEN", "")
 	w.set("/etcd/kv/:billing:HIDDEN", "HIDDEN", w.session)
@@ -155,7 +156,7 @@ func (w *world) verbs() []row {
 		w.verb("--..BBB", wire.Request_GET, store.SessionDir+w.session),
 		w.verb(anyToken, wire.Request_GET, wire.StatusPath),
 		w.verb(anyToken, wire.Request_GET, wire.ClusterPath),
-		w.verb(anyToken, wire.Request_GET, wire.ScopePath),
+		w.verb("--.BB..", wire.Request_GET, wire.ScopePath),
 		w.verb(adminOnly, wire.Request_GET, wire.UsersPath),
 		w.verb(showsToAdmin, wire.Request_GET, wire.UsagePath),
 		w.verb(adminOnly, wire.Request_SET, wire.UsersPath, at(store.Missing), value(string(newUser.Marshal()))),
@@ -254,6 +255,9 @@ func (w *world) routes() []row {
 		get(readsOnly, "/_/raw", "?path=/billing/file"),
 		get(readsOnly, "/_/history", "?path=/billing/file&time"),
 		get(filtered, "/_/find", "?glob=/**"),
+		get(readsOnly, "/_/find", "?glob=/billing/**"),
+		get(filtered, "/_/list", "?dir=/&time"),
+		get(filtered, "/_/authors", "?path=/billing/file"),
 		get(filtered, "/_/find", "?text=hid&values"),
 		get(notFound, "/_/event", rev),
 		get(filtered, "/_/recent", "?dir=/&rev="+fmt.Sprint(w.rev)),
@@ -281,7 +285,7 @@ func (w *world) routes() []row {
 		get(secretsOnly, "/metrics", ""),
 		get(secretsOnly, "/debug/pprof/", ""),
 		w.route(filtered, "GET /{path...}", "/", ""),
-		w.route(notFound, "GET /{path...}", "/billing/file", ""),
+		w.route(readsOnly, "GET /{path...}", "/billing/file", ""),
 	}
 }
 

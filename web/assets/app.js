@@ -13,8 +13,8 @@ import {FilePanel} from "./file.js";
 import {newFile, copy, deleteTree} from "./edit.js";
 import {Finder} from "./find.js";
 import {ChangeList} from "./changes.js";
-import {ClusterPage} from "./cluster.js";
 import {revealed} from "./masks.js";
+import {placeToWrite} from "./rights.js";
 
 const boot = JSON.parse(document.getElementById("boot").textContent);
 
@@ -43,14 +43,14 @@ let model = null;
 
 const layout = new Layout({
   boot, view, go,
-  onNew: () => newFile(view.root, (path) => go({rev: null, file: path})),
+  onNew: () => newFile(placeToWrite(boot, view.root), (path) => go({rev: null, file: path})),
   onCopy: () => copy(view.root, (path) => go({root: path, file: null})),
   onUndo: () => undo(view.root, {rev: view.rev}, boot.name, () => go({rev: null})),
   onDelete: () => deleteTree(view.root, page.stream.rev, boot.name, () => go({root: parentOf(view.root), file: null})),
 });
 const banner = new Banner({boot, page, onFile: (path) => go({file: path, rev: null}), onCluster: () => go({page: "cluster"})});
 const time = new TimeBar({page, go});
-const tree = new Tree({onOpen: (path, isDir) => isDir ? go({root: path, file: null}) : go({file: path}), onDrawn: () => banner.draw(tree.behind()), hrefRev: () => view.rev});
+const tree = new Tree({onOpen: (path, isDir) => isDir ? go({root: path, file: null}) : go({file: path}), onDrawn: () => banner.draw(tree.behind()), hrefRev: () => view.rev, hasJournal: boot.journal});
 const panel = new FilePanel({
   boot, rev: () => view.rev,
   onClose: () => {
@@ -73,17 +73,19 @@ const changes = new ChangeList({
   onUndo: (path, when, onDone) => undo(path, when, boot.name, onDone),
   onSpan: (since) => go({since, rev: null, find: ""}),
 });
-const cluster = new ClusterPage((text) => page.stream.problems.find((p) => p.text === text)?.since);
+const clusterElement = el("section", {class: "cluster", "aria-label": "Cluster", tabindex: "0"});
 const locksElement = el("section", {class: "locks", "aria-label": "Locks, masters and services", tabindex: "0"});
-let locks = null;
-layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, cluster.element, locksElement)});
+let cluster = null, locks = null;
+layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, clusterElement, locksElement)});
 
 // allow updates the controls to the reader's access, which may have changed in another tab.
-function allow(access) {
-  layout.allow(access);
-  const changed = boot.mayWrite !== access.mayWrite;
-  boot.mayWrite = access.mayWrite;
-  if (changed && view.file !== null) panel.draw();
+function allow({mayWrite, signedIn, who, isUser, rights, writes}) {
+  const changed = boot.mayWrite !== mayWrite || boot.rights !== rights, readsOthers = boot.rights !== rights && (boot.isUser || isUser);
+  Object.assign(boot, {mayWrite, signedIn, who, isUser, rights, writes});
+  layout.allow();
+  if (readsOthers) begin([]);
+  if (readsOthers && view.file !== null) panel.show(view.file);
+  else if (changed && view.file !== null) panel.draw();
 }
 
 // Navigation.
@@ -102,7 +104,7 @@ function go(change, how = "push") {
   const url = urlOfView();
   if (how === "push" && url !== location.pathname + location.search) {
     history.pushState({...view}, "", url);
-    boot.gone = boot.bad = null; // the reader has left what was wrong with the first URL
+    boot.gone = boot.bad = boot.denied = null; // the reader has left what was wrong with the first URL
   } else history.replaceState({...view}, "", url);
   show(before);
 }
@@ -116,8 +118,8 @@ addEventListener("popstate", (event) => {
 
 function show(before) {
   layout.draw();
-  if (view.page === "cluster") cluster.start();
-  else cluster.stop();
+  if (view.page === "cluster") import("./cluster.js").then(startCluster, unreachable);
+  else cluster?.stop();
   if (view.page === "locks") import("./locks.js").then(startLocks, unreachable);
   else locks?.stop();
   if (before.rev !== view.rev || before.root !== view.root) begin([]);
@@ -136,6 +138,11 @@ function show(before) {
   if (view.file !== null && !isListing && (wasListing || view.file !== before.file)) tree.unfoldTo(view.file);
   banner.draw(tree.behind());
   tree.draw();
+}
+
+function startCluster({ClusterPage}) {
+  cluster ??= new ClusterPage(clusterElement, (text) => page.stream.problems.find((p) => p.text === text)?.since);
+  if (view.page === "cluster") cluster.start();
 }
 
 function startLocks({LocksPage}) {

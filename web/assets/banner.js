@@ -34,7 +34,7 @@ export class Banner {
     else if (kind === "live" && stream.cut) [kind, text] = ["lost", "no quorum since " + clock(stream.cut)];
     else if (kind === "live" && stream.behind > tolerable) [kind, text] = ["busy", Math.round(stream.behind) + " s behind"];
     else if (kind === "live" && view.page === "tree" && catching) [kind, text] = ["busy", "catching up to rev " + number(stream.rev)];
-    if (this.state.textContent !== text) this.state.textContent = text;
+    if (this.state.textContent !== text) this.state.replaceChildren(...shortened(text));
     this.state.className = kind;
     this.state.dataset.rev = view.rev ?? stream.rev;
     const stale = kind === "lost" && view.rev === null;
@@ -52,6 +52,7 @@ export class Banner {
     else if (problem) [kind, said, link] = [problem.urgent ? "urgent" : "ill", trouble(problem), this.remedy(problem.urgent ? 0 : stream.problems.length - 1)];
     else if (stream.behind > tolerable) [kind, said] = ["ill", ["This page is " + Math.round(stream.behind) + " s behind: its connection is too slow."]];
     else if (boot.gone) [kind, said] = ["told", ["Rev " + boot.at + " is not, or no longer, in history, which begins with rev " + number(oldest) + ". This is the tree now."]];
+    else if (boot.denied) [kind, said] = ["told", ["Permission denied: " + boot.denied + "."]];
     else if (boot.bad) [kind, said] = ["told", ["Invalid path: " + boot.bad + "."]];
     else if (stream.state === "live") said = ["All is well.", this.lastChange()];
     this.element.className = kind;
@@ -90,6 +91,12 @@ export class Banner {
 
   // forget is called when the page comes to another cluster.
   forget() { this.latest = this.told = null; }
+}
+
+// shortened returns a state with a part that a phone leaves out: a rev may have 16 digits, and the banner has the time.
+function shortened(text) {
+  const at = text.search(/ (at rev|to rev|of|since) \d/);
+  return at < 0 ? [text] : [text.slice(0, at), el("span", {class: "wide"}, text.slice(at))];
 }
 
 // trouble says what is wrong, where, since when, and what helps.

@@ -4,7 +4,7 @@ import {count, timeOf, localTime} from "./text.js";
 import {ask} from "./server.js";
 import {hrefOf, isBelow, isKeyDir, join, keysRoot} from "./paths.js";
 import {titled, titleOf} from "./keys.js";
-import {covered} from "./masks.js";
+import {covered, hasSecrets} from "./masks.js";
 import {valueBox} from "./value.js";
 import {difference} from "./versions.js";
 
@@ -105,6 +105,6 @@ export class ChangeList {
       el("div", {class: "version-top"}, el("a", {href: hrefOf(path), onclick: inPage(() => this.onOpen(path))}, ...titled(path)),
         el("span", {class: after ? "what" : "what del"}, what), time && el("span", {class: "when"}, timeOf(time)),
         this.mayUndo(path) && el("button", {class: "link", "data-key": "undo", onclick: () => this.undo(path)}, "undo…")),
-      el("details", {open: i < unfolded}, el("summary", {}, before && after ? "changes" : "value"), covered(path, secret, () => difference(this, {...after ?? before, rev: path}, after && before))));
+      el("details", {open: i < unfolded}, el("summary", {}, before && after ? "changes" : "value"), covered(path, secret || hasSecrets(before, after), () => difference(this, {...after ?? before, rev: path}, after && before))));
   }
 }

@@ -7,9 +7,8 @@ const every = 1000; // milliseconds between two requests
 
 export class ClusterPage {
   // sinceOf returns since when a problem has lasted, as the banner says.
-  constructor(sinceOf) {
-    this.sinceOf = sinceOf;
-    this.element = el("section", {class: "cluster", "aria-label": "Cluster", tabindex: "0"});
+  constructor(element, sinceOf) {
+    Object.assign(this, {element, sinceOf});
   }
 
   start() {

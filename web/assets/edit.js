@@ -15,6 +15,9 @@ export const leaseDir = "/ctl/lease/";
 // sessionPath returns the path of the file of a session, or of a lease of etcd.
 export const sessionPath = ({id, lease}) => (lease ? leaseDir : sessionDir) + id;
 
+// sessionName returns what a page calls a session. Of another user's, the reader knows only that user.
+export const sessionName = ({id, owner, foreign, user}) => foreign && user ? "a session of " + user : owner || id;
+
 const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
 
 // An Editor changes the file of a panel. A draft is unsaved text: {from, text, sent, saving, problem}. From is the version on which it

@@ -4,10 +4,11 @@ import {number, bytes, timeOf} from "./text.js";
 import {ask, Failure} from "./server.js";
 import {hrefOf, parentOf, nameOf, join, urlOf, here, isKey, keysRoot} from "./paths.js";
 import {titled} from "./keys.js";
-import {covered, revealed} from "./masks.js";
+import {covered, redacted, revealed} from "./masks.js";
+import {mayWrite} from "./rights.js";
 import {valueBox, layout, hexLines} from "./value.js";
 import {versionList} from "./versions.js";
-import {Editor, copy, sessionDir, leaseDir, sessionPath} from "./edit.js";
+import {Editor, copy, sessionDir, leaseDir, sessionPath, sessionName} from "./edit.js";
 
 const roomFor16 = 600; // pixels
 
@@ -178,17 +179,18 @@ export class FilePanel {
     const others = files.filter((path) => path !== this.path);
     const rows = [
       session && ["Session", this.owner(session), marked && ", marked to end soon"],
+      session?.user && ["User", session.user],
       addr && ["Address", addr],
       session && time && path !== sessionPath(session) && ["Held since", day(time)],
       since && ["Session since", day(since)],
       others.length > 0 && [others.length < files.length ? "Other files" : "Files", el("ul", {}, ...others.map((path) => el("li", {"data-key": path}, this.link(path, ...titled(path)))))],
-      line && ["Waiting", el("ol", {}, ...line.map((s) => el("li", {"data-key": s.id}, this.owner(s), " ", el("span", {class: "quiet"}, s.addr)))),
+      line && ["Waiting", el("ol", {}, ...line.map((s) => el("li", {"data-key": s.id}, this.owner(s), " ", el("span", {class: "quiet"}, [!s.foreign && s.user, s.addr].filter(Boolean).join(", "))))),
         waiting > line.length && "and " + number(waiting - line.length) + " more"],
     ].filter(Boolean);
     return rows.length > 0 && el("dl", {class: "bindings"}, ...rows.flatMap(([name, ...value]) => [el("dt", {}, name), el("dd", {}, ...value)]));
   }
 
-  owner(session) { return this.link(sessionPath(session), session.owner || session.id); }
+  owner(session) { return session.foreign ? sessionName(session) : this.link(sessionPath(session), sessionName(session)); }
 
   link(path, ...text) { return el("a", {href: hrefOf(path, this.rev()), onclick: inPage(() => this.onOpen(path))}, ...text); }
 
@@ -218,7 +220,7 @@ export class FilePanel {
       }),
       ...this.changers(file));
     const cut = file.c && el("p", {class: "cut"}, "Only the beginning is shown. ", el("a", {href: link}, "All " + bytes(file.size)));
-    return el("div", {class: "value-tab", role: "tabpanel"}, actions, covered(this.path, file.secret, () => this.box("value", file, this.raw)), cut);
+    return el("div", {class: "value-tab", role: "tabpanel"}, actions, covered(this.path, file.secret, () => redacted(this.path, file, (v) => this.box("value", v, this.raw))), cut);
   }
 
   // box shows a value. key identifies it within the panel.
@@ -238,15 +240,18 @@ export class FilePanel {
     return urlOf(path) + "?" + new URLSearchParams({path: this.path, rev: file.at});
   }
 
-  canWrite() { return this.boot.edit && this.boot.mayWrite && this.rev() === null; }
+  canWrite() { return this.boot.edit && mayWrite(this.boot, this.path) && this.rev() === null; }
 
   // changers returns the buttons that change the file, if the reader may.
   changers(file) {
     if (!this.boot.edit || this.rev() !== null) return [];
-    if (!this.boot.mayWrite) {
+    if (!this.boot.mayWrite && !this.boot.isUser) {
       return [el("a", {class: "action", href: urlOf("/_/signin") + "?" + new URLSearchParams({next: here()})}, icon("key"), "Sign in to edit")];
     }
-    if (this.path.startsWith(sessionDir) || this.path.startsWith(leaseDir)) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
+    const isSession = this.path.startsWith(sessionDir) || this.path.startsWith(leaseDir);
+    const mayEnd = this.boot.mayWrite && (!this.boot.writes || file.session?.user === this.boot.who);
+    if (isSession ? !mayEnd : !this.canWrite()) return [el("span", {class: "quiet read-only"}, this.boot.who + " may only read this")];
+    if (isSession) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
     const editable = file.text && !file.c && !(file.t || "").includes("\r"); // a text area would change carriage returns
     return [
       editable && this.action("edit", "Edit", () => this.editor.begin(file)),

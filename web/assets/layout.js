@@ -3,12 +3,13 @@ import {el, icon, renew, inPage} from "./dom.js";
 import {memory} from "./memory.js";
 import {hrefOf, join, urlOf, namesBelow, isKey} from "./paths.js";
 import {labelOf, titleOf} from "./keys.js";
+import {mayWrite, placeToWrite} from "./rights.js";
 
 // A Layout has the parts of every page that depend on where the reader is, and on what they may do.
 export class Layout {
   constructor({boot, view, go, onNew, onCopy, onDelete, onUndo}) {
     Object.assign(this, {boot, view, go});
-    this.search = el("input", {type: "search", id: "search", placeholder: "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
+    this.search = el("input", {type: "search", id: "search", placeholder: matchMedia("(max-width: 44rem)").matches ? "Search" : "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
     this.tabs = [["Tree", "tree", "/"], ["Locks", "locks", "/_/locks"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
       el("a", {href: urlOf(path), class: "tab", "data-page": page, onclick: inPage(() => go({page}))}, title));
     this.crumbs = el("nav", {class: "crumbs", "aria-label": "Path"});
@@ -16,7 +17,8 @@ export class Layout {
     const tool = (id, title, picture, onclick) => el("button", {class: "quiet-button", id, "aria-label": title, title, onclick}, icon(picture));
     this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
     this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Put this directory back as it is shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
-    this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button"}, "Sign out"));
+    this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));
+    this.who = el("span", {id: "who"});
     this.addr = el("span", {id: "node"});
     this.id = el("span", {class: "id"});
     this.name(boot);
@@ -30,7 +32,7 @@ export class Layout {
         el("a", {class: "brand", href: urlOf("/")}, el("img", {src: document.querySelector("link[rel=icon]").href, alt: "", width: 22, height: 22}), el("span", {}, boot.name)),
         el("nav", {class: "pages", "aria-label": "Pages"}, ...this.tabs),
         el("label", {class: "search"}, icon("search"), this.search, el("kbd", {}, "/")),
-        el("div", {class: "right"}, banner.state, themeButton(), this.signOut)),
+        el("div", {class: "right"}, banner.state, themeButton(), this.who, this.signOut)),
       banner.element,
       el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.undoButton, this.dirTools, this.newButton, changes.button, time.button)),
       time.element, main,
@@ -50,11 +52,13 @@ export class Layout {
     if (digits !== this.digits) document.documentElement.style.setProperty("--digits", this.digits = digits);
   }
 
-  // allow shows what the reader may do.
-  allow({mayWrite, signedIn}) {
+  // allow shows who the reader is, and what it may do. The boot data has both.
+  allow() {
+    const {signedIn, who, rights} = this.boot;
     this.signOut.hidden = !signedIn;
-    this.mayWrite = mayWrite;
-    if (this.newButton) this.newButton.hidden = !mayWrite;
+    this.who.hidden = !who;
+    this.who.title = "Signed in as " + who + ": " + rights;
+    this.who.replaceChildren(icon("person"), el("span", {class: "offscreen"}, "Signed in as "), el("b", {}, who));
     this.draw();
   }
 
@@ -67,7 +71,8 @@ export class Layout {
     this.undoButton.hidden = view.rev === null || !this.mayUndo(view.root);
     document.body.classList.toggle("with-file", isTree && view.file !== null);
     document.body.classList.toggle("past", view.rev !== null);
-    if (this.dirTools) this.dirTools.hidden = !this.mayWrite || view.rev !== null || isKey(view.root) || /^\/(ctl(\/.*)?)?$/.test(view.root);
+    if (this.newButton) this.newButton.hidden = !placeToWrite(boot, view.root);
+    if (this.dirTools) this.dirTools.hidden = !mayWrite(boot, view.root) || view.rev !== null || isKey(view.root) || /^\/(ctl(\/.*)?)?$/.test(view.root);
     const parts = [this.crumb("/", "/")];
     let path = "";
     for (const name of namesBelow("/", view.root)) {
@@ -77,7 +82,7 @@ export class Layout {
     renew(this.crumbs, ...parts);
   }
 
-  mayUndo(path) { return Boolean(this.boot.edit && this.mayWrite) && !/^\/ctl(\/|$)/.test(path); }
+  mayUndo(path) { return Boolean(this.boot.edit && mayWrite(this.boot, path)) && !/^\/ctl(\/|$)/.test(path); }
 
   crumb(path, text) {
     const {view, go} = this;

@@ -176,9 +176,12 @@ export class Model {
     this.pendingLists++;
     try {
       const rev = this.rev;
-      const query = {dir: dir.path, ...near === null ? {first} : {near}, rev, sessions: 1, keys: 1};
+      const query = {dir: dir.path, ...near === null ? {first} : {near}, rev, sessions: 1, keys: 1, time: 1};
       if (!this.frozen) query.live = 1;
-      const list = await ask("/_/list", query);
+      const list = await ask("/_/list", query).catch((e) => {
+        if (e.status !== 403) throw e;
+        return {rev, dir: dir.path, count: 0, first: 0, rows: []}; // the reader has lost the right
+      });
       if (list.rev !== rev) dir.valid = false; // the rev has left history meanwhile: start again
       dir.loading = false;
       this.take(list);

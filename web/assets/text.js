@@ -18,6 +18,13 @@ export const clock = (date) => date.toLocaleTimeString("en-GB");
 // moment returns the time, with the day unless that is today.
 export const moment = (date) => (date.toDateString() === new Date().toDateString() ? "" : date.toLocaleDateString("en-GB", {day: "numeric", month: "short"}) + ", ") + clock(date);
 
+// brief returns a time of today, a day and a time of this year, or else a date.
+export function brief(date) {
+  const now = new Date();
+  if (date.getFullYear() !== now.getFullYear()) return date.toLocaleDateString("en-GB", {dateStyle: "medium"});
+  return date.toDateString() === now.toDateString() ? clock(date) : moment(date).slice(0, -3);
+}
+
 // timeOf returns the text for a time from the server, which may be exact only to the minute.
 export const timeOf = (text) => /T\d\d:\d\d:/.test(text) ? moment(new Date(text)) : "about " + moment(new Date(text)).slice(0, -3);
 

@@ -1,26 +1,30 @@
 // The rows of the tree. Only visible rows have elements; the others only add to the height.
 import {el, icon} from "./dom.js";
-import {number, count, bytes} from "./text.js";
+import {number, count, bytes, brief} from "./text.js";
 import {hrefOf, join, isKeyDir} from "./paths.js";
 import {labelOf, titleOf} from "./keys.js";
 import {dots, revealed} from "./masks.js";
+import {Authors} from "./authors.js";
 
 const around = 6; // rows to draw beyond the visible ones
 const hotFor = 2600; // milliseconds for which a change is highlighted
 const tallest = 12e6; // pixels; browsers limit the height of an element
 
 export class Tree {
-  constructor({onOpen, onDrawn, hrefRev}) {
+  constructor({onOpen, onDrawn, hrefRev, hasJournal}) {
     this.onOpen = onOpen;
     this.onDrawn = onDrawn;
     this.hrefRev = hrefRev;
+    this.hasJournal = hasJournal;
+    this.authors = new Authors(hrefRev, () => this.draw());
     this.model = null;
     this.selected = null; // path
     this.shown = null; // path of the file in the panel
     this.lines = new Map(); // the elements of the visible rows, by key
     this.inSight = [];
     this.head = el("div", {class: "row head", "aria-hidden": "true"},
-      el("span", {class: "name"}, "Name"), el("span", {class: "value"}, "Value"), el("span", {class: "size"}, "Size"), el("span", {class: "rev"}, "Rev"));
+      el("span", {class: "name"}, "Name"), el("span", {class: "value"}, "Value"), el("span", {class: "size"}, "Size"),
+      el("span", {class: "changed"}, "Changed"), el("span", {class: "author"}, "By"), el("span", {class: "rev"}, "Rev"));
     this.sizer = el("div", {class: "sizer", role: "presentation"});
     this.empty = el("p", {class: "nothing"}, "Nothing here.");
     this.box = el("div", {class: "rows", role: "tree", tabindex: "0", "aria-label": "Tree", "aria-multiselectable": "false"}, this.sizer, this.empty);
@@ -84,12 +88,14 @@ export class Tree {
       else wanted.set(place.dir, [place.i, place.i]);
     }
     let hot = false, active = null;
+    this.unsigned = [];
     this.linesFor(places).forEach((line, n) => {
       line.element.style.transform = `translateY(${(m.first + n) * m.height + m.offset}px)`;
       this.fill(line, places[n], now);
       hot ||= line.hot;
       if (line.path !== null && line.path === this.selected) active = line.element;
     });
+    if (this.hasJournal) this.authors.want(this.unsigned);
     if (active) this.box.setAttribute("aria-activedescendant", active.id);
     else this.box.removeAttribute("aria-activedescendant");
     if (!this.model.root.valid && !wanted.has(this.model.root)) wanted.set(this.model.root, [0, 0]);
@@ -131,15 +137,16 @@ export class Tree {
   makeLine() {
     const line = {
       path: null,
-      indent: el("span", {class: "indent"}),
       twist: el("span", {class: "twist"}, icon("chevron")),
       bound: false, // twist has the mark of a file that is bound to a session
       link: el("a", {class: "label", tabindex: "-1"}),
       value: el("span", {class: "value"}),
       size: el("span", {class: "size"}),
+      changed: el("span", {class: "changed"}),
+      author: el("span", {class: "author"}),
       rev: el("span", {class: "rev"}),
     };
-    line.element = el("div", {class: "row", role: "treeitem", id: "row" + ++this.made}, el("span", {class: "name"}, line.indent, line.twist, line.link), line.value, line.size, line.rev);
+    line.element = el("div", {class: "row", role: "treeitem", id: "row" + ++this.made}, el("span", {class: "name"}, line.twist, line.link), line.value, line.size, line.changed, line.author, line.rev);
     return line;
   }
 
@@ -157,7 +164,8 @@ export class Tree {
     line.place = {dir, i, row};
     if (!row) {
       line.link.textContent = "";
-      line.value.textContent = line.size.textContent = line.rev.textContent = "";
+      line.value.textContent = line.size.textContent = line.changed.textContent = line.author.textContent = line.rev.textContent = "";
+      line.time = null;
       line.hot = false;
       this.markBound(line, false);
       e.classList.remove("hot", "dir", "open", "selected", "shown");
@@ -194,6 +202,21 @@ export class Tree {
     line.value.className = "value" + (row.x ? " hex" : "") + (row.m ? " masked" : "") + (!row.d && !row.s ? " none" : "");
     set(line.size, row.d ? "" : bytes(row.s || 0));
     set(line.rev, row.d ? "" : number(row.r));
+    this.fillChange(line, row);
+  }
+
+  // fillChange says when and by whom a file was changed. Formatting a date is slow, and rows are drawn for each frame.
+  fillChange(line, row) {
+    const time = row.w + " " + row.r + " " + new Date().getDate();
+    if (line.time !== time) {
+      line.time = time;
+      set(line.changed, row.w ? brief(new Date(row.w)) : "");
+      line.changed.title = row.w ? new Date(row.w).toLocaleString("en-GB") + ", rev " + number(row.r) : "";
+    }
+    const author = row.w && !line.path.startsWith("/ctl/") ? this.authors.of(line.path, row) : "";
+    if (author === undefined) this.unsigned.push({path: line.path, rev: row.r});
+    set(line.author, author ?? "");
+    line.author.title = author ?? "";
   }
 
   // heat highlights a row that has just changed. If the row gets another element, the animation continues.

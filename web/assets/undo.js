@@ -3,7 +3,7 @@ import {el, note} from "./dom.js";
 import {number, count, timeOf} from "./text.js";
 import {ask} from "./server.js";
 import {titled, titleOf} from "./keys.js";
-import {covered} from "./masks.js";
+import {covered, hasSecrets} from "./masks.js";
 import {valueBox} from "./value.js";
 import {difference} from "./versions.js";
 import {askToConfirm, change} from "./edit.js";
@@ -17,7 +17,7 @@ function item({path, secret, before, after}, i) {
   return el("li", {class: "version"},
     el("div", {class: "version-top"}, el("span", {class: "path"}, ...titled(path)), el("span", {class: after ? "what" : "what del"}, what)),
     el("details", {open: i < unfolded}, el("summary", {}, before && after ? "changes" : "value"),
-      covered(path, secret, () => difference(boxes, after ?? before, after && before))));
+      covered(path, secret || hasSecrets(before, after), () => difference(boxes, after ?? before, after && before))));
 }
 
 // undo asks, and then puts a path back. when is {since: TIME} or {rev: REV}.

@@ -2,7 +2,7 @@
 import {el} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
 import {layout} from "./value.js";
-import {covered} from "./masks.js";
+import {covered, hasSecrets} from "./masks.js";
 import {diff, folded} from "./diff.js";
 
 const unfolded = 3; // versions
@@ -29,7 +29,7 @@ function version(panel, v, older, i) {
 }
 
 // difference shows what a version has changed in an older one: by lines if both are text, otherwise the whole value.
-export const difference = (panel, v, older) => covered(panel.path, panel.file?.secret, () => compare(panel, v, older));
+export const difference = (panel, v, older) => covered(panel.path, panel.file?.secret || panel.file && hasSecrets(v, older), () => compare(panel, v, older));
 
 function compare(panel, v, older) {
   if (!older || older.del || v.del || v.x || older.x || v.c || older.c || !v.size) return panel.box(v.rev, v);

@@ -57,7 +57,8 @@ func TestBrowserFindsFiles(t *testing.T) {
 	s.must(s.page.Key(kb.Escape))
 	const inSight = `((row, rows) => row.top >= rows.top && row.bottom <= rows.bottom)(%s.getBoundingClientRect(), document.querySelector(".rows").getBoundingClientRect())`
 	s.wait(fmt.Sprintf(inSight, rowOf("/app/many/f1234")))
-	assert.T(t, eval[int](s, `document.querySelectorAll("*").length`) < 600)
+	elements := eval[int](s, `document.querySelectorAll("*").length`)
+	assert.T(t, elements < 600, elements)
 
 	// One click on its name enters a directory.
 	s.show("/")

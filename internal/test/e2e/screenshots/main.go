@@ -60,7 +60,10 @@ var (
 	nightP = browser.Options{Width: 390, Height: 780, Scale: 2, Phone: true, Dark: true}
 )
 
-var edit = []string{"-web-edit"}
+var (
+	edit    = []string{"-web-edit"}
+	secrets = []string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r"}
+)
 
 var screenshots = []screenshot{
 	{name: "tree", path: "/", window: laptop, prepare: change},
@@ -87,7 +90,10 @@ var screenshots = []screenshot{
 	{name: "lost", path: "/", window: laptop, prepare: kill},
 	{name: "edit", path: "/motd", window: laptop, flags: edit, prepare: clicks(`[data-key="edit"]`, "textarea")},
 	{name: "delete", path: "/motd", window: laptop, flags: edit, prepare: clicks(`[data-key="delete"]`, "dialog[open]")},
-	{name: "signin", path: "/", window: laptop, env: []string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r"}, prepare: nil},
+	{name: "signin", path: "/", window: laptop, env: secrets, prepare: nil},
+	{name: "team", path: "/", window: laptop, env: secrets, flags: edit, prepare: team("/billing/gateway", ".panel .mask")},
+	{name: "team-locks", path: "/", window: laptop, env: secrets, prepare: team("/_/locks", ".waiters li")},
+	{name: "phone-team", path: "/", window: phone, env: secrets, flags: edit, prepare: team("/", ".sizer .row")},
 	{name: "many", path: "/", window: laptop, prepare: scroll},
 	{name: "phone", path: "/", window: phone},
 	{name: "phone-file", path: "/app/web/config", window: phone},

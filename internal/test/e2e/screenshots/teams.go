@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/ha/doozerd/internal/test/e2e"
 )
@@ -61,4 +62,34 @@ func recovered(s *scene) (err error) {
 		return err
 	}
 	return errors.Join(s.page.Go("/"), waits("#state.live")(s))
+}
+
+// team signs in as a user that shares the cluster with another one, and shows a page.
+func team(path, selector string) func(*scene) error {
+	return func(s *scene) (err error) {
+		command := func(secret string, args ...string) *exec.Cmd {
+			return exec.Command(s.bins.Doozer, append([]string{"-a", s.node.Addr + "&sk=" + secret}, args...)...)
+		}
+		run := func(secret string, args ...string) string {
+			out, failed := command(secret, args...).Output()
+			err = errors.Join(err, failed)
+			return strings.TrimSpace(string(out))
+		}
+		billing, alice := run("w", "grant", "billing", "-write", "/billing", "-read", "/shared"), run("w", "grant", "alice", "-admin")
+		run(alice, "put", "/shared/region", "eu-central")
+		run(billing, "put", "/billing/database", "postgres://billing:hunter2@db1.example/billing")
+		run(billing, "put", "/billing/gateway", `{"user":"shop","password":"hunter2","retries":3}`)
+		run(alice, "put", "/billing/signingKey", "hunter2")
+		for _, token := range []string{alice, alice, billing} {
+			job := command(token, "lock", map[string]string{alice: "/shared/deploy", billing: "/billing/nightly"}[token], "sleep", "600")
+			if failed := job.Start(); failed != nil {
+				return failed
+			}
+			s.clients = append(s.clients, job)
+		}
+		run(alice, "wait", "-r", "1", "/shared/deploy.line/*")
+		run(alice, "wait", "-r", "1", "/billing/nightly")
+		err = errors.Join(err, s.page.Type("#secret", billing), s.page.Click(".signin button"), waits("#state.live")(s))
+		return errors.Join(err, s.page.Go(path), waits("#state.live")(s), waits(selector)(s))
+	}
 }

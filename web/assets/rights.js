@@ -1,0 +1,19 @@
+// What the reader may write, according to the server: see reader in web/reader.go.
+
+const isInCtl = (path) => /^\/ctl(\/|$)/.test(path);
+
+const includes = (root, path) => root.endsWith("*") ? path.startsWith(root.slice(0, -1)) : root === "/" || path === root || path.startsWith(root + "/");
+
+// mayWrite reports whether the reader may write a file, or all of a directory.
+export function mayWrite({mayWrite, writes}, path) {
+  if (!mayWrite || !writes) return Boolean(mayWrite);
+  if (path === "/etcd/kv" && writes.includes("/etcd/kv/*")) return true;
+  return !isInCtl(path) && writes.some((root) => includes(root, path));
+}
+
+// placeToWrite returns a directory if the reader may write there, or else the first one below it that it may write, or undefined.
+export function placeToWrite(reader, dir) {
+  if (mayWrite(reader, dir)) return dir;
+  const below = (reader.writes ?? []).filter((root) => includes(dir, root));
+  return below.find((root) => !root.startsWith("/etcd/")) ?? below.find((root) => root.startsWith("/etcd/kv/") && root.endsWith(":*"));
+}
