@@ -33,6 +33,7 @@ var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_GET, wire.StatusPath}:  {[]precondition{statusAccess}, nodeStatus},
 	{wire.Request_GET, wire.UsagePath}:   {[]precondition{adminAccess}, largestDirectories},
 	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
+	{wire.Request_GET, wire.PastPath}:    {[]precondition{readAccess}, readPast},
 	{wire.Request_GET, wire.ScopePath}:   {[]precondition{readAccess}, describeScope},
 	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
 	{wire.Request_SET, wire.RolesPath}:   {[]precondition{adminAccess, writable, validValue}, addRole},

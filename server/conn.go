@@ -55,6 +55,7 @@ type conn struct {
 	request       request
 	walker        *store.Walker   // nil before the first WALK
 	walkerRights  *access.Rights  // for which it has its positions
+	pastAnswer    *pastAnswer     // see readPast
 	keyPieces     []byte          // of a transaction that is not complete: see restoreKeys
 	proposer      *access.Rights  // of the last write
 	proposerCtx   context.Context // for its writes

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -83,6 +84,8 @@ type version struct {
 	Size int   `json:"size"`
 	preview
 
+	InJournal bool `json:"inJournal,omitempty"` // the tree of its rev has left the history
+
 	Time string `json:"time,omitempty"` // if the request asks for it
 
 	// The author, if the request asks for the time.
@@ -93,13 +96,14 @@ type version struct {
 // A fileHistory has the versions of a file, the newest first.
 type fileHistory struct {
 	Path     string    `json:"path"`
-	At       int64     `json:"at"`     // the newest rev that was searched
-	Oldest   int64     `json:"oldest"` // the oldest rev that was searched
-	More     bool      `json:"more"`   // there are more versions than MaxVersions
+	At       int64     `json:"at"`              // the newest rev that was searched
+	Oldest   int64     `json:"oldest"`          // the oldest rev that was searched
+	More     bool      `json:"more"`            // there are more versions than MaxVersions
+	Older    bool      `json:"older,omitempty"` // the journal may have older ones
 	Versions []version `json:"versions"`
 }
 
-// fileHistory answers with the versions of a file.
+// fileHistory answers with the versions of a file. With the parameter older, it also reads the journal.
 func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 	snap, p, ok := v.snapshotAndPath(w, r, "path")
 	if !ok {
@@ -111,7 +115,17 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 	} else {
 		h.Oldest = min(v.history.oldestFilesRev(), h.At)
 	}
-	h.Versions, h.More = v.versions(p, h.Oldest, h.At)
+	hasJournal := v.past.HasJournal() && !store.IsInCtl(p)
+	if hasJournal && r.URL.Query().Has("older") {
+		var err error
+		if h, err = v.allVersions(r.Context(), p, h.At); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+	} else {
+		h.Versions, h.More = v.versions(r.Context(), p, h.Oldest, h.At)
+		h.Older = hasJournal && h.Oldest > 1 && !h.More
+	}
 	if !r.URL.Query().Has("time") {
 		for i := range h.Versions {
 			h.Versions[i].Time, h.Versions[i].User, h.Versions[i].Addr = "", "", ""
@@ -122,22 +136,17 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 
 // versions returns the newest versions of a file between two revs, and whether there are
 // more.
-func (v *View) versions(p string, oldest, newest int64) (found []version, more bool) {
+func (v *View) versions(ctx context.Context, p string, oldest, newest int64) (found []version, more bool) {
 	g, err := store.ParseGlob(p)
 	if err != nil {
 		return nil, false // cannot happen: the path was checked
 	}
-	found = v.versionBefore(p, oldest)
+	found = v.versionBefore(ctx, p, oldest)
 	v.history.eachMatching(g, oldest, newest, func(e store.Event) {
 		if len(found) > 0 && found[len(found)-1].Rev == e.Rev {
 			found = found[:len(found)-1] // the same version, as an event
 		}
-		user, addr := e.Author.Texts()
-		found = append(found, version{
-			User: user, Addr: addr,
-			Rev: e.Rev, Del: e.Op == store.Del, Size: len(e.Body),
-			preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When()),
-		})
+		found = append(found, versionAfter(&e))
 		if len(found) > MaxVersions {
 			found, more = found[1:], true
 		}
@@ -146,8 +155,17 @@ func (v *View) versions(p string, oldest, newest int64) (found []version, more b
 	return found, more
 }
 
+func versionAfter(e *store.Event) version {
+	user, addr := e.Author.Texts()
+	return version{
+		User: user, Addr: addr,
+		Rev: e.Rev, Del: e.Op == store.Del, Size: len(e.Body),
+		preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When()),
+	}
+}
+
 // versionBefore returns the version that a file has at the oldest rev, if it exists there.
-func (v *View) versionBefore(p string, oldest int64) []version {
+func (v *View) versionBefore(ctx context.Context, p string, oldest int64) []version {
 	snap, err := v.history.filesAt(oldest, p)
 	if err != nil {
 		return []version{}
@@ -157,7 +175,7 @@ func (v *View) versionBefore(p string, oldest int64) []version {
 		return []version{}
 	}
 	base := version{Rev: e.Rev, Base: true, Size: len(e.Body), preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When())}
-	base.User, base.Addr = v.journal.authorOf(e).Texts()
+	base.User, base.Addr = v.authorOf(ctx, e).Texts()
 	return []version{base}
 }
 

@@ -1,60 +1,97 @@
 package web
 
 import (
-	"log/slog"
-	"sync"
+	"bytes"
+	"context"
+	"errors"
+	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
 
-// pastKept is how long the last tree that a journal had stays in memory after it was used.
-const pastKept = 5 * time.Minute
+// This file asks package past for what the pages show of earlier times. A program that embeds the view has only
+// Config.Past and Config.PastAuthor to reach back further than the history.
 
-// pastTimeout is how long a request waits for the journal, whose file system may hang.
-const pastTimeout = 10 * time.Second
-
-// A journal has what the node no longer has in memory. A page asks again after each change, and reading may take a second, so the last
-// answer is kept.
-type journal struct {
-	treeAt func(time.Time) (*store.Snapshot, time.Time, error)
-	author func(store.Event) *store.Author // may be nil
-	log    *slog.Logger
-	turn   chan struct{} // has an element while a goroutine reads: see inTurn
-
-	mu     sync.Mutex // held while the journal is read
-	at     time.Time  // of the last answer; zero if it was dropped
-	tree   *store.Snapshot
-	from   time.Time
-	unused *time.Timer
-
-	authors map[fileVersion]*store.Author // that were looked up
+// selectionOf returns the file at p, or all below it, as far as the client may read them.
+func (v *View) selectionOf(p string) past.Selection {
+	rights := v.rights
+	return past.Selection{Path: p, Allows: func(path string) bool { return rights.SeesAll(path) && !ctl.IsOfAccess(path) }}
 }
 
-// read returns the tree at a time, and its time, both as exact as moments are. The tree is nil if there is none,
-// or after pastTimeout.
-func (j *journal) read(at time.Time) (*store.Snapshot, time.Time) {
-	type past struct {
+// differenceSince compares the files at or below p with what they were.
+func (v *View) differenceSince(ctx context.Context, p string, at past.Moment) (*past.Difference, error) {
+	return v.past.For(v.rights.User()).Since(ctx, v.selectionOf(p), at)
+}
+
+// differenceFrom is differenceSince for a time, or else for the first later one that is known. It returns that time.
+// The difference is nil if there is none.
+func (v *View) differenceFrom(ctx context.Context, p string, at time.Time) (*past.Difference, time.Time, error) {
+	d, err := v.differenceSince(ctx, p, past.Moment{Time: at})
+	refusal, isRefused := errors.AsType[*past.Refusal](err)
+	if !isRefused {
+		return d, at, err
+	}
+	if d, from := v.differenceByConfig(p, at); d != nil {
+		return d, from, nil
+	}
+	for range 3 { // on a busy node, the history moves on meanwhile
+		if !isRefused || refusal.Edge.Time.IsZero() {
+			break
+		}
+		at = refusal.Edge.Time
+		d, err = v.differenceSince(ctx, p, past.Moment{Time: at})
+		refusal, isRefused = errors.AsType[*past.Refusal](err)
+	}
+	if isRefused {
+		return nil, time.Time{}, nil
+	}
+	return d, at, err
+}
+
+// differenceByConfig compares with the tree of Config.Past, and returns its time. The difference is nil if there is none.
+func (v *View) differenceByConfig(p string, at time.Time) (*past.Difference, time.Time) {
+	type answer struct {
 		tree *store.Snapshot
 		from time.Time
 	}
-	p := inTurn(j, func() past {
-		tree, from := j.load(at)
-		return past{tree, from}
+	filter, err := v.selectionOf(p).Filter()
+	if v.config.Past == nil || err != nil {
+		return nil, at
+	}
+	old := inTurn(v.pastTurn, func() answer {
+		tree, from, err := v.config.Past(at)
+		if err != nil {
+			v.config.Logger.Warn("the journal beside this node cannot be read: the page shows only changes that the node has in memory", "err", err)
+		}
+		return answer{tree, from}
 	})
-	return p.tree, p.from
+	if old.tree == nil {
+		return nil, at
+	}
+	selected := func(tree *store.Snapshot) (files []store.Event) {
+		for file := range tree.All(filter.Glob) {
+			if filter.Has(file.Path) {
+				files = append(files, file)
+			}
+		}
+		return files
+	}
+	return &past.Difference{Rev: old.tree.Rev(), Past: selected(old.tree), Now: selected(v.history.Snapshot())}, old.from
 }
 
-// inTurn returns the result of read, or the zero value after pastTimeout. Only one read runs at a time, so a file
-// system that hangs keeps only one goroutine.
-func inTurn[T any](j *journal, read func() T) (zero T) {
-	turn, done, tooLate := j.turn, make(chan T, 1), time.After(pastTimeout)
+// inTurn returns the result of read, or the zero value after past.DiskTimeout. Only one read runs at a time, so a file
+// system that hangs keeps only one goroutine. turns has an element while one does.
+func inTurn[T any](turns chan struct{}, read func() T) (zero T) {
+	turn, done, tooLate := turns, make(chan T, 1), time.After(past.DiskTimeout)
 	for {
 		select {
 		case turn <- struct{}{}:
 			turn = nil
 			go func() {
-				defer func() { <-j.turn }()
+				defer func() { <-turns }()
 				done <- read()
 			}()
 		case result := <-done:
@@ -65,56 +102,57 @@ func inTurn[T any](j *journal, read func() T) (zero T) {
 	}
 }
 
-// load is read without a timeout.
-func (j *journal) load(at time.Time) (*store.Snapshot, time.Time) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if later := at.Sub(j.at); j.at.IsZero() || later < 0 || later > max(momentInterval, time.Since(at)/momentSpacing) {
-		var err error
-		if j.tree, j.from, err = j.treeAt(at); err != nil {
-			j.log.Warn("the journal beside this node cannot be read: the page shows only changes that the node has in memory", "err", err)
-		}
-		j.at = at
-	}
-	if j.unused != nil {
-		j.unused.Stop()
-	}
-	j.unused = time.AfterFunc(pastKept, j.drop)
-	return j.tree, j.from
-}
-
-type fileVersion struct {
-	path string
-	rev  int64
-}
-
-// maxPastAuthors limits the authors that are remembered.
-const maxPastAuthors = 1024
-
-// authorOf returns who has set a file before the history in memory began, or nil.
-func (j *journal) authorOf(file store.Event) *store.Author {
-	if j.author == nil || file.Changed == 0 || store.IsInCtl(file.Path) {
+// authorOf returns who has set a file before the history in memory began, or nil. The change is found by its time, because
+// a recovery may have given the file another rev.
+func (v *View) authorOf(ctx context.Context, file store.Event) (author *store.Author) {
+	switch {
+	case file.Changed == 0 || store.IsInCtl(file.Path):
 		return nil
+	case v.config.PastAuthor != nil:
+		return inTurn(v.pastTurn, func() *store.Author { return v.config.PastAuthor(file) })
 	}
-	return inTurn(j, func() *store.Author { return j.loadAuthor(file) })
-}
-
-// loadAuthor is authorOf without a timeout.
-func (j *journal) loadAuthor(file store.Event) *store.Author {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	key := fileVersion{file.Path, file.Rev}
-	if _, known := j.authors[key]; !known {
-		if j.authors == nil || len(j.authors) >= maxPastAuthors {
-			j.authors = map[fileVersion]*store.Author{}
+	span := past.Span{Since: file.When(), Until: file.When().Add(time.Millisecond)}
+	_ = v.past.For(v.rights.User()).Changes(ctx, v.selectionOf(file.Path), span, func(e past.Entry) error { // the page does without
+		if e.Path == file.Path && e.Op == store.Set && bytes.Equal(e.Body, file.Body) {
+			author = e.Author
 		}
-		j.authors[key] = j.author(file)
-	}
-	return j.authors[key]
+		return nil
+	})
+	return author
 }
 
-func (j *journal) drop() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.at, j.tree = time.Time{}, nil
+// allVersions returns the newest versions of a file up to a rev, from the history and the journal.
+func (v *View) allVersions(ctx context.Context, p string, rev int64) (h fileHistory, err error) {
+	h = fileHistory{Path: p, At: rev, Oldest: 1, Versions: []version{}}
+	inMemory := v.history.oldestFilesRev()
+	add := func(e *store.Event, isBase bool) {
+		next := versionAfter(e)
+		next.Base, next.InJournal = isBase, e.Rev < inMemory
+		h.Versions = append(h.Versions, next)
+		if len(h.Versions) > MaxVersions {
+			h.Versions, h.More = h.Versions[1:], true
+		}
+	}
+	isFirst := true // since an edge
+	selection := v.selectionOf(p)
+	allows := selection.Allows
+	selection.Allows = func(path string) bool { return path == p && allows(path) }
+	err = v.past.For(v.rights.User()).Changes(ctx, selection, past.Span{Before: true}, func(e past.Entry) error {
+		switch {
+		case e.Edge != nil && e.Edge.Rev <= rev: // a gap would hide versions
+			h.Oldest, h.Versions, h.More, isFirst = max(h.Oldest, e.Edge.Rev), h.Versions[:0], false, true
+		case e.Edge == nil && e.Rev <= rev:
+			if isFirst && e.Before != nil {
+				add(e.Before, true)
+			}
+			isFirst = false
+			add(&e.Event, false)
+		}
+		return nil
+	})
+	if isFirst { // it has not changed
+		h.Versions = v.versionBefore(ctx, p, rev)
+	}
+	slices.Reverse(h.Versions)
+	return h, err
 }

@@ -4,7 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -19,7 +18,6 @@ func TestManualSessions(t *testing.T) {
 	doc.States("updates", manual.Number(maxChangedFiles))
 	doc.States("/readyz", manual.Time(readyTimeout))
 	doc.States("heartbeat", manual.Time(heartbeatInterval))
-	doc.States("journal", manual.Time(pastTimeout))
 	manual.Section(t, "reference.md#files-in-ctl").States("/ctl/signout", manual.Number(maxSignouts))
 }
 
@@ -31,11 +29,6 @@ func TestManualStates(t *testing.T) {
 		manual.Section(t, "reference.md#webview").States(state)
 		assert.T(t, strings.Contains(string(script), state), state)
 	}
-}
-
-// The manual says how exactly old changes are known.
-func TestManualChanges(t *testing.T) {
-	manual.Section(t, "reference.md#webview").States("Changes", manual.Time(momentInterval), manual.Number(momentSpacing), manual.Time(time.Duration(maxMoments)*momentInterval), manual.MiB(maxMomentBytes))
 }
 
 func TestManualLimitsOfPages(t *testing.T) {

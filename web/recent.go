@@ -40,7 +40,7 @@ func (v *View) recent(w http.ResponseWriter, r *http.Request) {
 	}
 	c := recentChanges{Rev: min(rev, v.history.Rev()), Changes: []eventView{}}
 	for e := range v.history.lastIn(dir, c.Rev) {
-		if at.IsZero() || !e.Time.After(at) { // clocks may be set back
+		if at.IsZero() || !e.When().After(at) { // clocks may be set back
 			c.Changes = append(c.Changes, eventViewOf(e))
 		}
 		if len(c.Changes) == MaxRecent {

@@ -1,14 +1,16 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/undo"
 	"github.com/ha/doozerd/store"
 )
@@ -26,6 +28,7 @@ type undoPreview struct {
 	Plan string `json:"plan"`
 
 	transactions []store.Transaction
+	growth       undo.Growth
 }
 
 var errTooMuchToUndo = fmt.Errorf("more than %d files differ: use doozer undo", MaxChanged)
@@ -33,7 +36,7 @@ var errTooMuchToUndo = fmt.Errorf("more than %d files differ: use doozer undo", 
 // previewUndo responds with what an undo would change.
 func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
-	p, status, err := v.planUndo(undoTarget{args.Get("path"), args.Get("since"), args.Get("rev")})
+	p, status, err := v.planUndo(r.Context(), undoTarget{args.Get("path"), args.Get("since"), args.Get("rev")})
 	if err != nil {
 		http.Error(w, err.Error(), status)
 		return
@@ -43,7 +46,7 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 
 // undo makes the changes of a preview.
 func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status int, a editAnswer) {
-	p, status, err := v.planUndo(target)
+	p, status, err := v.planUndo(ctx, target)
 	switch {
 	case err != nil:
 		return status, editAnswer{Error: err.Error()}
@@ -54,6 +57,9 @@ func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status
 		if err := v.rights.Check(ctx, t...); err != nil {
 			return http.StatusForbidden, editAnswer{Error: err.Error()}
 		}
+	}
+	if s := v.config.Members.Status(); len(p.transactions) > 1 && !p.growth.Fits(s.Size, s.Quota) {
+		return http.StatusInsufficientStorage, editAnswer{Error: "the quota has no room for all of these files, so nothing was written"}
 	}
 	for i, t := range p.transactions {
 		if status, a = v.transact(ctx, t); a.Error != "" {
@@ -66,23 +72,24 @@ func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status
 	return status, a
 }
 
-func (v *View) planUndo(target undoTarget) (p undoPreview, status int, err error) {
+func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, status int, err error) {
 	if err := checkDir(target.path); err != nil {
 		return p, http.StatusBadRequest, err
 	}
 	if store.IsInCtl(target.path) {
 		return p, http.StatusBadRequest, errors.New("/ctl belongs to the servers")
 	}
-	past, since, status, err := v.pastOf(target)
+	d, since, status, err := v.pastOf(ctx, target)
 	if err != nil {
 		return p, status, err
 	}
-	plan, err := planBetween(past, v.history.Snapshot(), target.path)
-	if err != nil {
-		return p, http.StatusConflict, err
+	plan := undo.Plan(d.Past, d.Now)
+	if len(plan) > MaxChanged {
+		return p, http.StatusConflict, errTooMuchToUndo
 	}
-	p = undoPreview{Rev: past.Rev(), Since: timeText(since), Changes: []fileChange{}, transactions: undo.Transactions(plan)}
+	p = undoPreview{Rev: d.Rev, Since: timeText(since), Changes: []fileChange{}, transactions: undo.Transactions(plan)}
 	for _, c := range plan {
+		p.growth.Add(c.Path, undo.LenOf(c.Now), undo.LenOf(c.Past))
 		p.Changes = append(p.Changes, fileChange{Path: c.Path, Secret: looksSecret(c.Path), Before: versionOf(c.Now), After: versionOf(c.Past)})
 	}
 	digest := sha256.New()
@@ -93,64 +100,32 @@ func (v *View) planUndo(target undoTarget) (p undoPreview, status int, err error
 	return p, http.StatusOK, nil
 }
 
-// pastOf returns the old state and, if a time names it, its time.
-func (v *View) pastOf(target undoTarget) (past *store.Snapshot, since time.Time, status int, err error) {
-	if (target.since == "") == (target.rev == "") {
+// pastOf compares with the old state. It returns the time of that, if a time names it.
+func (v *View) pastOf(ctx context.Context, target undoTarget) (d *past.Difference, since time.Time, status int, err error) {
+	var at past.Moment
+	switch {
+	case (target.since == "") == (target.rev == ""):
 		return nil, since, http.StatusBadRequest, errors.New("give either a time or a rev")
-	}
-	if target.rev != "" {
-		past, err = v.snapshotAt(target.rev, target.path)
-		return past, since, http.StatusGone, err
-	}
-	at, err := time.Parse(time.RFC3339, target.since)
-	if err != nil {
-		return nil, since, http.StatusBadRequest, err
-	}
-	past, since = v.treeAt(at)
-	if past == nil || since.Truncate(time.Millisecond).After(at) { // pages have times in milliseconds
-		return nil, since, http.StatusGone, errors.New("this node has nothing that old")
-	}
-	return past, since, http.StatusOK, nil
-}
-
-// planBetween returns the changes that put the file at p back, or all files below it.
-func planBetween(past, now *store.Snapshot, p string) ([]undo.Change, error) {
-	patterns := []string{globBelow(p)}
-	if !isKeyDir(p) {
-		patterns = append(patterns, p)
-	}
-	var plan []undo.Change
-	done := map[string]bool{}
-	for _, pattern := range patterns {
-		g, err := store.ParseGlob(pattern)
-		if err != nil {
-			continue // the path is so long that nothing can be below it
+	case target.rev != "":
+		if at.Rev, err = strconv.ParseInt(target.rev, 10, 64); err != nil {
+			return nil, since, http.StatusGone, errRevUnavailable
 		}
-		for d := range differences(past, now, g) {
-			first := etcdfile.FirstPath(d.path())
-			if _, isKey := etcdfile.KeyAt(first); isKey && done[first] {
-				continue
-			} else if isKey {
-				done[first] = true
-			}
-			if plan = append(plan, undo.Plan(filesNamed(past, first), filesNamed(now, first))...); len(plan) > MaxChanged {
-				return nil, errTooMuchToUndo
-			}
+		at.Rev = max(at.Rev, 1)
+	default:
+		if at.Time, err = time.Parse(time.RFC3339, target.since); err != nil || at.Time.IsZero() {
+			return nil, since, http.StatusBadRequest, cmp.Or(err, errors.New("give a later time"))
 		}
 	}
-	return undo.Sorted(plan), nil
-}
-
-// filesNamed returns the file at a path and, for an etcd key, the one with its second name.
-func filesNamed(snap *store.Snapshot, first string) (files []store.Event) {
-	names := []string{first}
-	if _, isKey := etcdfile.KeyAt(first); isKey {
-		names = append(names, first+etcdfile.OtherName)
-	}
-	for _, p := range names {
-		if f, err := snap.File(p); err == nil && f.Rev != store.Missing {
-			files = append(files, f)
+	d, err = v.differenceSince(ctx, target.path, at)
+	switch {
+	case err == nil:
+		return d, at.Time, http.StatusOK, nil
+	case !errors.As(err, new(*past.Refusal)):
+		return nil, since, http.StatusServiceUnavailable, err
+	case at.Rev == 0:
+		if d, from := v.differenceByConfig(target.path, at.Time); d != nil && !from.Truncate(time.Millisecond).After(at.Time) { // pages have milliseconds
+			return d, from, http.StatusOK, nil
 		}
 	}
-	return files
+	return nil, since, http.StatusGone, err
 }

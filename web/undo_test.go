@@ -40,7 +40,7 @@ func TestUndoWritesWhatItHasShown(t *testing.T) {
 }
 
 func TestUndoByTimeAndByKeyPrefix(t *testing.T) {
-	tr := newTree(t, 100)
+	tr := newTree(t, 2*MaxChanged)
 	v := viewOf(t, Config{Node: tr, Writer: tr})
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i, value := range []string{"good", "bad"} {
@@ -60,6 +60,5 @@ func TestUndoByTimeAndByKeyPrefix(t *testing.T) {
 	for i := range MaxChanged + 1 {
 		tr.set(fmt.Sprint("/many/", i), "")
 	}
-	_, err := planBetween(emptyTree, tr.store.Snapshot(), "/many")
-	assert.Equal(t, errTooMuchToUndo, err)
+	assert.Equal(t, http.StatusConflict, get(v, "/_/undo?path=/many&since=2026-01-01T00:30:00Z").Code)
 }

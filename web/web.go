@@ -48,6 +48,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
@@ -195,9 +196,6 @@ func (c Config) withDefaults() Config {
 	if c.FullName == nil {
 		c.FullName = func() string { return "" }
 	}
-	if c.Past == nil {
-		c.Past = func(time.Time) (*store.Snapshot, time.Time, error) { return nil, time.Time{}, nil }
-	}
 	if c.Live == nil {
 		c.Live = func() error { return nil }
 	}
@@ -216,8 +214,8 @@ type View struct {
 	pages    *template.Template
 	history  history
 	frames   *hub
-	moments  *moments
-	journal  *journal
+	past     *past.Reader
+	pastTurn chan struct{} // see inTurn
 	rates    *rates
 	quorum   *quorumMonitor
 	resumes  *resume.Checker
@@ -251,19 +249,19 @@ func New(c Config) (*View, error) {
 	}
 	p := historyOf(c.Node.Store())
 	v := &View{
-		config:  c,
-		work:    new(sync.WaitGroup),
-		auth:    newAuthenticator(c),
-		assets:  files,
-		pages:   pages,
-		history: p,
-		frames:  newHub(p),
-		moments: &moments{history: p},
-		journal: &journal{treeAt: c.Past, author: c.PastAuthor, log: c.Logger, turn: make(chan struct{}, 1)},
-		rates:   newRates(c),
-		quorum:  newQuorumMonitor(c.Members),
-		resumes: resume.NewChecker(c.Node.Store(), c.CatchUp),
-		streams: make(chan struct{}, c.MaxStreams),
+		config:   c,
+		work:     new(sync.WaitGroup),
+		auth:     newAuthenticator(c),
+		assets:   files,
+		pages:    pages,
+		history:  p,
+		frames:   newHub(p),
+		past:     past.Of(c.Node, c.Node.Store()),
+		pastTurn: make(chan struct{}, 1),
+		rates:    newRates(c),
+		quorum:   newQuorumMonitor(c.Members),
+		resumes:  resume.NewChecker(c.Node.Store(), c.CatchUp),
+		streams:  make(chan struct{}, c.MaxStreams),
 
 		signouts:   newSignouts(p, c.Request),
 		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),
@@ -274,7 +272,6 @@ func New(c Config) (*View, error) {
 	v.cancel = cancel
 	v.work.Go(func() { v.frames.run(ctx) })
 	v.work.Go(func() { v.rates.run(ctx) })
-	v.work.Go(func() { v.moments.run(ctx) })
 	v.work.Go(func() { v.quorum.run(ctx) })
 	v.work.Go(func() { v.signouts.run(ctx) })
 	return v, nil

@@ -197,7 +197,7 @@ $ doozer restore backup /config`,
 			}
 			err := transfer.Restore{Transfer: c.transfer(), File: c.args[0], Path: path, DeleteOthers: c.deleteOthers}.Run(ctx)
 			if errors.Is(err, transfer.ErrAbsent) {
-				if rev := revBeforeDeletion(c.args[0], path); rev > 0 {
+				if rev := revBeforeDeletion(ctx, c.args[0], path); rev > 0 {
 					err = console.Advise(err, fmt.Sprintf("To restore what was there before it was deleted: %s restore -r %d %s %s", c.Name, rev, shell.Quote(c.args[0]), path))
 				}
 			}

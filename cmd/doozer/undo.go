@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/internal/doozer/transfer"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/undo"
 	"github.com/ha/doozerd/store"
 )
@@ -25,15 +26,20 @@ func undoCommand() command {
 		summary: "put a file or directory back as it was at a time or rev",
 		help: `Puts the file or directory PATH back as it was at WHEN: a rev, or a time such as 10m (ago), 02:40,
 yesterday or 2026-12-21T02:40. -r REV and -since TIME mean the same. Files that were created since
-then are deleted. Without WHEN, it undoes the last change: one write, one transaction, or deletions
-within a second of each other. With -etcd, PATH is a prefix of etcd keys.
+then are deleted. With -etcd, PATH is a prefix of etcd keys.
+
+Without WHEN, it undoes the last command: one write, one transaction, all of an import, a restore or
+a del -r, or deletions within a second of each other. If it is not certain where that command began,
+nothing is changed, and undo asks for WHEN.
 
 It prints the difference first. On a terminal, it then asks; with -n, it stops there. If one of the
 files changes after that, nothing is written, and the exit status is 1. Up to 256 files, of 1 MiB
-together, change in one transaction. More take several, and a conflict stops the rest.
+together, change in one transaction. More take several: rights and the quota are checked first,
+and a conflict stops the rest.
 
-The old state comes from the server's history. If it is older, it comes from the right segment of a
-journal: that of -journal or DOOZER_JOURNAL, or else one that follows the server on this host.
+The old state comes from the server: from its history, and before that from its journal. If the
+server does not have it, it comes from the journal of -journal or DOOZER_JOURNAL, or from one that
+follows the server on this host. If it is not known exactly, nothing is changed.
 /ctl and the files of sessions, such as locks, are never changed.`,
 		example: `$ doozer undo /config 10m
 set /config/port
@@ -62,33 +68,33 @@ func (c *call) undo(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	var past *archive.Past
-	var now []store.Event
+	var d *past.Difference
+	var plan []undo.Change
 	err = c.limited(ctx, func(ctx context.Context) error { // -timeout does not limit the time to answer the question
-		if past, err = (pastFinder{c, cl, files}).find(ctx, at); err == nil {
-			now, err = readFiles(ctx, cl, files, client.Now)
+		if d, err = c.differenceSince(ctx, cl, files, at); err != nil {
+			return err
 		}
-		return err
+		plan = undo.Plan(d.Past, d.Now)
+		return transfer.CheckUndo(ctx, cl, plan)
 	})
 	if err != nil {
 		return err
 	}
-	plan := undo.Plan(past.Files, now)
 	if len(plan) == 0 {
-		c.Warn("nothing to undo: %s is as it was at rev %d. Without WHEN, undo takes back the last change", c.args[0], past.Rev)
+		c.Warn("nothing to undo: %s is as it was at rev %d. Without WHEN, undo takes back the last change", c.args[0], d.Rev)
 		return nil
 	}
 	if err := c.Show(c.Stdout, c.undoDiff(plan)); err != nil || c.dryRun {
 		return err
 	}
-	question := fmt.Sprintf("This puts %s back as of rev %d.", countFiles(len(plan)), past.Rev)
+	question := fmt.Sprintf("This puts %s back as of rev %d.", countFiles(len(plan)), d.Rev)
 	if err := c.Confirm(ctx, []string{question}, "nothing was changed"); err != nil {
 		return err
 	}
 	if err := c.limited(ctx, func(ctx context.Context) error { return c.applyUndo(ctx, cl, plan) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stderr, "%s put back as of rev %d.\n", countFiles(len(plan)), past.Rev)
+	fmt.Fprintf(c.Stderr, "%s put back as of rev %d.\n", countFiles(len(plan)), d.Rev)
 	return nil
 }
 
@@ -100,25 +106,23 @@ func countFiles(n int) string {
 }
 
 // undoSelection returns the files that the first argument names.
-func (c *call) undoSelection() (paths.Selection, error) {
-	glob, has, isPath := paths.Subtree(c.args[0])
+func (c *call) undoSelection() (past.Selection, error) {
 	switch {
 	case c.etcd:
-		return paths.EtcdPrefix(c.args[0]), nil
 	case paths.IsCtl(c.args[0]):
-		return paths.Selection{}, paths.ErrCtl
-	case !isPath:
-		return paths.Selection{}, &client.Error{Code: client.BadPath}
+		return past.Selection{}, paths.ErrCtl
+	case store.CheckPath(c.args[0]) != nil:
+		return past.Selection{}, &client.Error{Code: client.BadPath}
 	}
-	return paths.Selection{Glob: glob, Has: has}, nil
+	return c.pastSelection(c.args[0]), nil
 }
 
-// undoMoment returns the moment that the user has named, or nil for the one before the last change.
-func (c *call) undoMoment() (*archive.Moment, error) {
+// undoMoment returns the moment that the user has named, or the zero one.
+func (c *call) undoMoment() (none past.Moment, err error) {
 	when, rev := c.since, c.rev
 	hasArgument := len(c.args) > 1
 	if hasArgument && (when != "" || rev != client.Now) || when != "" && rev != client.Now {
-		return nil, errors.New("give only one of WHEN, -r and -since")
+		return none, errors.New("give only one of WHEN, -r and -since")
 	}
 	if hasArgument {
 		n, err := strconv.ParseInt(c.args[1], 10, 64)
@@ -131,16 +135,19 @@ func (c *call) undoMoment() (*archive.Moment, error) {
 	switch {
 	case when != "":
 		t, err := parseSince(when, time.Now())
+		if err == nil && t.IsZero() { // which would mean the last command
+			t = t.Add(time.Second)
+		}
 		if err == nil && t.After(time.Now()) {
 			err = fmt.Errorf("%s is in the future", when)
 		}
-		return &archive.Moment{Time: t}, err
+		return past.Moment{Time: t}, err
 	case rev == client.Now && !hasArgument:
-		return nil, nil
+		return none, nil
 	case rev < 1:
-		return nil, fmt.Errorf("there is no rev %d: the first is 1", rev)
+		return none, fmt.Errorf("there is no rev %d: the first is 1", rev)
 	}
-	return &archive.Moment{Rev: rev}, nil
+	return past.Moment{Rev: rev}, nil
 }
 
 // undoDiff returns what a plan would change.

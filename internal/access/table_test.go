@@ -2,8 +2,10 @@ package access_test
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -119,6 +121,26 @@ func (w *world) verb(want string, v wire.Request_Verb, path string, more ...func
 	}}
 }
 
+// past returns a row for a question about the past. Values are decoded, or they would hide in base64.
+func (w *world) past(want, question string) row {
+	return row{wire.Request_GET.String(), want, func(caller int) (string, string, byte) {
+		c := w.dial(w.secrets[caller])
+		defer c.Close()
+		var text []byte
+		for piece := int32(0); !bytes.Contains(text, []byte(`{"end":true`)); piece++ {
+			resp := c.call(&wire.Request{Verb: wire.Request_GET.Enum(), Path: new(wire.PastPath), Offset: &piece, Value: []byte(question)})
+			if resp.ErrCode != nil {
+				return question, resp.String(), outcome(resp.GetErrDetail() == wire.DetailPermission, true)
+			}
+			text = append(text, resp.Value...)
+		}
+		for _, body := range regexp.MustCompile(`"body":"([^"]*)"`).FindAllSubmatch(text, -1) {
+			text = must(base64.StdEncoding.AppendDecode(text, body[1]))
+		}
+		return question, string(text), answered
+	}}
+}
+
 // isLast reports whether an event may be the newest one. Then no position follows.
 func (w *world) isLast(r *wire.Response) bool {
 	return r.GetFlags()&wire.FlagState == 0 && r.GetRev() == w.node.Store().Snapshot().Rev()
@@ -157,6 +179,13 @@ func (w *world) verbs() []row {
 		w.verb(anyToken, wire.Request_GET, wire.StatusPath),
 		w.verb(anyToken, wire.Request_GET, wire.ClusterPath),
 		w.verb("--.BB..", wire.Request_GET, wire.ScopePath),
+		w.past(filtered, `{"path":"/","span":{"before":true}}`),
+		w.past(readsOnly, `{"path":"/billing","span":{}}`),
+		w.past(filtered, `{"keys":"Lw==","span":{}}`),
+		w.past("--...BB", `{"path":"/ctl/*rr","span":{}}`),
+		w.past("--....U", `{"path":"/ctl/**ther","span":{}}`),
+		w.past(filtered, fmt.Sprintf(`{"path":"/","moment":{"rev":%d}}`, w.old)),
+		w.past(readsOnly, fmt.Sprintf(`{"path":"/billing","moment":{"rev":%d}}`, w.old)),
 		w.verb(adminOnly, wire.Request_GET, wire.UsersPath),
 		w.verb(showsToAdmin, wire.Request_GET, wire.UsagePath),
 		w.verb(adminOnly, wire.Request_SET, wire.UsersPath, at(store.Missing), value(string(newUser.Marshal()))),
@@ -254,6 +283,7 @@ func (w *world) routes() []row {
 		get(adminOnly, "/_/file", "?path="+access.UserPath("other")),
 		get(readsOnly, "/_/raw", "?path=/billing/file"),
 		get(readsOnly, "/_/history", "?path=/billing/file&time"),
+		get(readsOnly, "/_/history", "?path=/billing/file&time&older"),
 		get(filtered, "/_/find", "?glob=/**"),
 		get(readsOnly, "/_/find", "?glob=/billing/**"),
 		get(filtered, "/_/list", "?dir=/&time"),

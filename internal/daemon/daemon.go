@@ -20,14 +20,12 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/daemon/discovery"
 	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
-	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
-	"github.com/ha/doozerd/store"
 	"github.com/ha/doozerd/web"
 )
 
@@ -40,7 +38,8 @@ type daemon struct {
 	manager serviceManager
 
 	id   string
-	addr string // of the client port, for other hosts
+	past *past.Reader // see pastOf
+	addr string       // of the client port, for other hosts
 	tls  tlsConfigs
 
 	limits       connLimits
@@ -230,7 +229,7 @@ func (d *daemon) newServer(node *peer.Node, times *web.Latencies) (*server.Serve
 	return server.New(server.Config{
 		Node:            node,
 		Times:           times,
-		Desk:            peer.Desk{Node: node},
+		Desk:            deskWithPast{peer.Desk{Node: node}, d.pastOf(node)},
 		Ready:           node.Ready,
 		Peers:           node,
 		Logger:          d.log,
@@ -252,7 +251,7 @@ func (d *daemon) newServer(node *peer.Node, times *web.Latencies) (*server.Serve
 
 func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latencies) (*web.View, error) {
 	c := web.Config{
-		Node:      node,
+		Node:      nodeWithPast{node, d.pastOf(node)},
 		Request:   node.Request,
 		Members:   clusterStatus{node},
 		Server:    serverCounters{port, d.etcdPort.server},
@@ -285,12 +284,6 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 	}
 	if d.WebEdit {
 		c.Writer = node
-	}
-	if d.Recover != "" {
-		c.PastAuthor = func(file store.Event) *store.Author { return recorder.AuthorOf(d.Recover, file) }
-		c.Past = func(at time.Time) (*store.Snapshot, time.Time, error) {
-			return recorder.TreeAt(d.Recover, at, memory.Total(d.Memory).Past())
-		}
 	}
 	return web.New(c)
 }

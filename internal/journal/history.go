@@ -50,7 +50,7 @@ func (s *State) Builder(similar *store.Snapshot, maxChanges, maxBytes int) (*sto
 		}
 		log.Changes, size = append(log.Changes, u), size+u.Size()
 	}
-	if older, err := decodeUndoLog(s.Begin.Body); err == nil && log.Since == s.Begin.Rev {
+	if older, err := DecodeUndoLog(s.Begin.Body); err == nil && log.Since == s.Begin.Rev {
 		if log.CtlSince == s.Begin.Rev {
 			log.CtlSince = older.CtlSince
 		}
@@ -144,13 +144,13 @@ func EncodeUndoLog(log store.UndoLog) []byte {
 
 // IsUnchangedSince reports whether the history in a StateEnd proves that no matching file has changed after rev.
 func IsUnchangedSince(end Record, rev int64, matches func(path string) bool) bool {
-	log, err := decodeUndoLog(end.Body)
+	log, err := DecodeUndoLog(end.Body)
 	isLater := func(u store.Undo) bool { return u.Event.Rev > rev && matches(u.Event.Path) }
 	return err == nil && max(log.Since, log.CtlSince) <= rev && !slices.ContainsFunc(log.Changes, isLater)
 }
 
-// decodeUndoLog fails for an empty body, which backups and the journals of other processes have.
-func decodeUndoLog(body []byte) (log store.UndoLog, err error) {
+// DecodeUndoLog reads the body of a StateEnd. It fails for an empty body, which backups and the journals of other processes have.
+func DecodeUndoLog(body []byte) (log store.UndoLog, err error) {
 	for _, rev := range []*int64{&log.Since, &log.CtlSince} {
 		v, n := protowire.ConsumeVarint(body)
 		if n < 0 {

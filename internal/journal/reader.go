@@ -54,7 +54,8 @@ type Reader struct {
 	err    error
 	synced int64 // see Synced
 
-	skipsFiles bool // of a File record, Next checks only the checksum, and returns only the Kind
+	wanted     func(path []byte) bool // see Only
+	skipsFiles bool                   // of a File record, Next checks only the checksum, and returns only the Kind
 }
 
 // NewReader reads the header. The error is ErrFormat, ErrVersion, a *DamageError, or one of r.
@@ -86,6 +87,10 @@ func NewReader(r io.Reader) (*Reader, error) {
 
 // Header returns the first record.
 func (r *Reader) Header() Record { return r.header }
+
+// Only makes Next leave out the path, the value, the session and the author of each record whose path is not wanted.
+// That spares a reader of few files most of its work. wanted must not keep its argument.
+func (r *Reader) Only(wanted func(path []byte) bool) { r.wanted = wanted }
 
 // Offset returns how many bytes were read without an error.
 func (r *Reader) Offset() int64 { return r.offset }
@@ -131,7 +136,7 @@ func (r *Reader) next() (record Record, err error) {
 	}
 	if r.skipsFiles && isFile(body) {
 		record = Record{Kind: File}
-	} else if record, err = decodeRecord(body); err != nil {
+	} else if err = record.decode(body, r.wanted); err != nil {
 		return Record{}, r.damage(err)
 	}
 	if !r.mayFollow(record) {

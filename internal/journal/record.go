@@ -165,10 +165,17 @@ func isFile(b []byte) bool {
 
 // decodeRecord returns the record with this encoding. It shares no memory with b. Unknown fields are skipped.
 func decodeRecord(b []byte) (r Record, err error) {
+	err = r.decode(b, nil)
+	return r, err
+}
+
+// decode is decodeRecord for an empty r. See [Reader.Only] for wanted, which may be nil.
+func (r *Record) decode(b []byte, wanted func(path []byte) bool) error {
+	isWanted := true
 	for len(b) > 0 {
 		field, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
-			return r, fmt.Errorf("%w: %w", errMalformed, protowire.ParseError(n))
+			return fmt.Errorf("%w: %w", errMalformed, protowire.ParseError(n))
 		}
 		b = b[n:]
 		var number uint64
@@ -182,9 +189,15 @@ func decodeRecord(b []byte) (r Record, err error) {
 			n = protowire.ConsumeFieldValue(field, kind, b)
 		}
 		if n < 0 {
-			return r, fmt.Errorf("%w: %w", errMalformed, protowire.ParseError(n))
+			return fmt.Errorf("%w: %w", errMalformed, protowire.ParseError(n))
 		}
 		b = b[n:]
+		if field == pathField && wanted != nil {
+			isWanted = wanted(text)
+		}
+		if !isWanted && kind == protowire.BytesType {
+			continue
+		}
 		switch field {
 		case kindField:
 			r.Kind = Kind(min(number, uint64(kinds)))
@@ -221,7 +234,7 @@ func decodeRecord(b []byte) (r Record, err error) {
 		}
 	}
 	if r.Kind == 0 || r.Kind >= kinds || min(r.Rev, r.Committed, r.Unsynced) < 0 || r.Key != nil && !r.Key.IsValid() {
-		return r, fmt.Errorf("%w: kind %d, rev %d", errMalformed, r.Kind, r.Rev)
+		return fmt.Errorf("%w: kind %d, rev %d", errMalformed, r.Kind, r.Rev)
 	}
-	return r, nil
+	return nil
 }

@@ -54,7 +54,7 @@ func (t Total) Watches() int64 { return int64(t) / 32 }
 // Unread is for the events and responses that wait for slow clients.
 func (t Total) Unread() int64 { return int64(t) / 32 }
 
-// Past is for the tree that the WebView reads from a journal.
+// Past is for the files that log, undo and the WebView read from the journal.
 func (t Total) Past() int64 { return int64(t) / 8 }
 
 // AtMost returns a share, but not more than most. No limit counts as most.

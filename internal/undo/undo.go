@@ -78,9 +78,10 @@ func (c Change) rank() int {
 // IsExempt reports whether undo never changes the file at a path.
 func IsExempt(path string) bool { return store.IsInCtl(path) || etcdfile.IsMetadata(path) }
 
-func (c Change) isExempt() bool { return IsExempt(c.Path) || isBound(c.Now) || isBound(c.Past) }
+func (c Change) isExempt() bool { return IsExempt(c.Path) || IsBound(c.Now) || IsBound(c.Past) }
 
-func isBound(file *store.Event) bool {
+// IsBound reports whether a file belongs to a session or a lease. It may be nil.
+func IsBound(file *store.Event) bool {
 	return file != nil && (file.Session != "" || file.Key.HasLease())
 }
 

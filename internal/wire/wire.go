@@ -99,6 +99,10 @@ const (
 	// RolesPath is for SET, by administrators. It creates the role in its value, unless one has that name.
 	RolesPath = "@roles"
 
+	// PastPath is for GET. With offset 0, the value is a past.Request. The values of the answers for offset 0, 1, 2 and so
+	// on are the pieces of what past.Answer writes.
+	PastPath = "@past"
+
 	// ScopePath is for GET. The value of the answer is the access.Scope of the client, as JSON.
 	ScopePath = "@scope"
 

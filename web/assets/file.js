@@ -121,7 +121,7 @@ export class FilePanel {
     const turn = this.historyTurn = {};
     this.historyDue = false;
     try {
-      const history = await ask("/_/history", rev === null ? {path, time: 1} : {path, rev, time: 1});
+      const history = await ask("/_/history", {path, time: 1, ...rev === null ? {} : {rev}, ...this.olderOf === path ? {older: 1} : {}});
       if (this.historyTurn !== turn) return;
       this.history = history;
       this.draw();
@@ -130,6 +130,12 @@ export class FilePanel {
       if (e instanceof Failure) note(e.message);
       else setTimeout(() => this.historyTurn === turn && this.loadHistory(), 2000);
     }
+  }
+
+  // loadOlder adds the versions that only the journal has, which may take the server some seconds.
+  loadOlder() {
+    this.olderOf = this.path;
+    this.loadHistory();
   }
 
   draw() {

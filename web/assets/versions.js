@@ -1,5 +1,5 @@
 // The history of a file: its versions, and what each has changed.
-import {el} from "./dom.js";
+import {el, note} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
 import {layout} from "./value.js";
 import {covered, hasSecrets} from "./masks.js";
@@ -10,11 +10,12 @@ const unfolded = 3; // versions
 // versionList shows a history. The panel has the file.
 export function versionList(panel, history) {
   if (!history) return el("p", {class: "none"}, "…");
-  const {versions, oldest, more, at} = history;
+  const {versions, oldest, more, older, at} = history;
   const list = versions.map((v, i) => version(panel, v, versions[i + 1], i));
   const end = more ? "Older versions are not shown." : "History is kept from rev " + number(oldest) + " on.";
   if (versions.length === 0) list.push(el("li", {class: "none"}, "No changes up to rev " + number(at) + "."));
-  return el("div", {class: "history-tab", role: "tabpanel"}, el("ol", {class: "versions"}, ...list), el("p", {class: "cut"}, end));
+  return el("div", {class: "history-tab", role: "tabpanel"}, el("ol", {class: "versions"}, ...list), el("p", {class: "cut"}, end, " ",
+    older && el("button", {class: "link", "data-key": "older", onclick: () => panel.loadOlder()}, "Show older versions")));
 }
 
 function version(panel, v, older, i) {
@@ -22,10 +23,17 @@ function version(panel, v, older, i) {
   const title = el("div", {class: "version-top"},
     el("b", {}, "rev " + number(v.rev)), v.time && el("span", {class: "when"}, timeOf(v.time)), el("span", {class: v.del ? "what del" : "what"}, what), el("span", {class: "quiet"}, v.del ? "" : bytes(v.size)),
     v.addr && el("span", {class: "quiet"}, (v.user ? "by " + v.user + " " : "") + "from " + v.addr),
-    !v.base && el("button", {class: "link", "data-key": "at-" + v.rev, onclick: () => panel.onRev(v.rev)}, "tree at this rev"),
-    panel.canWrite() && !v.del && v.rev !== panel.file.rev && el("button", {class: "link", "data-key": "revert-" + v.rev, onclick: () => panel.editor.confirmRevert(v)}, "revert to this"));
+    !v.base && !v.inJournal && el("button", {class: "link", "data-key": "at-" + v.rev, onclick: () => panel.onRev(v.rev)}, "tree at this rev"),
+    panel.canWrite() && !v.del && v.rev !== panel.file.rev && el("button", {class: "link", "data-key": "revert-" + v.rev, onclick: () => revert(panel, v)}, "revert to this"));
   const details = el("details", {open: i < unfolded}, el("summary", {}, older && !older.del && !v.del ? "changes" : "value"), difference(panel, v, older));
   return el("li", {class: "version", "data-key": "version-" + v.rev}, title, !v.del && details);
+}
+
+// Only an undo can write a value that has left the history.
+function revert(panel, v) {
+  if (!v.inJournal) return panel.editor.confirmRevert(v);
+  const rev = v.base ? panel.history.oldest : v.rev;
+  import("./undo.js").then(({undo}) => undo(panel.path, {rev}, panel.boot.name, () => panel.load()), () => note("The server cannot be reached."));
 }
 
 // difference shows what a version has changed in an older one: by lines if both are text, otherwise the whole value.

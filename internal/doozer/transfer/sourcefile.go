@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/archive"
@@ -13,6 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -22,6 +24,9 @@ const (
 
 	// startSize is how many bytes of a file tell whether it is a copy, and which limit it has.
 	startSize = 4 << 10
+
+	// manyFiles is above how many files their list is worth a garbage collection first.
+	manyFiles = 100_000
 )
 
 // readFile reads the files that a local file describes.
@@ -45,19 +50,18 @@ func (im *importer) readFile(ctx context.Context, name, dir string) (files []sou
 
 // spooledFiles collects the files of a source. While its text is in memory, their paths stay in the spool, too.
 type spooledFiles struct {
-	spool     *spool
-	files     []sourceFile // without paths
-	pathSizes []int32      // each path precedes its body
+	spool *spool
+	sizes []spooledSizes
+	keys  []*keyspace.Attrs
 }
 
+// Each path in the spool precedes its body.
+type spooledSizes struct{ path, body, line int32 }
+
 func (s *spooledFiles) add(f foreign.File) error {
-	if _, err := s.spool.add([]byte(f.Path)); err != nil {
-		return err
-	}
-	offset, err := s.spool.add(f.Body)
-	s.files = append(s.files, sourceFile{key: f.Key, offset: offset, size: int32(len(f.Body)), line: int32(f.Line)})
-	s.pathSizes = append(s.pathSizes, int32(len(f.Path)))
-	return err
+	s.sizes = append(s.sizes, spooledSizes{int32(len(f.Path)), int32(len(f.Body)), int32(f.Line)})
+	s.keys = append(s.keys, f.Key)
+	return errors.Join(s.spool.add([]byte(f.Path)), s.spool.add(f.Body))
 }
 
 // list returns the files with their paths.
@@ -65,14 +69,20 @@ func (s *spooledFiles) list() ([]sourceFile, error) {
 	if err := s.spool.flush(); err != nil {
 		return nil, err
 	}
-	for i, n := range s.pathSizes {
-		path, err := s.spool.read(s.files[i].offset-int64(n), int(n))
+	if len(s.sizes) > manyFiles {
+		debug.FreeOSMemory() // of the text
+	}
+	files, offset := make([]sourceFile, len(s.sizes)), int64(0)
+	for i, size := range s.sizes {
+		path, err := s.spool.read(offset, int(size.path))
 		if err != nil {
 			return nil, err
 		}
-		s.files[i].path = string(path)
+		offset += int64(size.path)
+		files[i] = sourceFile{path: string(path), key: s.keys[i], offset: offset, size: size.body, line: size.line}
+		offset += int64(size.body)
 	}
-	return s.files, nil
+	return files, nil
 }
 
 func (im *importer) parse(in *input.File, name, dir string, add func(foreign.File) error) error {

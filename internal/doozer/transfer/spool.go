@@ -20,19 +20,18 @@ type spool struct {
 	hasNoPlace bool
 }
 
-// add appends some bytes, and returns their offset.
-func (s *spool) add(b []byte) (offset int64, err error) {
-	offset = s.size
+// add appends some bytes.
+func (s *spool) add(b []byte) error {
 	s.size += int64(len(b))
 	if s.file == nil && !s.hasNoPlace && s.size > spoolInMemory {
 		s.open()
 	}
 	if s.file == nil {
 		s.head = append(s.head, b...)
-		return offset, nil
+		return nil
 	}
-	_, err = s.out.Write(b)
-	return offset, spoolError(err)
+	_, err := s.out.Write(b)
+	return spoolError(err)
 }
 
 func (s *spool) open() {

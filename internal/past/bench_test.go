@@ -1,0 +1,36 @@
+package past
+
+import (
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"testing"
+)
+
+// BenchmarkBehindForeignChanges asks for a small directory whose changes are before many others. plain reads the same
+// segments, and computes their checksum.
+func BenchmarkBehindForeignChanges(b *testing.B) {
+	for _, foreign := range []int{100_000, 1_000_000} {
+		h, _ := pushedOut(b, foreign)
+		c, s := h.config(), Selection{Path: "/a"}
+		r := New(c)
+		run := func(name string, ask func()) {
+			b.Run(fmt.Sprint(name, "/", foreign), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					ask()
+				}
+			})
+		}
+		run("plain", func() {
+			for _, name := range must(c.Segments("")) {
+				f := must(os.Open(name))
+				must(io.CopyBuffer(crc32.New(crc32.MakeTable(crc32.Castagnoli)), struct{ io.Reader }{f}, make([]byte, 256<<10)))
+				f.Close()
+			}
+		})
+		run("log", func() { must(0, r.Changes(b.Context(), s, Span{Before: true}, func(Entry) error { return nil })) })
+		run("undo", func() { must(r.Since(b.Context(), s, Moment{})) })
+	}
+}

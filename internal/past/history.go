@@ -1,0 +1,226 @@
+package past
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/store"
+)
+
+// A History is what a server has in memory about a selection.
+type History struct {
+	Edge     Edge  // of the changes outside /ctl
+	CtlSince int64 // the changes in /ctl are known after this rev; 0 if none is selected
+	Rev      int64 // the newest
+	Changes  []Change
+
+	Cluster string // its id; "" if any journal is trusted
+	Origin  ctl.Ancestors
+
+	// File returns a file at Edge.Rev or at Rev, or nil. Files yields at least the selected files at Rev.
+	File  func(path string, rev int64) (*store.Event, error)
+	Files iter.Seq2[store.Event, error]
+}
+
+// addBefores sets Change.Before.
+func (h *History) addBefores() (err error) {
+	last := map[string]*store.Event{}
+	for i := range h.Changes {
+		c := &h.Changes[i]
+		before, isKnown := last[c.Path]
+		if !isKnown {
+			if before, err = h.File(c.Path, h.Edge.Rev); err != nil {
+				return err
+			}
+		}
+		c.Before, last[c.Path] = before, fileAfter(&c.Event)
+	}
+	return nil
+}
+
+// fileAfter returns the file that a change leaves, or nil.
+func fileAfter(e *store.Event) *store.Event {
+	if e.Op == store.Del {
+		return nil
+	}
+	return e
+}
+
+// transactions yields the changes after a rev.
+func (h *History) transactions(after int64) iter.Seq[[]Change] {
+	return func(yield func([]Change) bool) {
+		for rest := h.Changes; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].First == rest[0].First {
+				n++
+			}
+			if rest[0].Rev > after && !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// hasKept reports whether a rev is a part of the past of this cluster. A recovery drops the end of an epoch.
+func (h *History) hasKept(rev int64) bool {
+	if h.Cluster == "" || rev/store.LeapSize >= h.Rev/store.LeapSize {
+		return rev <= h.Rev
+	}
+	ancestor, isKnown := h.Origin.InEpochOf(rev)
+	return !isKnown || rev <= ancestor.Rev
+}
+
+// InStore returns a function for [Config.History]. s must be the committed view. cluster returns the id that journals
+// have, and may be nil if there are none.
+func InStore(s *store.Store, cluster func() string) func(context.Context, Filter) (*History, error) {
+	return func(ctx context.Context, f Filter) (*History, error) {
+		for ctx.Err() == nil {
+			h := readStore(s, f)
+			if h == nil {
+				continue // a snapshot has replaced the history meanwhile
+			}
+			if cluster != nil {
+				h.Cluster = cluster()
+			}
+			return h, nil
+		}
+		return nil, ctx.Err()
+	}
+}
+
+func readStore(s *store.Store, f Filter) *History {
+	now := s.Snapshot()
+	h := &History{Rev: now.Rev()}
+	marks := h.addChanges(s, f)
+	base := h.findEdge(s, marks) // afterwards, so that no change after the edge had left
+	if base == nil {
+		return nil
+	}
+	h.addCtl(s, f)
+	origin, _, _ := now.Get(ctl.OriginPath)
+	h.Origin = ctl.ParseOrigin(origin)
+	h.File = func(path string, rev int64) (*store.Event, error) {
+		tree := base
+		if rev == h.Rev {
+			tree = now
+		}
+		if file, err := tree.File(path); err == nil && file.Rev != store.Missing {
+			return &file, nil
+		}
+		return nil, nil
+	}
+	h.Files = func(yield func(store.Event, error) bool) {
+		for file := range now.All(f.Glob) {
+			if !yield(file, nil) {
+				return
+			}
+		}
+	}
+	return h
+}
+
+// A mark is the end of a transaction outside /ctl, whether or not it is selected.
+type mark struct{ first, last, time int64 }
+
+// addChanges adds the selected changes outside /ctl. It returns the marks of all, the oldest first.
+func (h *History) addChanges(s *store.Store, f Filter) (marks []mark) {
+	var later store.Event
+	for e := range s.LastChanges(h.Rev) {
+		isSame := e.More && (e.Rev+1 == later.Rev || e.Author != nil && e.Author == later.Author && e.Changed == later.Changed)
+		if !isSame || len(marks) == 0 {
+			marks = append(marks, mark{last: e.Rev, time: millis(e.When())})
+		}
+		marks[len(marks)-1].first, later = e.Rev, e
+		if f.Has(e.Path) {
+			h.Changes = append(h.Changes, Change{Event: e})
+		}
+	}
+	slices.Reverse(marks)
+	slices.Reverse(h.Changes)
+	for i, m := 0, 0; i < len(h.Changes); i++ {
+		for marks[m].last < h.Changes[i].Rev {
+			m++
+		}
+		h.Changes[i].First = marks[m].first
+	}
+	return marks
+}
+
+// findEdge sets the edge and drops the changes up to there. It returns the files at the edge, or nil if they are gone.
+func (h *History) findEdge(s *store.Store, marks []mark) *store.Snapshot {
+	rev := firstRev(1, h.Rev, func(rev int64) bool {
+		_, err := s.FilesAt(rev)
+		return err == nil
+	})
+	base, err := s.FilesAt(rev)
+	switch {
+	case h.Rev == 0:
+		return store.New(1).Snapshot()
+	case err != nil:
+		return nil
+	}
+	h.Edge.Rev = rev
+	if i := slices.IndexFunc(marks, func(m mark) bool { return m.last >= rev }); i >= 0 {
+		h.Edge.Time = timeOf(marks[i].time)
+		if marks[i].first <= rev { // each rev of a transaction shows its result
+			h.Edge.Rev = marks[i].last
+		}
+	}
+	h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.Rev <= h.Edge.Rev })
+	return base
+}
+
+var ctlFiles = store.MustParseGlob("/ctl/**")
+
+// addCtl adds the selected changes in /ctl. The oldest one there also shows since when nothing else has happened.
+func (h *History) addCtl(s *store.Store, f Filter) {
+	const atOnce = 64 << 10
+	next := firstRev(max(h.Edge.Rev, 1), h.Rev, func(rev int64) bool {
+		_, _, err := s.Events(ctlFiles, rev, rev, 1)
+		return err == nil
+	})
+	if f.HasCtl {
+		h.CtlSince = next - 1
+	}
+	for isFirst := true; next <= h.Rev && (isFirst || f.HasCtl); isFirst = false {
+		events, after, err := s.Events(ctlFiles, next, h.Rev, atOnce)
+		if err != nil && f.HasCtl {
+			h.CtlSince = next
+		}
+		next = max(after, next+1)
+		for _, e := range events {
+			if t := timeOf(millis(e.When())); !t.IsZero() && (h.Edge.Time.IsZero() || t.Before(h.Edge.Time) && isFirst) {
+				h.Edge.Time = t
+			}
+			if e.Rev <= h.Rev && f.HasCtl && f.Has(e.Path) {
+				h.Changes = append(h.Changes, Change{Event: e, First: e.Rev})
+			}
+		}
+	}
+	slices.SortFunc(h.Changes, func(a, b Change) int { return cmp.Compare(a.Rev, b.Rev) })
+}
+
+// firstRev returns the first rev between two that has a property, or the last. The later ones have it, too.
+func firstRev(low, high int64, has func(rev int64) bool) int64 {
+	return low + int64(sort.Search(int(max(high-low, 0)), func(i int) bool { return has(low + int64(i)) }))
+}
+
+func millis(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
+func timeOf(millis int64) time.Time {
+	if millis == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(millis)
+}
