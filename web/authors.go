@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"time"
 
@@ -73,6 +74,14 @@ func (v *View) authors(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusGone)
 		return
 	}
+	var old []store.Event
+	for _, p := range args["path"][:min(len(args["path"]), maxAuthorsAsked)] {
+		file, _ := snap.File(p)
+		if _, isInMemory := v.history.authorAt(file.Rev); !isInMemory {
+			old = append(old, file)
+		}
+	}
+	v.lookUpAuthors(r.Context(), old...)
 	found, end := []fileAuthor{}, time.Now().Add(authorsTime)
 	for _, p := range args["path"] {
 		if store.CheckPath(p) != nil {
@@ -80,7 +89,7 @@ func (v *View) authors(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		file, _ := snap.File(p) // a directory has no author
-		found = append(found, fileAuthor{p, file.Rev, v.authorOfFile(file)})
+		found = append(found, fileAuthor{p, file.Rev, v.authorOfFile(r.Context(), file)})
 		if len(found) == maxAuthorsAsked || time.Now().After(end) || r.Context().Err() != nil {
 			break
 		}
@@ -88,13 +97,13 @@ func (v *View) authors(w http.ResponseWriter, r *http.Request) {
 	sendJSON(w, r, http.StatusOK, found)
 }
 
-func (v *View) authorOfFile(file store.Event) string {
+func (v *View) authorOfFile(ctx context.Context, file store.Event) string {
 	if file.Rev <= store.Missing || store.IsInCtl(file.Path) {
 		return ""
 	}
 	author, ok := v.history.authorAt(file.Rev)
 	if !ok {
-		author = v.journal.authorOf(file)
+		author = v.authorOf(ctx, file)
 	}
 	return nameOf(author)
 }

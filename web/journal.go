@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"path"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
@@ -102,23 +105,87 @@ func inTurn[T any](turns chan struct{}, read func() T) (zero T) {
 	}
 }
 
-// authorOf returns who has set a file before the history in memory began, or nil. The change is found by its time, because
-// a recovery may have given the file another rev.
-func (v *View) authorOf(ctx context.Context, file store.Event) (author *store.Author) {
-	switch {
-	case file.Changed == 0 || store.IsInCtl(file.Path):
-		return nil
-	case v.config.PastAuthor != nil:
-		return inTurn(v.pastTurn, func() *store.Author { return v.config.PastAuthor(file) })
+type fileVersion struct {
+	path string
+	rev  int64
+}
+
+// maxPastAuthors limits the authors that are remembered.
+const maxPastAuthors = 4096
+
+// pastAuthors has the authors that were looked up in the journal. Nil is one that it does not have.
+type pastAuthors struct {
+	mu sync.Mutex
+	of map[fileVersion]*store.Author
+}
+
+func (a *pastAuthors) get(file store.Event) (author *store.Author, isKnown bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	author, isKnown = a.of[fileVersion{file.Path, file.Rev}]
+	return author, isKnown || file.Changed == 0 || store.IsInCtl(file.Path)
+}
+
+func (a *pastAuthors) put(file store.Event, author *store.Author) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.of == nil || len(a.of) >= maxPastAuthors {
+		a.of = map[fileVersion]*store.Author{}
 	}
-	span := past.Span{Since: file.When(), Until: file.When().Add(time.Millisecond)}
-	_ = v.past.For(v.rights.User()).Changes(ctx, v.selectionOf(file.Path), span, func(e past.Entry) error { // the page does without
-		if e.Path == file.Path && e.Op == store.Set && bytes.Equal(e.Body, file.Body) {
-			author = e.Author
+	a.of[fileVersion{file.Path, file.Rev}] = author
+}
+
+// authorOf returns who has set a file before the history in memory began, or nil.
+func (v *View) authorOf(ctx context.Context, file store.Event) *store.Author {
+	v.lookUpAuthors(ctx, file)
+	author, isKnown := v.pastAuthors.get(file)
+	if isKnown || v.config.PastAuthor == nil {
+		return author
+	}
+	return inTurn(v.pastTurn, func() *store.Author {
+		author := v.config.PastAuthor(file)
+		v.pastAuthors.put(file, author)
+		return author
+	})
+}
+
+// lookUpAuthors reads the journal once for the authors of some files. A change is found by its time, because a recovery
+// may have given the file another rev.
+func (v *View) lookUpAuthors(ctx context.Context, files ...store.Event) {
+	wanted := map[string]store.Event{}
+	var span past.Span
+	var dir string // that has all of them
+	for _, file := range files {
+		if _, isKnown := v.pastAuthors.get(file); isKnown {
+			continue
+		}
+		if len(wanted) == 0 {
+			dir, span.Since = file.Path, file.When()
+		}
+		for dir != "/" && !strings.HasPrefix(file.Path+"/", dir+"/") {
+			dir = path.Dir(dir)
+		}
+		wanted[file.Path] = file
+		span.Since = time.UnixMilli(min(span.Since.UnixMilli(), file.Changed))
+		span.Until = time.UnixMilli(max(span.Until.UnixMilli(), file.Changed+1))
+	}
+	if len(wanted) == 0 || !v.past.HasJournal() {
+		return
+	}
+	found := map[string]*store.Author{}
+	selection := past.Selection{Path: dir, Allows: func(path string) bool { return wanted[path].Path != "" }}
+	err := v.past.For(v.rights.User()).Changes(ctx, selection, span, func(e past.Entry) error {
+		if file := wanted[e.Path]; e.Op == store.Set && e.Changed == file.Changed && bytes.Equal(e.Body, file.Body) {
+			found[e.Path] = e.Author
 		}
 		return nil
 	})
-	return author
+	if err != nil {
+		return // the page does without
+	}
+	for _, file := range wanted {
+		v.pastAuthors.put(file, found[file.Path])
+	}
 }
 
 // allVersions returns the newest versions of a file up to a rev, from the history and the journal.

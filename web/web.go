@@ -207,20 +207,21 @@ func (c Config) withDefaults() Config {
 
 // View is the WebView of one node: an http.Handler that must be closed.
 type View struct {
-	config   Config // complete
-	auth     *authenticator
-	signouts *signouts
-	assets   *assets
-	pages    *template.Template
-	history  history
-	frames   *hub
-	past     *past.Reader
-	pastTurn chan struct{} // see inTurn
-	rates    *rates
-	quorum   *quorumMonitor
-	resumes  *resume.Checker
-	streams  chan struct{} // has an element for each open stream
-	handler  http.Handler
+	config      Config // complete
+	auth        *authenticator
+	signouts    *signouts
+	assets      *assets
+	pages       *template.Template
+	history     history
+	frames      *hub
+	past        *past.Reader
+	pastAuthors *pastAuthors
+	pastTurn    chan struct{} // see inTurn
+	rates       *rates
+	quorum      *quorumMonitor
+	resumes     *resume.Checker
+	streams     chan struct{} // has an element for each open stream
+	handler     http.Handler
 
 	largeEdits *memory.Gate
 
@@ -249,19 +250,20 @@ func New(c Config) (*View, error) {
 	}
 	p := historyOf(c.Node.Store())
 	v := &View{
-		config:   c,
-		work:     new(sync.WaitGroup),
-		auth:     newAuthenticator(c),
-		assets:   files,
-		pages:    pages,
-		history:  p,
-		frames:   newHub(p),
-		past:     past.Of(c.Node, c.Node.Store()),
-		pastTurn: make(chan struct{}, 1),
-		rates:    newRates(c),
-		quorum:   newQuorumMonitor(c.Members),
-		resumes:  resume.NewChecker(c.Node.Store(), c.CatchUp),
-		streams:  make(chan struct{}, c.MaxStreams),
+		config:      c,
+		work:        new(sync.WaitGroup),
+		auth:        newAuthenticator(c),
+		assets:      files,
+		pages:       pages,
+		history:     p,
+		frames:      newHub(p),
+		past:        past.Of(c.Node, c.Node.Store()),
+		pastAuthors: new(pastAuthors),
+		pastTurn:    make(chan struct{}, 1),
+		rates:       newRates(c),
+		quorum:      newQuorumMonitor(c.Members),
+		resumes:     resume.NewChecker(c.Node.Store(), c.CatchUp),
+		streams:     make(chan struct{}, c.MaxStreams),
 
 		signouts:   newSignouts(p, c.Request),
 		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),

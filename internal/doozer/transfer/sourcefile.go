@@ -61,7 +61,11 @@ type spooledSizes struct{ path, body, line int32 }
 func (s *spooledFiles) add(f foreign.File) error {
 	s.sizes = append(s.sizes, spooledSizes{int32(len(f.Path)), int32(len(f.Body)), int32(f.Line)})
 	s.keys = append(s.keys, f.Key)
-	return errors.Join(s.spool.add([]byte(f.Path)), s.spool.add(f.Body))
+	if _, err := s.spool.add([]byte(f.Path)); err != nil {
+		return err
+	}
+	_, err := s.spool.add(f.Body)
+	return err
 }
 
 // list returns the files with their paths.

@@ -20,18 +20,19 @@ type spool struct {
 	hasNoPlace bool
 }
 
-// add appends some bytes.
-func (s *spool) add(b []byte) error {
+// add appends some bytes, and returns their offset.
+func (s *spool) add(b []byte) (offset int64, err error) {
+	offset = s.size
 	s.size += int64(len(b))
 	if s.file == nil && !s.hasNoPlace && s.size > spoolInMemory {
 		s.open()
 	}
 	if s.file == nil {
 		s.head = append(s.head, b...)
-		return nil
+		return offset, nil
 	}
-	_, err := s.out.Write(b)
-	return spoolError(err)
+	_, err = s.out.Write(b)
+	return offset, spoolError(err)
 }
 
 func (s *spool) open() {
