@@ -1,6 +1,9 @@
 package access_test
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"strings"
 	"testing"
 
@@ -38,8 +41,9 @@ func TestUsualRecipeOfEtcdMakesAnAdministrator(t *testing.T) {
 	assert.Equal(t, []byte{0}, must(auth.RoleGet(root, &pb.AuthRoleGetRequest{Role: "root"})).Perm[0].RangeEnd)
 	_, err := auth.RoleDelete(root, &pb.AuthRoleDeleteRequest{Role: "root"})
 	assert.Equal(t, rpctypes.ErrInvalidAuthMgmt, rpctypes.Error(err))
-	body, _, _ := c.node.Store().Snapshot().Get(access.UserPath("root"))
-	assert.T(t, must(access.ParseUser(body)).Certificate)
+	chain, a := []*x509.Certificate{{Subject: pkix.Name{CommonName: "root"}}}, c.authority()
+	verified := &tls.ConnectionState{PeerCertificates: chain, VerifiedChains: [][]*x509.Certificate{chain}}
+	assert.T(t, a.Caller("", a.ByCertificate(verified)).Rights().IsAdmin())
 
 	must(auth.UserRevokeRole(root, &pb.AuthUserRevokeRoleRequest{Name: "root", Role: "root"}))
 	_, err = auth.RoleAdd(root, &pb.AuthRoleAddRequest{Name: "other"})

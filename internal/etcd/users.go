@@ -137,13 +137,13 @@ func (s *service) remove(ctx context.Context, path string, missing error) error 
 	})
 }
 
-// UserAdd creates a user. As in etcd, a certificate with its name is enough, also if it has a password.
+// UserAdd creates a user. One without a password is named only by its certificate.
 func (s *service) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
-	u := access.User{Name: r.Name, Certificate: true}
+	u := access.User{Name: r.Name, Certificate: r.Options.GetNoPassword()}
 	if r.Name == "" {
 		return nil, rpctypes.ErrGRPCUserEmpty
 	}
-	if !r.Options.GetNoPassword() {
+	if !u.Certificate {
 		if err := setPassword(&u, r.Password, r.HashedPassword); err != nil {
 			return nil, err
 		}
