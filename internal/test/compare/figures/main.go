@@ -30,6 +30,7 @@ var parts = []report.Part{
 	{Name: "etcd", Title: "Clusters: three nodes beside three of etcd", Measure: measureEtcd},
 	{Name: "etcdclients", Title: "Clusters: clients of etcd, at three nodes and at three of etcd", Measure: measureEtcdClients},
 	{Name: "keys", Title: "Clusters: CPU time of three nodes for requests of etcd's client, beside etcd", Measure: measureKeys},
+	{Name: "filling", Title: "Clusters: three durable nodes get 500,000 keys, beside etcd", Measure: measureFilling},
 	{Name: "retained", Title: "The history of keys", Measure: measureRetained},
 	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},

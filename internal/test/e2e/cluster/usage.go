@@ -21,6 +21,7 @@ type Usage struct {
 	Processor time.Duration
 	Switches  int64 // of context, by all threads
 	Calls     int64 // system calls that read or write
+	Written   int64 // bytes, to disks
 }
 
 // Usage returns the resources that the node on host n uses.
@@ -39,7 +40,7 @@ func (c *Cluster) Usage(n int) (u Usage, err error) {
 	if u.Processor, err = e2e.ProcessorTime(c.PID(n)); err != nil {
 		return u, err
 	}
-	if u.Calls, err = readsAndWrites(proc + "io"); err != nil {
+	if u.Calls, u.Written, err = inputAndOutput(proc + "io"); err != nil {
 		return u, err
 	}
 	threads, err := os.ReadDir(proc + "task")
@@ -52,17 +53,19 @@ func (c *Cluster) Usage(n int) (u Usage, err error) {
 	return u, err
 }
 
-// readsAndWrites returns how many system calls have read or written, from the file io of a process.
-func readsAndWrites(file string) (sum int64, err error) {
+// inputAndOutput returns how many system calls have read or written, and the bytes for disks, from the file io of a process.
+func inputAndOutput(file string) (calls, written int64, err error) {
 	text, err := os.ReadFile(file)
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
-		if name == "syscr" || name == "syscw" {
-			n, _ := strconv.ParseInt(value, 10, 64)
-			sum += n
+		switch n, _ := strconv.ParseInt(value, 10, 64); name {
+		case "syscr", "syscw":
+			calls += n
+		case "write_bytes":
+			written = n
 		}
 	}
-	return sum, err
+	return calls, written, err
 }
 
 // Runtime has figures of the Go runtime of a process.
