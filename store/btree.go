@@ -104,7 +104,7 @@ func (n *node) nth(i int) (name string, e *entry) {
 		}
 		n = n.children[k]
 	}
-	return string(n.names.at(i)), n.items[i]
+	return n.names.at(i), n.items[i]
 }
 
 // filesBefore returns how many files are in the entries whose names are less than name.
@@ -126,7 +126,8 @@ func (n *node) filesBefore(name string) int {
 
 // edit returns a tree in which the entry called name is replaced by the result of change. change gets the present
 // entry and returns the new one; nil means that there is none. If it returns the same entry, edit returns the same
-// tree. If run is not 0, edit may change the nodes of this run in place, and then it returns the same tree, too.
+// tree. If run is not 0, edit may change the nodes of this run in place, and then it may return the same tree,
+// too. Its counts say whether it has more or fewer entries or files.
 func (n *node) edit(run int64, name string, change func(old *entry) *entry) *node {
 	root := n.edited(run, name, change)
 	if root.size() > fanout {
@@ -148,76 +149,103 @@ func (n *node) edit(run int64, name string, change func(old *entry) *entry) *nod
 // cache, and neither are the names, and this way the processor fetches them in parallel. If the names are searched
 // first, sets in such directories take a quarter longer.
 func (n *node) edited(run int64, name string, change func(old *entry) *entry) *node {
-	inPlace := run != 0 && n.run == run
 	if n.isLeaf() {
-		items := n.items
-		if !inPlace {
-			items = clone(items)
-		}
-		return n.withItem(run, items, name, change)
+		return n.withItem(run, name, change)
 	}
 	children := n.children
-	if !inPlace {
+	if !n.belongsTo(run) {
 		children = clone(children)
 	}
 	i := n.childFor(name)
 	old := children[i]
+	before := old.counts()
 	child := old.edited(run, name, change)
-	switch {
-	case child == old:
-		return n
-	case inPlace && child.size() == old.size() && child.fileCount == old.fileCount:
-		children[i] = child
+	if child == old && child.counts() == before {
 		return n
 	}
-	return n.withChild(run, children, i, child, name)
+	m := n.ownedBy(run)
+	m.children = children
+	m.replaceChild(i, child, before, name)
+	return m
 }
 
-// withItem returns the leaf n with the entry called name changed. It may modify items, which is a copy, or belongs to the run.
-func (n *node) withItem(run int64, items []*entry, name string, change func(old *entry) *entry) *node {
+func (n *node) belongsTo(run int64) bool { return run != 0 && n.run == run }
+
+// ownedBy returns n if the run may change it, and otherwise a copy. The caller must give that items or children of its own.
+func (n *node) ownedBy(run int64) *node {
+	if n.belongsTo(run) {
+		return n
+	}
+	m := *n
+	m.run = run
+	return &m
+}
+
+// counts is what a parent needs to know of a child before that is changed, perhaps in place.
+type counts struct{ size, entries, files int }
+
+func (n *node) counts() counts { return counts{n.size(), n.entryCount, n.fileCount} }
+
+// filesOf is e.fileCount for an entry that may be nil.
+func filesOf(e *entry) int {
+	if e == nil {
+		return 0
+	}
+	return e.fileCount()
+}
+
+// withItem returns the leaf n with the entry called name changed.
+func (n *node) withItem(run int64, name string, change func(old *entry) *entry) *node {
+	var fetched [fanout]*entry // on the stack, because the size of the new leaf is not known yet
+	items := fetched[:copy(fetched[:], n.items)]
 	var old *entry
 	i, found := n.names.search(name)
 	if found {
 		old = items[i]
 	}
-	switch e := change(old); {
-	case e == old:
+	before := filesOf(old)
+	e := change(old)
+	if e == old && filesOf(e) == before {
 		return n
+	}
+	m := n.ownedBy(run)
+	m.fileCount += filesOf(e) - before
+	switch {
 	case e == nil:
-		return &node{names: n.names.remove(i), items: slices.Delete(items, i, i+1), entryCount: n.entryCount - 1, fileCount: n.fileCount - old.fileCount(), run: run}
+		m.names, m.items = n.names.remove(i), clone(slices.Delete(items, i, i+1))
 	case old == nil:
-		return &node{names: n.names.insert(i, name), items: insertAt(items, i, e), entryCount: n.entryCount + 1, fileCount: n.fileCount + e.fileCount(), run: run}
+		m.names, m.items = n.names.insert(i, name), insertAt(items, i, e)
+	case m == n:
+		m.items[i] = e
 	default:
 		items[i] = e
-		if run != 0 && n.run == run && e.fileCount() == old.fileCount() {
-			return n
-		}
-		return &node{names: n.names, items: items, entryCount: n.entryCount, fileCount: n.fileCount - old.fileCount() + e.fileCount(), run: run}
+		m.items = clone(items)
 	}
+	m.entryCount = len(m.items)
+	return m
 }
 
-// withChild returns n with its i-th child replaced, in which name was changed. It may modify children, which is a
-// copy, or belongs to the run.
-func (n *node) withChild(run int64, children []*node, i int, child *node, name string) *node {
-	old := children[i]
-	children[i] = child
-	m := &node{names: n.names, children: children, entryCount: n.entryCount - old.entryCount + child.entryCount, fileCount: n.fileCount - old.fileCount + child.fileCount, run: run}
+// replaceChild replaces the i-th child, which had these counts until name was changed in it. It modifies n, which must not
+// be shared yet.
+func (n *node) replaceChild(i int, child *node, before counts, name string) {
+	n.children[i] = child
+	n.entryCount += child.entryCount - before.entries
+	n.fileCount += child.fileCount - before.files
 	switch {
 	case child.size() > fanout:
 		left, bound, right := child.split(name)
-		m.names = n.names.insert(i+1, bound)
-		m.children[i] = left
-		m.children = insertAt(m.children, i+1, right)
+		n.names = n.names.insert(i+1, bound)
+		n.children[i] = left
+		n.children = insertAt(n.children, i+1, right)
 	case child.size() == 0:
-		m.names = n.names.remove(i)
-		if i == 0 && len(children) > 1 {
-			m.names = n.names.remove(1) // the second child becomes the first
+		bound := i
+		if i == 0 && len(n.children) > 1 {
+			bound = 1 // the second child becomes the first
 		}
-		m.children = slices.Delete(m.children, i, i+1)
-	case child.size() < old.size():
-		m.mergeAround(i)
+		n.names, n.children = n.names.remove(bound), slices.Delete(n.children, i, i+1)
+	case child.size() < before.size:
+		n.mergeAround(i)
 	}
-	return m
 }
 
 // split returns the two parts of n, and the lower bound of the right one. Usually each part gets half. If name,
@@ -260,7 +288,7 @@ func (n *node) merge(i int) {
 	if left.isLeaf() {
 		left = newLeaf(packNames(slices.Concat(left.names.unpack(), list)...), slices.Concat(left.items, right.items))
 	} else {
-		list[0] = string(n.names.at(i + 1)) // no longer the first child
+		list[0] = n.names.at(i + 1) // no longer the first child
 		left = newParent(packNames(slices.Concat(left.names.unpack(), list)...), slices.Concat(left.children, right.children))
 	}
 	n.names = n.names.remove(i + 1)

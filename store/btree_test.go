@@ -188,7 +188,19 @@ func TestNames(t *testing.T) {
 	for len(list) > 0 {
 		i := len(list) / 2
 		list = slices.Delete(list, i, i+1)
-		k = k.remove(i)
-		assert.Equal(t, packNames(list...), k)
+		k = k.remove(i) // it keeps its prefix, although the others may have more in common
+		assert.Equal(t, list, k.unpack())
+	}
+}
+
+func TestNamesWithAPrefix(t *testing.T) {
+	list := []string{"abc", "abcd", "abcf"}
+	k := packNames(list...)
+	assert.Equal(t, "abcdf", string(k.text()))
+	for _, name := range []string{"", "ab", "abb", "abc", "abcd", "abce", "abcg", "abd", "b"} {
+		want, isThere := slices.BinarySearch(list, name)
+		i, found := k.search(name)
+		assert.Equal(t, []any{want, isThere}, []any{i, found}, name)
+		assert.Equal(t, insertAt(list, i, name), k.insert(i, name).unpack())
 	}
 }

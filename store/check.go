@@ -97,7 +97,7 @@ func (c *nodeCheck) node(n *node, depth int) error {
 	entries, files := len(n.items), 0
 	for i, child := range n.children {
 		if i > 0 {
-			c.floor = string(n.names.at(i))
+			c.floor = n.names.at(i)
 		}
 		if i > 0 && c.floor <= c.last {
 			return fmt.Errorf("%s: a child at depth %d begins at %q, after %q", c.path, depth+1, c.floor, c.last)
@@ -109,7 +109,7 @@ func (c *nodeCheck) node(n *node, depth int) error {
 		files += child.fileCount
 	}
 	for i, e := range n.items {
-		if err := c.entry(string(n.names.at(i)), e); err != nil {
+		if err := c.entry(n.names.at(i), e); err != nil {
 			return err
 		}
 		files += e.fileCount()

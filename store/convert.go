@@ -15,9 +15,9 @@ import (
 
 // An oldKey is a key of level 2.
 type oldKey struct {
-	keyspace.Key       // with the path of its first name
-	file         Event // that has the value
-	shadowed     Event // an older file with the other name, or the zero Event
+	keyspace.Key
+	file     Event // that has the value
+	shadowed Event // an older file with the other name, or the zero Event
 }
 
 func (s *Snapshot) oldKeys() iter.Seq[oldKey] {
@@ -34,7 +34,7 @@ func (s *Snapshot) oldKeys() iter.Seq[oldKey] {
 			}
 			about := s.setOf(etcdfile.AboutPath(k.file.Path))
 			attrs := keyspace.Description{Text: about.Body, Rev: about.Rev}.Attrs(k.file.Rev, k.file.Session)
-			if k.Key = (keyspace.Key{Key: name, Value: k.file.Body, Attrs: attrs, Path: first}); !yield(k) {
+			if k.Key = (keyspace.Key{Key: name, Value: k.file.Body, Attrs: attrs}); !yield(k) {
 				return
 			}
 		}
@@ -104,13 +104,14 @@ func (w *draft) convert() {
 // convertKey returns the file of a key. It returns nil if the key must remain a plain file, because its first name is
 // that of a directory.
 func (w *draft) convertKey(k oldKey, hasLease bool) *entry {
-	if e := w.tree.find(k.Path); e != nil && e.isDir() {
+	path := strings.TrimSuffix(k.file.Path, etcdfile.OtherName)
+	if e := w.tree.find(path); e != nil && e.isDir() {
 		return nil
 	}
-	if second := k.Path + etcdfile.OtherName; w.tree.hasFile(second) {
+	if second := path + etcdfile.OtherName; w.tree.hasFile(second) {
 		must(w.edit(deleting(second)))
 	}
-	d := setting(k.Path, k.Value)
+	d := setting(path, k.Value)
 	if d.key, d.unbinds, d.movesBinding = new(k.Key), true, true; !hasLease {
 		d.key.Lease, d.Session = 0, k.file.Session
 	}

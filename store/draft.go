@@ -14,13 +14,16 @@ type draft struct {
 	before   *Snapshot
 	tree     Snapshot // after the changes so far
 	now      turn
+	indexRun int64 // for the indexes of keys: that of now, or 0 once a read has got the changed ones
 	versions []*version
 	changes  []keyspace.Change
 	lastRev  int64           // of the mutation of a native client; otherwise 0
 	deleted  *keyspace.Attrs // of all deletes of keys
 }
 
-func (s *Snapshot) draft(now turn) draft { return draft{before: s, tree: *s, now: now} }
+func (s *Snapshot) draft(now turn) draft {
+	return draft{before: s, tree: *s, now: now, indexRun: now.run}
+}
 
 // edit applies a change to the files alone, and adds its version.
 func (w *draft) edit(d *edit) error {
@@ -68,7 +71,7 @@ func (w *draft) change(d *edit) error {
 	}
 	old := keySet{w.tree.keys.byKey}.Get(name)
 	if d.Op == Set {
-		d.key = w.nextKey(old, name, d.Body)
+		w.nextKey(d, old, name)
 		if old != nil && d.Session == "" {
 			d.key.Lease = old.Lease
 		}
@@ -80,19 +83,15 @@ func (w *draft) change(d *edit) error {
 // level 2, unless an import has moved the counter past the revs.
 func (w *draft) revision() int64 { return max(w.before.keys.Revision+1, w.lastRev) }
 
-// nextKey returns the version after old, which may be nil. It has no lease. It is nil if no file can have the key.
-func (w *draft) nextKey(old *keyspace.Key, name, value []byte) *keyspace.Key {
-	k := &keyspace.Key{Value: value, Attrs: keyspace.Attrs{Created: w.revision(), Modified: w.revision(), Version: 1}}
-	if old != nil {
-		k.Key, k.Path, k.Created, k.Version = old.Key, old.Path, old.Created, old.Version+1
-		return k
+// nextKey lets the Set d make the version after old, which may be nil. That has no lease.
+func (w *draft) nextKey(d *edit, old *keyspace.Key, name []byte) {
+	d.room = &keyFile{key: keyspace.Key{Value: d.Body, Attrs: keyspace.Attrs{Created: w.revision(), Modified: w.revision(), Version: 1}}}
+	k := &d.room.key
+	if d.key = k; old != nil {
+		k.Key, k.Created, k.Version = old.Key, old.Created, old.Version+1
+	} else {
+		k.Key = bytes.Clone(name)
 	}
-	path, ok := etcdfile.Path(name)
-	if !ok {
-		return nil
-	}
-	k.Key, k.Path = bytes.Clone(name), path
-	return k
 }
 
 // ownKeys returns the state of the keys for a change. It is a copy, since an earlier read may have the present one.
@@ -107,16 +106,16 @@ func (w *draft) changeKey(d *edit, old *keyspace.Key) error {
 		return err
 	}
 	k, v, name := w.ownKeys(), w.last(), string(w.record(old, d.key).Key())
-	k.Revision, k.byKey = w.revision(), k.byKey.with(0, name, d.made)
+	k.Revision, k.byKey = w.revision(), k.byKey.with(w.indexRun, name, d.made)
 	if v.garbage += k.byKey.copyCost(); old == nil || d.key == nil {
 		v.garbage += k.byKey.namesCost(name)
 	}
 	if from, to := leaseIn(old), leaseIn(d.key); from != 0 || to != 0 {
 		if from != 0 && from != to {
-			k.byLease = k.byLease.with(0, leasedName(from, old.Key), nil)
+			k.byLease = k.byLease.with(w.indexRun, leasedName(from, old.Key), nil)
 		}
 		if to != 0 {
-			k.byLease = k.byLease.with(0, leasedName(to, d.key.Key), d.made)
+			k.byLease = k.byLease.with(w.indexRun, leasedName(to, d.key.Key), d.made)
 		}
 		v.garbage += k.byLease.copyCost() + int64(min(k.byLease.entryCount, fanout)*len(name))
 	}
@@ -159,7 +158,7 @@ func (w *draft) deleteKeys(files []*entry) []*keyspace.Key {
 		rest = keys[last:]
 	}
 	for _, k := range rest {
-		must(w.changeKey(deleting(k.Path), k))
+		must(w.changeKey(deleting(pathOf(k)), k))
 	}
 	return keys
 }
@@ -171,13 +170,14 @@ func (w *draft) deleteInBulk(files []*entry) {
 	var block []version
 	for i, e := range files {
 		k := e.key()
-		if names[i], keys[i] = k.Path[len(etcdfile.Dir):], k.Key; k.Lease != 0 {
+		path := pathOf(k)
+		if names[i], keys[i] = path[len(etcdfile.Dir):], k.Key; k.Lease != 0 {
 			leased = append(leased, leasedName(k.Lease, k.Key))
 		}
 		if len(block) == 0 {
 			block = make([]version, min(maxRun, len(files)-i))
 		}
-		d := edit{Mutation: Mutation{Op: Del, Path: k.Path}, before: e.session(), rev: w.tree.rev + 1, turn: w.now}
+		d := edit{Mutation: Mutation{Op: Del, Path: path}, before: e.session(), rev: w.tree.rev + 1, turn: w.now}
 		d.discard(e)
 		block[0] = newVersion(&d, d.rebind(w.tree.root), &w.tree)
 		w.tree, w.versions, block = block[0].snapshot, append(w.versions, &block[0]), block[1:]

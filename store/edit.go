@@ -21,6 +21,7 @@ type edit struct {
 	turn
 
 	key          *keyspace.Key // that the file becomes, or nil
+	room         *keyFile      // contains key, and has room for its file; or nil
 	unbinds      bool          // a Set without a session frees the file from its present one
 	movesBinding bool          // the binding is not new, so it is allowed while sessions are suspended
 	made         *entry        // the file after a Set
@@ -56,13 +57,16 @@ func (d *edit) inDir(dir *entry, path string) *entry {
 	if more {
 		change = func(old *entry) *entry { return d.inSub(old, name, below) }
 	}
+	before, copyCost := dir.sub.counts(), dir.sub.copyCost()
 	sub := dir.sub.edit(d.run, name, change)
+	if sub != dir.sub || sub.counts() != before {
+		d.copied += copyCost
+	}
+	if sub.entryCount != before.entries {
+		d.copied += sub.namesCost(name)
+	}
 	if sub == dir.sub {
 		return dir
-	}
-	d.copied += dir.sub.copyCost()
-	if sub.entryCount != dir.sub.entryCount {
-		d.copied += sub.namesCost(name) // dir.sub may have been changed in place
 	}
 	return &entry{rev: Dir, sub: sub}
 }
@@ -117,7 +121,7 @@ func (d *edit) change(old *entry) *entry {
 		if d.after = d.Session; !d.unbinds {
 			d.after = cmp.Or(d.Session, d.before)
 		}
-		d.made = &entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body), bound: d.binding(old)}
+		d.made = d.newFile(old)
 		return d.made
 	}
 }
@@ -128,6 +132,18 @@ func (d *edit) discard(old *entry) {
 		d.replaced = replacedFile{old.rev, fileSize(d.Path, old.body.len) + keySize(old.key())}
 		d.grown -= d.replaced.size
 	}
+}
+
+// newFile returns the file that replaces old.
+func (d *edit) newFile(old *entry) *entry {
+	file := entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body)}
+	if d.room == nil {
+		file.bound = d.binding(old)
+		return new(file)
+	}
+	d.room.binding, file.bound = binding{session: d.after, key: d.key}, &d.room.binding
+	d.room.entry = file
+	return &d.room.entry
 }
 
 // binding returns the binding of the file that replaces old.

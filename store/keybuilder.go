@@ -38,7 +38,7 @@ func (b *Builder) addKey(e *Event, f *entry) {
 	if b.keys == nil || !isKey {
 		return
 	}
-	k := &keyspace.Key{Key: name, Value: f.body.bytes(), Path: e.Path, Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}
+	k := &keyspace.Key{Key: name, Value: f.body.bytes(), Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}
 	if e.Key != nil && e.Key.Version > 0 {
 		k.Attrs = *e.Key
 	}
@@ -71,7 +71,7 @@ func (b *keyBuilder) complete(tree *Snapshot) error {
 	}
 	for _, e := range b.files {
 		if k := e.key(); k.Lease != 0 && !tree.hasFile(keyspace.LeasePath(k.Lease)) {
-			return fmt.Errorf("%w: %s has the lease %x, which is missing", ErrBadSnapshot, k.Path, uint64(k.Lease))
+			return fmt.Errorf("%w: %s has the lease %x, which is missing", ErrBadSnapshot, pathOf(k), uint64(k.Lease))
 		}
 	}
 	if c := b.counters; c.Compacted > c.Revision {
@@ -132,14 +132,14 @@ func (b *keyBuilder) undo(u keyspace.Undo) bool {
 	return true
 }
 
-// keyBefore returns a copy of the key in u, or nil if it is invalid. It shares its names with after, unless that is nil.
+// keyBefore returns a copy of the key in u, or nil if it is invalid. It shares its name with after, unless that is nil.
 func keyBefore(u keyspace.Undo, after *keyspace.Key) *keyspace.Key {
 	k, hasPath := &keyspace.Key{Value: append([]byte{}, u.Before.Value...), Attrs: u.Before.Attrs}, true
 	if after != nil {
-		k.Key, k.Path = after.Key, after.Path
+		k.Key = after.Key
 	} else {
 		k.Key = bytes.Clone(u.Before.Key)
-		k.Path, hasPath = etcdfile.Path(k.Key)
+		_, hasPath = etcdfile.Path(k.Key)
 	}
 	if isValid := k.IsValid() && k.Version > 0 && k.Modified <= u.Revision; !isValid || !hasPath {
 		return nil

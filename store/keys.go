@@ -56,6 +56,19 @@ func (e *entry) key() *keyspace.Key {
 	return e.bound.key
 }
 
+// pathOf returns the path of the file of a stored key. Keys do not keep it: that would add a tenth to their memory.
+func pathOf(k *keyspace.Key) string {
+	path, _ := etcdfile.Path(k.Key)
+	return path
+}
+
+// A keyFile has the parts of the file of a key in one allocation, so the garbage collector marks one object instead of three.
+type keyFile struct {
+	entry
+	binding
+	key keyspace.Key
+}
+
 func attrsOf(k *keyspace.Key) *keyspace.Attrs {
 	if k == nil {
 		return nil

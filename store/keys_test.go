@@ -353,3 +353,22 @@ func BenchmarkDeleteKeys(b *testing.B) {
 		must(doOps(s, deleteAll))
 	}
 }
+
+// BenchmarkFillKeys writes 500,000 keys, in transactions whose 50 keys go to different places. Run it with GOGC=50, as in doozerd.
+func BenchmarkFillKeys(b *testing.B) {
+	const keys = 500_000
+	b.ReportAllocs()
+	for b.Loop() {
+		s, value, puts := raised(New(2000)), string(make([]byte, 100)), make([]keyspace.Op, 50)
+		for k := range keys {
+			if puts[k%50] = putOp(fmt.Sprintf("/data/%03d/%08d", k%100, k), value, 0); k%50 == 49 {
+				must(doOps(s, puts...))
+			}
+		}
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		b.ReportMetric(float64(m.HeapAlloc)/keys, "heap/key")
+		runtime.KeepAlive(s)
+	}
+}

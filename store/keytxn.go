@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
 )
 
@@ -119,6 +120,7 @@ func (e *evaluation) get(revision int64, r *keyspace.Result) error {
 		return keyspace.ErrCompacted
 	case revision <= 0 && len(e.changes) > 0:
 		k := e.tree.keys
+		e.indexRun = 0
 		r.View = &keyView{keySet{k.byKey}, new(e.tree), keyHistory{since: k.Revision + 1}}
 		return nil
 	case e.view == nil:
@@ -136,10 +138,13 @@ func (e *evaluation) put(op *keyspace.Op, r *keyspace.Result) error {
 	if old == nil && (op.KeepValue || op.KeepLease) {
 		return keyspace.ErrNoKey
 	}
-	k := e.nextKey(old, op.Key, bodyToKeep(op.Value, e.mutation))
-	if k == nil {
+	path, ok := etcdfile.Path(op.Key)
+	if !ok {
 		return keyspace.ErrBadKey
 	}
+	d := setting(path, bodyToKeep(op.Value, e.mutation))
+	e.nextKey(d, old, op.Key)
+	k := d.key
 	restoresValue := op.Kind == keyspace.Restore && op.Lease == 0 && old != nil // as a native set does
 	keepsLease := op.KeepLease || restoresValue
 	if k.Lease = op.Lease; keepsLease {
@@ -155,8 +160,7 @@ func (e *evaluation) put(op *keyspace.Op, r *keyspace.Result) error {
 	} else if op.Kind == keyspace.Restore && op.Revision > 0 {
 		k.Created, k.Version = min(op.Revision, k.Modified), max(op.Version, 1)
 	}
-	d := setting(k.Path, k.Value)
-	d.key, d.unbinds = k, !keepsLease
+	d.Body, d.unbinds = k.Value, !keepsLease
 	return e.changeKey(d, old)
 }
 

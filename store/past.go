@@ -207,7 +207,7 @@ func (p *past) restore(v *version, before Event) error {
 	m := Mutation{Op: Set, Body: bytes.Clone(before.Body), Session: before.Session}
 	d := &edit{Mutation: m, rev: before.Rev, turn: turn{changed: before.Changed}}
 	if name, isKey := etcdfile.KeyOf(v.event.Path); isKey && before.Key != nil {
-		d.key = &keyspace.Key{Key: name, Value: m.Body, Attrs: *before.Key, Path: v.event.Path}
+		d.key = &keyspace.Key{Key: name, Value: m.Body, Attrs: *before.Key}
 	}
 	return p.edit(v, d)
 }

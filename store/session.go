@@ -28,7 +28,7 @@ const (
 // A binding connects an entry with a session or a key. It is immutable.
 type binding struct {
 	session string        // of a file: the id of the session to which it is bound
-	files   []string      // of a session: the paths of its files, in directory order
+	files   *[]string     // of a session: the paths of its files, in directory order. A pointer, because each key has a binding
 	key     *keyspace.Key // of a file that is a key
 }
 
@@ -42,10 +42,10 @@ func (e *entry) session() string {
 
 // files returns the files that are bound to the session e, which may be nil.
 func (e *entry) files() []string {
-	if e == nil || e.bound == nil {
+	if e == nil || e.bound == nil || e.bound.files == nil {
 		return nil
 	}
-	return e.bound.files
+	return *e.bound.files
 }
 
 // SessionFiles returns the paths of the files that are bound to a session, in directory order. It returns false if there is
@@ -127,7 +127,7 @@ func (e *entry) replace(path string, change func(*entry) *entry) *entry {
 // with returns the session e with one more file.
 func (e *entry) with(path string) *entry {
 	i, _ := slices.BinarySearchFunc(e.files(), path, ComparePaths)
-	return &entry{rev: e.rev, changed: e.changed, body: e.body, bound: &binding{files: insertAt(e.files(), i, path)}}
+	return &entry{rev: e.rev, changed: e.changed, body: e.body, bound: &binding{files: new(insertAt(e.files(), i, path))}}
 }
 
 // without returns the session e without a file.
@@ -139,7 +139,7 @@ func (e *entry) without(path string) *entry {
 	case len(e.files()) == 1:
 		return &entry{rev: e.rev, changed: e.changed, body: e.body}
 	}
-	return &entry{rev: e.rev, changed: e.changed, body: e.body, bound: &binding{files: slices.Delete(clone(e.files()), i, i+1)}}
+	return &entry{rev: e.rev, changed: e.changed, body: e.body, bound: &binding{files: new(slices.Delete(clone(e.files()), i, i+1))}}
 }
 
 // bindAll connects the sessions of a built tree with their files.
@@ -152,7 +152,7 @@ func (b *Builder) bindAll() error {
 		case len(files) > MaxSessionFiles:
 			return fmt.Errorf("%w: %d files are bound to the session %s, more than %d", ErrBadSnapshot, len(files), id, MaxSessionFiles)
 		default:
-			e.bound = &binding{files: files} // nobody else has the tree yet
+			e.bound = &binding{files: &files} // nobody else has the tree yet
 		}
 	}
 	return nil

@@ -59,7 +59,7 @@ func (c *scanner) node(n *node) bool {
 		}
 	}
 	for i, e := range n.items {
-		if !c.skip(e.fileCount()) && !c.entry(n.names.at(i), e) {
+		if !c.skip(e.fileCount()) && !c.entry(n.names, i, e) {
 			return false
 		}
 	}
@@ -75,12 +75,12 @@ func (c *scanner) skip(files int) bool {
 	return true
 }
 
-func (c *scanner) entry(name []byte, e *entry) bool {
+func (c *scanner) entry(names names, i int, e *entry) bool {
 	if c.rank >= c.to {
 		return false
 	}
 	dir := c.path
-	c.path = append(c.path, name...)
+	c.path = names.appendTo(c.path, i)
 	more := c.at(e)
 	c.path = dir
 	return more

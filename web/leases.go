@@ -1,6 +1,7 @@
 package web
 
 import (
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
@@ -31,7 +32,8 @@ func leaseAt(snap *store.Snapshot, id string) (keyspace.Lease, bool) {
 func leaseFiles(snap *store.Snapshot, id int64) (paths []string) {
 	if keys := snap.Keys(); keys != nil {
 		for k := range keys.LeaseKeys(id) {
-			if paths = append(paths, k.Path); len(paths) == store.MaxSessionFiles {
+			path, _ := etcdfile.Path(k.Key) // every stored key has one
+			if paths = append(paths, path); len(paths) == store.MaxSessionFiles {
 				break
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
@@ -125,7 +126,8 @@ func leaseFiles(tree *store.Snapshot, id int64) (files []string, ok bool) {
 		return nil, false
 	}
 	for k := range keys.LeaseKeys(id) {
-		if files = append(files, k.Path); len(files) == store.MaxSessionFiles {
+		path, _ := etcdfile.Path(k.Key) // every stored key has one
+		if files = append(files, path); len(files) == store.MaxSessionFiles {
 			break
 		}
 	}

@@ -43,7 +43,6 @@ const Overhead = 512
 type Key struct {
 	Key, Value []byte
 	Attrs
-	Path string // of its file
 }
 
 // A Change is a put, or a delete if After is nil. Before is nil if the key did not exist.

@@ -24,9 +24,12 @@ const OtherName = "%"
 const digits = "0123456789ABCDEF"
 
 // Name returns the first name of the file of a key. A byte that names cannot have is written as % and two digits.
-func Name(key []byte) string {
+func Name(key []byte) string { return nameBehind("", key) }
+
+func nameBehind(prefix string, key []byte) string {
 	var b strings.Builder
-	b.Grow(len(key))
+	b.Grow(len(prefix) + len(key))
+	b.WriteString(prefix)
 	for _, c := range key {
 		switch {
 		case c == '/':
@@ -69,7 +72,7 @@ func Path(key []byte) (path string, ok bool) {
 	if len(key) == 0 || len(key) > maxPath {
 		return "", false
 	}
-	if path = Dir + Name(key); len(path) > maxPath {
+	if path = nameBehind(Dir, key); len(path) > maxPath {
 		path = Dir + Name(key[:compactFrom]) + compactMark + base64.RawURLEncoding.EncodeToString(key[compactFrom:])
 	}
 	return path, len(path) <= maxPath

@@ -31,6 +31,7 @@ type part struct {
 	stored   atomic.Pointer[place] // up to where the disk has the file; nil before the first sync
 	took     time.Duration         // of the last sync
 	doubtful bool                  // a sync has failed, so what is read from the file may not be on the disk
+	mutation int64                 // moving average of the bytes of one mutation
 	reserved int64                 // up to here, the file has space for more changes; 0 if it has none
 }
 
@@ -41,6 +42,11 @@ const (
 	// reservePiece is how many of them are written at a time. Linux caches a file in folios as large as the writes that have made them, and
 	// each later write and sync goes through all blocks of its folio.
 	reservePiece = 16 << 10
+
+	// largeMutation is the average size from which no space is reserved. The zeros double what the disk writes, and for bulk data that counts
+	// more than the time of one sync.
+	largeMutation = 4 << 10
+	averagedOver  = 8
 )
 
 // A place is in a part, between two records and outside of transactions. The records before have everything up to rev.
@@ -91,6 +97,9 @@ func (p *part) write(r journal.Record) error {
 	err := p.w.Write(r)
 	p.rev, p.logIndex = r.Rev, r.LogIndex
 	if !r.More {
+		if r.Kind == journal.Set {
+			p.mutation += (min(p.w.Size()-p.end.Offset, reserveSize) - p.mutation) / averagedOver
+		}
 		p.end = place{p.w.Mark(), r.Rev, r.LogIndex}
 	}
 	return err
@@ -145,11 +154,11 @@ func (p *part) sync() error {
 	return p.syncTo(p.end)
 }
 
-// reserve fills the space behind the part with zeros, unless there is some left. Changes that are written there leave the length of the
+// reserve fills the space behind the part with zeros, unless some is left or mutations are large. Changes that are written there leave the length of the
 // file and its place on the disk as they are, so an fsync stores nothing else.
 func (p *part) reserve() error {
 	size := p.w.Size()
-	if size <= p.reserved {
+	if size <= p.reserved || p.mutation >= largeMutation {
 		return nil
 	}
 	zeros := make([]byte, reservePiece)

@@ -87,3 +87,18 @@ func TestMemoryForAChange(t *testing.T) {
 	assert.T(t, perBlock < float64(len(events))/10, perBlock)
 	assert.Equal(t, int64(len(events)), f.seen)
 }
+
+func TestNoSpaceIsReservedForBulkData(t *testing.T) {
+	p, err := createPart(journalIn(t), journal.Record{Cluster: "C"})
+	assert.Equal(t, nil, err)
+	defer p.close()
+	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: 5}))
+	reservesAfter := func(size int) bool {
+		for range 4 * averagedOver {
+			assert.Equal(t, nil, p.write(journal.Record{Kind: journal.Set, Path: "/a", Rev: p.rev + 1, Body: make([]byte, size)}))
+		}
+		assert.Equal(t, nil, p.reserve())
+		return p.reserved > 0
+	}
+	assert.Equal(t, []bool{false, true}, []bool{reservesAfter(2 * largeMutation), reservesAfter(100)})
+}
