@@ -3,13 +3,11 @@ package peer
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
@@ -54,12 +52,21 @@ func (c *Core) ChangeMembers(ch membership.Change) error {
 	step, ok := c.members.NextStep(ch, disks)
 	switch {
 	case !ok:
-		return c.members.AwaitVoters(ch)
+		return c.completeChange(ch)
 	case !c.Writable():
 		return ErrReadOnly
 	}
 	c.members.Request(step)
 	return membership.Pending("the slots to change")
+}
+
+// completeChange waits for the voters. Without -durable, the disk of a new host is listed only then, because only a
+// voter marks a new disk.
+func (c *Core) completeChange(ch membership.Change) error {
+	if err := c.members.AwaitVoters(ch); err != nil || c.config.Durable || c.DiskQuorum().On {
+		return err
+	}
+	return c.changeDiskList(ch)
 }
 
 func validateChange(ch membership.Change) error {
@@ -82,6 +89,8 @@ func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
 	q := c.DiskQuorum()
 	switch {
 	case q.On:
+	case !c.config.Durable && ch.Add != "": // see completeChange
+		return 0, nil
 	case !c.config.Durable:
 		return 0, c.changeDiskList(ch)
 	case !c.hasLevel3():
@@ -108,16 +117,16 @@ func (c *Core) changeDisksOf(ch membership.Change) (disks int, err error) {
 // its disks. The next cluster needs a majority of that list. keepDiskLists completes the change.
 func (c *Core) changeDiskList(ch membership.Change) error {
 	lists, rev := c.diskLists()
-	if !lists.Exists() || !c.Writable() {
+	wanted := slices.DeleteFunc(ctl.DiskLists{Current: lists.Current, Next: strings.Fields(ch.Add)}.All(), func(host string) bool { return host == ch.Remove })
+	switch {
+	case !lists.Exists() || !c.Writable() && slices.Equal(wanted, lists.All()):
 		return nil
+	case !c.Writable():
+		return ErrReadOnly
 	}
 	c.wantDisks()
 	c.askForReports()
-	if added := c.members.NewestAt(ch.Add); ch.Add != "" && added != "" && added != c.config.ID { // an observer may follow another voter
-		c.note(codec.Note{Kind: codec.Journals, To: added, Sync: true, SyncRev: math.MaxInt64})
-	}
 	hasStored := func(host string) bool { return c.journals.onDisk(c.cluster, host) >= rev }
-	wanted := slices.DeleteFunc(ctl.DiskLists{Current: lists.Current, Next: strings.Fields(ch.Add)}.All(), func(host string) bool { return host == ch.Remove })
 	switch {
 	case len(lists.Next) > 0 || !lists.HasMajority(hasStored):
 		return membership.Pending("a majority of the disks: missing is " + membership.Printable(strings.Join(slices.DeleteFunc(lists.All(), hasStored), ", ")))

@@ -96,8 +96,12 @@ func TestMemberChangesFollowIntoTheListOfDisks(t *testing.T) {
 	r.run(5*time.Second, old) // the removed host still runs, and all have the former -a
 	assert.Equal(t, "10.0.0.1:1 10.0.0.2:1\n", r.file("A", ctl.DisksPath))
 
-	r.join("D", "10.0.0.4:1", "B") // A, which takes the steps, does not feed it
-	change("10.0.0.4:1", "10.0.0.2:1", old, r.storing("10.0.0.1:1 10.0.0.4:1", "D"))
+	r.join("D", "10.0.0.4:1", "A")
+	change("10.0.0.4:1", "10.0.0.2:1", old, func() {
+		if r.cores["D"].Writable() { // an observer does not mark a new disk
+			r.storing("10.0.0.1:1 10.0.0.4:1", "D")()
+		}
+	})
 	assert.Equal(t, "10.0.0.1:1 10.0.0.4:1\n", r.file("A", ctl.DisksPath))
 }
 

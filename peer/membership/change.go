@@ -44,9 +44,6 @@ func (c *Controller) HasMemberAt(addr string) bool {
 	return addr == c.config.Addr || m.id != "" && !c.isGone(m.id)
 }
 
-// NewestAt returns the id of the newest process at an address, or "".
-func (c *Controller) NewestAt(addr string) string { return c.roster.newestAt(addr).id }
-
 // IsRemovedAt reports whether a command has removed the newest process at an address.
 func (c *Controller) IsRemovedAt(addr string) bool {
 	m := c.roster.newestAt(addr)
