@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"testing"
@@ -9,8 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -34,7 +35,8 @@ func stoppedWithLock(t *testing.T) (c Config, seen lockView) {
 func awaitJournal(t *testing.T, c Config, cl *client.Client) {
 	for ev, err := range cl.Watch(t.Context(), "/ctl/**", client.Now) {
 		assert.Equal(t, nil, err)
-		if tree, _, _ := recorder.TreeAt(c.Journal, time.Now(), 0); tree != nil && tree.Rev()/store.LeapSize == ev.Rev/store.LeapSize {
+		content, _ := os.ReadFile(c.Journal)
+		if state, err := journal.ReadState(bytes.NewReader(content), journal.Latest); err == nil && state.Rev/store.LeapSize == ev.Rev/store.LeapSize {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -95,17 +96,21 @@ func TestLogWarnsOnlyOfChangesThatAreMissing(t *testing.T) {
 		})
 	}
 	count := func() (n struct{ changes, warnings int }) {
-		q := recorder.Query{Matches: func(path string) bool { return path == "/a" }, Warn: func(string) { n.warnings++ }}
-		for _, err := range recorder.Changes(c.Journal, q) {
-			assert.Equal(t, nil, err)
-			n.changes++
-		}
+		r := past.New(past.Config{Journal: c.Journal, Segments: recorder.Parts})
+		assert.Equal(t, nil, r.Changes(t.Context(), past.Selection{Path: "/a"}, past.Span{}, func(e past.Entry) error {
+			if e.Edge == nil {
+				n.changes++
+			} else if e.Edge.After > 0 {
+				n.warnings++
+			}
+			return nil
+		}))
 		return n
 	}
 	assert.Equal(t, "{3 0}", fmt.Sprint(count()))
 
 	parts, err := recorder.Parts(c.Journal)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, os.Remove(parts[len(parts)-2])) // as if this host had missed an epoch
-	assert.Equal(t, "{2 1}", fmt.Sprint(count()))
+	assert.Equal(t, nil, os.Remove(parts[len(parts)-2])) // as if this host had missed an epoch, which the next segment has as its history
+	assert.Equal(t, "{3 0}", fmt.Sprint(count()))
 }

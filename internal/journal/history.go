@@ -142,13 +142,6 @@ func EncodeUndoLog(log store.UndoLog) []byte {
 	return body
 }
 
-// IsUnchangedSince reports whether the history in a StateEnd proves that no matching file has changed after rev.
-func IsUnchangedSince(end Record, rev int64, matches func(path string) bool) bool {
-	log, err := DecodeUndoLog(end.Body)
-	isLater := func(u store.Undo) bool { return u.Event.Rev > rev && matches(u.Event.Path) }
-	return err == nil && max(log.Since, log.CtlSince) <= rev && !slices.ContainsFunc(log.Changes, isLater)
-}
-
 // DecodeUndoLog reads the body of a StateEnd. It fails for an empty body, which backups and the journals of other processes have.
 func DecodeUndoLog(body []byte) (log store.UndoLog, err error) {
 	for _, rev := range []*int64{&log.Since, &log.CtlSince} {

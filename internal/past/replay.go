@@ -404,7 +404,7 @@ func (r *replay) passUndoLog(log []store.Undo, selected map[string]bool) error {
 func eventOf(r *journal.Record) store.Event {
 	e := store.Event{
 		Rev: r.Rev, Op: store.Set, Path: r.Path, Body: r.Body, Session: r.Session, Key: r.Key, Changed: millis(r.Time),
-		Author: store.NewAuthor(r.User, r.Addr),
+		LogIndex: r.LogIndex, Author: store.NewAuthor(r.User, r.Addr),
 	}
 	if r.Kind == journal.Del {
 		e.Op = store.Del

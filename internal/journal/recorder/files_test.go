@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/past"
 )
 
 // Parts follow each other without a gap, and the oldest are deleted.
@@ -148,9 +149,8 @@ func TestJournalBehindLink(t *testing.T) {
 	assert.Equal(t, nil, os.Mkdir(filepath.Dir(target), 0o700))
 	r := c.record(file, func(config *Config) { config.MinChanges = 1000 })
 	r.expect("which does not exist: mount its disk")
-	for _, err := range Changes(file, Query{Matches: func(string) bool { return true }}) {
-		assert.T(t, err != nil && strings.Contains(err.Error(), "mount its disk"), err)
-	}
+	missing := eachChange(t, file, func(past.Entry) {})
+	assert.T(t, missing != nil && strings.Contains(missing.Error(), "mount its disk"), missing)
 	assert.Equal(t, nil, os.WriteFile(target, nil, 0o600))
 	r.expect(begins)
 	c.set(200, "/a", "0123456789")

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/store"
 )
 
@@ -106,6 +106,9 @@ func TestStopRightAfterTheStartLosesNothing(t *testing.T) {
 	stop()
 	file := filepath.Join(t.TempDir(), "journal")
 	assert.Equal(t, nil, Run(stopped, Config{File: file, Name: "J", Open: FromNode(c, nil), Log: func(string) {}, StartPatience: patience}))
-	tree, _, err := TreeAt(file, time.Now(), 0)
-	assert.T(t, err == nil && tree != nil && tree.Rev() == rev, err, tree)
+	in, err := os.Open(file)
+	assert.Equal(t, nil, err)
+	defer in.Close()
+	state, err := journal.ReadState(in, journal.Latest)
+	assert.T(t, err == nil && state.Rev == rev, err, state)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
 
@@ -269,12 +270,15 @@ func TestJournalHasLogIndexes(t *testing.T) {
 	assert.T(t, s.LogIndex > 0)
 	assert.Equal(t, c.Store().Last().LogIndex, s.LogIndex)
 	seen := 0
-	for change, err := range Changes(file, Query{Matches: func(string) bool { return true }, Warn: func(text string) { t.Error(text) }}) {
-		assert.Equal(t, nil, err)
+	assert.Equal(t, nil, eachChange(t, file, func(change past.Entry) {
+		if change.Edge != nil {
+			assert.Equal(t, int64(0), change.Edge.After)
+			return
+		}
 		events, _, err := c.Store().Events(store.MustParseGlob("/**"), change.Rev, change.Rev, 1)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, events[0].LogIndex, change.LogIndex, change.Path)
 		seen++
-	}
+	}))
 	assert.T(t, seen >= 73, seen) // and the level of the cluster was raised
 }

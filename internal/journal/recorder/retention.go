@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -149,4 +150,19 @@ func (r *recorder) reasonToDelete(age time.Duration, total int64) string {
 		return fmt.Sprintf("the journal was larger than %d bytes", r.MaxSize)
 	}
 	return ""
+}
+
+// eachRecord calls handle for each record behind the header.
+func eachRecord(file *os.File, handle func(journal.Record) error) error {
+	r, err := journal.NewReader(file)
+	for err == nil {
+		var record journal.Record
+		if record, err = r.Next(); err == nil {
+			err = handle(record)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
@@ -236,12 +237,26 @@ func (c *cluster) expectSame(file string) {
 // revsOf returns the revs of all changes in a journal, and how often something was said to be missing.
 func revsOf(t *testing.T, file string) (revs []int64, warnings int) {
 	t.Helper()
-	all := func(string) bool { return true }
-	for change, err := range Changes(file, Query{Matches: all, Warn: func(text string) { t.Log(text); warnings++ }}) {
-		assert.Equal(t, nil, err)
-		revs = append(revs, change.Rev)
-	}
+	assert.Equal(t, nil, eachChange(t, file, func(e past.Entry) {
+		switch {
+		case e.Edge == nil:
+			revs = append(revs, e.Rev)
+		case e.Edge.After > 0:
+			t.Log(*e.Edge)
+			warnings++
+			if e.Edge.Cause != "" { // the damage, besides the gap
+				warnings++
+			}
+		}
+	}))
 	return revs, warnings
+}
+
+func eachChange(t *testing.T, file string, visit func(past.Entry)) error {
+	return past.New(past.Config{Journal: file, Segments: Parts}).Changes(t.Context(), past.Selection{Path: "/**"}, past.Span{}, func(e past.Entry) error {
+		visit(e)
+		return nil
+	})
 }
 
 func journalIn(t *testing.T) string { return filepath.Join(t.TempDir(), "journal") }

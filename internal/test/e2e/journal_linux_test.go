@@ -23,6 +23,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/past"
 )
 
 var kills = flag.Int("kills", 4, "how often TestKilledJournal kills doozer journal")
@@ -186,9 +187,7 @@ func TestKilledJournal(t *testing.T) {
 	assert.Equal(t, nil, j.end(syscall.SIGTERM))
 	expectComplete(t, file, c)
 	last, changes := int64(0), 0
-	warn := func(text string) { t.Error(text) }
-	for change, err := range recorder.Changes(file, recorder.Query{Matches: func(string) bool { return true }, Warn: warn}) {
-		assert.Equal(t, nil, err)
+	for _, change := range changesWithoutGap(t, file) {
 		assert.T(t, last == 0 || change.Rev == last+1, last, change.Rev)
 		last, changes = change.Rev, changes+1
 	}
@@ -216,8 +215,20 @@ func TestJournalOnFullDisk(t *testing.T) {
 	j.expect(" goes on after rev ")
 	assert.Equal(t, nil, j.end(syscall.SIGTERM))
 	expectComplete(t, file, c)
-	for range recorder.Changes(file, recorder.Query{Matches: func(string) bool { return true }, Warn: func(text string) { t.Error(text) }}) {
-	}
+	changesWithoutGap(t, file)
+}
+
+func changesWithoutGap(t *testing.T, file string) (changes []past.Change) {
+	r := past.New(past.Config{Journal: file, Segments: recorder.Parts})
+	assert.Equal(t, nil, r.Changes(t.Context(), past.Selection{Path: "/**"}, past.Span{}, func(e past.Entry) error {
+		if e.Edge == nil {
+			changes = append(changes, e.Change)
+		} else if e.Edge.After > 0 {
+			t.Error("a gap:", *e.Edge)
+		}
+		return nil
+	}))
+	return changes
 }
 
 // A journal that stands still, as with a disk that does not answer, holds up nobody. If it then has missed changes, it begins again.

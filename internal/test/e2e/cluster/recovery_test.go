@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/past"
 )
 
 // untilHealthy returns as soon as all of some nodes report at the same time that they are healthy.
@@ -140,13 +141,13 @@ func TestJournalHasWhatARestartedNodeMissed(t *testing.T) {
 		want = append(want, rev)
 	}
 	revs := func() (revs []int64) {
-		matches := func(path string) bool { return path == "/n" }
-		for change, err := range recorder.Changes(file(1), recorder.Query{Matches: matches, Warn: func(string) {}}) {
-			if err != nil {
-				return nil // there is no file yet
+		r := past.New(past.Config{Journal: file(1), Segments: recorder.Parts})
+		_ = r.Changes(ctx, past.Selection{Path: "/n"}, past.Span{}, func(e past.Entry) error { // there may be no file yet
+			if e.Edge == nil {
+				revs = append(revs, e.Rev)
 			}
-			revs = append(revs, change.Rev)
-		}
+			return nil
+		})
 		return revs
 	}
 	for len(revs()) == 0 { // until the journal has begun
