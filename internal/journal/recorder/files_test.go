@@ -15,7 +15,6 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
-	"github.com/ha/doozerd/internal/past"
 )
 
 // Parts follow each other without a gap, and the oldest are deleted.
@@ -149,7 +148,7 @@ func TestJournalBehindLink(t *testing.T) {
 	assert.Equal(t, nil, os.Mkdir(filepath.Dir(target), 0o700))
 	r := c.record(file, func(config *Config) { config.MinChanges = 1000 })
 	r.expect("which does not exist: mount its disk")
-	missing := eachChange(t, file, func(past.Entry) {})
+	_, missing := Parts(file)
 	assert.T(t, missing != nil && strings.Contains(missing.Error(), "mount its disk"), missing)
 	assert.Equal(t, nil, os.WriteFile(target, nil, 0o600))
 	r.expect(begins)

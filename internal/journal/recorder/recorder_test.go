@@ -17,7 +17,6 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
 
@@ -270,15 +269,13 @@ func TestJournalHasLogIndexes(t *testing.T) {
 	assert.T(t, s.LogIndex > 0)
 	assert.Equal(t, c.Store().Last().LogIndex, s.LogIndex)
 	seen := 0
-	assert.Equal(t, nil, eachChange(t, file, func(change past.Entry) {
-		if change.Edge != nil {
-			assert.Equal(t, int64(0), change.Edge.After)
-			return
-		}
+	changes, faults := changesIn(t, file)
+	assert.Equal(t, 0, faults)
+	for _, change := range changes {
 		events, _, err := c.Store().Events(store.MustParseGlob("/**"), change.Rev, change.Rev, 1)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, events[0].LogIndex, change.LogIndex, change.Path)
 		seen++
-	}))
+	}
 	assert.T(t, seen >= 73, seen) // and the level of the cluster was raised
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
-	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
@@ -234,29 +233,47 @@ func (c *cluster) expectSame(file string) {
 	}
 }
 
-// revsOf returns the revs of all changes in a journal, and how often something was said to be missing.
+// revsOf returns the revs of all changes in a journal, and how often something is missing.
 func revsOf(t *testing.T, file string) (revs []int64, warnings int) {
 	t.Helper()
-	assert.Equal(t, nil, eachChange(t, file, func(e past.Entry) {
-		switch {
-		case e.Edge == nil:
-			revs = append(revs, e.Rev)
-		case e.Edge.After > 0:
-			t.Log(*e.Edge)
-			warnings++
-			if e.Edge.Cause != "" { // the damage, besides the gap
-				warnings++
-			}
-		}
-	}))
+	changes, warnings := changesIn(t, file)
+	for _, change := range changes {
+		revs = append(revs, change.Rev)
+	}
 	return revs, warnings
 }
 
-func eachChange(t *testing.T, file string, visit func(past.Entry)) error {
-	return past.New(past.Config{Journal: file, Segments: Parts}).Changes(t.Context(), past.Selection{Path: "/**"}, past.Span{}, func(e past.Entry) error {
-		visit(e)
-		return nil
-	})
+// changesIn returns the sets and deletes in the parts of a journal, each once, and the number of gaps and damaged parts.
+func changesIn(t *testing.T, file string) (changes []journal.Record, faults int) {
+	parts, err := Parts(file)
+	assert.Equal(t, nil, err)
+	rev := int64(0)
+	for _, name := range parts {
+		in, err := os.Open(name)
+		if errors.Is(err, os.ErrNotExist) { // it is too old
+			continue
+		}
+		assert.Equal(t, nil, err)
+		err = eachRecord(in, func(r journal.Record) error {
+			switch {
+			case r.Kind == journal.File || r.Rev <= rev:
+				return nil
+			case r.Kind == journal.Set || r.Kind == journal.Del:
+				changes = append(changes, r)
+			case r.Kind == journal.StateEnd && rev > 0:
+				faults++
+			}
+			rev = r.Rev
+			return nil
+		})
+		in.Close()
+		if damage, ok := errors.AsType[*journal.DamageError](err); !ok {
+			assert.Equal(t, nil, err)
+		} else if !damage.Torn {
+			faults++
+		}
+	}
+	return changes, faults
 }
 
 func journalIn(t *testing.T) string { return filepath.Join(t.TempDir(), "journal") }
