@@ -43,6 +43,7 @@ type command struct {
 
 // A commandFinder follows a replay, and knows the last command at its end.
 type commandFinder struct {
+	quiet   int64 // an earlier replay has found no change after this rev
 	since   Edge
 	last    *command
 	former  *fileSet                  // what the files were before last; nil stands for a missing one
@@ -69,6 +70,9 @@ func isUndoable(c Change) bool {
 }
 
 func (f *commandFinder) transaction(first int64, at time.Time, changes []Change) error {
+	if first > f.quiet {
+		return errDone
+	}
 	if len(changes) == 0 {
 		return nil
 	}
@@ -181,7 +185,7 @@ func (c *command) isDoubtful() bool {
 }
 
 func (q *question) sinceLastCommand(segments int, isAll bool) (*Difference, error) {
-	f := &commandFinder{former: q.limits.newFileSet()}
+	f := &commandFinder{quiet: q.stopRev, former: q.limits.newFileSet()}
 	r, err := q.replay(segments, f)
 	r.files.release()
 	defer f.former.release()
@@ -190,6 +194,9 @@ func (q *question) sinceLastCommand(segments int, isAll bool) (*Difference, erro
 	case err != nil:
 		return nil, err
 	case isCut && !isAll && f.since.After == 0 && !f.since.IsBeginning():
+		if f.last == nil {
+			q.stopRev = min(q.stopRev, f.since.Rev)
+		}
 		return nil, errEarlier
 	case f.last == nil:
 		return nil, &Refusal{Reason: NoChange, Edge: f.since}

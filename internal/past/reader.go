@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -56,7 +57,7 @@ func (r *Reader) HasJournal() bool { return r.config.Journal != "" }
 
 // ask begins a question. The caller closes it.
 func (r *Reader) ask(ctx context.Context, s Selection, needsFiles bool) (q *question, err error) {
-	q = &question{Reader: r, ctx: ctx, needsFiles: needsFiles}
+	q = &question{Reader: r, ctx: ctx, needsFiles: needsFiles, stopRev: math.MaxInt64, stopTime: math.MaxInt64}
 	if q.filter, err = s.Filter(); err != nil || r.config.History == nil {
 		return q, err
 	}
@@ -98,6 +99,9 @@ func (r *Reader) Changes(ctx context.Context, s Selection, span Span, visit func
 	defer q.close()
 	if err != nil {
 		return err
+	}
+	if !span.Until.IsZero() {
+		q.stopTime = span.Until.Add(maxSkew).UnixMilli()
 	}
 	since := span.Since
 	if since.IsZero() && span.After == 0 {
@@ -171,6 +175,10 @@ func (r *Reader) Since(ctx context.Context, s Selection, at Moment) (d *Differen
 		return nil, err
 	case at.Rev > 0 && !q.history.hasKept(at.Rev):
 		return nil, &Refusal{Reason: NoSuchRev, Rev: q.history.Rev}
+	case !at.Time.IsZero():
+		q.stopTime = at.Time.UnixMilli()
+	case at.Rev > 0:
+		q.stopRev = at.Rev
 	}
 	err = q.widen(at.Time, func(segments int, isAll bool) (err error) {
 		if at.Rev == 0 && at.Time.IsZero() {

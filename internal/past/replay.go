@@ -26,7 +26,7 @@ type visitor interface {
 	edge(Edge) error
 
 	// transaction gets the selected changes of a transaction, before they are applied to the files of the replay. In a
-	// journal it is also called if there are none.
+	// journal it is also called for some others: see stopRev.
 	transaction(first int64, at time.Time, changes []Change) error
 }
 
@@ -175,7 +175,10 @@ func (r *replay) readRecords(s *segment) error {
 		return err
 	}
 	var changes []Change
-	for first := int64(0); ; {
+	for first, last := int64(0), int64(0); ; {
+		if first == 0 {
+			r.skipOthers(in, last)
+		}
 		record, err := in.Next()
 		if err != nil {
 			return readError{err}
@@ -200,7 +203,20 @@ func (r *replay) readRecords(s *segment) error {
 		if err != nil {
 			return err
 		}
-		first, changes = 0, nil
+		first, last, changes = 0, record.Rev, nil
+	}
+}
+
+// skipOthers passes quickly over changes outside the selection, as long as none of them can end the replay. last is a
+// rev of the epoch that the segment is in.
+func (r *replay) skipOthers(in *journal.Reader, last int64) {
+	maxRev := min(r.border, r.stopRev, last|(store.LeapSize-1))
+	if !r.hasKept(maxRev) {
+		ancestor, _ := r.history.Origin.InEpochOf(last)
+		maxRev = ancestor.Rev
+	}
+	if rev, at := in.Skip(maxRev, r.stopTime); rev > r.rev {
+		r.rev, r.time = rev, timeOf(at)
 	}
 }
 
@@ -273,6 +289,7 @@ type state struct {
 func (r *replay) readFiles(in *journal.Reader, isWanted func(path string) bool) (s state, err error) {
 	s.files = r.limits.newFileSet()
 	for err == nil {
+		in.Skip(0, 0)
 		if s.end, err = in.Next(); err != nil {
 			return s, readError{err}
 		}
@@ -404,7 +421,7 @@ func (r *replay) passUndoLog(log []store.Undo, selected map[string]bool) error {
 func eventOf(r *journal.Record) store.Event {
 	e := store.Event{
 		Rev: r.Rev, Op: store.Set, Path: r.Path, Body: r.Body, Session: r.Session, Key: r.Key, Changed: millis(r.Time),
-		LogIndex: r.LogIndex, Author: store.NewAuthor(r.User, r.Addr),
+		Author: store.NewAuthor(r.User, r.Addr),
 	}
 	if r.Kind == journal.Del {
 		e.Op = store.Del
@@ -419,6 +436,9 @@ type question struct {
 	filter     Filter
 	needsFiles bool
 	history    *History // nil if there is only a journal
+
+	// A change outside the selection can end a replay only if it is after this rev, or this time in milliseconds.
+	stopRev, stopTime int64
 
 	hasTurn        bool
 	segments       []string // the oldest first; none before openJournal
