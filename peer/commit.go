@@ -227,11 +227,24 @@ func (c *Core) findMoved() {
 			continue
 		}
 		for _, addr := range slices.Sorted(maps.Keys(k.reports)) {
-			if c.diskAt(addr) == d.ID {
+			if c.diskAt(addr) == d.ID && !c.awaitsOriginal(d, addr) {
 				k.moved[d.ID] = addr
 			}
 		}
 	}
+}
+
+// awaitsOriginal reports whether the disk at addr may be a copy of one whose host is only restarting. That is likely if the
+// list of -a still has the old address, and not the new one.
+func (c *Core) awaitsOriginal(d ctl.Disk, addr string) bool {
+	if hosts := c.config.Hosts; !slices.Contains(hosts, d.Addr) || slices.Contains(hosts, addr) {
+		return false
+	}
+	wait := neededCopyWait
+	if c.commits.record.HasQuorum(func(d ctl.Disk) bool { return c.diskAt(d.Addr) == d.ID }) {
+		wait = spareCopyWait
+	}
+	return c.now-c.commits.reports[d.Addr].at < wait
 }
 
 // shareReport tells all members what a disk has stored.

@@ -235,6 +235,9 @@ func (c Config) withDefaults() Config {
 
 func (c *Config) shares() memory.Total { return memory.Total(c.Memory) }
 
+// undoBytes limits the history that accompanies a tree.
+func (c *Config) undoBytes() int { return int(memory.AtMost(c.shares().Log(), store.MaxUndoBytes)) }
+
 func (c *Config) newStore() *store.Store {
 	m := c.shares()
 	return store.NewLimited(c.History, store.Limits{HistoryBytes: m.History(), KeyHistoryBytes: memory.AtMost(m.History(), MaxKeyHistory), HeldBytes: m.Snapshots(), TreeBytes: m.Quota()})

@@ -39,6 +39,7 @@ type Core struct {
 	lag       lagMeter
 	source    source
 	fetching  *fetching
+	catchUp   catchUp
 	journals  journalTable
 	disks     disks
 	quorum    diskQuorum
@@ -114,6 +115,7 @@ func (c *Core) Tick(now time.Duration) {
 	c.endOverdue()
 	c.tickLevel()
 	c.source.forget(c.now)
+	c.sendCollected()
 	c.shareJournals()
 	c.tickDisks()
 	c.tickDiskQuorum()

@@ -82,16 +82,30 @@ func (c *Core) nextRecord() ctl.Quorum {
 	case q.Mode == ctl.QuorumEnding:
 		q.Mode = ctl.QuorumOff
 	case len(k.moved) > 0:
-		q.Current = slices.Clone(q.Current)
-		for i, d := range q.Current {
-			q.Current[i].Addr = k.addrOf(d)
-		}
+		q.Current = k.withNewAddrs(q.Current)
 	case c.areAllStarted(q.Hosts().Current, false):
 		q.Mode = ctl.QuorumEnding
 	case c.isConfirmedLately():
 		return c.withWantedDisks(q)
 	}
 	return q
+}
+
+// withNewAddrs returns the disks where they are now. One whose address another disk has taken gets the address that this
+// has left. A new disk there then replaces it.
+func (k *commits) withNewAddrs(disks []ctl.Disk) []ctl.Disk {
+	disks = slices.Clone(disks)
+	for i := range disks {
+		from, to := disks[i].Addr, k.moved[disks[i].ID]
+		if to == "" {
+			continue
+		}
+		if displaced := slices.IndexFunc(disks, func(d ctl.Disk) bool { return d.Addr == to }); displaced >= 0 {
+			disks[displaced].Addr = from
+		}
+		disks[i].Addr = to
+	}
+	return disks
 }
 
 // withWantedDisks begins a change if all hosts were restarted with another list, or if a host has a new disk.

@@ -23,6 +23,8 @@ type epochs struct {
 	disk   job  // a call of Hold, Load or Release
 	isHeld bool // Hold was called, and Release was not
 
+	ownStored int64 // the last rev that the journal in this process has reported for a disk that counts; or 0
+
 	joins             int           // attempts since this node was last a member
 	otherClusterUntil time.Duration // until then, a member of another cluster counts as near
 }

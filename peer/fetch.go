@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/flow"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
@@ -26,6 +27,10 @@ type fetching struct {
 
 	beganAt, loggedAt time.Duration // by the clock that Tick gets
 	bytes             int64         // of the parts so far
+
+	after      int64  // see codec.Fetch; 0 once a snapshot arrives
+	difference []byte // so far
+	replay     job
 
 	head       *codec.Part // first part of the snapshot; nil until it has arrived
 	builder    *store.Builder
@@ -47,7 +52,7 @@ func (c *Core) fetchFrom(id string, tries int) bool {
 	if f := c.fetching; f != nil && (f.from == id || f.head != nil || f.isArriving || f.requests < 2) {
 		return false
 	}
-	c.fetching = &fetching{from: id, maxRequests: tries, beganAt: c.raw, loggedAt: c.raw}
+	c.fetching = &fetching{from: id, maxRequests: tries, after: c.wantsAfter(), beganAt: c.raw, loggedAt: c.raw}
 	c.fetching.sequence.Begin(c.raw)
 	c.ask()
 	return true
@@ -74,6 +79,10 @@ func (c *Core) nearestSource(id string) string {
 // fetch repeats a request that was not answered, and gives up a source without progress. Before the first snapshot it asks the
 // seeds in turn.
 func (c *Core) fetch() {
+	c.forgetFetched()
+	if f := c.fetching; f != nil && f.replay.isBusy() {
+		return
+	}
 	f := c.fetching
 	if f == nil {
 		if c.engine == nil && len(c.seeds) > 0 {
@@ -142,6 +151,10 @@ func (f *fetching) percent() int { return min(100*f.offset()/max(f.head.Length()
 func (c *Core) logProgress() {
 	if f := c.fetching; f.head != nil && c.raw-f.loggedAt >= fetchLogInterval {
 		f.loggedAt = c.raw
+		if f.head.DifferenceSize > 0 {
+			c.log.Info("fetching the missed changes", "from", f.from, "percent", f.percent(), "bytes", f.bytes)
+			return
+		}
 		c.log.Info("fetching a snapshot", "from", f.from, "percent", f.percent(), "bytes", f.bytes, "files", f.builder.Len(), "of", f.head.Files)
 	}
 }
@@ -183,6 +196,7 @@ func (c *Core) ask() {
 	if f.head != nil {
 		n.Fetch = codec.Fetch{Instance: f.head.Snapshot.Instance, Offset: f.offset()}
 	}
+	n.Fetch.After = f.after
 	if c.engine != nil {
 		n.Fetch.Above = c.engine.LastApplied()
 	}
@@ -192,7 +206,7 @@ func (c *Core) ask() {
 // onPart handles a part of the snapshot that is being fetched, or the count of the parts that were sent.
 func (c *Core) onPart(n *codec.Note) {
 	f, p := c.fetching, n.Part
-	if f == nil || n.From != f.from {
+	if f == nil || n.From != f.from || c.isReplaying() {
 		return
 	}
 	f.hasWindow = n.Sequence.Attempt > 0
@@ -207,8 +221,11 @@ func (c *Core) onPart(n *codec.Note) {
 		c.fetching = nil // this node has caught up in another way
 		return
 	}
+	if isCollecting := p == nil && n.Fetch.After > 0; isCollecting {
+		f.progressAt, f.requests = c.now, 1
+	}
 	isProgress := p != nil && c.takePart(p)
-	if c.fetching == nil {
+	if c.fetching == nil || c.isReplaying() {
 		return
 	}
 	if isProgress {
@@ -229,13 +246,16 @@ func (c *Core) onPart(n *codec.Note) {
 // invalid one.
 func (c *Core) takePart(p *codec.Part) bool {
 	f := c.fetching
-	if p.Offset == 0 && (f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance) {
-		f.head, f.builder = p, store.NewBuilder(p.Rev)
+	if p.DifferenceSize > 0 {
+		return c.takeDifference(p)
+	}
+	if p.Offset == 0 && (f.head == nil || !isSameTransfer(p, f.head)) {
+		f.head, f.builder, f.after, f.difference = p, store.NewBuilder(p.Rev), 0, nil
 		f.changes, f.keyChanges, f.keyBytes = 0, 0, 0
 		f.builder.Deleted(p.Deleted)
-		f.builder.Reuse(c.store.Snapshot())
+		f.builder.Reuse(c.similarTree())
 	}
-	if f.head == nil || p.Snapshot.Instance != f.head.Snapshot.Instance || p.Offset != f.offset() {
+	if f.head == nil || !isSameTransfer(p, f.head) || p.Offset != f.offset() {
 		return false // repeated or late
 	}
 	if err := f.add(p); err != nil {
@@ -252,14 +272,17 @@ func (c *Core) takePart(p *codec.Part) bool {
 		return true
 	}
 	c.fetching = nil
-	if err := c.install(f.head, f.builder); err != nil {
-		c.log.Error("a snapshot from a member cannot be used", "from", f.from, "err", err)
-	}
+	c.install(f, f.builder, journal.Fetched{After: f.head.Rev, Rev: f.head.Rev})
 	return true
 }
 
 // offset returns where the next part begins.
-func (f *fetching) offset() int { return f.builder.Len() + f.changes + f.keyChanges }
+func (f *fetching) offset() int {
+	if f.head.DifferenceSize > 0 {
+		return len(f.difference)
+	}
+	return f.builder.Len() + f.changes + f.keyChanges
+}
 
 // addKeyHistory adds the changes of keys in a part. It reports whether there are older ones, and room for them. The
 // snapshot can be used even after an error.
@@ -307,11 +330,19 @@ func (f *fetching) add(p *codec.Part) error {
 	return nil
 }
 
-// install continues from a snapshot if it is newer than the state of this node.
-func (c *Core) install(head *codec.Part, b *store.Builder) error {
+// install continues from the tree that was fetched if it is newer than the state of this node.
+func (c *Core) install(f *fetching, b *store.Builder, fetched journal.Fetched) {
+	if err := c.installAt(f.head, b, fetched); err != nil {
+		c.log.Error("a snapshot from a member cannot be used", "from", f.from, "err", err)
+	}
+}
+
+func (c *Core) installAt(head *codec.Part, b *store.Builder, fetched journal.Fetched) error {
 	before, wasVoter, install := uint64(0), false, c.store.CatchUp
+	if c.engine == nil || c.catchUp.isMismatch {
+		install = c.store.Install // the store may have the data of a former cluster, or wrong data
+	}
 	if c.engine == nil {
-		install = c.store.Install // the store may have the data of a former cluster
 		if err := c.begin(head.Snapshot); err != nil {
 			return err
 		}
@@ -331,7 +362,11 @@ func (c *Core) install(head *codec.Part, b *store.Builder) error {
 			panic("peer: broken: the engine went on from a snapshot, and the store did not: " + err.Error())
 		}
 	}
-	c.log.Info("took a snapshot", "instance", head.Snapshot.Instance, "before", before, "rev", head.Rev, "files", head.Files)
+	if c.noteFetched(fetched); head.DifferenceSize > 0 {
+		c.log.Info("took the missed changes", "after", fetched.After, "rev", head.Rev, "changes", len(fetched.Events), "bytes", head.DifferenceSize)
+	} else {
+		c.log.Info("took a snapshot", "instance", head.Snapshot.Instance, "before", before, "rev", head.Rev, "files", head.Files)
+	}
 	c.members.Installed(head.Snapshot, wasVoter)
 	c.suspectPredecessors()
 	if c.engine.Writable() != wasVoter {

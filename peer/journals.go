@@ -241,7 +241,7 @@ func (n *Node) Tree() (cluster string, tree *store.Snapshot) {
 }
 
 // LastCommitted returns the rev of a recent change that a quorum of the disks has, or 0. It is for the journal.
-func (n *Node) LastCommitted() int64 { return n.lastCommitted.Load() }
+func (e *environment) LastCommitted() int64 { return e.lastCommitted.Load() }
 
 // NoteJournal is NoteStored for a journal that reports more.
 func (n *Node) NoteJournal(r *wire.JournalReport) {
@@ -258,10 +258,17 @@ func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
 	report := reportOf(r)
 	n.passEvent(func(s stage) {
 		if s, ok := s.(*running); ok && s.core.Joined() {
-			s.core.journals.own = s.core.journals.keyOf(&report)
-			s.core.NoteJournal(report)
+			s.noteOwnJournal(report)
 		}
 	})
+}
+
+func (s *running) noteOwnJournal(r codec.JournalReport) {
+	s.core.journals.own = s.core.journals.keyOf(&r)
+	s.core.NoteJournal(r)
+	if r.Disk != "" {
+		s.epochs.ownStored = r.Stored
+	}
 }
 
 func reportOf(r *wire.JournalReport) codec.JournalReport {

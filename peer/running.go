@@ -107,10 +107,16 @@ func foundAlone(e *environment) (stage, error) {
 // joinCluster begins to run as an observer, which fetches a snapshot from a member. If that fails, the stage that
 // rediscover returns is next.
 func joinCluster(e *environment, member link.Remote, rediscover func() stage) (stage, error) {
+	return joinFrom(e, member, base{}, rediscover)
+}
+
+// joinFrom is joinCluster for a host that has some of the data.
+func joinFrom(e *environment, member link.Remote, own base, rediscover func() stage) (stage, error) {
 	core, err := joinCore(e.config, member.Cluster, member.ID)
 	if err != nil {
 		return nil, err
 	}
+	core.catchUp.base = own
 	e.router.setAddr(member)
 	return newRunning(e, core, rediscover), nil
 }
@@ -120,6 +126,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now, seedTimeout: seedTimeout}
 	e.setClusterID(c.Cluster())
 	c.commits.hasStorage = e.surroundings.Storage != nil
+	c.catchUp.host = e
 	for id := range e.linkVersions {
 		s.tellLevel(id)
 	}
@@ -200,6 +207,9 @@ func (s *running) tick(now time.Duration) {
 	s.reviewCondition()
 	s.readMark()
 	s.markDisk()
+	if s.core.isReplaying() {
+		s.partAt = now
+	}
 	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > s.seedTimeout)
 }
 
@@ -220,6 +230,7 @@ func (s *running) status() *membership.Status {
 	addSuspension(status, s.store.Snapshot())
 	s.addOtherClusters(status)
 	s.addRivals(status)
+	s.addMismatch(status)
 	s.quota.review(status, s.store.Snapshot().Size())
 	return status
 }
@@ -381,7 +392,7 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 		s.core.Step(m)
 	}
 	for _, note := range r.Notes {
-		if note.Part != nil {
+		if note.Part != nil || note.Kind == codec.PartOf && note.Fetch.After > 0 {
 			s.partAt = s.core.raw
 			s.checkRoomForPart(from, note.Part)
 		}

@@ -31,6 +31,9 @@ type seeking struct {
 	tree   *store.Builder // loaded for the epoch treeOf; or nil
 	treeOf int64
 
+	base    base
+	baseFor string // the cluster for which base was found
+
 	reportAt  time.Duration
 	reminder  bootstrap.Reminder
 	refusals  bootstrap.Reminder
@@ -104,6 +107,10 @@ func (s *seeking) needsReading() bool {
 
 // hold stores the promise of an epoch, unless that is 0, and then reads the journal.
 func (s *seeking) hold(promise int64) {
+	if s.showsMemory() {
+		s.promiseFromMemory(promise)
+		return
+	}
 	s.epochs.isHeld = true
 	s.epochs.disk.start(s.environment, func() func() {
 		j, err := s.surroundings.Storage.Hold(epoch.First(promise))
@@ -133,6 +140,11 @@ func (s *seeking) diskFailed(err error) {
 
 // begin loads the journal. When it is called again, it begins the epoch.
 func (s *seeking) begin(number int64) (stage, error) {
+	if s.tree == nil && s.showsMemory() {
+		if err := s.loadMemory(number); err != nil {
+			return nil, fmt.Errorf("begin epoch %d: %w", number, err)
+		}
+	}
 	if s.tree == nil {
 		s.load(number)
 		return nil, nil
@@ -179,9 +191,12 @@ func continueCore(config Config, cluster string, tree *store.Builder, from *Held
 }
 
 func (s *seeking) join(via *epoch.Host) (stage, error) {
+	if s.baseFor != via.Cluster && !s.findBase(via.EpochData) {
+		return nil, nil
+	}
 	e, assembly := s.environment, s.assembly
 	e.epochs.joins++
-	next, err := joinCluster(e, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, func() stage { return newSeeking(e, assembly) })
+	next, err := joinFrom(e, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, s.base, func() stage { return newSeeking(e, assembly) })
 	if err == nil {
 		next.(*running).seedTimeout = min(seedTimeout, time.Duration(e.epochs.joins)*confirmSilence)
 	}

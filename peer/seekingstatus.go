@@ -40,6 +40,11 @@ func (s *seeking) report() {
 }
 
 func (s *seeking) shortage() (cause, remedy string) {
+	if storage := s.replayStorage(); s.journal == nil && storage != nil {
+		if read, size := storage.Progress(); size > 0 {
+			return "", fmt.Sprintf("wait until this host has loaded its journal: %d %% of %.1f MB", 100*read/size, float64(size)/1e6)
+		}
+	}
 	short := s.epochs.machine.Shortage()
 	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
 		if len(short.Busy) > 0 {

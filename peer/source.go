@@ -26,15 +26,18 @@ const leastWindow = codec.MaxPartBytes * 3 / 2
 type source struct {
 	held    []*servedSnapshot
 	uploads map[string]*upload // by the id of the receiver
+
+	differences map[string]*servedDifference // likewise
 }
 
 // An upload is one attempt to send a snapshot to a process.
 type upload struct {
 	*flow.Sender
-	snapshot *servedSnapshot
-	offset   int  // of the next part
-	isSent   bool // there is no next part
-	askedAt  time.Duration
+	snapshot   *servedSnapshot
+	difference *servedDifference // that is sent in its place; or nil
+	offset     int               // of the next part
+	isSent     bool              // there is no next part
+	askedAt    time.Duration
 }
 
 // A servedSnapshot is sent in parts to the processes that ask for it.
@@ -63,7 +66,18 @@ func (c *Core) onFetch(n *codec.Note) {
 	if u == nil || !u.Continues(n.Sequence) {
 		u = c.beginUpload(n)
 	}
-	if u.snapshot == nil || !slices.Contains(c.source.held, u.snapshot) {
+	d := c.differenceFor(n)
+	if d != nil && d.job.done != nil { // the receiver must not give up meanwhile
+		d.request, u.askedAt = *n, c.now
+		c.use(d.snapshot, n.Fetch)
+		c.note(codec.Note{Kind: codec.PartOf, To: n.From, Sequence: u.Next(), Fetch: codec.Fetch{Instance: d.snapshot.position.Instance, After: d.after}})
+		return
+	}
+	switch {
+	case d != nil && u.difference != d:
+		u.snapshot, u.difference, u.offset, u.isSent = d.snapshot, d, d.offsetFor(n.Fetch), false
+	case u.snapshot == nil || u.difference != d || !slices.Contains(c.source.held, u.snapshot):
+		u.difference = nil
 		u.snapshot, u.offset = c.snapshotFor(n.Fetch)
 		u.isSent = n.Fetch.Above > 0 && u.snapshot.position.Instance <= n.Fetch.Above // the count tells the receiver that
 	}
@@ -74,9 +88,17 @@ func (c *Core) onFetch(n *codec.Note) {
 	}
 	for !u.isSent && u.HasRoom() {
 		var part *codec.Part
-		part, u.offset, u.isSent = u.snapshot.part(u.offset)
+		part, u.offset, u.isSent = u.nextPart()
 		c.note(codec.Note{Kind: codec.PartOf, To: n.From, Sequence: u.Send(partSize(part)), Part: part})
 	}
+}
+
+// nextPart is [servedSnapshot.part] for what is being sent.
+func (u *upload) nextPart() (p *codec.Part, next int, isLast bool) {
+	if u.difference != nil {
+		return u.difference.part(u.offset)
+	}
+	return u.snapshot.part(u.offset)
 }
 
 // beginUpload begins the attempt of a request. Its window leaves half of the link's queue to other frames.
@@ -107,9 +129,12 @@ func (c *Core) sendOnePart(n *codec.Note) {
 // snapshotFor returns the snapshot that answers a request, and the offset of the first part to send.
 func (c *Core) snapshotFor(f codec.Fetch) (h *servedSnapshot, offset int) {
 	h = c.source.find(f.Instance)
+	if f.After > 0 { // the offset is one in a difference
+		h = nil
+	}
 	continues := f.Offset > 0 && f.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
 	if h == nil || !h.mayHave(f.Offset) || h.position.Instance <= f.Above && !continues {
-		return c.newest(f.Above), 0
+		return c.newest(f.Above, f.After), 0
 	}
 	return h, f.Offset
 }
@@ -125,7 +150,7 @@ func (c *Core) use(h *servedSnapshot, f codec.Fetch) {
 // partSize returns about how many bytes a part takes on a link.
 func partSize(p *codec.Part) int {
 	const fileOverhead = 24
-	bytes := len(p.KeyHistory)
+	bytes := len(p.KeyHistory) + len(p.Difference)
 	for k := range p.Content {
 		bytes += fileOverhead + len(p.Content[k].Path) + len(p.Content[k].Body)
 	}
@@ -153,13 +178,14 @@ func (s *source) find(instance uint64) *servedSnapshot {
 	return nil
 }
 
-// newest returns a recent snapshot. If possible, its instance is above the given one. It names the current voters: those before them may
+// newest returns a recent snapshot. If possible, its instance is above the given one, and it has rev. It names the current voters: those before them may
 // have ended, and the process that joins would have to find others first.
-func (c *Core) newest(above uint64) *servedSnapshot {
+func (c *Core) newest(above uint64, rev int64) *servedSnapshot {
 	s, position := &c.source, c.engine.Snapshot()
 	if k := len(s.held); k > 0 && c.now-s.held[k-1].born < snapshotFresh {
 		h := s.held[k-1]
-		if h.founded == c.Joined() && lastEra(h.position) == lastEra(position) && (h.position.Instance > above || position.Instance <= above) {
+		isNewEnough := h.position.Instance > above && h.files().Rev() >= rev || position.Instance <= above
+		if h.founded == c.Joined() && lastEra(h.position) == lastEra(position) && isNewEnough {
 			return h
 		}
 	}
@@ -171,7 +197,7 @@ func (c *Core) newest(above uint64) *servedSnapshot {
 		s.drop(func(h *servedSnapshot) bool { return h == idlest })
 	}
 	h := &servedSnapshot{position: position, tree: c.store.Hold(c.store.Snapshot()), last: c.store.Last(), founded: c.Joined(), born: c.now, used: c.now}
-	h.undo = c.store.UndoLog(c.store.Snapshot().Rev(), store.MaxUndoChanges, int(memory.AtMost(c.config.shares().Log(), store.MaxUndoBytes)))
+	h.undo = c.store.UndoLog(c.store.Snapshot().Rev(), store.MaxUndoChanges, c.config.undoBytes())
 	s.held = append(s.held, h)
 	return h
 }
@@ -193,9 +219,13 @@ func lastEra(s consensus.Snapshot) uint64 { return s.Eras[len(s.Eras)-1].From }
 func (s *source) forget(now time.Duration) {
 	s.drop(func(h *servedSnapshot) bool { return now-h.used > snapshotKept || h.files() == nil })
 	maps.DeleteFunc(s.uploads, func(_ string, u *upload) bool { return now-u.askedAt > snapshotKept })
+	maps.DeleteFunc(s.differences, func(_ string, d *servedDifference) bool { return !slices.Contains(s.held, d.snapshot) })
 }
 
-func (s *source) forgetAll() { s.drop(func(*servedSnapshot) bool { return true }) }
+func (s *source) forgetAll() {
+	s.drop(func(*servedSnapshot) bool { return true })
+	s.uploads, s.differences = nil, nil
+}
 
 func (s *source) drop(unwanted func(*servedSnapshot) bool) {
 	s.held = slices.DeleteFunc(s.held, func(h *servedSnapshot) bool {

@@ -123,6 +123,7 @@ type environment struct {
 	identity      atomic.Pointer[string] // the same for clients: see Core.Identity
 	lastStatus    atomic.Pointer[membership.Status]
 	canWrite      atomic.Bool
+	mismatches    atomic.Int64 // see Node.Mismatches
 	lastCommitted atomic.Int64 // see Node.LastCommitted
 	condition     atomic.Int32 // a health.Condition
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
@@ -73,6 +74,12 @@ func (s *Stepper) Propose(mutation []byte, done func(store.Event, error)) {
 
 // Leave begins to hand over the duties of the node, as [Node.Leave] does. It calls done when the other members need the node no more.
 func (s *Stepper) Leave(done func()) { s.stage.leave(done) }
+
+// NoteOwnJournal is [Node.NoteOwnJournal]. The node must have joined.
+func (s *Stepper) NoteOwnJournal(r codec.JournalReport) { s.stage.(*running).noteOwnJournal(r) }
+
+// Fetched is [Node.Fetched]. The node must have joined.
+func (s *Stepper) Fetched() journal.Fetched { return s.Core().catchUp.fetched }
 
 // Escape is [Node.Escape].
 func (s *Stepper) Escape() error { return s.stage.escape() }

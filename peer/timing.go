@@ -28,6 +28,7 @@ import (
 //	lateNotes              1 s           notes arrive that a process sent before it was a member
 //	seedTimeout            10 s          a member that sends no part of the first snapshot is given up (the node asks for a part
 //	                                     six times within 6.3 s)
+//	collectTimeout         30 s          a member that has not read the missed changes from its journal sends a snapshot
 //	attachTimeout          30 s          a node that attaches gives up if no member has a cluster
 //
 // A member:
@@ -49,6 +50,8 @@ import (
 // A durable cluster (the view change has its times in package epoch):
 //
 //	copyWait               0.4 s       a new member counts no disk at another address: the original may still report
+//	neededCopyWait         2 s         the same if the list of -a has the old address, and not the new one
+//	spareCopyWait          10 s        the same if the other disks are a quorum, too
 //	slotsReserved          3 s         a host without a listed disk leaves the free slots to others
 //	rereadInterval         3 s         a host without a cluster reads a disk again that does not count
 //	jointTimeout           5 s         a change of the list of disks is taken back if it is not committed
@@ -71,9 +74,12 @@ const (
 	quietStart       = 2 * time.Second
 	lateNotes        = time.Second
 	seedTimeout      = 10 * time.Second
+	collectTimeout   = 30 * time.Second
 	attachTimeout    = 30 * time.Second
 
 	copyWait       = 400 * time.Millisecond
+	neededCopyWait = 2 * time.Second
+	spareCopyWait  = 10 * time.Second
 	slotsReserved  = 3 * time.Second
 	rereadInterval = 3 * time.Second
 	jointTimeout   = 5 * time.Second

@@ -19,6 +19,7 @@ const maxRev = 1 << 62
 type Builder struct {
 	rev      int64
 	files    int
+	newest   int64               // the highest rev of a file
 	size     int64               // see Snapshot.Size
 	similar  *Snapshot           // see Reuse; may be nil
 	last     string              // path of the last file
@@ -61,24 +62,35 @@ func (b *Builder) Add(e Event) error {
 		return b.err
 	}
 	kept := b.keep(e)
-	f := &entry{rev: e.Rev, changed: e.Changed, body: bodyOf(kept)}
+	file := entry{rev: e.Rev, changed: e.Changed, body: bodyOf(kept)}
 	if e.Session != "" {
-		f.bound = &binding{session: e.Session}
+		file.bound = &binding{session: e.Session}
 		if b.bound == nil {
 			b.bound = map[string][]string{}
 		}
 		b.bound[e.Session] = append(b.bound[e.Session], e.Path)
 	}
-	b.addKey(&e, f)
+	f := b.addKey(&e, file)
 	b.openParent(e.Path).add(e.Path[strings.LastIndexByte(e.Path, '/')+1:], f)
 	b.last = e.Path
 	b.files++
+	b.newest = max(b.newest, e.Rev)
 	b.size += fileSize(e.Path, len(kept))
 	if f.rev == b.rev {
 		b.sets++
 		b.set = Event{Rev: f.rev, Op: Set, Path: e.Path, Body: kept, Session: e.Session, Err: failureIn(e.Path, kept), Changed: e.Changed, Key: e.Key}
 	}
 	return nil
+}
+
+// EndAt lowers the rev of the version, for a reader that learns it only after the files. The event of the version is
+// then unknown. An error wraps ErrBadSnapshot.
+func (b *Builder) EndAt(rev int64) error {
+	if b.err == nil && (b.root != nil || rev < b.newest || rev > b.rev) {
+		b.err = fmt.Errorf("%w: a file of rev %d, in a tree of rev %d", ErrBadSnapshot, b.newest, rev)
+	}
+	b.rev, b.sets = rev, 0
+	return b.err
 }
 
 // Reuse makes Add share each value that s has at the same path, instead of copying it. So a tree that is built beside a
@@ -225,7 +237,7 @@ func (b *Builder) version() (*version, error) {
 		b.closeBelow(0)
 		b.root = &entry{rev: Dir, sub: b.openDirs[0].tree()}
 		b.openDirs, b.similar = nil, nil
-		if b.err = cmp.Or(b.bindAll(), b.keys.complete(&Snapshot{root: b.root})); b.err != nil {
+		if b.err = cmp.Or(b.bindAll(), b.keys.complete(&Snapshot{rev: b.rev, root: b.root})); b.err != nil {
 			return nil, b.err
 		}
 	}

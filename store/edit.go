@@ -24,7 +24,7 @@ type edit struct {
 	room         *keyFile      // contains key, and has room for its file; or nil
 	unbinds      bool          // a Set without a session frees the file from its present one
 	movesBinding bool          // the binding is not new, so it is allowed while sessions are suspended
-	made         *entry        // the file after a Set
+	old, made    *entry        // the file before the change, and after a Set
 
 	grown    int64        // by how much the size of the tree has changed
 	copied   int64        // about the memory of the nodes that were copied
@@ -129,6 +129,7 @@ func (d *edit) change(old *entry) *entry {
 // discard notes that the file old, which may be nil, leaves the tree.
 func (d *edit) discard(old *entry) {
 	if old != nil {
+		d.old = old
 		d.replaced = replacedFile{old.rev, fileSize(d.Path, old.body.len) + keySize(old.key())}
 		d.grown -= d.replaced.size
 	}

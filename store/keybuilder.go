@@ -15,37 +15,44 @@ type keyBuilder struct {
 	files    []*entry
 	state    *keyState // set when the tree is complete
 
+	lacksCounters bool // see addKey
+
 	// The history so far, the newest first.
-	changes   []keyspace.Change
-	indexes   []keyIndex
-	byKey     *node // before these changes
-	unindexed int
-	since     int64 // all changes from this revision on are there
-	isClosed  bool  // no more changes are taken
+	changes  []keyspace.Change
+	undone   map[string]*keyspace.Key // what these changes have replaced, by key
+	since    int64                    // all changes from this revision on are there
+	isClosed bool                     // no more changes are taken
+	hasLog   bool                     // state has its history already
 }
 
-// addKey gives f, the entry for e, its attributes if it is a key. LevelPath comes before all keys.
+// addKey returns the entry for e, with its attributes if it is a key. LevelPath comes before all keys.
 //
 // A client of an earlier release writes backups without attributes. Then each key counts as created by its last change.
-func (b *Builder) addKey(e *Event, f *entry) {
+func (b *Builder) addKey(e *Event, file entry) *entry {
 	if e.RaisesLevel() {
-		if b.keys = new(keyBuilder); e.Key == nil {
-			b.keys.counters = keyspace.Counters{Revision: b.rev + 1, Compacted: b.rev + 1}
-		}
+		b.keys = &keyBuilder{lacksCounters: e.Key == nil}
 		b.keys.counters.Note(e.Key)
 	}
 	name, isKey := etcdfile.KeyOf(e.Path)
 	if b.keys == nil || !isKey {
-		return
+		return new(file)
 	}
-	k := &keyspace.Key{Key: name, Value: f.body.bytes(), Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}
+	f := newKeyFile(name, file.body.bytes(), e)
+	f.binding, file.bound = binding{session: e.Session, key: &f.key}, &f.binding
+	f.entry = file
+	b.keys.files = append(b.keys.files, &f.entry)
+	b.keys.counters.Note(&f.key.Attrs)
+	b.size += keySize(&f.key)
+	return &f.entry
+}
+
+// newKeyFile returns the key that a Set has made, with room for its file.
+func newKeyFile(name, value []byte, e *Event) *keyFile {
+	f := &keyFile{key: keyspace.Key{Key: name, Value: value, Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}}
 	if e.Key != nil && e.Key.Version > 0 {
-		k.Attrs = *e.Key
+		f.key.Attrs = *e.Key
 	}
-	f.bound = &binding{session: e.Session, key: k}
-	b.keys.files = append(b.keys.files, f)
-	b.keys.counters.Note(&k.Attrs)
-	b.size += keySize(k)
+	return f
 }
 
 // bindToLease gives keys the lease that a client of an earlier release has recorded as their session. It returns false
@@ -74,12 +81,15 @@ func (b *keyBuilder) complete(tree *Snapshot) error {
 			return fmt.Errorf("%w: %s has the lease %x, which is missing", ErrBadSnapshot, pathOf(k), uint64(k.Lease))
 		}
 	}
+	if b.lacksCounters {
+		b.counters.Note(keyspace.Counters{Revision: tree.rev + 1, Compacted: tree.rev + 1}.Attrs())
+	}
 	if c := b.counters; c.Compacted > c.Revision {
 		return fmt.Errorf("%w: keys of revision %d are compacted to %d", ErrBadSnapshot, c.Revision, c.Compacted)
 	}
 	b.since = b.counters.Revision + 1
 	b.state = newKeyState(b.counters, b.files, b.since)
-	b.files, b.byKey = nil, b.state.byKey
+	b.files, b.undone = nil, map[string]*keyspace.Key{}
 	return nil
 }
 
@@ -114,7 +124,7 @@ func (b *Builder) AddKeyHistory(p keyspace.HistoryPart) error {
 
 // undo takes a change back, and reports whether that is possible.
 func (b *keyBuilder) undo(u keyspace.Undo) bool {
-	c := keyspace.Change{Revision: u.Revision, After: keySet{b.byKey}.Get(u.Before.Key)}
+	c := keyspace.Change{Revision: u.Revision, After: b.keyBeforeChanges(u.Before.Key)}
 	if u.Revision < 1 || u.Revision >= b.since || c.After != nil && c.After.Modified != u.Revision {
 		return false
 	}
@@ -123,16 +133,20 @@ func (b *keyBuilder) undo(u keyspace.Undo) bool {
 			return false
 		}
 	}
-	if isNextRevision := u.Revision+1 < b.since; isNextRevision && isIndexDue(b.unindexed, b.byKey) {
-		b.indexes, b.unindexed = append(b.indexes, keyIndex{u.Revision, b.byKey}), 0
-	}
-	run := int64(len(b.indexes) + 1) // an index that is kept must not change
-	b.byKey, b.changes, b.since = undo(run, b.byKey, c), append(b.changes, c), u.Revision+1
-	b.unindexed++
+	b.undone[string(c.Key())] = c.Before
+	b.changes, b.since = append(b.changes, c), u.Revision+1
 	return true
 }
 
-// keyBefore returns a copy of the key in u, or nil if it is invalid. It shares its name with after, unless that is nil.
+// keyBeforeChanges returns a key as it was before the changes so far, or nil.
+func (b *keyBuilder) keyBeforeChanges(name []byte) *keyspace.Key {
+	if before, isUndone := b.undone[string(name)]; isUndone {
+		return before
+	}
+	return keySet{b.state.byKey}.Get(name)
+}
+
+// keyBefore returns a copy of the key in u, or nil if it is invalid. It shares its names with after, unless that is nil.
 func keyBefore(u keyspace.Undo, after *keyspace.Key) *keyspace.Key {
 	k, hasPath := &keyspace.Key{Value: append([]byte{}, u.Before.Value...), Attrs: u.Before.Attrs}, true
 	if after != nil {
@@ -147,15 +161,18 @@ func keyBefore(u keyspace.Undo, after *keyspace.Key) *keyspace.Key {
 	return k
 }
 
-// forStore returns the state with a log of its own, which has the whole revisions of the history so far. b may be nil.
+// forStore returns the state with a log of its own, which has the whole revisions of the history so far. It has no
+// indexes of old revisions: they would take as long to build as all the rest. b may be nil.
 func (b *keyBuilder) forStore() *keyState {
 	if b == nil {
 		return nil
 	}
-	k, changes, indexes := new(*b.state), slices.Clone(b.changes), slices.Clone(b.indexes)
+	if b.hasLog {
+		return b.state
+	}
+	k, changes := new(*b.state), slices.Clone(b.changes)
 	slices.Reverse(changes)
-	slices.Reverse(indexes)
-	k.log = &keyLog{history: keyHistory{indexes: indexes}}
+	k.log = new(keyLog)
 	k.log.add(changes, k)
 	k.log.history = k.log.history.from(b.since)
 	return k

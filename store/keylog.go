@@ -68,7 +68,7 @@ func isIndexDue(unindexed int, byKey *node) bool {
 	return unindexed >= max(minIndexDistance, byKey.entryCount/indexShare)
 }
 
-// add appends changes, which have led to the state k.
+// add appends changes, which have led to the state k. Its index is nil if that is not up to date.
 func (l *keyLog) add(changes []keyspace.Change, k *keyState) {
 	h := l.history
 	h.changes = slices.Grow(h.changes, len(changes))
@@ -76,7 +76,7 @@ func (l *keyLog) add(changes []keyspace.Change, k *keyState) {
 		l.total += changeSize(c)
 		h.changes = append(h.changes, loggedChange{c, l.total})
 	}
-	if l.unindexed += len(changes); isIndexDue(l.unindexed, k.byKey) {
+	if l.unindexed += len(changes); k.byKey != nil && isIndexDue(l.unindexed, k.byKey) {
 		h.indexes, l.unindexed = append(h.indexes, keyIndex{k.Revision, k.byKey}), 0
 	}
 	l.publish(h)
@@ -94,6 +94,17 @@ func (l *keyLog) read(c keyspace.Counters) keyHistory {
 	h := l.history
 	l.mu.Unlock()
 	return h.from(c.Compacted).upTo(c.Revision)
+}
+
+// fork returns a log of its own with the history of the snapshot with these counters.
+func (l *keyLog) fork(c keyspace.Counters) *keyLog {
+	h := l.read(c)
+	h.changes, h.indexes = slices.Clip(h.changes), slices.Clip(h.indexes)
+	own := &keyLog{history: h, unindexed: l.unindexed}
+	if n := len(h.changes); n > 0 {
+		own.total = h.changes[n-1].total
+	}
+	return own
 }
 
 // trim drops what is compacted, and what exceeds limit, once readers see the snapshot with these counters.

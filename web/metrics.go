@@ -57,6 +57,7 @@ type Agreement struct {
 type Process struct {
 	LogDropped   uint64 // log lines dropped because standard error was blocked
 	WrongSecrets uint64 // wrong secrets from clients and browsers
+	Mismatches   uint64 // how often the data of the node has had another digest than that of its cluster
 
 	// Expiry has the expiry times of the certificates, by the option that names the file.
 	Expiry map[string]time.Time
@@ -172,6 +173,7 @@ var (
 
 	descLogDropped = desc("log_dropped_total", "Log lines dropped because standard error was blocked.")
 
+	descMismatches   = desc("digest_mismatches_total", "How often the data of this node was corrupt, and was replaced by a snapshot.")
 	descWrongSecrets = desc("wrong_secrets_total", "Wrong secrets from clients and browsers.")
 
 	descExpiry = desc("certificate_expiry_timestamp_seconds", "Expiry time of the certificate, or of the first authority to expire.", "file")
@@ -272,6 +274,7 @@ func (s scrape) agreement(a Agreement) {
 func (s scrape) process(p Process) {
 	s.counter(descLogDropped, p.LogDropped)
 	s.counter(descWrongSecrets, p.WrongSecrets)
+	s.counter(descMismatches, p.Mismatches)
 	for file, at := range p.Expiry {
 		s.gauge(descExpiry, float64(at.Unix()), file)
 	}

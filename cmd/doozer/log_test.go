@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/duration"
 )
 
 func TestParseSince(t *testing.T) {
@@ -54,9 +56,9 @@ func TestSizesAndAges(t *testing.T) {
 		assert.T(t, err != nil, text)
 	}
 	for text, want := range map[string]string{"30d": "30d", "24h": "1d", "1.5d": "36h0m0s"} {
-		age, err := parseDuration(text)
-		assert.Equal(t, []any{want, nil}, []any{ageText(age), err})
+		age, err := duration.Parse(text)
+		assert.Equal(t, []any{want, nil}, []any{duration.Format(age), err})
 	}
-	_, err := parseDuration("-1d")
+	_, err := duration.Parse("-1d")
 	assert.T(t, err != nil)
 }

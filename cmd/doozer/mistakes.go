@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/internal/duration"
 	"github.com/ha/doozerd/store"
 )
 
@@ -68,7 +69,7 @@ func withPath(line string, words []string) string {
 		words = slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !isAbsolute(word) })
 	}
 	for _, word := range words {
-		_, noNumber := parseDuration(word)
+		_, noNumber := duration.Parse(word)
 		if meant := absolute(word); !strings.HasPrefix(word, "-") && noNumber != nil && store.CheckPath(meant) == nil {
 			return strings.ReplaceAll(line, "PATH", shell.Quote(meant))
 		}

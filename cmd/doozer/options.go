@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/foreign"
 	"github.com/ha/doozerd/internal/doozer/job"
 	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/internal/duration"
 	"github.com/ha/doozerd/internal/journal/recorder"
 )
 
@@ -28,9 +29,6 @@ const (
 
 	// defaultTTL is how long a session lives without its owner.
 	defaultTTL = 10 * time.Second
-
-	// maxDays is the longest time in days, which a [time.Duration] can hold.
-	maxDays = 100000
 )
 
 // options has the values of all options, whichever command they belong to.
@@ -107,25 +105,25 @@ func (o *options) flags() *flag.FlagSet {
 	define(f, &o.bootURI, "b", "the `URI` of the DzNS, which finds a cluster by its name; overrides "+bootVariable, o.bootURI, parseURI)
 	define(f, &o.rev, "r", "read the state at this `REV`, or wait or watch from it on; -1: now", strconv.FormatInt(o.rev, 10), parseRev)
 	f.BoolVar(&o.latest, "latest", o.latest, "get: a linearizable read, which needs a quorum")
-	define(f, &o.waitTimeout, "t", "how long to wait: a `TIME` like 5 (seconds) or 1m30s; 0s: no limit", o.waitTimeout.String(), parseDuration)
-	define(f, &o.ttl, "ttl", "how long a dead holder keeps its file: a `TIME` from 3s to 60s", o.ttl.String(), parseDuration)
-	define(f, &o.keep, "keep", "lock: keep it for this `TIME` at least; in cron, less than the period", o.keep.String(), parseDuration)
-	define(f, &o.drain, "drain", "hold: delete the file this `TIME` before PROGRAM gets SIGTERM", o.drain.String(), parseDuration)
+	define(f, &o.waitTimeout, "t", "how long to wait: a `TIME` like 5 (seconds) or 1m30s; 0s: no limit", o.waitTimeout.String(), duration.Parse)
+	define(f, &o.ttl, "ttl", "how long a dead holder keeps its file: a `TIME` from 3s to 60s", o.ttl.String(), duration.Parse)
+	define(f, &o.keep, "keep", "lock: keep it for this `TIME` at least; in cron, less than the period", o.keep.String(), duration.Parse)
+	define(f, &o.drain, "drain", "hold: delete the file this `TIME` before PROGRAM gets SIGTERM", o.drain.String(), duration.Parse)
 	f.StringVar(&o.body, "body", o.body, "hold and elect: the `TEXT` in the file")
-	define(f, &o.timeout, "timeout", "give up after this `TIME` without an answer; 0s: no limit", o.timeout.String(), parseDuration)
+	define(f, &o.timeout, "timeout", "give up after this `TIME` without an answer; 0s: no limit", o.timeout.String(), duration.Parse)
 	f.BoolVar(&o.json, "json", o.json, "print JSON, one object per line")
 	f.BoolVar(&o.sync, "sync", o.sync, "add, put, set and txn: exit when a quorum has the change on disk")
 	f.StringVar(&o.exec, "exec", o.exec, "run `CMD` by sh -c for each change instead of printing it")
 	f.StringVar(&o.template, "template", o.template, "make the local file from the Go template in `FILE`")
 	f.StringVar(&o.check, "check", o.check, "run `CMD` by sh -c to check a new local file, or the health of a service")
-	define(f, &o.interval, "interval", "hold, elect: the `TIME` between two checks", o.interval.String(), parseDuration)
-	define(f, &o.startup, "startup", "elect: -check tests PROGRAM, which has this `TIME` to pass", o.startup.String(), parseDuration)
+	define(f, &o.interval, "interval", "hold, elect: the `TIME` between two checks", o.interval.String(), duration.Parse)
+	define(f, &o.startup, "startup", "elect: -check tests PROGRAM, which has this `TIME` to pass", o.startup.String(), duration.Parse)
 	f.BoolVar(&o.empty, "empty", o.empty, "render: also replace the local file if no file matches")
 	f.StringVar(&o.reload, "reload", o.reload, "run `CMD` by sh -c at the start and after the local file is replaced")
 	f.BoolVar(&o.resume, "resume", o.resume, "wait, watch: fail if the cluster never had the rev before that of -r")
 	f.BoolVar(&o.state, "state", o.state, "watch: begin with the files that match now")
 	f.BoolVar(&o.dryRun, "n", o.dryRun, "only print what would be changed; lock, elect: do not wait (cron: with -keep)")
-	define(f, &o.maxAge, "maxage", "journal: delete a segment this `TIME` after its last change", ageText(o.maxAge), parseDuration)
+	define(f, &o.maxAge, "maxage", "journal: delete a segment this `TIME` after its last change", duration.Format(o.maxAge), duration.Parse)
 	define(f, &o.maxSize, "maxsize", "journal: delete the oldest segments if all exceed this `SIZE`", sizeText(o.maxSize), parseSize)
 	f.StringVar(&o.journalFile, "journal", o.journalFile, "log, undo: read the journal `FILE`; overrides "+journalVariable)
 	f.StringVar(&o.since, "since", o.since, "log, undo: begin at this `TIME`, such as yesterday, 02:40 or 3h")
@@ -138,13 +136,13 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.admin, "admin", o.admin, "grant, revoke: the right to do everything, also to manage users")
 	f.BoolVar(&o.certificate, "cert", o.certificate, "grant: a client certificate with the name of the user is enough")
 	f.BoolVar(&o.newToken, "new-token", o.newToken, "grant: print a new token, which replaces the old one")
-	define(f, &o.keepOld, "keep-old", "grant -new-token: the old token stays valid for this `TIME`", o.keepOld.String(), parseDuration)
+	define(f, &o.keepOld, "keep-old", "grant -new-token: the old token stays valid for this `TIME`", o.keepOld.String(), duration.Parse)
 	f.BoolVar(&o.deleteOthers, "delete", o.deleteOthers, "restore, import of etcd: also delete what only the cluster has")
 	f.BoolVar(&o.partial, "partial", o.partial, "restore: take what is intact of a damaged file; import: leave out bad files")
 	define(f, &o.format, "format", "import: the `FORMAT` of SOURCE, such as yaml; help import lists all", "", foreign.ParseFormat)
 	define(f, &o.document, "document", "import: take document `N`, from 1 on, of several in YAML or properties", "", parseNumber)
 	f.BoolVar(&o.once, "once", o.once, "render once, then exit")
-	define(f, &o.collect, "collect", "render: after a change, wait this `TIME` for others", o.collect.String(), parseDuration)
+	define(f, &o.collect, "collect", "render: after a change, wait this `TIME` for others", o.collect.String(), duration.Parse)
 	f.BoolVar(&o.tls.on, "tls", o.tls.on, "use TLS; each of the next four options implies it")
 	f.StringVar(&o.tls.ca, "tlsca", o.tls.ca, "trust the CAs in `FILE` instead of the system's")
 	f.StringVar(&o.tls.cert, "tlscert", o.tls.cert, "prove who you are with the certificate in `FILE`")
@@ -179,7 +177,7 @@ func (o *options) parse(command string, args []string) (rest []string, err error
 		f.BoolVar(&o.version, "version", o.version, "") // as other programs have it
 	}
 	if command == "lock" || command == "elect" {
-		define(f, &o.waitTimeout, "w", "", "", parseDuration) // as flock has it
+		define(f, &o.waitTimeout, "w", "", "", duration.Parse) // as flock has it
 	}
 	err = f.Parse(args)
 	f.Visit(func(set *flag.Flag) { o.given[set.Name] = true })

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ha/doozerd/internal/duration"
 )
 
 // parseRev reads a rev as a person writes it: decimal, with or without a sign.
@@ -75,38 +76,6 @@ func isAddress(s string) bool {
 	return err == nil && noPort == nil
 }
 
-// parseDuration reads a duration that is not negative. A number alone is one of seconds. Days are valid, too.
-func parseDuration(s string) (time.Duration, error) {
-	d, err := time.ParseDuration(s)
-	if err != nil {
-		d, err = time.ParseDuration(s + "s")
-	}
-	if text, ok := strings.CutSuffix(s, "d"); ok {
-		var days float64
-		days, err = strconv.ParseFloat(text, 64)
-		if err == nil && !(math.Abs(days) <= maxDays) {
-			err = strconv.ErrRange
-		}
-		d = time.Duration(days * 24 * float64(time.Hour))
-	}
-	switch {
-	case err != nil:
-		return 0, errors.New("write a duration like 5 (seconds), 300ms, 1m30s or 1d")
-	case d < 0:
-		return 0, errors.New("a duration cannot be negative")
-	}
-	return d, nil
-}
-
-// ageText returns a duration in days if possible, as in 30d.
-func ageText(d time.Duration) string {
-	const day = 24 * time.Hour
-	if d%day != 0 {
-		return d.String()
-	}
-	return fmt.Sprintf("%dd", d/day)
-}
-
 const sizeUnits = "KMGT"
 
 // parseSize reads a number of bytes, which may have a unit.
@@ -156,7 +125,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 			return at, nil
 		}
 	}
-	ago, err := parseDuration(text)
+	ago, err := duration.Parse(text)
 	if err != nil {
 		return now, fmt.Errorf("%q: write a time like 2026-12-21, 2026-12-21T02:40, 02:40, yesterday, 3h or 2d", text)
 	}

@@ -61,6 +61,8 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.Cluster, "c", o.Cluster, "the `NAME` of the cluster, the same at all members")
 	f.StringVar(&o.Recover, "recover", "", "after all members have exited, recover from the journal or backup `FILE`")
 	f.StringVar(&o.Journal, "journal", "", "keep a journal of all changes in `FILE`, and recover from it after all members have exited")
+	ageVar(f, &o.JournalMaxAge, "journal-maxage", "delete a segment of the journal this `TIME` after its last change (default: 30d)")
+	sizeVar(f, &o.JournalMaxSize, "journal-maxsize", "delete the oldest segments if all exceed this `SIZE` (default: 1GiB)")
 	f.BoolVar(&o.Durable, "durable", false, "acknowledge writes when a quorum has them on disk, in their journals")
 	f.StringVar(&o.Web, "w", "", "serve the WebView and /metrics on `ADDR` (host:port); false: neither")
 	f.Var((*repeated)(&o.WebName), "web-name", "let browsers use this host `NAME` for the WebView, such as a proxy's; may be repeated")

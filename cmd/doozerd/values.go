@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/duration"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
@@ -66,6 +68,24 @@ func secondsVar(f *flag.FlagSet, d *time.Duration, name string, help string) {
 	}
 	format := func(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) }
 	f.Var(checked[time.Duration]{d, parse, format}, name, help)
+}
+
+// ageVar defines a flag that takes a positive duration, also in days. It has no default.
+func ageVar(f *flag.FlagSet, age *time.Duration, name, help string) {
+	parse := func(text string) (time.Duration, error) {
+		d, err := duration.Parse(text)
+		if err == nil && d == 0 {
+			err = errors.New("must be more than 0")
+		}
+		return d, err
+	}
+	format := func(d time.Duration) string {
+		if d == 0 {
+			return ""
+		}
+		return duration.Format(d)
+	}
+	f.Var(checked[time.Duration]{age, parse, format}, name, help)
 }
 
 // countVar defines a flag that takes a number from 1 to most.

@@ -23,6 +23,9 @@ const maxAncestors = 512
 // for a message between members.
 const maxClusterID = 64
 
+// epochBits is how many bits of a rev count within one epoch.
+const epochBits = 32
+
 // An Ancestor is a cluster that ended at a rev, when its data became that of another cluster.
 type Ancestor struct {
 	Cluster string // its id
@@ -69,6 +72,32 @@ func (a Ancestors) With(cluster string, rev int64) Ancestors {
 	return append(Ancestors{{cluster, rev}}, a[:min(len(a), maxAncestors-1)]...)
 }
 
+// Line returns a with the cluster that continues them at a rev. That one gets all revs of its epoch.
+func (a Ancestors) Line(cluster string, rev int64) Ancestors {
+	return a.With(cluster, rev|(1<<epochBits-1))
+}
+
+// CommonPrefix returns the rev up to which two lines have the same changes, or 0. Each begins with its own cluster. Revs
+// alone do not tell that: one line may have an epoch that the other one has passed over.
+func (a Ancestors) CommonPrefix(b Ancestors) int64 {
+	for _, one := range a {
+		if end := b.EndOf(one.Cluster); end > 0 {
+			return min(one.Rev, end)
+		}
+	}
+	return 0
+}
+
+// EndOf returns the rev at which a cluster has ended, or 0 if it is no ancestor.
+func (a Ancestors) EndOf(cluster string) int64 {
+	for _, one := range a {
+		if one.Cluster == cluster {
+			return one.Rev
+		}
+	}
+	return 0
+}
+
 // Has reports whether a cluster is among the ancestors.
 func (a Ancestors) Has(cluster string) bool {
 	return slices.ContainsFunc(a, func(one Ancestor) bool { return one.Cluster == cluster })
@@ -77,7 +106,6 @@ func (a Ancestors) Has(cluster string) bool {
 // InEpochOf returns the ancestor that had the revs between the multiples of 2^32 around rev. It is the zero value if there
 // was none. isKnown is false if the list no longer reaches back so far.
 func (a Ancestors) InEpochOf(rev int64) (ancestor Ancestor, isKnown bool) {
-	const epochBits = 32
 	for _, one := range a {
 		switch {
 		case one.Rev>>epochBits == rev>>epochBits:

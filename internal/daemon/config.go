@@ -33,6 +33,11 @@ type Config struct {
 	Journal string // the same file, if -journal names it
 	Durable bool
 
+	// Old segments of the journal are deleted this long after their last change, and if all together are larger. 0 means
+	// the default of package recorder.
+	JournalMaxAge  time.Duration
+	JournalMaxSize int64
+
 	Pulse, Fill, Timeout, WriteTimeout time.Duration
 	Hist                               int
 

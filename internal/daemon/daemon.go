@@ -51,7 +51,8 @@ type daemon struct {
 	startup startupHandler
 	web     *webServer
 
-	marked chan struct{} // see recorder.Config
+	marked  chan struct{} // see recorder.Config
+	storage *storage      // nil without a journal
 
 	certWarnings logbuf.Limiter
 	noticesOnce  sync.Once
@@ -159,6 +160,9 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 		return joinError(err)
 	}
 	defer d.closeNode(node)
+	if d.storage != nil {
+		d.storage.store.Store(node.Applied())
+	}
 	times := web.NewLatencies()
 	port, err := d.newServer(node, times)
 	if err != nil {
@@ -257,7 +261,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Server:    serverCounters{port, d.etcdPort.server},
 		Consensus: consensusCounters{node},
 		Latencies: times,
-		Process:   d.process,
+		Process:   func() web.Process { return d.process(node) },
 		Ready:     readyCheck(node, d.writeCheck(node)),
 		CatchUp:   resume.CatchUp(node),
 		Live:      liveCheck(node, d.Fill),

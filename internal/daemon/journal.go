@@ -67,6 +67,10 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 
 		Durable: d.Durable,
 		Marked:  d.marked,
+		Loaded:  d.storage.takeLoaded,
+
+		MaxAge:  d.JournalMaxAge,
+		MaxSize: d.JournalMaxSize,
 	}
 	if !d.Durable { // otherwise no write is acknowledged before a journal has it
 		c.StartPatience = journalPatience - time.Second

@@ -22,6 +22,8 @@ func (o *Config) checkRecover() error {
 	switch {
 	case o.Durable && o.Recover == "":
 		return errors.New("-durable: give -journal FILE, too, on each host: writes wait for these files")
+	case !o.keepsJournal() && (o.JournalMaxAge != 0 || o.JournalMaxSize != 0):
+		return errors.New("-journal-maxage, -journal-maxsize: give -journal FILE, too")
 	case o.Recover == "" || len(o.Attach) == 0 && o.Boot == "":
 		return nil
 	case !o.listsItself():

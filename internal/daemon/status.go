@@ -34,8 +34,9 @@ func (t serverCounters) Traffic() web.Traffic {
 }
 
 // process returns the metrics of the process.
-func (d *daemon) process() web.Process {
+func (d *daemon) process(node *peer.Node) web.Process {
 	p := web.Process{LogDropped: d.logs.Dropped(), WrongSecrets: d.wrongSecrets.count.Load(), Expiry: make(map[string]time.Time)}
+	p.Mismatches = uint64(node.Mismatches())
 	if d.tls.Keeper != nil {
 		p.Expiry["tlscert"] = d.tls.Certificate().NotAfter
 		if ca := d.tls.Authority(); ca != nil {

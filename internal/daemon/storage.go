@@ -1,15 +1,17 @@
 package daemon
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/loader"
+	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/membership"
@@ -26,16 +28,23 @@ type storage struct {
 
 	marked chan<- struct{} // see recorder.Config
 
+	store      atomic.Pointer[store.Store]    // of the node; a load shares its values
+	loaded     atomic.Pointer[recorder.Found] // see recorder.Config
+	read, size atomic.Int64                   // see Progress
+	loggedAt   time.Time
+
 	held    *loader.Held // nil unless it is held
 	summary peer.HeldJournal
 }
 
+// newStorage returns nil if there is no journal.
 func (d *daemon) newStorage() peer.Storage {
 	if d.Recover == "" {
 		return nil
 	}
 	bytes := int(memory.AtMost(memory.Total(d.Memory).Log(), store.MaxUndoBytes))
-	return &storage{Beside: diskmark.Beside(d.Recover), name: d.Cluster, log: d.log, changes: d.Hist, bytes: bytes, marked: d.marked}
+	d.storage = &storage{Beside: diskmark.Beside(d.Recover), name: d.Cluster, log: d.log, changes: min(d.Hist, store.MaxUndoChanges), bytes: bytes, marked: d.marked}
+	return d.storage
 }
 
 // UpdateMark tells the recorder of a change, because the disk may count from now on.
@@ -57,7 +66,7 @@ func (s *storage) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark
 // Hold reads a journal that counts only once: while it is held, it reports nothing more as stored.
 func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
 	if s.held == nil || least == 0 {
-		err = s.read()
+		err = s.load()
 	}
 	if err == nil {
 		j = s.summary
@@ -73,44 +82,72 @@ func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
 	return j, err
 }
 
-func (s *storage) read() (err error) {
+func (s *storage) load() (err error) {
 	s.Release()
-	if s.held, err = loader.Hold(string(s.Beside), s.log); err != nil {
+	c := loader.Config{LoadConfig: journal.LoadConfig{MaxChanges: s.changes, MaxBytes: s.bytes}, Log: s.log, Progress: s.noteProgress}
+	if own := s.store.Load(); own != nil && own.Snapshot().Rev() > 0 {
+		c.Similar = own.Snapshot()
+	}
+	begin := time.Now()
+	s.loggedAt = begin
+	if s.held, err = loader.Hold(string(s.Beside), c); err != nil {
 		return err
 	}
-	j, state := &s.summary, s.held.State
-	if *j = (peer.HeldJournal{Damage: s.held.Damage}); state == nil {
+	j, loaded := &s.summary, s.held.Loaded
+	if *j = (peer.HeldJournal{Damage: s.held.Damage}); loaded == nil {
 		return nil
 	}
-	j.Cluster, j.Rev, j.Committed = state.Header.Cluster, state.Rev, state.Committed
-	var otherName error
-	hasLevel := false
-	for e, err := range state.FilesIn("/ctl/") {
-		if err != nil {
-			return err
-		}
-		switch {
-		case e.Path == store.LevelPath:
-			hasLevel = true
-		case e.Path == ctl.OriginPath:
-			j.Origin = ctl.ValidOrigin(e.Body)
-		case e.Path == ctl.QuorumPath && hasLevel && !s.held.IsBackup:
-			j.Quorum = ctl.ValidQuorum(e.Body)
-		case !membership.IsNamed(e, s.name):
-			otherName = fmt.Errorf("%s: %w: %s", s.Beside, peer.ErrOtherName, membership.Printable(string(e.Body)))
-		case membership.ListsVoterOf(e.Path, s.name): // any client may have overwritten the name
-			otherName = nil
-		}
-		if store.ComparePaths(e.Path, ctl.QuorumPath) >= 0 { // the last one of these
-			break
-		}
+	j.Cluster, j.Rev, j.Committed = loaded.End.Cluster, loaded.End.Rev, loaded.Committed
+	tree := loaded.Tree.Snapshot()
+	origin, _, _ := tree.Get(ctl.OriginPath)
+	j.Origin = ctl.ValidOrigin(origin)
+	if quorum, _, _ := tree.Get(ctl.QuorumPath); tree.HasLevel3() && !s.held.IsBackup {
+		j.Quorum = ctl.ValidQuorum(quorum)
 	}
-	j.Damage, j.IsForeign = cmp.Or(otherName, j.Damage), otherName != nil
+	if err := s.checkName(tree); err != nil {
+		j.Damage, j.IsForeign = err, true
+	}
+	if j.Damage == nil {
+		s.loaded.Store(&recorder.Found{Summary: new(loaded.Summary), Info: s.held.Info})
+		s.log.Info("loaded the journal", "file", string(s.Beside), "rev", j.Rev, "bytes", loaded.Size, "took", time.Since(begin).Round(time.Millisecond))
+	}
 	return nil
 }
 
-func (s *storage) Load(first int64, similar *store.Snapshot) (*store.Builder, error) {
-	b, err := s.held.State.Builder(similar, s.changes, s.bytes)
+var ctlFiles = store.MustParseGlob("/ctl/**")
+
+// checkName returns an error if a tree is that of a cluster with another name.
+func (s *storage) checkName(tree *store.Snapshot) (err error) {
+	for e := range tree.All(ctlFiles) {
+		switch {
+		case !membership.IsNamed(e, s.name):
+			err = fmt.Errorf("%s: %w: %s", s.Beside, peer.ErrOtherName, membership.Printable(string(e.Body)))
+		case membership.ListsVoterOf(e.Path, s.name): // any client may have overwritten the name
+			return nil
+		}
+	}
+	return err
+}
+
+// progressInterval is the time between two lines in the log while the journal is loaded.
+const progressInterval = 2 * time.Second
+
+func (s *storage) noteProgress(read, size int64) {
+	s.read.Store(read)
+	s.size.Store(size)
+	if time.Since(s.loggedAt) >= progressInterval {
+		s.loggedAt = time.Now()
+		s.log.Info("loading the journal", "file", string(s.Beside), "percent", 100*read/size, "bytes", read)
+	}
+}
+
+func (s *storage) Progress() (read, size int64) { return s.read.Load(), s.size.Load() }
+
+func (s *storage) Load(first int64, _ *store.Snapshot) (b *store.Builder, err error) {
+	tree, err := s.held.Take(s.summary.Rev)
+	if err == nil {
+		b, err = tree.Finish(s.summary.Rev, nil)
+	}
 	if err == nil {
 		err = b.Jump(first)
 	}
@@ -119,6 +156,15 @@ func (s *storage) Load(first int64, similar *store.Snapshot) (*store.Builder, er
 	}
 	return b, nil
 }
+
+func (s *storage) Replay(rev int64) (*store.Replay, error) { return s.held.Take(rev) }
+
+func (s *storage) ReadChanges(line ctl.Ancestors, after, upTo int64, take func([]store.Event) error) (int64, error) {
+	return loader.ReadChanges(string(s.Beside), line, after, upTo, take)
+}
+
+// takeLoaded returns what the last load has found, once.
+func (s *storage) takeLoaded() *recorder.Found { return s.loaded.Swap(nil) }
 
 func (s *storage) Release() {
 	if s.held != nil {

@@ -41,11 +41,13 @@ func TestRestartChangesNothingButABackupDoes(t *testing.T) {
 
 	content, err := os.ReadFile(c.Journal)
 	assert.Equal(t, nil, err)
-	r, err := journal.NewReader(bytes.NewReader(content))
-	for record := (journal.Record{}); err == nil && record.Kind != journal.StateEnd; {
-		record, err = r.Next()
-	}
-	assert.Equal(t, []error{nil, nil}, []error{err, os.Truncate(c.Journal, r.Offset())})
+	loaded, err := journal.Load(bytes.NewReader(content), journal.Latest, journal.LoadConfig{})
+	assert.Equal(t, nil, err)
+	var backup bytes.Buffer
+	header := loaded.Header
+	header.Cluster = loaded.Identity
+	assert.Equal(t, nil, journal.WriteBackup(&backup, header, loaded.Tree.Snapshot()))
+	assert.Equal(t, nil, os.WriteFile(c.Journal, backup.Bytes(), 0o600))
 	withDaemon(t, c, func(cl *client.Client) {
 		assert.NotEqual(t, before, seenBy(t, cl))
 		appendTo(t, "x")(cl)
@@ -85,7 +87,7 @@ func errorOfStart(t *testing.T, c Config) string {
 	return fmt.Sprint(Run(ctx, &c, slog.New(slog.DiscardHandler), logbuf.New(t.Output())))
 }
 
-func TestLogWarnsOnlyOfChangesThatAreMissing(t *testing.T) {
+func TestRestartsContinueOneSegmentWithoutAGap(t *testing.T) {
 	t.Parallel()
 	c := durableConfig(t)
 	for _, before := range []string{"", "x", "xx"} {
@@ -111,6 +113,5 @@ func TestLogWarnsOnlyOfChangesThatAreMissing(t *testing.T) {
 
 	parts, err := recorder.Parts(c.Journal)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, os.Remove(parts[len(parts)-2])) // as if this host had missed an epoch, which the next segment has as its history
-	assert.Equal(t, "{3 0}", fmt.Sprint(count()))
+	assert.Equal(t, []string{c.Journal}, parts)
 }

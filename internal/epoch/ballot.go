@@ -40,6 +40,9 @@ func (m *Machine) lead(hosts []*Host) {
 	if len(ready) < len(source.record.Current) { // a host that is before this one may be about to answer
 		delay += RepeatEvery
 	}
+	if !slices.ContainsFunc(hosts, m.self.needsNextEpoch) { // the network may just have healed
+		delay += Patience
+	}
 	highest := int64(0)
 	for _, h := range hosts {
 		highest = max(highest, h.Promised)
@@ -123,6 +126,11 @@ func (h *Host) isBetter(other *Host) bool {
 		return isListed
 	}
 	return h.Rev > other.Rev
+}
+
+// needsNextEpoch reports whether other cannot simply continue in the epoch of h.
+func (h *Host) needsNextEpoch(other *Host) bool {
+	return !other.Member || other.Cluster != h.Cluster || other.Promised > Of(other.Rev)
 }
 
 func (h *Host) sharesBallot(other *Host) bool {

@@ -139,8 +139,12 @@ func TestFlippedBits(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		assert.T(t, s.Damage != nil, bit)
 		got, _ := filesOf(t, damaged, Latest)
+		if bit/8 == versionAt { // a reader takes all versions that it knows alike
+			assert.Equal(t, full[len(full)-1], got)
+			continue
+		}
+		assert.T(t, s.Damage != nil, bit)
 		assert.T(t, slices.Contains(full, got), bit, got)
 	}
 }
@@ -171,7 +175,7 @@ func TestOtherFiles(t *testing.T) {
 	for content, want := range map[string]error{
 		"":                      nil,
 		"{\"doozer\":\"copy\"}": ErrFormat,
-		"doozer journal 3\n...": ErrVersion,
+		"doozer journal 4\n...": ErrVersion,
 		"#!/bin/sh\necho hello": ErrFormat,
 		"doozer journal 1\r\n.": errLineEnds,
 	} {

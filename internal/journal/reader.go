@@ -2,6 +2,8 @@ package journal
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -54,8 +56,12 @@ type Reader struct {
 	err    error
 	synced int64 // see Synced
 
+	version int
+	cluster string // see Cluster
+
 	wanted     func(path []byte) bool // see Only
 	skipsFiles bool                   // of a File record, Next checks only the checksum, and returns only the Kind
+	borrows    bool                   // the Body of a record is valid only until the next one is read
 }
 
 // NewReader reads the header. The error is ErrFormat, ErrVersion, a *DamageError, or one of r.
@@ -63,27 +69,37 @@ func NewReader(r io.Reader) (*Reader, error) {
 	j := &Reader{in: bufio.NewReaderSize(r, 256<<10), sum: crc32.Checksum([]byte(firstLine), castagnoli()), offset: int64(len(firstLine))}
 	line := make([]byte, len(firstLine))
 	n, err := io.ReadFull(j.in, line)
-	switch {
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		if !strings.HasPrefix(firstLine, string(line[:n])) && !strings.HasPrefix(firstLine2, string(line[:n])) {
-			return nil, ErrFormat
-		}
-		return nil, &DamageError{Torn: true, cause: io.ErrUnexpectedEOF}
-	case err != nil:
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
-	case string(line) == firstLine, string(line) == firstLine2:
-	case string(line) == firstLine[:len(firstLine)-1]+"\r", string(line) == firstLine2[:len(firstLine)-1]+"\r":
-		return nil, &DamageError{Offset: int64(len(firstLine)) - 1, cause: errLineEnds}
-	case strings.HasPrefix(string(line), firstLine[:len(firstLine)-2]):
-		return nil, ErrVersion
-	default:
-		return nil, ErrFormat
+	}
+	if j.version, err = versionOf(string(line[:n])); err != nil {
+		return nil, err
 	}
 	if j.header, err = j.Next(); errors.Is(err, io.EOF) {
 		err = &DamageError{Offset: j.offset, Torn: true, cause: io.ErrUnexpectedEOF}
 	}
 	return j, err
 }
+
+// versionOf returns the version of a file that begins with line.
+func versionOf(line string) (int, error) {
+	rest, isJournal := strings.CutPrefix(line, firstLine[:versionAt])
+	isKnown := rest != "" && '1' <= rest[0] && rest[0] <= '0'+lastVersion
+	switch {
+	case strings.HasPrefix(firstLine[:versionAt], line), isJournal && isKnown && len(rest) == 1:
+		return 0, &DamageError{Torn: true, cause: io.ErrUnexpectedEOF}
+	case !isJournal || len(line) < len(firstLine):
+		return 0, ErrFormat
+	case isKnown && rest[1] == '\r':
+		return 0, &DamageError{Offset: int64(len(firstLine)) - 1, cause: errLineEnds}
+	case !isKnown || rest[1] != '\n':
+		return 0, ErrVersion
+	}
+	return int(rest[0] - '0'), nil
+}
+
+// Cluster returns the id of the cluster, or of its epoch, to which the last record belongs.
+func (r *Reader) Cluster() string { return r.cluster }
 
 // Header returns the first record.
 func (r *Reader) Header() Record { return r.header }
@@ -139,10 +155,13 @@ func (r *Reader) next() (record Record, err error) {
 	} else if err = record.decode(body, r.wanted); err != nil {
 		return Record{}, r.damage(err)
 	}
+	if !r.borrows {
+		record.Body = bytes.Clone(record.Body)
+	}
 	if !r.mayFollow(record) {
 		return Record{}, r.damage(errOrder)
 	}
-	r.synced = record.syncedAt(r.offset)
+	r.synced, r.cluster = record.syncedAt(r.offset), cmp.Or(record.Cluster, r.cluster)
 	r.sum, r.offset = sum, r.offset+int64(headSize)+int64(n)
 	if record.Kind == KeyHistory {
 		return record, nil
@@ -155,6 +174,11 @@ func (r *Reader) next() (record Record, err error) {
 
 // body reads n bytes, or what is left before an error. Its memory grows with what is there, not with what the file announces.
 func (r *Reader) body(n int) ([]byte, error) {
+	if n <= r.in.Buffered() {
+		buffered, _ := r.in.Peek(n)
+		_, err := r.in.Discard(n)
+		return buffered, err
+	}
 	r.buf = r.buf[:0]
 	for len(r.buf) < n {
 		step := min(n-len(r.buf), 1<<20)

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ type Record struct {
 	Session string    // id of the session to which the file is bound, or ""
 	More    bool      // the next Set or Del belongs to the same transaction
 	Time    time.Time // in milliseconds; when the file was changed, but not later than the author heard of that
-	Cluster string    // id of the cluster
+	Cluster string    // id of the cluster: in the Header, and from version 3 on in the Set that begins an epoch
 	Name    string    // name of the cluster
 
 	// LogIndex is the place of the change in the log of the cluster, or that of the last change which a StateEnd or a Position includes.
@@ -79,6 +80,27 @@ func RecordOf(e *store.Event) Record {
 		r.Kind = Del
 	}
 	return r
+}
+
+// Event returns the change that a Set or a Del records.
+func (r *Record) Event() store.Event {
+	e := eventOf(*r)
+	e.More, e.LogIndex, e.Author = r.More, r.LogIndex, store.NewAuthor(r.User, r.Addr)
+	if r.Kind == Del {
+		e.Op = store.Del
+	}
+	return e
+}
+
+// Version returns the lowest version of a file that may have r.
+func (r *Record) Version() int {
+	switch {
+	case r.Kind == Set && r.Cluster != "":
+		return 3
+	case r.Key != nil:
+		return 2
+	}
+	return 1
 }
 
 // syncedAt returns up to which offset the file was on the disk when r was written at an offset, or 0.
@@ -166,10 +188,11 @@ func isFile(b []byte) bool {
 // decodeRecord returns the record with this encoding. It shares no memory with b. Unknown fields are skipped.
 func decodeRecord(b []byte) (r Record, err error) {
 	err = r.decode(b, nil)
+	r.Body = bytes.Clone(r.Body)
 	return r, err
 }
 
-// decode is decodeRecord for an empty r. See [Reader.Only] for wanted, which may be nil.
+// decode is decodeRecord for an empty r, but the body is a part of b. See [Reader.Only] for wanted, which may be nil.
 func (r *Record) decode(b []byte, wanted func(path []byte) bool) error {
 	isWanted := true
 	for len(b) > 0 {
@@ -195,7 +218,7 @@ func (r *Record) decode(b []byte, wanted func(path []byte) bool) error {
 		if field == pathField && wanted != nil {
 			isWanted = wanted(text)
 		}
-		if !isWanted && kind == protowire.BytesType {
+		if !isWanted && kind == protowire.BytesType && field != clusterField {
 			continue
 		}
 		switch field {
@@ -206,7 +229,7 @@ func (r *Record) decode(b []byte, wanted func(path []byte) bool) error {
 		case pathField:
 			r.Path = string(text)
 		case bodyField:
-			r.Body = append([]byte{}, text...)
+			r.Body = text
 		case sessionField:
 			r.Session = string(text)
 		case moreField:

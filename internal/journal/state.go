@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/keyspace"
@@ -21,9 +20,11 @@ const Latest = math.MaxInt64
 // ErrTooEarly reports that a file begins after the rev that was asked for.
 var ErrTooEarly = errors.New("the file begins later")
 
+func tooEarly(rev int64) error { return fmt.Errorf("%w: at rev %d", ErrTooEarly, rev) }
+
 // A State is the tree that a file describes, as of one rev.
 type State struct {
-	Header Record
+	Header Record // its Cluster is that of Rev
 	Rev    int64
 	Time   time.Time // of Rev
 
@@ -36,16 +37,13 @@ type State struct {
 
 	IsContinued bool // a record follows Begin
 
-	Committed int64 // the highest [Record.Committed] up to Rev
-
 	// Damage is why the rest of the file could not be read, or nil. The state is then an older one, but complete.
 	Damage error
 
 	in      io.ReadSeeker
 	changed map[string]change // the last change of each path since the state with which the file begins
 
-	recent, recentInCtl []recentChange // for the history, the oldest first
-	keys                keyChanges
+	counters keyspace.Counters // of keys, as the changes show them
 }
 
 // A change is a Set or a Del. If the file can be read at any offset, a Set stays there. Otherwise a recovery would have each
@@ -53,7 +51,6 @@ type State struct {
 type change struct {
 	at     Mark
 	size   uint32  // of the record in the file; 0 for a Del
-	isFile bool    // it is no change, but a File of the snapshot
 	record *Record // nil if it stays in the file
 }
 
@@ -75,9 +72,6 @@ func (s *State) read(c change, r *Reader) (Record, error) {
 	}
 	r.in.Reset(io.NewSectionReader(s.in.(io.ReaderAt), c.at.Offset, int64(c.size)))
 	r.sum, r.offset, r.rev, r.last = c.at.sum, c.at.Offset, 0, StateEnd
-	if c.isFile {
-		r.last = File
-	}
 	record, err := r.Next()
 	if errors.Is(err, io.EOF) {
 		err = &DamageError{Offset: c.at.Offset, Torn: true, cause: io.ErrUnexpectedEOF}
@@ -106,8 +100,8 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 	s := &State{Header: r.Header(), in: in, changed: map[string]change{}}
 	type pathChange struct {
 		change
-		recentChange
-		key *keyspace.Attrs
+		path string
+		key  *keyspace.Attrs
 	}
 	var group []pathChange // a transaction whose end has not come yet
 	for {
@@ -126,20 +120,16 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 		case record.Kind == File:
 			continue
 		case !belongs(record) && record.Kind == StateEnd:
-			return nil, fmt.Errorf("%w: at rev %d", ErrTooEarly, record.Rev)
+			return nil, tooEarly(record.Rev)
 		case !belongs(record):
 			return s, nil
 		}
-		s.Committed = max(s.Committed, record.Committed)
 		if record.Kind == Set || record.Kind == Del {
-			recent := recentChange{path: record.Path, rev: record.Rev, own: change{at: at, size: uint32(r.Offset() - at.Offset)}}
-			if group = append(group, pathChange{s.newChange(record, at, r.Offset()), recent, record.Key}); record.More {
+			if group = append(group, pathChange{s.newChange(record, at, r.Offset()), record.Path, record.Key}); record.More {
 				continue
 			}
 			for _, c := range group {
-				c.end = record.Rev
-				s.noteRecent(c.recentChange)
-				s.noteKey(c.path, c.key)
+				s.counters.Note(c.key)
 				s.changed[c.path] = c.change
 			}
 			s.Changes += len(group)
@@ -149,7 +139,7 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 			s.Begin = record
 		}
 		s.IsContinued = record.Kind != StateEnd
-		s.Rev, s.Time, s.LogIndex = record.Rev, record.Time, record.LogIndex
+		s.Header.Cluster, s.Rev, s.Time, s.LogIndex = r.Cluster(), record.Rev, record.Time, record.LogIndex
 	}
 }
 
@@ -162,28 +152,7 @@ func readAgain(in io.ReadSeeker) (*Reader, error) {
 
 // Files yields the files of the state in directory order, each as the Set that made it. An error is the last pair. Only one
 // loop at a time may use the file.
-func (s *State) Files() iter.Seq2[store.Event, error] { return s.files(nil) }
-
-// FilesIn is Files for those whose paths begin with a prefix. It does not read the changes of others.
-func (s *State) FilesIn(prefix string) iter.Seq2[store.Event, error] {
-	part := *s
-	part.changed = map[string]change{}
-	for path, c := range s.changed {
-		if strings.HasPrefix(path, prefix) {
-			part.changed[path] = c
-		}
-	}
-	return func(yield func(store.Event, error) bool) {
-		for e, err := range part.Files() {
-			if (err != nil || strings.HasPrefix(e.Path, prefix)) && !yield(e, err) {
-				return
-			}
-		}
-	}
-}
-
-// files is Files. For the paths in places, it also notes where the snapshot has them.
-func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
+func (s *State) Files() iter.Seq2[store.Event, error] {
 	return func(yield func(store.Event, error) bool) {
 		r, err := readAgain(s.in)
 		if err != nil {
@@ -208,21 +177,14 @@ func (s *State) files(places map[string]change) iter.Seq2[store.Event, error] {
 			return true
 		}
 		for {
-			at := r.Mark()
 			record, err := r.Next()
 			switch {
 			case err != nil:
 				yield(store.Event{}, err)
 				return
 			case record.Kind != File:
-				s.keys.history = at
 				yieldUpTo("")
 				return
-			case record.Key != nil && record.Path == store.LevelPath:
-				s.keys.first = record.Key.Modified + 1
-			}
-			if _, isWanted := places[record.Path]; isWanted {
-				places[record.Path] = change{at: at, size: uint32(r.Offset() - at.Offset), isFile: true}
 			}
 			_, isOld := s.changed[record.Path]
 			if !yieldUpTo(record.Path) || !isOld && !yield(s.fileOf(record), nil) {

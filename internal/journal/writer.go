@@ -12,17 +12,20 @@ import (
 )
 
 // One of these lines begins every file. Its number is the version of the format. Version 2 is for data of level 3: an
-// earlier release would skip the attributes of keys, and keys with a lease would never expire. The first checksum continues
-// that of firstLine in both versions, so one byte changes the version of a file.
+// earlier release would skip the attributes of keys, and keys with a lease would never expire. Version 3 is for a segment
+// with several epochs: an earlier release would take all of it for the first one. The first checksum continues that of
+// firstLine in all versions, so one byte changes the version of a file.
 const (
 	firstLine  = "doozer journal 1\n"
 	firstLine2 = "doozer journal 2\n"
+
+	versionAt   = len(firstLine) - 2
+	lastVersion = 3
 )
 
-// MakeVersion2 changes the version of a file whose first line is written.
-func MakeVersion2(file io.WriterAt) error {
-	const at = len(firstLine) - 2
-	_, err := file.WriteAt([]byte{firstLine2[at]}, int64(at))
+// SetVersion changes the version of a file whose first line is written.
+func SetVersion(file io.WriterAt, version int) error {
+	_, err := file.WriteAt([]byte{byte('0' + version)}, int64(versionAt))
 	return err
 }
 

@@ -248,6 +248,9 @@ func DecodeHistoryPart(b []byte) (p HistoryPart, err error) {
 	if since := d.number(); since >= 0 {
 		p.IsLast, p.Since = true, since
 	}
+	if len(d.rest) > 0 {
+		p.Undos = make([]Undo, 0, min(len(d.rest)/32+1, MaxUndos)) // few changes are smaller
+	}
 	for len(d.rest) > 0 {
 		p.Undos = append(p.Undos, Undo{d.number(), Key{Attrs: d.attrs(), Key: d.bytes(), Value: d.bytes()}})
 		d.require(len(p.Undos) <= MaxUndos)

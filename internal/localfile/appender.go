@@ -1,6 +1,7 @@
 package localfile
 
 import (
+	"io"
 	"os"
 	"sync"
 )
@@ -55,4 +56,11 @@ func (a *Appender) Sync() error {
 		return SyncError{err}
 	}
 	return nil
+}
+
+// Rewrite writes a range of a file again, so that the next sync stores it. After a failed sync, the kernel takes the memory
+// with the data for clean: a later sync succeeds without writing it, and a power cut leaves a hole. Tests replace Rewrite.
+var Rewrite = func(file *os.File, from, to int64) error {
+	_, err := io.Copy(io.NewOffsetWriter(file, from), io.NewSectionReader(file, from, max(to-from, 0)))
+	return err
 }

@@ -211,8 +211,11 @@ type PeerNote struct {
 	Epoch     *PeerEpoch `protobuf:"bytes,23,opt,name=epoch" json:"epoch,omitempty"`          // EPOCH
 	// FETCH, PART: see package flow. Releases before 1.4.0 send neither. A PART with an attempt may lack its part: then it
 	// only counts the parts that were sent, of the snapshot at instance.
-	Attempt       *uint64 `protobuf:"varint,24,opt,name=attempt" json:"attempt,omitempty"`
-	Parts         *uint64 `protobuf:"varint,25,opt,name=parts" json:"parts,omitempty"`
+	Attempt *uint64 `protobuf:"varint,24,opt,name=attempt" json:"attempt,omitempty"`
+	Parts   *uint64 `protobuf:"varint,25,opt,name=parts" json:"parts,omitempty"`
+	// FETCH: the sender has all changes up to this rev, so the later ones would do. PART without a part: they are being
+	// collected. Releases before 1.4.0 ignore it, and send a snapshot.
+	After         *uint64 `protobuf:"varint,26,opt,name=after" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +421,13 @@ func (x *PeerNote) GetAttempt() uint64 {
 func (x *PeerNote) GetParts() uint64 {
 	if x != nil && x.Parts != nil {
 		return *x.Parts
+	}
+	return 0
+}
+
+func (x *PeerNote) GetAfter() uint64 {
+	if x != nil && x.After != nil {
+		return *x.After
 	}
 	return 0
 }
@@ -764,9 +774,12 @@ type PeerPart struct {
 	CtlSince *uint64     `protobuf:"varint,15,opt,name=ctl_since,json=ctlSince" json:"ctl_since,omitempty"` // they include the changes in /ctl after this rev, except for pulses
 	// At level 3: a part of the history of keys, see package keyspace. It follows everything else, and the offset counts on
 	// through its changes.
-	KeyHistory    []byte `protobuf:"bytes,11,opt,name=key_history,json=keyHistory" json:"key_history,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeyHistory []byte `protobuf:"bytes,11,opt,name=key_history,json=keyHistory" json:"key_history,omitempty"`
+	// In place of files and history: a piece of a difference, see package journal. The offset counts its bytes.
+	DifferenceSize *uint64 `protobuf:"varint,16,opt,name=difference_size,json=differenceSize" json:"difference_size,omitempty"`
+	Difference     []byte  `protobuf:"bytes,17,opt,name=difference" json:"difference,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PeerPart) Reset() {
@@ -879,6 +892,20 @@ func (x *PeerPart) GetCtlSince() uint64 {
 func (x *PeerPart) GetKeyHistory() []byte {
 	if x != nil {
 		return x.KeyHistory
+	}
+	return nil
+}
+
+func (x *PeerPart) GetDifferenceSize() uint64 {
+	if x != nil && x.DifferenceSize != nil {
+		return *x.DifferenceSize
+	}
+	return 0
+}
+
+func (x *PeerPart) GetDifference() []byte {
+	if x != nil {
+		return x.Difference
 	}
 	return nil
 }
@@ -1709,7 +1736,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xc1\a\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xd7\a\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1737,7 +1764,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\tcommitted\x18\x16 \x01(\x04R\tcommitted\x12,\n" +
 	"\x05epoch\x18\x17 \x01(\v2\x16.doozer.peer.PeerEpochR\x05epoch\x12\x18\n" +
 	"\aattempt\x18\x18 \x01(\x04R\aattempt\x12\x14\n" +
-	"\x05parts\x18\x19 \x01(\x04R\x05parts\"\x9a\x01\n" +
+	"\x05parts\x18\x19 \x01(\x04R\x05parts\x12\x14\n" +
+	"\x05after\x18\x1a \x01(\x04R\x05after\"\x9a\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +
@@ -1782,7 +1810,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x01(\fR\bmessages\x12\x10\n" +
 	"\x03rev\x18\x06 \x01(\x04R\x03rev\x12\x1b\n" +
 	"\tlog_index\x18\a \x01(\x04R\blogIndex\x12\x1c\n" +
-	"\tmutations\x18\b \x03(\fR\tmutations\"\xf4\x02\n" +
+	"\tmutations\x18\b \x03(\fR\tmutations\"\xbd\x03\n" +
 	"\bPeerPart\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12(\n" +
 	"\x04eras\x18\x02 \x03(\v2\x14.doozer.peer.PeerEraR\x04eras\x12\x10\n" +
@@ -1797,7 +1825,11 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	" \x03(\v2\x15.doozer.peer.PeerUndoR\x04undo\x12\x1b\n" +
 	"\tctl_since\x18\x0f \x01(\x04R\bctlSince\x12\x1f\n" +
 	"\vkey_history\x18\v \x01(\fR\n" +
-	"keyHistory\"\x96\x01\n" +
+	"keyHistory\x12'\n" +
+	"\x0fdifference_size\x18\x10 \x01(\x04R\x0edifferenceSize\x12\x1e\n" +
+	"\n" +
+	"difference\x18\x11 \x01(\fR\n" +
+	"difference\"\x96\x01\n" +
 	"\bPeerUndo\x12-\n" +
 	"\x06change\x18\x01 \x01(\v2\x15.doozer.peer.PeerFileR\x06change\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x12\n" +

@@ -8,10 +8,10 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// Length returns the number of files and changes in all parts of the snapshot.
+// Length returns the number of files and changes in all parts of the snapshot, or the size of the difference.
 func (p *Part) Length() int {
 	if p.History == nil {
-		return p.Files
+		return p.Files + p.DifferenceSize
 	}
 	return p.Files + p.History.Changes
 }
@@ -19,7 +19,7 @@ func (p *Part) Length() int {
 // End returns the offset of the next part.
 func (p *Part) End() int {
 	if p.History == nil {
-		return p.Offset + len(p.Content)
+		return p.Offset + len(p.Content) + len(p.Difference)
 	}
 	return p.Offset + len(p.Content) + len(p.History.Undo)
 }
@@ -28,6 +28,9 @@ func (p *Part) End() int {
 func (p *Part) isInRange() bool {
 	filesEnd := p.Offset + len(p.Content)
 	switch {
+	case p.DifferenceSize != 0 || len(p.Difference) > 0:
+		hasFiles := p.Files > 0 || len(p.Content) > 0 || p.History != nil
+		return !hasFiles && len(p.Difference) > 0 && p.End() <= p.DifferenceSize && p.DifferenceSize <= MaxDifference
 	case p.End() > p.Length():
 		return p.End() == p.Offset && len(p.KeyHistory) > 0
 	case filesEnd > p.Files:

@@ -100,6 +100,7 @@ type Fetch struct {
 	Instance uint64 // of the snapshot; 0 means the newest
 	Offset   int    // index of the first file of the part
 	Above    uint64 // the last instance that the sender has applied: it has no use for a snapshot that is not newer
+	After    int64  // the sender has all changes up to this rev, and would take the later ones in place of a snapshot; or 0
 }
 
 // A Part is a part of a snapshot: some of its files, in directory order. The snapshot is the state after its
@@ -117,6 +118,10 @@ type Part struct {
 	// KeyHistory is an encoded [keyspace.HistoryPart]. At level 3, the part that reaches Length has the first one, and
 	// the offset of further parts counts on through their changes.
 	KeyHistory []byte
+
+	// A part of a difference has a piece of its encoding in place of files and history. Offset counts these bytes.
+	DifferenceSize int
+	Difference     []byte
 }
 
 // History has the changes that led to a snapshot. They follow its files, the newest first, and the offset of
@@ -235,8 +240,9 @@ func (k AssembleKind) String() string {
 
 // Limits of notes.
 const (
-	MaxForward   = 16                   // mutations in a Forward
-	MaxRenewals  = wire.MaxPeerRenewals // renewals in a Renew or Renewed
-	MaxPartBytes = 1 << 19              // bytes of paths and bodies in a Part, unless one file is larger
-	MaxPartFiles = 4096                 // files in a Part
+	MaxForward    = 16                   // mutations in a Forward
+	MaxRenewals   = wire.MaxPeerRenewals // renewals in a Renew or Renewed
+	MaxPartBytes  = 1 << 19              // bytes of paths and bodies in a Part, unless one file is larger
+	MaxDifference = 256 << 20            // bytes of a difference
+	MaxPartFiles  = 4096                 // files in a Part
 )

@@ -71,7 +71,7 @@ func checkNote(n *Note) error {
 		{n.Kind > 0 && n.Kind < noteKinds, "kind"},
 		{len(n.Mutations) <= MaxForward, "mutations"},
 		{idsOK(n.Silent) && idsOK(n.Heard), "ids"},
-		{max(n.Fetch.Instance, n.Fetch.Above) <= consensus.MaxInstance && n.Fetch.Offset >= 0, "fetch"},
+		{max(n.Fetch.Instance, n.Fetch.Above) <= consensus.MaxInstance && n.Fetch.Offset >= 0 && n.Fetch.After >= 0, "fetch"},
 		{renewalsOK(n.Renewals), "renewals"},
 		{reportsOK(n.Journals) && n.SyncRev >= 0, "journals"},
 		{confirmationOK(&n.Confirmation), "confirmation"},
@@ -176,6 +176,7 @@ func wireNote(n *Note) *wire.PeerNote {
 		Instance:  optional(n.Fetch.Instance),
 		Offset:    optional(uint64(n.Fetch.Offset)),
 		Above:     optional(n.Fetch.Above),
+		After:     optional(uint64(n.Fetch.After)),
 		Attempt:   optional(n.Sequence.Attempt),
 		Parts:     optional(n.Sequence.Parts),
 		Sync:      optionalFlag(n.Sync),
@@ -240,6 +241,9 @@ func wirePart(p *Part) *wire.PeerPart {
 		Offset:     optional(uint64(p.Offset)),
 		Deleted:    optionalText(p.Deleted),
 		KeyHistory: p.KeyHistory,
+
+		DifferenceSize: optional(uint64(p.DifferenceSize)),
+		Difference:     p.Difference,
 	}
 	for k := range p.Snapshot.Eras {
 		r := &p.Snapshot.Eras[k]
@@ -308,7 +312,7 @@ func (d *Decoder) takeNote(w *wire.PeerNote, link Link) {
 func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 	n := Note{Kind: kind, Mutations: w.Mutations, Silent: w.Silent, Heard: w.Heard, Sync: w.GetSync(), SyncRev: int64(w.GetSyncRev())}
 	ok := w.GetOffset() <= math.MaxInt32
-	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove()}
+	n.Fetch = Fetch{w.GetInstance(), int(w.GetOffset()), w.GetAbove(), int64(w.GetAfter())}
 	n.Sequence.Attempt, n.Sequence.Parts = w.GetAttempt(), w.GetParts()
 	n.Confirmation, n.Epoch = confirmationOf(w), epochOf(w.Epoch)
 	for _, r := range w.Renewals {
@@ -325,7 +329,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 		})
 	}
 	if w.Part != nil {
-		ok = ok && max(w.Part.GetRev(), w.Part.GetFiles(), w.Part.GetOffset(), w.Part.GetChanges()) <= math.MaxInt64/2
+		ok = ok && max(w.Part.GetRev(), w.Part.GetFiles(), w.Part.GetOffset(), w.Part.GetChanges(), w.Part.GetDifferenceSize()) <= math.MaxInt64/2
 		n.Part = partOf(w.Part)
 	}
 	if w.Assemble != nil {
@@ -343,6 +347,7 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 func partOf(w *wire.PeerPart) *Part {
 	p := &Part{Rev: int64(w.GetRev()), Files: int(w.GetFiles()), Offset: int(w.GetOffset()), Deleted: w.GetDeleted()}
 	p.History, p.KeyHistory = historyOf(w), w.KeyHistory
+	p.DifferenceSize, p.Difference = int(w.GetDifferenceSize()), w.Difference
 	p.Snapshot.Instance = w.GetInstance()
 	for _, r := range w.Eras {
 		p.Snapshot.Eras = append(p.Snapshot.Eras, consensus.Era{From: r.GetFrom(), Voters: r.Voters})

@@ -66,6 +66,11 @@ func aNoteOfEach() []Note {
 		Note{Kind: Assembling, Assemble: &Assemble{Kind: AssembleGreeted, Addr: "10.0.0.1:8046", List: list, Journal: &Journal{}}},
 		Note{Kind: Assembling, Assemble: &Assemble{Kind: AssembleGreeted, Addr: "10.0.0.1:8046", List: list, Journal: &Journal{Damaged: true}}},
 		Note{Kind: Assembling, Assemble: &Assemble{Kind: AssembleAccept, Addr: "10.0.0.1:8046", List: list, Ballot: 4, Value: &recovery, Journal: journal}},
+		Note{Kind: EpochOf, Epoch: &EpochState{Number: 3, EpochData: EpochData{Cluster: "C", Rev: 9, Committed: 8}}},
+		Note{Kind: FetchPart, Fetch: Fetch{After: 70}, Sequence: flow.Sequence{Attempt: 7}},
+		Note{Kind: PartOf, Sequence: flow.Sequence{Attempt: 7}, Part: &Part{
+			Snapshot: consensus.Founding(testLink.From), Rev: 77, Offset: 2, DifferenceSize: 9, Difference: []byte("piece"),
+		}},
 	)
 	for k := range notes {
 		notes[k].From, notes[k].To = testLink.From, testLink.To

@@ -34,7 +34,7 @@ func nameBehind(prefix string, key []byte) string {
 		switch {
 		case c == '/':
 			b.WriteByte(':')
-		case 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte(".-_@+=,~", c) >= 0:
+		case isPlain(c):
 			b.WriteByte(c)
 		default:
 			b.WriteByte('%')
@@ -43,6 +43,11 @@ func nameBehind(prefix string, key []byte) string {
 		}
 	}
 	return b.String()
+}
+
+// isPlain reports whether a byte of a key stands for itself in a name.
+func isPlain(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte(".-_@+=,~", c) >= 0
 }
 
 // Key returns the key of a file with this name, either the first or the second. It returns false if no key has the name.
@@ -89,7 +94,7 @@ func KeyOf(path string) (key []byte, ok bool) {
 
 // unescape is the inverse of Name.
 func unescape(name string) ([]byte, bool) {
-	key := make([]byte, 0, len(name))
+	key, isSimple := make([]byte, 0, len(name)), true
 	for i := 0; i < len(name); i++ {
 		switch c := name[i]; c {
 		case ':':
@@ -99,11 +104,11 @@ func unescape(name string) ([]byte, bool) {
 			if err != nil {
 				return nil, false
 			}
-			key = append(key, byte(n))
+			key, isSimple = append(key, byte(n)), false
 			i += 2
 		default:
-			key = append(key, c)
+			key, isSimple = append(key, c), isSimple && isPlain(c)
 		}
 	}
-	return key, len(key) > 0 && Name(key) == name
+	return key, len(key) > 0 && (isSimple || Name(key) == name)
 }

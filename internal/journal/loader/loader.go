@@ -104,7 +104,7 @@ func Load(path, host string, hosts []string, log *slog.Logger) (*Journal, error)
 	if isComplete := j.File.Name() == current && isTornOnly(j.State.Damage); !isComplete {
 		j.releaseDisk()
 	}
-	j.IsBackup = isBackup(j.State, mark)
+	j.IsBackup = j.State.Damage == nil && isBackup(j.State.IsContinued, j.State.Rev == j.State.Begin.Rev, mark)
 	return j, nil
 }
 

@@ -57,7 +57,7 @@ func TestEmptyJournalOfADiskWithAnIdentityIsDamaged(t *testing.T) {
 		mark, err := diskmark.Lock(t.Context(), file, true)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, []error{nil, nil, nil}, []error{mark.Store(diskmark.Mark{ID: id}), mark.Close(), os.WriteFile(file, nil, 0o600)})
-		h, err := Hold(file, slog.New(slog.DiscardHandler))
+		h, err := Hold(file, Config{Log: slog.New(slog.DiscardHandler)})
 		assert.Equal(t, nil, err)
 		h.Close()
 		assert.Equal(t, id != "", h.Damage != nil)

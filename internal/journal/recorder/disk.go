@@ -7,7 +7,6 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/store"
 )
 
 // Writes can wait for the disks of journals, so that they survive a power cut of all hosts. The node beside a journal says to which host the
@@ -42,13 +41,13 @@ func (f *follower) closeMark() {
 // noteDisk is called when the disk has everything up to rev. It counts if the node beside it has marked it for this cluster. Otherwise the
 // journal could go on with the data of an older one, and forget this.
 func (f *follower) noteDisk(mark diskmark.Mark, rev int64) {
-	disk := diskOfHost{mark.Host, mark.Hosts, f.part.cluster, mark.ID}
+	disk := diskOfHost{mark.Host, mark.Hosts, f.cluster.Cluster, mark.ID}
 	switch now := f.disk.Load(); {
 	case mark.Host == "":
 		f.disk.Store(nil)
-	case rev < mark.Least || rev/store.LeapSize != mark.Least/store.LeapSize:
+	case rev < mark.Least || epochOf(rev) != epochOf(mark.Least) || epochOf(rev) != epochOf(f.cluster.Rev):
 		f.disk.Store(nil)
-		if rev/store.LeapSize < mark.Least/store.LeapSize {
+		if epochOf(rev) < epochOf(mark.Least) && !f.followsEpochs() {
 			f.setProblem(errRefused.Error())
 		}
 	case now == nil || *now != disk:

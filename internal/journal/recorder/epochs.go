@@ -1,34 +1,66 @@
 package recorder
 
 import (
-	"errors"
-	"fmt"
 	"math"
-	"os"
-	"slices"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/internal/localfile"
 	"github.com/ha/doozerd/store"
 )
 
 // This file has what a journal does for the epochs of a durable cluster: see doc/dev/epochs.md.
 
+func epochOf(rev int64) int64 { return rev / store.LeapSize }
+
+// followsEpochs reports whether a part can continue in the next epoch. Only a node knows what it has fetched for that.
+func (f *follower) followsEpochs() bool { return f.near != nil && f.cluster.Quorum.Commits() }
+
+// spansEpochs reports whether only epochs may lie between a place and the cluster, and no forced recovery.
+func (f *follower) spansEpochs(end journal.Place) bool {
+	return f.followsEpochs() && end.Rev >= f.cluster.Quorum.Since
+}
+
+// adoptedEnd returns the place at which a part can go on. Its Rev is 0 if there is none. found may be nil.
+func (f *follower) adoptedEnd(found *Found) (end journal.Place, err error) {
+	if found == nil || !found.IsWhole() || found.End.Cluster != f.cluster.Cluster && !found.IsContinued() {
+		return end, nil
+	}
+	end = found.End
+	if !f.mayGoOn(end) && f.spansEpochs(end) && f.isOfThisLine(found) {
+		end, err = f.endOfAdopted(f.File)
+	}
+	if err != nil || !f.mayGoOn(end) {
+		return journal.Place{}, err
+	}
+	return end, nil
+}
+
+// epochBegunBy returns the id of the epoch whose first change is ev, or "" unless that epoch continues the part and
+// leads to the cluster. The caller holds f.mu.
+func (f *follower) epochBegunBy(ev *store.Event) string {
+	end, origin := f.part.end, ctl.ParseOrigin(ev.Body)
+	if !f.spansEpochs(end) || ev.Path != ctl.OriginPath || len(origin) == 0 || !origin[:1].Includes(end.Cluster, end.Change) {
+		return ""
+	}
+	epoch, _ := f.cluster.line().InEpochOf(ev.Rev)
+	return epoch.Cluster
+}
+
 // isOfThisLine reports whether a part is of an epoch of the durable cluster that is followed.
-func (f *follower) isOfThisLine(found *foundPart) bool {
+func (f *follower) isOfThisLine(found *Found) bool {
 	identity := f.cluster.Quorum.Identity
-	return identity != "" && (found.identity == identity || found.header.Cluster == identity)
+	return identity != "" && (found.Identity == identity || found.Header.Cluster == identity)
 }
 
 // mayHaveReported returns the highest rev that the disk may have reported under its present identity. found may be nil.
-func (f *follower) mayHaveReported(found *foundPart) int64 {
+func (f *follower) mayHaveReported(found *Found) int64 {
 	if f.highest > 0 {
 		return f.highest
 	}
-	isIntact := found != nil && found.isWhole() && found.end.Offset > found.stateSize // a backup ends with its state
-	if isIntact && (found.header.Cluster == f.cluster.Cluster || f.isOfThisLine(found)) {
-		return found.end.rev
+	isIntact := found != nil && found.IsWhole() && found.IsContinued()
+	if isIntact && (found.End.Cluster == f.cluster.Cluster || f.isOfThisLine(found)) {
+		return found.End.Rev
 	}
 	return math.MaxInt64
 }
@@ -45,84 +77,4 @@ func (f *follower) keepIdentity(mark diskmark.Mark, rev int64) (diskmark.Mark, e
 	}
 	f.reported = 0
 	return mark, nil
-}
-
-// adoptedUpTo returns the last rev that the cluster has kept of the epoch of a rev, or 0 if it has kept none.
-func (f *follower) adoptedUpTo(rev int64) int64 {
-	epoch := rev / store.LeapSize
-	if epoch >= f.cluster.Rev/store.LeapSize {
-		return math.MaxInt64
-	}
-	for _, a := range f.cluster.Origin {
-		switch {
-		case a.Rev/store.LeapSize == epoch:
-			return a.Rev
-		case a.Rev/store.LeapSize < epoch:
-			return 0
-		}
-	}
-	return math.MaxInt64 // the origin does not reach back so far
-}
-
-// dropTails removes the changes that no later epoch has adopted from the old parts. No client has seen them.
-func (f *follower) dropTails() {
-	if !f.cluster.Quorum.Commits() {
-		return
-	}
-	parts, err := Parts(f.File)
-	for _, name := range slices.Backward(parts) {
-		if rev := revInName(name); name != f.File && rev > f.adoptedUpTo(rev) && rev >= f.cluster.Quorum.Since {
-			err = errors.Join(err, f.dropTail(name, rev))
-		}
-	}
-	if err != nil {
-		f.warnf("the old segments may have changes that never took effect: %v", err)
-	}
-}
-
-func (f *follower) dropTail(name string, rev int64) error {
-	found, err := examine(name, "", func(string) bool { return false })
-	if err != nil || found == nil || !f.isOfThisLine(found) || found.end.rev != rev { // it may be a file of the operator
-		return err
-	}
-	end, err := endAt(name, f.adoptedUpTo(rev))
-	if err != nil {
-		return err
-	}
-	if end.rev > 0 {
-		if err := os.Truncate(name, end.Offset); err != nil {
-			return err
-		}
-		if _, err := localfile.Keep(name, fmt.Sprintf("%s.%d", f.File, end.rev)); err != nil {
-			return err
-		}
-	}
-	if found.change > end.rev {
-		f.logf("the changes after rev %d in %s were never committed, and are dropped", end.rev, name)
-	}
-	if err := os.Remove(name); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// endAt returns the last place up to a rev in a part that has later ones. Its rev is 0 if the part begins later.
-func endAt(name string, rev int64) (end place, err error) {
-	file, err := localfile.Open(name)
-	if err != nil {
-		return end, err
-	}
-	defer file.Close()
-	r, err := journal.NewReader(file)
-	for err == nil {
-		var record journal.Record
-		switch record, err = r.Next(); {
-		case err != nil || record.Kind == journal.File:
-		case record.Rev > rev:
-			return end, nil
-		case !record.More:
-			end = place{Mark: r.Mark(), rev: record.Rev}
-		}
-	}
-	return end, err
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -35,11 +34,11 @@ func TestDiskThatHasLostDataGetsANewIdentity(t *testing.T) {
 			r.stop()
 			_, err := diskmark.Beside(file).UpdateMark(func(diskmark.Mark) diskmark.Mark { return diskmark.Mark{Host: host, ID: "OLD"} })
 			assert.Equal(t, nil, err)
-			found, err := examine(file, "", func(string) bool { return false })
+			found, err := examine(file, nil)
 			assert.Equal(t, nil, err)
 			content, err := os.ReadFile(file)
 			assert.Equal(t, nil, err)
-			assert.Equal(t, nil, os.WriteFile(file, change(content, found.stateSize), fileMode))
+			assert.Equal(t, nil, os.WriteFile(file, change(content, found.StateSize), fileMode))
 
 			r = c.record(file, nil)
 			r.expect(begins, goesOn)
@@ -50,14 +49,14 @@ func TestDiskThatHasLostDataGetsANewIdentity(t *testing.T) {
 	}
 }
 
-func TestTailsThatNoEpochHasAdoptedAreDropped(t *testing.T) {
+func TestTailsThatNoEpochHasAdoptedAreSetAside(t *testing.T) {
 	const epoch = store.LeapSize
 	file := journalIn(t)
 	record := func(identity string) ctl.Quorum {
 		return ctl.Quorum{Mode: ctl.QuorumOn, Identity: identity, Since: 1, Current: []ctl.Disk{{ID: "D", Addr: host}}}
 	}
 	segment := func(identity string, first, last int64) string {
-		p, err := createPart(fmt.Sprintf("%s.%d", file, last), journal.Record{Cluster: "EPOCH"})
+		p, err := createPart(fmt.Sprintf("%s.%d", file, last), journal.Record{Cluster: []string{"A", "X", "B"}[epochOf(first)]})
 		assert.Equal(t, nil, err)
 		defer p.close()
 		assert.Equal(t, nil, p.write(journal.Record{Kind: journal.File, Rev: 1, Path: ctl.QuorumPath, Body: []byte(record(identity).String())}))
@@ -80,6 +79,10 @@ func TestTailsThatNoEpochHasAdoptedAreDropped(t *testing.T) {
 	assert.Equal(t, []string{file + ".3", foreign, whole}, partsOf(t, file))
 	revs, _ := revsOf(t, file)
 	assert.Equal(t, []int64{2, 3, 2*epoch + 1}, revs)
+	for last, want := range map[int64][]int64{5: {4, 5}, 7: {6, 7}, epoch + 2: {epoch + 1, epoch + 2}} {
+		revs, _ := revsOf(t, fmt.Sprint(file, droppedInfix, last))
+		assert.Equal(t, want, revs)
+	}
 }
 
 // The disk had reported pulses, which no journal has, so it seemed to have lost data. A single host never wrote again.
@@ -90,7 +93,7 @@ func TestDiskKeepsItsIdentityAfterAFailedSync(t *testing.T) {
 	defer replaceDisk(func(f *os.File) error {
 		info, err := f.Stat()
 		switch {
-		case err != nil || filepath.Ext(f.Name()) != newSuffix: // the current part was opened under that name
+		case err != nil || info.IsDir() || filepath.Ext(f.Name()) == ".disk":
 		case fails.Swap(false):
 			return errors.Join(syscall.EIO, f.Truncate(synced.Load()))
 		default:
@@ -130,12 +133,12 @@ func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
 	assert.Equal(t, nil, s.Install(b))
 	c := startCluster(t, 10)
 	c.shown.Store(s)
-	adopted := func() int64 {
+	hasTail := func() bool {
 		d, err := clientSource{c.client()}.Describe(t.Context())
 		assert.Equal(t, nil, err)
-		return (&follower{cluster: d}).adoptedUpTo(epoch + 5)
+		return (&follower{cluster: d}).mayHaveTail(epoch + 5)
 	}
-	assert.Equal(t, int64(math.MaxInt64), adopted())
+	assert.Equal(t, false, hasTail())
 	s.Apply(store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: fmt.Appendf(nil, "B %d\nA 3\n", epoch+2)}.Append(nil))
-	assert.Equal(t, int64(epoch+2), adopted())
+	assert.Equal(t, true, hasTail())
 }

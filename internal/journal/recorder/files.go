@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/ha/doozerd/internal/localfile"
@@ -19,6 +20,21 @@ const (
 	changesSuffix = ".changes"
 	lockSuffix    = ".lock"
 )
+
+// Files that are no part of the journal have one of these between its name and their last rev. They are kept as long as
+// old parts.
+const (
+	droppedInfix = ".dropped-" // a tail that no epoch has adopted
+	corruptInfix = ".corrupt-" // a part whose data had another digest than the cluster's
+)
+
+// isSetAside reports whether name is such a file of a journal.
+func isSetAside(journal, name string) bool {
+	return slices.ContainsFunc([]string{droppedInfix, corruptInfix}, func(infix string) bool {
+		rev, found := strings.CutPrefix(name, journal+infix)
+		return found && oldSuffix().MatchString("."+rev)
+	})
+}
 
 // oldSuffix is that of an old part: its last rev. A number follows if there are several. It is compiled when it is first used, because
 // each run of doozer would pay for it otherwise.
@@ -60,6 +76,15 @@ func Parts(file string) ([]string, error) {
 		names = append(names, file)
 	}
 	return names, nil
+}
+
+// PartsAfter is Parts without the old ones that end at or before a rev.
+func PartsAfter(file string, rev int64) ([]string, error) {
+	parts, err := Parts(file)
+	for len(parts) > 1 && revInName(parts[0]) <= rev {
+		parts = parts[1:]
+	}
+	return parts, err
 }
 
 // revInName returns the rev after which an old part is named, or 0.

@@ -51,9 +51,6 @@ const (
 	// collecting: it is FILE.changes. There is no current part that can go on. The changes wait there for a new one.
 	collecting phase = iota
 
-	// copied: it is FILE.new, a copy of the current part, which replaces that as soon as it is stored.
-	copied
-
 	// recording: it is the current part, FILE, and this process has stored it. Only then is anything reported as stored.
 	recording
 )
@@ -72,12 +69,14 @@ type follower struct {
 	hurry   chan struct{} // has an element when somebody begins to wait for the disks
 	stored  chan struct{} // has an element if somebody waits for what was stored
 	built   chan *newPart // a new part with its state, or an error
+	damaged chan damage   // what check has found
 
 	// Used only by the goroutine that stores.
 	phase      phase
 	reported   int64     // see mayHaveReported; 0 once there is a current part
 	isBuilding bool      // a new part is being made
 	buildAfter time.Time // no new part is begun before
+	isDamaged  bool      // the current part is: see check
 	successor  *newPart  // takes the place of part as soon as it can; or nil
 	resumedAt  int64     // the rev of a part that goes on, until the log says so
 	cleaned    time.Time
@@ -94,28 +93,25 @@ type follower struct {
 }
 
 // open decides what to do with the journal that is there, and opens the part in which the changes are written.
-func (f *follower) open() error {
+func (f *follower) open(ctx context.Context) error {
 	f.removeTemporary()
 	f.durable.Store(0)
 	f.disk.Store(nil)
 	if f.goOn() {
 		return nil
 	}
-	found, err := examine(f.File, f.File+newSuffix, f.mayGoOn)
+	found, err := examine(f.File, f.Loaded())
 	if err != nil {
 		return err
 	}
 	f.reported = f.mayHaveReported(found)
-	if found != nil && f.mayGoOn(found.header.Cluster) && found.isWhole() {
-		f.phase = copied
-		if f.part, err = found.resume(f.File + newSuffix); err != nil {
-			return err
-		}
-		f.seen, f.index, f.resumedAt = f.part.rev, f.part.logIndex, f.part.rev
-		return nil
-	}
-	if found != nil {
-		found.close()
+	end, err := f.adoptedEnd(found)
+	switch {
+	case err != nil:
+		return err
+	case end.Rev > 0:
+		return f.withDisk(ctx, func(mark diskmark.Mark) error { return f.resume(found, end, mark) })
+	case found != nil:
 		f.replace(found)
 	}
 	f.seen = f.cluster.Rev
@@ -125,48 +121,65 @@ func (f *follower) open() error {
 	return f.part.endState(journal.Record{Kind: journal.StateEnd, Rev: f.seen, Time: time.Now()})
 }
 
-// goOn goes on with the current part where this process has stored it last. It returns false if that is impossible.
+// goOn goes on with the current part that this process has written. It returns false if that is impossible.
 func (f *follower) goOn() bool {
 	p := f.current
 	f.current = nil
 	if p == nil {
 		return false
 	}
-	if !f.mayGoOn(p.cluster) || !p.isInPlace() || p.goOn(*p.stored.Load()) != nil {
+	if !f.mayGoOn(p.end) || !p.isInPlace() || p.goOn() != nil {
 		p.close()
 		return false
 	}
+	if p.end.Cluster != f.cluster.Cluster { // the next power cut relies on records that nobody has read for long
+		f.checked = time.Time{}
+	}
+	f.continueWith(p)
+	return true
+}
+
+// continueWith makes p, which the disk has, the part to which the changes are written.
+func (f *follower) continueWith(p *part) {
 	f.phase, f.part, f.seen, f.index, f.resumedAt = recording, p, p.rev, p.logIndex, p.rev
 	f.durable.Store(p.rev)
-	return true
+	f.noteWorks()
 }
 
 func (f *follower) header() journal.Record {
 	return journal.Record{Cluster: f.cluster.Cluster, Name: f.cluster.Name, Time: time.Now()}
 }
 
-func (f *follower) mayGoOn(cluster string) bool { return cluster == f.cluster.Cluster && !f.missed }
+// mayGoOn reports whether the next changes of the cluster can follow a place.
+func (f *follower) mayGoOn(end journal.Place) bool {
+	isAdopted := end.Cluster == f.cluster.Cluster || f.spansEpochs(end) && f.cluster.line().Includes(end.Cluster, end.Change)
+	return isAdopted && !f.missed && !f.cluster.IsMismatch
+}
 
 // replace decides under which name a part is kept that cannot be continued, and logs the reason.
-func (f *follower) replace(found *foundPart) {
-	f.former = fmt.Sprintf("%s.%d", f.File, found.end.rev)
-	switch ours := found.header.Cluster == f.cluster.Cluster; {
-	case !found.isWhole():
-		f.warnf("%s: %v: the journal begins again", f.File, found.damage)
+func (f *follower) replace(found *Found) {
+	end := found.End
+	f.former = fmt.Sprintf("%s.%d", f.File, end.Rev)
+	switch ours := end.Cluster == f.cluster.Cluster; {
+	case !found.IsWhole():
+		f.warnf("%s: %v: the journal begins again", f.File, found.Damage)
+	case f.cluster.IsMismatch:
+		f.former = fmt.Sprintf("%s%s%d", f.File, corruptInfix, end.Rev)
+		f.warnf("%s differs from the data of the cluster: the journal begins again, and the file is kept as %s", f.File, f.former)
 	case ours:
-		f.warnf("the servers' history does not reach back to rev %d: the journal begins again, without the changes since", found.end.rev)
+		f.warnf("the servers' history does not reach back to rev %d: the journal begins again, without the changes since", end.Rev)
 	case f.isOfThisLine(found): // the next epoch: dropTails removes what it has not adopted
-	case f.cluster.Origin.Includes(found.header.Cluster, found.change):
-		f.logf("the cluster %s has taken over all data of %s: the journal begins again", f.cluster.Cluster, found.header.Cluster)
+	case f.cluster.Origin.Includes(end.Cluster, end.Change):
+		f.logf("the cluster %s has taken over all data of %s: the journal begins again", f.cluster.Cluster, end.Cluster)
 	default:
-		f.former = fmt.Sprintf("%s.%s-%d", f.File, localfile.PlainID(found.header.Cluster), found.end.rev)
-		f.warnf("WARNING: %s has data of another cluster, %s, which this one, %s, has not taken over. It is kept as %s", f.File, found.header.Cluster, f.cluster.Cluster, f.former)
+		f.former = fmt.Sprintf("%s.%s-%d", f.File, localfile.PlainID(end.Cluster), end.Rev)
+		f.warnf("WARNING: %s has data of another cluster, %s, which this one, %s, has not taken over. It is kept as %s", f.File, end.Cluster, f.cluster.Cluster, f.former)
 		kept := f.former
 		f.kept.Store(&kept)
 		return
 	}
-	if found.header.Cluster == f.cluster.Cluster {
-		f.least = found.end.rev
+	if end.Cluster == f.cluster.Cluster {
+		f.least = end.Rev
 	}
 }
 
@@ -214,7 +227,7 @@ func (f *follower) close() {
 	default:
 	}
 	f.successor.discard()
-	if f.phase == recording && !f.part.doubtful {
+	if f.phase == recording && !f.part.doubtful.Load() {
 		f.current = f.part
 	} else {
 		f.part.close()
@@ -289,12 +302,15 @@ func (f *follower) recordAll(events []store.Event) error {
 
 // recordOne records an event. The caller holds f.mu.
 func (f *follower) recordOne(ev *store.Event) error {
-	if ev.Rev/store.LeapSize > f.seen/store.LeapSize {
-		return errLeap
+	epoch := ""
+	if epochOf(ev.Rev) > epochOf(f.seen) {
+		if epoch = f.epochBegunBy(ev); epoch == "" {
+			return errLeap
+		}
 	}
 	if !store.IsPulse(ev.Path) {
 		record := recordOf(ev)
-		record.Committed = f.newlyCommitted()
+		record.Cluster, record.Committed = epoch, f.newlyCommitted()
 		if err := f.part.write(record); err != nil {
 			return err
 		}

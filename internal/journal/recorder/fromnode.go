@@ -27,6 +27,9 @@ type Node interface {
 	// LastCommitted returns the rev of a recent change that a quorum of the disks has, or 0.
 	LastCommitted() int64
 
+	// Fetched says how the node has last caught up, until the journal has stored that.
+	Fetched() journal.Fetched
+
 	// NoteOwnJournal takes a report. It does not wait for the loop of the node.
 	NoteOwnJournal(r *wire.JournalReport)
 
@@ -43,11 +46,12 @@ func FromNode(n Node, others func(context.Context) (Source, error)) func(context
 }
 
 type nodeSource struct {
-	node    Node
-	others  func(context.Context) (Source, error)
-	cluster string                  // as Describe has found it
-	arrived chan struct{}           // has an element if there may be events to take
-	open    atomic.Pointer[backlog] // the last one that has followed history; nil before the first
+	node       Node
+	others     func(context.Context) (Source, error)
+	cluster    string                  // as Describe has found it
+	isMismatch bool                    // likewise
+	arrived    chan struct{}           // has an element if there may be events to take
+	open       atomic.Pointer[backlog] // the last one that has followed history; nil before the first
 }
 
 var errNoCluster = errors.New("the node is looking for its cluster")
@@ -61,7 +65,10 @@ func (s *nodeSource) Describe(context.Context) (d Description, err error) {
 	origin, _, _ := tree.Get(ctl.OriginPath)
 	name, _, _ := tree.Get(namePath)
 	quorum, _, _ := tree.Get(ctl.QuorumPath)
-	return Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Quorum: ctl.ParseQuorum(string(quorum)), Rev: tree.Rev()}, nil
+	d = Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Quorum: ctl.ParseQuorum(string(quorum)), Rev: tree.Rev()}
+	d.IsMismatch = s.node.Fetched().IsMismatch
+	s.isMismatch = d.IsMismatch
+	return d, nil
 }
 
 func (s *nodeSource) Rev(context.Context) (int64, error) {
@@ -156,8 +163,12 @@ func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[
 		b := &backlog{arrived: s.arrived, ended: make(chan struct{}), limit: int(min(maxBacklog, s.node.Applied().HistoryBytes()))}
 		watcher, now := s.node.Applied().Watch(allFiles, rev, b.add)
 		defer watcher.Cancel()
+		if s.hasChanged() {
+			yield(nil, errChanging)
+			return
+		}
 		for rev <= now.Rev() {
-			events, next, err := s.node.Applied().OwnEvents(allFiles, rev, now.Rev(), historyPart)
+			events, next, err := s.events(rev, now.Rev())
 			if errors.Is(err, store.ErrTooLate) {
 				if next, err = s.askOthers(ctx, rev, now.Rev(), yield); next == 0 && err == nil {
 					return
@@ -174,10 +185,43 @@ func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[
 		case <-b.ended:
 		case <-ctx.Done():
 		}
-		if err := b.end(); err != nil {
+		if err := b.end(); err != nil && !s.isDurable() { // otherwise, the next call finds what the node has fetched
 			yield(nil, err)
 		}
 	}
+}
+
+// isDurable reports whether the cluster has a disk quorum now. A new one gets that after Describe.
+func (s *nodeSource) isDurable() bool {
+	record, _, _ := s.node.Applied().Snapshot().Get(ctl.QuorumPath)
+	return ctl.ParseQuorum(string(record)).Commits()
+}
+
+// hasChanged reports whether the node of a durable cluster has left its epoch, or has found its data to be wrong.
+func (s *nodeSource) hasChanged() bool {
+	if !s.isDurable() {
+		return false
+	}
+	cluster, _ := s.node.Tree()
+	return cluster != s.cluster || s.node.Fetched().IsMismatch && !s.isMismatch
+}
+
+// events returns some events from one rev up to another, and the rev behind them. A durable cluster needs no log indexes,
+// so the history that has come with a snapshot counts, too.
+func (s *nodeSource) events(from, to int64) (events []store.Event, next int64, err error) {
+	events, next, err = s.node.Applied().OwnEvents(allFiles, from, to, historyPart)
+	if err == nil || !s.isDurable() {
+		return events, next, err
+	}
+	fetched := s.node.Fetched()
+	if s.hasChanged() {
+		return nil, from, errChanging
+	}
+	if fetched.After < from && from <= fetched.Rev && fetched.Rev <= to {
+		k, _ := slices.BinarySearchFunc(fetched.Events, from, func(e store.Event, rev int64) int { return cmp.Compare(e.Rev, rev) })
+		return fetched.Events[k:], fetched.Rev + 1, nil
+	}
+	return s.node.Applied().Events(allFiles, from, to, historyPart)
 }
 
 // askPatience is how long another member may take to send what the history of this node lacks.

@@ -48,7 +48,7 @@ func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark,
 			n.err = n.sync()
 			break
 		}
-		n.mark, n.err = n.copyChanges(from, n.mark, size)
+		n.mark, n.err = n.copyFrom(from, n.mark, size)
 	}
 	return n
 }
@@ -91,7 +91,7 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 		case n.stateRev < mark.Least:
 			return errMarked
 		}
-		if err := f.part.sync(); err != nil {
+		if err := f.completePart(n.stateRev); err != nil {
 			return err
 		}
 		if mark, n.err = f.keepIdentity(mark, f.seen); n.err == nil {
@@ -104,6 +104,10 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	}
 	if n.err != nil {
 		n.discard()
+		if f.phase == recording && f.makeRoom(n.err) {
+			f.buildAfter = time.Time{}
+			return nil
+		}
 		if f.phase == collecting {
 			return n.err
 		}
@@ -113,6 +117,7 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	f.part.close()
 	f.removeTemporary()
 	f.part, f.phase, f.dirty, f.buildAfter = n.part, recording, false, time.Time{}
+	f.isDamaged, f.checked = false, time.Now()
 	f.missed, f.pause, f.failure = false, minPause, "" // it works
 	if err := f.storeName(); err != nil {
 		return err
@@ -124,16 +129,27 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	return nil
 }
 
+// completePart stores the part, and makes it say that it has everything up to rev. Otherwise readers would see a gap
+// before the next one.
+func (f *follower) completePart(rev int64) error {
+	if f.part.rev < rev {
+		if err := f.writePosition(f.part); err != nil {
+			return err
+		}
+	}
+	return f.part.sync()
+}
+
 // publish completes a new part and gives it the name of the current one. The old one keeps another name. There is a current part at
 // every moment.
 func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
-	if _, err := n.copyChanges(f.part, n.mark, f.part.w.Size()); err != nil {
+	if _, err := n.copyFrom(f.part, n.mark, f.part.w.Size()); err != nil {
 		return err
 	}
 	if err := f.writePosition(n.part); err != nil {
 		return err
 	}
-	if mark.ID != "" && n.w.Size() == n.stateSize { // otherwise it would look like a backup
+	if (mark.ID != "" || f.Durable) && n.w.Size() == n.stateSize { // otherwise it would look like a backup
 		if err := n.write(f.position()); err != nil {
 			return err
 		}
@@ -162,10 +178,10 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 
 // storeName makes the disk store that the part is the current one. Before that, a power cut can bring the former one back.
 func (f *follower) storeName() error {
-	f.part.doubtful = true
+	f.part.doubtful.Store(true)
 	if err := localfile.SyncDirectory(filepath.Dir(f.File)); err != nil {
 		return err
 	}
-	f.part.doubtful = false
+	f.part.doubtful.Store(false)
 	return nil
 }

@@ -5,34 +5,34 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/localfile"
 )
 
 // A part is a file that this process writes.
 type part struct {
-	name       string
-	isNew      bool   // it is not the current part yet
-	cluster    string // id of the cluster whose data it has
-	file       *os.File
-	out        *localfile.Appender
-	w          *journal.Writer // writes to out
-	stateSize  int64           // with the state alone
-	rev        int64           // of the last record
-	logIndex   uint64          // of the last record; 0 if it is unknown
-	end        place           // behind the last record that does not end within a transaction
-	isVersion2 bool            // it is known to be
-	committed  int64           // the highest Committed that this process has written
+	name      string
+	isNew     bool // it is not the current part yet
+	file      *os.File
+	out       *localfile.Appender
+	w         *journal.Writer // writes to out
+	stateSize int64           // with the state alone
+	rev       int64           // of the last record
+	logIndex  uint64          // of the last record; 0 if it is unknown
+	end       journal.Place   // behind the last record that does not end within a transaction
+	version   int             // of the format
+	committed int64           // the highest Committed that this process has written
 
-	stored   atomic.Pointer[place] // up to where the disk has the file; nil before the first sync
-	took     time.Duration         // of the last sync
-	doubtful bool                  // a sync has failed, so what is read from the file may not be on the disk
-	mutation int64                 // moving average of the bytes of one mutation
-	reserved int64                 // up to here, the file has space for more changes; 0 if it has none
+	syncing  sync.Mutex
+	stored   atomic.Pointer[journal.Place] // up to where the disk has the file; nil before the first sync
+	took     time.Duration                 // of the last sync
+	doubtful atomic.Bool                   // a sync has failed, so what is read from the file may not be on the disk
+	reserved int64                         // up to here, the file has space for more changes; 0 if it has none
+	mutation int64                         // moving average of the bytes of one mutation
 }
 
 const (
@@ -49,20 +49,13 @@ const (
 	averagedOver  = 8
 )
 
-// A place is in a part, between two records and outside of transactions. The records before have everything up to rev.
-type place struct {
-	journal.Mark
-	rev      int64
-	logIndex uint64 // of that rev; 0 if it is unknown
-}
-
 // createPart begins a new file.
 func createPart(name string, header journal.Record) (*part, error) {
 	file, err := createFile(name)
 	if err != nil {
 		return nil, err
 	}
-	p := &part{name: name, isNew: true, cluster: header.Cluster, file: file, out: localfile.NewAppender(file)}
+	p := &part{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
 	if p.w, err = journal.NewWriter(p.out, header); err != nil {
 		p.close()
 		return nil, err
@@ -74,19 +67,25 @@ func createFile(name string) (*os.File, error) {
 	return localfile.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
 }
 
-// makeVersion2 is called before a record of level 3 is written. The sync that stores the record stores the version, too.
-func (p *part) makeVersion2() error {
+// raiseVersion is called before a record of a later version is written. The sync that stores a record of level 3 stores
+// its version, too. That of an epoch must be stored first, because an earlier release would misread the record.
+func (p *part) raiseVersion(version int) error {
 	if err := p.w.Flush(); err != nil {
 		return err
 	}
-	err := journal.MakeVersion2(p.file)
-	p.isVersion2 = err == nil
+	err := journal.SetVersion(p.file, version)
+	if err == nil && version > 2 && !p.isNew {
+		err = p.syncFile()
+	}
+	if err == nil {
+		p.version = version
+	}
 	return err
 }
 
 func (p *part) write(r journal.Record) error {
-	if r.Key != nil && !p.isVersion2 {
-		if err := p.makeVersion2(); err != nil {
+	if version := r.Version(); version > p.version {
+		if err := p.raiseVersion(version); err != nil {
 			return err
 		}
 	}
@@ -100,7 +99,7 @@ func (p *part) write(r journal.Record) error {
 		if r.Kind == journal.Set {
 			p.mutation += (min(p.w.Size()-p.end.Offset, reserveSize) - p.mutation) / averagedOver
 		}
-		p.end = place{p.w.Mark(), r.Rev, r.LogIndex}
+		p.end = p.end.After(&r, p.w.Mark())
 	}
 	return err
 }
@@ -126,17 +125,25 @@ func (p *part) hasGrown(minChanges int64) bool {
 	return p.w.Size()-p.stateSize > max(minChanges, 2*p.stateSize)
 }
 
-// copyChanges copies the changes that another part has from a mark up to a size, if they are newer than this part. It returns the mark
-// behind them.
-func (p *part) copyChanges(from *part, mark journal.Mark, size int64) (journal.Mark, error) {
-	r := journal.ReadFrom(io.NewSectionReader(from.file, mark.Offset, size-mark.Offset), mark)
+// copyFrom copies the changes that another part has from a mark up to a size. It returns the mark behind them.
+func (p *part) copyFrom(from *part, mark journal.Mark, size int64) (journal.Mark, error) {
+	mark, err := p.copyChanges(io.NewSectionReader(from.file, mark.Offset, size-mark.Offset), mark)
+	if err != nil {
+		err = fmt.Errorf("%s: %w", from.name, err)
+	}
+	return mark, err
+}
+
+// copyChanges copies the changes that begin at a mark, if they are newer than this part.
+func (p *part) copyChanges(from io.Reader, mark journal.Mark) (journal.Mark, error) {
+	r := journal.ReadFrom(from, mark)
 	for {
 		record, err := r.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			return r.Mark(), nil
 		case err != nil:
-			return mark, fmt.Errorf("%s: %w", from.name, err)
+			return mark, err
 		case record.Rev <= p.rev:
 			continue
 		}
@@ -181,17 +188,29 @@ func (p *part) close() {
 }
 
 // syncTo stores the part up to a place. What is behind it may be written meanwhile.
-func (p *part) syncTo(end place) error {
+func (p *part) syncTo(end journal.Place) error {
 	begin := time.Now()
-	err := p.out.Sync()
+	err := p.syncFile()
 	p.took = time.Since(begin)
-	if err != nil {
-		p.doubtful = p.doubtful || errors.As(err, new(localfile.SyncError))
-		return err
+	if err == nil {
+		p.stored.Store(&end)
 	}
-	p.stored.Store(&end)
-	return nil
+	return err
 }
+
+// syncFile fails for good after the first failure. The kernel reports that only once, and two goroutines may sync.
+func (p *part) syncFile() error {
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
+	if p.doubtful.Load() {
+		return errDoubtful
+	}
+	err := p.out.Sync()
+	p.doubtful.Store(errors.As(err, new(localfile.SyncError)))
+	return err
+}
+
+var errDoubtful = errors.New("an earlier sync has failed")
 
 // storedSize returns up to which size the disk has the file.
 func (p *part) storedSize() int64 {
@@ -211,116 +230,29 @@ func (p *part) isInPlace() bool {
 	return err == nil && os.SameFile(here, there)
 }
 
-// goOn makes the part end at a place, where the next records are written.
-func (p *part) goOn(at place) error {
+// continueAt makes the next records follow a place.
+func (p *part) continueAt(at journal.Place) {
+	p.out.MoveTo(at.Offset)
+	p.w, p.rev, p.logIndex, p.end = at.Append(p.out), at.Rev, at.LogIndex, at
+}
+
+// cutAt makes the part end at a place. The caller syncs it before it writes more: otherwise, a power cut could mix old and
+// new records.
+func (p *part) cutAt(at journal.Place) error {
 	if err := p.file.Truncate(at.Offset); err != nil {
 		return err
 	}
-	p.out.MoveTo(at.Offset)
-	p.w, p.rev, p.logIndex, p.end, p.reserved = at.Append(p.out), at.rev, at.logIndex, at, 0
+	p.continueAt(at)
+	p.reserved = 0
 	return nil
 }
 
-// A foundPart is the current part as a file that this process has not stored itself.
-type foundPart struct {
-	header    journal.Record
-	identity  string               // of its durable cluster, or ""
-	stateSize int64                // with the state alone; 0 if the state is incomplete
-	end       place                // of the last complete transaction
-	hasLevel3 bool                 // of the complete transactions
-	change    int64                // rev of the last change, or of the state
-	damage    *journal.DamageError // or nil
-	copy      *os.File             // has the same content, or is nil
-}
-
-// examine reads and checks a whole part. It returns nil if the file is missing or empty. If the part may go on, it is copied to a new file.
-//
-// Nobody knows whether the disk has what is read from the file. After a failed write, the kernel takes the memory with the data for clean:
-// a later sync succeeds without writing it, and a power cut leaves a hole. A copy that was synced is on the disk, and this process has seen
-// it. That needs no special call, so it holds for each system and file system.
-func examine(name, copyName string, mayGoOn func(cluster string) bool) (found *foundPart, err error) {
-	file, err := localfile.Open(name)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	if info, err := file.Stat(); err != nil || info.Size() == 0 {
-		return nil, err
-	}
-	found = &foundPart{}
-	r, err := journal.NewReader(file)
-	if err == nil && mayGoOn(r.Header().Cluster) {
-		r, err = found.copyFrom(file, copyName)
-	}
-	if err == nil {
-		found.header = r.Header()
-		err = found.readAll(r)
-	}
-	if errors.Is(err, io.EOF) || errors.As(err, &found.damage) {
-		return found, nil
-	}
-	found.close()
-	return nil, fmt.Errorf("%s: %w", name, err)
-}
-
-// copyFrom returns a reader of the file that copies what it reads.
-func (f *foundPart) copyFrom(file *os.File, name string) (r *journal.Reader, err error) {
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return nil, err
-	}
-	if f.copy, err = createFile(name); err != nil {
-		return nil, err
-	}
-	return journal.NewReader(io.TeeReader(file, f.copy))
-}
-
-func (f *foundPart) readAll(r *journal.Reader) error {
-	for {
-		record, err := r.Next()
-		if err != nil {
+// goOn makes the disk have all of a part that this process has stored before. What cannot be stored is cut off.
+func (p *part) goOn() error {
+	if isComplete := p.w.Size() == p.end.Offset && p.w.Flush() == nil; !isComplete {
+		if err := p.cutAt(*p.stored.Load()); err != nil {
 			return err
 		}
-		if record.Path == ctl.QuorumPath {
-			f.identity = ctl.ParseQuorum(string(record.Body)).Identity
-		}
-		f.hasLevel3 = f.hasLevel3 || record.Key != nil && !record.More
-		switch record.Kind {
-		case journal.File:
-			continue
-		case journal.StateEnd:
-			f.stateSize = r.Offset()
-		}
-		if record.Kind != journal.Position {
-			f.change = record.Rev
-		}
-		if !record.More {
-			f.end = place{r.Mark(), record.Rev, record.LogIndex}
-		}
 	}
-}
-
-func (f *foundPart) close() {
-	if f.copy != nil {
-		f.copy.Close()
-	}
-}
-
-// isWhole reports whether the part can be continued. It may end within a record, as after a crash.
-func (f *foundPart) isWhole() bool { return f.stateSize > 0 && (f.damage == nil || f.damage.Torn) }
-
-// resume returns the copy, to continue it. An incomplete last transaction is cut off. After an error, the copy is closed.
-func (f *foundPart) resume(name string) (*part, error) {
-	p := &part{name: name, cluster: f.header.Cluster, file: f.copy, out: localfile.NewAppender(f.copy), stateSize: f.stateSize}
-	err := p.goOn(f.end)
-	if err == nil && f.hasLevel3 { // a power cut may have stored the records without the version
-		err = p.makeVersion2()
-	}
-	if err != nil {
-		p.close()
-		return nil, err
-	}
-	return p, nil
+	return p.sync()
 }

@@ -28,7 +28,7 @@ func TestPartGoesOnWhereItIsStored(t *testing.T) {
 	assert.Equal(t, nil, p.sync())
 	set(8, false)
 	assert.Equal(t, nil, p.w.Flush())
-	assert.Equal(t, nil, p.goOn(*p.stored.Load()))
+	assert.Equal(t, nil, p.cutAt(*p.stored.Load()))
 	assert.Equal(t, int64(6), p.rev)
 	set(7, true)
 	set(8, true)
@@ -59,18 +59,18 @@ func TestPartHasSpaceForChanges(t *testing.T) {
 	store(p, 7)
 	assert.Equal(t, before, size())
 
-	found, err := examine(file, file+newSuffix, func(string) bool { return true })
+	found, err := examine(file, nil)
 	assert.Equal(t, nil, err)
-	assert.T(t, found.isWhole())
-	next, err := found.resume(file + newSuffix)
+	assert.T(t, found.IsWhole())
+	next, err := found.reopen(file, found.End)
 	assert.Equal(t, nil, err)
 	store(next, 8)
+	assert.Equal(t, before, size())
 	next.close()
-	got, rev := filesOf(t, file+newSuffix, journal.Latest)
+	got, rev := filesOf(t, file, journal.Latest)
 	assert.Equal(t, []any{"/6 6 \"\" \n/7 7 \"\" \n/8 8 \"\" \n", int64(8)}, []any{got, rev})
-
-	p.close()
-	assert.Equal(t, p.w.Size(), size())
+	assert.Equal(t, next.w.Size(), size())
+	p.file.Close()
 }
 
 // With thousands of changes a second, memory for each of them would cost more than the rest.

@@ -15,6 +15,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/localfile"
 )
 
 // A powerCut knows what a disk has: of each file what was there when it was synced last, and under the name of the journal the file that
@@ -48,6 +49,11 @@ func startWithDisk(t *testing.T) (*cluster, *powerCut) {
 	c := startCluster(t, 1000000)
 	p := &powerCut{file: journalIn(t)}
 	t.Cleanup(replaceDisk(p.sync))
+	rewrite := localfile.Rewrite
+	localfile.Rewrite = func(f *os.File, from, to int64) error {
+		return errors.Join(rewrite(f, from, to), p.rewritten(f, from, to))
+	}
+	t.Cleanup(func() { localfile.Rewrite = rewrite })
 	t.Cleanup(func() {
 		for _, s := range p.synced {
 			syscall.Close(s.keep)
@@ -95,6 +101,20 @@ func (p *powerCut) sync(f *os.File) error {
 		err = errDisk
 	}
 	s.clean = info.Size()
+	return err
+}
+
+// rewritten lets the next sync store a range that ends the file.
+func (p *powerCut) rewritten(f *os.File, from, to int64) error {
+	info, err := f.Stat()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s := p.find(info); s != nil {
+		s.clean = min(s.clean, from, to)
+		for k := range s.holes {
+			s.holes[k] = [2]int64{min(s.holes[k][0], s.clean), min(s.holes[k][1], s.clean)}
+		}
+	}
 	return err
 }
 
@@ -153,8 +173,8 @@ func TestReportedChangesSurvivePowerCut(t *testing.T) {
 	c.expectSame(disk.file)
 }
 
-// The disk is full for a moment. The operator makes room, and starts the journal again. What the failed sync has left is in no part that
-// counts as stored.
+// The disk is full for a moment. The operator makes room, and starts the journal again. What the failed sync has left is written again
+// before it counts as stored.
 func TestRestartAfterFailedSync(t *testing.T) {
 	c, disk := startWithDisk(t)
 	r := c.record(disk.file, nil)

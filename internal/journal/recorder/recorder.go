@@ -4,8 +4,8 @@
 // A journal consists of parts. Each begins with a state, and goes on with the changes since. The current part has the name of the
 // journal, FILE, and exists at every moment. Older parts are called FILE.REV, after their last rev.
 //
-// A part counts as stored if this process has written it, and the disk has taken the file and its name since. So a part that another process
-// has written is copied before it goes on: see examine.
+// A part counts as stored if this process has written it, and the disk has taken the file and its name since. So the end of a part that
+// another process has written is written again before it goes on: see Found.reopen.
 //
 // The servers never wait for the disk: while it is slow or full, the recorder reads nothing, and later it goes on from the history of
 // the servers. If that does not reach back far enough, it begins a new part.
@@ -72,6 +72,10 @@ type Config struct {
 	// Marked gets an element when the node in this process has changed the mark of the disk. It may be nil.
 	Marked <-chan struct{}
 
+	// Loaded returns what the node in this process has found in the current part, or nil. It saves reading that again. It
+	// may be nil.
+	Loaded func() *Found
+
 	File string                                // the current part
 	Name string                                // by which the servers know this journal: see NameOf
 	Open func(context.Context) (Source, error) // finds the cluster
@@ -115,7 +119,8 @@ type recorder struct {
 	pause   time.Duration // after the next failure
 	failure string        // the last one that was logged
 
-	highest int64 // rev that this run has stored
+	highest int64     // rev that this run has stored
+	checked time.Time // when the current part was last read
 
 	retention retention
 
@@ -135,7 +140,7 @@ type recorder struct {
 // Run keeps a journal until ctx ends. Before it returns, it stores all that has arrived. It tries again after most errors. It returns
 // those that only an operator can remove: [ErrLocked], a file that is no journal, and what the cluster refuses.
 func Run(ctx context.Context, c Config) error {
-	r := &recorder{Config: c.withDefaults(), pause: minPause}
+	r := &recorder{Config: c.withDefaults(), pause: minPause, checked: time.Now()}
 	if c.StartPatience > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = r.untilBegun(ctx)
@@ -164,13 +169,15 @@ func Run(ctx context.Context, c Config) error {
 			return nil
 		case ctx.Err() != nil || isFinal(err):
 			return err
-		case errors.Is(err, errMissed), errors.Is(err, errLeap), errors.Is(err, errMarked): // the next attempt says what that means
+		case errors.Is(err, errMissed), errors.Is(err, errLeap), errors.Is(err, errMarked), errors.Is(err, errChanging): // the next attempt says what that means
 			if r.pause == minPause { // in a durable cluster, clients wait
 				r.pause += minPause / 2
 				continue
 			}
 		case errors.Is(err, errNoCluster): // the node says why
 			r.pause = minPause
+		case r.makeRoom(err):
+			continue
 		default:
 			r.logFailure(err)
 		}
@@ -250,6 +257,9 @@ func (c Config) withDefaults() Config {
 	if c.Warn == nil {
 		c.Warn = c.Log
 	}
+	if c.Loaded == nil {
+		c.Loaded = func() *Found { return nil }
+	}
 	if c.MaxAge == 0 {
 		c.MaxAge = DefaultMaxAge
 	}
@@ -303,11 +313,13 @@ func (r *recorder) follow(ctx context.Context) error {
 	f := &follower{
 		recorder: r, source: s, cluster: now,
 		changed: make(chan struct{}, 1), hurry: make(chan struct{}, 1), stored: make(chan struct{}, 1), built: make(chan *newPart, 1),
+		damaged: make(chan damage),
 	}
 	if isNear {
 		f.near = near
 	}
-	if err := f.open(); err != nil {
+	if err := f.open(ctx); err != nil {
+		f.closeMark()
 		return r.reportFailure(ctx, s, err)
 	}
 	err = f.run(ctx)

@@ -8,8 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
@@ -104,7 +106,55 @@ func (r *recorder) listOld() (old []oldFile, current fs.FileInfo, err error) {
 			}
 		}
 	}
-	return old, current, nil
+	old, err = r.withFilesAside(old)
+	return old, current, err
+}
+
+// withFilesAside adds the files that were set aside to the old ones, each by its time.
+func (r *recorder) withFilesAside(old []oldFile) ([]oldFile, error) {
+	dir := filepath.Dir(r.File)
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if !isSetAside(filepath.Base(r.File), e.Name()) {
+			continue
+		}
+		if info, err := e.Info(); err == nil {
+			k := len(old)
+			for k > 0 && old[k-1].ModTime().After(info.ModTime()) {
+				k--
+			}
+			old = slices.Insert(old, k, oldFile{filepath.Join(dir, e.Name()), info})
+		}
+	}
+	return old, err
+}
+
+// remove deletes an old file, unless it only has the name of a segment.
+func (r *recorder) remove(ctx context.Context, name string) error {
+	if !isSetAside(filepath.Base(r.File), filepath.Base(name)) {
+		if err := CheckSegment(ctx, name); err != nil {
+			return err
+		}
+	}
+	return os.Remove(name)
+}
+
+// makeRoom deletes the oldest file if an error says that the disk is full, and reports whether it has. Old segments are
+// only history, and the cluster needs the current one.
+func (r *recorder) makeRoom(cause error) bool {
+	if !errors.Is(cause, syscall.ENOSPC) && !errors.Is(cause, syscall.EDQUOT) {
+		return false
+	}
+	r.retention.mu.Lock()
+	defer r.retention.mu.Unlock()
+	old, _, _ := r.listOld() // without a list, the cause stays
+	for _, f := range old {
+		if r.remove(context.Background(), f.name) == nil {
+			r.warnf("deleted %s: the disk is full", f.name)
+			return true
+		}
+	}
+	return false
 }
 
 // applyLimits deletes old files, the oldest first. total is the size of the current segment.
@@ -123,10 +173,8 @@ func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total int64, 
 		if reason == "" || spared[f.name] != nil {
 			continue
 		}
-		err := CheckSegment(ctx, f.name)
-		if err == nil {
-			err = os.Remove(f.name)
-		} else if errors.Is(err, ErrNoSegment) || errors.As(err, new(*journal.DamageError)) {
+		err := r.remove(ctx, f.name)
+		if errors.Is(err, ErrNoSegment) || errors.As(err, new(*journal.DamageError)) {
 			spared[f.name] = f.FileInfo
 		}
 		switch {

@@ -42,7 +42,12 @@ type Description struct {
 	Origin        ctl.Ancestors // the clusters whose data it has taken over
 	Quorum        ctl.Quorum    // of a durable cluster
 	Rev           int64         // the cluster is at this rev, or later
+
+	IsMismatch bool // see [journal.Fetched]
 }
+
+// line returns the cluster and its ancestors.
+func (d *Description) line() ctl.Ancestors { return d.Origin.Line(d.Cluster, d.Rev) }
 
 // everything matches all files.
 const everything = "/**"

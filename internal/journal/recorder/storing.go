@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
@@ -20,10 +19,10 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 	ticker := time.NewTicker(tendInterval)
 	defer ticker.Stop()
 	f.positioned = time.Now()
-	err := f.withDisk(patient, f.replaceByCopy)
-	if err == nil {
-		err = f.withDisk(patient, tend)
+	if f.phase == recording {
+		f.dropTails()
 	}
+	err := f.withDisk(patient, tend)
 	var arrived chan struct{}
 	if f.near != nil {
 		arrived = f.near.arrived
@@ -46,6 +45,9 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 			err = f.withDisk(patient, f.trySwitch)
 		case <-ticker.C:
 			f.closeMark()
+			err = f.withDisk(patient, tend)
+		case d := <-f.damaged:
+			f.noteDamage(d)
 			err = f.withDisk(patient, tend)
 		case <-f.Marked:
 			err = f.withDisk(patient, tend)
@@ -115,44 +117,18 @@ func (f *follower) store(mark diskmark.Mark) error {
 	return f.trySwitch(mark)
 }
 
+// storeLast also records the position of the last pulses.
 func (f *follower) storeLast(mark diskmark.Mark) error {
+	if _, err := f.takeNear(); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	f.dirty = f.dirty || f.seen > f.part.rev
+	f.mu.Unlock()
 	if err := f.store(mark); err != nil {
 		return err
 	}
 	return f.noteCommitted()
-}
-
-// replaceByCopy gives the copy of the current part its name, if there is one and the disk has it.
-func (f *follower) replaceByCopy(mark diskmark.Mark) error {
-	if f.phase != copied {
-		return nil
-	}
-	defer f.warnIfSlow()()
-	f.mu.Lock()
-	p := f.part
-	end, err := p.end, p.w.Flush()
-	f.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	if err := p.syncTo(end); err != nil {
-		return err
-	}
-	if mark, err = f.keepIdentity(mark, end.rev); err != nil {
-		return err
-	}
-	if err := os.Rename(p.name, f.File); err != nil {
-		return err
-	}
-	p.name = f.File
-	if err := f.storeName(); err != nil {
-		return err
-	}
-	f.phase = recording
-	f.dropTails()
-	f.noteWorks()
-	f.noteStored(mark, end.rev)
-	return nil
 }
 
 // noteWorks is called when the disk has just stored changes.
@@ -167,12 +143,15 @@ func (f *follower) noteStored(mark diskmark.Mark, rev int64) {
 	if f.phase != recording {
 		return
 	}
-	f.highest = max(f.highest, f.part.stored.Load().rev) // only pulses are between that and rev
+	f.highest = max(f.highest, f.part.stored.Load().Rev) // only pulses are between that and rev
 	disk := f.disk.Load()
 	f.noteDisk(mark, rev)
 	hasMore := f.durable.Swap(rev) != rev
 	if hasMore && f.wanted.Load() || f.disk.Load() != disk {
 		f.reportNow()
+	}
+	if f.disk.Load() != nil { // the next epoch must not wait for the failures of this one
+		f.pause = minPause
 	}
 	if f.resumedAt > 0 && f.problem.Load() == nil {
 		f.logf("%s goes on after rev %d", f.File, f.resumedAt)
@@ -223,7 +202,7 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 		f.positioned = now
 		f.markDirty() // store writes the position
 	}
-	begin := !f.isBuilding && now.After(f.buildAfter) && (f.phase == collecting || p.hasGrown(f.MinChanges))
+	begin := !f.isBuilding && now.After(f.buildAfter) && (f.phase == collecting || f.isDamaged || p.hasGrown(f.MinChanges))
 	mark := p.w.Mark()
 	f.mu.Unlock()
 	if idle {
@@ -240,5 +219,6 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 		f.cleaned = now
 		f.removeOld(ctx, jobs, now)
 	}
+	f.checkIfDue(ctx, jobs, now)
 	return f.trySwitch(disk)
 }

@@ -21,9 +21,9 @@ const module = "github.com/ha/doozerd/"
 // imports (tests apart), and no others may be. Arrows go one way:
 // cmd → peer, server, web, client → consensus, store, wire.
 var mayImport = map[string]string{
-	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory",
-	"cmd/doozer":            "client peer/membership store internal/journal/salvage internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory internal/doozer/etcdsource internal/past internal/doozer/history",
-	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/flow internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health",
+	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory internal/duration",
+	"cmd/doozer":            "client peer/membership store internal/journal/salvage internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory internal/doozer/etcdsource internal/past internal/doozer/history internal/duration",
+	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/flow internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
 	"peer/session":          "peer/codec store internal/ctl internal/keyspace",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
 	"peer/codec":            "consensus store internal/ctl internal/flow internal/wire internal/keyspace",
@@ -47,7 +47,8 @@ var mayImport = map[string]string{
 	"internal/keyspace":         "",
 	"internal/boottime":         "",
 	"internal/health":           "",
-	"internal/journal":          "store internal/etcd/etcdfile internal/keyspace",
+	"internal/duration":         "",
+	"internal/journal":          "store internal/ctl internal/keyspace",
 	"internal/etcd":             "store internal/etcd/etcdfile internal/ctl internal/resume internal/socket internal/memory internal/access internal/etcd/level2 internal/etcd/recipepb internal/journal internal/keyspace internal/wire",
 	"internal/test/etcdtest":    "store internal/ctl internal/keyspace",
 	"internal/etcd/level2":      "internal/ctl internal/etcd/etcdfile internal/keyspace store",
@@ -122,9 +123,9 @@ github.com/anishathalye/porcupine github.com/bmizerany/assert github.com/chromed
 github.com/grpc-ecosystem/grpc-gateway/v2 github.com/kr/pretty github.com/prometheus/client_golang github.com/rogpeppe/go-internal
 go.etcd.io/etcd/api/v3 golang.org/x/net golang.org/x/sync golang.org/x/sys golang.org/x/text google.golang.org/grpc
 github.com/golang/protobuf google.golang.org/protobuf pgregory.net/rapid github.com/KimMachineGun/automemlimit
-github.com/magiconair/properties github.com/pelletier/go-toml/v2 go.yaml.in/yaml/v3 gopkg.in/ini.v1
+github.com/magiconair/properties github.com/pelletier/go-toml/v2 go.yaml.in/yaml/v3 gopkg.in/ini.v1 github.com/cespare/xxhash/v2
 
-github.com/BurntSushi/toml github.com/beorn7/perks github.com/cespare/xxhash/v2 github.com/go-json-experiment/json
+github.com/BurntSushi/toml github.com/beorn7/perks github.com/go-json-experiment/json
 github.com/kr/text github.com/munnerz/goautoneg github.com/pbnjay/memory github.com/prometheus/client_model
 github.com/prometheus/common github.com/prometheus/procfs golang.org/x/exp/typeparams golang.org/x/mod golang.org/x/tools
 google.golang.org/genproto/googleapis/api google.golang.org/genproto/googleapis/rpc honnef.co/go/tools

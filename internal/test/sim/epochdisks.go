@@ -3,7 +3,6 @@ package sim
 import (
 	"bytes"
 	"errors"
-	"math"
 	"slices"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	format "github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer"
-	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
 
@@ -27,16 +25,6 @@ type disk struct {
 	fullUntil    time.Duration // the journal cannot grow, but the mark can change
 }
 
-// A segment is a snapshot and the changes since. It never changes.
-type segment struct {
-	cluster   string
-	state     *store.Snapshot
-	past      store.UndoLog
-	events    []store.Event
-	tree      *store.Snapshot // after them
-	isDamaged bool
-}
-
 func (d *epochs) newDisk() *disk {
 	return &disk{syncTime: pick(d.r, time.Millisecond, 10*time.Millisecond, 10*time.Millisecond, 150*time.Millisecond)}
 }
@@ -44,7 +32,7 @@ func (d *epochs) newDisk() *disk {
 // damage makes all after the snapshot unreadable.
 func (k *disk) damage() {
 	if j := k.journal; j != nil {
-		k.journal = &segment{cluster: j.cluster, state: j.state, past: j.past, tree: j.state, isDamaged: true}
+		k.journal = &segment{first: j.first, cluster: j.first, state: j.state, past: j.past, tree: j.state, isDamaged: true}
 	}
 }
 
@@ -62,14 +50,20 @@ type process struct {
 	disk    *disk
 	hasDisk bool
 
+	isRecordedOutside bool // by another process, which continues no segment in the next epoch
+
 	jobs       []func() // that wait for the disk
 	isHeld     bool     // the recorder stores nothing
+	held       *segment // what Hold has read
 	isSyncing  bool
+	syncing    *segment // what the disk has after that sync
 	reportedAt time.Duration
 	unread     chan peer.JournalResult // of the last read for an assembly
 
 	// For the ledger.
 	logs           map[int64]*epochLog // by epoch
+	left           position            // the end of what it has applied in its last epoch
+	leftTree       *store.Snapshot
 	loaded         *segment
 	loadedFor      int64
 	shown, checked int64
@@ -98,74 +92,19 @@ func (p *process) doJob() {
 }
 
 func (p *process) afterTurn() {
-	p.drill.observe(p)
+	if p.stepper.Mismatches() > 0 {
+		p.w.fail("%s has other data than its cluster", p.id)
+	}
+	if p.isCopy() {
+		p.drill.observeCopy(p)
+	} else {
+		p.drill.observe(p)
+	}
 	if len(p.unread) > 0 && p.core != nil { // the loop of a real node does this
 		p.unread, p.isHeld = nil, false
 	}
 	if p.hasDisk {
 		p.record()
-	}
-}
-
-// record begins to store what the node has applied. It reports that after the sync, and once a second.
-func (p *process) record() {
-	if p.isSyncing || p.isHeld || !p.joined() || p.w.now < p.disk.fullUntil {
-		return
-	}
-	j, cluster := p.disk.journal, p.core.Cluster()
-	rev := p.logs[epochOf(p.applied)].lastChange(p.applied).Rev
-	isCurrent := p.disk.isIntact() && j.cluster == cluster && j.tree.Rev() >= rev
-	switch {
-	case isCurrent && p.w.now-p.reportedAt < time.Second:
-		return
-	case epochOf(p.applied) < epochOf(p.disk.mark.Least):
-		return
-	case !isCurrent:
-		j = p.nextSegment()
-	}
-	stored := max(p.applied, j.tree.Rev()) // pulses count without a sync
-	p.isSyncing = true
-	p.onDisk(func() {
-		if p.isSyncing = false; !p.isHeld && epochOf(stored) >= epochOf(p.disk.mark.Least) {
-			p.publish(j)
-			p.report(stored)
-		}
-	})
-}
-
-// nextSegment continues the journal. It begins a new one for a new epoch, after a gap, and now and then.
-func (p *process) nextSegment() *segment {
-	applied, tree := p.stepper.Store(), p.tree()
-	if j := p.disk.journal; p.disk.isIntact() && j.cluster == p.core.Cluster() && p.drill.r.IntN(100) > 0 {
-		if events, _, err := applied.OwnEvents(everything, j.tree.Rev()+1, tree.Rev(), math.MaxInt); err == nil {
-			next := *j
-			next.events, next.tree = append(j.events, withoutPulses(events)...), tree
-			return &next
-		}
-	}
-	return &segment{cluster: p.core.Cluster(), state: tree, tree: tree, past: applied.UndoLog(tree.Rev(), store.MaxUndoChanges, store.MaxUndoBytes)}
-}
-
-func (p *process) publish(j *segment) {
-	k := p.disk
-	if !k.isIntact() && k.mark.ID != "" {
-		k.mark.ID = p.drill.newID()
-	}
-	if k.journal == nil || k.journal.cluster != j.cluster {
-		p.w.trace("the disk of %v has the beginning of %s", p.host, j.cluster)
-		p.drill.reach(epochStored, p.host)
-	}
-	k.journal = j
-}
-
-func (p *process) report(stored int64) {
-	p.reportedAt = p.w.now
-	r := codec.JournalReport{Name: p.addr, Stored: stored}
-	if m := p.disk.mark; m.Host != "" && stored >= m.Least && epochOf(stored) == epochOf(m.Least) {
-		r.Host, r.Hosts, r.Disk, r.Cluster = m.Host, m.Hosts, m.ID, p.disk.journal.cluster
-	}
-	if p.joined() {
-		p.core.NoteJournal(r)
 	}
 }
 
@@ -182,22 +121,24 @@ func (p *process) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark
 	}
 	if m := change(p.disk.mark); m != p.disk.mark {
 		p.w.trace("the mark of %v is %+v", p.host, m)
-		p.disk.mark, p.reportedAt = m, 0
+		isPromise := p.core == nil && m.Least > p.disk.mark.Least
+		if p.disk.mark, p.reportedAt = m, 0; isPromise {
+			p.drill.notePromise(p.host)
+		}
 	}
 	return p.disk.mark, nil
 }
 
 func (p *process) Hold(least int64) (peer.HeldJournal, error) {
-	p.isHeld, p.unread = true, nil
+	p.isHeld, p.unread, p.held = true, nil, p.disk.journal
 	held := peer.HeldJournal{Mark: p.disk.mark}
 	if held.Mark.ID != "" && least > held.Mark.Least {
 		p.w.trace("%s promises epoch %d", p.id, epochOf(least))
 		p.disk.mark.Least = least
 		p.drill.notePromise(p.host)
-		p.drill.reach(promiseStored, p.host)
 	}
 	if j := p.disk.journal; j != nil {
-		held.Cluster, held.Rev = j.cluster, j.tree.Rev()
+		held.Cluster, held.Rev, held.Committed = j.cluster, j.tree.Rev(), j.committed
 		held.Origin, held.Quorum = bodyOf(j.tree, ctl.OriginPath), bodyOf(j.tree, ctl.QuorumPath)
 		if j.isDamaged {
 			held.Damage = errDamaged
@@ -207,11 +148,8 @@ func (p *process) Hold(least int64) (peer.HeldJournal, error) {
 }
 
 func (p *process) Load(first int64, similar *store.Snapshot) (b *store.Builder, err error) {
-	p.loaded, p.loadedFor = p.disk.journal, first
-	state, err := p.loaded.read()
-	if err == nil {
-		b, err = state.Builder(similar, p.w.plan.history, store.MaxUndoBytes)
-	}
+	p.loaded, p.loadedFor = p.held, first
+	b, err = p.load(p.held, format.Latest, similar).Builder()
 	if err == nil {
 		err = b.Jump(first)
 	}
@@ -220,6 +158,23 @@ func (p *process) Load(first int64, similar *store.Snapshot) (b *store.Builder, 
 	}
 	return b, err
 }
+
+func (p *process) Replay(rev int64) (*store.Replay, error) {
+	if rev < p.held.state.Rev() {
+		return nil, format.ErrTooEarly
+	}
+	return p.load(p.held, rev, nil).Tree, nil
+}
+
+func (p *process) ReadChanges(line ctl.Ancestors, after, upTo int64, take func([]store.Event) error) (int64, error) {
+	if !p.disk.isIntact() {
+		return after, errDamaged
+	}
+	p.w.trace("a difference is read from a journal")
+	return format.ReadChanges(bytes.NewReader(p.disk.journal.encode(0)), line, after, upTo, take)
+}
+
+func (p *process) Progress() (read, size int64) { return 0, 0 }
 
 func (p *process) Release() { p.isHeld = false }
 
@@ -248,38 +203,4 @@ func (p *process) readForAssembly() <-chan peer.JournalResult {
 		result <- peer.JournalResult{Recovery: r}
 	})
 	return result
-}
-
-// read encodes the segment, and decodes it as a recovery does.
-func (j *segment) read() (*format.State, error) {
-	var records []format.Record
-	for _, e := range withoutPulses(slices.Collect(j.state.Files(0))) {
-		records = append(records, format.FileOf(&e))
-	}
-	if j.state.HasLevel3() {
-		keys, _ := format.KeyHistoryEvent(j.state, 0) // a run has less than one part
-		records = append(records, format.FileOf(&keys))
-	}
-	records = append(records, format.Record{Kind: format.StateEnd, Rev: j.state.Rev(), Body: format.EncodeUndoLog(j.past), Time: beginning})
-	for _, e := range j.events {
-		records = append(records, format.RecordOf(&e))
-	}
-	records = append(records, format.Record{Kind: format.Position, Rev: j.tree.Rev(), Time: beginning})
-
-	var file bytes.Buffer
-	w, err := format.NewWriterFor(&file, format.Record{Cluster: j.cluster, Name: clusterID, Time: beginning}, true)
-	for k := 0; err == nil && k < len(records); k++ {
-		err = w.Write(records[k])
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := w.Flush(); err != nil {
-		return nil, err
-	}
-	state, err := format.ReadState(bytes.NewReader(file.Bytes()), format.Latest)
-	if err != nil {
-		return nil, err
-	}
-	return state, state.Damage
 }

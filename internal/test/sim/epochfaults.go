@@ -99,6 +99,7 @@ func except(hosts, some []*host) []*host {
 
 func (d *epochs) kill(h *host) {
 	if h.runs() {
+		h.process.losePower()
 		h.process.kill()
 	}
 }
@@ -189,7 +190,7 @@ func (d *epochs) cut(from, to []*host, change int) {
 
 // applyCuts lets the cuts between hosts concern the processes that run there now.
 func (d *epochs) applyCuts() {
-	alive := d.w.alive()
+	alive := d.w.running()
 	for _, a := range alive {
 		for _, b := range alive {
 			d.w.network.cut([]string{a.id}, []string{b.id}, d.cuts[[2]*host{a.process.host, b.process.host}] > 0)
@@ -297,7 +298,12 @@ func (d *epochs) loseDisk() {
 
 func (d *epochs) destroyDisk(h *host) {
 	d.kill(h)
-	switch d.r.IntN(3) {
+	switch original := pick(d.r, d.hosts...); d.r.IntN(4) {
+	case 3:
+		if original != h {
+			d.w.trace("%v gets a clone of the disk of %v", h, original) // its own one never returns
+			h.disk = new(*original.disk)
+		}
 	case 0:
 		d.w.trace("%v gets an empty disk", h)
 		d.unplugged = append(d.unplugged, &host{addr: h.addr, disk: h.disk})

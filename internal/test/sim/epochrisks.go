@@ -3,6 +3,8 @@ package sim
 import (
 	"slices"
 	"time"
+
+	"github.com/ha/doozerd/store"
 )
 
 // The ledger notices harm. These checks notice that one more fault could do harm, which takes far fewer runs.
@@ -16,7 +18,7 @@ func (d *epochs) checkStored(what string, at position) {
 		if (position{d.logOf(j.cluster), j.tree.Rev()}).includes(at) {
 			continue
 		}
-		if older := notNewer(hosts, j); hasQuorum(recordOf(j.tree), older) {
+		if older := notNewer(hosts, j.tree); hasQuorum(recordOf(j.tree), older) {
 			d.w.fail("%s relies on rev %d, and %v could begin an epoch without it", what, at.rev, older)
 		}
 	}
@@ -32,20 +34,23 @@ func (d *epochs) checkRenewal(p *process, until time.Duration) {
 
 // notePromise keeps a disk as it is when it promises an epoch.
 func (d *epochs) notePromise(h *host) {
-	d.promises[h.disk.mark.Least] = append(d.promises[h.disk.mark.Least], &host{addr: h.addr, disk: new(*h.disk)})
+	if !h.isCopy {
+		d.promises[h.disk.mark.Least] = append(d.promises[h.disk.mark.Least], &host{addr: h.addr, disk: new(*h.disk)})
+		d.reach(promiseStored, h)
+	}
 }
 
 // checkPromised checks that no earlier epoch can have committed, or still commit, what the source of a new one lacks.
-func (d *epochs) checkPromised(source *segment, first int64) {
-	if !hasQuorum(recordOf(source.tree), notNewer(d.promises[first], source)) {
+func (d *epochs) checkPromised(source *store.Snapshot, first int64) {
+	if !hasQuorum(recordOf(source), notNewer(d.promises[first], source)) {
 		d.w.fail("epoch %d begins, and an earlier one may commit more: only %v have promised it", epochOf(first), d.promises[first])
 	}
 }
 
-// notNewer returns the hosts with an intact journal that has no more than j.
-func notNewer(hosts []*host, j *segment) []*host {
+// notNewer returns the hosts with an intact journal that has no more than a tree.
+func notNewer(hosts []*host, tree *store.Snapshot) []*host {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool {
-		return !h.disk.isIntact() || h.disk.journal.tree.Rev() > j.tree.Rev()
+		return !h.disk.isIntact() || h.disk.journal.tree.Rev() > tree.Rev()
 	})
 }
 

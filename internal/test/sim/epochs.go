@@ -11,12 +11,13 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// In the drill "epochs", a quorum of the disks is the only authority of a durable cluster. The run has four stages:
+// In the drill "epochs", a quorum of the disks is the only authority of a durable cluster. The run has these stages:
 //
 //  1. The hosts found a cluster. Clients start when one of them shows the record of the quorum.
 //  2. Any faults happen, to any number of hosts, but a quorum of the disks keeps its data: see epochfaults.go.
 //  3. A bare quorum works again, and the other hosts are dead or cut off. Writes and locks must resume.
 //  4. All hosts return. Each disk must count again, without an operator.
+//  5. In some runs, other hosts start on copies of the disks: see epochcopies.go.
 //
 // All the time, the ledger checks that nothing is taken back that a client could see.
 
@@ -48,6 +49,7 @@ type epochs struct {
 	hosts   []*host // that the operator wants
 	retired []*host // that were removed, and may still run
 	guests  []*host // that have no disk, and may get a slot
+	copies  []*host // that run on copies of the disks: see epochcopies.go
 
 	calm      bool    // no further fault begins, and those under way are over
 	lostDisks int     // since all disks last counted
@@ -73,6 +75,9 @@ type host struct {
 	process     *process
 	off         bool // nothing starts a process
 	withoutFlag bool // its next processes lack -durable, and must take the mode from the log
+
+	isCopy        bool
+	hasOwnHistory bool // of a copy: it has shown a change that the cluster does not have
 }
 
 func (h *host) String() string { return h.addr }
@@ -80,7 +85,7 @@ func (h *host) String() string { return h.addr }
 func (w *world) epochStages() []func() {
 	d := &epochs{ledger: newLedger(w), r: w.syncRand, cuts: map[[2]*host]int{}, ambushes: map[moment]func(*host){}}
 	w.epochs, d.promises = d, map[int64][]*host{}
-	return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.checkRun}
+	return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.drillOnCopies, d.checkRun}
 }
 
 func (d *epochs) newHost() *host { return &host{addr: d.w.newAddr(), disk: d.newDisk()} }
@@ -103,6 +108,9 @@ func (d *epochs) start(h *host) {
 	if slices.Contains(d.retired, h) {
 		list = h.process.attach
 	}
+	if h.isCopy {
+		list = addrsOf(d.copies)
+	}
 	d.w.startWith(h.addr, list, clusterSecret)
 	d.applyCuts()
 }
@@ -111,11 +119,11 @@ func (h *host) runs() bool { return h.process != nil && !h.process.dead }
 
 // equip gives a new process the disk of its host.
 func (d *epochs) equip(n *node, c *peer.Config, s *peer.Surroundings) {
-	hosts := d.allHosts()
+	hosts := append(d.allHosts(), d.copies...)
 	h := hosts[slices.Index(addrsOf(hosts), n.addr)]
 	p := &process{node: n, drill: d, host: h, disk: h.disk, logs: map[int64]*epochLog{}}
 	h.process, n.process = p, p
-	s.NewID = d.newID
+	s.NewID, p.isRecordedOutside = d.newID, d.r.IntN(8) == 0
 	if p.hasDisk = !slices.Contains(d.guests, h); p.hasDisk {
 		c.Durable, c.Hosts, c.Journal = !h.withoutFlag, n.attach, "journal"
 		s.Storage, s.Go, s.ReadJournal = p, p.onDisk, p.readForAssembly
@@ -248,8 +256,8 @@ func hasQuorum(q ctl.Quorum, hosts []*host) bool {
 
 func isMajority(list []ctl.Disk, hosts []*host) bool {
 	count := 0
-	for _, h := range hosts {
-		if h.disk.isIn(list) {
+	for _, d := range list {
+		if slices.ContainsFunc(hosts, func(h *host) bool { return h.disk.isIn([]ctl.Disk{d}) }) {
 			count++
 		}
 	}

@@ -134,6 +134,7 @@ func (g *ledger) observe(p *process) {
 			l = g.begin(p)
 		}
 		p.applied, p.logs[epochOf(tree.Rev())] = tree.Rev(), l
+		p.left, p.leftTree = position{l, tree.Rev()}, tree
 		g.extend(l, p)
 		g.checkTree(p, l, tree)
 	}
@@ -150,8 +151,8 @@ func (g *ledger) observe(p *process) {
 func (g *ledger) begin(p *process) *epochLog {
 	tree := p.tree()
 	l := &epochLog{cluster: p.core.Cluster(), begunAt: g.w.now, first: tree.Rev(), start: sumsOf(tree)}
-	if j := p.loaded; j != nil && epochOf(p.loadedFor) == epochOf(tree.Rev()) {
-		l.parent, l.first, l.start = position{g.logOf(j.cluster), j.tree.Rev()}, p.loadedFor, sumsOf(j.tree)
+	if parent, source := p.sourceOf(tree); source != nil {
+		l.parent, l.first, l.start = parent, epochOf(tree.Rev())*store.LeapSize, sumsOf(source)
 		g.w.trace("%s begins epoch %d from rev %d", p.id, epochOf(l.first), l.parent.rev)
 		if len(l.parent.log.upTo(l.parent.rev)) < len(l.parent.log.changes) {
 			g.w.trace("an applied change is not adopted")
@@ -159,9 +160,9 @@ func (g *ledger) begin(p *process) *epochLog {
 		if slices.ContainsFunc(g.logs, func(other *epochLog) bool { return other.first == l.first }) {
 			g.w.fail("%s begins epoch %d a second time", p.id, epochOf(l.first))
 		}
-		g.w.check.checkKeys(p.node, l.cluster, l.first, j.tree)
+		g.w.check.checkKeys(p.node, l.cluster, l.first, source)
 		g.w.check.checkKeys(p.node, l.cluster, l.first, tree)
-		p.drill.checkPromised(j, l.first)
+		p.drill.checkPromised(source, l.first)
 		g.w.after(time.Millisecond, p.drill.probe)
 		p.drill.reach(epochBegun, p.host)
 	} else if g.seen.log != nil {
@@ -171,6 +172,19 @@ func (g *ledger) begin(p *process) *epochLog {
 	g.logs = append(g.logs, l)
 	g.checkLaterEpochs()
 	return l
+}
+
+// sourceOf returns the data from which p has begun the epoch of a tree: its journal, or what it had applied. It returns
+// nil after an assembly.
+func (p *process) sourceOf(tree *store.Snapshot) (position, *store.Snapshot) {
+	switch j := p.loaded; {
+	case j != nil && epochOf(p.loadedFor) == epochOf(tree.Rev()):
+		return position{p.drill.logOf(j.cluster), j.tree.Rev()}, j.tree
+	case p.leftTree != nil && recordOf(tree).Mode != "":
+		p.w.traced["an epoch begins from memory"]++
+		return p.left, p.leftTree
+	}
+	return position{}, nil
 }
 
 // extend adds the events that p is the first to apply.

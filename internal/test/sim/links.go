@@ -264,7 +264,7 @@ func (n *node) linkTo(p *node) *route {
 
 // closeLinks closes the links between n and the others.
 func (w *world) closeLinks(n *node) {
-	for _, other := range w.alive() {
+	for _, other := range w.running() {
 		l := w.network.link(n.id, other.id)
 		if other == n || l.cut {
 			continue

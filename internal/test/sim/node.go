@@ -197,6 +197,9 @@ func (n *node) foundedAlone(core *peer.Core) *codec.Founding {
 // follow notes whether n has founded or joined a cluster, or looks for one again.
 func (n *node) follow() {
 	core := n.stepper.Core()
+	if p := n.process; p != nil && core != n.core && !p.isCopy() { // it may have applied more in this turn
+		p.drill.observe(p)
+	}
 	if core == n.core || n.process != nil { // the ledger needs no history
 		n.core = core
 		return

@@ -340,6 +340,11 @@ func (l *recentRevs) add(now time.Duration, rev int64) {
 func (l *recentRevs) oldest() int64 { return l.revs[0] }
 
 func (w *world) alive() []*node {
+	return slices.DeleteFunc(w.running(), func(n *node) bool { return n.process != nil && n.process.isCopy() })
+}
+
+// running also returns the processes on copied disks, which no client uses.
+func (w *world) running() []*node {
 	var alive []*node
 	for _, n := range w.nodes {
 		if !n.dead {

@@ -33,6 +33,7 @@ var parts = []report.Part{
 	{Name: "filling", Title: "Clusters: three durable nodes get 500,000 keys, beside etcd", Measure: measureFilling},
 	{Name: "retained", Title: "The history of keys", Measure: measureRetained},
 	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
+	{Name: "restarts", Title: "Clusters: what a restart costs with much data, beside etcd", Measure: measureRestarts},
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},
 	{Name: "journals", Title: "Clusters: a journal beside each node", Measure: measureJournals},
 	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},

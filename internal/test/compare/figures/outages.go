@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ type outage struct {
 	what       string
 	hosts      int
 	begin, end string
-	files      int  // that are written before
 	wires      bool // it needs hosts with networks of their own
 }
 
@@ -27,7 +25,6 @@ var outages = []outage{
 	{what: "all are killed, two return", hosts: 3, begin: "down KILL 1 2 3", end: "$launch 1 2"},
 	{what: "one is unreachable, another crashes and returns", hosts: 3, begin: "cut 3; sleep 5; down KILL 2", end: "$launch 2", wires: true},
 	{what: "the same, both at once", hosts: 3, begin: "cut 3; down KILL 2", end: "$launch 2", wires: true},
-	{what: "all are killed, with 100,000 files", hosts: 3, begin: "down KILL 1 2 3", end: "$launch 1 2 3", files: 100_000},
 	{what: "at the last node of a rolling restart", hosts: 3, begin: "for k in 3 2; do down TERM $k; $start $k; done; down TERM 1", end: "$launch 1"},
 }
 
@@ -108,9 +105,6 @@ func (o outage) measure(kind durableKind) (write, lock time.Duration, err error)
 			return 0, 0, err
 		}
 	}
-	if err := writeFiles(kind.open, addrs[0], o.files); err != nil {
-		return 0, 0, err
-	}
 	if _, err := c.Sh(outageFunctions + o.begin); err != nil {
 		return 0, 0, err
 	}
@@ -120,27 +114,6 @@ func (o outage) measure(kind durableKind) (write, lock time.Duration, err error)
 	}
 	written, locked, err := probe(kind.open, addrs[0])
 	return written.Sub(began), locked.Sub(began), err
-}
-
-// writeFiles writes count files of 128 bytes, many at a time.
-func writeFiles(open opener, addr string, count int) error {
-	ctx := context.Background()
-	c, err := open(ctx, addr)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	var writers sync.WaitGroup
-	errs, value := make([]error, 256), make([]byte, 128)
-	for w := range errs {
-		writers.Go(func() {
-			for k := w; k < count && errs[w] == nil; k += len(errs) {
-				errs[w] = c.set(ctx, fmt.Sprint("f", k), value)
-			}
-		})
-	}
-	writers.Wait()
-	return cmp.Or(errs...)
 }
 
 // probe returns when the first of ever new clients has written, and when the first has also taken a lock.

@@ -28,6 +28,9 @@ func (c *Cluster) SetLine(n int, rate float64, roundTrip time.Duration) *Line {
 // Received returns the bytes of all packets that have reached the host.
 func (l *Line) Received() int64 { return l.in.bytes.Load() }
 
+// Sent returns the bytes of all packets that have left the host. One to a host with a line counts only here.
+func (l *Line) Sent() int64 { return l.out.bytes.Load() }
+
 // A direction is one half of a line.
 type direction struct {
 	rate    float64

@@ -27,7 +27,7 @@ const diskWords = `
 
 func newCluster(t *testing.T, disk string) *cluster.Cluster {
 	t.Helper()
-	env := []string{"old=" + filepath.Dir(previous.Doozerd), "new=" + filepath.Dir(present.Doozerd), "disk=" + disk}
+	env := []string{"old=" + filepath.Dir(previous.Doozerd), "new=" + filepath.Dir(present.Doozerd), "level3=" + filepath.Dir(level3.Doozerd), "disk=" + disk}
 	c, err := cluster.New(present, cluster.Options{Hosts: hosts, Env: env})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() {
@@ -184,6 +184,28 @@ func TestDurableClusterKeepsItsWayBack(t *testing.T) {
 	l.await(t)
 	l.stop()
 	checkKept(t, c, l.acked, false)
+}
+
+// The power fails when one host has this release, and again when two have it. On the way back, each host gets an empty disk.
+func TestUpgradeOfEpochsAndTheWayBack(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "-durable")
+	sh(t, c, diskWords+"for n in 1 2 3; do up $n $level3; done; durable")
+	l := startLoad(t, c, "all", 1, 2, 3)
+	for _, script := range []string{
+		"down 1; up 1 $new; durable; power_cut; up 1 $new; up 2 $level3; up 3 $level3",
+		"down 2; up 2 $new; durable; power_cut; up 1 $new; up 2 $new; up 3 $level3",
+		"down 3; up 3 $new; durable; power_cut; for n in 1 2 3; do up $n $new; done",
+		`[ "$(head -n 1 $dir/journal1)" = "doozer journal 3" ]
+		for n in 1 2 3; do down $n; rm $dir/journal$n*; up $n $level3; durable; done
+		power_cut; for n in 1 2 3; do up $n $level3; done`,
+	} {
+		sh(t, c, diskWords+script+"; durable")
+		l.await(t)
+	}
+	l.stop()
+	checkKept(t, c, l.acked, true)
+	assert.Equal(t, nil, c.Complaints())
 }
 
 // Clients write through the two hosts that are not being restarted.

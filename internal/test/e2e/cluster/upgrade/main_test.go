@@ -17,17 +17,18 @@ import (
 	"github.com/ha/doozerd/internal/test/reaper"
 )
 
-// The commits of the first release, 1.0.0, and of the one before this one.
+// The commits of the first release, 1.0.0, of the last one before level 3, and of the first one with it.
 const (
 	firstRelease    = "46ce3efb772e31ade058870445a270d0caf2381e"
 	previousRelease = "deef122c83421f85f28ee849baecbd5fdfe85872"
+	level3Release   = "1a2544dc89816319eacb37682ccdba24fd12809d"
 )
 
-// released and previous are the programs of these releases, and present those of this one.
-var released, previous, present e2e.Binaries
+// released, previous and level3 are the programs of these releases, and present those of this one.
+var released, previous, level3, present e2e.Binaries
 
 // releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
-var releases = map[string]*e2e.Binaries{firstRelease: &released, previousRelease: &previous}
+var releases = map[string]*e2e.Binaries{firstRelease: &released, previousRelease: &previous, level3Release: &level3}
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
 const programsVar = "E2E_UPGRADE"

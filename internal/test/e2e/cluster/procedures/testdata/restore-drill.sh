@@ -1,0 +1,15 @@
+typed back-up-a-snapshot.1
+doozer put /config/later yes
+typed restore-drill.1 >found
+grep -qx /config/precious found
+fails grep -q later found
+
+# Copies of all volumes start beside the cluster, and later than its last write.
+for n in 1 2 3; do cp -a disk$n disk$((n + 3)); done
+doozer put /config/later 'after the copy'
+list='4 5 6' start 4 5 6
+for n in 4 5 6; do eventually prints before ask $n get /config/precious; done
+crash 1 2 3
+start 1 2 3
+for n in 1 2 3; do eventually prints 'after the copy' ask $n get /config/later; done
+crash 4 5 6

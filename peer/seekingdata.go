@@ -1,0 +1,108 @@
+package peer
+
+import (
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/epoch"
+	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// This file finds the data with which a seeker continues: that in its memory, or that in its journal.
+
+// showsMemory reports whether the tree that this process has applied stands for its journal. It does if the journal in
+// this process has no more: that one stores only what the node has applied. A host that has just joined may be behind its
+// journal.
+func (s *seeking) showsMemory() bool {
+	c, stored := s.former, s.epochs.ownStored
+	return c != nil && c.commits.record.Commits() && 0 < stored && stored <= c.commits.applied
+}
+
+// promiseFromMemory is hold without the journal.
+func (s *seeking) promiseFromMemory(promise int64) {
+	d := s.former.epochData()
+	j := HeldJournal{Cluster: d.Cluster, Rev: d.Rev, Origin: d.Origin, Quorum: d.Quorum, Committed: d.Committed}
+	s.epochs.disk.start(s.environment, func() func() {
+		_, err := s.surroundings.Storage.UpdateMark(func(m diskmark.Mark) diskmark.Mark {
+			if j.Mark = m; m.ID != "" {
+				m.Least = max(m.Least, epoch.First(promise))
+			}
+			return m
+		})
+		return func() { s.held(j, promise, err) }
+	})
+}
+
+// loadMemory is load without the journal.
+func (s *seeking) loadMemory(number int64) error {
+	tree, err := s.replayOf(s.store).Finish(s.journal.Rev, nil)
+	if err == nil {
+		err = tree.Jump(epoch.First(number))
+	}
+	s.tree, s.treeOf = tree, number
+	return err
+}
+
+// findBase looks for the newest data of this host that a member's data continues. It returns false if the disk must be
+// read for that.
+func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
+	s.base, s.baseFor = base{}, member.Cluster
+	if s.former != nil {
+		if s.base = s.baseInMemory(member); s.base.tree != nil {
+			return true
+		}
+	}
+	j, storage := s.journal, s.replayStorage()
+	after := commonPrefix(codec.EpochData{Cluster: j.Cluster, Rev: j.Rev, Origin: j.Origin, Quorum: j.Quorum}, member)
+	if after == 0 || storage == nil || !s.epochs.isHeld || j.Damage != nil {
+		return true
+	}
+	s.epochs.disk.start(s.environment, func() func() {
+		tree, err := storage.Replay(after)
+		return func() {
+			if s.epochs.stepAt = 0; err == nil {
+				s.base = base{tree, after}
+			} else {
+				s.log.Info("this host needs a snapshot, because its journal cannot be continued", "after", after, "cause", err)
+			}
+		}
+	})
+	return false
+}
+
+// baseInMemory returns the applied tree if the member has all of its changes. Otherwise it returns the committed one.
+func (s *seeking) baseInMemory(member codec.EpochData) base {
+	after := commonPrefix(s.former.epochData(), member)
+	switch view := s.store.Committed(); {
+	case after == 0:
+	case after >= s.former.commits.lastChange:
+		return base{s.replayOf(s.store), after}
+	case isOfLine(view.Snapshot(), member):
+		rev := view.Snapshot().Rev()
+		adopted, _ := lineOf(member).InEpochOf(rev)
+		return base{s.replayOf(view), min(rev, adopted.Rev)} // only pulses are committed before a quorum has them
+	}
+	return base{}
+}
+
+// isOfLine reports whether a tree has the record of the member's cluster, and is of an epoch that has led to the member's.
+func isOfLine(tree *store.Snapshot, member codec.EpochData) bool {
+	record, _ := recordOf(tree)
+	adopted, _ := lineOf(member).InEpochOf(tree.Rev())
+	return isSameRecord(record, ctl.ParseQuorum(member.Quorum)) && adopted.Cluster != ""
+}
+
+// commonPrefix returns up to which rev a member has the same changes as some data, or 0.
+func commonPrefix(own, member codec.EpochData) int64 {
+	record := ctl.ParseQuorum(member.Quorum)
+	rev := ctl.ParseOrigin([]byte(own.Origin)).With(own.Cluster, own.Rev).CommonPrefix(lineOf(member))
+	if !isSameRecord(ctl.ParseQuorum(own.Quorum), record) || rev < record.Since {
+		return 0
+	}
+	return rev
+}
+
+// isSameRecord reports whether no forced recovery lies between two records. That would have given all files new revs.
+func isSameRecord(a, b ctl.Quorum) bool {
+	return b.Commits() && a.Identity == b.Identity && a.Since == b.Since
+}

@@ -1,0 +1,93 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/keyspace"
+)
+
+// anyMutation changes files, sessions, pulses, keys, leases or the level. It may fail.
+func anyMutation(r *rand.Rand, s *Store) []byte {
+	name := fmt.Sprint("k", r.IntN(60))
+	set := func(path string) Change {
+		return Change{Op: Set, Path: path, Guard: Clobber, Body: fmt.Append(nil, r.Int())}
+	}
+	bound := set("/etcd/kv/" + name)
+	bound.Session = "S"
+	key := keyspace.Range{Key: []byte(name)}
+	put := keyspace.Op{Kind: keyspace.Put, Range: key, Value: []byte(name), Lease: r.Int64N(2)}
+	choices := []interface{ Append([]byte) []byte }{
+		Transaction{set("/a/" + name), set("/etcd/kv/" + name)}, Transaction{{Op: Del, Path: "/a/" + name, Guard: Clobber}},
+		Transaction{set(SessionDir + "S")}, Transaction{bound}, Transaction{{Op: Del, Path: SessionDir + "S", Guard: Clobber}},
+		Mutation{Op: Set, Path: "/ctl/node/A/applied", Guard: Clobber}, RaiseLevel(),
+	}
+	if v := s.Snapshot().Keys(); v != nil {
+		for _, op := range []keyspace.Op{
+			put, put, put, put, {Kind: keyspace.Delete, Range: key}, keyspace.Lease{ID: 1, TTL: 600}.Op(keyspace.Grant),
+			{Kind: keyspace.Revoke, Lease: 1}, {Kind: keyspace.Compact, Revision: v.Revision() - r.Int64N(40)},
+		} {
+			choices = append(choices, keyspace.Do(op))
+		}
+	}
+	return choices[r.IntN(len(choices))].Append(nil)
+}
+
+// allOf returns what clients can see of a tree.
+func allOf(tree *Snapshot) []any {
+	all := []any{tree.Size(), slices.Collect(tree.Files(0))}
+	if v := tree.Keys(); v != nil {
+		changes, _ := v.Changes(v.Compacted())
+		all = append(all, v.Compacted(), slices.Collect(v.Ascend(keyspace.Everything())), slices.Collect(changes))
+	}
+	return all
+}
+
+// A replica that only ever gets events has the same data and history. A replay leaves the store as it is.
+func TestReplayRepeatsAnotherStore(t *testing.T) {
+	const history = 1000
+	everything := MustParseGlob("/**")
+	for seed := range uint64(20) {
+		r, source, replica := rand.New(rand.NewPCG(seed, 2)), New(history), New(history)
+		for range 12 {
+			for range 1 + r.IntN(1+r.IntN(40)) {
+				source.Apply(anyMutation(r, source))
+			}
+			tree, old := source.Snapshot(), replica.Snapshot()
+			before, replay := allOf(old), replica.Replay(history, math.MaxInt)
+			events, _, err := source.Events(everything, old.Rev()+1, tree.Rev(), math.MaxInt)
+			for _, e := range events {
+				err = errors.Join(err, replay.Apply(e))
+			}
+			b, finishErr := replay.Finish(tree.Rev(), tree.Pulses())
+			assert.Equal(t, nil, errors.Join(err, finishErr), seed)
+			assert.Equal(t, before, allOf(old), seed)
+			assert.Equal(t, nil, errors.Join(replica.Install(b), replica.Check()), seed)
+			assert.Equal(t, allOf(tree), allOf(replica.Snapshot()), seed)
+			assert.Equal(t, len(source.UndoLog(tree.Rev(), history, math.MaxInt).Changes), len(replica.UndoLog(tree.Rev(), history, math.MaxInt).Changes), seed)
+		}
+	}
+}
+
+func TestReplayRefusesImpossibleEvents(t *testing.T) {
+	for name, e := range map[string]Event{
+		"old":          {Rev: 1, Op: Set, Path: "/b"},
+		"below a file": {Rev: 2, Op: Set, Path: "/a/b"},
+		"invalid":      {Rev: 2, Op: Set, Path: "b"},
+		"no session":   {Rev: 2, Op: Set, Path: "/b", Session: "S"},
+		"incomplete":   {Rev: 2, Op: Set, Path: "/b", More: true},
+	} {
+		s := New(10)
+		s.Apply(Mutation{Op: Set, Path: "/a"}.Append(nil))
+		replay := s.Replay(10, math.MaxInt)
+		_ = replay.Apply(e) // Finish repeats the error
+		_, err := replay.Finish(2, nil)
+		assert.T(t, errors.Is(err, ErrBadSnapshot), name, err)
+	}
+}
