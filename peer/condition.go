@@ -11,13 +11,15 @@ import (
 
 func init() {
 	health.OfDesk = func(desk any) health.Condition {
-		d, ok := desk.(Desk)
+		d, ok := desk.(interface{ condition() health.Condition }) // also a type that embeds Desk
 		if !ok {
 			return health.Working
 		}
-		return health.Condition(d.Node.condition.Load())
+		return d.condition()
 	}
 }
+
+func (d Desk) condition() health.Condition { return health.Condition(d.Node.condition.Load()) }
 
 // A lagMeter measures for how long a node has lacked a decision that another member has applied.
 type lagMeter struct {

@@ -47,3 +47,10 @@ func TestNodeThatLacksADecisionLags(t *testing.T) {
 	r.run(maxLag/2, func() { assert.Equal(t, health.Working, c.condition()) })
 	r.until("it lags", maxLag, r.hasCondition("A", health.Lagging))
 }
+
+// The daemon gives its server a desk with more methods.
+func TestDeskInsideAnotherReportsTheCondition(t *testing.T) {
+	desk := struct{ Desk }{Desk{Node: &Node{driver: driver{environment: new(environment)}}}}
+	desk.Node.condition.Store(int32(health.NoQuorum))
+	assert.Equal(t, health.NoQuorum, health.OfDesk(desk))
+}
