@@ -67,7 +67,7 @@ func (r *Rights) MayLookFor(g *store.Glob) bool {
 // mayLook reports whether the caller may be allowed to read a path that begins with prefix.
 func (r *Rights) mayLook(prefix string) bool {
 	if r.level > None || r.user == nil {
-		return r.level == Admin || r.level == Reader && !strings.HasPrefix(prefix, ctl.AccessDir+"/")
+		return r.level > None
 	}
 	overlaps := func(root string) bool { return mayBeWithin(prefix, root) }
 	if store.IsInCtl(strings.TrimSuffix(prefix, "/")) || strings.HasPrefix("/ctl", prefix) {
