@@ -20,7 +20,7 @@ func TestCopyRoundTrip(t *testing.T) {
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		want := Copy{"/", rapid.Int64Min(1).Draw(t, "rev"), rapid.SliceOf(file).Draw(t, "files")}
+		want := Copy{Dir: "/", Rev: rapid.Int64Min(1).Draw(t, "rev"), Files: rapid.SliceOf(file).Draw(t, "files")}
 		text, err := want.Encode()
 		if err != nil {
 			t.Fatal(err)
