@@ -15,7 +15,6 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/archive"
 	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/history"
 	"github.com/ha/doozerd/internal/doozer/input"
 	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
@@ -46,9 +45,10 @@ On a terminal, with -who and with -json, it adds the author of the change: the u
 of the client. The user is admin for the secret for writing, and - without a secret. Both are - if
 the cluster itself has made the change, or a server before release 1.3.0.
 
-The changes come from the server: from its history, and before that from its journal. A user sees
-those of the files that it may read now. Standard error says which changes are missing. With
--journal or DOOZER_JOURNAL, they come from that file on this host, and no server is needed.
+The changes come from the server: from its history, and before that from its journal. What it lacks
+comes from the other given servers. A user sees those of the files that it may read now. Standard
+error says which changes are missing. With -journal or DOOZER_JOURNAL, they come from that file on
+this host, and no server is needed.
 
 -since begins at a TIME, and -until ends before one: 2026-12-21, 2026-12-21T02:40, 02:40, yesterday,
 today, 3h or 2d.
@@ -91,7 +91,12 @@ func (c *call) log(ctx context.Context) error {
 		return err
 	}
 	return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
-		return c.printChanges(ctx, history.Server{Client: cl}, selection, span, func(e *past.Edge) string {
+		servers, end := c.pastOfCluster(ctx, cl)
+		defer end()
+		return c.printChanges(ctx, servers, selection, span, func(e *past.Edge) string {
+			if e.InJournal && e.After == 0 && e.Rev > 0 && e.Cause == "" {
+				return fmt.Sprintf("the server's journal begins at %v, so older changes are missing", past.Moment{Rev: e.Rev, Time: e.Time})
+			}
 			if e.InJournal || e.After > 0 {
 				return missingInJournal(e)
 			}

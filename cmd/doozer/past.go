@@ -37,9 +37,11 @@ func offline(file string) *past.Reader {
 	return past.New(past.Config{Journal: file, Segments: recorder.Parts})
 }
 
-// differenceSince asks the server. It reads a journal on this host if the user names one, or if the server has none.
+// differenceSince asks the servers. It reads a journal on this host if the user names one, or if the server has none.
 func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Selection, at past.Moment) (*past.Difference, error) {
-	d, err := history.Server{Client: cl}.Since(ctx, s, at)
+	servers, end := c.pastOfCluster(ctx, cl)
+	defer end()
+	d, err := servers.Since(ctx, s, at)
 	refusal, isRefused := errors.AsType[*past.Refusal](err)
 	file := c.namedJournal()
 	switch {
@@ -52,8 +54,8 @@ func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Se
 	if isRefused && !refusal.Edge.InJournal && file == "" {
 		file, advice = findJournal(ctx, cl, advice)
 	}
-	if file == "" && isRefused && refusal.Edge.InJournal {
-		advice = "The journal of another server may reach back further: name that server with -a."
+	if file == "" && isRefused && refusal.Edge.InJournal && len(servers.Others()) == 0 {
+		advice = "The journal of another server may reach back further: name all servers with -a."
 	}
 	if file == "" && isRefused {
 		return nil, withAdvice(c.explainRefusal(refusal, at, "the server's history"), advice)
@@ -113,7 +115,11 @@ func (c *call) explainRefusal(r *past.Refusal, at past.Moment, source string) er
 	if r.Edge.Cause != "" {
 		edge += " (" + console.Printable(r.Edge.Cause) + ")"
 	}
-	switch {
+	switch isForeign := r.Edge.Rev == history.AfterOtherCluster; {
+	case isForeign && r.Reason == past.NoChange:
+		return fmt.Errorf("%s is of another cluster, so it does not have the last command: give a rev or a time", source)
+	case isForeign:
+		return fmt.Errorf("%s is of another cluster, and ends before %v", source, at)
 	case r.Reason == past.NoSuchRev && at.Rev > r.Rev:
 		return fmt.Errorf("there is no rev %d yet: the newest is %d", at.Rev, r.Rev)
 	case r.Reason == past.NoSuchRev:

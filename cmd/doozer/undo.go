@@ -37,8 +37,8 @@ files changes after that, nothing is written, and the exit status is 1. Up to 25
 together, change in one transaction. More take several: rights and the quota are checked first,
 and a conflict stops the rest.
 
-The old state comes from the server: from its history, and before that from its journal. If the
-server does not have it, it comes from the journal of -journal or DOOZER_JOURNAL, or from one that
+The old state comes from the server: from its history, and before that from its journal. If no
+given server has it, it comes from the journal of -journal or DOOZER_JOURNAL, or from one that
 follows the server on this host. If it is not known exactly, nothing is changed.
 /ctl and the files of sessions, such as locks, are never changed.`,
 		example: `$ doozer undo /config 10m

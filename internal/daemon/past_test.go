@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"testing"
 	"time"
 
@@ -111,4 +113,24 @@ func TestUndoReachesBackAcrossRestarts(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A segment that begins after a restart has the id of that epoch, which clients do not see as that of their cluster.
+func TestJournalOfALaterEpochIsNotForeign(t *testing.T) {
+	t.Parallel()
+	c := durableConfig(t)
+	c.JournalMaxSize, c.WriteTimeout = 1<<20, time.Hour
+	c.Name = withDaemon(t, c, appendTo(t, ""))
+	withDaemon(t, c, func(cl *client.Client) {
+		first, err := os.Stat(c.Journal)
+		assert.Equal(t, nil, err)
+		for now := first; err != nil || os.SameFile(first, now); now, err = os.Stat(c.Journal) {
+			_, err := cl.Set(t.Context(), "/filler", client.Clobber, make([]byte, 16<<10))
+			assert.Equal(t, nil, err)
+		}
+		_, err = history.WithJournal(cl, c.Journal, true).Since(t.Context(), past.Selection{Path: "/never"}, past.Moment{})
+		refusal, _ := errors.AsType[*past.Refusal](err)
+		rev, _ := cl.Rev(t.Context())
+		assert.T(t, refusal != nil && refusal.Edge.Rev <= rev, err)
+	})
 }

@@ -3,6 +3,7 @@ package history
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"time"
 
@@ -73,9 +74,9 @@ func WithJournal(cl *client.Client, file string, mayLag bool) past.Source {
 		if err != nil {
 			return nil, err
 		}
-		id, _, _ := cl.Get(ctx, wire.ClusterPath, client.Now) // the first release has none
+		h.Cluster = epochCluster(ctx, cl)
 		origin, _, _ := cl.Get(ctx, ctl.OriginPath, client.Now)
-		h.Cluster, h.Origin = string(id), ctl.ParseOrigin(origin)
+		h.Origin = ctl.ParseOrigin(origin)
 		if writer := clusterOf(file); writer != "" && writer != h.Cluster && !h.Origin.Has(writer) {
 			return ofOtherCluster(h), nil
 		}
@@ -84,12 +85,27 @@ func WithJournal(cl *client.Client, file string, mayLag bool) past.Source {
 	return past.New(past.Config{History: read, Journal: file, Segments: recorder.Parts, MayLag: mayLag})
 }
 
+// epochCluster returns the id that journals have. Only the status tells it: for clients, a durable cluster keeps the id of
+// its first epoch.
+func epochCluster(ctx context.Context, cl *client.Client) string {
+	var status struct {
+		Cluster string `json:"cluster"`
+	}
+	if text, err := cl.Status(ctx); err == nil && json.Unmarshal(text, &status) == nil && status.Cluster != "" {
+		return status.Cluster
+	}
+	id, _, _ := cl.Get(ctx, wire.ClusterPath, client.Now) // the first release has none
+	return string(id)
+}
+
+// AfterOtherCluster is the rev of the edge between the journal of another cluster and the present.
+const AfterOtherCluster = 1 << 62
+
 // ofOtherCluster returns a history for the journal of another cluster, whose revs mean nothing here. It has only the
 // present files, behind a gap that no journal reaches.
 func ofOtherCluster(h *past.History) *past.History {
-	const beyond = 1 << 62
 	return &past.History{
-		Edge: past.Edge{Rev: beyond}, Rev: beyond, Files: h.Files,
+		Edge: past.Edge{Rev: AfterOtherCluster}, Rev: AfterOtherCluster, Files: h.Files,
 		File: func(path string, _ int64) (*store.Event, error) { return h.File(path, h.Rev) },
 	}
 }

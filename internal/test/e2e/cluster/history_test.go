@@ -184,3 +184,18 @@ func TestExitStatuses(t *testing.T) {
 		holds(t, "status "+c.status, c.want, cluster.ended())
 	}
 }
+
+// A host with a new disk has no old journal. Whichever server doozer begins with, it finds the changes.
+func TestLogAndUndoAfterADiskWasReplaced(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
+	c.sh(t, durableWords+`
+		up 1 2 3; tolerant
+		ask 1 put /team/port old; ask 1 put /team/port new; fill neighbour 200
+		crash 3; rm $dir/journal3*; up 3; tolerant
+		! ask 3 undo -n /team
+		for try in $(seq 10); do
+			[ $(doozer -a `+c.Addr(3)+`,`+c.Addr(1)+` log /team 2>&1 | grep -c .) = 2 ]
+			[[ $(doozer -a `+c.Addr(3)+`,`+c.Addr(1)+` undo -n /team) == *+old ]]
+		done`)
+}
