@@ -41,6 +41,14 @@ func (s *Scope) Writes() func(path string) bool {
 	return s.having(func(r Rule) bool { return r.Write })
 }
 
+// WhyNot is what [Caller.Why] says about an action outside s.
+func (s *Scope) WhyNot(action string) string {
+	if s.User == "" {
+		return ""
+	}
+	return "user " + s.User + " has no right to " + action
+}
+
 func (s *Scope) having(counts func(Rule) bool) func(string) bool {
 	if s == nil {
 		return func(string) bool { return true }

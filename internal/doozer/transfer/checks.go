@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/doozer/parallel"
 	"github.com/ha/doozerd/internal/doozer/rights"
@@ -77,7 +78,7 @@ func (p *plan) check(ctx context.Context, cl *client.Client, status membership.S
 	for _, files := range [][]storedFile{p.del, p.set} {
 		for _, f := range files {
 			if !scope.IsUnknown() && !mayWrite(f.path) {
-				return console.WithPath(f.path, &client.Error{Code: client.Other, Detail: wire.DetailPermission})
+				return console.WithPath(f.path, &client.Error{Code: client.Other, Detail: wire.DetailPermission, Reason: scope.WhyNot(access.ToWrite)})
 			}
 			growth.Add(f.path, f.before, f.after)
 		}
