@@ -58,3 +58,10 @@ func TestArgumentsHideSecret(t *testing.T) {
 		assert.T(t, strings.Contains(o.Boot, "s3cret"))
 	}
 }
+
+// Somebody who means 30 days must not lose all old segments after 30 seconds.
+func TestAgeOfJournalNeedsAUnit(t *testing.T) {
+	_, err := parse([]string{"-journal", "j", "-journal-maxage", "30"}, func(string) string { return "" })
+	assert.T(t, err != nil && strings.Contains(err.Error(), "such as 30d"), err)
+	assert.Equal(t, 30.0*24, optionsOf(t, "-journal", "j", "-journal-maxage", "30d").JournalMaxAge.Hours())
+}

@@ -77,6 +77,9 @@ func ageVar(f *flag.FlagSet, age *time.Duration, name, help string) {
 		if err == nil && d == 0 {
 			err = errors.New("must be more than 0")
 		}
+		if _, notNumber := strconv.ParseFloat(text, 64); err == nil && notNumber == nil { // 30 seconds would delete 30 days
+			err = fmt.Errorf("give a unit, such as %sd for days", text)
+		}
 		return d, err
 	}
 	format := func(d time.Duration) string {
