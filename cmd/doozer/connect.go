@@ -197,11 +197,16 @@ const (
 // dialJoining connects to the cluster. A server that is still joining closes each connection at once, and so may all of
 // them in the first moments of a cluster. dialJoining waits for them.
 func (c *call) dialJoining(ctx context.Context, uri string, config client.Config) (*client.Client, error) {
+	var closed error
 	for begun := time.Now(); ; {
 		cl, err := client.DialURI(ctx, uri, c.bootURI, config)
+		if err != nil && closed != nil && ctx.Err() != nil { // the interrupted attempt says nothing about the servers
+			return nil, closed
+		}
 		if err == nil || !socket.ClosedByServer(err) || time.Since(begun) > joinPatience {
 			return cl, err
 		}
+		closed = err
 		select {
 		case <-time.After(joinPause):
 		case <-ctx.Done():
