@@ -236,7 +236,7 @@ func (h *heldFile) keepPhase(ctx context.Context, isHealthy bool) {
 			h.LogFailure(nil)
 			continue
 		}
-		h.report(fmt.Errorf("%s %s: %w", h.Path, doubt, err))
+		h.report(fmt.Errorf("%s %s: %w", h.Path, doubt, withReason(err)))
 		select {
 		case <-time.After(holdPause):
 		case <-ctx.Done():

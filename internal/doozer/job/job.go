@@ -112,10 +112,18 @@ func (j *job) run(ctx context.Context, token int64, s *client.Session, l leased.
 	return leased.Run(ctx, j.Program, l)
 }
 
+// withReason adds to a refusal what the server has said about it: whether the token is wrong, or a right is missing.
+func withReason(err error) error {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Reason != "" {
+		return fmt.Errorf("%w: %s", err, console.Printable(refusal.Reason))
+	}
+	return err
+}
+
 // lostError returns the error of a program that was ended because it has lost its file. Without a cause, the session was renewed after
 // the program had been ended.
 func (j *job) lostError(cause error) error {
-	why := fmt.Sprint(cause)
+	why := fmt.Sprint(withReason(cause))
 	switch {
 	case cause == nil:
 		why = "doozer stood still for too long"

@@ -40,6 +40,8 @@ func TestLostError(t *testing.T) {
 	j := &job{Config: Config{Path: "/x"}}
 	assert.Equal(t, "/x was lost, so the program was ended: doozer stood still for too long", j.lostError(nil).Error())
 	assert.Equal(t, "/x was lost, so the program was ended: somebody has ended the session", j.lostError(client.ErrNoSession).Error())
+	refusal := &client.Error{Code: client.Other, Detail: "permission denied", Reason: "user shop has no right to do this"}
+	assert.Equal(t, "/x was lost, so the program was ended: OTHER: permission denied: user shop has no right to do this", j.lostError(refusal).Error())
 }
 
 func TestManualLimits(t *testing.T) {
