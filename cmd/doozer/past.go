@@ -54,8 +54,11 @@ func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Se
 	if isRefused && !refusal.Edge.InJournal && file == "" {
 		file, advice = findJournal(ctx, cl, advice)
 	}
-	if file == "" && isRefused && refusal.Edge.InJournal && len(servers.Others()) == 0 {
-		advice = "The journal of another server may reach back further: name all servers with -a."
+	if file == "" && isRefused && refusal.Edge.InJournal {
+		advice = "If you have an older journal or a backup, name it: -journal FILE."
+		if len(servers.Others()) == 0 {
+			advice = "The journal of another server may reach back further: name all servers with -a."
+		}
 	}
 	if file == "" && isRefused {
 		return nil, withAdvice(c.explainRefusal(refusal, at, "the server's history"), advice)
