@@ -36,6 +36,9 @@ var errTooMuchToUndo = fmt.Errorf("more than %d files differ: use doozer undo", 
 // previewUndo responds with what an undo would change.
 func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
+	if !v.mayLook(w, args.Get("path")) {
+		return
+	}
 	p, status, err := v.planUndo(r.Context(), undoTarget{args.Get("path"), args.Get("since"), args.Get("rev")})
 	if err != nil {
 		http.Error(w, err.Error(), status)

@@ -297,7 +297,7 @@ func (w *world) routes() []row {
 		get(anyToken, "/_/cluster", "").only(0, 1, 2),
 		get(anyToken, "/_/locks", "").only(0, 1, 2),
 		get(filtered, "/_/held", ""),
-		get(notFound, "/_/undo", "?path=/billing"+old).only(0, 1, 4, 6),
+		get(readsOnly, "/_/undo", "?path=/billing"+old).only(0, 1, 2, 4, 6),
 		get("--.....", "/_/undo", "?path=/"+old).only(0, 1, 2),
 		w.route(readsOnly, "GET /_/files/{path...}", "/_/files/billing/file", ""),
 		w.route(filtered, "GET /_/files/{path...}", "/_/files/", ""),
