@@ -90,7 +90,7 @@ func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, 
 	if len(plan) > MaxChanged {
 		return p, http.StatusConflict, errTooMuchToUndo
 	}
-	p = undoPreview{Rev: d.Rev, Since: timeText(since), Changes: []fileChange{}, transactions: undo.Transactions(plan)}
+	p = undoPreview{Rev: d.Rev, Since: timeText(since), Changes: []fileChange{}, transactions: undo.Transactions(plan, v.config.MaxValue)}
 	for _, c := range plan {
 		p.growth.Add(c.Path, undo.LenOf(c.Now), undo.LenOf(c.Past))
 		p.Changes = append(p.Changes, fileChange{Path: c.Path, Secret: looksSecret(c.Path), Before: versionOf(c.Now), After: versionOf(c.Past)})

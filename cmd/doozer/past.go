@@ -51,10 +51,10 @@ func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Se
 		return nil, c.explainRefusal(refusal, at, "the server's history")
 	}
 	advice := "If you have a journal or a backup, name it: -journal FILE. doozerd -journal FILE keeps one."
-	if isRefused && !refusal.Edge.InJournal && file == "" {
+	if isRefused && file == "" && isEndOfHistory(refusal.Edge) {
 		file, advice = findJournal(ctx, cl, advice)
 	}
-	if file == "" && isRefused && refusal.Edge.InJournal {
+	if file == "" && isRefused && (refusal.Edge.InJournal || refusal.Edge.After > 0) {
 		advice = "If you have an older journal or a backup, name it: -journal FILE."
 		if len(servers.Others()) == 0 {
 			advice = "The journal of another server may reach back further: name all servers with -a."
@@ -68,6 +68,9 @@ func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Se
 	}
 	return c.differenceInJournal(ctx, cl, file, s, at)
 }
+
+// isEndOfHistory reports whether a server knows nothing before its history, although there was more.
+func isEndOfHistory(e past.Edge) bool { return !e.IsBeginning() && !e.InJournal && e.After == 0 }
 
 func withAdvice(err error, advice string) error {
 	return console.Advise(err, cmp.Or(console.Known(err).Advice, advice))

@@ -34,8 +34,8 @@ nothing is changed, and undo asks for WHEN.
 
 It prints the difference first. On a terminal, it then asks; with -n, it stops there. If one of the
 files changes after that, nothing is written, and the exit status is 1. Up to 256 files, of 1 MiB
-together, change in one transaction. More take several: rights and the quota are checked first,
-and a conflict stops the rest.
+together, change in one transaction. More take several: rights, the quota and conflicts are checked
+first. Only a write of somebody else between two of them stops the rest.
 
 The old state comes from the server: from its history, and before that from its journal. If no
 given server has it, it comes from the journal of -journal or DOOZER_JOURNAL, or from one that
@@ -179,8 +179,12 @@ func (c *call) nameOf(path string) string {
 }
 
 func (c *call) applyUndo(ctx context.Context, cl *client.Client, plan []undo.Change) error {
+	all, err := transfer.UndoTransactions(ctx, cl, plan)
+	if err != nil {
+		return c.explainUndo(err)
+	}
 	done := 0
-	for _, t := range undo.Transactions(plan) {
+	for _, t := range all {
 		txn := cl.Txn()
 		for _, change := range t {
 			switch {

@@ -200,8 +200,10 @@ func (q *question) sinceLastCommand(segments int, isAll bool) (*Difference, erro
 		return nil, errEarlier
 	case f.last == nil:
 		return nil, &Refusal{Reason: NoChange, Edge: f.since}
-	case isCut || f.last.isDoubtful():
+	case isCut:
 		return nil, &Refusal{Reason: Uncertain, Edge: f.since, Rev: f.last.first - 1}
+	case f.last.isDoubtful():
+		return nil, &Refusal{Reason: Uncertain, Rev: f.last.first - 1}
 	}
 	return q.compare(f.last.first-1, f.former.files)
 }

@@ -149,7 +149,7 @@ type Reason string
 const (
 	TooEarly  Reason = "too-early" // the moment is before Edge
 	NoChange  Reason = "no-change" // the selection has no change after Edge
-	Uncertain Reason = "uncertain" // the last command may have begun before or after Rev
+	Uncertain Reason = "uncertain" // the last command may have begun before or after Rev. Edge is zero unless it is the cause
 	NoSuchRev Reason = "no-rev"    // Rev is the newest. The moment is later, or was lost in a recovery
 )
 

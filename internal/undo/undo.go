@@ -100,8 +100,9 @@ func (c Change) guarded() store.Change {
 }
 
 // Transactions returns a plan as transactions, to be applied in order. There is only one, unless the plan is too large,
-// or replaces a file by a directory or the reverse.
-func Transactions(plan []Change) (all []store.Transaction) {
+// or replaces a file by a directory or the reverse. maxValue is the limit of the server, or 0 if that is unknown.
+func Transactions(plan []Change, maxValue int) (all []store.Transaction) {
+	maxBytes := min(cmp.Or(maxValue, MaxBytes), MaxBytes)
 	var t store.Transaction
 	size := 0
 	for _, c := range plan {
@@ -109,7 +110,7 @@ func Transactions(plan []Change) (all []store.Transaction) {
 		isNested := func(other store.Change) bool {
 			return strings.HasPrefix(other.Path, next.Path+"/") || strings.HasPrefix(next.Path, other.Path+"/")
 		}
-		isFull := len(t) == store.MaxChanges || len(t) > 0 && size+len(next.Body) > MaxBytes
+		isFull := len(t) == store.MaxChanges || len(t) > 0 && size+len(next.Body) > maxBytes
 		if isFull || slices.ContainsFunc(t, isNested) {
 			all, t, size = append(all, t), nil, 0
 		}

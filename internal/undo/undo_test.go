@@ -45,7 +45,7 @@ func TestPlanRestoresAnyTree(t *testing.T) {
 		scramble()
 		past, want := files(s), values(s)
 		scramble()
-		for _, txn := range Transactions(Plan(past, files(s))) {
+		for _, txn := range Transactions(Plan(past, files(s)), 0) {
 			if err := txn.Validate(); err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +69,7 @@ func TestLaterWritesAreNeverOverwritten(t *testing.T) {
 		write(s, store.Set, "/changed", "bad")
 		write(s, store.Del, "/deleted", "")
 		write(s, store.Set, "/new", "bad")
-		all := Transactions(Plan(past, files(s)))
+		all := Transactions(Plan(past, files(s)), 0)
 		write(s, later.op, later.path, "later")
 		want := values(s)
 		assert.Equal(t, 1, len(all))
@@ -94,7 +94,7 @@ func TestExemptFilesAndSecondNames(t *testing.T) {
 		{Op: store.Del, Path: "/etcd/kv/b", Guard: 7, Exact: true},
 		{Op: store.Del, Path: "/etcd/kv/b%", Guard: 8, Exact: true},
 		{Op: store.Set, Path: "/etcd/kv/a%", Guard: 6, Exact: true, Body: []byte("old")},
-	}}, Transactions(Plan(past, now)))
+	}}, Transactions(Plan(past, now), 0))
 }
 
 func TestLargePlansAreSplit(t *testing.T) {
@@ -102,7 +102,7 @@ func TestLargePlansAreSplit(t *testing.T) {
 	for i := range store.MaxChanges + 1 {
 		many = append(many, store.Event{Path: fmt.Sprint("/", i), Rev: 1})
 	}
-	assert.Equal(t, 2, len(Transactions(Plan(many, nil))))
+	assert.Equal(t, 2, len(Transactions(Plan(many, nil), 0)))
 	large := []store.Event{{Path: "/a", Body: make([]byte, MaxBytes+1)}, {Path: "/b", Body: []byte("x")}}
-	assert.Equal(t, 2, len(Transactions(Plan(large, nil))))
+	assert.Equal(t, 2, len(Transactions(Plan(large, nil), 0)))
 }

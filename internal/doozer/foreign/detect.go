@@ -93,8 +93,10 @@ func (s Source) readAsAny(formats []Format, text []byte) (Result, error) {
 	}
 	var found Result
 	var failures []string
+	isEmpty := true
 	for _, format := range formats {
 		result, err := s.readAs(format, text)
+		isEmpty = isEmpty && errors.Is(err, errNoValues)
 		switch {
 		case err != nil:
 			failures = append(failures, fmt.Sprintf("\n  as %s: %v", format, err))
@@ -106,6 +108,9 @@ func (s Source) readAsAny(formats []Format, text []byte) (Result, error) {
 			return Result{}, errorAt(firstDifference(found, result), "it has other values as %s than as %s: give -format %[1]s or -format %[2]s",
 				found.Format, format)
 		}
+	}
+	if isEmpty {
+		return found, errNoValues
 	}
 	if found.Format == "" {
 		return found, errors.New("it is valid in none of the formats that it resembles:" + strings.Join(failures, ""))

@@ -39,6 +39,7 @@ func FuzzDotenv(f *testing.F) {
 // FuzzFormats covers detection, and our code around the parsers of libraries.
 func FuzzFormats(f *testing.F) {
 	for _, text := range []string{
+		"[no-values]",
 		`{"a":{"b":[1,"x"]},"c":null}`,
 		`{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","value":"MQ==","lease":1}],"count":1}`,
 		`[{"key":"a","flags":0,"value":"MQ=="}]`,

@@ -37,6 +37,29 @@ func CheckUndo(ctx context.Context, cl *client.Client, changes []undo.Change) er
 	return p.checkSorted(ctx, cl, false)
 }
 
+// UndoTransactions returns the transactions of an undo. If there are several, it first looks whether a file has changed
+// since the plan was made, as while the user was reading it. The error is then a *client.ChangeError.
+func UndoTransactions(ctx context.Context, cl *client.Client, changes []undo.Change) ([]store.Transaction, error) {
+	all := undo.Transactions(changes, statusOf(ctx, cl).MaxValue)
+	if len(all) < 2 {
+		return all, nil
+	}
+	return all, parallel.Each(len(changes), func(i int) error {
+		c, want := changes[i], client.Missing
+		if c.Now != nil {
+			want = c.Now.Rev
+		}
+		rev, _, err := cl.Stat(ctx, c.Path, client.Now)
+		if errors.Is(err, client.ErrNotDir) { // the plan deletes what is in the way
+			rev, err = client.Missing, nil
+		}
+		if err == nil && max(rev, client.Missing) != want {
+			return &client.ChangeError{Path: c.Path, Err: &client.Error{Code: client.RevMismatch}}
+		}
+		return err
+	})
+}
+
 // checkSorted is check for a plan in directory order that has not been compared with the limits of the server.
 // hasAttrs says that keys are written as keys, for which -max-value does not count.
 func (p *plan) checkSorted(ctx context.Context, cl *client.Client, hasAttrs bool) error {

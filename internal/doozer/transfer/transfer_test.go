@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/test/testnode"
+	"github.com/ha/doozerd/internal/undo"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/store"
@@ -133,4 +134,20 @@ func TestLargeSourceIsSpooled(t *testing.T) {
 		body, err := im.body(f)
 		assert.T(t, err == nil && f.path == fmt.Sprintf("/d/%02d", i) && string(body) == fmt.Sprint(i, value), f.path, err)
 	}
+}
+
+// An undo of several transactions must not begin if the last one would fail.
+func TestLargeUndoFindsAConflictFirst(t *testing.T) {
+	r := newLeaseRig(t)
+	var past []store.Event
+	for i := range client.MaxChanges + 1 {
+		past = append(past, store.Event{Path: fmt.Sprintf("/a/%03d", i), Rev: 1})
+	}
+	plan := undo.Plan(past, nil)
+	all, err := UndoTransactions(t.Context(), r.client, plan)
+	assert.Equal(t, []any{2, nil}, []any{len(all), err})
+	_, err = r.client.Set(t.Context(), past[client.MaxChanges].Path, client.Clobber, nil)
+	assert.Equal(t, nil, err)
+	_, err = UndoTransactions(t.Context(), r.client, plan)
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -76,4 +77,26 @@ func TestBrowserTimes(t *testing.T) {
 	at(2000)
 	s.wait(`document.querySelector("#note.shown").textContent.startsWith("No change is known")`)
 	s.page.Errors() // status 410: what happened at a rev in /ctl
+}
+
+// A busy neighbour has pushed all changes of a file out of the history. The journal still has them.
+func TestBrowserUndoFromTheJournal(t *testing.T) {
+	journal := filepath.Join(t.TempDir(), "journal")
+	s := newSite(t, Options{Flags: []string{"-hist", "30", "-web-edit", "-journal", journal, "-durable"}}, browser.Options{})
+	s.set("/app/other", "stays")
+	good := s.set("/app/port", "8080")
+	s.set("/app/port", "8081")
+	for i := range 40 {
+		s.set("/busy", fmt.Sprint(i))
+	}
+	s.show("/app/port")
+	s.must(s.page.Click(`[data-key="tab-history"]`))
+	s.must(s.page.Click(`[data-key="older"]`))
+	s.wait(`document.querySelectorAll(".version").length === 2`)
+	s.must(s.page.Click(fmt.Sprintf(`[data-key="revert-%d"]`, good)))
+	s.says("dialog", "Put 1 file back?")
+	s.must(s.page.Click(`[data-key="confirm"]`))
+	s.wait(rowOf("/app/port") + `.innerText.includes("8080")`)
+	s.show("/app?since=1h")
+	s.says(".changes", "2 files have changed")
 }
