@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"strings"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/doozer/archive"
@@ -76,6 +77,12 @@ func (s *spooledFiles) list() ([]sourceFile, error) {
 	if len(s.sizes) > manyFiles {
 		debug.FreeOSMemory() // of the text
 	}
+	var all strings.Builder // single strings would lie between garbage of their size, and keep twice their memory
+	total := 0
+	for _, size := range s.sizes {
+		total += int(size.path)
+	}
+	all.Grow(total)
 	files, offset := make([]sourceFile, len(s.sizes)), int64(0)
 	for i, size := range s.sizes {
 		path, err := s.spool.read(offset, int(size.path))
@@ -83,7 +90,8 @@ func (s *spooledFiles) list() ([]sourceFile, error) {
 			return nil, err
 		}
 		offset += int64(size.path)
-		files[i] = sourceFile{path: string(path), key: s.keys[i], offset: offset, size: size.body, line: size.line}
+		all.Write(path)
+		files[i] = sourceFile{path: all.String()[all.Len()-len(path):], key: s.keys[i], offset: offset, size: size.body, line: size.line}
 		offset += int64(size.body)
 	}
 	return files, nil
