@@ -54,7 +54,7 @@ func TestServiceWaitsForDisks(t *testing.T) {
 
 // The examples for the service, for containers and for Kubernetes are valid options, and -l is spelled as in the list.
 func TestInstallationExamples(t *testing.T) {
-	const settings = `DOOZERD_OPTIONS="(.*)"`
+	const settings = `DOOZERD_OPTIONS="([^"]*)"`
 	for _, v := range []struct{ file, options string }{
 		{"doc/run.md", settings},
 		{"doc/run.md", `(?s) doozerd (-listen .*?)\n\n`},

@@ -102,7 +102,7 @@ func TestReadme(t *testing.T) {
 		}
 	}
 
-	quick := commandsOf(t, "Quick start")
+	quick := append(commandsOf(t, "Quick start"), commandsOf(t, "What doozerd adds")...)
 	watch := slices.IndexFunc(quick, func(c typed) bool { return strings.HasPrefix(c.command, "doozer watch ") })
 	desk("quick", fmt.Sprintf("terminal run %s\nserving=run\nseen\n%s\nshows %d '^/app/limit .* del 0$'\n%s", runRecipe(t), session(quick), watch, runProgram(t, home)))
 	compare(t, quick, filepath.Join(home, "quick"))

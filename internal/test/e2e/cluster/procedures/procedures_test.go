@@ -35,7 +35,7 @@ var (
 // log-and-undo.2.
 func blocks(t *testing.T) map[string]string {
 	all := map[string]string{}
-	for _, page := range []string{"run.md", "repair.md", "backup.md"} {
+	for _, page := range []string{"run.md", "repair.md", "backup.md", "upgrade.md", "reference.md"} {
 		text, err := os.ReadFile("../../../../../doc/" + page)
 		assert.Equal(t, nil, err)
 		section, count := "", 0
@@ -65,9 +65,12 @@ func commandsIn(block string) (commands string) {
 // These sections need systemd or a container engine. Package internal/packages tests what they install.
 var installs = regexp.MustCompile(`^(debian-package|containers-and-kubernetes)\.`)
 
+// These sections of the reference show a proxy, URIs, a DzNS and slots. Other packages test them.
+var otherSetups = regexp.MustCompile(`^(http|uris|several-clusters|slots)\.`)
+
 func TestEveryBlockIsUsed(t *testing.T) {
 	for name, commands := range blocks(t) {
-		if !installs.MatchString(name) && exec.Command("grep", "-rqwF", name, "testdata").Run() != nil {
+		if !installs.MatchString(name) && !otherSetups.MatchString(name) && exec.Command("grep", "-rqwF", name, "testdata").Run() != nil {
 			t.Errorf("no script runs %s:\n%s", name, commands)
 		}
 	}

@@ -141,12 +141,11 @@ func sh(t *testing.T, c *cluster.Cluster, script string) {
 // untilNext returns what the manual says how to wait for a host that got another release, before the next one does.
 func untilNext(t *testing.T, addr string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.FromSlash("../../../../../doc/run.md"))
+	text, err := os.ReadFile(filepath.FromSlash("../../../../../doc/upgrade.md"))
 	assert.Equal(t, nil, err)
-	_, section, _ := strings.Cut(string(text), "\n## Upgrade\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	section, _, _ := strings.Cut(string(text), "\n## ")
 	line := regexp.MustCompile(`(?m)^ +\$ (until .*db1.example:8046.*)$`).FindStringSubmatch(section)
-	assert.T(t, line != nil, "doc/run.md does not say how to wait for the next host")
+	assert.T(t, line != nil, "doc/upgrade.md does not say how to wait for the next host")
 	return "\n" + strings.ReplaceAll(line[1], "db1.example:8046", "'doozer:?ca="+addr+"'") + "\n"
 }
 

@@ -15,5 +15,5 @@ typed restore.1
 
 crash 1 2 3
 rm -r disk?
-(on 2 "$(<disaster-recovery.3)")
+(on 2 "$(<start-from-a-backup.1)")
 start 1 2 3

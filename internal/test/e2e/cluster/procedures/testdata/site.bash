@@ -7,7 +7,7 @@ cd "$1"
 ip link set lo up
 for n in 1 2 3 4 5 6; do echo "127.0.0.1$n db$n.example"; done >hosts
 mount --bind hosts /etc/hosts
-mkdir -p var/lib/doozer var/backups
+mkdir -p var/lib var/backups
 mount --bind var /var
 export no_proxy='*'
 
@@ -27,9 +27,9 @@ on() {
 	exec unshare --mount bash -ec "mount --bind disk$1 /var/lib/doozer; $2"
 }
 
-# serve N COMMAND starts the node of a host.
+# serve N COMMAND starts the node of a host. All hosts share one network, so none may listen on all its addresses.
 serve() {
-	on "$1" "exec $2" >>"db$1.log" 2>&1 &
+	on "$1" "exec ${2/-listen 0.0.0.0/-listen db$1.example}" >>"db$1.log" 2>&1 &
 	pids[$1]=$!
 }
 
@@ -37,8 +37,8 @@ serve() {
 start() {
 	local n
 	for n; do
-		serve "$n" "$(sed -E "/export/d; s/(-l|-tlscert|-tlskey) db1/\1 db$n/g
-			s/( -a [^ ]+)+/$(printf ' -a db%s.example:8046' $list)/; $edit" a-production-cluster.1)"
+		serve "$n" "$(sed -E "s/(-l|-tlscert|-tlskey) db1/\1 db$n/g
+			s/( -a [^ ]+)+/$(printf ' -a db%s.example:8046' $list)/; $edit" start-the-nodes.2)"
 	done
 }
 
@@ -90,14 +90,15 @@ rolling() {
 
 certify() { for n in 1 2 3 4 5 6; do sign "db$n" "DNS:db$n.example"; done 2>/dev/null; }
 
-typed tls.1 2>/dev/null
-typed tls.2 2>/dev/null
+typed create-certificates.1 2>/dev/null
+typed create-certificates.2 2>/dev/null
 certify
-typed secrets.1
-typed a-production-cluster.2 '/export/!d'
+typed create-secrets.1
+typed start-the-nodes.1
+typed connect.1 '/export/!d'
 start 1 2 3
 tolerant
-eventually typed a-production-cluster.2
+eventually typed connect.1
 doozer put /config/precious before
 
 . "$script"

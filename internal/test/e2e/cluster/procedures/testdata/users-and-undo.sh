@@ -1,6 +1,10 @@
-token=$(typed users.1 '1!d')
-typed users.1 "1d; s/billing-[A-Z0-9]+/$token/"
-fails doozer -a "db1.example&sk=$token" put /billing/currency USD
+token=$(typed users.1)
+typed users.2 "s/billing-[A-Z0-9]+/$token/"
+typed users.3 | grep 'billing.*/billing/currency'
+new=$(typed rotate-a-token.1)
+for secret in "$token" "$new"; do doozer -a "db1.example&sk=$secret" put /billing/currency USD; done
+typed revoke-rights.1
+eventually fails doozer -a "db1.example&sk=$new" put /billing/currency USD
 
 export DOOZER_URI=db1.example
 rev=$(doozer put /config/port 80)
