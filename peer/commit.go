@@ -227,17 +227,17 @@ func (c *Core) findMoved() {
 			continue
 		}
 		for _, addr := range slices.Sorted(maps.Keys(k.reports)) {
-			if c.diskAt(addr) == d.ID && !c.awaitsOriginal(d, addr) {
+			if c.diskAt(addr) == d.ID && !c.awaitsOriginal(d) {
 				k.moved[d.ID] = addr
 			}
 		}
 	}
 }
 
-// awaitsOriginal reports whether the disk at addr may be a copy of one whose host is only restarting. That is likely if the
-// list of -a still has the old address, and not the new one.
-func (c *Core) awaitsOriginal(d ctl.Disk, addr string) bool {
-	if hosts := c.config.Hosts; !slices.Contains(hosts, d.Addr) || slices.Contains(hosts, addr) {
+// awaitsOriginal reports whether a disk at another address may be a copy of one whose host is only restarting. That is likely if the
+// list of -a still has the old address.
+func (c *Core) awaitsOriginal(d ctl.Disk) bool {
+	if !slices.Contains(c.config.Hosts, d.Addr) {
 		return false
 	}
 	wait := neededCopyWait

@@ -13,6 +13,7 @@ import (
 // run need not have that power cut.
 func (d *epochs) checkStored(what string, at position) {
 	hosts := slices.DeleteFunc(append(d.allHosts(), d.unplugged...), func(h *host) bool { return !h.disk.isIntact() })
+	hosts = withoutOutdatedClones(hosts)
 	for _, newest := range hosts {
 		j := newest.disk.journal
 		if (position{d.logOf(j.cluster), j.tree.Rev()}).includes(at) {
@@ -22,6 +23,16 @@ func (d *epochs) checkStored(what string, at position) {
 			d.w.fail("%s relies on rev %d, and %v could begin an epoch without it", what, at.rev, older)
 		}
 	}
+}
+
+// withoutOutdatedClones keeps the newest disk of each identity. A clone that cannot reach its original is like a disk that
+// was rolled back, and the manual excludes those from the guarantees.
+func withoutOutdatedClones(hosts []*host) []*host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool {
+		return slices.ContainsFunc(hosts, func(other *host) bool {
+			return other.disk.mark.ID == h.disk.mark.ID && other.disk.journal.tree.Rev() > h.disk.journal.tree.Rev()
+		})
+	})
 }
 
 // checkRenewal checks that the epoch of a renewal cannot be passed over. Another journal may have the end of the session.

@@ -72,3 +72,8 @@ func BenchmarkEpochs(b *testing.B) {
 		}
 	}
 }
+
+// A new host is a clone of one that is restarting. It must not take the place of that one in the list.
+func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
+	assert.Equal(t, nil, Run(902000708, nil).Err)
+}
