@@ -25,9 +25,11 @@ func TestManualLimits(t *testing.T) {
 	page.States("unread", manual.MiB(maxUnread), manual.Time(unreadTimeout))
 	page.States("snapshots", manual.Number(maxSnapshots))
 	page.States("header", fmt.Sprint(maxHeader>>10, " KiB"), manual.Time(headerTimeout))
-	page.States("silence", manual.Time(helloTimeout), manual.Time(idleTimeout), manual.Time(keepAlive+keepAliveTimeout))
+	page.States("silence of a new connection", manual.Time(helloTimeout))
+	page.States("silence between", manual.Time(idleTimeout))
+	page.States("silence of a client", manual.Time(keepAlive+keepAliveTimeout))
 	page.States("progress", manual.Time(progressInterval))
-	page.States("steps", manual.Number(deleteStep))
 	page.States("require a leader", manual.Time(noQuorumTimeout))
 	page.States("version", version)
+	manual.Section(t, "upgrade.md").States("in steps of", manual.Number(deleteStep))
 }

@@ -29,6 +29,8 @@ var (
 	heading   = regexp.MustCompile(`^#+ (.*)`)
 	noLetters = regexp.MustCompile(`[^a-z]+`)
 	prompted  = regexp.MustCompile(`(?m)^ *\$ (.*)$`)
+
+	emptyLineInBlock = regexp.MustCompile(`(?m)^(    .*)\n\n(    )`)
 )
 
 // blocks returns the commands in the code blocks of the pages. The second block under "Log and undo" has the name
@@ -39,7 +41,7 @@ func blocks(t *testing.T) map[string]string {
 		text, err := os.ReadFile("../../../../../doc/" + page)
 		assert.Equal(t, nil, err)
 		section, count := "", 0
-		for paragraph := range strings.SplitSeq(string(text), "\n\n") {
+		for paragraph := range strings.SplitSeq(emptyLineInBlock.ReplaceAllString(string(text), "$1\n$2"), "\n\n") {
 			if title := heading.FindStringSubmatch(paragraph); title != nil {
 				section, count = noLetters.ReplaceAllString(strings.ToLower(title[1]), "-"), 0
 			} else if strings.HasPrefix(paragraph, "    ") {
