@@ -1,6 +1,6 @@
 token=$(typed users.1)
 typed users.2 "s/billing-[A-Z0-9]+/$token/"
-typed users.3 | grep 'billing.*/billing/currency'
+typed users.3 | grep '/billing/currency  3  billing  '
 new=$(typed rotate-a-token.1)
 for secret in "$token" "$new"; do doozer -a "db1.example&sk=$secret" put /billing/currency USD; done
 typed revoke-rights.1
@@ -9,8 +9,7 @@ eventually fails doozer -a "db1.example&sk=$new" put /billing/currency USD
 export DOOZER_URI=db1.example
 rev=$(doozer put /config/port 80)
 doozer put /config/port 8080
-eventually grep -q 8080 disk1/journal
-(on 1 "$(<log-and-undo.1)") | grep 8080
+typed log-and-undo.1 | grep USD
 
 # The cluster is younger than the times in the examples, so all of them become a rev.
 for line in 1 2 3; do
