@@ -188,7 +188,7 @@ func (r *replay) readRecords(s *segment) error {
 			first = record.Rev
 		}
 		if isChange && r.isSelected(record.Path) {
-			changes = append(changes, Change{Event: eventOf(&record), First: first})
+			changes = append(changes, Change{Event: record.Event(), First: first})
 		}
 		switch {
 		case record.More:
@@ -300,7 +300,7 @@ func (r *replay) readFiles(in *journal.Reader, isWanted func(path string) bool) 
 			s.origin = ctl.ParseOrigin(s.end.Body)
 		}
 		if isWanted(s.end.Path) && r.isSelected(s.end.Path) {
-			err = s.files.put(s.end.Path, new(eventOf(&s.end)))
+			err = s.files.put(s.end.Path, new(s.end.Event()))
 		}
 	}
 	return s, err
@@ -416,17 +416,6 @@ func (r *replay) passUndoLog(log []store.Undo, selected map[string]bool) error {
 		first, changes = 0, nil
 	}
 	return nil
-}
-
-func eventOf(r *journal.Record) store.Event {
-	e := store.Event{
-		Rev: r.Rev, Op: store.Set, Path: r.Path, Body: r.Body, Session: r.Session, Key: r.Key, Changed: millis(r.Time),
-		Author: store.NewAuthor(r.User, r.Addr),
-	}
-	if r.Kind == journal.Del {
-		e.Op = store.Del
-	}
-	return e
 }
 
 // A question is one call of a Reader.
