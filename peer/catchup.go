@@ -39,8 +39,8 @@ func (c *Core) wantsAfter() int64 {
 		return 0
 	case c.engine == nil:
 		return k.base.after
-	case c.commits.record.Commits():
-		return c.commits.applied
+	case c.disks.Commits():
+		return c.disks.Applied()
 	}
 	return 0
 }
@@ -148,7 +148,7 @@ func (c *Core) forgetFetched() {
 	k := &c.catchUp
 	switch {
 	case k.fetched.Rev == 0:
-	case c.commits.reports[c.config.Addr].stored >= k.fetched.Rev:
+	case c.disks.StoredHere() >= k.fetched.Rev:
 		k.fetched = journal.Fetched{}
 	case c.now-k.fetchedAt > snapshotKept:
 		k.fetched.After, k.fetched.Events = k.fetched.Rev, nil

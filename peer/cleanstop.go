@@ -7,6 +7,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -20,10 +21,10 @@ func (n *Node) CleanStop() (diskmark.CleanStop, bool) {
 		return diskmark.CleanStop{}, false
 	}
 	s, ok := n.stage.(*running)
-	if !ok || !s.core.decidesAlone() || !s.core.hasLevel3() || s.core.commits.record.Commits() {
+	if !ok || !s.core.decidesAlone() || !s.core.hasLevel3() || s.core.disks.Commits() {
 		return diskmark.CleanStop{}, false
 	}
-	return diskmark.CleanStop{Cluster: s.core.cluster, LastChange: s.core.commits.lastChange, Rev: n.store.Snapshot().Rev()}, true
+	return diskmark.CleanStop{Cluster: s.core.cluster, LastChange: s.core.disks.LastChange(), Rev: n.store.Snapshot().Rev()}, true
 }
 
 // decidesAlone reports whether no other process votes on any instance that this node has not applied.
@@ -82,7 +83,7 @@ func (c *Core) continueAfterStop(r *Recovery, first int64) error {
 
 // identityOf returns the id that clients see for a cluster with this tree.
 func identityOf(tree *store.Snapshot, cluster string) string {
-	if record, _ := recordOf(tree); record.Identity != "" {
+	if record, _ := disks.RecordOf(tree); record.Identity != "" {
 		return record.Identity
 	}
 	body, _, _ := tree.Get(ctl.IdentityPath)

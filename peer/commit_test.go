@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -42,8 +43,9 @@ func (r *rig) store(ids string, d time.Duration) {
 	for end := r.now + d; r.now < end; r.run(100 * time.Millisecond) {
 		for id := range strings.SplitSeq(ids, "") {
 			c := r.cores[id]
+			own, _ := c.disks.Mark()
 			c.NoteJournal(codec.JournalReport{
-				Name: id, Stored: r.rev(id), Host: c.config.Addr, Hosts: ctl.JoinHosts(c.config.Hosts), Cluster: c.cluster, Disk: c.quorum.own.id,
+				Name: id, Stored: r.rev(id), Host: c.config.Addr, Hosts: ctl.JoinHosts(c.config.Hosts), Cluster: c.cluster, Disk: own.ID,
 			})
 		}
 	}
@@ -51,7 +53,7 @@ func (r *rig) store(ids string, d time.Duration) {
 
 // lists describes the record that A has applied.
 func (r *rig) lists() string {
-	q := r.cores["A"].commits.record
+	q := r.cores["A"].disks.Record()
 	text := string(q.Mode) + " "
 	for _, d := range slices.Concat(q.Current, []ctl.Disk{{ID: ">"}}, q.Next) {
 		text += d.ID
@@ -91,7 +93,7 @@ func TestRenewalNeedsTheDiskHostsButNoFsync(t *testing.T) {
 	r.run(2 * time.Second)
 	assert.Equal(t, nil, r.renew("A", "S"))
 
-	r.cores["B"].quorum.own.least = epoch.First(1)
+	r.cores["B"].noteMark(diskmark.Mark{Host: "10.0.0.2:1", ID: "b", Least: epoch.First(1)})
 	r.giveDisk("C", "new")
 	r.run(2 * time.Second)
 	assert.NotEqual(t, nil, r.renew("A", "S"))
@@ -145,7 +147,7 @@ func TestChangeWhoseNewListFailsIsTakenBack(t *testing.T) {
 	write := r.begin(setX(0))
 	r.store("AB", 2*time.Second)
 	assert.Equal(t, []any{errPending, "on abc>ac"}, []any{*write, r.lists()})
-	r.store("AB", jointTimeout)
+	r.store("AB", disks.JointTimeout)
 	assert.Equal(t, []any{nil, "on abc>"}, []any{*write, r.lists()})
 }
 
@@ -153,15 +155,15 @@ func TestStoredListCountsUntilAllHostsHaveAnother(t *testing.T) {
 	r := committing(t)
 	remove := func() error { return r.cores["A"].ChangeDisks(nil, []string{"10.0.0.3:1"}) }
 	assert.T(t, errors.Is(remove(), ErrDisksPending))
-	r.store("ABC", shareInterval)
+	r.store("ABC", disks.ShareInterval)
 	assert.Equal(t, []any{nil, "on ab>", "10.0.0.1:1 10.0.0.2:1\n"}, []any{remove(), r.lists(), r.file("A", ctl.DisksPath)})
 
 	r.observe("D", "10.0.0.4:1", "A")
 	r.giveDisk("D", "d")
 	for _, id := range []string{"D", "C", "B", "A"} {
 		assert.Equal(t, "on ab>", r.lists())
-		r.cores[id].config.Hosts = strings.Fields(threeHosts + " 10.0.0.4:1")
-		r.store("ABCD", shareInterval)
+		r.reconfigure(id, func(c *Config) { c.Hosts = strings.Fields(threeHosts + " 10.0.0.4:1") })
+		r.store("ABCD", disks.ShareInterval)
 	}
 	assert.Equal(t, "on abcd>", r.lists())
 }
@@ -172,9 +174,9 @@ func TestDiskMayMoveButACopyDoesNotCount(t *testing.T) {
 	r.giveDisk("D", "c")
 	write := r.begin(setX(0))
 	r.store("AD", 2*time.Second)
-	assert.Equal(t, []any{errPending, "c"}, []any{*write, r.cores["D"].copiedDisk()})
+	assert.Equal(t, []any{errPending, "c"}, []any{*write, r.cores["D"].disks.CopiedDisk()})
 	r.kill("C")
-	r.store("AD", 2*confirmSilence)
+	r.store("AD", 2*disks.ConfirmSilence)
 	assert.Equal(t, []any{nil, "10.0.0.1:1 10.0.0.2:1 10.0.0.4:1\n"}, []any{*write, r.file("A", ctl.DisksPath)})
 }
 
@@ -195,7 +197,7 @@ func TestModeEndsOnlyAfterTheDisksKnowIt(t *testing.T) {
 	r := committing(t)
 	for _, id := range slices.Sorted(maps.Keys(r.cores)) {
 		assert.Equal(t, "on abc>", r.lists())
-		r.cores[id].config.Durable = false
+		r.reconfigure(id, func(c *Config) { c.Durable = false })
 		r.run(2 * time.Second)
 	}
 	write := r.begin(setX(0))
@@ -209,7 +211,7 @@ func TestModeEndsOnlyAfterTheDisksKnowIt(t *testing.T) {
 func TestEscapeDeletesTheRecord(t *testing.T) {
 	r := committing(t)
 	r.shrinkToA()
-	r.run(confirmSilence + time.Second)
+	r.run(disks.ConfirmSilence + time.Second)
 	assert.Equal(t, nil, r.cores["A"].mayEscape())
 	r.cores["A"].Escape("NEXT")
 	assert.Equal(t, []any{nil, "NEXT"}, []any{r.set("A", "/x", "1"), r.cores["A"].Identity()})
@@ -222,9 +224,8 @@ func TestDurableIsTurnedOnHostByHost(t *testing.T) {
 		c.NoteDiskMark(0, false)
 	}
 	for k, want := range []error{nil, nil, errPending} {
-		c := &r.cores["ABC"[k:k+1]].config
-		c.Durable, c.Journal, c.Hosts = true, "journal", strings.Fields(threeHosts)
-		r.run(2 * confirmInterval)
+		r.reconfigure("ABC"[k:k+1], func(c *Config) { c.Durable, c.Journal, c.Hosts = true, "journal", strings.Fields(threeHosts) })
+		r.run(2 * disks.ConfirmInterval)
 		result := errPending
 		r.cores["A"].propose(proposal{mutation: setX(store.Clobber), waits: true, done: func(_ store.Event, err error) { result = err }})
 		r.run(time.Second)

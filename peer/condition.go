@@ -61,7 +61,7 @@ func (c *Core) missesQuorum() bool {
 		return silence >= observerQuorumSilence*c.config.FillDelay
 	}
 	isAlone := len(c.engine.Voters()) == 1
-	return !isAlone && silence >= quorumSilence*c.config.FillDelay || !c.members.Majority() || c.lacksDiskQuorum()
+	return !isAlone && silence >= quorumSilence*c.config.FillDelay || !c.members.Majority() || c.disks.LacksQuorum()
 }
 
 // reviewCondition publishes the condition of the node.

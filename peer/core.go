@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
@@ -22,16 +23,19 @@ import (
 //
 // The cluster agrees on the content of the store. Everything else in a Core may be lost without harm.
 type Core struct {
-	config  Config
-	cluster string // id of the cluster, drawn when it was founded
-	log     *slog.Logger
-	now     time.Duration // advances only while the loop runs: see Tick
-	raw     time.Duration // the last argument of Tick
+	config   Config
+	cluster  string // id of the cluster, drawn when it was founded
+	identity string // see identityOf
+	origin   origin
+	log      *slog.Logger
+	now      time.Duration // advances only while the loop runs: see Tick
+	raw      time.Duration // the last argument of Tick
 
 	engine   *consensus.Engine // nil until the first snapshot is installed
 	store    *store.Store
 	members  *membership.Controller
 	sessions *session.Keeper
+	disks    *disks.Tracker
 
 	proposals proposals
 	level     level
@@ -40,15 +44,10 @@ type Core struct {
 	source    source
 	fetching  *fetching
 	catchUp   catchUp
-	journals  journalTable
-	disks     disks
-	quorum    diskQuorum
-	commits   commits
 	regroup   *recovery.Machine
 	tail      logTail // once this node has left a lost cluster
 	joinedAt  time.Time
 
-	diskChanges   uint64 // counts the changes of diskPeers that the roster does not show
 	rosterChanges uint64
 	rosterAt      time.Duration // when the members have last changed
 
@@ -101,6 +100,7 @@ func (c *Core) Tick(now time.Duration) {
 	}
 	c.now += min(now-c.raw, c.config.FillDelay)
 	c.raw = now
+	c.disks.SetTime(c.now, c.raw)
 	c.members.Tick(c.now, c.raw)
 	c.proposals.tick(c.now)
 	c.fetch()
@@ -116,9 +116,7 @@ func (c *Core) Tick(now time.Duration) {
 	c.tickLevel()
 	c.source.forget(c.now)
 	c.sendCollected()
-	c.shareJournals()
-	c.tickDisks()
-	c.tickDiskQuorum()
+	c.disks.Tick()
 	c.members.Reconcile()
 	c.noteRoster()
 	if c.Joined() && !c.config.FirstRelease {
@@ -137,7 +135,7 @@ func (c *Core) NextTick() time.Duration {
 	if !c.takesPart() || c.members.IsLeaving() || c.members.Founding() != nil {
 		return c.config.FillDelay / 4
 	}
-	return min(c.engine.NextTick(), max(c.pulse.at-c.now, 0), c.sessions.NextTick(), c.disks.nextTick(c.raw))
+	return min(c.engine.NextTick(), max(c.pulse.at-c.now, 0), c.sessions.NextTick(), c.disks.NextTick())
 }
 
 // Step handles a message of consensus. m.From must be the proved sender, a member of this cluster.
@@ -170,14 +168,10 @@ func (c *Core) take(n codec.Note, m recovery.Message) bool {
 		c.act(c.regroup.Take(m))
 	case codec.VotesOf:
 		c.onVotes(&n)
-	case codec.Journals:
-		c.takeJournals(&n)
+	case codec.Journals, codec.Confirm, codec.Confirmed:
+		c.disks.Take(&n)
 	case codec.EpochOf:
 		return n.Epoch != nil // the node has handled it
-	case codec.Confirm:
-		c.onConfirm(&n)
-	case codec.Confirmed:
-		c.onConfirmed(&n)
 	default:
 		return c.Joined() && c.sessions.Take(&n) || c.members.Take(&n)
 	}
@@ -211,7 +205,7 @@ func (c *Core) Lost(id string) {
 // Ready makes progress as far as possible without other members, applies what was decided, and returns what is
 // to be sent. Call it after every turn of the loop.
 func (c *Core) Ready() Output {
-	for c.takesPart() && (c.advance() || c.sendRound() || c.commit()) {
+	for c.takesPart() && (c.advance() || c.disks.SendRound() || c.commit()) {
 	}
 	c.members.SendForward()
 	c.sessions.Flush()
@@ -303,8 +297,10 @@ func (c *Core) Status() *membership.Status {
 			s.Advice = append(s.Advice, words)
 		}
 	}
-	c.journals.addTo(s, c.raw)
-	c.addDiskStatus(s)
+	c.disks.AddJournals(s)
+	if c.engine != nil {
+		c.disks.AddDisks(s)
+	}
 	c.addFetchStatus(s)
 	return s
 }
@@ -317,12 +313,13 @@ func (c *Core) Majority() bool { return c.members.Majority() }
 
 // mayEscape returns an error if the cluster may only be slow, so that a mistake loses no data.
 func (c *Core) mayEscape() error {
+	hasLostDisks := c.disks.Commits() && c.disks.LacksQuorum() // nothing can be committed, although the voters may have a quorum
 	switch {
 	case !c.Joined() || c.isFenced(): // other hosts may have its votes already, and create the next cluster with them
 		return ErrReadOnly
 	case c.members.HearsVoter() && !c.members.Decides():
 		return ErrHearsVoter
-	case c.Majority() && !c.hasLostDisks():
+	case c.Majority() && !hasLostDisks:
 		return ErrMajority
 	case c.regroup.OthersRecover():
 		return errRegroups
@@ -335,17 +332,17 @@ func (c *Core) mayEscape() error {
 }
 
 // Associates returns the processes that this node keeps connected.
-func (c *Core) Associates() []codec.Voter { return append(c.members.PeersToDial(), c.diskPeers()...) }
+func (c *Core) Associates() []codec.Voter { return append(c.members.PeersToDial(), c.disks.Peers()...) }
 
 // linkChanges returns a counter that grows whenever the associates may have changed.
-func (c *Core) linkChanges() uint64 { return c.members.Changes() + c.diskChanges }
+func (c *Core) linkChanges() uint64 { return c.members.Changes() + c.disks.Changes() }
 
 // Leave begins to hand over the duties of this node. Poll [Core.Left] and [Core.LeaveOverdue] to learn when it
 // may stop.
 func (c *Core) Leave() { c.members.Leave() }
 
 // Left reports whether the other members no longer need this node.
-func (c *Core) Left() bool { return c.members.Left() && !c.awaitsCommit() }
+func (c *Core) Left() bool { return c.members.Left() && !c.disks.AwaitsCommit() }
 
 // LeaveOverdue reports whether the node has waited for the other members as long as it may.
 func (c *Core) LeaveOverdue() bool { return c.members.LeaveOverdue() }
@@ -384,7 +381,7 @@ func (c *Core) Escape(cluster string) {
 	c.endWaiting(ErrNoMajority)
 	c.leap(former)
 	c.abandonUpTo(c.proposals.lastTag, errEscaped)
-	c.endSyncs()
+	c.disks.EndWaits()
 	c.log.Warn("escaped from a lost majority: this node is the cluster now", "cluster", cluster, "rev", c.store.Snapshot().Rev())
 }
 
@@ -426,10 +423,10 @@ func (c *Core) leap(former string) {
 	tree := c.store.Snapshot()
 	before, _, _ := tree.Get(ctl.OriginPath)
 	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
-	if lists, _ := c.diskLists(); lists.Exists() { // the lost hosts have the quorum of the list, so the cluster needs a new one
+	if c.disks.Mode() != disks.NoList { // the lost hosts have the quorum of the list, so the cluster needs a new one
 		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.DisksPath, Guard: store.Clobber}.Append(nil))
 	}
-	if c.commits.record.Mode != "" || slices.ContainsFunc(mutations, namesRecord) {
+	if c.disks.Record().Mode != "" || slices.ContainsFunc(mutations, namesRecord) {
 		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.QuorumPath, Guard: store.Clobber}.Append(nil))
 	}
 	c.store.SetChanged(c.config.Time())

@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -30,7 +31,7 @@ type marking struct {
 // storing a large snapshot delays no confirmation.
 func (s *running) readMark() {
 	m := &s.marking
-	if m.read.isBusy() || s.core.quorum.own != nil || s.now < m.readAt {
+	if m.read.isBusy() || s.hasReadMark() || s.now < m.readAt {
 		return
 	}
 	marks := s.marks()
@@ -38,11 +39,11 @@ func (s *running) readMark() {
 		s.core.NoteDiskMark(0, false)
 		return
 	}
-	m.readAt = s.now + diskInterval
+	m.readAt = s.now + disks.ReviewInterval
 	m.read.start(s.environment, func() func() {
 		mark, err := marks.ReadMark()
 		return func() {
-			if err == nil && s.core.quorum.own == nil { // markDisk logs the error
+			if err == nil && !s.hasReadMark() { // markDisk logs the error
 				s.core.noteMark(mark)
 			}
 		}
@@ -56,7 +57,7 @@ func (s *running) markDisk() {
 		return
 	}
 	switch first := epoch.First(epoch.Of(c.store.Snapshot().Rev())); {
-	case c.commits.record.Commits(): // a new disk has a new identity, so it needs no barrier
+	case c.disks.Commits(): // a new disk has a new identity, so it needs no barrier
 		s.beginMarking(first, true)
 	case s.isMember && !c.lacksQuorum():
 		s.beginMarking(first, false)
@@ -66,12 +67,12 @@ func (s *running) markDisk() {
 func (s *running) beginMarking(least int64, mayBeNew bool) {
 	c, m, marks := s.core, &s.marking, s.marks()
 	m.updateAt = s.now + markInterval
-	if c.needsFirstList() || c.commits.record.Commits() && !c.hasOwnReport() { // the journal is being created
-		m.updateAt = s.now + diskInterval/2
+	if c.disks.NeedsFirstList() || c.disks.Commits() && !c.disks.HasOwnReport() { // the journal is being created
+		m.updateAt = s.now + disks.ReviewInterval/2
 	}
 	want := markChange{Mark: diskmark.Mark{Host: s.config.Addr, Hosts: ctl.JoinHosts(s.config.Hosts), Least: least}, mayBeNew: mayBeNew}
 	if s.needsIdentity() {
-		want.ID, want.copied = s.surroundings.NewID(), c.copiedDisk()
+		want.ID, want.copied = s.surroundings.NewID(), c.disks.CopiedDisk()
 	}
 	m.update.start(s.environment, func() func() {
 		mark, err := marks.UpdateMark(want.apply)
@@ -80,7 +81,7 @@ func (s *running) beginMarking(least int64, mayBeNew bool) {
 }
 
 func (s *running) needsIdentity() bool {
-	isDurable := s.config.Durable || s.core.commits.record.Commits()
+	isDurable := s.config.Durable || s.core.disks.Commits()
 	return isDurable && s.surroundings.Storage != nil && s.core.hasLevel3()
 }
 
@@ -101,30 +102,13 @@ func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
 	}
 }
 
-// noteMark takes the mark of the disk. The core remembers a promise that the disk has lost.
 func (c *Core) noteMark(m diskmark.Mark) {
-	if own := c.quorum.own; own != nil {
-		m.Least = max(m.Least, own.least)
-	}
-	c.quorum.own = &ownMark{m.Least, m.Host == c.config.Addr, m.ID}
+	c.disks.NoteMark(disks.Mark{ID: m.ID, Least: m.Least, IsMarked: m.Host == c.config.Addr})
 }
 
-func (c *Core) hasOwnReport() bool {
-	own := c.quorum.own
-	return own != nil && own.id != "" && c.diskAt(c.config.Addr) == own.id
-}
-
-// copiedDisk returns the identity of the own disk if it is a copy of a listed one that is still in use, or "". Only an
-// answer to this process proves that. A report may be from before the disk was moved, or name its former address.
-func (c *Core) copiedDisk() string {
-	own := c.quorum.own
-	for _, d := range c.commits.record.All() {
-		isElsewhere := d.Addr != c.config.Addr && c.quorum.answers[d.Addr].Disk == d.ID
-		if isElsewhere && own != nil && own.id == d.ID {
-			return d.ID
-		}
-	}
-	return ""
+func (s *running) hasReadMark() bool {
+	_, isRead := s.core.disks.Mark()
+	return isRead
 }
 
 // A markChange is what a member wants its mark to be.

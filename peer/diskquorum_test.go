@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -74,7 +75,7 @@ func TestLastVoterOfDurableClusterAnswersNothing(t *testing.T) {
 	r.observe("D", "10.0.0.2:1", "A")
 	r.cores["D"].NoteDiskMark(0, true)
 	assert.Equal(t, nil, r.barrier("A"))
-	assert.T(t, !r.cores["A"].lacksDiskQuorum())
+	assert.T(t, !r.cores["A"].disks.LacksQuorum())
 }
 
 func TestWhichHostsConfirm(t *testing.T) {
@@ -127,6 +128,6 @@ func TestDiskOfReplacedHostIsAProblem(t *testing.T) {
 	r.cores["C"].Leave()
 	r.until("C has left", 10*time.Second, r.cores["C"].Left)
 	r.kill("C")
-	r.run(confirmSilence)
+	r.run(disks.ConfirmSilence)
 	assert.Equal(t, []string{"the list of disks has hosts that do not answer: 10.0.0.3:1"}, r.cores["A"].Status().Trouble)
 }

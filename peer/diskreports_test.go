@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"math"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 )
 
 // allWaiting returns a cluster in which all members have just waited for the disks.
@@ -51,22 +51,11 @@ func TestEveryWaitingMemberGetsEveryReport(t *testing.T) {
 	assert.Equal(t, "A B", r.receivers("C", r.rev("A")))
 }
 
-// Members of release 1.2.0 hold back the reports above the rev that a waiting member names.
-func TestWaitingMemberAsksForAllRevs(t *testing.T) {
-	c := allWaiting(t).cores["A"]
-	c.askForReports()
-	notes := c.Ready().Notes
-	assert.Equal(t, 2, len(notes))
-	for _, n := range notes {
-		assert.Equal(t, int64(math.MaxInt64), n.SyncRev)
-	}
-}
-
 func TestAllWhoWaitLearnThatADiskIsNotSure(t *testing.T) {
 	r := allWaiting(t)
 	assert.Equal(t, "A B", r.receivers("C", 0))
 	r.turn()
-	assert.Equal(t, int64(0), r.cores["A"].journals.onDisk("CLUSTER", "10.0.0.3:1"))
+	assert.Equal(t, int64(0), r.cores["A"].Status().Disks[2].Stored)
 }
 
 // A client may call Sync at another server than the one that it has written to.
@@ -111,6 +100,18 @@ func TestLostReportIsSentAgain(t *testing.T) {
 	r.run(2 * rigTurn)
 	r.cut["A"] = false
 	assert.Equal(t, errPending, *synced)
-	r.run(diskInterval + 3*rigTurn)
+	r.run(disks.ReviewInterval + 3*rigTurn)
 	assert.Equal(t, nil, *synced)
+}
+
+// A node that has just joined may not have heard of a journal yet.
+func TestMissingJournalIsReported(t *testing.T) {
+	r := founded(t, 3, 3)
+	isReported := func(id string) bool { return r.cores[id].Status().Volatile }
+	assert.T(t, !isReported("A"))
+	r.run(2 * disks.HearJournals)
+	assert.T(t, isReported("A") && isReported("B"))
+	r.cores["A"].NoteJournal(codec.JournalReport{Name: "db1:/j", Stored: 1})
+	r.run(2 * disks.ShareInterval)
+	assert.T(t, !isReported("A") && !isReported("B"))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -66,7 +67,7 @@ func TestOwnDiskHasTimeToReport(t *testing.T) {
 	a := r.cores["A"]
 	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.config.Addr+"\n"))
 	assert.Equal(t, 0, len(a.Status().Trouble))
-	r.run(hearJournals + shareInterval)
+	r.run(disks.HearJournals + disks.ShareInterval)
 	assert.Equal(t, []string{"writes are in memory only, because most disks do not keep up: " + a.config.Addr}, a.Status().Trouble)
 }
 
@@ -75,12 +76,12 @@ func TestDurableWithoutJournalsIsAProblem(t *testing.T) {
 	r := founded(t, 3, 3)
 	a := r.cores["A"]
 	assert.Equal(t, 0, len(a.Status().Trouble))
-	a.config.Durable = true
+	r.reconfigure("A", func(c *Config) { c.Durable = true })
 	for _, c := range r.cores {
 		c.NoteDiskMark(0, true)
 	}
 	assert.Equal(t, 0, len(a.Status().Trouble)) // the others have not said yet which journals there are
-	r.run(hearJournals + shareInterval)
+	r.run(disks.HearJournals + disks.ShareInterval)
 	assert.T(t, strings.HasSuffix(strings.Join(a.Status().Trouble, "|"), "but no host has a journal: start doozerd with -journal FILE on each"))
 	r.storing(threeHosts, "A", "B")()
 	r.run(6 * time.Second) // the members tell each other every 5 seconds
@@ -143,9 +144,9 @@ func TestSyncNeedsBothLists(t *testing.T) {
 	assert.Equal(t, nil, r.set("A", ctl.DisksPath, threeHosts+"\n10.0.0.1:1 10.0.0.4:1 10.0.0.5:1\n"))
 	last := r.rev("A")
 	r.run(6*time.Second, r.storing("", "A", "B", "C")) // the members tell each other every 5 seconds
-	assert.T(t, r.cores["A"].storedRev() < last)
+	assert.T(t, r.cores["A"].disks.Stored() < last)
 	r.run(6*time.Second, r.storing("", "A", "B", "C", "D"))
-	assert.T(t, r.cores["A"].storedRev() >= last)
+	assert.T(t, r.cores["A"].disks.Stored() >= last)
 }
 
 // The journals learn at every member that somebody waits, and are told at once.
@@ -158,10 +159,10 @@ func TestJournalsLearnThatSomebodyWaits(t *testing.T) {
 		}
 	}
 	await()
-	r.run(awaitTime + 100*time.Millisecond)
+	r.run(disks.AwaitTime + 100*time.Millisecond)
 	await()
 	r.sync("B", r.rev("B"))
-	r.run(diskInterval)
+	r.run(disks.ReviewInterval)
 	for id, answers := range told {
 		assert.Equal(t, []bool{false, true}, answers, id)
 	}
@@ -177,11 +178,11 @@ func TestReportsOfJournalsReachThoseWhoWait(t *testing.T) {
 	assert.Equal(t, nil, r.set("A", "/x", "1"))
 	rev := r.rev("A")
 	first := r.sync("A", rev)
-	r.run(diskInterval, r.storing(threeHosts, "A", "B"))
+	r.run(disks.ReviewInterval, r.storing(threeHosts, "A", "B"))
 	assert.Equal(t, nil, *first)
-	assert.T(t, r.cores["C"].storedRev() < rev)
+	assert.T(t, r.cores["C"].disks.Stored() < rev)
 	second := r.sync("C", rev)
-	r.run(diskInterval)
+	r.run(disks.ReviewInterval)
 	assert.Equal(t, nil, *second)
 }
 
@@ -189,13 +190,12 @@ func TestReportsOfJournalsReachThoseWhoWait(t *testing.T) {
 // links of a new cluster are made again. Without them, the first write waited for the turn of another voter, twice.
 func TestFirstVoterWritesFirstListAtOnce(t *testing.T) {
 	r := founded(t, 3, 3)
-	r.cores["A"].config.Durable = true
+	r.reconfigure("A", func(c *Config) { c.Durable = true })
 	r.cut["A"] = true
-	r.cores["A"].disks.lookAt = 0
 	r.run(100 * time.Millisecond)
 	r.cut["A"] = false
 	first := r.sync("C", r.rev("C"))
-	r.run(4*diskInterval, r.storing(threeHosts, "A", "B", "C"))
+	r.run(4*disks.ReviewInterval, r.storing(threeHosts, "A", "B", "C"))
 	assert.Equal(t, nil, *first)
 }
 
@@ -206,10 +206,10 @@ func TestReaderCannotDisplaceTheReportsOfDisks(t *testing.T) {
 	r.storing(a.config.Addr, "A")()
 	stored := r.rev("A")
 	r.run(time.Second)
-	a.noteReadOnlyJournal(codec.JournalReport{Name: "journal of A", Ended: true})
+	a.disks.NoteReadOnlyJournal(codec.JournalReport{Name: "journal of A", Ended: true})
 	for k := range 2 * MaxJournals {
-		a.noteReadOnlyJournal(codec.JournalReport{Name: fmt.Sprint(k), Stored: 1 << 20, Host: a.config.Addr, Cluster: a.Cluster()})
+		a.disks.NoteReadOnlyJournal(codec.JournalReport{Name: fmt.Sprint(k), Stored: 1 << 20, Host: a.config.Addr, Cluster: a.Cluster()})
 	}
-	assert.Equal(t, stored, a.storedRev())
+	assert.Equal(t, stored, a.disks.Stored())
 	assert.Equal(t, 0, len(a.Status().Trouble))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -124,7 +125,7 @@ func (e *environment) leastEpoch() int64 {
 	if e.former == nil {
 		return 0
 	}
-	return epoch.Of(e.former.commits.applied) + 1
+	return epoch.Of(e.former.disks.Applied()) + 1
 }
 
 func (s *running) local() epoch.Local {
@@ -133,32 +134,34 @@ func (s *running) local() epoch.Local {
 		return epoch.Local{Role: epoch.Joiner, Hosts: s.config.Attach}
 	}
 	l := epoch.Local{Role: epoch.Member, Data: c.epochData(), Hosts: s.config.Attach}
-	if own := c.quorum.own; own != nil {
-		l.Disk, l.Least = own.id, epoch.Of(own.least)
-	}
+	own, _ := c.disks.Mark()
+	l.Disk, l.Least = own.ID, epoch.Of(own.Least)
 	if c.isFenced() {
 		l.Least = max(l.Least, epoch.Of(l.Data.Rev)+1)
 	}
 	hasVoters := !c.lacksQuorum() && !c.isFenced() && !c.members.DoubtsMajority()
 	// A restarted host cannot vote in this epoch, so only the next one ends the outage.
-	needsRestartedHost := c.commits.record.Commits() && c.members.HasLostQuorumByExit()
+	needsRestartedHost := c.disks.Commits() && c.members.HasLostQuorumByExit()
 	if l.IsLost = needsRestartedHost || !hasVoters && c.regroup.IsLost(); l.IsLost || !hasVoters {
 		return l
 	}
 	hasSeenDecision := s.isMember || membership.IsRegistered(c.store.Snapshot(), c.config.ID)
 	l.Open = c.Writable()
-	l.Works = !c.commits.record.Commits() || hasSeenDecision && c.isConfirmedLately()
+	l.Works = !c.disks.Commits() || hasSeenDecision && c.disks.IsConfirmedLately()
 	return l
 }
 
+// origin is the content of /ctl/origin in a cluster. It changes only with the id.
+type origin struct{ cluster, text string }
+
 func (c *Core) epochData() codec.EpochData {
-	tree, d := c.store.Snapshot(), &c.commits.data
-	if d.Cluster != c.cluster { // the origin changes only with the id
-		origin, _, _ := tree.Get(ctl.OriginPath)
-		d.Cluster, d.Origin = c.cluster, ctl.ValidOrigin(origin)
+	tree := c.store.Snapshot()
+	if c.origin.cluster != c.cluster {
+		body, _, _ := tree.Get(ctl.OriginPath)
+		c.origin = origin{c.cluster, ctl.ValidOrigin(body)}
 	}
-	d.Rev = tree.Rev()
-	return *d
+	record, _ := c.disks.RecordFile()
+	return codec.EpochData{Cluster: c.cluster, Rev: tree.Rev(), Origin: c.origin.text, Quorum: record, Committed: c.disks.CommittedChange()}
 }
 
 func (s *running) take(step epoch.Step) (stage, error) {
@@ -171,7 +174,7 @@ func (s *running) take(step epoch.Step) (stage, error) {
 // leaveEpoch makes this node vote and confirm no more. The store stays readable.
 func (s *running) leaveEpoch() stage {
 	if c := s.core; c.engine != nil {
-		s.log.Warn("leaving the epoch for the next one", "cluster", c.cluster, "rev", c.commits.applied, "committed", c.commits.rev)
+		s.log.Warn("leaving the epoch for the next one", "cluster", c.cluster, "rev", c.disks.Applied(), "committed", c.disks.Committed())
 		c.regroup.Retire()
 		c.failRequests()
 		c.source.forgetAll()
@@ -189,7 +192,7 @@ func (s *running) hidesCluster() bool {
 	return s.core.seesOtherCluster() || s.epochs.machine.Asks() && s.now < s.epochs.otherClusterUntil
 }
 
-func (s *running) metOtherCluster() { s.epochs.otherClusterUntil = s.now + confirmSilence }
+func (s *running) metOtherCluster() { s.epochs.otherClusterUntil = s.now + disks.ConfirmSilence }
 
 func (s *assembling) local() epoch.Local {
 	l := epoch.Local{Role: epoch.Assembler, Least: s.leastEpoch(), Busy: s.isUnread(), Hosts: s.config.Attach}
@@ -220,8 +223,8 @@ func (s *assembling) take(step epoch.Step) (stage, error) {
 func (s *running) isCommitted() bool {
 	c := s.core
 	isRegistered := membership.IsRegistered(s.store.Committed().Snapshot(), s.config.ID)
-	awaitsSlot := !c.Writable() && c.mayVote() && len(c.engine.Voters()) < c.members.Slots()
-	return c.commits.rev > 0 && (isRegistered && !awaitsSlot || s.now-s.joinedAt > registrationWait)
+	awaitsSlot := !c.Writable() && c.disks.MayVote() && len(c.engine.Voters()) < c.members.Slots()
+	return c.disks.Committed() > 0 && (isRegistered && !awaitsSlot || s.now-s.joinedAt > registrationWait)
 }
 
 // linkOpened repeats the requests that a link to or from a process has lost. All links reopen when an epoch begins, and
@@ -229,11 +232,11 @@ func (s *running) isCommitted() bool {
 func (s *running) linkOpened(id string) {
 	c := s.core
 	c.fetchAgain(id)
-	if s.epochs.joins == 0 && !c.commits.record.Commits() {
+	if s.epochs.joins == 0 && !c.disks.Commits() {
 		return
 	}
 	if c.takesPart() {
 		c.members.ForwardAgain()
-		c.quorum.nextRound()
+		c.disks.NextRound()
 	}
 }

@@ -96,11 +96,11 @@ func TestLastVoterWithJournalDoesNotStay(t *testing.T) {
 	r.leave("A", leaveLimit)
 	r.leave("B", leaveLimit)
 	c := r.cores["C"]
-	c.journals.own = "journal of C"
+	c.disks.NoteOwnJournal(codec.JournalReport{Name: "journal of C"})
 	c.Leave()
 	r.run(leaveLimit+time.Second, r.storing(threeHosts, "C"))
 	assert.T(t, c.LeaveOverdue())
-	c.journals.own = ""
+	c.disks.NoteOwnJournal(codec.JournalReport{Name: "journal of C", Problem: "the disk is full"})
 	assert.T(t, !c.LeaveOverdue())
 }
 

@@ -140,7 +140,7 @@ func (p *proposal) level() int {
 // isHeldBack reports whether p must not be proposed yet. Before the first record, that holds for each change whose answer
 // waits for no disk: a crash would forget a lock without suspending the next one.
 func (c *Core) isHeldBack(p *proposal) bool {
-	return c.awaitsLevel(p) || p.mutation != nil && !p.waits && c.awaitsFirstRecord()
+	return c.awaitsLevel(p) || p.mutation != nil && !p.waits && c.disks.AwaitsFirstRecord()
 }
 
 // awaitsLevel reports whether p must wait until the level of the cluster is raised.

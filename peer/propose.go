@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -58,7 +59,7 @@ type proposal struct {
 	mutation []byte
 	done     func(store.Event, error)
 	waits    bool   // the answer waits until a majority of the disks has the change
-	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see diskquorum.go
+	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see package disks
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
 	renews   bool   // a barrier for the renewal of sessions
 	growth   int64  // what the change adds to the size of the store; 0 if that is unknown
@@ -142,9 +143,10 @@ func (c *Core) propose(p proposal) {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
 	}
-	reliesOnDisks := p.waits || p.mutation != nil && c.commits.record.Commits()
-	if p.confirms = true; !reliesOnDisks && c.needsDiskQuorum() {
-		p.round = c.quorum.nextRound() // beside consensus, so it costs no further round trip
+	reliesOnDisks := p.waits || p.mutation != nil && c.disks.Commits()
+	p.confirms = true
+	if !reliesOnDisks && c.disks.NeedsConfirmation() {
+		p.round = c.disks.NextRound() // beside consensus, so it costs no further round trip
 	}
 	if c.isHeldBack(&p) {
 		c.await(p)
@@ -178,26 +180,26 @@ func (c *Core) answer(tag uint64, e store.Event, err error) {
 		return
 	}
 	delete(c.proposals.waiting, tag)
-	if p.confirms && err == nil && c.commits.record.Commits() {
+	if p.confirms && err == nil && c.disks.Commits() {
 		c.answerCommitted(p, e)
 		return
 	}
 	if p.waits && err == nil && e.Err == nil {
 		c.out.answered.add(p.held)
-		c.syncWrite(e.Rev, func(err error) { p.done(e, err) })
+		c.disks.AwaitWrite(e.Rev, func(err error) { p.done(e, err) })
 		return
 	}
-	if p.confirms && err == nil && c.needsDiskQuorum() {
+	if p.confirms && err == nil && c.disks.NeedsConfirmation() {
 		c.answerConfirmed(p, e)
 		return
 	}
 	c.out.answered.add(p.answer(e, err))
 }
 
-// failureOf converts an error of the engine.
+// failureOf converts an error of the engine or of package disks.
 func failureOf(err error) error {
 	switch {
-	case errors.Is(err, consensus.ErrReadOnly):
+	case errors.Is(err, consensus.ErrReadOnly), errors.Is(err, disks.ErrReadOnly):
 		return ErrReadOnly
 	case errors.Is(err, consensus.ErrUnknown):
 		return ErrOutcomeUnknown
@@ -226,7 +228,7 @@ func (c *Core) withdraw(tag uint64) {
 
 // Abandon answers all proposals under way with ErrOutcomeUnknown.
 func (c *Core) Abandon() {
-	c.endSyncs()
+	c.disks.EndWaits()
 	c.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrOutcomeUnknown)
 	c.abandonUpTo(c.proposals.lastTag, ErrOutcomeUnknown)

@@ -43,7 +43,7 @@ func (c *Core) sendPulse() {
 		if err == nil {
 			c.pulse.contact = at
 		}
-		if err == nil && !c.needsDiskQuorum() { // a pulse has no confirmation, so renewals need a barrier
+		if err == nil && !c.disks.NeedsConfirmation() { // a pulse has no confirmation, so renewals need a barrier
 			c.sessions.Pulsed(at)
 		}
 		unsure := c.pulse.unsure

@@ -26,10 +26,10 @@ func (v coreView) Now() time.Duration        { return v.c.now }
 func (v coreView) Cluster() string           { return v.c.cluster }
 func (v coreView) Tree() *store.Snapshot     { return v.c.store.Snapshot() }
 func (v coreView) Members() recovery.Members { return v.c.members }
-func (v coreView) LacksDiskQuorum() bool     { return v.c.lacksDiskQuorum() }
-func (v coreView) PromisedLaterEpoch() bool  { return v.c.hasPromisedLaterEpoch() }
+func (v coreView) LacksDiskQuorum() bool     { return v.c.disks.LacksQuorum() }
+func (v coreView) PromisedLaterEpoch() bool  { return v.c.disks.HasPromisedLaterEpoch() }
 
-func (v coreView) DisksDecide() bool { return v.c.commits.record.Continues() }
+func (v coreView) DisksDecide() bool { return v.c.disks.Record().Continues() }
 
 func (v coreView) Engine() recovery.Engine {
 	if v.c.engine == nil {
@@ -58,12 +58,12 @@ func (c *Core) act(actions []recovery.Action) {
 
 // failRequests answers all that waits at a node that was just fenced.
 func (c *Core) failRequests() {
-	c.endSyncs()
+	c.disks.EndWaits()
 	c.withdraw(c.proposals.lastTag)
 	c.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrNoMajority)
 	c.abandonUpTo(c.proposals.lastTag, errOverdue)
-	if c.lacksQuorum() && !c.commits.record.Continues() {
+	if c.lacksQuorum() && !c.disks.Record().Continues() {
 		c.log.Warn("most voters have ended: leaving the cluster for the next one", "cluster", c.cluster, "voters", c.engine.Voters(), "rev", c.store.Snapshot().Rev())
 	}
 }

@@ -129,6 +129,13 @@ func (r *rig) add(id, addr string, c *Core, err error) {
 	r.order = append(r.order, id)
 }
 
+// reconfigure changes the flags of a process, as a restart does that nobody notices.
+func (r *rig) reconfigure(id string, change func(*Config)) {
+	c := r.cores[id]
+	change(&c.config)
+	c.disks.Config = diskConfig(&c.config)
+}
+
 // kill ends processes, one after the other. The kernel of their hosts closes their links.
 func (r *rig) kill(ids ...string) {
 	for _, id := range ids {

@@ -125,7 +125,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	now := e.now
 	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now, seedTimeout: seedTimeout}
 	e.setClusterID(c.Cluster())
-	c.commits.hasStorage = e.surroundings.Storage != nil
+	c.disks.HasStorage = e.surroundings.Storage != nil
 	c.catchUp.host = e
 	for id := range e.linkVersions {
 		s.tellLevel(id)
@@ -472,7 +472,7 @@ func (s *running) link() {
 	if s.epochs.machine.Asks() {
 		with = append(with, s.epochHosts()...)
 	}
-	for _, d := range s.core.commits.record.All() { // a host that starts there learns of this cluster
+	for _, d := range s.core.disks.Record().All() { // a host that starts there learns of this cluster
 		with = append(with, link.Peer{Addr: d.Addr})
 	}
 	for _, m := range s.core.Associates() {
@@ -495,7 +495,7 @@ func (s *running) isCurrent() bool {
 		s.joinedAt = max(s.now, 1)
 	}
 	c := s.core
-	if c.commits.record.Commits() {
+	if c.disks.Commits() {
 		return s.isCommitted()
 	}
 	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.lacksQuorum() {
@@ -506,7 +506,7 @@ func (s *running) isCurrent() bool {
 
 func (s *running) flush() {
 	o := s.core.Ready()
-	s.lastCommitted.Store(s.core.commits.data.Committed)
+	s.lastCommitted.Store(s.core.disks.CommittedChange())
 	s.router.levelFrom = s.core.LevelFrom()
 	if least := s.core.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithLevel3 {
 		s.minLinkVersion.Store(uint32(least))

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -183,7 +184,7 @@ func continueCore(config Config, cluster string, tree *store.Builder, from *Held
 	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(from.Origin, from.Cluster, from.Rev)}
 	c.store.SetTime(config.Time())
 	c.store.SetChanged(config.Time())
-	vacate := membership.Vacate(c.store.Snapshot(), config.Cluster, len(c.commits.record.Current)) // so no former voter with a disk lacks a slot
+	vacate := membership.Vacate(c.store.Snapshot(), config.Cluster, len(c.disks.Record().Current)) // so no former voter with a disk lacks a slot
 	for _, m := range slices.Insert(vacate, 0, origin) {
 		c.store.Apply(m.Append(nil))
 	}
@@ -198,7 +199,7 @@ func (s *seeking) join(via *epoch.Host) (stage, error) {
 	e.epochs.joins++
 	next, err := joinFrom(e, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, s.base, func() stage { return newSeeking(e, assembly) })
 	if err == nil {
-		next.(*running).seedTimeout = min(seedTimeout, time.Duration(e.epochs.joins)*confirmSilence)
+		next.(*running).seedTimeout = min(seedTimeout, time.Duration(e.epochs.joins)*disks.ConfirmSilence)
 	}
 	return next, err
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -15,7 +16,7 @@ import (
 // journal.
 func (s *seeking) showsMemory() bool {
 	c, stored := s.former, s.epochs.ownStored
-	return c != nil && c.commits.record.Commits() && 0 < stored && stored <= c.commits.applied
+	return c != nil && c.disks.Commits() && 0 < stored && stored <= c.disks.Applied()
 }
 
 // promiseFromMemory is hold without the journal.
@@ -75,7 +76,7 @@ func (s *seeking) baseInMemory(member codec.EpochData) base {
 	after := commonPrefix(s.former.epochData(), member)
 	switch view := s.store.Committed(); {
 	case after == 0:
-	case after >= s.former.commits.lastChange:
+	case after >= s.former.disks.LastChange():
 		return base{s.replayOf(s.store), after}
 	case isOfLine(view.Snapshot(), member):
 		rev := view.Snapshot().Rev()
@@ -87,7 +88,7 @@ func (s *seeking) baseInMemory(member codec.EpochData) base {
 
 // isOfLine reports whether a tree has the record of the member's cluster, and is of an epoch that has led to the member's.
 func isOfLine(tree *store.Snapshot, member codec.EpochData) bool {
-	record, _ := recordOf(tree)
+	record, _ := disks.RecordOf(tree)
 	adopted, _ := lineOf(member).InEpochOf(tree.Rev())
 	return isSameRecord(record, ctl.ParseQuorum(member.Quorum)) && adopted.Cluster != ""
 }

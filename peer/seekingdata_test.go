@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
 
@@ -24,7 +25,9 @@ func afterLeaving() *seeking {
 		e.store.Apply(store.Mutation{Op: store.Set, Path: path, Body: []byte(recordOfFirst)}.Append(nil))
 	}
 	e.store.Commit(3)
-	c.commits = commits{record: ctl.ParseQuorum(recordOfFirst), data: codec.EpochData{Quorum: recordOfFirst}, applied: 5, lastChange: 5}
+	c.disks = disks.New(diskConfig(&c.config), diskView{c}, nil)
+	c.disks.ReadRecord(e.store.Snapshot())
+	c.disks.NoteInstalled(5)
 	e.former = c
 	return &seeking{withoutCluster: withoutCluster{e}}
 }
@@ -59,11 +62,4 @@ func TestCommonPrefixIsFoundByEpoch(t *testing.T) {
 		own.Quorum = recordOfFirst
 		assert.Equal(t, want, commonPrefix(own, source), own)
 	}
-}
-
-// The list had one address twice, so the new disk at the other one never counted.
-func TestDiskMovesToTheAddressOfALostOne(t *testing.T) {
-	k := commits{moved: map[string]string{"B": "A:1"}}
-	got := k.withNewAddrs([]ctl.Disk{{ID: "LOST", Addr: "A:1"}, {ID: "B", Addr: "B:1"}})
-	assert.Equal(t, []ctl.Disk{{ID: "LOST", Addr: "B:1"}, {ID: "B", Addr: "A:1"}}, got)
 }

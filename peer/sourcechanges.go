@@ -34,7 +34,7 @@ type servedDifference struct {
 // differenceFor returns the difference that answers a request, or nil if a snapshot does.
 func (c *Core) differenceFor(n *codec.Note) *servedDifference {
 	f, s := n.Fetch, &c.source
-	record := &c.commits.record
+	record := c.disks.Record()
 	if !record.Commits() || c.catchUp.host == nil || f.After < max(record.Since, 1) || f.Above >= c.engine.LastApplied() && f.Above > 0 {
 		return nil
 	}

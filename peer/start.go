@@ -6,6 +6,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
@@ -73,9 +74,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		config.store = config.newStore()
 	}
 	c := &Core{
-		journals:  journalTable{marks: map[string]*journalProgress{}},
 		joinedAt:  config.Time(),
-		commits:   commits{reports: map[string]diskReport{}},
 		config:    config,
 		cluster:   cluster,
 		log:       config.Logger,
@@ -103,19 +102,20 @@ func newCore(config Config, cluster string) (*Core, error) {
 		HasEnded:   func(id string) bool { return !c.regroup.Lives(id) },
 		OthersStay: c.regroup.OthersStay,
 		IsLeaving:  c.regroup.IsLeaving,
-		IsDurable:  func() bool { return c.commits.record.Continues() && c.commits.rev > 0 },
-		HasJournal: c.hasJournal,
-		MayVote:    c.mayVote,
+		IsDurable:  func() bool { return c.disks.Record().Continues() && c.disks.Committed() > 0 },
+		HasJournal: func() bool { return c.disks.HasOwnJournal() },
+		MayVote:    func() bool { return c.disks.MayVote() },
 		RaiseNew:   c.raiseNew,
 		Fetch:      func(from string) bool { return c.fetchFrom(from, isolatedTries) },
 	}, c.store)
+	c.disks = disks.New(diskConfig(&config), diskView{c}, c.members)
 	c.sessions = session.New(session.Config{
 		ID:     config.ID,
 		Store:  c.store,
 		Logger: config.Logger,
 		Clock:  config.Clock,
 		Voters: func() []string {
-			if !c.canServe() {
+			if !c.disks.CanServe() {
 				return nil // no session may expire while no client can renew
 			}
 			return c.members.MajorityHeard()
@@ -134,7 +134,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 			return c.cluster
 		},
 		// A durable recovery suspends nothing, and lifting a limit would delay locks while a voter is down.
-		AllSupportLimit: func() bool { return c.allSupportLimit() && !c.commits.record.Commits() },
+		AllSupportLimit: func() bool { return c.allSupportLimit() && !c.disks.Commits() },
 		Applied:         func() uint64 { return c.engine.LastApplied() },
 		AllHaveApplied:  c.allHaveApplied,
 		Request:         func(m store.Mutation) { c.members.Request(m) },

@@ -7,7 +7,8 @@ import (
 	"github.com/ha/doozerd/peer/bootstrap"
 )
 
-// Times of a node. Those of its links, of the membership, of recovery and of an assembly are in their packages.
+// Times of a node. Those of its links, of the membership, of the disks, of recovery, of the view change and of an
+// assembly are in their packages.
 //
 // The three settings, from the shortest to the longest:
 //
@@ -29,6 +30,7 @@ import (
 //	seedTimeout            10 s          a member that sends no part of the first snapshot is given up (the node asks for a part
 //	                                     six times within 6.3 s)
 //	collectTimeout         30 s          a member that has not read the missed changes from its journal sends a snapshot
+//	rereadInterval         3 s           a host without a cluster reads a disk again that does not count
 //	attachTimeout          30 s          a node that attaches gives up if no member has a cluster
 //
 // A member:
@@ -38,23 +40,12 @@ import (
 //	observerQuorumSilence  8 fill delays  so does an observer, which may only be switching to another voter
 //	maxLag                 2 s         so does a node that has lacked a decision for so long
 //	DefaultPulse           1 s         the applied file is written
-//	confirmInterval        1 s         a voter of a durable cluster asks the disk hosts for a confirmation
-//	confirmSilence         3 s         it has got none: it reports that, and looks for a later epoch
 //	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
 //	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet, unless its cluster is lost
 //	relinkInterval         10 s        links that nobody needs are closed
 //	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it
 //	activeFor              30 s        a process that is no member is answered for this long after it sent something
 //	lastCopyKept           60 s        a node that has left a lost cluster, and was asked to stop, waits for the next cluster (as in package membership)
-//
-// A durable cluster (the view change has its times in package epoch):
-//
-//	copyWait               0.4 s       a new member counts no disk at another address: the original may still report
-//	neededCopyWait         2 s         the same if the list of -a has the old address, and not the new one
-//	spareCopyWait          10 s        the same if the other disks are a quorum, too
-//	slotsReserved          3 s         a host without a listed disk leaves the free slots to others
-//	rereadInterval         3 s         a host without a cluster reads a disk again that does not count
-//	jointTimeout           5 s         a change of the list of disks is taken back if it is not committed
 const (
 	DefaultFillDelay    = consensus.DefaultFillDelay
 	DefaultWriteTimeout = 30 * time.Second
@@ -76,21 +67,13 @@ const (
 	seedTimeout      = 10 * time.Second
 	collectTimeout   = 30 * time.Second
 	attachTimeout    = 30 * time.Second
-
-	copyWait       = 400 * time.Millisecond
-	neededCopyWait = 2 * time.Second
-	spareCopyWait  = 10 * time.Second
-	slotsReserved  = 3 * time.Second
-	rereadInterval = 3 * time.Second
-	jointTimeout   = 5 * time.Second
+	rereadInterval   = 3 * time.Second
 
 	quorumSilence         = 4 // in fill delays
 	observerQuorumSilence = 8
 	maxLag                = 2 * time.Second
 
 	statusInterval   = 250 * time.Millisecond
-	confirmInterval  = time.Second
-	confirmSilence   = 3 * time.Second
 	snapshotFresh    = time.Second
 	registrationWait = 2 * time.Second
 	relinkInterval   = 10 * time.Second

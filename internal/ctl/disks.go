@@ -49,21 +49,22 @@ func (l DiskLists) All() []string { return strings.Fields(JoinHosts(slices.Conca
 
 // HasMajority reports whether a majority of each list is among some hosts.
 func (l DiskLists) HasMajority(has func(host string) bool) bool {
-	return l.Exists() && isMajority(l.Current, has) && isMajority(l.Next, has)
+	return l.Quorum().HasQuorum(func(d Disk) bool { return has(d.Addr) })
+}
+
+// Quorum returns the lists as a quorum of disks whose identities are their addresses.
+func (l DiskLists) Quorum() (q Quorum) {
+	for _, host := range l.Current {
+		q.Current = append(q.Current, Disk{host, host})
+	}
+	for _, host := range l.Next {
+		q.Next = append(q.Next, Disk{host, host})
+	}
+	return q
 }
 
 // Exists reports whether there is a list.
 func (l DiskLists) Exists() bool { return len(l.Current)+len(l.Next) > 0 }
-
-func isMajority(hosts []string, has func(host string) bool) bool {
-	n := 0
-	for _, host := range hosts {
-		if has(host) {
-			n++
-		}
-	}
-	return len(hosts) == 0 || n > len(hosts)/2
-}
 
 // IsStored reports whether Next may become Current, when some hosts have stored the file.
 func (l DiskLists) IsStored(has func(host string) bool) bool {

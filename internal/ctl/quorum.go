@@ -114,6 +114,12 @@ func (q Quorum) Lists(id string) bool {
 	return slices.ContainsFunc(q.Current, is) || slices.ContainsFunc(q.Next, is)
 }
 
+// HasHost reports whether one of the lists has a disk at an address.
+func (q Quorum) HasHost(addr string) bool {
+	is := func(d Disk) bool { return d.Addr == addr }
+	return slices.ContainsFunc(q.Current, is) || slices.ContainsFunc(q.Next, is)
+}
+
 // Hosts returns the addresses of the disks.
 func (q Quorum) Hosts() (l DiskLists) {
 	for _, d := range q.Current {
@@ -147,8 +153,11 @@ func reachedBy(disks []Disk, valueOf func(Disk) int64) int64 {
 
 // Spare returns how many of some disks may fail before they are no quorum of a list. It is negative if they are none.
 func (q Quorum) Spare(has func(Disk) bool) int {
-	if len(q.Next) == 0 {
+	switch {
+	case len(q.Next) == 0:
 		return spareOf(q.Current, has)
+	case len(q.Current) == 0: // a first list: see DiskLists
+		return spareOf(q.Next, has)
 	}
 	return min(spareOf(q.Current, has), spareOf(q.Next, has))
 }

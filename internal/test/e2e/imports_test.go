@@ -23,7 +23,7 @@ const module = "github.com/ha/doozerd/"
 var mayImport = map[string]string{
 	"cmd/doozerd":           "server client store internal/logbuf internal/version internal/daemon internal/memory internal/duration",
 	"cmd/doozer":            "client peer/membership store internal/journal/salvage internal/doozer/archive internal/doozer/console internal/doozer/input internal/doozer/job internal/doozer/leased internal/doozer/oneprocessor internal/doozer/parallel internal/doozer/paths internal/doozer/render internal/doozer/shell internal/doozer/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume internal/doozer/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory internal/doozer/etcdsource internal/past internal/doozer/history internal/duration",
-	"peer":                  "peer/bootstrap peer/codec peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/flow internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
+	"peer":                  "peer/bootstrap peer/codec peer/internal/disks peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark internal/epoch internal/flow internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
 	"peer/session":          "peer/codec store internal/ctl internal/keyspace",
 	"peer/bootstrap":        "peer/codec peer/link store internal/ctl internal/recovery",
 	"peer/codec":            "consensus store internal/ctl internal/flow internal/wire internal/keyspace",
@@ -69,6 +69,7 @@ var mayImport = map[string]string{
 	"internal/recovery":         "consensus internal/ctl peer/codec peer/membership store",
 	"internal/flow":             "",
 	"internal/epoch":            "internal/ctl peer/codec store",
+	"peer/internal/disks":       "internal/ctl internal/epoch internal/wire peer/codec peer/membership store",
 	"internal/memory":           "",
 	"internal/undo":             "store internal/etcd/etcdfile internal/keyspace",
 	"internal/doozer/rights":    "client store internal/access internal/wire",
@@ -158,7 +159,7 @@ func TestImports(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			allowed, known := mayImport[name]
 			assert.T(t, known, "a package without a rule: say what it may import")
-			isPure := slices.Contains([]string{"consensus", "store", "internal/recovery", "internal/epoch", "internal/keyspace"}, name)
+			isPure := slices.Contains([]string{"consensus", "store", "internal/recovery", "internal/epoch", "peer/internal/disks", "internal/keyspace"}, name)
 			for _, i := range p.Imports {
 				if ours, ok := strings.CutPrefix(i, module); ok {
 					assert.T(t, slices.Contains(strings.Fields(allowed), ours), "imports "+ours)

@@ -1,4 +1,4 @@
-package peer
+package disks
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ func journalStatus(t *journalTable, now time.Duration) *membership.Status {
 	return s
 }
 
-func newJournals() *journalTable { return &journalTable{marks: map[string]*journalProgress{}} }
+func newJournals() *journalTable { return new(newJournalTable()) }
 
 func TestJournalKeepsUp(t *testing.T) {
 	journals := newJournals()
@@ -51,18 +51,6 @@ func TestJournalFallsBehind(t *testing.T) {
 		assert.Equal(t, 0, len(journalStatus(journals, 41*time.Second+JournalMemory+1).Journals))
 		assert.Equal(t, 0, len(journals.marks))
 	}
-}
-
-// A node that has just joined may not have heard of a journal yet.
-func TestMissingJournalIsReported(t *testing.T) {
-	r := founded(t, 3, 3)
-	isReported := func(id string) bool { return r.cores[id].Status().Volatile }
-	assert.T(t, !isReported("A"))
-	r.run(2 * hearJournals)
-	assert.T(t, isReported("A") && isReported("B"))
-	r.cores["A"].NoteJournal(codec.JournalReport{Name: "db1:/j", Stored: 1})
-	r.run(2 * shareInterval)
-	assert.T(t, !isReported("A") && !isReported("B"))
 }
 
 func TestNodeRemembersSomeJournals(t *testing.T) {
@@ -127,13 +115,17 @@ func TestNewestReportOfJournalCounts(t *testing.T) {
 }
 
 func TestHostsWithOneNameKeepTheirJournalsApart(t *testing.T) {
-	r := founded(t, 3, 3)
-	for _, c := range r.cores {
-		c.NoteJournal(codec.JournalReport{Name: "localhost:/journal", Stored: 1, Host: c.config.Addr, Hosts: threeHosts, Cluster: c.cluster})
+	const hosts = "a:1 b:1 c:1"
+	all := newJournals()
+	for host := range strings.FieldsSeq(hosts) {
+		own := newJournals()
+		own.note(codec.JournalReport{Name: "localhost:/journal", Stored: 1, Host: host, Hosts: hosts, Cluster: "C"}, host, 1, 0)
+		all.take(own.reports(0), "D", 0)
 	}
-	r.run(2 * shareInterval)
-	for _, c := range r.cores {
-		assert.Equal(t, threeHosts, c.journals.agreedHosts(c.cluster, c.raw))
-		assert.Equal(t, 3, len(c.journals.marks))
+	other := newJournals()
+	other.take(all.reports(0), "E", 0)
+	for _, journals := range []*journalTable{all, other} {
+		assert.Equal(t, hosts, journals.agreedHosts("C", 0))
+		assert.Equal(t, 3, len(journals.marks))
 	}
 }

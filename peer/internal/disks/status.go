@@ -1,0 +1,268 @@
+package disks
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// Problems of a disk.
+const (
+	diskSilent   = "its host does not answer"
+	diskReplaced = "its host has another disk, or none"
+	diskBehind   = "it does not keep up"
+	diskSlow     = "slow"
+)
+
+// AddJournals adds the journals that follow this node to the status, and what is wrong with any journal of the cluster.
+func (t *Tracker) AddJournals(s *membership.Status) { t.journals.addTo(s, t.raw) }
+
+// AddDisks adds the disks and their problems, and lowers the number of hosts that may fail.
+func (t *Tracker) AddDisks(s *membership.Status) {
+	switch {
+	case t.Commits():
+		t.addByIdentity(s)
+	case t.Durable && t.isTurningDurable():
+		s.Add(membership.Problem{Text: "writes are not durable yet, because a host has no journal", Steps: []membership.Step{
+			{Text: "restart the remaining hosts in turn with -journal and -durable"},
+		}})
+	default:
+		t.addByAddress(s)
+		t.addFirstRecord(s)
+		t.addConfirmations(s)
+		if t.Durable {
+			limitTolerance(s, t.spareHosts())
+		}
+	}
+}
+
+func limitTolerance(s *membership.Status, spare int) {
+	if s.Tolerates != nil {
+		s.Tolerates = new(max(0, min(*s.Tolerates, spare)))
+	}
+}
+
+// problemOf says why a listed disk does not count toward a quorum now, or "".
+func (t *Tracker) problemOf(d ctl.Disk) string {
+	addr := t.addrOf(d)
+	report := t.journalOf(addr)
+	if !t.Commits() {
+		return t.problemOfJournal(report)
+	}
+	switch {
+	case !t.answersLately(addr) || !t.members.HasMemberAt(addr):
+		return diskSilent
+	case report != nil && report.problem != "":
+		return membership.Printable(report.problem)
+	case !t.confirmsLately(d):
+		return diskReplaced
+	case !t.keepsUp(d):
+		return diskBehind
+	}
+	return ""
+}
+
+func (t *Tracker) problemOfJournal(report *journalProgress) string {
+	switch {
+	case report != nil:
+		return report.trouble(t.raw)
+	case t.journals.hasHeardAll(t.raw):
+		return "there is no journal"
+	}
+	return ""
+}
+
+func (t *Tracker) hasNoProblem(d ctl.Disk) bool { return t.problemOf(d) == "" }
+
+func (t *Tracker) statusOf(d ctl.Disk) membership.DiskStatus {
+	addr := t.addrOf(d)
+	s := membership.DiskStatus{Host: membership.Printable(addr), Stored: t.storedOn(d), Problem: t.problemOf(d)}
+	if report := t.journalOf(addr); report != nil {
+		s.Sync = report.took
+	}
+	return s
+}
+
+// addReadOnlyJournals reports the journals of members whose disks would count if the journals had write access.
+func (t *Tracker) addReadOnlyJournals(s *membership.Status) {
+	for _, member := range t.members.Hosts() {
+		if !t.journals.isOnlyClaimed(t.node.Cluster(), member.Addr, t.raw) {
+			continue
+		}
+		text := "the disk of " + membership.Printable(member.Addr) + " does not count, because its journal has no write access"
+		s.Add(membership.Problem{Text: text, Steps: []membership.Step{
+			{Text: "give doozer journal the read-write secret there, or stop it and start doozerd with -journal"},
+		}})
+	}
+}
+
+func (t *Tracker) addByIdentity(s *membership.Status) {
+	s.Durable, s.OnDisks = true, t.Stored()
+	t.addReadOnlyJournals(s)
+	for _, d := range t.record.All() {
+		t.addListedDisk(s, d)
+	}
+	slices.SortFunc(s.Disks, func(a, b membership.DiskStatus) int { return strings.Compare(a.Host, b.Host) })
+	t.addUnlistedVoters(s)
+	if t.record.Next != nil || t.progress.committed > 0 && !t.isRecordCommitted() {
+		s.Report("the list of disks is changing: do not stop a host before that is done")
+	}
+	spare := t.record.Spare(t.hasNoProblem)
+	limitTolerance(s, spare)
+	if spare >= 0 {
+		return
+	}
+	s.Add(membership.Problem{Text: "nothing can be written or locked: no quorum of the disk hosts stores changes", Urgent: true, Steps: []membership.Step{
+		{Text: "start the hosts with their disks, or repair these or the network: writes then resume by themselves"},
+		{Text: "last resort, if the disks are gone for good: accept the loss", Command: "doozer help salvage"},
+	}})
+}
+
+// addListedDisk adds a disk of the record. While a host's new disk replaces its old one, only the old one is shown.
+func (t *Tracker) addListedDisk(s *membership.Status, d ctl.Disk) {
+	disk := t.statusOf(d)
+	if slices.ContainsFunc(s.Disks, func(other membership.DiskStatus) bool { return other.Host == disk.Host }) {
+		return
+	}
+	switch {
+	case disk.Problem != "":
+		s.Add(membership.Problem{Text: "the quorum lacks the disk of " + disk.Host + ": " + disk.Problem, Steps: t.remedy(s, t.addrOf(d), disk.Problem)})
+	case disk.Sync > slowSync:
+		disk.Problem = diskSlow
+	}
+	s.Disks = append(s.Disks, disk)
+}
+
+func (t *Tracker) remedy(s *membership.Status, addr, problem string) []membership.Step {
+	host := membership.Printable(addr)
+	if problem != diskSilent {
+		return []membership.Step{{Text: "read the log of doozerd on " + host + ", and repair or replace the disk: an empty one is filled automatically"}}
+	}
+	if !t.IsConfirmedLately() { // the list cannot change
+		return nil
+	}
+	successor := "NEW"
+	if k := slices.IndexFunc(s.Members, t.isUnlistedVoter); k >= 0 {
+		successor = s.Members[k].Addr
+	}
+	return []membership.Step{{Text: "if " + host + " is gone for good, replace it", Command: t.members.MemberCommand("replace", addr, successor)}}
+}
+
+func (t *Tracker) isUnlistedVoter(m membership.MemberStatus) bool {
+	isOwn := func(d ctl.Disk) bool { return t.addrOf(d) == m.Addr }
+	return m.Voter && m.Addr != "" && !slices.ContainsFunc(t.record.All(), isOwn)
+}
+
+func (t *Tracker) addUnlistedVoters(s *membership.Status) {
+	for _, m := range s.Members {
+		if host := membership.Printable(m.Addr); t.isUnlistedVoter(m) {
+			s.Add(membership.Problem{Text: "the disk of voter " + host + " does not count", Member: m.ID, Steps: []membership.Step{
+				{Text: "unless " + host + " replaces a host, add it", Command: t.members.MemberCommand("add", m.Addr)},
+			}})
+		}
+	}
+}
+
+// addByAddress adds the disks of a cluster without the record. It is a problem if those who wait for them wait for long.
+func (t *Tracker) addByAddress(s *membership.Status) {
+	if t.Mode() == NoList {
+		t.addNoList(s)
+		return
+	}
+	t.addReadOnlyJournals(s)
+	lists, _ := t.lists()
+	for _, host := range lists.Hosts().All() {
+		s.Disks = append(s.Disks, t.statusOf(ctl.Disk{ID: host, Addr: host}))
+	}
+	s.OnDisks = t.Stored()
+	if lists.HasQuorum(t.hasNoProblem) {
+		return
+	}
+	hosts := printable(hostsWhere(lists, func(d ctl.Disk) bool { return !t.hasNoProblem(d) }))
+	text := "writes are in memory only, because most disks do not keep up: " + hosts
+	s.Add(membership.Problem{Text: text, Urgent: t.Durable && !lists.HasQuorum(t.storesAtAll), Steps: []membership.Step{
+		{Text: "look at the log of doozerd on " + hosts + ", or of doozer journal if that runs there: it says what is wrong with the disk"},
+	}})
+}
+
+func (t *Tracker) addNoList(s *membership.Status) {
+	if !t.Durable {
+		return
+	}
+	t.addReadOnlyJournals(s)
+	if t.agreedHosts() == "" && t.journals.hasHeardAll(t.raw) { // else the list comes soon
+		s.Add(membership.Problem{Text: "writes are acknowledged only when most disks have them, but " + t.missingJournals(), Urgent: true})
+	}
+}
+
+// storesAtAll reports whether the journal of a disk works, however slowly.
+func (t *Tracker) storesAtAll(d ctl.Disk) bool {
+	return t.journalOf(d.Addr) != nil && slices.Contains([]string{"", diskSlow}, t.problemOf(d))
+}
+
+// spareHosts returns how many disks may fail in a cluster without the record. The first list needs all of them.
+func (t *Tracker) spareHosts() int {
+	if t.Mode() < ByAddress {
+		return 0
+	}
+	lists, _ := t.lists()
+	return lists.Spare(func(d ctl.Disk) bool { return t.answersLately(d.Addr) && t.hasNoProblem(d) })
+}
+
+// addFirstRecord reports that a new durable cluster does not serve yet, unless the status says so already.
+func (t *Tracker) addFirstRecord(s *membership.Status) {
+	if !t.AwaitsFirstRecord() || s.WriteProblem() != nil {
+		return
+	}
+	step := "wait a moment"
+	if missing := slices.DeleteFunc(slices.Clone(t.Hosts), func(host string) bool { return t.diskAt(host) != "" }); len(missing) > 0 {
+		step = "start doozerd with the same list of -a, or read its log, on " + printable(missing)
+	}
+	s.Add(membership.Problem{Text: "nothing can be written or locked until the disks of all hosts count", Urgent: true, Steps: []membership.Step{{Text: step}}})
+}
+
+// addConfirmations reports that there is no confirmation, or which disk hosts do not answer. Their disks count toward
+// the size of the quorum even if other hosts have taken their slots.
+func (t *Tracker) addConfirmations(s *membership.Status) {
+	lists, _ := t.lists()
+	if t.LacksQuorum() {
+		const text = "writes, locks and linearizable reads fail, because no quorum of the disk hosts is in this cluster"
+		s.Add(membership.Problem{Text: text, Urgent: true, For: t.now - t.rounds.confirmedAt, Steps: []membership.Step{
+			{Text: "start doozerd on these hosts, with their disks, or repair the network: " + printable(lists.Hosts().All())},
+		}})
+		return
+	}
+	missing := hostsWhere(lists, func(d ctl.Disk) bool { return !t.answersLately(d.Addr) })
+	if len(missing) > 0 && t.NeedsConfirmation() && t.node.Writable() { // only voters ask
+		s.Add(membership.Problem{Text: "the list of disks has hosts that do not answer: " + printable(missing), Steps: []membership.Step{
+			{Text: "start doozerd there. If a host was replaced, restart the others with the new -a list, one after the other"},
+		}})
+	}
+}
+
+// A Disk is a disk of the record, or another one that reports.
+type Disk struct {
+	ID, Addr string
+	Listed   bool
+	Answers  bool // its host has lately confirmed the epoch
+	Current  bool // it also has what was applied some seconds ago
+	Stored   int64
+}
+
+// Disks returns the disks of the record, and then the others that report.
+func (t *Tracker) Disks() (disks []Disk) {
+	others := t.disksAt(slices.Sorted(maps.Keys(t.progress.reports)))
+	others = slices.DeleteFunc(others, func(d ctl.Disk) bool { return d.ID == "" || t.record.Lists(d.ID) })
+	for _, d := range append(t.record.All(), others...) {
+		disks = append(disks, Disk{
+			ID: d.ID, Addr: t.addrOf(d), Listed: t.record.Lists(d.ID), Answers: t.confirmsLately(d), Current: t.keepsUp(d), Stored: t.storedOn(d),
+		})
+	}
+	return disks
+}
+
+// Tolerates returns how many more disks of the record may fail. It is negative if writes cannot succeed.
+func (t *Tracker) Tolerates() int { return t.record.Spare(t.keepsUp) }

@@ -1,0 +1,133 @@
+package disks
+
+import (
+	"errors"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/store"
+)
+
+// A voter is the member A of a cluster in which nothing happens by itself. Package peer tests whole clusters.
+type voter struct {
+	Members
+	*Tracker
+	store *store.Store
+	sent  []codec.Note
+}
+
+func newVoter() *voter {
+	v := &voter{store: store.New(100)}
+	v.store.Apply(store.RaiseLevel().Append(nil))
+	v.Tracker = New(Config{ID: "A", Addr: "a:1", FillDelay: time.Second, WriteTimeout: time.Minute}, v, v)
+	v.SetTime(time.Second, time.Second)
+	return v
+}
+
+func (v *voter) Cluster() string                 { return "C" }
+func (v *voter) Identity() string                { return "C" }
+func (v *voter) Tree() *store.Snapshot           { return v.store.Snapshot() }
+func (v *voter) Joined() bool                    { return true }
+func (v *voter) TakesPart() bool                 { return true }
+func (v *voter) Writable() bool                  { return true }
+func (v *voter) Rank() int                       { return 1 }
+func (v *voter) Peers() []string                 { return []string{"B", "C"} }
+func (v *voter) Hosts() []codec.Voter            { return nil }
+func (v *voter) LinkVersion(string) int          { return linksWithConfirm }
+func (v *voter) AddrOf(string) string            { return "" }
+func (v *voter) Send(n codec.Note)               { v.sent = append(v.sent, n) }
+func (v *voter) Propose(store.Mutation)          {}
+func (v *voter) ProposeRecord(ctl.Quorum, int64) {}
+
+// set applies a change, and returns its rev.
+func (v *voter) set(path, body string) int64 {
+	e := v.store.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber, Body: []byte(body)}.Append(nil))
+	if path == ctl.QuorumPath {
+		v.ReadRecord(v.Tree())
+	}
+	v.NoteApplied([]store.Event{e}, e.Rev)
+	return e.Rev
+}
+
+// report lets the disks with some letters report a rev, and commits what that allows.
+func (v *voter) report(letters string, rev int64) {
+	for _, letter := range letters {
+		id := string(letter)
+		v.NoteJournal(codec.JournalReport{Name: id, Disk: id, Host: id + ":1", Cluster: "C", Stored: rev})
+	}
+	if next := v.NextCommit(); next > 0 {
+		v.NoteCommitted(next)
+	}
+}
+
+func recordWith(mode ctl.QuorumMode, current, next string) string {
+	q := ctl.Quorum{Mode: mode, Identity: "C", Since: 1}
+	for _, id := range current {
+		q.Current = append(q.Current, ctl.Disk{ID: string(id), Addr: string(id) + ":1"})
+	}
+	for _, id := range next {
+		q.Next = append(q.Next, ctl.Disk{ID: string(id), Addr: string(id) + ":1"})
+	}
+	return q.String()
+}
+
+func TestModeFollowsFromTheFiles(t *testing.T) {
+	v := newVoter()
+	assert.Equal(t, NoList, v.Mode())
+	for _, step := range []struct {
+		path, body string
+		want       Mode
+	}{
+		{ctl.DisksPath, "written by a client of an old release", NoList},
+		{ctl.DisksPath, "\na:1 b:1 c:1\n", FirstList},
+		{ctl.DisksPath, "a:1 b:1 c:1\n", ByAddress},
+		{ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""), ByIdentity},
+		{ctl.QuorumPath, recordWith(ctl.QuorumEnding, "abc", ""), ByIdentity},
+		{ctl.QuorumPath, recordWith(ctl.QuorumOff, "abc", ""), ByAddress},
+	} {
+		v.set(step.path, step.body)
+		assert.Equal(t, step.want, v.Mode(), step.body)
+	}
+}
+
+func TestBothModesNeedAQuorumOfEachList(t *testing.T) {
+	errPending := errors.New("pending")
+	for path, body := range map[string]string{
+		ctl.DisksPath:  "a:1 b:1 c:1\na:1 d:1 e:1\n",
+		ctl.QuorumPath: recordWith(ctl.QuorumOn, "abc", "ade"),
+	} {
+		for disks, want := range map[string]error{"a": errPending, "abc": errPending, "ade": errPending, "abd": nil, "bcde": nil} {
+			v := newVoter()
+			v.set(path, body)
+			rev, result := v.set("/x", "1"), errPending
+			v.AwaitStored(rev, func(err error) { result = err })
+			v.report("abcde", rev-1)
+			v.report(disks, rev)
+			assert.Equal(t, want, result, path, disks)
+		}
+	}
+}
+
+// Members of release 1.2.0 hold back the reports above the rev that a waiting member names.
+func TestWaitingMemberAsksForAllRevs(t *testing.T) {
+	v := newVoter()
+	v.AwaitStored(5, func(error) {})
+	v.Tick()
+	assert.Equal(t, 2, len(v.sent))
+	for _, n := range v.sent {
+		assert.Equal(t, int64(math.MaxInt64), n.SyncRev)
+	}
+}
+
+// The list had one address twice, so the new disk at the other one never counted.
+func TestDiskMovesToTheAddressOfALostOne(t *testing.T) {
+	v := newVoter()
+	v.progress.moved = map[string]string{"B": "A:1"}
+	got := v.withNewAddrs([]ctl.Disk{{ID: "LOST", Addr: "A:1"}, {ID: "B", Addr: "B:1"}})
+	assert.Equal(t, []ctl.Disk{{ID: "LOST", Addr: "B:1"}, {ID: "B", Addr: "A:1"}}, got)
+}
