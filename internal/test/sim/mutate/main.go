@@ -2,8 +2,6 @@
 // clusters until one fails.
 //
 //	mutate [-seeds 10000] [-only TEXT]       break each rule, or those whose text contains this
-//	mutate -show                             print the source that each mutation replaces
-//	mutate -list PACKAGE FUNCTION...         print the parts of functions that a mutation can change
 //
 // It ends with status 1 if neither the simulation nor the tests of the package notice a mutation.
 package main
@@ -23,23 +21,8 @@ import (
 func main() {
 	seeds := flag.Int("seeds", 10000, "how many seeds to try for each rule; a rule that belongs to a drill runs only the seeds of that drill")
 	only := flag.String("only", "", "break only rules whose text contains this")
-	parts := flag.Bool("list", false, "print the parts of functions")
-	shows := flag.Bool("show", false, "print the source that each mutation replaces: an edit of a function may have shifted it")
 	flag.Parse()
-	err := error(nil)
-	switch {
-	case *shows:
-		err = show(".")
-	case *parts:
-		for _, name := range flag.Args()[min(1, flag.NArg()):] {
-			fmt.Println(name)
-			if err = list(".", flag.Arg(0), name); err != nil {
-				break
-			}
-		}
-	default:
-		err = breakRules(*only, *seeds)
-	}
+	err := breakRules(*only, *seeds)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -80,30 +63,6 @@ const (
 	bySimulation
 	byTest
 )
-
-// apply returns the changed source files, by their paths in the module.
-func (m mutation) apply(top string) (map[string]string, error) {
-	sources := map[string]string{}
-	for _, c := range m.changes {
-		f, err := find(top, c.pkg, c.function)
-		if err != nil {
-			return nil, err
-		}
-		p, err := f.piece(c.part)
-		if err != nil {
-			return nil, fmt.Errorf("%v: %w", c, err)
-		}
-		if sources[f.file] != "" {
-			return nil, fmt.Errorf("%v: a second change of %s", c, f.file)
-		}
-		new := strings.ReplaceAll(c.source, "$", f.source[p.from:p.to])
-		if c.kind == condition {
-			new = "(" + new + ")"
-		}
-		sources[f.file] = f.source[:p.from] + new + f.source[p.to:]
-	}
-	return sources, nil
-}
 
 var (
 	failedSeed = regexp.MustCompile(`seed (\d+) .*?: FAILED: (.*?) \(\d+ instances`)

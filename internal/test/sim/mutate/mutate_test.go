@@ -27,14 +27,24 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// What each mutation changes is there, and the result compiles. One that does not would end a run of all mutations.
+// What each mutation changes is there exactly once. After an edit of that code, change the mutation, too.
 func TestMutationsApply(t *testing.T) {
+	for _, m := range mutations {
+		if _, err := m.apply(top); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// A mutation that does not compile would end a run of all mutations.
+func TestMutationsCompile(t *testing.T) {
 	set := token.NewFileSet()
 	packages := importer.ForCompiler(set, "gc", compiled(t))
 	for _, m := range mutations {
 		sources, err := m.apply(top)
-		assert.Equal(t, nil, err, m.rule)
-		assert.Equal(t, len(m.changes), len(sources))
+		if err != nil {
+			t.Error(err)
+		}
 		for file := range sources {
 			pkg, err := build.ImportDir(filepath.Join(top, path.Dir(file)), 0)
 			assert.Equal(t, nil, err)

@@ -11,33 +11,91 @@ import (
 	"strings"
 )
 
-// A part names what a mutation changes in a function: the n-th condition, for example, counted from 1. So a mutation
-// still applies after identifiers were renamed.
-type part struct {
-	kind    string // one of the kinds below
-	n       int
-	operand int // of a condition with && or ||, counted from 1; 0 means the whole condition
+// An edit is a change at its place in a file.
+type edit struct {
+	file     string // path in the module
+	from, to int    // offsets in the file
+	source   string // what replaces the bytes between them
 }
 
-const (
-	condition = "condition" // of an if, or a case of a switch that compares nothing
-	statement = "statement" // an assignment or a call
-	result    = "result"    // of a return
-	field     = "field"     // the value of a field in a composite literal
-)
-
-// A piece is the source of a part.
-type piece struct {
-	part
-	from, to int // offsets in the file
+// apply returns the changed source files, by their paths in the module.
+func (m mutation) apply(top string) (map[string]string, error) {
+	var edits []edit
+	for _, c := range m.changes {
+		e, err := c.locate(top)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", m.rule, err)
+		}
+		edits = append(edits, e)
+	}
+	slices.SortFunc(edits, func(a, b edit) int { return b.from - a.from }) // from the end, so that offsets stay valid
+	sources := map[string]string{}
+	for _, e := range edits {
+		source, isRead := sources[e.file]
+		if !isRead {
+			b, err := os.ReadFile(filepath.Join(top, e.file))
+			if err != nil {
+				return nil, err
+			}
+			source = string(b)
+		}
+		sources[e.file] = source[:e.from] + e.source + source[e.to:]
+	}
+	return sources, nil
 }
+
+// locate finds the one expression or statement that c names.
+func (c change) locate(top string) (edit, error) {
+	f, err := find(top, c.pkg, c.function)
+	if err != nil {
+		return edit{}, err
+	}
+	begin := f.offset(f.body.Pos())
+	if c.anchor != "" {
+		body := f.source[begin:f.offset(f.body.End())]
+		if n := strings.Count(body, c.anchor); n != 1 {
+			return edit{}, c.notOnce(c.anchor, n)
+		}
+		begin += strings.Index(body, c.anchor) + len(c.anchor)
+	}
+	var found []edit
+	ast.Inspect(f.body, func(n ast.Node) bool {
+		if n == nil {
+			return false
+		}
+		from, to := f.offset(n.Pos()), f.offset(n.End())
+		old := f.source[from:to]
+		if from < begin || withoutSpace(old) != withoutSpace(c.old) {
+			return true
+		}
+		source := strings.ReplaceAll(c.new, "$", old)
+		if _, isExpression := n.(ast.Expr); isExpression {
+			source = "(" + source + ")"
+		}
+		found = append(found, edit{f.file, from, to, source})
+		return false
+	})
+	if len(found) != 1 {
+		return edit{}, c.notOnce(c.old, len(found))
+	}
+	return found[0], nil
+}
+
+func (c change) notOnce(text string, times int) error {
+	return fmt.Errorf("%s in %s must have `%s` once, and has it %d times", c.function, c.pkg, text, times)
+}
+
+func withoutSpace(s string) string { return strings.Join(strings.Fields(s), "") }
 
 // A function is a function or a method, and the file that has it.
 type function struct {
 	file   string // path in the module
-	source string
-	pieces []piece
+	source string // of the file
+	set    *token.FileSet
+	body   *ast.BlockStmt
 }
+
+func (f *function) offset(p token.Pos) int { return f.set.Position(p).Offset }
 
 // find returns the function of a package, written name or Type.name.
 func find(top, pkg, name string) (*function, error) {
@@ -49,9 +107,13 @@ func find(top, pkg, name string) (*function, error) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		source, err := os.ReadFile(file)
+		b, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
+		}
+		source := string(b)
+		if !strings.Contains(source, " "+name[strings.LastIndex(name, ".")+1:]) {
+			continue
 		}
 		set := token.NewFileSet()
 		tree, err := parser.ParseFile(set, file, source, parser.SkipObjectResolution)
@@ -61,7 +123,7 @@ func find(top, pkg, name string) (*function, error) {
 		for _, d := range tree.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && nameOf(f) == name {
 				path, err := filepath.Rel(top, file)
-				return &function{path, string(source), piecesOf(set, f)}, err
+				return &function{path, source, set, f.Body}, err
 			}
 		}
 	}
@@ -80,104 +142,4 @@ func nameOf(f *ast.FuncDecl) string {
 		return id.Name + "." + f.Name.Name
 	}
 	return f.Name.Name
-}
-
-// piecesOf returns all parts of f.
-func piecesOf(set *token.FileSet, f *ast.FuncDecl) (pieces []piece) {
-	count := map[string]int{}
-	add := func(kind string, n ast.Node) {
-		count[kind]++
-		whole := piece{part: part{kind: kind, n: count[kind]}, from: set.Position(n.Pos()).Offset, to: set.Position(n.End()).Offset}
-		pieces = append(pieces, whole)
-		if e, ok := n.(ast.Expr); ok && kind == condition {
-			for k, o := range operandsOf(e) {
-				p := whole
-				p.operand = k + 1
-				p.from, p.to = set.Position(o.Pos()).Offset, set.Position(o.End()).Offset
-				pieces = append(pieces, p)
-			}
-		}
-	}
-	ast.Inspect(f.Body, func(n ast.Node) bool {
-		switch n := n.(type) {
-		case *ast.IfStmt:
-			add(condition, n.Cond)
-		case *ast.SwitchStmt:
-			for _, s := range n.Body.List {
-				for _, e := range s.(*ast.CaseClause).List {
-					if n.Tag == nil {
-						add(condition, e)
-					}
-				}
-			}
-		case *ast.AssignStmt, *ast.ExprStmt:
-			add(statement, n)
-		case *ast.ReturnStmt:
-			for _, e := range n.Results {
-				add(result, e)
-			}
-		case *ast.KeyValueExpr:
-			add(field, n.Value)
-		}
-		return true
-	})
-	return pieces
-}
-
-// operandsOf returns the operands that && or || connects in e, or nil.
-func operandsOf(e ast.Expr) (operands []ast.Expr) {
-	b, ok := e.(*ast.BinaryExpr)
-	if !ok || b.Op != token.LAND && b.Op != token.LOR {
-		return nil
-	}
-	for left := ast.Expr(b); ; {
-		l, ok := left.(*ast.BinaryExpr)
-		if !ok || l.Op != b.Op {
-			return append([]ast.Expr{left}, operands...)
-		}
-		operands = append([]ast.Expr{l.Y}, operands...)
-		left = l.X
-	}
-}
-
-func (f *function) piece(p part) (piece, error) {
-	k := slices.IndexFunc(f.pieces, func(x piece) bool { return x.part == p })
-	if k < 0 {
-		return piece{}, fmt.Errorf("%s has no such %s: %+v", f.file, p.kind, p)
-	}
-	return f.pieces[k], nil
-}
-
-// list prints the parts of a function, with their numbers.
-func list(top, pkg, name string) error {
-	f, err := find(top, pkg, name)
-	if err != nil {
-		return err
-	}
-	for _, p := range f.pieces {
-		number := fmt.Sprint(p.n)
-		if p.operand > 0 {
-			number += fmt.Sprint(", ", p.operand)
-		}
-		fmt.Printf("%s %s\t%s\n", p.kind, number, strings.Join(strings.Fields(f.source[p.from:p.to]), " "))
-	}
-	return nil
-}
-
-// show prints the source that each mutation replaces.
-func show(top string) error {
-	for _, m := range mutations {
-		for _, c := range m.changes {
-			f, err := find(top, c.pkg, c.function)
-			if err != nil {
-				return err
-			}
-			p, err := f.piece(c.part)
-			if err != nil {
-				return err
-			}
-			fmt.Printf("%s\t%s\n", m.rule, strings.Join(strings.Fields(f.source[p.from:p.to]), " "))
-		}
-	}
-	return nil
 }
