@@ -189,7 +189,7 @@ var mutations = []mutation{
 	epochs("the source has the newest journal of a quorum", in("internal/epoch", "Host.mayBegin", replace("h.counts() && h.record.Continues() && h.record.HasQuorum(isCovered)", "h.counts() && h.record.Continues() && h.record.Spare(isCovered) >= -1"))),
 	epochs("an empty disk is no part of a quorum", in("peer", "HeldJournal.disk", never(`j.Cluster == ""`))),
 	epochs("a damaged disk is no part of a quorum", in("peer", "HeldJournal.disk", never("j.Damage != nil"))),
-	epochs("no renewal before the beginning is stored", in("peer", "Core.answerCommitted", replace("rev = max(epoch.First(epoch.Of(rev)), 1)", "c.answerConfirmed(p, e); return"))),
+	epochs("no renewal before the beginning is stored", in("peer", "Core.answerCommitted", replace("rev = max(epoch.First(epoch.Of(rev)), 1)", "$; c.answerConfirmed(p, e); return"))),
 	epochs("no read before the beginning is stored", in("peer", "Core.installTree", replace("c.store.DeferCommits(c.disks.Commits())", "$; c.store.Commit(tree.Rev())"))),
 	epochs("the identity of a disk counts, and not its address", in("peer/internal/disks", "Tracker.storedOn", replace("t.storedAt(ctl.Disk{ID: d.ID, Addr: t.addrOf(d)})", "t.progress.reports[t.addrOf(d)].stored"))),
 	epochs("a change of the list commits on both lists", in("peer/internal/disks", "Tracker.NextCommit",
