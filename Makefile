@@ -39,16 +39,16 @@ quick-packages quick-programs: export TEST_GO_ONLY = 1
 quick-packages quick-programs: export GOWORK = off
 quick-packages: compile-quick # package peer mostly waits, so it starts first
 	@$(GO) test -p 3 -short -vet=off -timeout $(PATIENCE) ./peer $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
-		grep -vE '/(cmd/.*|internal/packages|internal/test/sim/mutate|internal/test/e2e(/cluster.*)?)$$')
+		grep -vE '/(cmd/doozerd?|internal/packages|internal/test/sim/mutate|internal/test/e2e(/cluster.*)?)$$')
 
 quick-programs: compile-quick
-	@$(GO) test -p 1 -short -count=1 -vet=off -timeout $(PATIENCE) ./cmd/...
+	@$(GO) test -p 1 -short -count=1 -vet=off -timeout $(PATIENCE) ./cmd/doozer ./cmd/doozerd
 	@$(GO) test -short -count=1 -vet=off -timeout $(PATIENCE) -run '^Test(Conformance|Smoke|Imports|Manual.*|PagesNamedByReleases)$$' ./internal/test/e2e
 
 # Packages that start goroutines are tested with the race detector, all others without. Tests of whole programs take several
 # times as long with the detector, so only some tests of doozerd run with it; make race runs all.
 # lint has the checks of go vet, which go test would repeat for each package (-vet=off).
-CONCURRENT = ./client ./internal/daemon/discovery ./internal/daemon/certs ./internal/logbuf ./internal/journal/recorder ./peer/link ./server ./web
+CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/logbuf ./internal/journal/recorder ./peer/link ./server ./web
 
 # Most tests of package peer use no goroutines. The others are in these files.
 NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')

@@ -15,9 +15,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )

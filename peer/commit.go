@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/store"
 )
 

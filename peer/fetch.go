@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/flow"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )

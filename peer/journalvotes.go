@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // The last members of a lost cluster may have missed writes that a journal has, and their votes may have acknowledged writes that no journal

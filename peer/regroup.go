@@ -3,8 +3,8 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 	"github.com/ha/doozerd/store"
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"

@@ -2,10 +2,10 @@ package peer
 
 import (
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
+	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/store"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/flow"
 )
 
 // A slowLine carries the parts for one process, in their order, as a link does.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/flow"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )

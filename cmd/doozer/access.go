@@ -11,8 +11,8 @@ import (
 	"syscall"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
 // secretVariables have the secrets of doozerd. Its clients take them, too, unless their URI has one.

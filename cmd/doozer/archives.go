@@ -12,12 +12,12 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/etcdsource"
-	"github.com/ha/doozerd/internal/doozer/input"
-	"github.com/ha/doozerd/internal/doozer/paths"
-	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/doozer/transfer"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/etcdsource"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/store"
 )

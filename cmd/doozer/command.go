@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 )
 
 // A command is one command of doozer.

@@ -13,9 +13,9 @@ import (
 	"syscall"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/leased"
-	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/internal/socket"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"

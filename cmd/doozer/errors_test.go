@@ -16,8 +16,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/leased"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/internal/wire"
 )
 

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/archive"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/parallel"
-	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 )
 
 // find lists files with their bodies until these have more than maxListedBytes, and maxListedSize on average.

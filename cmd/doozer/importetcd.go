@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ha/doozerd/internal/doozer/etcdsource"
-	"github.com/ha/doozerd/internal/doozer/shell"
-	"github.com/ha/doozerd/internal/doozer/transfer"
+	"github.com/ha/doozerd/cmd/doozer/internal/etcdsource"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 )
 

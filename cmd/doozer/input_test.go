@@ -10,8 +10,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/leased"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 )
 
 // A silentPipe ends a command when that begins to read, and has nothing for it until the pipe is closed.

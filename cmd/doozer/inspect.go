@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/doozer/archive"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/input"
-	"github.com/ha/doozerd/internal/doozer/paths"
 	"github.com/ha/doozerd/store"
 )
 

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/job"
-	"github.com/ha/doozerd/internal/doozer/leased"
-	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/job"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
 // programHelp is in the help of all commands that run a program.

@@ -3,7 +3,7 @@
 //
 // This package has the command line: commands, options, help, output and exit statuses. Scripts
 // rely on them: see doc/doozer.1. The table of commands is in command.go. A command that does more
-// than a few requests leaves that to a package in internal/doozer.
+// than a few requests leaves that to a package in cmd/doozer/internal.
 //
 // Commands use the process only through an [env], so nothing depends on global state. Standard
 // output has only the result, which includes help that was asked for. Errors, hints and progress go
@@ -16,10 +16,10 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/input"
-	"github.com/ha/doozerd/internal/doozer/leased"
-	_ "github.com/ha/doozerd/internal/doozer/oneprocessor"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
+	_ "github.com/ha/doozerd/cmd/doozer/internal/oneprocessor"
 )
 
 func main() {

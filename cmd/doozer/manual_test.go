@@ -11,10 +11,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/job"
-	"github.com/ha/doozerd/internal/doozer/render"
-	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/job"
+	"github.com/ha/doozerd/cmd/doozer/internal/render"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/test/manual"
 )
 

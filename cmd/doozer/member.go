@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/peer/membership"
 )
 

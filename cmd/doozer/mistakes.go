@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/duration"
 	"github.com/ha/doozerd/store"
 )

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
+	"github.com/ha/doozerd/cmd/doozer/internal/job"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/doozer/foreign"
-	"github.com/ha/doozerd/internal/doozer/job"
-	"github.com/ha/doozerd/internal/doozer/shell"
 	"github.com/ha/doozerd/internal/duration"
 	"github.com/ha/doozerd/internal/journal/recorder"
 )

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/archive"
-	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 )
 
 // print writes a result to standard output: text, or with -json object as one line. It uses a single write, so

@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/archive"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/history"
-	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/internal/past/history"
 )
 
 // This file decides who answers the questions of log and undo, and explains the refusals.

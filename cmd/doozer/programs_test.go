@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/internal/boottime"
-	"github.com/ha/doozerd/internal/doozer/leased"
 	"github.com/ha/doozerd/internal/test/need"
 )
 

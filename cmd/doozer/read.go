@@ -8,10 +8,10 @@ import (
 	"fmt"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/archive"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/parallel"
-	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 )
 
 func getCommand() command {

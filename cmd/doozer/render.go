@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/render"
+	"github.com/ha/doozerd/cmd/doozer/internal/render"
 )
 
 func renderCommand() command {

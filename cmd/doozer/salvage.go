@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/internal/journal/salvage"
 )
 

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/input"
-	"github.com/ha/doozerd/internal/doozer/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
 func txnCommand() command {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/paths"
-	"github.com/ha/doozerd/internal/doozer/transfer"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/undo"

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 )

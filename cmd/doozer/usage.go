@@ -10,7 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/ha/doozerd/internal/doozer/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 )
 
 const usageLine = "Use: doozer [options] <command> [options] [args]\n"

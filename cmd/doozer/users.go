@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/doozer/console"
 	"github.com/ha/doozerd/internal/wire"
 )
 

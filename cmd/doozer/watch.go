@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/doozer/console"
-	"github.com/ha/doozerd/internal/doozer/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/internal/resume"
 )
 

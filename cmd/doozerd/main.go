@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/internal/daemon"
+	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
 	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/version"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/daemon"
+	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
 	"github.com/ha/doozerd/server"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/ha/doozerd/internal/daemon"
+	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
 )
 
 // usageColumn is the column at which the description of a flag begins.

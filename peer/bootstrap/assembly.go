@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // An Assembly finds out for one process whether there is a cluster to join, and if not, founds one together with

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // This file is about members that an assembly meets. A member of a cluster with a majority ends the assembly: this process joins

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // The list of a survivor names the voters that it knew. A host that is not among them may have a journal with newer data. So while that list

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // This file lets a new cluster go on with the data of a former one, after all members have ended. The data is in the journals

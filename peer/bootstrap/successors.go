@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/recovery"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // A host that has left a running cluster knows from its journal who the voters were then: its successors. They need no

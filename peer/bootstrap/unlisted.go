@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/recovery"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // This file is about processes that are not in the list, but may have the data of its hosts:

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/flow"
 	"github.com/ha/doozerd/store"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/flow"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/flow"
 	"github.com/ha/doozerd/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/epoch"
 )
 
 // A quorum of the voters does not prove that a durable cluster is the current one. The voters can shrink to one host,

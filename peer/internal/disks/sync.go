@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/epoch"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )

@@ -1,0 +1,320 @@
+// Package foreign finds files in the formats of other programs: .env, JSON, YAML, TOML, INI, Java properties, and what
+// etcdctl and consul print. The value of each key becomes a file, as it is written.
+//
+// It must not run a command, read the environment or open a file: the result depends only on the text. Where programs
+// disagree about a text, it warns or refuses, and names the line.
+package foreign
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
+)
+
+// Limits of a source. The manual lists them.
+const (
+	maxJSONSize   = 256 << 20 // bytes of JSON, which may be the dump of a whole store
+	maxDotenvSize = 16 << 20  // bytes of a .env file
+	maxConfigSize = 2 << 20   // bytes of the other formats. A YAML parser needs up to 100 times as much memory
+	maxDepth      = 100       // levels of nesting
+	maxFiles      = 1_000_000
+	maxAliased    = 100_000  // YAML values that are reached through an alias
+	maxExpansion  = 32 << 20 // bytes that YAML aliases, or references in a .env file, add
+	maxPathBytes  = 128 << 20
+	maxWarnings   = 100
+)
+
+// A File is a file to be written to the store.
+type File struct {
+	Path string
+	Body []byte
+	Line int // of its key in the source; 0 if there is none
+
+	// Key has the attributes of a key of etcd that stays one, or is nil. Modified is the revision of the whole source.
+	Key *keyspace.Attrs
+}
+
+// A Format is the name of a format, as -format takes it.
+type Format string
+
+// The formats.
+const (
+	Dotenv     Format = "dotenv"
+	JSON       Format = "json"
+	YAML       Format = "yaml"
+	TOML       Format = "toml"
+	INI        Format = "ini"
+	Properties Format = "properties"
+	Etcd       Format = "etcd"   // etcdctl get -w json
+	Consul     Format = "consul" // consul kv export
+	Pairs      Format = "pairs"  // a JSON list of objects with a key and a value in plain text
+)
+
+type parser struct {
+	format  Format
+	maxSize int
+	parse   func(*reader, []byte) error
+}
+
+var parsers = []parser{
+	{Dotenv, maxDotenvSize, (*reader).dotenv},
+	{JSON, maxJSONSize, (*reader).json},
+	{YAML, maxConfigSize, (*reader).yaml},
+	{TOML, maxConfigSize, (*reader).toml},
+	{INI, maxConfigSize, (*reader).ini},
+	{Properties, maxConfigSize, (*reader).properties},
+	{Etcd, maxJSONSize, (*reader).etcd},
+	{Consul, maxJSONSize, (*reader).consul},
+	{Pairs, maxJSONSize, (*reader).pairs},
+}
+
+// FormatNames lists the formats for people.
+const FormatNames = "dotenv, json, yaml, toml, ini, properties, etcd, consul or pairs"
+
+// ParseFormat returns the format with this name.
+func ParseFormat(name string) (Format, error) {
+	format := Format(strings.ToLower(name))
+	if other, ok := extensions["."+string(format)]; ok {
+		format = other
+	}
+	if parserOf(format).parse == nil {
+		return "", errors.New("write " + FormatNames)
+	}
+	return format, nil
+}
+
+func parserOf(format Format) parser {
+	if i := slices.IndexFunc(parsers, func(p parser) bool { return p.format == format }); i >= 0 {
+		return parsers[i]
+	}
+	return parser{}
+}
+
+// A Source describes a text.
+type Source struct {
+	Name   string // of its file, which may tell the format
+	Format Format // "": detect it
+	Dir    string // of the store, for the files
+
+	// Document chooses one of several documents in YAML or properties, from 1 on. 0 is none.
+	Document int
+
+	// Add gets the files instead of the Result, unless it is nil. It may get some before Read fails. The attributes of keys
+	// are complete only when Read returns.
+	Add func(File) error
+}
+
+// A Result is what a text has.
+type Result struct {
+	Format       Format // "" if it could not be detected
+	Files        []File
+	Warnings     []string // what is left out, or may mean something else
+	MoreWarnings int      // beyond maxWarnings
+	Revision     int64    // of an etcd whose keys stay keys, even if all are left out; otherwise 0
+}
+
+// MaxSize returns the limit for a text that begins like this. A format may have a lower one, which Read checks.
+func MaxSize(start []byte) int {
+	if start = bytes.TrimSpace(start); len(start) == 0 || start[0] == '{' || start[0] == '[' {
+		return maxJSONSize
+	}
+	return maxDotenvSize
+}
+
+// Read returns the files that a text describes. With an error, the result has only the format.
+func (s Source) Read(text []byte) (Result, error) {
+	result, err := s.read(text)
+	if s.Add == nil {
+		return result, err
+	}
+	for _, f := range result.Files {
+		if err := s.Add(f); err != nil {
+			return Result{Format: result.Format}, err
+		}
+	}
+	result.Files = nil
+	return result, err
+}
+
+func (s Source) read(text []byte) (Result, error) {
+	if s.Format != "" {
+		return s.readAs(s.Format, text)
+	}
+	formats, err := detect(s.Name, text)
+	if err != nil {
+		return Result{}, err
+	}
+	return s.readAsAny(formats, text)
+}
+
+func (s Source) readAs(format Format, text []byte) (Result, error) {
+	p := parserOf(format)
+	r := reader{dir: s.Dir, isNamed: s.Format != "", document: s.Document, Result: Result{Format: format}}
+	if p.maxSize == maxJSONSize { // the files of the other formats fit into memory
+		r.emit = s.Add
+	}
+	var err error
+	switch {
+	case s.Document > 1 && format != YAML && format != Properties:
+		err = fmt.Errorf("%s has only one document: leave out -document", format)
+	case len(text) > p.maxSize:
+		err = fmt.Errorf("it is larger than %d MiB, the limit for %s", p.maxSize>>20, format)
+	case bytes.IndexByte(text, 0) >= 0:
+		err = errorAt(lineAt(text, bytes.IndexByte(text, 0)), "it has a zero byte, so it is no text")
+	case format != Properties && !utf8.Valid(text):
+		err = errorAt(lineAt(text, firstInvalid(text)), "%w", input.ErrEncoding)
+	default:
+		err = p.parse(&r, text)
+	}
+	if err != nil {
+		return Result{Format: format}, err
+	}
+	return r.Result, nil
+}
+
+func firstInvalid(text []byte) (offset int) {
+	for offset < len(text) {
+		c, size := utf8.DecodeRune(text[offset:])
+		if c == utf8.RuneError && size == 1 {
+			break
+		}
+		offset += size
+	}
+	return offset
+}
+
+// A reader collects the files of one text.
+type reader struct {
+	Result
+	dir      string
+	isNamed  bool // the user has named the format
+	document int
+	emit     func(File) error // see Source.Add
+	limits   Limits
+}
+
+// Limits counts the files of a source.
+type Limits struct{ files, pathBytes int }
+
+// Add counts a file. The error names the limit that it exceeds.
+func (l *Limits) Add(path string) error {
+	l.files++
+	if l.files > maxFiles {
+		return errTooManyValues
+	}
+	return l.addPath(path)
+}
+
+var errTooManyValues = fmt.Errorf("it has more than %d values, the limit", maxFiles)
+
+func (l *Limits) addPath(path string) error {
+	l.pathBytes += len(path)
+	if l.pathBytes > maxPathBytes {
+		return fmt.Errorf("its paths have more than %d MiB together, the limit", maxPathBytes>>20)
+	}
+	return nil
+}
+
+// add adds the file for a key. Each slash in the key separates names. In the directory of the keys of etcd's clients, the
+// file gets the name under which they find the key.
+func (r *reader) add(key string, body []byte, line int) error {
+	return r.addFile(key, File{Body: body, Line: line})
+}
+
+// addFile is add for a file that lacks only its path.
+func (r *reader) addFile(key string, f File) error {
+	path := paths.Join(r.dir, key)
+	if r.dir+"/" == etcdfile.Dir {
+		path = etcdfile.Dir + etcdfile.Name([]byte(key))
+		if short, ok := etcdfile.Path([]byte(key)); ok {
+			path = short
+		}
+	}
+	if err := r.limits.Add(path); err != nil {
+		return errorAt(f.Line, "%w", err)
+	}
+	f.Path = path
+	if r.emit != nil {
+		return r.emit(f)
+	}
+	r.Files = append(r.Files, f)
+	return nil
+}
+
+// addStored adds the file for a key of another store, which may begin with a slash.
+func (r *reader) addStored(key string, f File) error {
+	if r.dir+"/" != etcdfile.Dir {
+		key = strings.TrimPrefix(key, "/")
+	}
+	return r.addFile(key, f)
+}
+
+func (r *reader) warn(format string, args ...any) {
+	if len(r.Warnings) == maxWarnings {
+		r.MoreWarnings++
+		return
+	}
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// choose returns the index of the document to read, of some that begin in these lines.
+func (r *reader) choose(lines []int) (int, error) {
+	switch {
+	case r.document > len(lines):
+		return 0, errorAt(lines[len(lines)-1], "its last document begins here, and has the number %d", len(lines))
+	case r.document == 0 && len(lines) > 1:
+		return 0, errorAt(lines[1], "a second document begins: choose one with -document, from 1 to %d", len(lines))
+	}
+	return max(r.document-1, 0), nil
+}
+
+func errorAt(line int, format string, args ...any) error {
+	return fmt.Errorf("line %d: %w", line, fmt.Errorf(format, args...))
+}
+
+func tooDeep(line int) error {
+	return errorAt(line, "it is nested more than %d deep, the limit", maxDepth)
+}
+
+var errNoValues = errors.New("it has no values")
+
+// maxExcerpt is how many bytes of a key a message has. Messages never have values, which may be secrets.
+const maxExcerpt = 80
+
+func excerpt(key string) string { return console.Printable(key[:min(len(key), maxExcerpt)]) }
+
+func lineAt(text []byte, offset int) int {
+	return 1 + bytes.Count(text[:min(max(offset, 0), len(text))], []byte("\n"))
+}
+
+// A lineCounter finds the lines of growing offsets in linear time.
+type lineCounter struct {
+	text          []byte
+	offset, ended int
+}
+
+func (c *lineCounter) at(offset int) int {
+	if offset > c.offset {
+		c.ended += bytes.Count(c.text[c.offset:offset], []byte("\n"))
+		c.offset = offset
+	}
+	return c.ended + 1
+}
+
+// withLineFeeds returns text with the line ends of Unix. A lone CR ends a line only in a text that has no other line ends.
+func withLineFeeds(text []byte) string {
+	s := strings.ReplaceAll(string(text), "\r\n", "\n")
+	if !strings.Contains(strings.TrimRight(s, "\n"), "\n") {
+		s = strings.ReplaceAll(s, "\r", "\n")
+	}
+	return s
+}

@@ -1,0 +1,294 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
+	"github.com/ha/doozerd/store"
+)
+
+// holdPause is the time after which hold tries again to create its file.
+const holdPause = time.Second
+
+// beginPatience is how long hold waits for its file before it starts the program without it.
+const beginPatience = 5 * time.Second
+
+// forever is longer than any program runs.
+const forever = 100 * 365 * 24 * time.Hour
+
+// A heldFile is a file that is there as long as a program runs.
+type heldFile struct {
+	*job
+	console.FailureLog
+	session *client.Session // nil: none
+	health  *monitor
+	ended   chan struct{} // closed when somebody has ended the session
+
+	isReported bool // standard error has said that the file is not there
+}
+
+// Hold runs a program, and sets its file whenever that is missing and the service is healthy.
+// cl is nil if the cluster is still starting. The errors are those of [leased.Run].
+func Hold(ctx context.Context, cl *client.Client, config Config) error {
+	h := heldFile{job: &job{config, cl}, FailureLog: console.FailureLog{Stderr: config.Console.Stderr}, ended: make(chan struct{})}
+	defer func() {
+		h.leave()
+		if cl == nil && h.client != nil {
+			h.client.Close()
+		}
+	}()
+	h.health = h.startMonitor(h.Check)
+	defer h.health.stop()
+	rev, err := h.begin(ctx)
+	if err != nil {
+		return console.EndOf(ctx, err)
+	}
+	session := h.session                                            // the keeper may change it
+	keeping, stop := context.WithCancel(context.WithoutCancel(ctx)) // signals are for the program
+	var keeper sync.WaitGroup
+	keeper.Go(func() {
+		h.keep(keeping)
+		h.leave()
+	})
+	defer keeper.Wait()
+	defer stop()
+	lease := leased.Lease{
+		Remaining: func() time.Duration { return forever },
+		Lost:      h.ended,
+		Cause:     func() error { return h.lostError(client.ErrNoSession) },
+		Watchdog:  h.Watchdog,
+	}
+	if session != nil {
+		lease.Watchdog = append(h.Watchdog, session.ID()) // if the keeper has opened another one, its file stays for the ttl after a kill -9
+	}
+	if h.Drain > 0 {
+		lease.Drain = func() {
+			stop()
+			keeper.Wait()
+			time.Sleep(h.Drain)
+		}
+	}
+	return h.run(ctx, rev, session, lease)
+}
+
+// leave ends the session, if there is one.
+func (h *heldFile) leave() {
+	if h.session != nil {
+		h.endSession(h.session)
+		h.session = nil
+	}
+}
+
+// forgetSession stops renewing the session, and does not end it. A new cluster does not know it, and that must not look as if somebody had
+// ended it.
+func (h *heldFile) forgetSession() {
+	if h.session != nil {
+		noTime, cancel := context.WithCancel(context.Background())
+		cancel()
+		_ = h.session.Close(noTime)
+		h.session = nil
+	}
+}
+
+// begin creates the file, unless that has to wait for a check or for the cluster. The program may have to run before the
+// check can pass, and it matters more than its file.
+func (h *heldFile) begin(ctx context.Context) (rev int64, err error) {
+	if (h.Check.Line != "" || h.client == nil) && store.CheckPath(h.Path) != nil {
+		return client.Missing, &client.Error{Code: client.BadPath}
+	}
+	if h.client == nil {
+		h.isReported = true
+		return client.Missing, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, beginPatience)
+	defer cancel()
+	if h.Check.Line == "" {
+		rev, err = h.create(limited)
+	} else {
+		err = h.ensureSession(limited)
+	}
+	if err != nil && ctx.Err() == nil && (isOutage(err) || limited.Err() != nil) {
+		h.report(fmt.Errorf("%s is missing: %w", h.Path, err))
+		return client.Missing, nil
+	}
+	return rev, err
+}
+
+// report prints why the file is not as it should be.
+func (h *heldFile) report(failure error) {
+	h.isReported = true
+	h.LogFailure(failure)
+}
+
+// reportRegistered is called when the session has the file.
+func (h *heldFile) reportRegistered() {
+	switch {
+	case !h.isReported:
+	case h.Check.Line != "":
+		h.Console.Warn("%s is registered: -check passes", h.Path)
+	default:
+		h.Console.Warn("%s is registered", h.Path)
+	}
+	h.isReported = false
+}
+
+// connect returns when there is a client, or ctx has ended.
+func (h *heldFile) connect(ctx context.Context) {
+	for h.client == nil && ctx.Err() == nil {
+		cl, err := h.Dial(ctx)
+		if err == nil {
+			h.client = cl
+			return
+		}
+		if ctx.Err() == nil {
+			h.report(fmt.Errorf("%s is missing: %w", h.Path, err))
+		}
+		select {
+		case <-time.After(holdPause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// ensureSession opens a session, unless there is one.
+func (h *heldFile) ensureSession(ctx context.Context) error {
+	if h.session != nil && h.session.Context().Err() == nil {
+		return nil
+	}
+	s, err := h.openSession(ctx)
+	if err == nil {
+		h.session = s
+	}
+	return err
+}
+
+// create sets the file.
+func (h *heldFile) create(ctx context.Context) (rev int64, err error) {
+	if err := h.ensureSession(ctx); err != nil {
+		return client.Missing, err
+	}
+	err = h.Limited(ctx, func(ctx context.Context) error {
+		rev, err = h.session.Set(ctx, h.Path, client.Clobber, h.Body)
+		return err
+	})
+	return rev, err
+}
+
+// keep makes the file follow the health of the service, until ctx ends or somebody ends the session.
+func (h *heldFile) keep(ctx context.Context) {
+	h.connect(ctx)
+	for ctx.Err() == nil && !h.wasEnded() {
+		p := h.health.phase()
+		if p.failure != nil {
+			h.Console.Warn("%s is not registered: %v", h.Path, p.failure)
+			h.isReported = true
+		}
+		during, stop := p.bound(ctx)
+		h.keepPhase(during, p.isHealthy)
+		stop()
+	}
+	if h.wasEnded() {
+		close(h.ended)
+	}
+}
+
+// wasEnded reports whether somebody has ended the session.
+func (h *heldFile) wasEnded() bool {
+	return h.session != nil && errors.Is(context.Cause(h.session.Context()), client.ErrNoSession)
+}
+
+// keepPhase creates the file whenever it is missing or, for an unhealthy service, deletes it whenever it is there.
+func (h *heldFile) keepPhase(ctx context.Context, isHealthy bool) {
+	isDue := h.Check.Line != "" || h.isReported // a file that is there may be that of a predecessor
+	for ctx.Err() == nil {
+		var err error
+		doubt := "may be missing"
+		switch {
+		case !isHealthy:
+			err, doubt = h.withdraw(ctx), "may still be there"
+		case !isDue:
+			err = h.awaitLoss(ctx)
+		}
+		if h.wasEnded() {
+			return
+		}
+		if err == nil && isHealthy && ctx.Err() == nil {
+			_, err = h.create(ctx)
+			isDue = isDue && err != nil
+			if err == nil {
+				h.reportRegistered()
+			}
+		}
+		if errors.Is(err, client.ErrNewCluster) {
+			h.forgetSession()
+			h.client.StartOver()
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil {
+			h.LogFailure(nil)
+			continue
+		}
+		h.report(fmt.Errorf("%s %s: %w", h.Path, doubt, withReason(err)))
+		select {
+		case <-time.After(holdPause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// withdraw deletes the file whenever it is bound to the session: a write with an unknown outcome may still create it. A
+// file of another session stays. It returns when the session has ended.
+func (h *heldFile) withdraw(ctx context.Context) error {
+	if err := h.ensureSession(ctx); err != nil { // without one, unlock could not end the program
+		return err
+	}
+	lives := h.session.Context()
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(lives, stop)()
+	for ev, err := range h.client.WatchState(watching, h.Path) {
+		if err == nil && ev.IsSet() && ev.Session == h.session.ID() {
+			err = h.Limited(watching, func(ctx context.Context) error { return h.client.Del(ctx, h.Path, ev.Rev) })
+		}
+		if lives.Err() == nil && err != nil && !errors.Is(err, client.ErrRevMismatch) { // after a mismatch, an event follows
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitLoss returns nil when the file is missing or the session has ended.
+func (h *heldFile) awaitLoss(ctx context.Context) error {
+	if h.session == nil {
+		return nil
+	}
+	lives := h.session.Context()
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(lives, stop)()
+	exists := false
+	for ev, err := range h.client.WatchState(watching, h.Path) {
+		switch {
+		case lives.Err() != nil:
+			return nil
+		case err != nil:
+			return err
+		case ev.IsSet():
+			exists = true
+			if ev.Session == h.session.ID() {
+				h.reportRegistered()
+			}
+		case ev.IsDel(), !exists: // !exists: the state has ended without the file
+			return nil
+		}
+	}
+	return nil
+}

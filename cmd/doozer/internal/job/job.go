@@ -1,0 +1,134 @@
+// Package job runs a program that has a file of the cluster as long as it runs: a lock, or only a sign that it is there. It gets the file,
+// and package leased runs the program.
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+)
+
+const (
+	// ReleasePatience limits how long doozer tries to end its session. The session also ends by itself.
+	ReleasePatience = 5 * time.Second
+	lostPatience    = time.Second // the same for a session that was lost
+
+	// maxOwner is the maximum length of the name of a holder, in bytes.
+	maxOwner = 256
+)
+
+const (
+	// pathVariable has the path of the file that the program has.
+	pathVariable = "DOOZER_LOCK_PATH"
+
+	// sessionsVariable has the ids of the sessions whose files the program has: that of its lock, and those of all locks around it. No other
+	// cluster has a session with the same id.
+	sessionsVariable = "DOOZER_LOCK_SESSIONS"
+)
+
+// A Config says which program runs, and which file it has meanwhile.
+type Config struct {
+	Path     string
+	Body     []byte    // of the file; nil: the name of the holder
+	Program  *exec.Cmd // gets more variables
+	TTL      time.Duration
+	Check    Check
+	Console  console.Console
+	Watchdog []string // the arguments with which this program calls [leased.Watch]; the id of a session may follow
+
+	// Limited makes requests with the time limit of the user.
+	Limited func(context.Context, func(context.Context) error) error
+
+	// These are for Hold.
+	Drain time.Duration                                 // SIGTERM deletes the file, and reaches the program so much later; 0: at once
+	Dial  func(context.Context) (*client.Client, error) // connects later, if there is no client yet
+
+	// These are for locks.
+	NoWait  bool
+	Timeout time.Duration // of waiting; 0: none
+	Keep    time.Duration // the lock is kept for so long at least
+}
+
+// A job is a program with its file.
+type job struct {
+	Config
+	client *client.Client
+}
+
+// words returns the program with its arguments, as the user has typed them.
+func (j *job) words() []string { return j.Program.Args }
+
+// owner returns the name of the holder, for people.
+func (j *job) owner() string {
+	host, _ := os.Hostname() // without a name, the server still knows the address
+	name := fmt.Sprintf("%s on %s, pid %d", filepath.Base(j.words()[0]), host, os.Getpid())
+	return strings.ToValidUTF8(name[:min(len(name), maxOwner)], "")
+}
+
+// openSession opens a session for the program.
+func (j *job) openSession(ctx context.Context) (s *client.Session, err error) {
+	err = j.Limited(ctx, func(ctx context.Context) error {
+		s, err = j.client.OpenSession(ctx, client.SessionConfig{TTL: j.TTL, Grace: j.TTL / leased.TermShare, Owner: j.owner()})
+		return err
+	})
+	return s, err
+}
+
+// endSession ends a session, so that others need not wait until its time is over. A session that is lost may still be there.
+func (j *job) endSession(s *client.Session) {
+	isLost, patience := s.Context().Err() != nil, ReleasePatience
+	if isLost {
+		patience = lostPatience // there may be no server
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := s.Close(ctx); err != nil && !isLost {
+		j.Console.Warn("%s stays for up to %v: %s", j.Path, j.TTL*6/5, console.Simplify(err.Error()))
+	}
+}
+
+// run runs the program, which has the file with the rev token. The session may be nil.
+func (j *job) run(ctx context.Context, token int64, s *client.Session, l leased.Lease) error {
+	sessions := shell.Getenv(j.Program.Env, sessionsVariable)
+	if s != nil {
+		sessions = strings.TrimSpace(sessions + " " + s.ID())
+	}
+	j.Program.Env = append(j.Program.Env,
+		pathVariable+"="+j.Path,
+		fmt.Sprintf("DOOZER_LOCK_TOKEN=%d", token),
+		"DOOZER_LOCK_OWNER="+j.owner(),
+		sessionsVariable+"="+sessions)
+	l.TTL, l.Warn = j.TTL, j.Console.Warn
+	return leased.Run(ctx, j.Program, l)
+}
+
+// withReason adds to a refusal what the server has said about it: whether the token is wrong, or a right is missing.
+func withReason(err error) error {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Reason != "" {
+		return fmt.Errorf("%w: %s", err, console.Printable(refusal.Reason))
+	}
+	return err
+}
+
+// lostError returns the error of a program that was ended because it has lost its file. Without a cause, the session was renewed after
+// the program had been ended.
+func (j *job) lostError(cause error) error {
+	why := fmt.Sprint(withReason(cause))
+	switch {
+	case cause == nil:
+		why = "doozer stood still for too long"
+	case errors.Is(cause, client.ErrNoSession):
+		why = "somebody has ended the session"
+	}
+	return fmt.Errorf("%s was lost, so the program was ended: %s", j.Path, why)
+}

@@ -1,0 +1,91 @@
+package render
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"text/template"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+)
+
+// valueFunctions are the functions of templates that do not read the store. Each takes its subject last, so that it
+// works in a pipeline.
+var valueFunctions = template.FuncMap{
+	"split":   split,
+	"join":    join,
+	"toJSON":  toJSON,
+	"default": orDefault,
+}
+
+// split returns no part for an empty text, so that a range over an empty list writes nothing.
+func split(separator, text string) []string {
+	if text == "" {
+		return nil
+	}
+	return strings.Split(text, separator)
+}
+
+// join takes the result of split, or an array of JSON.
+func join(separator string, list any) (string, error) {
+	v := reflect.ValueOf(list)
+	if v.Kind() != reflect.Slice {
+		return "", fmt.Errorf("%v is not a list", list)
+	}
+	parts := make([]string, v.Len())
+	for i := range parts {
+		parts[i] = fmt.Sprint(v.Index(i))
+	}
+	return strings.Join(parts, separator), nil
+}
+
+// parseJSON takes an empty text for an object without fields: that is the body of a service that has none.
+func parseJSON(text string) (any, error) {
+	if strings.TrimSpace(text) == "" {
+		return map[string]any{}, nil
+	}
+	if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil { // a Decoder accepts text after the value
+		return nil, err
+	}
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	var value any
+	err := d.Decode(&value)
+	return withIntegers(value), err
+}
+
+// withIntegers turns whole numbers into int64, so that eq and lt compare them. Other numbers keep their text: as
+// float64, a large one would be rounded or printed with an exponent.
+func withIntegers(value any) any {
+	switch v := value.(type) {
+	case nil:
+		return null(nil)
+	case json.Number:
+		if n, err := v.Int64(); err == nil {
+			return n
+		}
+	case []any:
+		for i := range v {
+			v[i] = withIntegers(v[i])
+		}
+	case map[string]any:
+		for name := range v {
+			v[name] = withIntegers(v[name])
+		}
+	}
+	return value
+}
+
+func toJSON(value any) (string, error) {
+	line, err := console.JSONLine(value)
+	return strings.TrimSuffix(string(line), "\n"), err
+}
+
+// orDefault keeps 0 and false: a weight of 0 is a decision, not a missing value.
+func orDefault(fallback, value any) any {
+	if _, isNull := value.(null); isNull || value == nil || value == "" {
+		return fallback
+	}
+	return value
+}

@@ -1,0 +1,273 @@
+// Package render keeps a local file up to date with files of the store: as a copy of one, or as what a template makes of many.
+package render
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"text/template"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/rights"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/localfile"
+)
+
+// Times of a Renderer. Tests shorten them.
+var (
+	// RetryInterval is the time after which a Renderer tries again after a failure.
+	RetryInterval = 10 * time.Second
+
+	// CommandLimit is how long a command of -check or -reload may take before it is ended.
+	CommandLimit = 10 * time.Minute
+)
+
+// A Config says what becomes of which files.
+type Config struct {
+	Glob     string // of the files of the store, or the path of a directory
+	File     string // to keep up to date; "-" for standard output
+	Template string // the name of a local file; "": File is a copy of the only file that matches
+	Check    string // a command that must succeed before File is replaced, or ""
+	Reload   string // a command that runs at the start and after each replacement, or ""
+	Once     bool   // end when File is up to date
+	Empty    bool   // replace File also if no file matches
+	Collect  time.Duration
+
+	Console console.Console
+	Command func(waiting, line string, stdin []byte, variables ...string) shell.Command // prepares Check and Reload
+	Limited func(context.Context, func(context.Context) error) error                    // makes requests with the time limit of the user
+}
+
+// A Renderer keeps one local file up to date.
+type Renderer struct {
+	Config
+	console.FailureLog
+	client      *client.Client
+	template    *template.Template // nil: the file of the store is copied
+	sources     sources
+	reloaded    bool   // Reload has succeeded for the current content
+	printed     []byte // the current content of standard output, if File is that; nil: there is none yet
+	isDirectory bool   // Glob is the path of a directory
+
+	glob string // of the files that may match
+	has  func(path string) bool
+
+	scope  *access.Scope // of the user, when the sources were read
+	unseen []string      // see noteMissing
+}
+
+// New checks the configuration, and reads the template.
+func New(ctx context.Context, c Config) (r *Renderer, err error) {
+	if c.File == input.Stdio && (c.Check != "" || c.Reload != "") {
+		return nil, errors.New("-check and -reload are for a local FILE, not for standard output")
+	}
+	r = &Renderer{Config: c, FailureLog: console.FailureLog{Stderr: c.Console.Stderr}, glob: c.Glob, has: func(string) bool { return true }}
+	if c.Template != "" {
+		r.glob, r.has, _ = paths.Subtree(c.Glob)
+		r.template, err = r.parseTemplate(ctx)
+	}
+	return r, err
+}
+
+// Run renders the file, and again after each change. It leaves it to the client to report that no server answers.
+func (r *Renderer) Run(ctx context.Context, cl *client.Client) error {
+	r.client = cl
+	return console.EndOf(ctx, r.follow(ctx))
+}
+
+// follow renders the file, and again after each change.
+func (r *Renderer) follow(ctx context.Context) error {
+	for {
+		rev, err := r.readSources(ctx)
+		if err == nil {
+			failure := r.updateFile(ctx, rev)
+			if r.Once || ctx.Err() != nil || errors.As(failure, new(console.OutputError)) {
+				return failure
+			}
+			r.LogFailure(failure)
+			err = cmp.Or(r.waitForChange(ctx, rev, failure != nil || len(r.unseen) > 0), r.waitForMore(ctx))
+		}
+		if r.Once || ctx.Err() != nil || !r.canContinue(err) {
+			return err
+		}
+	}
+}
+
+// readSources reads the matching files, as of the rev that it returns.
+func (r *Renderer) readSources(ctx context.Context) (rev int64, err error) {
+	err = r.Limited(ctx, func(ctx context.Context) error {
+		if r.template != nil {
+			if r.scope, err = rights.Scope(ctx, r.client); err != nil {
+				return err
+			}
+		}
+		if rev, err = r.client.Rev(ctx); err != nil {
+			return err
+		}
+		r.sources = r.sources[:0]
+		for ev, err := range r.client.Walk(ctx, r.glob, rev) {
+			if err != nil {
+				return err
+			}
+			if r.has(ev.Path) {
+				r.sources = append(r.sources, ev)
+			}
+		}
+		if r.isDirectory = false; len(r.sources) == 0 {
+			kind, _, statErr := r.client.Stat(ctx, r.Glob, rev) // fails for a GLOB that is no path
+			r.isDirectory = statErr == nil && kind == client.Dir
+		}
+		return nil
+	})
+	return rev, err
+}
+
+// waitForChange returns when a matching file has changed after rev. With retries, it also returns when it is
+// time to try again.
+func (r *Renderer) waitForChange(ctx context.Context, rev int64, retries bool) error {
+	waiting, cancel := r.untilNewRights(ctx)
+	defer cancel()
+	if retries {
+		waiting, cancel = context.WithTimeout(waiting, RetryInterval)
+		defer cancel()
+	}
+	ev, err := r.client.Wait(waiting, r.glob, rev+1)
+	for err == nil && !r.has(ev.Path) {
+		ev, err = r.client.Wait(waiting, r.glob, ev.Rev+1)
+	}
+	if waiting.Err() != nil && ctx.Err() == nil {
+		return nil
+	}
+	return err
+}
+
+// waitForMore returns after the time of Collect.
+func (r *Renderer) waitForMore(ctx context.Context) error {
+	select {
+	case <-time.After(r.Collect):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// canContinue reports whether the renderer can continue after an error of the client.
+func (r *Renderer) canContinue(err error) bool {
+	switch {
+	case err == nil:
+	case errors.Is(err, client.ErrNewCluster):
+		r.LogFailure(fmt.Errorf("%w: going on from what is there now", err))
+		r.client.StartOver()
+	case errors.Is(err, client.ErrTooLate): // only the current state matters
+	case errors.As(err, new(*client.Error)): // such as a secret that is no longer valid
+		return false
+	case errors.As(err, new(*client.ConnError)): // see client.Config.OnTrouble
+	default:
+		r.LogFailure(fmt.Errorf("%s stays as it is: %w", r.File, err))
+	}
+	return true
+}
+
+// templateLines returns the commands that make a simple template for the directory, and use it.
+func (r *Renderer) templateLines() string {
+	words := []string{r.Console.Name, "render", "-template", "all.tmpl"}
+	if r.Once {
+		words = append(words, "-once")
+	}
+	return fmt.Sprintf(`For example: echo '{{range files %q}}{{.Name}}={{.Body}}{{println}}{{end}}' >all.tmpl; %s`, r.Glob, shell.Line(append(words, r.Glob, r.File)))
+}
+
+// updateFile renders the sources, which are as of rev, to the local file, and runs -reload.
+func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
+	file := r.File
+	r.unseen = nil
+	body, err := r.sources.render(r.template)
+	if err == nil {
+		err = r.checkUnseen(ctx, rev)
+	}
+	if len(r.sources) == 0 && !r.Empty {
+		err = r.noMatch()
+	}
+	if r.isDirectory && (r.template == nil || !r.Empty) {
+		err = fmt.Errorf("%s is a directory: name one file, or give a -template, which can read all of them", r.Glob)
+		err = console.Advise(err, r.templateLines())
+	}
+	if err == nil && file == input.Stdio {
+		return r.printOnce(body)
+	}
+	if err == nil {
+		err = r.replaceFile(ctx, rev, body)
+	}
+	if err != nil && !errors.As(err, new(*localfile.UnsyncedError)) {
+		return fmt.Errorf("%s stays as it is: %w", file, err)
+	}
+	return cmp.Or(r.runReload(ctx), err)
+}
+
+// noMatch returns the error for an empty list of sources.
+func (r *Renderer) noMatch() error {
+	err := errors.New("no file of the store matches")
+	if r.template == nil {
+		return err
+	}
+	return console.Advise(err, "It may list services that are gone. To render the empty list, add -empty.")
+}
+
+// printOnce writes body to standard output, unless that has it already.
+func (r *Renderer) printOnce(body []byte) error {
+	if r.printed != nil && bytes.Equal(r.printed, body) {
+		return nil
+	}
+	r.printed = append([]byte{}, body...)
+	return r.Console.Show(r.Console.Stdout, body)
+}
+
+// replaceFile replaces the local file if its content is another one.
+func (r *Renderer) replaceFile(ctx context.Context, rev int64, body []byte) error {
+	file := r.File
+	if isSame, err := localfile.HasContent(file, body); isSame || err != nil {
+		return err
+	}
+	next := localfile.Replacement{Mode: 0o666, Write: localfile.WriteBytes(body)}
+	if r.Check != "" {
+		next.Check = func(temp string) error { return r.runCheck(ctx, temp, body) }
+	}
+	err := next.Replace(file)
+	if err == nil || errors.As(err, new(*localfile.UnsyncedError)) {
+		r.Console.Warn("%s is as of rev %d now", file, rev)
+		r.reloaded = false
+	}
+	return err
+}
+
+// runReload runs -reload, unless it has succeeded for the current content.
+func (r *Renderer) runReload(ctx context.Context) error {
+	if r.reloaded || r.Reload == "" {
+		return nil
+	}
+	if err := r.runCommand(ctx, r.Reload, nil, r.File); err != nil {
+		return fmt.Errorf("%s is up to date, but -reload failed: %w", r.File, err)
+	}
+	r.reloaded = true
+	return nil
+}
+
+func (r *Renderer) runCheck(ctx context.Context, temp string, body []byte) error {
+	if err := r.runCommand(ctx, r.Check, body, temp); err != nil {
+		return fmt.Errorf("-check failed: %w", err)
+	}
+	return nil
+}
+
+// runCommand runs a command of -check or -reload, for a file. It ends one that hangs.
+func (r *Renderer) runCommand(ctx context.Context, command string, stdin []byte, file string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, CommandLimit, fmt.Errorf("doozer has ended it after %v", CommandLimit))
+	defer cancel()
+	return r.Command("the update of "+r.File, command, stdin, "DOOZER_FILE="+file).Run(ctx, r.Console)
+}

@@ -1,0 +1,242 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/rights"
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// Backup writes all files of the cluster to a local file, or to standard output.
+func (t Transfer) Backup(ctx context.Context, file string) error {
+	toStdout := file == input.Stdio
+	if toStdout && t.Console.Terminal.Stdout {
+		return errors.New("a terminal cannot show a backup: name a FILE")
+	}
+	return t.Connect(ctx, func(ctx context.Context, cl *client.Client) error {
+		var b backup
+		var err error
+		if toStdout {
+			err = b.write(ctx, t, cl, outputWriter{t.Console.Stdout})
+		} else {
+			err = localfile.Replacement{
+				Mode:  0o600, // it has everything that the secrets protect
+				Write: func(w io.Writer) error { return b.write(ctx, t, cl, w) },
+				Keep:  func(old string) error { return b.keepFormer(t, old) },
+			}.Replace(file)
+		}
+		if err == nil {
+			fmt.Fprintf(t.Console.Stderr, "%d files with %d bytes, as of rev %d.\n", b.files, b.bytes, b.rev)
+			t.printScope(b.scope)
+		}
+		return err
+	})
+}
+
+// isRestorable reports whether restore writes a file back. It leaves out those of the servers and of sessions.
+func isRestorable(path, session string) bool { return !paths.IsCtl(path) && session == "" }
+
+// outputWriter is standard output, with errors that say so.
+type outputWriter struct{ io.Writer }
+
+func (w outputWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	return n, console.AsOutputError(err)
+}
+
+// A backup counts the files that can be restored from it.
+type backup struct {
+	files, bytes int
+	rev          int64
+	cluster      string // its id
+	origin       ctl.Ancestors
+	scope        *access.Scope
+}
+
+// write writes a backup of the state at the rev of t.
+func (b *backup) write(ctx context.Context, t Transfer, cl *client.Client, to io.Writer) error {
+	var status membership.Status
+	switch text, err := cl.Status(ctx); {
+	case errors.Is(err, client.ErrBadPath): // servers before release 1.2.0 do not report it
+	case err != nil:
+		return err
+	default:
+		if err := json.Unmarshal(text, &status); err != nil {
+			return fmt.Errorf("the server's status cannot be read: %w", err)
+		}
+	}
+	b.cluster = status.Cluster
+	header := journal.Record{Time: time.Now(), Cluster: status.Cluster, Name: status.Name}
+	var err error
+	if b.scope, err = rights.Scope(ctx, cl); err != nil {
+		return err
+	}
+	if b.scope != nil {
+		text, _ := json.Marshal(b.scope) // cannot fail for plain values
+		header.Scope = string(text)
+	}
+	isLevel3 := status.Level > 0 && !isBelowLevel3(ctx, cl, t.Rev)
+	w, err := journal.NewWriterFor(to, header, isLevel3)
+	if err != nil {
+		return err
+	}
+	progress := t.Console.StartProgress("read", 0)
+	defer progress.End()
+	for ev, err := range t.stateAtRev(ctx, cl) {
+		if err != nil {
+			return err
+		}
+		if ev.IsStateEnd() {
+			b.rev = ev.Rev
+			break
+		}
+		if ev.Key != nil && !isLevel3 {
+			return errors.New("the level of the cluster has just been raised: repeat the command")
+		}
+		if err := w.Write(journal.Record{Kind: journal.File, Rev: ev.Rev, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time, Key: ev.Key}); err != nil {
+			return err
+		}
+		if ev.Path == ctl.OriginPath {
+			b.origin = ctl.ParseOrigin(ev.Body)
+		}
+		if isRestorable(ev.Path, ev.Session) || ev.Key.HasLease() {
+			b.files++
+			b.bytes += len(ev.Body)
+		}
+		progress.Step()
+	}
+	if err := checkSameScope(ctx, cl, b.scope); err != nil {
+		return err
+	}
+	end := journal.Record{Kind: journal.StateEnd, Rev: b.rev}
+	if t.Rev == client.Now {
+		end.Time = header.Time // the time of an older rev is unknown
+	}
+	if err := w.Write(end); err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// isBelowLevel3 reports whether the tree of a rev is known to lack that level.
+func isBelowLevel3(ctx context.Context, cl *client.Client, rev int64) bool {
+	body, _, err := cl.Get(ctx, store.LevelPath, rev)
+	return err == nil && !(&store.Event{Path: store.LevelPath, Body: body}).RaisesLevel()
+}
+
+// stateAtRev yields all files at the rev of t, and then the end of the state, as WatchState does.
+func (t Transfer) stateAtRev(ctx context.Context, cl *client.Client) iter.Seq2[client.Event, error] {
+	if t.Rev == client.Now {
+		return cl.WatchState(ctx, "/**")
+	}
+	return func(yield func(client.Event, error) bool) {
+		end := client.Event{Rev: max(t.Rev, 1), Flags: client.FlagStateEnd}
+		for ev, err := range cl.Walk(ctx, "/**", end.Rev) {
+			if !yield(ev, err) || err != nil {
+				return
+			}
+			end.Rev = max(end.Rev, ev.Rev) // each rev of a transaction shows all of its files
+		}
+		yield(end, nil)
+	}
+}
+
+// keepFormer gives the old backup another name if it has files that this cluster never had, or if there are none now. When all members have
+// ended, and a new cluster is empty, a job that runs each hour must not replace the last backup that has the data.
+func (b *backup) keepFormer(t Transfer, file string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, err := journal.NewReader(f)
+	switch {
+	case errors.Is(err, journal.ErrVersion):
+		return t.keepAs(file, "The old backup is of a later release", "later")
+	case err != nil:
+		return nil // it is no backup
+	}
+	cluster, reason := r.Header().Cluster, "The old backup is of another cluster"
+	old, err := journal.ReadState(f, journal.Latest)
+	switch {
+	case err == nil && old.Rev > old.Begin.Rev:
+		return fmt.Errorf("%s is a journal, which also has older states: name another file", file)
+	case err == nil && !hasFiles(old):
+		return nil
+	case cluster != "" && cluster != b.cluster && (err != nil || !b.origin.Includes(cluster, old.Rev)):
+	case err == nil && b.scope != nil && b.isNarrowerThan(f, old):
+		return widerError(file, b.scope)
+	case b.files == 0 && t.Rev == client.Now: // somebody may have deleted all by mistake
+		reason = "The old backup has files, and now there are none"
+	default:
+		return nil
+	}
+	return t.keepAs(file, reason, cmp.Or(localfile.PlainID(cluster), "old"))
+}
+
+// isNarrowerThan reports whether an old backup has files that are outside the scope of the new one.
+func (b *backup) isNarrowerThan(f *os.File, old *journal.State) bool {
+	if b.scope.IsUnknown() {
+		scope, _ := archive.ScopeOf(f, old)
+		return !scope.IsUnknown()
+	}
+	return hasMoreThan(b.scope, old.Files())
+}
+
+// hasFiles reports whether restore would write a file of the state, or cannot read it.
+func hasFiles(s *journal.State) bool {
+	for file, err := range s.Files() {
+		if err != nil || isRestorable(file.Path, file.Session) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepFormerCopy does the same for a copy, which does not have the id of its cluster. In one cluster, revs only grow.
+func (t Transfer) keepFormerCopy(f archive.Copy, file string) error {
+	in, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	old, err := archive.DecodeCopy(in)
+	isWider := hasMoreThan(f.Scope, archive.InOrder(old.Files))
+	if f.Scope.IsUnknown() {
+		isWider = !old.Scope.IsUnknown() && len(old.Files) > 0
+	}
+	if err == nil && isWider {
+		return widerError(file, f.Scope)
+	}
+	if err != nil || len(old.Files) == 0 || old.Rev <= f.Rev && len(f.Files) > 0 {
+		return nil
+	}
+	return t.keepAs(file, "The old copy has more, as after a total loss", fmt.Sprint(old.Rev))
+}
+
+// keepAs gives an old file a free name that begins with its name and suffix.
+func (t Transfer) keepAs(file, reason, suffix string) error {
+	kept, err := localfile.Keep(file, file+"."+suffix)
+	if err == nil {
+		fmt.Fprintf(t.Console.Stderr, "%s: it is now %s.\n", reason, kept)
+	}
+	return err
+}

@@ -1,0 +1,385 @@
+package transfer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// maxUnfit is how many files that the store cannot have are named.
+const maxUnfit = 10_000
+
+// A sourceFile is a local file, or a value in one, to be written to the store. There may be a million.
+type sourceFile struct {
+	path   string
+	key    *keyspace.Attrs // see foreign.File
+	offset int64           // of its body in the spool
+	size   int32
+	line   int32 // in the source; 0 if it has none
+}
+
+// An importer is one run of Import.
+type importer struct {
+	Transfer
+	dir, source string
+	values      *spool           // nil if the source is a local directory
+	unfit       console.Problems // files that the store cannot have
+	moreUnfit   int              // beyond maxUnfit
+	revision    int64            // see foreign.Result
+}
+
+// body reads the content of a file.
+func (im *importer) body(f sourceFile) ([]byte, error) {
+	if im.values != nil {
+		return im.values.read(f.offset, int(f.size))
+	}
+	name, _ := paths.Below(im.dir, f.path)
+	return input.ReadFile(filepath.Join(im.source, filepath.FromSlash(name)))
+}
+
+func (im *importer) close() {
+	if im.values != nil {
+		im.values.close()
+	}
+}
+
+// Import copies the files of a source to the directory dir: a local directory, a copy that Export has made, or a file of
+// another program. It checks all files before it writes the first one.
+func (t Transfer) Import(ctx context.Context, dir, source string) error {
+	if paths.IsCtl(dir) {
+		return paths.ErrCtl
+	}
+	t.asks = !t.Partial && !t.DryRun && source != input.Stdio && t.Console.Terminal.Stdin && t.Console.Terminal.Stderr
+	im := importer{Transfer: t, dir: dir, source: source}
+	defer im.close()
+	files, err := im.readSource(ctx)
+	if err != nil {
+		return err
+	}
+	return t.Connect(ctx, func(ctx context.Context, cl *client.Client) error {
+		p, err := im.plan(ctx, cl, files)
+		switch {
+		case err != nil:
+			return err
+		case t.DryRun:
+			return t.print(p.plan)
+		}
+		if err := im.tryLargest(ctx, cl, p.trial); err != nil {
+			return err
+		}
+		return t.count(p.plan, t.changeWithKeys(ctx, cl, p.plan))
+	})
+}
+
+// readSource returns the files of the source whose names the store can have.
+func (im *importer) readSource(ctx context.Context) (files []sourceFile, err error) {
+	switch isLocalDir := im.source != input.Stdio && isDirectory(im.source); {
+	case isLocalDir && im.Format != "":
+		return nil, fmt.Errorf("%s is a directory, whose files are copied as they are: leave out -format", im.source)
+	case isLocalDir:
+		files, err = im.readDirectory(im.source, im.dir)
+	default:
+		files, err = im.readFile(ctx, im.source, im.dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	files = im.withoutUnfit(slices.DeleteFunc(files, func(f sourceFile) bool { return paths.IsCtl(f.path) }))
+	if i := slices.IndexFunc(files, isHiddenFromEtcd); i >= 0 {
+		im.Console.Warn("clients of etcd will not find %s: each of their keys is one file directly in %s", files[i].path, etcdfile.Dir)
+	}
+	return files, im.settleUnfit(ctx)
+}
+
+// withoutUnfit refuses the files whose paths are not valid, or in the way of each other.
+func (im *importer) withoutUnfit(files []sourceFile) []sourceFile {
+	const isTwice = -1
+	conflicts := make([]int32, len(files)) // isTwice, or the length of the path of a file above
+	var above []string
+	for i, path := range inDirectoryOrder(files) {
+		for len(above) > 0 && above[len(above)-1] != path && !isInside(above[len(above)-1], path) {
+			above = above[:len(above)-1]
+		}
+		switch {
+		case len(above) == 0:
+		case above[len(above)-1] == path:
+			conflicts[i] = isTwice
+			continue
+		default:
+			conflicts[i] = int32(len(above[len(above)-1]))
+		}
+		above = append(above, path)
+	}
+	isFit := func(i int) bool { return store.CheckPath(files[i].path) == nil && conflicts[i] != isTwice }
+	for i, f := range files {
+		if err := store.CheckPath(f.path); err != nil {
+			im.refuse(f, err.Error())
+		} else if conflicts[i] == isTwice {
+			im.refuse(f, "it is there twice")
+		}
+	}
+	kept := files[:0]
+	for i, f := range files {
+		switch {
+		case !isFit(i):
+		case conflicts[i] > 0:
+			im.refuse(f, f.path[:conflicts[i]]+" is a file, too")
+		default:
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+// inDirectoryOrder yields the index and the path of each file. Those with the same path keep their order.
+func inDirectoryOrder(files []sourceFile) iter.Seq2[int, string] {
+	order := make([]int32, len(files))
+	for i := range order {
+		order[i] = int32(i)
+	}
+	slices.SortFunc(order, func(a, b int32) int {
+		return cmp.Or(store.ComparePaths(files[a].path, files[b].path), cmp.Compare(a, b))
+	})
+	return func(yield func(int, string) bool) {
+		for _, i := range order {
+			if !yield(int(i), files[i].path) {
+				return
+			}
+		}
+	}
+}
+
+func isHiddenFromEtcd(f sourceFile) bool {
+	name, isBelow := strings.CutPrefix(f.path, etcdfile.Dir)
+	if !isBelow {
+		return false
+	}
+	_, isKey := etcdfile.Key(name)
+	return !isKey
+}
+
+// refuse notes that the store cannot have a file.
+func (im *importer) refuse(f sourceFile, why string) {
+	if len(im.unfit) == maxUnfit {
+		im.moreUnfit++
+		return
+	}
+	if f.line > 0 {
+		why += " (" + im.place(f) + ")"
+	}
+	im.unfit.Add(f.path, why)
+}
+
+func (im *importer) place(f sourceFile) string {
+	return fmt.Sprintf("%s, line %d", input.DisplayName(im.source), f.line)
+}
+
+// settleUnfit returns an error if the store cannot have some files, unless the user wants to leave them out.
+func (im *importer) settleUnfit(ctx context.Context) error {
+	unfit := im.unfit
+	if im.moreUnfit > 0 {
+		unfit = append(unfit, fmt.Sprintf("%d more files", im.moreUnfit))
+	}
+	im.unfit, im.moreUnfit = nil, 0
+	switch {
+	case len(unfit) == 0:
+		return nil
+	case im.asks:
+		left := make([]string, len(unfit))
+		for i, problem := range unfit {
+			left[i] = "leave out " + problem
+		}
+		return im.Console.Confirm(ctx, left, "nothing was written")
+	case im.Partial:
+		for _, problem := range unfit {
+			im.Console.Warn("left out: %s", problem)
+		}
+		return nil
+	}
+	err := unfitError{unfit.Err("nothing was written, because the store cannot have these files")}
+	return console.Advise(err, "To copy the others: "+im.importLine(im.dir, im.source, true))
+}
+
+// importLine returns the command that imports a source.
+func (t Transfer) importLine(dir, source string, partial bool) string {
+	words := []string{t.Console.Name, "import"}
+	if t.DryRun {
+		words = append(words, "-n")
+	}
+	if partial {
+		words = append(words, "-partial")
+	}
+	if t.Format != "" {
+		words = append(words, "-format", string(t.Format))
+	}
+	if t.Document != 0 {
+		words = append(words, "-document", strconv.Itoa(t.Document))
+	}
+	return shell.Line(append(words, dir, source))
+}
+
+// ImportLine returns the command that imports as much of a local source as the store can have.
+func (t Transfer) ImportLine(ctx context.Context, dir, source string) string {
+	t.Console.Stderr = io.Discard // the command itself will say what there is to say
+	im := importer{Transfer: t, dir: dir, source: source}
+	defer im.close()
+	_, err := im.readSource(ctx)
+	return t.importLine(dir, source, errors.As(err, new(unfitError)))
+}
+
+// An unfitError lists files that the store cannot have.
+type unfitError struct{ error }
+
+// parent returns the directory of path, "" for a name at the root.
+func parent(path string) string { return path[:max(0, strings.LastIndex(path, "/"))] }
+
+func isDirectory(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// An importPlan is what Import has to write.
+type importPlan struct {
+	plan
+	trial sourceFile // the largest file, if it may exceed a limit that the server does not report
+}
+
+// tryLargest writes the trial alone, so that a refusal leaves the store as it was.
+func (im *importer) tryLargest(ctx context.Context, cl *client.Client, trial sourceFile) error {
+	if trial.path == "" {
+		return nil
+	}
+	body, err := im.body(trial)
+	if err == nil {
+		_, err = cl.Set(ctx, trial.path, client.Clobber, body)
+	}
+	return console.WithPath(trial.path, err)
+}
+
+// plan returns a plan to set the files whose content differs from the store's. It finds what would stop that halfway.
+// It reuses the memory of files.
+func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceFile) (p importPlan, err error) {
+	stored, err := im.compare(ctx, cl, files)
+	if err != nil {
+		return p, err
+	}
+	status := statusOf(ctx, cl)
+	limit := status.MaxValue
+	p.keys = savedKeys{revision: im.revision, hasKeys: im.revision > 0, isForeign: im.revision > 0}
+	p.set = make([]storedFile, 0, len(files))
+	changed := files[:0]
+	for i, f := range files {
+		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && f.size <= keyspace.MaxValue; {
+		case stored[i] == unchanged:
+			p.keys.see(f.path, f.key)
+		case limit > 0 && int(f.size) > limit && !fitsAsKey:
+			im.refuse(f, fmt.Sprintf("it is larger than %d bytes, the limit of doozerd -max-value", limit))
+		default:
+			changed = append(changed, f)
+			p.set = append(p.set, storedFile{f.path, client.Clobber, int(stored[i]), int(f.size)})
+			p.keys.add(f.path, f.key)
+			if f.size > p.trial.size {
+				p.trial = f
+			}
+		}
+	}
+	if limit > 0 || p.trial.size <= wire.DefaultMaxValue {
+		p.trial = sourceFile{}
+	} else if im.DryRun {
+		im.Console.Warn("%s has %d bytes. The server does not report its limit, which is %d by default", p.trial.path, p.trial.size, wire.DefaultMaxValue)
+	}
+	p.bodies = func(yield func([]byte, error) bool) {
+		for _, f := range changed {
+			if body, err := im.body(f); !yield(body, err) || err != nil {
+				return
+			}
+		}
+	}
+	newDirs, err := sizeOfNewDirs(ctx, cl, inDirectoryOrder(changed), func(i int, err error) error { return im.blame(changed[i], err) })
+	if err != nil {
+		return p, err
+	}
+	if err := im.settleUnfit(ctx); err != nil {
+		return p, err
+	}
+	return p, p.check(ctx, cl, status, newDirs)
+}
+
+// unchanged is in the place of a length if the store has the file already.
+const unchanged = undo.Absent - 1
+
+// compare returns the length that each file has in the store, or undo.Absent, or unchanged. It corrects the sizes of the
+// files: a local one may not be as large as it says.
+func (im *importer) compare(ctx context.Context, cl *client.Client, files []sourceFile) ([]int32, error) {
+	progress := im.Console.StartProgress("compared", len(files))
+	defer progress.End()
+	stored := make([]int32, len(files))
+	room := semaphore.NewWeighted(maxInFlight)
+	return stored, parallel.Each(len(files), func(i int) error {
+		defer progress.Step()
+		size := min(int64(files[i].size), maxInFlight)
+		if err := room.Acquire(ctx, size); err != nil {
+			return err
+		}
+		defer room.Release(size)
+		want, err := im.body(files[i])
+		if err != nil {
+			return err
+		}
+		files[i].size = int32(len(want))
+		body, rev, err := cl.Get(ctx, files[i].path, client.Now)
+		switch {
+		case rev == client.Missing:
+			stored[i] = undo.Absent
+		case bytes.Equal(body, want):
+			stored[i] = unchanged
+		default:
+			stored[i] = int32(len(body))
+		}
+		return im.blame(files[i], err)
+	})
+}
+
+// blame adds to an error which file it is about.
+func (im *importer) blame(f sourceFile, err error) error {
+	switch {
+	case f.line > 0 && errors.Is(err, client.ErrIsDir):
+		return console.Explain(err, f.path, "the store has a directory here, so nothing was written ("+im.place(f)+")")
+	case f.line > 0 && errors.Is(err, client.ErrNotDir):
+		return console.Explain(err, f.path, "a part of this path is a file in the store, so nothing was written ("+im.place(f)+")")
+	}
+	return console.WithPath(f.path, err)
+}
+
+// statusOf returns the status of the server. Fields are zero if the server is too old to report them.
+func statusOf(ctx context.Context, cl *client.Client) (status membership.Status) {
+	if text, err := cl.Status(ctx); err != nil || json.Unmarshal(text, &status) != nil {
+		return membership.Status{}
+	}
+	return status
+}

@@ -1,0 +1,171 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/internal/localfile"
+)
+
+// maxLocalName is the longest file name of common file systems, in bytes.
+const maxLocalName = 255
+
+// newDirectory returns the local directory for a copy: dir, or the one to which it is a link. That must be empty or missing, because a copy
+// must not mix with an older one.
+func newDirectory(dir string) (string, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, noLink := os.Readlink(dir); noLink == nil {
+			return localfile.Resolve(dir)
+		}
+		return dir, nil
+	}
+	if err == nil && len(entries) > 0 {
+		err = fmt.Errorf("there is something in %s already: name a new directory", dir)
+	}
+	return dir, err
+}
+
+// writeDirectory writes a copy to a local directory. If a name is not possible there, it writes nothing. When it returns nil, the copy is
+// on the disk.
+func (t Transfer) writeDirectory(dir string, copied archive.Copy) error {
+	var unfit console.Problems
+	names := make([]string, len(copied.Files))
+	parents := map[string]bool{}
+	for i, ev := range copied.Files {
+		names[i], _ = paths.Below(copied.Dir, ev.Path)
+		unfit.Add(ev.Path, localNameProblem(names[i]))
+		parents[path.Dir(names[i])] = true
+	}
+	if err := unfit.Err("no local file can have these names, so nothing was copied; one file with all can, by -json"); err != nil {
+		return err
+	}
+	if err := localfile.MkdirAll(dir); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	progress := t.Console.StartProgress("written", len(names))
+	defer progress.End()
+	for parent := range parents {
+		if err := localfile.MkdirAll(filepath.Join(dir, parent)); err != nil {
+			return incompleteError(dir, err)
+		}
+	}
+	err = parallel.Each(len(names), func(i int) error {
+		defer progress.Step()
+		return writeNew(root, names[i], copied.Files[i].Body)
+	})
+	for parent := range parents {
+		if err == nil {
+			err = localfile.SyncDirectory(filepath.Join(dir, parent))
+		}
+	}
+	if err != nil {
+		return incompleteError(dir, err)
+	}
+	return nil
+}
+
+func incompleteError(dir string, err error) error {
+	return fmt.Errorf("the copy in %s is not complete: %w", dir, err)
+}
+
+// writeNew creates a file. It fails if the file exists, for example because the file system takes x and X
+// for the same name, as on macOS.
+func writeNew(root *os.Root, name string, body []byte) error {
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(body); err == nil {
+		err = localfile.Sync(f)
+	}
+	return errors.Join(err, f.Close())
+}
+
+// localNameProblem says why no local file can have this name, "" if one can.
+func localNameProblem(name string) string {
+	for part := range strings.SplitSeq(name, "/") {
+		switch {
+		case part == "." || part == "..":
+			return fmt.Sprintf("%s is another directory", part)
+		case len(part) > maxLocalName:
+			return fmt.Sprintf("a name has %d bytes, more than %d", len(part), maxLocalName)
+		}
+	}
+	return ""
+}
+
+// readDirectory returns the files in and below a local directory, with their paths below dir in the store. Their bodies are read later. A
+// link to a file counts as that file. What is no file is left out, and standard error says so.
+func (t Transfer) readDirectory(local, dir string) (files []sourceFile, err error) {
+	root := os.DirFS(local)
+	err = fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		why, err := whyNoFile(root, name, entry)
+		switch {
+		case err != nil:
+			return err
+		case why != "":
+			t.Console.Warn("%s is left out: %s", console.Printable(path.Join(local, name)), why)
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
+		case !entry.IsDir():
+			info, err := fs.Stat(root, name)
+			if err != nil {
+				return err
+			}
+			files = append(files, sourceFile{path: paths.Join(dir, name), size: int32(min(info.Size(), math.MaxInt32))})
+		}
+		return nil
+	})
+	return files, err
+}
+
+// versionLink is a link in a volume of Kubernetes. It leads to the directory with the current version of the files, to which the other
+// links lead through it.
+const versionLink = "..data"
+
+// whyNoFile says why a local file or directory cannot be imported, "" if it can.
+func whyNoFile(root fs.FS, name string, entry fs.DirEntry) (string, error) {
+	if entry.IsDir() {
+		if !strings.HasPrefix(entry.Name(), "..") {
+			return "", nil
+		}
+		target, err := fs.ReadLink(root, path.Join(path.Dir(name), versionLink))
+		if err != nil || target != entry.Name() {
+			return "", nil
+		}
+		return "the links beside it lead to the same files", nil
+	}
+	info, err := fs.Stat(root, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ELOOP):
+		return "it is a link to a file that does not exist", nil
+	case err != nil:
+		return "", err
+	case info.IsDir():
+		return "it is a link to a directory", nil
+	case !info.Mode().IsRegular():
+		return "it is no regular file", nil
+	}
+	return "", nil
+}

@@ -1,0 +1,218 @@
+// Package transfer copies files between a cluster and this host: backup and restore, export and import. What the files look like is the
+// business of the packages archive and foreign.
+package transfer
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
+	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// maxAtOnce is how many bytes are written in one transaction. It is the limit of a server, unless that was changed.
+const maxAtOnce = 1 << 20
+
+// maxInFlight limits the bytes of the values that are read or written at the same time. A larger value is alone.
+const maxInFlight = 32 << 20
+
+// A Transfer is one run of a command that copies or deletes files.
+type Transfer struct {
+	Console  console.Console
+	Connect  func(context.Context, func(context.Context, *client.Client) error) error // calls a function with a client
+	Rev      int64                                                                    // of the state to read; client.Now: the present one
+	DryRun   bool                                                                     // only print what would change
+	Partial  bool                                                                     // leave out what cannot be copied
+	Format   foreign.Format                                                           // of the source of an import; "": detect it
+	Document int                                                                      // of a source with several, from 1 on; 0: none is chosen
+	asks     bool                                                                     // ask whether to do that
+}
+
+// Delete deletes files, whatever they are by now. In a dry run, it prints them instead.
+func (t Transfer) Delete(ctx context.Context, cl *client.Client, files []string) error {
+	p := plan{}
+	for _, path := range files {
+		p.del = append(p.del, storedFile{path: path, rev: client.Clobber})
+	}
+	if err := p.check(ctx, cl, membership.Status{}, 0); err != nil {
+		return err
+	}
+	if t.DryRun {
+		return t.print(p)
+	}
+	return t.count(p, t.changeEach(ctx, cl, p))
+}
+
+// A plan says which files of the cluster to change.
+type plan struct {
+	del, set []storedFile             // in directory order
+	bodies   iter.Seq2[[]byte, error] // of set, in the same order. An error is the last pair
+	keys     savedKeys
+}
+
+// A storedFile is a file as the cluster has it. Its rev may be client.Missing. It is changed only if it still has this rev, unless that is
+// client.Clobber.
+type storedFile struct {
+	path string
+	rev  int64
+
+	before, after int // its length, or undo.Absent
+}
+
+func (t Transfer) print(p plan) error {
+	out := bufio.NewWriter(t.Console.Stdout)
+	for _, f := range p.del {
+		_ = t.Console.Show(out, fmt.Appendln(nil, "del", f.path)) // Flush returns the error
+	}
+	for _, f := range p.set {
+		_ = t.Console.Show(out, fmt.Appendln(nil, "set", f.path))
+	}
+	return console.AsOutputError(out.Flush())
+}
+
+// count prints on a terminal how many files were written or deleted, unless err is an error. It returns err.
+func (t Transfer) count(p plan, err error) error {
+	if err == nil && t.Console.Terminal.Stderr {
+		n, done := len(p.set), "written"
+		if len(p.del) > 0 {
+			n, done = len(p.del), "deleted"
+		}
+		files := "files"
+		if n == 1 {
+			files = "file"
+		}
+		fmt.Fprintf(t.Console.Stderr, "%d %s %s.\n", n, files, done)
+	}
+	return err
+}
+
+// change makes all changes in one transaction, or one by one if there are too many or the cluster refuses such a transaction.
+func (t Transfer) change(ctx context.Context, cl *client.Client, p plan) error {
+	done, err := changeAtOnce(ctx, cl, p)
+	if !done {
+		err = t.changeEach(ctx, cl, p)
+	}
+	return err
+}
+
+// changeAtOnce returns false if changeEach has to do what is left.
+func changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, err error) {
+	if n := len(p.set) + len(p.del); n < 2 || n > client.MaxChanges {
+		return n == 0, nil
+	}
+	txn, size, isGuarded := cl.Txn(), 0, false
+	for _, f := range p.del {
+		txn.Del(f.path, f.rev)
+	}
+	left := p.set
+	for body, err := range p.bodies {
+		if size += len(body); err != nil || size > maxAtOnce {
+			return err != nil, err
+		}
+		txn.Set(left[0].path, left[0].rev, body)
+		isGuarded = isGuarded || left[0].rev != client.Clobber
+		left = left[1:]
+	}
+	_, err = txn.Commit(ctx)
+	if errors.Is(err, client.ErrUnknownOutcome) {
+		if isGuarded {
+			return false, nil
+		}
+		_, err = txn.Commit(ctx) // it may happen twice
+	}
+	refused, failed := new(client.Error), new(client.ChangeError)
+	switch {
+	case errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrNotStored):
+	case errors.As(err, &refused) && (refused.Code == client.UnknownVerb || refused.Code == client.Other): // nothing has happened
+		return false, nil
+	case errors.As(err, &failed):
+		err = console.WithPath(failed.Path, err)
+	}
+	return true, err
+}
+
+// changeEach makes the changes one by one, many at the same time. A deleted file may have been in the way of a directory, so
+// all deletes come first.
+func (t Transfer) changeEach(ctx context.Context, cl *client.Client, p plan) error {
+	err := t.inParallel(len(p.del), func(yield func(storedFile, func() error) bool) {
+		for _, f := range p.del {
+			if !yield(f, func() error { return cl.Del(ctx, f.path, f.rev) }) {
+				return
+			}
+		}
+	})
+	if err != nil || len(p.set) == 0 {
+		return err
+	}
+	return t.inParallel(len(p.set), func(yield func(storedFile, func() error) bool) {
+		left := p.set
+		for body, err := range p.bodies {
+			if err != nil {
+				yield(storedFile{}, func() error { return err })
+				return
+			}
+			f := left[0]
+			if !yield(f, func() error { return f.write(ctx, cl, body) }) {
+				return
+			}
+			left = left[1:]
+		}
+	})
+}
+
+// write sets the file. An earlier attempt may have done that, without an answer.
+func (f storedFile) write(ctx context.Context, cl *client.Client, body []byte) error {
+	_, err := cl.Set(ctx, f.path, f.rev, body)
+	if errors.Is(err, client.ErrRevMismatch) {
+		if now, rev, getErr := cl.Get(ctx, f.path, client.Now); getErr == nil && rev != client.Missing && bytes.Equal(now, body) {
+			return nil
+		}
+	}
+	return err
+}
+
+// inParallel changes the files with these paths, many at the same time, and repeats a change with an unknown outcome. It stops at the first
+// error, and then prints how many were changed.
+func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() error]) error {
+	room := semaphore.NewWeighted(maxInFlight)
+	progress := t.Console.StartProgress("changed", total)
+	err := parallel.All(func(yield func(func() error) bool) {
+		for f, change := range changes {
+			path, size := f.path, min(int64(max(f.after, 1)), maxInFlight)
+			_ = room.Acquire(context.Background(), size) // cannot fail, and each change ends with its context
+			if !yield(func() error {
+				err := change()
+				if errors.Is(err, client.ErrUnknownOutcome) {
+					err = change()
+				}
+				room.Release(size)
+				if errors.Is(err, client.ErrNoSpace) { // the server counts too much for writes in progress
+					_ = room.Acquire(context.Background(), maxInFlight)
+					err = change()
+					room.Release(maxInFlight)
+				}
+				if err == nil {
+					progress.Step()
+				}
+				return console.WithPath(path, err)
+			}) {
+				room.Release(size)
+				return
+			}
+		}
+	})
+	progress.End()
+	if err != nil {
+		t.Console.Warn("%d of %d files were changed. Repeat the command to change the others.", progress.Done(), total)
+	}
+	return err
+}

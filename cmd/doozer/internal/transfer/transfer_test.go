@@ -1,0 +1,153 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/test/testnode"
+	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/server"
+	"github.com/ha/doozerd/store"
+)
+
+// A forgetfulNode applies the first transaction, but reports an unknown outcome. The server then closes the connection.
+type forgetfulNode struct {
+	*peer.Node
+	transactions atomic.Int32
+}
+
+func (n *forgetfulNode) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
+	isFirst := n.transactions.Add(1) == 1
+	return n.Node.Transact(ctx, t, func(e store.Event, err error) {
+		if isFirst {
+			err = errors.New("the outcome is lost")
+		}
+		done(e, err)
+	})
+}
+
+// A forgetful cluster has one forgetfulNode. Messages for the user go to stderr.
+type forgetful struct {
+	*forgetfulNode
+	Transfer
+	stderr bytes.Buffer
+}
+
+func startForgetful(t *testing.T) *forgetful {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	f := &forgetful{}
+	_, stop, err := testnode.Serve(l, peer.Config{}, func(n *peer.Node) server.Config {
+		f.forgetfulNode = &forgetfulNode{Node: n}
+		return server.Config{Node: f.forgetfulNode}
+	})
+	assert.Equal(t, nil, err)
+	t.Cleanup(stop)
+	f.Transfer = Transfer{
+		Console: console.Console{Stderr: &f.stderr},
+		Connect: func(ctx context.Context, do func(context.Context, *client.Client) error) error {
+			cl, err := client.Dial(ctx, l.Addr().String())
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			return do(ctx, cl)
+		},
+		Rev: client.Now,
+	}
+	return f
+}
+
+// Import sends its transaction again if it does not know whether the files were written.
+func TestImportAfterUnknownOutcome(t *testing.T) {
+	f := startForgetful(t)
+	dir := t.TempDir()
+	for _, name := range []string{"a", "b"} {
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), []byte(name), 0o600))
+	}
+	assert.Equal(t, nil, f.Import(t.Context(), "/in", dir))
+	assert.Equal(t, "", f.stderr.String())
+	assert.Equal(t, int32(2), f.transactions.Load())
+	tree := f.Store().Snapshot()
+	for i, name := range []string{"a", "b"} {
+		body, rev, err := tree.Get("/in/" + name)
+		assert.Equal(t, []any{name, tree.Rev() - 1 + int64(i), nil}, []any{string(body), rev, err}) // the second transaction was the last change
+	}
+}
+
+// A restore writes all files in one transaction. If it does not know whether that has happened, it looks at each file.
+func TestRestoreAfterUnknownOutcome(t *testing.T) {
+	f := startForgetful(t)
+	assert.Equal(t, nil, Restore{Transfer: f.Transfer, File: "../../../../internal/journal/testdata/version1", Path: "/"}.Run(t.Context()))
+	assert.Equal(t, "4 files restored, 0 unchanged, 1 of sessions left out.\n", f.stderr.String())
+	assert.Equal(t, int32(1), f.transactions.Load())
+	tree := f.Store().Snapshot()
+	_, first, err := tree.Get("/config/app.conf")
+	assert.Equal(t, nil, err)
+	_, last, err := tree.Get("/config/new")
+	assert.Equal(t, []any{first + 3, nil}, []any{last, err})
+	assert.Equal(t, last+4, tree.Rev()) // the guards have refused to write them again
+}
+
+// Release 1.3.0 has recorded no scope in the backup of a user.
+func TestOldBackupOfAUserDeletesNothing(t *testing.T) {
+	r := newLeaseRig(t)
+	var file bytes.Buffer
+	w, err := journal.NewWriterFor(&file, journal.Record{}, true)
+	assert.Equal(t, nil, errors.Join(err, w.Write(journal.Record{Kind: journal.File, Rev: 1, Path: "/own"}),
+		w.Write(journal.Record{Kind: journal.StateEnd, Rev: 1}), w.Flush(), os.WriteFile(r.file, file.Bytes(), 0o600)))
+	err = Restore{Transfer: r.Transfer, File: r.file, Path: "/", DeleteOthers: true}.Run(t.Context())
+	assert.T(t, err != nil && strings.Contains(err.Error(), "one user may read"), err)
+	r.restore()
+}
+
+// The values of a large source do not stay in memory.
+func TestLargeSourceIsSpooled(t *testing.T) {
+	value := strings.Repeat("v", 1<<20)
+	var text bytes.Buffer
+	for i := range 2 * spoolInMemory >> 20 {
+		fmt.Fprintf(&text, `,"%02d":"%[1]d%s"`, i, value)
+	}
+	source := filepath.Join(t.TempDir(), "large.json")
+	assert.Equal(t, nil, os.WriteFile(source, fmt.Appendf(nil, "{%s}", text.Bytes()[1:]), 0o600))
+	im := importer{Transfer: Transfer{Console: console.Console{Stderr: io.Discard}}, dir: "/d", source: source}
+	defer im.close()
+	files, err := im.readSource(t.Context())
+	assert.Equal(t, []any{2 * spoolInMemory >> 20, nil}, []any{len(files), err})
+	assert.T(t, len(im.values.head) <= spoolInMemory)
+	for i, f := range files {
+		body, err := im.body(f)
+		assert.T(t, err == nil && f.path == fmt.Sprintf("/d/%02d", i) && string(body) == fmt.Sprint(i, value), f.path, err)
+	}
+}
+
+// An undo of several transactions must not begin if the last one would fail.
+func TestLargeUndoFindsAConflictFirst(t *testing.T) {
+	r := newLeaseRig(t)
+	var past []store.Event
+	for i := range client.MaxChanges + 1 {
+		past = append(past, store.Event{Path: fmt.Sprintf("/a/%03d", i), Rev: 1})
+	}
+	plan := undo.Plan(past, nil)
+	all, err := UndoTransactions(t.Context(), r.client, plan)
+	assert.Equal(t, []any{2, nil}, []any{len(all), err})
+	_, err = r.client.Set(t.Context(), past[client.MaxChanges].Path, client.Clobber, nil)
+	assert.Equal(t, nil, err)
+	_, err = UndoTransactions(t.Context(), r.client, plan)
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+}
