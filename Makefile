@@ -7,6 +7,7 @@ FIRST     ?= 1
 BENCHOUT  ?= -
 SOAK      ?= 30m
 ROUNDS    ?= 1000
+CHAOS     ?= 30m
 PATIENCE  ?= 45m
 JOBS      ?= 3
 VERSION   := $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' internal/version/version.go)
@@ -15,7 +16,7 @@ STAMP      = -X github.com/ha/doozerd/internal/version.stamped=$(COMMIT)
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 PAGES     := doc/doozer.1 doc/doozerd.1
 
-.PHONY: help build run quick test race sim mutation-test fuzz bench bench-node bench-cost screenshots figures soak powercuts comebacks histories differential lint proto check dist clean deps
+.PHONY: help build run quick test race sim mutation-test fuzz bench bench-node bench-cost screenshots figures chaos soak powercuts comebacks histories differential lint proto check dist clean deps
 
 help: ## list what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 15
@@ -68,7 +69,7 @@ PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites te
 RACING = compile-race test-concurrency test-nodes
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-compile lint test-programs test-packages test-differential $(RACING) race figures histories differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
+compile lint test-programs test-packages test-differential $(RACING) race figures chaos histories differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
 $(PLAIN): export CGO_ENABLED = 0
@@ -145,7 +146,7 @@ screenshots: deps ## take the pictures of the WebView in doc/screenshots
 	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
 
 # These run in a network of their own, where Go cannot download the modules of the programs.
-figures soak powercuts comebacks histories differential: build
+figures chaos soak powercuts comebacks histories differential: build
 
 # Figures say in a line which server is missing, and do the rest.
 figures: $(if $(BASELINE),baseline) ## measure only clusters, also beside etcd, NATS and BASELINE=COMMIT (30 minutes); ONLY=keys,outages selects parts
@@ -161,6 +162,11 @@ baseline:
 
 etcd nats:
 	@GO=$(GO) .ci/$@ bin/$@
+
+FAULTRUN = $(GO) run ./internal/test/compare/faultrun
+
+chaos: ## mix faults and the actions of an operator at random clusters for CHAOS (30m); SEED=s repeats a run; OPTIONS=-h lists more
+	$(FAULTRUN) chaos $(if $(SEED),-seed $(SEED),-for $(CHAOS)) $(OPTIONS)
 
 soak: ## three nodes under load for SOAK (30m), with a fault every 20 s: nothing may grow, no lock may have two holders
 	$(GO) run ./internal/test/e2e/cluster/soak -for $(SOAK)

@@ -107,12 +107,14 @@ var mayImport = map[string]string{
 	"internal/test/e2e/cluster/soak":       "client internal/boottime internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/e2e/cluster/powercuts":  "client internal/test/e2e internal/test/e2e/cluster internal/journal internal/test/need internal/ctl internal/journal/recorder",
 	"internal/test/e2e/cluster/outages":    "client internal/test/e2e internal/test/e2e/cluster",
+	"internal/test/e2e/cluster/faults":     "client internal/ctl internal/test/e2e internal/test/e2e/cluster internal/test/need",
 	"internal/test/e2e/cluster/upgrade":    "",
 	"internal/test/e2e/cluster/procedures": "",
 	"internal/test/e2e/bench":              "client store internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw internal/test/e2e/report internal/access internal/wire",
 
 	"internal/test/compare/differential": "internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/compare/etcdclient":   "",
+	"internal/test/compare/faultrun":     "internal/test/e2e/cluster internal/test/e2e/cluster/faults",
 	"internal/test/compare/figures":      "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",
 	"internal/test/compare/histories":    "internal/test/e2e internal/test/e2e/cluster",
 }

@@ -125,7 +125,8 @@ func (c *Cluster) Sh(script string) (string, error) {
 	return out.String(), err
 }
 
-func (c *Cluster) file(kind string, n int) string {
+// File returns the name of a file of host n as doc/firedrill.sh has it: "log" or "pid", for example.
+func (c *Cluster) File(kind string, n int) string {
 	return filepath.Join(c.dir, fmt.Sprintf("%s.%d", kind, n))
 }
 
@@ -153,8 +154,8 @@ func (c *Cluster) Dial(ctx context.Context, n int) (*client.Client, error) {
 	return client.DialConfig(ctx, client.Config{Addrs: []string{c.Addr(n)}, Secret: secretOf(c.Secret), TLS: c.Trust()})
 }
 
-// authority returns the file of the authority that has signed the certificates of the hosts, or "".
-func (c *Cluster) authority() string {
+// Authority returns the file of the authority that has signed the certificates of the hosts, or "".
+func (c *Cluster) Authority() string {
 	file := filepath.Join(c.dir, "ca.pem")
 	if _, err := os.Stat(file); err != nil {
 		return ""
@@ -164,7 +165,7 @@ func (c *Cluster) authority() string {
 
 // Trust returns the TLS configuration of clients, or nil if the hosts have no certificates.
 func (c *Cluster) Trust() *tls.Config {
-	text, err := os.ReadFile(c.authority())
+	text, err := os.ReadFile(c.Authority())
 	if err != nil {
 		return nil
 	}
@@ -182,7 +183,7 @@ func secretOf(secret string) *string {
 
 // PID returns the id of the process on host n, or 0 if none runs.
 func (c *Cluster) PID(n int) int {
-	text, err := os.ReadFile(c.file("pid", n))
+	text, err := os.ReadFile(c.File("pid", n))
 	if err != nil {
 		return 0
 	}
@@ -208,7 +209,7 @@ func (c *Cluster) ended() error {
 	const killed = "137" // 128 and the number of the signal
 	var errs []error
 	for n := 1; n <= c.Hosts; n++ {
-		text, err := os.ReadFile(c.file("status", n))
+		text, err := os.ReadFile(c.File("status", n))
 		switch status := strings.TrimSpace(string(text)); {
 		case err != nil:
 			errs = append(errs, err)
@@ -222,7 +223,7 @@ func (c *Cluster) ended() error {
 
 // Log returns what the nodes on host n have logged.
 func (c *Cluster) Log(n int) string {
-	text, err := os.ReadFile(c.file("log", n))
+	text, err := os.ReadFile(c.File("log", n))
 	if err != nil {
 		return ""
 	}

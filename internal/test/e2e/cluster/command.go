@@ -11,7 +11,7 @@ import (
 // Command returns a command that runs on host n, beside the node. It is the process that is started, so it can be signalled.
 func (c *Cluster) Command(n int, name string, args ...string) *exec.Cmd {
 	if c.prefix != "" {
-		name, args = "ip", append([]string{"netns", "exec", fmt.Sprint(c.prefix, n), name}, args...)
+		name, args = "nsenter", append([]string{fmt.Sprint("--net=/run/netns/", c.prefix, n), name}, args...)
 	}
 	cmd := exec.Command(name, args...)
 	cmd.Env = e2e.Environ()

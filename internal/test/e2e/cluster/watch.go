@@ -101,7 +101,7 @@ func (w *Workload) runWatchCommand(f *watcher, rev int64) error {
 	if w.secret != "" {
 		uri += "&sk=" + url.QueryEscape(w.secret)
 	}
-	cmd := exec.CommandContext(w.ctx, w.cluster.bins.Doozer, "-tlsca", w.cluster.authority(), "-a", uri, "-r", fmt.Sprint(rev), "watch", w.dir+"/*")
+	cmd := exec.CommandContext(w.ctx, w.cluster.bins.Doozer, "-tlsca", w.cluster.Authority(), "-a", uri, "-r", fmt.Sprint(rev), "watch", w.dir+"/*")
 	cmd.Env = append(e2e.Environ(), w.cluster.Env...)
 	said := new(strings.Builder)
 	cmd.Stderr = said
