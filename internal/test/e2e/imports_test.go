@@ -114,6 +114,7 @@ var mayImport = map[string]string{
 
 	"internal/test/compare/differential": "internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/compare/etcdclient":   "",
+	"internal/test/compare/migration":    "",
 	"internal/test/compare/faultrun":     "internal/test/e2e/cluster internal/test/e2e/cluster/faults",
 	"internal/test/compare/figures":      "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",
 	"internal/test/compare/histories":    "internal/test/e2e internal/test/e2e/cluster",
