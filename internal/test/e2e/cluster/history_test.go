@@ -180,7 +180,7 @@ func TestExitStatuses(t *testing.T) {
 		{"0", ""}, {"137", ""}, {"1", `ended with status "1"`}, {"2", `ended with status "2"`}, {"", `ended with status ""`},
 	} {
 		cluster := &Cluster{Options: Options{Hosts: 1}, dir: t.TempDir()}
-		assert.Equal(t, nil, os.WriteFile(cluster.file("status", 1), []byte(c.status+"\n"), 0o600))
+		assert.Equal(t, nil, os.WriteFile(cluster.File("status", 1), []byte(c.status+"\n"), 0o600))
 		holds(t, "status "+c.status, c.want, cluster.ended())
 	}
 }
