@@ -7,6 +7,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
@@ -72,7 +73,9 @@ func (c *Core) continueAfterStop(r *Recovery, first int64) error {
 			apply(store.Del, e.Path, nil)
 		}
 	}
-	apply(store.Set, ctl.OriginPath, originAfter(former.Origin, former.Cluster, former.Rev))
+	for _, m := range successor.CleanStop.Changes(formerOf(former)) {
+		apply(m.Op, m.Path, m.Body)
+	}
 	c.store.SetLogIndex(firstLogIndex(1) - 1)
 	apply(store.Set, ctl.IdentityPath, []byte(c.cluster+" "+identityOf(tree, former.Cluster)))
 	c.forgetCommits()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/recovery"
@@ -418,20 +419,16 @@ func (c *Core) batchesOf(decisions []consensus.Decision) [][][]byte {
 func (c *Core) leap(former string) {
 	decisions := c.engine.Ready().Decisions // the messages are for former members
 	mutations := c.mutationsOf(decisions)
-	// Clients of the lost majority may have locks of which this node knows nothing.
-	suspend := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(ctl.AfterEscape)}
 	tree := c.store.Snapshot()
-	before, _, _ := tree.Get(ctl.OriginPath)
-	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(string(before), former, tree.Rev())}
-	if c.disks.Mode() != disks.NoList { // the lost hosts have the quorum of the list, so the cluster needs a new one
-		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.DisksPath, Guard: store.Clobber}.Append(nil))
-	}
-	if c.disks.Record().Mode != "" || slices.ContainsFunc(mutations, namesRecord) {
-		mutations = append(mutations, store.Mutation{Op: store.Del, Path: ctl.QuorumPath, Guard: store.Clobber}.Append(nil))
-	}
+	origin, _, _ := tree.Get(ctl.OriginPath)
+	changes := successor.Escape.Changes(successor.Former{
+		Cluster: former, Rev: tree.Rev(), Origin: string(origin),
+		HasDisks:  c.disks.Mode() != disks.NoList,
+		HasRecord: c.disks.Record().Mode != "" || slices.ContainsFunc(mutations, namesRecord),
+	})
 	c.store.SetChanged(c.config.Time())
 	c.store.SetLogIndex(0)
-	c.store.Leap(append(mutations, suspend.Append(nil), origin.Append(nil)))
+	c.store.Leap(append(mutations, encodeAll(changes)...))
 	c.forgetCommits()
 	voters := c.members.Leapt()
 	for _, d := range decisions {

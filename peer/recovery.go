@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -92,26 +94,23 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 		return nil, err
 	}
 	last := max(j.Rev, 1) // the tree leaps when it is complete: keys of level 2 need the revs of their files until then
-	b := &recoveryBuilder{Builder: store.NewBuilder(last), rev: last, now: now.UnixMilli(), former: j}
+	b := &recoveryBuilder{Builder: store.NewBuilder(last), rev: last, now: now.UnixMilli(), cause: successor.Recovery, former: j}
 	b.Reuse(similar)
-	var otherName error
+	if j.Backup {
+		b.cause = successor.Backup
+	}
 	for e, err := range files {
-		switch {
-		case err != nil:
-			return nil, err
-		case !membership.IsNamed(e, name):
-			otherName = fmt.Errorf("%w: %s", ErrOtherName, membership.Printable(string(e.Body)))
-		case membership.ListsVoterOf(e.Path, name): // any client may have overwritten /ctl/name
-			otherName = nil
+		if err == nil {
+			err = b.take(e, name)
 		}
-		if err := b.take(e, name); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
-	if otherName != nil {
-		return nil, otherName
+	if b.summary.HasOtherName {
+		return nil, fmt.Errorf("%w: %s", ErrOtherName, b.summary.OtherName)
 	}
-	if b.hasImpliedLevel && !b.hasLevel {
+	if b.hasImpliedLevel && !b.summary.HasLevel {
 		raised, err := withLevel3(last, files)
 		if err != nil {
 			return nil, err
@@ -134,7 +133,11 @@ func newRecovery(j codec.Journal, name string, now time.Time, changed int64, fil
 		return nil, err
 	}
 	b.former.First = rev
-	return &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed, quorum: b.quorum, members: b.members}, nil
+	r := &Recovery{Journal: b.former, files: files, name: name, tree: b.Builder, built: built, changed: changed, members: b.members}
+	if !j.Backup {
+		r.quorum = b.summary.Record
+	}
+	return r, nil
 }
 
 // withVotes returns the same data after the mutations that the votes of the last members decide. It reads the files of the journal again.
@@ -211,13 +214,15 @@ func firstRev(rev, changed int64, now time.Time) (first int64, err error) {
 // A recoveryBuilder builds the tree of the new cluster.
 type recoveryBuilder struct {
 	*store.Builder
-	rev      int64
-	now      int64 // in milliseconds since 1970
-	former   codec.Journal
-	quorum   string // see Recovery
-	hasLevel bool
-	members  membership.LastMembers
-	added    int // number of our own files
+	rev     int64
+	now     int64 // in milliseconds since 1970
+	cause   successor.Cause
+	former  codec.Journal
+	summary successor.Summary
+	members membership.LastMembers
+
+	hasOrigin bool             // the files have passed /ctl/origin
+	own       []store.Mutation // from then on: the files of the new cluster that are still to be added, in directory order
 
 	changed int64 // when the newest file of the former cluster was changed
 
@@ -228,53 +233,44 @@ type recoveryBuilder struct {
 func (b *recoveryBuilder) take(e store.Event, name string) error {
 	b.changed = max(b.changed, e.Changed)
 	b.members.Add(e)
-	if e.Path == ctl.OriginPath {
-		b.former.Origin = ctl.ValidOrigin(e.Body)
-	}
+	b.summary.Add(e, name)
+	b.former.Origin, b.former.Disks = cmp.Or(b.summary.Origin, b.former.Origin), cmp.Or(b.summary.Disks, b.former.Disks)
 	b.hasImpliedLevel = b.hasImpliedLevel || impliesLevel3(e)
-	b.hasLevel = b.hasLevel || e.Path == store.LevelPath
-	if e.Path == ctl.QuorumPath && b.hasLevel && !b.former.Backup {
-		b.quorum = ctl.ValidQuorum(e.Body)
-	}
-	isDiskList := e.Path == ctl.DisksPath && ctl.ParseDisks(string(e.Body)).Exists()
-	if isDiskList {
-		b.former.Disks = string(e.Body)
-	}
 	if err := b.addOwn(e.Path); err != nil {
 		return err
 	}
-	keepsDisks := isDiskList && !b.former.Backup // a cluster that starts from a backup has other disks
-	if ctl.IsOfRecovery(e.Path) && !keepsDisks || e.Path == store.SuspendedPath || membership.IsOfMembers(e.Path, name) {
+	if !b.cause.Keeps(e) || membership.IsOfMembers(e.Path, name) {
 		return nil
 	}
 	e.Rev = min(max(e.Rev, 1), b.rev)
 	return b.Add(e)
 }
 
-func (b *recoveryBuilder) addNew(path string, body []byte) error {
-	return b.Add(store.Event{Rev: b.rev, Path: path, Body: body, Changed: b.now})
-}
-
-// addOwn adds those of our own files that come before path, or are at path. "" stands for the end.
+// addOwn adds those files of the new cluster that come before path, or are at path. "" stands for the end.
 func (b *recoveryBuilder) addOwn(path string) error {
 	isDue := func(own string) bool { return path == "" || store.ComparePaths(own, path) <= 0 }
-	if b.added == 0 && isDue(ctl.OriginPath) {
-		b.added++
-		if err := b.addNew(ctl.OriginPath, originAfter(b.former.Origin, b.former.Cluster, b.former.Rev)); err != nil {
+	if !b.hasOrigin && isDue(ctl.OriginPath) { // the first of them, whose content depends on the former one
+		b.hasOrigin = true
+		b.own = b.cause.Changes(formerOf(&b.former))
+		slices.SortFunc(b.own, func(x, y store.Mutation) int { return store.ComparePaths(x.Path, y.Path) })
+	}
+	for ; len(b.own) > 0 && isDue(b.own[0].Path); b.own = b.own[1:] {
+		if err := b.Add(store.Event{Rev: b.rev, Path: b.own[0].Path, Body: b.own[0].Body, Changed: b.now}); err != nil {
 			return err
 		}
-	}
-	if b.added == 1 && isDue(store.SuspendedPath) {
-		b.added++
-		return b.addNew(store.SuspendedPath, []byte(ctl.AfterRecovery))
 	}
 	return nil
 }
 
-// originAfter returns the content of /ctl/origin for a cluster that goes on with the data of another one. origin is the content
-// of that file there.
-func originAfter(origin, cluster string, rev int64) []byte {
-	return ctl.ParseOrigin([]byte(origin)).With(cluster, rev).Append(nil)
+func formerOf(j *codec.Journal) successor.Former {
+	return successor.Former{Cluster: j.Cluster, Rev: j.Rev, Origin: j.Origin}
+}
+
+func encodeAll(mutations []store.Mutation) (encoded [][]byte) {
+	for _, m := range mutations {
+		encoded = append(encoded, m.Append(nil))
+	}
+	return encoded
 }
 
 // entersCluster says that the data of the cluster is about to be readable. Clients must never see it together with the id of a former

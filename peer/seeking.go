@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
@@ -181,11 +182,11 @@ func continueCore(config Config, cluster string, tree *store.Builder, from *Held
 	if err := c.installTree(tree, c.store.Install); err != nil {
 		return nil, err
 	}
-	origin := store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: originAfter(from.Origin, from.Cluster, from.Rev)}
+	changes := successor.NextEpoch.Changes(successor.Former{Cluster: from.Cluster, Rev: from.Rev, Origin: from.Origin})
 	c.store.SetTime(config.Time())
 	c.store.SetChanged(config.Time())
 	vacate := membership.Vacate(c.store.Snapshot(), config.Cluster, len(c.disks.Record().Current)) // so no former voter with a disk lacks a slot
-	for _, m := range slices.Insert(vacate, 0, origin) {
+	for _, m := range slices.Concat(changes, vacate) {
 		c.store.Apply(m.Append(nil))
 	}
 	return c, c.found(f)

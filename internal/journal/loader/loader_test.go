@@ -21,13 +21,13 @@ func TestNewestOldSegmentIsRecovered(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(name, nil, 0o600))
 	}
 	for _, path := range []string{"journal", "./journal", dir + "/journal", dir + "//journal"} {
-		f, err := openNewest(path)
+		s, err := Open(path, diskmark.Mark{}, Config{})
 		if err != nil {
 			t.Errorf("%s: %v", path, err)
 			continue
 		}
-		f.Close()
-		if name := filepath.Base(f.Name()); name != "journal.12-2" {
+		s.Close()
+		if name := filepath.Base(s.File.Name()); name != "journal.12-2" {
 			t.Errorf("%s: opened %s", path, name)
 		}
 	}
@@ -44,10 +44,10 @@ func TestDatedBackupIsNotTheNewestSegment(t *testing.T) {
 		assert.Equal(t, nil, w.Write(journal.Record{Kind: journal.StateEnd, Rev: rev}))
 		assert.Equal(t, nil, w.Flush())
 	}
-	f, err := openNewest(file)
+	s, err := Open(file, diskmark.Mark{}, Config{})
 	assert.Equal(t, nil, err)
-	defer f.Close()
-	assert.Equal(t, file+".12", f.Name())
+	defer s.Close()
+	assert.Equal(t, []any{file + ".12", errOnlyOld}, []any{s.File.Name(), s.Damage})
 }
 
 // The only host of a durable cluster took it for a first start, and served an empty tree.
@@ -57,7 +57,7 @@ func TestEmptyJournalOfADiskWithAnIdentityIsDamaged(t *testing.T) {
 		mark, err := diskmark.Lock(t.Context(), file, true)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, []error{nil, nil, nil}, []error{mark.Store(diskmark.Mark{ID: id}), mark.Close(), os.WriteFile(file, nil, 0o600)})
-		h, err := Hold(file, Config{Log: slog.New(slog.DiscardHandler)})
+		h, err := Hold(file, Config{Tree: new(journal.LoadConfig)}, slog.New(slog.DiscardHandler))
 		assert.Equal(t, nil, err)
 		h.Close()
 		assert.Equal(t, id != "", h.Damage != nil)

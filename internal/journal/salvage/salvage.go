@@ -12,14 +12,15 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/journal/loader"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/store"
 )
 
@@ -88,28 +89,18 @@ func (p *Plan) lock(ctx context.Context) error {
 
 // read finds the newest segment whose snapshot is intact.
 func (p *Plan) read() error {
-	segments, err := recorder.Parts(p.file)
+	s, err := loader.Open(p.file, diskmark.Mark{}, loader.Config{FallsBack: true})
+	isDamaged := errors.As(err, new(loader.UnreadableError)) && !errors.Is(err, journal.ErrVersion)
+	if isDamaged || err == nil && s.State == nil {
+		return fmt.Errorf("nothing can be saved, so use another host or copy a backup here: %w", cmp.Or(err, os.ErrNotExist))
+	}
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Backward(segments) {
-		f, err := localfile.Open(name)
-		if err != nil {
-			return err
-		}
-		s, err := journal.ReadState(f, journal.Latest)
-		if err == nil {
-			p.Source, p.Rev, p.Time, p.Damage = name, s.Rev, s.Time, cmp.Or(p.Damage, s.Damage)
-			p.state, p.held = s, append(p.held, f)
-			return nil
-		}
-		f.Close()
-		if errors.Is(err, journal.ErrVersion) { // it is not damaged: a later release can read it
-			return err
-		}
-		p.Damage = cmp.Or(p.Damage, err)
-	}
-	return fmt.Errorf("nothing can be saved, so use another host or copy a backup here: %w", cmp.Or(p.Damage, os.ErrNotExist))
+	p.Source, p.Damage = s.File.Name(), s.Unread
+	p.Rev, p.Time = s.State.Rev, s.State.Time
+	p.state, p.held = s.State, append(p.held, s)
+	return nil
 }
 
 // Close releases the files.
@@ -121,7 +112,7 @@ func (p *Plan) Close() {
 
 // Apply replaces the journal, and returns the new name of the old file, if there was one.
 func (p *Plan) Apply(now time.Time) (kept string, err error) {
-	tree, err := p.successor(now)
+	tree, err := Successor(p.state, p.least, now)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", p.Source, err)
 	}
@@ -140,17 +131,21 @@ func (p *Plan) Apply(now time.Time) (kept string, err error) {
 	return kept, diskmark.Remove(p.file)
 }
 
-// successor returns the tree of a cluster that descends from the lost one, and has no list of disks.
-func (p *Plan) successor(now time.Time) (*store.Snapshot, error) {
-	rev, err := max(p.Rev, p.least), error(nil)
+// Successor returns the tree of a cluster that descends from a lost one, and has no list of disks. least is the rev that
+// the disk has promised.
+func Successor(state *journal.State, least int64, now time.Time) (*store.Snapshot, error) {
+	rev, err := max(state.Rev, least), error(nil)
 	for range leaps {
 		if rev, err = store.NextLeap(rev); err != nil {
 			return nil, err
 		}
 	}
-	b := store.NewBuilder(rev)
-	for e, err := range p.state.Files() {
-		if err == nil && e.Path != ctl.QuorumPath && e.Path != ctl.DisksPath {
+	b, former := store.NewBuilder(rev), successor.Former{Cluster: state.Header.Cluster, Rev: state.Rev}
+	for e, err := range state.Files() {
+		if e.Path == ctl.OriginPath {
+			former.Origin = string(e.Body)
+		}
+		if err == nil && successor.Salvage.Keeps(e) {
 			err = b.Add(e)
 		}
 		if err != nil {
@@ -161,9 +156,11 @@ func (p *Plan) successor(now time.Time) (*store.Snapshot, error) {
 	if err := s.Install(b); err != nil {
 		return nil, err
 	}
-	before, _, _ := s.Snapshot().Get(ctl.OriginPath)
-	origin := ctl.ParseOrigin(before).With(p.state.Header.Cluster, p.Rev).Append(nil)
 	s.SetChanged(now)
-	e := s.Apply(store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: origin}.Append(nil))
-	return s.Snapshot(), e.Err
+	for _, m := range successor.Salvage.Changes(former) {
+		if e := s.Apply(m.Append(nil)); e.Err != nil {
+			return nil, e.Err
+		}
+	}
+	return s.Snapshot(), nil
 }

@@ -63,3 +63,16 @@ func TestDamagedSnapshotFallsBackToOlderSegment(t *testing.T) {
 	}
 	assert.Equal(t, map[string]string{"/a": "old", ctl.OriginPath: "LOST 3\n"}, files)
 }
+
+// The date in its name looks like a high rev, so it was preferred to the segments of the journal.
+func TestDatedBackupIsTheLastResort(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	assert.Equal(t, nil, os.WriteFile(file, nil, 0o600))
+	for _, suffix := range []string{".20261101", ".3"} {
+		assert.Equal(t, nil, os.WriteFile(file+suffix, segment(t, "body"), 0o600))
+		p, err := Prepare(t.Context(), file)
+		assert.Equal(t, nil, err)
+		p.Close()
+		assert.Equal(t, file+suffix, p.Source)
+	}
+}

@@ -23,7 +23,7 @@ const module = "github.com/ha/doozerd/"
 var mayImport = map[string]string{
 	"cmd/doozerd":                "server client store internal/logbuf internal/version cmd/doozerd/internal/daemon internal/memory internal/duration",
 	"cmd/doozer":                 "client peer/membership store internal/journal/salvage cmd/doozer/internal/archive cmd/doozer/internal/console cmd/doozer/internal/input cmd/doozer/internal/job cmd/doozer/internal/leased cmd/doozer/internal/oneprocessor cmd/doozer/internal/parallel cmd/doozer/internal/paths cmd/doozer/internal/render cmd/doozer/internal/shell cmd/doozer/internal/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume cmd/doozer/internal/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory cmd/doozer/internal/etcdsource internal/past internal/past/history internal/duration",
-	"peer":                       "peer/bootstrap peer/codec peer/internal/disks peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark peer/internal/epoch peer/internal/flow peer/internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
+	"peer":                       "internal/successor peer/bootstrap peer/codec peer/internal/disks peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark peer/internal/epoch peer/internal/flow peer/internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
 	"peer/session":               "peer/codec store internal/ctl internal/keyspace",
 	"peer/bootstrap":             "peer/codec peer/link store internal/ctl peer/internal/recovery",
 	"peer/codec":                 "consensus store internal/ctl peer/internal/flow internal/wire internal/keyspace",
@@ -59,9 +59,9 @@ var mayImport = map[string]string{
 	"internal/journal/recorder":   "client store internal/journal internal/localfile internal/socket internal/wire internal/ctl internal/journal/diskmark",
 	"internal/packages":           "",
 	"internal/ctl":                "",
-	"internal/journal/salvage":    "store internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile",
+	"internal/journal/salvage":    "store internal/ctl internal/journal internal/journal/diskmark internal/journal/loader internal/journal/recorder internal/localfile internal/successor",
 	"internal/journal/diskmark":   "internal/localfile",
-	"cmd/doozerd/internal/daemon": "client cmd/doozerd/internal/certs cmd/doozerd/internal/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark peer/membership internal/journal/loader internal/resume internal/memory internal/journal internal/past",
+	"cmd/doozerd/internal/daemon": "client internal/successor cmd/doozerd/internal/certs cmd/doozerd/internal/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark peer/membership internal/journal/loader internal/resume internal/memory internal/journal internal/past",
 	"internal/journal/loader":     "internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile store",
 	"internal/test/need":          "",
 	"internal/test/reaper":        "",
@@ -70,6 +70,7 @@ var mayImport = map[string]string{
 	"peer/internal/flow":          "",
 	"peer/internal/epoch":         "internal/ctl peer/codec store",
 	"peer/internal/disks":         "internal/ctl peer/internal/epoch internal/wire peer/codec peer/membership store",
+	"internal/successor":          "internal/ctl peer/membership store",
 	"internal/memory":             "",
 	"internal/undo":               "store internal/etcd/etcdfile internal/keyspace",
 	"cmd/doozer/internal/rights":  "client store internal/access internal/wire",
@@ -162,7 +163,7 @@ func TestImports(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			allowed, known := mayImport[name]
 			assert.T(t, known, "a package without a rule: say what it may import")
-			isPure := slices.Contains([]string{"consensus", "store", "peer/internal/recovery", "peer/internal/epoch", "peer/internal/disks", "internal/keyspace"}, name)
+			isPure := slices.Contains([]string{"consensus", "store", "peer/internal/recovery", "peer/internal/epoch", "peer/internal/disks", "internal/successor", "internal/keyspace"}, name)
 			for _, i := range p.Imports {
 				if ours, ok := strings.CutPrefix(i, module); ok {
 					assert.T(t, slices.Contains(strings.Fields(allowed), ours), "imports "+ours)

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozerd/internal/journal/loader"
 	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -84,13 +84,13 @@ func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
 
 func (s *storage) load() (err error) {
 	s.Release()
-	c := loader.Config{LoadConfig: journal.LoadConfig{MaxChanges: s.changes, MaxBytes: s.bytes}, Log: s.log, Progress: s.noteProgress}
+	c := loader.Config{Tree: &journal.LoadConfig{MaxChanges: s.changes, MaxBytes: s.bytes}, Progress: s.noteProgress}
 	if own := s.store.Load(); own != nil && own.Snapshot().Rev() > 0 {
-		c.Similar = own.Snapshot()
+		c.Tree.Similar = own.Snapshot()
 	}
 	begin := time.Now()
 	s.loggedAt = begin
-	if s.held, err = loader.Hold(string(s.Beside), c); err != nil {
+	if s.held, err = loader.Hold(string(s.Beside), c, s.log); err != nil {
 		return err
 	}
 	j, loaded := &s.summary, s.held.Loaded
@@ -99,13 +99,16 @@ func (s *storage) load() (err error) {
 	}
 	j.Cluster, j.Rev, j.Committed = loaded.End.Cluster, loaded.End.Rev, loaded.Committed
 	tree := loaded.Tree.Snapshot()
-	origin, _, _ := tree.Get(ctl.OriginPath)
-	j.Origin = ctl.ValidOrigin(origin)
-	if quorum, _, _ := tree.Get(ctl.QuorumPath); tree.HasLevel3() && !s.held.IsBackup {
-		j.Quorum = ctl.ValidQuorum(quorum)
+	var former successor.Summary
+	for e := range tree.All(ctlFiles) {
+		former.Add(e, s.name)
 	}
-	if err := s.checkName(tree); err != nil {
-		j.Damage, j.IsForeign = err, true
+	j.Origin = former.Origin
+	if tree.HasLevel3() && !s.held.IsBackup {
+		j.Quorum = former.Record
+	}
+	if former.HasOtherName {
+		j.Damage, j.IsForeign = fmt.Errorf("%s: %w: %s", s.Beside, peer.ErrOtherName, former.OtherName), true
 	}
 	if j.Damage == nil {
 		s.loaded.Store(&recorder.Found{Summary: new(loaded.Summary), Info: s.held.Info})
@@ -115,19 +118,6 @@ func (s *storage) load() (err error) {
 }
 
 var ctlFiles = store.MustParseGlob("/ctl/**")
-
-// checkName returns an error if a tree is that of a cluster with another name.
-func (s *storage) checkName(tree *store.Snapshot) (err error) {
-	for e := range tree.All(ctlFiles) {
-		switch {
-		case !membership.IsNamed(e, s.name):
-			err = fmt.Errorf("%s: %w: %s", s.Beside, peer.ErrOtherName, membership.Printable(string(e.Body)))
-		case membership.ListsVoterOf(e.Path, s.name): // any client may have overwritten the name
-			return nil
-		}
-	}
-	return err
-}
 
 // progressInterval is the time between two lines in the log while the journal is loaded.
 const progressInterval = 2 * time.Second

@@ -93,7 +93,7 @@ var mutations = []mutation{
 	lock("a session whose end was proposed is not renewed", in("peer/session", "Keeper.renew", never("e.ending > 0"))),
 	lock("a former voter in charge ends no session", in("peer/session", "Keeper.end",
 		replace("k.config.Propose(store.Transaction{ {Op: store.Check, Path: store.KeeperPath, Guard: c.rev, Exact: true}, {Op: store.Del, Path: store.SessionDir + id, Guard: e.rev, Exact: true}, }.Append(nil), func(event store.Event, err error) { if err == nil && event.Err != nil { e.ending, c.due = 0, 0 // it did not happen } })", "k.config.Propose(store.Transaction{{Op: store.Del, Path: store.SessionDir + id, Guard: e.rev, Exact: true}}.Append(nil), func(store.Event, error) {})"))),
-	lock("sessions are suspended after an escape", in("peer", "Core.leap", replace("c.store.Leap(append(mutations, suspend.Append(nil), origin.Append(nil)))", "_ = suspend; c.store.Leap(append(mutations, origin.Append(nil)))"))),
+	lock("sessions are suspended after an escape", in("peer", "Core.leap", replace("successor.Escape.Changes", "successor.Salvage.Changes"))),
 	lock("a file is bound only to a session that is there", in("store", "edit.rebind", never("e == nil"))),
 	outage("a new cluster goes on from the newest journal", in("peer/internal/recovery", "IsNewer", replace("decidedRev(a) >= decidedRev(b)", "decidedRev(a) <= decidedRev(b)"))),
 	outage("a process accepts no founding that leaves out data of its journal", in("peer/bootstrap", "Assembly.includesOwnJournal", replace("own != nil && includes(f, own) && a.mayAccept(f)", "own != nil"))),
