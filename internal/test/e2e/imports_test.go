@@ -61,7 +61,7 @@ var mayImport = map[string]string{
 	"internal/ctl":                "",
 	"internal/journal/salvage":    "store internal/ctl internal/journal internal/journal/diskmark internal/journal/loader internal/journal/recorder internal/localfile internal/successor",
 	"internal/journal/diskmark":   "internal/localfile",
-	"cmd/doozerd/internal/daemon": "client internal/successor cmd/doozerd/internal/certs cmd/doozerd/internal/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark peer/membership internal/journal/loader internal/resume internal/memory internal/journal internal/past",
+	"cmd/doozerd/internal/daemon": "client internal/successor cmd/doozerd/internal/certs cmd/doozerd/internal/discovery internal/etcd internal/journal/recorder internal/logbuf internal/secret internal/socket internal/version internal/wire peer peer/link server store web internal/ctl internal/journal/diskmark internal/journal/loader internal/resume internal/memory internal/journal internal/past",
 	"internal/journal/loader":     "internal/ctl internal/journal internal/journal/diskmark internal/journal/recorder internal/localfile store",
 	"internal/test/need":          "",
 	"internal/test/reaper":        "",
