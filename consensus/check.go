@@ -1,6 +1,9 @@
 package consensus
 
-import "errors"
+import (
+	"errors"
+	"maps"
+)
 
 // Check returns an error that names the first invariant that is broken, or nil. The invariants hold between any two
 // calls of the engine. It looks at the whole window, so it is meant for tests.
@@ -30,9 +33,15 @@ func (c *engineCheck) that(ok bool, what string) {
 func (c *engineCheck) window() {
 	e, w := c.e, &c.e.window
 	c.that(w.applied <= e.delivered && e.delivered <= e.decidedUpTo && e.decidedUpTo < w.end(), "applied ≤ delivered ≤ decidedUpTo < end of the window")
+	bytesOf := map[string]int{}
 	for i := w.applied + 1; i < w.end(); i++ {
-		c.instance(i, w.at(i))
+		inst := w.at(i)
+		c.instance(i, inst)
+		if inst.bytes > 0 {
+			bytesOf[inst.owner()] += inst.bytes
+		}
 	}
+	c.that(maps.Equal(bytesOf, w.bytesOf), "the bytes of each owner are those of its instances")
 	if inst := w.at(e.decidedUpTo + 1); inst != nil {
 		c.that(!inst.learner.decided, "the instance after decidedUpTo is undecided")
 	}

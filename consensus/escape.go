@@ -18,6 +18,7 @@ func (e *Engine) Escape() {
 	last := e.lastInstances()
 	for i := alone.from; i <= e.escaped; i++ {
 		inst := e.window.at(i)
+		e.window.setBytes(inst, 0) // it gets another owner
 		inst.voters = alone
 		switch batch := inst.acceptor.adopted(); {
 		case inst.learner.decided:

@@ -49,6 +49,9 @@ func (e *Engine) decide(inst *instance, batch Batch) {
 		}
 		return
 	}
+	if a := &inst.acceptor; a.hasAccepted && a.batch.Same(&batch) {
+		batch = a.batch // the window counts only one copy
+	}
 	inst.learner.decided, inst.learner.batch = true, batch
 	if !batch.Noop() {
 		e.noteSuggested(inst.number)

@@ -66,7 +66,7 @@ func (e *Engine) Voters() []string { return e.current().ids }
 func (e *Engine) Writable() bool { return e.current().self >= 0 }
 
 // suggestPending suggests the pending proposals at our next own instances, as long as fewer than maxInFlight are
-// undecided.
+// undecided, and our share of the window has room.
 func (e *Engine) suggestPending() {
 	p := &e.proposer
 	if !e.Writable() {
@@ -75,6 +75,9 @@ func (e *Engine) suggestPending() {
 	}
 	suggested := false
 	for len(p.inFlight) < e.maxInFlight() && len(p.toRepropose)+len(p.pending) > 0 {
+		if !e.hasShareFor(p.nextSize(e.cfg.BatchBytes)) {
+			break
+		}
 		inst := e.nextOwnInstance()
 		if inst == nil {
 			e.require(e.window.end() - 1) // the window must move up first
@@ -139,6 +142,18 @@ func (p *proposer) nextBatch(maxBytes int) *suggestion {
 	return s
 }
 
+// nextSize returns how many bytes of mutations nextBatch would take.
+func (p *proposer) nextSize(maxBytes int) (size int) {
+	if len(p.toRepropose) > 0 {
+		return p.toRepropose[0].batch.bytes()
+	}
+	taken, _ := p.fitting(maxBytes)
+	for _, w := range p.pending[:taken] {
+		size += len(w.mutation)
+	}
+	return size
+}
+
 // fitting returns how many pending proposals fit into one batch, and how many of them are mutations.
 func (p *proposer) fitting(maxBytes int) (taken, mutations int) {
 	bytes := 0
@@ -166,6 +181,7 @@ func (e *Engine) suggest(inst *instance, s *suggestion) {
 	s.resend.start(e.now, e.timeout())
 	p.inFlight = append(p.inFlight, s)
 	inst.suggested = s
+	e.window.setBytes(inst, s.batch.bytes())
 	accepted := inst.acceptor.accept(0, s.batch)
 	must(accepted, "suggested at an instance that is promised to another voter")
 	e.learnVote(inst, e.id, 0)

@@ -9,7 +9,7 @@ type instance struct {
 	acceptor  acceptor
 	learner   learner
 	suggested *suggestion // our own batch, if we own the instance and suggested one at ballot 0
-	bytes     int         // of the batches that were admitted
+	bytes     int         // of the owner's batch, once it was admitted or suggested here
 }
 
 func (inst *instance) owner() string { return inst.voters.owner(inst.number) }
@@ -35,11 +35,14 @@ func (inst *instance) validBatch(batch *Batch, self string) bool {
 type window struct {
 	size      uint64
 	applied   uint64
-	instances []instance // instance i is instances[i%size]
-	bytes     int        // of all instances
+	instances []instance     // instance i is instances[i%size]
+	bytes     int            // of all instances
+	bytesOf   map[string]int // the same by owner; without those that have none
 }
 
-func newWindow(size uint64) window { return window{size: size, instances: make([]instance, size)} }
+func newWindow(size uint64) window {
+	return window{size: size, instances: make([]instance, size), bytesOf: map[string]int{}}
+}
 
 // end returns the first instance above the window.
 func (w *window) end() uint64 { return w.applied + w.size + 1 }
@@ -61,26 +64,49 @@ func (w *window) advance(voters *voterSet) {
 }
 
 func (w *window) reset(i uint64, voters *voterSet) {
-	w.bytes -= w.instances[i%w.size].bytes
-	w.instances[i%w.size] = instance{number: i, voters: voters}
+	inst := &w.instances[i%w.size]
+	w.setBytes(inst, 0)
+	*inst = instance{number: i, voters: voters}
+}
+
+// setBytes notes the size of the batch that inst holds.
+func (w *window) setBytes(inst *instance, size int) {
+	if size == inst.bytes {
+		return
+	}
+	owner := inst.owner()
+	w.bytes += size - inst.bytes
+	w.bytesOf[owner] += size - inst.bytes
+	if w.bytesOf[owner] == 0 {
+		delete(w.bytesOf, owner)
+	}
+	inst.bytes = size
 }
 
 // admit reports whether the window has room for a batch at inst, and counts it. An engine that has missed one decision
 // can apply nothing while the others continue, and a window of large batches has gigabytes. To ignore a batch is as safe
-// as to lose its message. The first undecided instance always has room, so the log keeps moving.
+// as to lose its message. The first undecided instance always has room, so the log keeps moving. So has one batch of each
+// owner, as hasShareFor assumes.
 func (e *Engine) admit(inst *instance, batch *Batch) bool {
-	size := batch.bytes()
-	if size == 0 || inst.learner.decided {
+	w, size := &e.window, batch.bytes()
+	if size <= inst.bytes || inst.learner.decided {
 		return true
 	}
-	isFull := e.cfg.WindowBytes > 0 && e.window.bytes+size > e.cfg.WindowBytes
-	if isFull && inst.number > e.decidedUpTo+1 {
+	ofOthers := w.bytes - w.bytesOf[e.id]
+	isFull := e.cfg.WindowBytes > 0 && ofOthers+size > e.cfg.WindowBytes
+	if isFull && inst.number > e.decidedUpTo+1 && w.bytesOf[inst.owner()] > 0 {
 		e.require(inst.number)
 		return false
 	}
-	inst.bytes += size
-	e.window.bytes += size
+	w.setBytes(inst, size)
 	return true
+}
+
+// hasShareFor reports whether we may suggest a batch of a size. The voters divide WindowBytes among themselves, because a
+// batch that a quorum ignores must wait for a timeout, and so must all after it.
+func (e *Engine) hasShareFor(size int) bool {
+	own, others := e.window.bytesOf[e.id], len(e.Voters())-1
+	return own == 0 || e.cfg.WindowBytes == 0 || (own+size)*others <= e.cfg.WindowBytes
 }
 
 // clip returns the part of r that is in the window.

@@ -46,5 +46,46 @@ func TestBatchesBehindAGapAreBounded(t *testing.T) {
 func TestVoterWithoutRoomStillSkips(t *testing.T) {
 	e := newEngineWith(t, Config{Window: 16, WindowBytes: 1})
 	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(4), Batch: largeBatchOfB(4)})
-	assert.T(t, sent(e, Skip)[0].Skip.contains(3))
+	e.Ready()
+	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(13), Batch: largeBatchOfB(13)})
+	assert.T(t, !e.window.at(13).acceptor.hasAccepted)
+	assert.T(t, sent(e, Skip)[0].Skip.contains(12))
+}
+
+func TestEachOwnerHasRoomForOneBatch(t *testing.T) {
+	e := newEngineWith(t, Config{Window: 16, WindowBytes: 1})
+	for _, i := range []uint64{4, 5, 7, 8} {
+		batch := largeBatchOfB(i)
+		batch.Proposer = e.window.at(i).owner()
+		e.Step(Message{Kind: Suggest, From: batch.Proposer, To: "a", Owner: batch.Proposer, Range: one(i), Batch: batch})
+		assert.Equal(t, i < 7, e.window.at(i).acceptor.hasAccepted, i)
+	}
+}
+
+// A full window refused the decision of a batch that it had accepted.
+func TestAcceptedBatchNeedsNoMoreRoom(t *testing.T) {
+	e := newEngineWith(t, Config{Window: 16, WindowBytes: 1500}, "a", "b", "c", "d", "e")
+	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(6), Batch: largeBatchOfB(6)})
+	assert.T(t, !e.window.at(6).learner.decided)
+	e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "b", Range: one(6), Batch: largeBatchOfB(6)})
+	assert.T(t, e.window.at(6).learner.decided)
+	assert.Equal(t, 1000, e.window.bytes)
+}
+
+// Seven voters filled each other's windows, and each batch waited for a resend.
+func TestVoterSuggestsOnlyItsShareOfTheWindow(t *testing.T) {
+	e := newEngineWith(t, Config{Window: 64, WindowBytes: 4000, BatchBytes: 1000})
+	for tag := range uint64(4) {
+		assert.Equal(t, nil, e.Propose(tag, make([]byte, 1000)))
+	}
+	assert.Equal(t, 2*2, len(sent(e, Suggest)), "two batches to two voters")
+
+	e.Step(Message{Kind: Accepted, From: "b", To: "a", Owner: "a", Range: one(3), Skip: Range{1, 3}})
+	assert.Equal(t, 0, len(sent(e, Suggest)), "a decided batch counts until it is applied")
+	e.Step(Message{Kind: Skip, From: "c", To: "a", Skip: Range{1, 3}})
+	for i := uint64(1); i <= 3; i++ {
+		e.Ready()
+		e.Applied(i, nil)
+	}
+	assert.Equal(t, 2, len(sent(e, Suggest)))
 }
