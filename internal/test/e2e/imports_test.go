@@ -41,7 +41,7 @@ var mayImport = map[string]string{
 	"internal/wire":              "",
 	"internal/version":           "",
 	"internal/test/e2e":          "internal/test/reaper",
-	"internal/test/sim":          "peer consensus peer/codec peer/link peer/session store internal/ctl internal/journal internal/journal/diskmark internal/keyspace",
+	"internal/test/sim":          "peer consensus peer/codec peer/link peer/session store internal/ctl internal/journal internal/journal/diskmark internal/keyspace internal/memory",
 
 	"internal/access":             "store internal/ctl internal/etcd/etcdfile internal/keyspace",
 	"internal/keyspace":           "",

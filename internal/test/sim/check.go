@@ -263,8 +263,8 @@ func (c *checker) membersNotRecovered(alive []*node) string {
 // checkRun makes the checks that need the whole run.
 func (c *checker) checkRun() {
 	for _, check := range []func(){
-		c.checkStores, c.checkRollingRestart, c.checkAcknowledged, c.checkEscape, c.checkGuards, c.checkCounters, c.checkPromptness, c.checkUndisturbed,
-		c.checkWatches, c.checkTrees, c.checkLinearizable,
+		c.checkStores, c.checkRollingRestart, c.checkAcknowledged, c.checkEscape, c.checkGuards, c.checkCounters, c.checkPromptness, c.checkBursts,
+		c.checkUndisturbed, c.checkWatches, c.checkTrees, c.checkLinearizable,
 	} {
 		if !c.w.failed() {
 			check()
@@ -279,6 +279,9 @@ func (c *checker) checkStores() {
 		}
 		c.addTree(n)
 		c.checkEngine(n)
+		if c.w.plan.level3 && n.joined() && !n.tree().HasLevel3() {
+			c.w.fail("%v was founded at level 3, and is below that", n)
+		}
 		if err := n.core.Store().Check(); err != nil {
 			c.w.fail("%s: %v", n.id, err)
 		}

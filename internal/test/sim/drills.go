@@ -32,6 +32,7 @@ var drills = map[string]func(*world){
 	"blackout":           (*world).blackOut,
 	"unregistered":       (*world).unregisterVoters,
 	"slot-doubled":       (*world).doubleSlot,
+	"full-window":        (*world).startBursts,
 
 	"restart-in-turn":  (*world).restartInTurn,
 	"restart-together": (*world).restartTogether,

@@ -17,7 +17,7 @@ const (
 	keysTopic = 2115812 // of the random source; it changes none of the seeds that have found other bugs
 	keysShare = 8       // one seed in keysShare may have such a cluster
 
-	roomyWindowBytes = 2000 // holds about as many batches as the window of a small real node
+	roomyWindowBytes = 2000 // holds a few dozen small writes; the drill "full-window" has the real ratio
 )
 
 func (p *plan) planKeys(r *rand.Rand) {
@@ -27,18 +27,19 @@ func (p *plan) planKeys(r *rand.Rand) {
 			p.windowBytes = pick(r, 0, 1, roomyWindowBytes)
 		}
 		if p.windowBytes > 0 { // a write may wait for several resends
+			p.othersWindowBytes = roomyWindowBytes
 			p.writeTimeout = max(p.writeTimeout, 5*time.Second)
 		}
 	}
 }
 
-// windowBytes returns the limit of the window of the newest process. Only the first one may lack room for a single batch.
-// If a quorum did, each batch would wait for a resend, and the cluster would be slower than its clients.
+// windowBytes returns the limit of the window of the newest process. In runs with random faults, only the first one has a
+// window of one byte. If a quorum had, many batches would wait for a resend, and clients would give up on most writes.
 func (w *world) windowBytes() int {
-	if w.plan.windowBytes == 0 || len(w.nodes) == 1 {
+	if w.plan.othersWindowBytes == 0 || len(w.nodes) == 1 {
 		return w.plan.windowBytes
 	}
-	return roomyWindowBytes
+	return w.plan.othersWindowBytes
 }
 
 // writeKeys proposes a transaction of keys from time to time, until the load ends.

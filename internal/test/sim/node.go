@@ -99,6 +99,7 @@ func (w *world) config(id, addr string, attach []string) peer.Config {
 			MaxInFlight: w.plan.inFlight,
 			Retain:      w.plan.retain,
 			WindowBytes: w.windowBytes(),
+			BatchBytes:  w.plan.batchBytes,
 			RetainBytes: w.plan.retainBytes,
 		},
 		Durable: w.plan.durable,

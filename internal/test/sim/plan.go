@@ -15,28 +15,31 @@ type plan struct {
 	faultTime time.Duration
 
 	// The cluster.
-	voters, slots  int
-	observers      int // that join later
-	window, retain int
-	retainBytes    int
-	windowBytes    int
-	inFlight       int // batches of a voter at a time
-	fillDelay      time.Duration
-	history        int
-	pulse          time.Duration
-	timeout        time.Duration // after which silent members are evicted
-	writeTimeout   time.Duration
-	ns             bool
-	assembles      bool // its first members found it, and know nothing but a host list
-	releases       bool // some hosts run the first release, and each restart changes that
-	durable        bool // an answer needs a quorum of the disk hosts
-	level3         bool // it is founded at that level
-	mixesLimits    bool // some processes do not support the limit of ttls
+	voters, slots     int
+	observers         int // that join later
+	window, retain    int
+	retainBytes       int
+	windowBytes       int
+	othersWindowBytes int // of all processes but the first one; 0 means windowBytes
+	batchBytes        int
+	inFlight          int // batches of a voter at a time
+	fillDelay         time.Duration
+	history           int
+	pulse             time.Duration
+	timeout           time.Duration // after which silent members are evicted
+	writeTimeout      time.Duration
+	ns                bool
+	assembles         bool // its first members found it, and know nothing but a host list
+	releases          bool // some hosts run the first release, and each restart changes that
+	durable           bool // an answer needs a quorum of the disk hosts
+	level3            bool // it is founded at that level
+	mixesLimits       bool // some processes do not support the limit of ttls
 
 	// Clients.
 	clients, keys, watchers int
 	think                   time.Duration // the longest pause between two operations
 	large                   int           // bytes of large values, or 0
+	burstBytes              int           // that each voter proposes at once in the drill "full-window"
 	retries                 bool          // clients repeat operations if that is harmless
 	transactors             int           // other clients, whose transactions change several files
 	etcdKeys                bool          // another client writes keys of etcd
@@ -185,7 +188,8 @@ func (p *plan) kind() string { return strings.TrimSpace(p.latency + " " + p.dril
 
 // label returns the kind, and "mixed" if the level may rise in a cluster with several releases, "locks" if clients take a
 // lock, "keys" if they write keys of etcd,
-// "founding" if the first members know nothing but a host list, and "grown" if the cluster began with one host.
+// "founding" if the first members know nothing but a host list, "grown" if the cluster began with one host, and "level-1" if
+// it began at that level.
 func (p *plan) label() string {
 	label := p.kind()
 	if p.mixed() {
@@ -202,6 +206,9 @@ func (p *plan) label() string {
 	}
 	if p.grownTo > 0 {
 		label += " grown"
+	}
+	if !p.level3 {
+		label += " level-1"
 	}
 	return label
 }

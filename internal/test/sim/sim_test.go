@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// onceFailed are seeds that have found a bug since the plan of a run last changed. Then the drills take their place.
+// onceFailed are seeds that have found a bug. They count from earlySeeds, which keeps their plans.
 //   - Regrouping: a member left its cluster for good, because a first voter did not know yet that the cluster was founded.
 //   - Joining: a member sent a snapshot from before the first files of the cluster, which names no members.
 //   - Leaving: a member that was asked to leave found that its cluster was lost, and looked for the next one. Twice.
@@ -193,26 +193,34 @@ func TestSeedsThatOnceFailed(t *testing.T) {
 		if testing.Short() && k%shortStride != 0 {
 			continue
 		}
-		if r := Run(seed, nil); r.Err != nil {
-			t.Errorf("seed %d: %v", seed, r.Err)
+		if r := Run(earlySeeds+seed, nil); r.Err != nil {
+			t.Errorf("seed %d: %v", r.Seed, r.Err)
 		}
 	}
 }
 
-// Voters ignore batches for lack of room, and must get them later.
+// All voters have a window of one byte, so they ignore most batches, and must get them later. These clusters never caught
+// up with their clients while a voter could suggest more than its share of the window.
 func TestClusterRecoversWithAFullWindow(t *testing.T) {
-	for _, seed := range []uint64{965, 3186, 3953, 4418, 4834, 5254, 6465, 10201, 30322, 38515, 41165, 52389, 128142} {
-		bounded, unbounded := newWorld(seed, nil), newWorld(seed, nil)
-		unbounded.plan.windowBytes = 0
-		r := bounded.simulate()
-		if r.Err != nil {
-			t.Errorf("seed %d: %v", seed, r.Err)
-		}
-		if r.Messages == unbounded.simulate().Messages {
-			t.Errorf("seed %d: the window was never full", seed)
-		}
+	for _, seed := range []uint64{4834, 965, 3186, 3953, 4418, 5254} {
+		w := newWorld(earlySeeds+seed, nil)
+		assert.Equal(t, 1, w.plan.windowBytes, seed)
+		w.plan.othersWindowBytes = 1
+		assert.Equal(t, nil, w.simulate().Err, seed)
 		if testing.Short() {
 			break
+		}
+	}
+}
+
+// With the real ratio of window to writes, seven or nine voters filled each other's windows. Writes took a hundred times as
+// long in a LAN, and timed out in a WAN.
+func TestVotersShareTheWindow(t *testing.T) {
+	for seed, kind := range map[uint64]string{163: "5 lan", 928: "7 lan", 45: "9 lan", 2721: "7 wan", 460: "9 wan"} {
+		w := newWorld(seed, nil)
+		assert.Equal(t, kind+" full-window", fmt.Sprint(w.plan.voters, " ", w.plan.kind()))
+		if !testing.Short() || kind == "7 lan" {
+			assert.Equal(t, nil, w.simulate().Err, seed)
 		}
 	}
 }
@@ -241,9 +249,9 @@ func TestDrills(t *testing.T) {
 	}
 }
 
-// In seed 2270, several slots name no member at the same time.
+// In the last seed, several slots name no member at the same time.
 func TestSameSeedSameRun(t *testing.T) {
-	for _, seed := range []uint64{1, 2, 3, 4, 5, 2270} {
+	for _, seed := range []uint64{1, 2, 3, 4, 5, earlySeeds + 2270} {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
 }
@@ -264,6 +272,17 @@ func BenchmarkSeeds(b *testing.B) {
 			b.Fatalf("seed %d: %v", k+1, r.Err)
 		}
 	}
+}
+
+func TestMostClustersBeginAtLevel3(t *testing.T) {
+	const seeds = 1000
+	count := 0
+	for seed := range uint64(seeds) {
+		if newWorld(seed, nil).plan.level3 {
+			count++
+		}
+	}
+	assert.T(t, seeds*85/100 < count && count < seeds*95/100, count)
 }
 
 func TestEveryDrillIsPlanned(t *testing.T) {

@@ -60,6 +60,7 @@ type world struct {
 	victim           *node                                   // clients do not use it
 	interceptMessage func(m *consensus.Message, post func()) // decides when and whether a message is posted; or nil
 	interceptNote    func(n *codec.Note, post func())        // the same for notes of assemblies
+	bursts           []time.Duration                         // how long each took
 	foundingDrill    *foundingDrill
 	lostMajority     *lostMajority
 	powerCuts        *powerCuts
@@ -118,13 +119,17 @@ func (w *world) simulate() (result Result) {
 	return result
 }
 
+// earlySeeds is the first seed of a series that keeps the plans with which the oldest saved seeds have found their bugs.
+// Seed earlySeeds+n lacks the last topics of seed n, so its cluster mostly begins at level 1.
+const earlySeeds = 2 * harshSeeds
+
 // newWorld plans the run of a seed. Each topic draws from a source of its own. So a change of one topic leaves the
 // others as they are, and seeds that have found a bug stay the same runs.
 func newWorld(seed uint64, out io.Writer) *world {
 	source := func(topic uint64) *rand.Rand { return rand.New(rand.NewPCG(seed%harshSeeds, topic)) }
 	w := emptyWorld(source(1), out)
 	w.seed, w.plan = seed, newPlan(w.rand)
-	w.plan.harsh = seed >= harshSeeds
+	w.plan.harsh = seed%earlySeeds >= harshSeeds
 	w.frames.rand, w.linksRand, w.nodesRand = source(3), source(4), source(5)
 	w.secretsRand, w.releaseRand, w.transactionRand, w.sessionRand, w.powerRand, w.comebackRand = source(48), source(100), source(101), source(102), source(103), source(104)
 	w.plan.planFrames(w.frames.rand)
@@ -155,6 +160,10 @@ func newWorld(seed uint64, out io.Writer) *world {
 	w.keysRand = source(keysTopic)
 	w.plan.planKeys(w.keysRand)
 	w.plan.planEpochs(source(epochsTopic))
+	if seed < earlySeeds {
+		w.plan.planLevel(source(levelsTopic))
+		w.plan.planFullWindow(source(fullWindowTopic))
+	}
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
 	return w
