@@ -68,8 +68,12 @@ test: ## install what tests need, then run every check and test, JOBS (3) stages
 PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites test-differential compile-quick quick-packages quick-programs
 RACING = compile-race test-concurrency test-nodes
 
+# One program runs all targets that inject faults.
+FAULTS   = chaos soak powercuts comebacks outages histories
+FAULTRUN = $(GO) run ./internal/test/compare/faultrun
+
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-compile lint test-programs test-packages test-differential $(RACING) race figures chaos histories differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
+compile lint test-programs test-packages test-differential $(RACING) race figures $(FAULTS) differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
 # As the programs are built, so that nothing is compiled twice.
 $(PLAIN): export CGO_ENABLED = 0
@@ -146,7 +150,7 @@ screenshots: deps ## take the pictures of the WebView in doc/screenshots
 	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
 
 # These run in a network of their own, where Go cannot download the modules of the programs.
-figures chaos soak powercuts comebacks histories differential: build
+figures $(FAULTS) differential: build
 
 # Figures say in a line which server is missing, and do the rest.
 figures: $(if $(BASELINE),baseline) ## measure only clusters, also beside etcd, NATS and BASELINE=COMMIT (30 minutes); ONLY=keys,outages selects parts
@@ -163,36 +167,34 @@ baseline:
 etcd nats:
 	@GO=$(GO) .ci/$@ bin/$@
 
-FAULTRUN = $(GO) run ./internal/test/compare/faultrun
-
 chaos: ## mix faults and the actions of an operator at random clusters for CHAOS (30m); SEED=s repeats a run; OPTIONS=-h lists more
 	$(FAULTRUN) chaos $(if $(SEED),-seed $(SEED),-for $(CHAOS)) $(OPTIONS)
 
 soak: ## three nodes under load for SOAK (30m), with a fault every 20 s: nothing may grow, no lock may have two holders
-	$(GO) run ./internal/test/e2e/cluster/soak -for $(SOAK)
+	$(FAULTRUN) soak -for $(SOAK)
 
 powercuts: ## cut the power of all hosts, 200 times with -durable and 200 times without (an hour): the data must come back
-	$(GO) run ./internal/test/e2e/cluster/powercuts -durable
-	$(GO) run ./internal/test/e2e/cluster/powercuts
+	$(FAULTRUN) powercuts -durable
+	$(FAULTRUN) powercuts
 
 comebacks: ## kill, stop or end any number of hosts, ROUNDS (1000) times (an hour): each cluster must come back by itself
-	$(GO) run ./internal/test/e2e/cluster/comebacks -rounds $(ROUNDS)
+	$(FAULTRUN) comebacks -rounds $(ROUNDS)
 
 RELEASED = bin/46ce3efb/doozer bin/ec746590/doozer bin/deef122c/doozer
 
 .PHONY: outages
-outages: build $(RELEASED) ## Patroni, elections and watches must not notice 20 outages of a durable cluster, three times (20 minutes, as root)
-	$(GO) run ./internal/test/e2e/cluster/outages -patroni 10 -down 5s $(RELEASED:%=-released %)
-	$(GO) run ./internal/test/e2e/cluster/outages -patroni 14 -down 8s $(RELEASED:%=-released %)
-	$(GO) run ./internal/test/e2e/cluster/outages -ttl 10s -down 2500ms # earlier clients need a longer ttl
+outages: $(RELEASED) ## Patroni, elections and watches must not notice 20 outages of a durable cluster, three times (20 minutes, as root)
+	$(FAULTRUN) outages -patroni 10 -down 5s $(RELEASED:%=-released %)
+	$(FAULTRUN) outages -patroni 14 -down 8s $(RELEASED:%=-released %)
+	$(FAULTRUN) outages -ttl 10s -down 2500ms # earlier clients need a longer ttl
 
 $(RELEASED): bin/%/doozer:
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $* | tar -x -C "$$dir"; \
 		GOWORK=off CGO_ENABLED=0 $(GO) build -C "$$dir" -trimpath -o $(CURDIR)/$@ ./cmd/doozer
 
 histories: ## let etcd's clients do 100,000 operations while nodes are killed, stopped and cut off, and check all answers
-	$(GO) run ./internal/test/compare/histories
-	$(GO) run ./internal/test/compare/histories -durable
+	$(FAULTRUN) histories
+	$(FAULTRUN) histories -durable
 
 .PHONY: kubernetes
 KUBERNETES_SUITES ?= ../shared/etcd/kubernetes

@@ -104,11 +104,7 @@ var mayImport = map[string]string{
 	"internal/test/e2e/scripts":            "",
 	"internal/test/e2e/screenshots":        "internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw",
 	"internal/test/e2e/cluster":            "client internal/test/e2e internal/test/e2e/raw internal/journal internal/test/need internal/test/reaper",
-	"internal/test/e2e/cluster/comebacks":  "client internal/test/e2e internal/test/e2e/cluster",
-	"internal/test/e2e/cluster/soak":       "client internal/boottime internal/test/e2e internal/test/e2e/cluster",
-	"internal/test/e2e/cluster/powercuts":  "client internal/test/e2e internal/test/e2e/cluster internal/journal internal/test/need internal/ctl internal/journal/recorder",
-	"internal/test/e2e/cluster/outages":    "client internal/test/e2e internal/test/e2e/cluster",
-	"internal/test/e2e/cluster/faults":     "client internal/ctl internal/test/e2e internal/test/e2e/cluster internal/test/need",
+	"internal/test/e2e/cluster/faults":     "client internal/boottime internal/ctl internal/journal internal/journal/recorder internal/test/e2e internal/test/e2e/cluster internal/test/need",
 	"internal/test/e2e/cluster/upgrade":    "",
 	"internal/test/e2e/cluster/procedures": "",
 	"internal/test/e2e/bench":              "client store internal/test/e2e internal/test/e2e/browser internal/test/e2e/raw internal/test/e2e/report internal/access internal/wire",
@@ -116,9 +112,8 @@ var mayImport = map[string]string{
 	"internal/test/compare/differential": "internal/test/e2e internal/test/e2e/cluster",
 	"internal/test/compare/etcdclient":   "",
 	"internal/test/compare/migration":    "",
-	"internal/test/compare/faultrun":     "internal/test/e2e/cluster internal/test/e2e/cluster/faults",
-	"internal/test/compare/figures":      "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/report internal/journal",
-	"internal/test/compare/histories":    "internal/test/e2e internal/test/e2e/cluster",
+	"internal/test/compare/faultrun":     "internal/test/e2e internal/test/e2e/cluster internal/test/e2e/cluster/faults",
+	"internal/test/compare/figures":      "client internal/test/e2e internal/test/e2e/cluster internal/test/e2e/cluster/faults internal/test/e2e/report internal/journal",
 }
 
 // mayRequire lists the modules that go.mod may name, the indirect ones below: all of them are in the module graph of each program that

@@ -10,6 +10,11 @@ import "github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 
 func main() {
 	faults.Main(map[string]faults.Command{
-		"chaos": faults.ChaosCommand(newKeys),
+		"chaos":     faults.ChaosCommand(newKeys),
+		"comebacks": faults.ComebacksCommand,
+		"histories": historiesCommand,
+		"outages":   faults.OutagesCommand,
+		"powercuts": faults.PowerCutsCommand,
+		"soak":      faults.SoakCommand,
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
@@ -21,13 +22,13 @@ const maxFailover = 5
 
 // measureFailover measures that time for a doozer watch at the faulty host, in a durable cluster and in one without journals in turn.
 func measureFailover(r *report.Run) error {
-	for _, f := range cluster.ServerFaults {
-		if f.Wires && !cluster.HaveHosts() {
+	for _, f := range faults.ServerFaults {
+		if !f.IsPossible(nil) {
 			continue
 		}
 		var seconds []float64
 		for k := range rounds {
-			took, err := timeOfFailover(r.Bins, f, k%2 == 0)
+			took, err := timeOfFailover(r.Bins, f, []faults.Storage{faults.Durable, faults.Memory}[k%2])
 			if err != nil {
 				return fmt.Errorf("%s: %w", f.Name, err)
 			}
@@ -38,16 +39,17 @@ func measureFailover(r *report.Run) error {
 	return nil
 }
 
-// timeOfFailover counts from the end of the script of the fault. Then another host gets the change.
-func timeOfFailover(bins e2e.Binaries, f cluster.ServerFault, durable bool) (time.Duration, error) {
-	c, err := f.Start(bins, durable)
+// timeOfFailover counts from the moment when the fault is complete. Then another host gets the change.
+func timeOfFailover(bins e2e.Binaries, f faults.Fault, storage faults.Storage) (time.Duration, error) {
+	s, err := faults.ServerSite(bins, storage)
 	if err != nil {
 		return 0, err
 	}
-	defer c.Close()
+	defer s.Close()
+	c := s.Cluster
 	ctx, cancel := context.WithTimeout(context.Background(), outageTimeout)
 	defer cancel()
-	if _, err := c.Sh("ask 1 put /master old"); err != nil {
+	if _, err := s.Doozer("-a", c.Addr(1), "put", "/master", "old"); err != nil {
 		return 0, err
 	}
 	watch := exec.CommandContext(ctx, bins.Doozer, "-a", c.Addr(1), "watch", "-state", "-json", "/master")
@@ -65,11 +67,11 @@ func timeOfFailover(bins e2e.Binaries, f cluster.ServerFault, durable bool) (tim
 		return 0, err
 	}
 	time.Sleep(time.Second + rand.N(time.Second)) // the fault may come at any time between two probes
-	if err := f.Inject(c); err != nil {
+	if err := f.Inject(s, s.Members()); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	writer, err := c.Dial(ctx, f.Survivor)
+	writer, err := c.Dial(ctx, s.Members()[1])
 	if err != nil {
 		return 0, err
 	}

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
@@ -185,40 +186,52 @@ func measureLoad(c *cluster.Cluster, l *cluster.Load, span time.Duration) (s sta
 
 func round(d time.Duration) time.Duration { return d.Round(10 * time.Microsecond) }
 
-// fault is what happens to a node, as a script, and how it ends.
-type fault struct {
-	what  string
-	begin string
-	end   string
-	limit time.Duration // the longest time without a write
+// withSite runs three voters, which can have faults, while do runs.
+func withSite(r *report.Run, do func(*faults.Site) error) error {
+	s, err := faults.StartSite(r.Bins, faults.Spec{Size: 3})
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if err := do(s); err != nil {
+		return fmt.Errorf("%w\n%s", err, s.Cluster.Logs())
+	}
+	return nil
 }
 
-// The limits are for clients of the other voters. If a voter is silent, they wait for the fill delay.
-var faults = []fault{
-	{"killed", "kill -9 $(pid %[1]d)", "ended %[1]d; start %[1]d; eventually voter %[1]d", 250 * time.Millisecond},
-	{"stopped", "kill -STOP $(pid %[1]d)", "kill -CONT $(pid %[1]d); ask %[1]d nop", 150 * time.Millisecond},
+// A voterFault has a limit for the longest time without a write at the other voters. If a voter is silent, they wait for the
+// fill delay.
+type voterFault struct {
+	faults.Fault
+	limit  time.Duration
+	settle time.Duration // until the next one
+}
+
+var voterFaults = []voterFault{
+	{faults.Killed(faults.One).Named("killed"), 250 * time.Millisecond, 0},
+	{faults.Frozen(faults.One).Named("stopped"), 150 * time.Millisecond, 0},
 	// TCP sends less and less often to the host that was cut off, and continues only when it sends again.
-	{"cut off", "cut %[1]d", "heal %[1]d; ask %[1]d nop; sleep 4", 150 * time.Millisecond},
+	{faults.CutOff(faults.One).Named("cut off"), 150 * time.Millisecond, 4 * time.Second},
 }
 
 // measureFaults measures for how long clients of the other voters cannot write. Each voter is the target in turn, and a
 // third of the clients use it.
 func measureFaults(r *report.Run) error {
-	return withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
-		for _, f := range faults {
-			if f.what == "cut off" && !cluster.HaveHosts() {
+	return withSite(r, func(s *faults.Site) error {
+		for _, f := range voterFaults {
+			if !f.IsPossible(s) {
 				continue
 			}
 			for _, clients := range []int{1, 64} {
 				var gaps, slowest []float64
 				for k := range rounds {
-					gap, slow, err := f.inject(c, clients, k%3+1)
+					gap, slow, err := f.measure(s, clients, k%3+1)
 					if err != nil {
-						return fmt.Errorf("%s: %w", f.what, err)
+						return fmt.Errorf("%s: %w", f.Name, err)
 					}
 					gaps, slowest = append(gaps, milliseconds(gap)), append(slowest, milliseconds(slow))
 				}
-				when := fmt.Sprintf(", a voter is %s, %s", f.what, counted(clients, "client"))
+				when := fmt.Sprintf(", a voter is %s, %s", f.Name, counted(clients, "client"))
 				r.Add(report.Plain("longest time without a write"+when, "%s", report.Spread(gaps, "ms")).EachAtMost(milliseconds(f.limit), "ms", gaps))
 				r.Add(report.Plain("slowest write"+when, "%s", report.Spread(slowest, "ms")))
 			}
@@ -227,9 +240,10 @@ func measureFaults(r *report.Run) error {
 	})
 }
 
-// inject lets the fault happen to a target. It returns the longest time without a write at the others, and the slowest
+// measure lets the fault happen to a target. It returns the longest time without a write at the others, and the slowest
 // write.
-func (f fault) inject(c *cluster.Cluster, clients, target int) (gap, slowest time.Duration, err error) {
+func (f voterFault) measure(s *faults.Site, clients, target int) (gap, slowest time.Duration, err error) {
+	c := s.Cluster
 	others := slices.DeleteFunc(cluster.UpTo(3), func(n int) bool { return n == target })
 	l, err := c.NewLoad(max(1, clients*2/3), others...)
 	if err != nil {
@@ -241,7 +255,7 @@ func (f fault) inject(c *cluster.Cluster, clients, target int) (gap, slowest tim
 	}
 	time.Sleep(time.Second)
 	began := time.Now()
-	if _, err := c.Sh(fmt.Sprintf(f.begin, target)); err != nil {
+	if err := f.Inject(s, []int{target}); err != nil {
 		return 0, 0, err
 	}
 	time.Sleep(2 * time.Second)
@@ -253,7 +267,7 @@ func (f fault) inject(c *cluster.Cluster, clients, target int) (gap, slowest tim
 		}
 	}
 	gap = max(gap, ended.Sub(last))
-	_, err = c.Sh(fmt.Sprintf(f.end, target))
+	err = faults.Steps(f.Heal, faults.Healthy, faults.Wait(f.settle))(s, []int{target})
 	atTarget.End()
 	return gap, slowest, err
 }
@@ -302,21 +316,20 @@ func loggedAt(c *cluster.Cluster, n int, text string) (time.Time, error) {
 
 // measureReturning kills each voter in turn, and starts it again at once.
 func measureReturning(r *report.Run) error {
-	return withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
-		if err := c.Fill(context.Background(), "/many", 1000); err != nil {
+	return withSite(r, func(s *faults.Site) error {
+		if err := s.Cluster.Fill(context.Background(), "/many", 1000); err != nil {
 			return err
 		}
 		var took []time.Duration
 		for k := range rounds {
 			n := k%3 + 1
-			if _, err := c.Sh(fmt.Sprintf("kill -9 $(pid %d); ended %[1]d", n)); err != nil {
-				return err
-			}
+			s.Kill(n)
 			began := time.Now()
-			if _, err := c.Sh(fmt.Sprintf("start %d; from %d eventually voter %[1]d", n, n%3+1)); err != nil {
+			s.Start(n)
+			if err := s.AwaitHealth(); err != nil {
 				return err
 			}
-			voter, err := loggedAt(c, n, "this node is a voter now")
+			voter, err := loggedAt(s.Cluster, n, "this node is a voter now")
 			if err != nil {
 				return err
 			}

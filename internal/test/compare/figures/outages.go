@@ -4,28 +4,41 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-// An outage is two scripts for a durable cluster. The clock starts before the second.
+// An outage is a fault of a durable cluster. The clock starts before it is healed, and host 1 gets the clients.
 type outage struct {
-	what       string
-	hosts      int
-	begin, end string
-	wires      bool // it needs hosts with networks of their own
+	faults.Fault
+	hosts int
 }
 
-var outages = []outage{
-	{what: "the only node is restarted", hosts: 1, begin: "down TERM 1", end: "$launch 1"},
-	{what: "all are killed and restarted", hosts: 3, begin: "down KILL 1 2 3", end: "$launch 1 2 3"},
-	{what: "all are killed, two return", hosts: 3, begin: "down KILL 1 2 3", end: "$launch 1 2"},
-	{what: "one is unreachable, another crashes and returns", hosts: 3, begin: "cut 3; sleep 5; down KILL 2", end: "$launch 2", wires: true},
-	{what: "the same, both at once", hosts: 3, begin: "cut 3; down KILL 2", end: "$launch 2", wires: true},
-	{what: "at the last node of a rolling restart", hosts: 3, begin: "for k in 3 2; do down TERM $k; $start $k; done; down TERM 1", end: "$launch 1"},
+// outages returns them for a kind of server. serves is a step that waits until all hosts do.
+func outages(serves faults.Step) []outage {
+	first, second, third := faults.Host(1), faults.Host(2), faults.Host(3)
+	healed := func(f faults.Fault, heal ...faults.Step) faults.Fault {
+		f.Heal = faults.Steps(heal...)
+		return f
+	}
+	beside := func(unreachableFor time.Duration) faults.Fault {
+		return healed(faults.CutOff(third).Then(faults.Wait(unreachableFor)).And(faults.Killed(second)), faults.Start(second))
+	}
+	rolling := faults.Restarted(third).Then(serves, faults.Restarted(second).Inject, serves).And(faults.Stopped(first))
+	return []outage{
+		{faults.Stopped(first).Named("the only node is restarted"), 1},
+		{faults.Killed(faults.All).Named("all are killed and restarted"), 3},
+		{healed(faults.Killed(faults.All), faults.Start(first), faults.Start(second)).Named("all are killed, two return"), 3},
+		{beside(5 * time.Second).Named("one is unreachable, another crashes and returns"), 3},
+		{beside(0).Named("the same, both at once"), 3},
+		{rolling.Named("at the last node of a rolling restart"), 3},
+	}
 }
 
 const outageFunctions = cluster.EtcdFunctions + `
@@ -47,9 +60,36 @@ const (
 
 // A durableKind is doozerd or etcd, with fsync and default timeouts.
 type durableKind struct {
-	start func(hosts int) (*cluster.Cluster, error)
-	addrs func(*cluster.Cluster, int) []string
-	open  opener
+	server func(*faults.Site, int) []string // nil for doozerd
+	addr   func(*faults.Site, int) string
+	open   opener
+}
+
+var durableKinds = [2]durableKind{
+	{nil, func(s *faults.Site, n int) string { return s.Cluster.Addr(n) }, openDoozer},
+	{etcdCommand, (*faults.Site).EtcdAddr, openEtcd},
+}
+
+func etcdCommand(s *faults.Site, n int) []string {
+	var members []string
+	for _, k := range s.Members() {
+		members = append(members, fmt.Sprintf("%d=http://%s:2380", k, s.IP(k)))
+	}
+	clients, peers := "http://"+s.EtcdAddr(n), "http://"+s.IP(n)+":2380"
+	return []string{
+		"etcd", "--name", fmt.Sprint(n), "--data-dir", filepath.Join(s.Dir, fmt.Sprint("etcd", n)), "--initial-cluster", strings.Join(members, ","),
+		"--listen-client-urls", clients, "--advertise-client-urls", clients, "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
+	}
+}
+
+// serves is a step that waits until each host takes a write and a lock.
+func (kind durableKind) serves(s *faults.Site, hosts []int) error {
+	for _, n := range hosts {
+		if _, _, err := probe(kind.open, kind.addr(s, n)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // measureOutages measures the time from the start of the processes until a new client has written, and until it has a lock.
@@ -57,24 +97,16 @@ func measureOutages(r *report.Run) error {
 	if !haveEtcd() {
 		return nil
 	}
-	kinds := [2]durableKind{
-		{func(hosts int) (*cluster.Cluster, error) {
-			return cluster.StartForEtcdClients(r.Bins, cluster.Options{Hosts: hosts, Flags: noWeb, Env: []string{"launch=launchDoozerd", "start=serve"}}, true)
-		}, (*cluster.Cluster).Addrs, openDoozer},
-		{func(hosts int) (*cluster.Cluster, error) {
-			return cluster.StartEtcd(r.Bins, hosts, "fsync=", "launch=launchEtcd", "start=startEtcd")
-		}, (*cluster.Cluster).EtcdAddrs, openEtcd},
-	}
-	for _, o := range outages {
-		if o.wires && !cluster.HaveHosts() {
+	for k, o := range outages(nil) {
+		if !o.IsPossible(nil) {
 			continue
 		}
 		var writes, locks [2][]float64
 		for range (rounds + 1) / 2 {
-			for which, kind := range kinds {
-				write, lock, err := o.measure(kind)
+			for which, kind := range durableKinds {
+				write, lock, err := outages(kind.serves)[k].measure(r, kind)
 				if err != nil {
-					return fmt.Errorf("%s: %w", o.what, err)
+					return fmt.Errorf("%s: %w", o.Name, err)
 				}
 				writes[which], locks[which] = append(writes[which], write.Seconds()), append(locks[which], lock.Seconds())
 			}
@@ -82,37 +114,31 @@ func measureOutages(r *report.Run) error {
 		add := func(what string, seconds [2][]float64) {
 			r.Add(report.Comparison{What: what, Unit: "s", Ours: seconds[0], Theirs: seconds[1]}.Figure().EachAtMost(maxOutage, "s", seconds[0]))
 		}
-		add(o.what+": only the write", writes)
-		add(o.what, locks)
+		add(o.Name+": only the write", writes)
+		add(o.Name, locks)
 	}
 	return nil
 }
 
-func (o outage) measure(kind durableKind) (write, lock time.Duration, err error) {
-	c, err := kind.start(o.hosts)
+func (o outage) measure(r *report.Run, kind durableKind) (write, lock time.Duration, err error) {
+	s, err := faults.NewSite(r.Bins, faults.Spec{Size: o.hosts, Storage: faults.Durable, Server: kind.server})
 	if err != nil {
 		return 0, 0, err
 	}
-	defer c.Close()
+	defer s.Close()
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%w\n%s", err, c.Logs())
+			err = fmt.Errorf("%w\n%s", err, s.Cluster.Logs())
 		}
 	}()
-	addrs := kind.addrs(c, o.hosts)
-	for _, addr := range addrs {
-		if _, _, err := probe(kind.open, addr); err != nil {
-			return 0, 0, err
-		}
-	}
-	if _, err := c.Sh(outageFunctions + o.begin); err != nil {
+	if err := faults.Steps(faults.Start(faults.All), kind.serves, o.Inject)(s, s.Members()); err != nil {
 		return 0, 0, err
 	}
 	began := time.Now()
-	if _, err := c.Sh(outageFunctions + o.end); err != nil {
+	if err := o.Heal(s, s.Members()); err != nil {
 		return 0, 0, err
 	}
-	written, locked, err := probe(kind.open, addrs[0])
+	written, locked, err := probe(kind.open, kind.addr(s, 1))
 	return written.Sub(began), locked.Sub(began), err
 }
 

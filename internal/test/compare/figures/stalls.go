@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,22 +9,23 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
 // measureStalls measures what clients notice of hosts that stand still, and of one that joins.
 func measureStalls(r *report.Run) error {
-	err := withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
+	err := withSite(r, func(s *faults.Site) error {
 		var gaps []time.Duration
 		for k := range 2 * rounds {
-			gap, err := stopTwo(c, k%3+1)
+			gap, err := stopTwo(s, k%3+1)
 			if err != nil {
 				return err
 			}
 			gaps = append(gaps, gap)
 		}
 		r.Add(longestOf(gaps, "a voter that was stopped continues and another one is stopped", 250*time.Millisecond))
-		return errors.Join(standStill(r, c), starve(r, c))
+		return errors.Join(standStill(r, s), starve(r, s))
 	})
 	if err != nil {
 		return err
@@ -67,25 +67,25 @@ func longestGap(answers []cluster.Ack, began, ended time.Time) (gap time.Duratio
 
 // stopTwo stops a voter for a while, and another one soon after the first has continued. It returns the longest time without a
 // write after that.
-func stopTwo(c *cluster.Cluster, first int) (time.Duration, error) {
+func stopTwo(s *faults.Site, first int) (time.Duration, error) {
 	second := first%3 + 1
-	l, err := c.NewLoad(manyClients, 1, 2, 3)
+	l, err := s.Cluster.NewLoad(manyClients, 1, 2, 3)
 	if err != nil {
 		return 0, err
 	}
 	time.Sleep(time.Second)
-	err = signal(c, first, syscall.SIGSTOP)
+	s.Signal(syscall.SIGSTOP, first)
 	time.Sleep(1500 * time.Millisecond)
-	err = errors.Join(err, signal(c, first, syscall.SIGCONT))
+	s.Signal(syscall.SIGCONT, first)
 	time.Sleep(300 * time.Millisecond)
 	began := time.Now()
-	err = errors.Join(err, signal(c, second, syscall.SIGSTOP))
+	s.Signal(syscall.SIGSTOP, second)
 	time.Sleep(2500 * time.Millisecond)
 	ended := time.Now()
-	err = errors.Join(err, signal(c, second, syscall.SIGCONT))
+	s.Signal(syscall.SIGCONT, second)
 	gap := longestGap(l.End(), began, ended)
 	time.Sleep(time.Second)
-	return gap, err
+	return gap, nil
 }
 
 // joinUnderLoad returns the longest time without a write while a node joins, which ends then.
@@ -106,27 +106,14 @@ func joinUnderLoad(c *cluster.Cluster) (time.Duration, error) {
 	return gap, err
 }
 
-// signal sends a signal to the node on host n.
-func signal(c *cluster.Cluster, n int, s syscall.Signal) error {
-	pid := c.PID(n)
-	if pid <= 0 {
-		return fmt.Errorf("no node runs on host %d", n)
-	}
-	return syscall.Kill(pid, s)
-}
-
 // starve gives a voter 5 % of a processor, as a small container has.
-func starve(r *report.Run, c *cluster.Cluster) error {
-	limit := cluster.NewLimit()
-	if limit == nil {
+func starve(r *report.Run, s *faults.Site) error {
+	if !s.Throttle(5, 3) {
 		fmt.Println("no figure for a starved voter: this machine allows no cgroups")
 		return nil
 	}
-	err := errors.Join(limit.Add(c.PID(3)), limit.Set(5))
-	if err != nil {
-		return err
-	}
-	l, err := c.NewLoad(manyClients, 1, 2)
+	defer s.Throttle(100, 3)
+	l, err := s.Cluster.NewLoad(manyClients, 1, 2)
 	if err != nil {
 		return err
 	}
@@ -136,32 +123,32 @@ func starve(r *report.Run, c *cluster.Cluster) error {
 	ended := time.Now()
 	gap := longestGap(l.End(), began, ended)
 	r.Add(longestOf([]time.Duration{gap}, "a voter has 5 % of a processor", 500*time.Millisecond))
-	return limit.Set(100)
+	return nil
 }
 
 // standStill stops a voter for 100 ms in each second. Each of its own clients waits for that long once in each second. On a slow machine,
 // those are more than a thousandth of all writes, so the clients of the other voters have a figure of their own.
-func standStill(r *report.Run, c *cluster.Cluster) error {
+func standStill(r *report.Run, s *faults.Site) error {
 	const stops, ownClients = 10, manyClients / 3
-	own, err := c.NewLoad(ownClients, 3)
+	own, err := s.Cluster.NewLoad(ownClients, 3)
 	if err != nil {
 		return err
 	}
-	others, err := c.NewLoad(manyClients-ownClients, 1, 2)
+	others, err := s.Cluster.NewLoad(manyClients-ownClients, 1, 2)
 	if err != nil {
 		own.End()
 		return err
 	}
 	for range stops {
 		time.Sleep(900 * time.Millisecond)
-		err = errors.Join(err, signal(c, 3, syscall.SIGSTOP))
+		s.Signal(syscall.SIGSTOP, 3)
 		time.Sleep(100 * time.Millisecond)
-		err = errors.Join(err, signal(c, 3, syscall.SIGCONT))
+		s.Signal(syscall.SIGCONT, 3)
 	}
 	elsewhere := others.End()
 	all := append(own.End(), elsewhere...)
-	if err != nil || len(elsewhere) == 0 {
-		return cmp.Or(err, errors.New("no answers"))
+	if len(elsewhere) == 0 {
+		return errors.New("no answers")
 	}
 	const what, goal = "time that 999 of 1000 writes take at most, a voter stands still for 100 ms in each second", 50 * time.Millisecond
 	r.Add(report.AtMost(what, goal, mostTake(all), "%v", fmt.Sprintf(" (%d of %d writes waited at that voter)", stops*ownClients, len(all))))

@@ -160,6 +160,9 @@ func ChaosCommand(more func() (Workload, []Fault)) Command {
 				c.Only = strings.FieldsFunc(*only, func(r rune) bool { return r == ';' })
 				summary, err := c.Run(bins, seed)
 				fmt.Println(" ", summary)
+				if errors.Is(err, ErrInterrupted) {
+					return err
+				}
 				if err != nil {
 					failed = append(failed, seed)
 					fmt.Printf("FAILURE of seed %d (%v) %v\nTo repeat it: make chaos SEED=%[1]d%[4]s\n", seed, c, err, otherOptions(flags))

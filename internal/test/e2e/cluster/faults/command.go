@@ -18,6 +18,10 @@ type Command func(*flag.FlagSet) func(bins e2e.Binaries, seed uint64) error
 
 // Main runs the command that the first argument names, in namespaces of its own.
 func Main(commands map[string]Command) {
+	if len(os.Args) > 1 && os.Args[1] == holderCommand {
+		fmt.Fprintln(os.Stderr, runHolder(os.Args[2:]))
+		os.Exit(1)
+	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
 		fmt.Fprintf(os.Stderr, "The first argument is one of %v. -h after it lists its options.\n", slices.Sorted(maps.Keys(commands)))
 		os.Exit(2)

@@ -162,7 +162,7 @@ func (c *copies) ended(host int, byItself, killed bool) {
 
 // starting notes what the journal of a host has: its next process can go on with that. Revs may begin again if nothing has the data.
 func (c *copies) starting(host int) {
-	if c.s.Storage == Journal || c.s.Storage == Separate { // a durable one may end with changes that were not committed
+	if c.s.Storage == Journal { // a durable one may end with changes that were not committed
 		c.addJournal(host)
 	}
 	c.mu.Lock()

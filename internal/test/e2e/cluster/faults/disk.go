@@ -135,7 +135,7 @@ func (s *Site) syncDisks(hosts ...int) error {
 // what its host has called stored.
 func (s *Site) CutPower(hosts ...int) error {
 	stored := make([]int64, len(s.hosts))
-	if s.Storage == Journal || s.Storage == Separate {
+	if s.Storage == Journal {
 		ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
 		defer cancel()
 		_ = s.atEach(ctx, hosts, func(cl *client.Client, n int) (err error) { // a host that does not answer has promised nothing

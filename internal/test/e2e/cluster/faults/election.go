@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -145,24 +146,30 @@ func Expiry(ctx context.Context, s *Site) (Checks, error) {
 		return Checks{}, err
 	}
 	expire := func() (time.Duration, error) {
-		var path string
-		var rev int64
-		began, members := time.Now(), s.Members()
-		err := s.at(ctx, members[began.Nanosecond()%len(members)], func(owner *client.Client) error {
-			session, err := owner.OpenSession(ctx, client.SessionConfig{TTL: shortTTL})
-			if err == nil {
-				path = ctl.SessionDir + session.ID()
-				rev, _, err = owner.Stat(ctx, path, client.Now)
-			}
-			return err
-		})
-		if err != nil || rev == client.Missing {
-			return 0, errors.Join(err, client.ErrNoSession)
-		}
-		_, err = cl.Wait(ctx, path, rev+1)
-		return time.Since(began), err
+		members := s.Members()
+		return s.abandonSession(ctx, cl, members[rand.IntN(len(members))], shortTTL)
 	}
 	return s.Expiring(ctx, "session", shortTTL, expire), nil
+}
+
+// abandonSession opens a session at a host, and lets a client wait for its end. It returns the time since before it began.
+func (s *Site) abandonSession(ctx context.Context, cl *client.Client, n int, ttl time.Duration) (time.Duration, error) {
+	var path string
+	var rev int64
+	began := time.Now()
+	err := s.at(ctx, n, func(owner *client.Client) error {
+		session, err := owner.OpenSession(ctx, client.SessionConfig{TTL: ttl})
+		if err == nil {
+			path = ctl.SessionDir + session.ID()
+			rev, _, err = owner.Stat(ctx, path, client.Now)
+		}
+		return err
+	})
+	if err != nil || rev == client.Missing {
+		return 0, errors.Join(err, client.ErrNoSession)
+	}
+	_, err = cl.Wait(ctx, path, rev+1)
+	return time.Since(began), err
 }
 
 // Expiring repeats expire, which lets a session or a lease end by itself, and returns the time since before it began.

@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozerd/internal/test/need"
 )
 
-// A host runs a node, and with [Separate] also doozer journal.
+// A host runs a node, and with [Spec.Recorders] also doozer journal.
 type host struct {
 	node, recorder service
 	log            *os.File
@@ -119,13 +119,14 @@ func (s *Site) nodeCommand(n int) []string {
 	for _, addr := range s.Addrs(s.Members()...) {
 		args = append(args, "-a", addr)
 	}
-	switch s.Storage {
-	case Journal:
-		args = append(args, "-journal", s.journalOption(n))
-	case Separate:
+	switch {
+	case s.Recorders:
 		args = append(args, "-recover", s.journalOption(n))
-	case Durable:
-		args = append(args, "-journal", s.journalOption(n), "-durable")
+	case hasJournals(s):
+		args = append(args, "-journal", s.journalOption(n))
+	}
+	if isDurable(s) {
+		args = append(args, "-durable")
 	}
 	if ca := s.Cluster.Authority(); ca != "" {
 		file := func(kind string) string { return filepath.Join(filepath.Dir(ca), fmt.Sprint(kind, n, ".pem")) }
@@ -149,7 +150,7 @@ func (s *Site) Start(hosts ...int) {
 }
 
 func (s *Site) services(n int) []*service {
-	if s.Storage == Separate {
+	if s.Recorders {
 		return []*service{&s.hosts[n].node, &s.hosts[n].recorder}
 	}
 	return []*service{&s.hosts[n].node}

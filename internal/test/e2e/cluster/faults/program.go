@@ -102,6 +102,14 @@ func (p *program) await(what string, holds func() bool) error {
 	})
 }
 
+func (p *program) awaitOutput(text string) error {
+	return p.await(fmt.Sprintf("prints %q", text), func() bool { return strings.Contains(p.output(), text) })
+}
+
+func (p *program) awaitLog(text string) error {
+	return p.await(fmt.Sprintf("logs %q", text), func() bool { return strings.Contains(contentOf(p.files+".err"), text) })
+}
+
 // Doozer runs a command of the administrator: see doozerAs.
 func (s *Site) Doozer(args ...string) (out string, err error) {
 	return s.doozerAs(s.Cluster.Secret, args...)

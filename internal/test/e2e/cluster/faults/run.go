@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozerd/internal/test/e2e"
@@ -62,11 +65,19 @@ func (r Summary) String() string {
 	return strings.Join(parts, "; ")
 }
 
+// ErrInterrupted is wrapped by the error of a run that a signal has ended.
+var ErrInterrupted = errors.New("interrupted")
+
 // Run plays the scenario at a new site. After a failure, the logs stay, and the error says where.
 func (sc Scenario) Run(bins e2e.Binaries, seed uint64) (r Summary, err error) {
 	s, err := NewSite(bins, sc.Spec)
 	if err != nil {
 		return r, err
+	}
+	if s.hasDisks() { // a process that waits for a frozen disk could never be ended
+		signals, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		defer context.AfterFunc(signals, func() { s.Fail(ErrInterrupted) })()
 	}
 	r.Counts = s.counts
 	err = sc.play(s, seed, &r)

@@ -33,26 +33,26 @@ type Storage string
 
 // The kinds of storage.
 const (
-	Memory   Storage = "memory"
-	Journal  Storage = "journal"
-	Separate Storage = "separate journal" // doozer journal keeps it, in a process of its own
-	Durable  Storage = "durable"
+	Memory  Storage = "memory"
+	Journal Storage = "journal"
+	Durable Storage = "durable"
 )
 
 // A Spec describes a site.
 type Spec struct {
-	Size     int // of the cluster
-	Spares   int // further hosts, which can replace others
-	Storage  Storage
-	Flags    []string // of each doozerd
-	TLS      bool
-	Secrets  bool
-	DiskSize int64         // of a disk for each host, which can fail and lose power; 0: journals are in a directory
-	Links    bool          // every second host gets a symbolic link to its journal
-	Rate     float64       // of the link of host 2, in bits per second; 0: no limit
-	Latency  time.Duration // the round trip of that link
-	MayExit  bool          // a node that exits by itself is started again; otherwise that is a failure
-	Patience time.Duration // for all that must happen; 0: e2e.Patience
+	Size      int // of the cluster
+	Spares    int // further hosts, which can replace others
+	Storage   Storage
+	Recorders bool     // doozer journal keeps the journals, in a process of its own
+	Flags     []string // of each doozerd
+	TLS       bool
+	Secrets   bool
+	DiskSize  int64         // of a disk for each host, which can fail and lose power; 0: journals are in a directory
+	Links     bool          // every second host gets a symbolic link to its journal
+	Rate      float64       // of the link of host 2, in bits per second; 0: no limit
+	Latency   time.Duration // the round trip of that link
+	MayExit   bool          // a node that exits by itself is started again; otherwise that is a failure
+	Patience  time.Duration // for all that must happen; 0: e2e.Patience
 
 	// Server, if not nil, returns the command that runs instead of doozerd.
 	Server func(s *Site, host int) []string
@@ -111,6 +111,20 @@ func NewSite(bins e2e.Binaries, spec Spec) (_ *Site, err error) {
 	if err := s.prepare(); err != nil {
 		s.Close()
 		return nil, err
+	}
+	return s, nil
+}
+
+// StartSite is NewSite, and returns when the cluster is healthy. It is for measurements, which inject faults themselves.
+func StartSite(bins e2e.Binaries, spec Spec) (*Site, error) {
+	s, err := NewSite(bins, spec)
+	if err != nil {
+		return nil, err
+	}
+	s.Start(s.Members()...)
+	if err := s.AwaitHealth(); err != nil {
+		defer s.Close()
+		return nil, fmt.Errorf("%w\n%s", err, s.Cluster.Logs())
 	}
 	return s, nil
 }
@@ -262,9 +276,13 @@ func (s *Site) config(hosts ...int) client.Config {
 }
 
 // dial returns a client that knows all hosts, and lasts until ctx ends.
-func (s *Site) dial(ctx context.Context) (cl *client.Client, err error) {
+func (s *Site) dial(ctx context.Context) (*client.Client, error) {
+	return s.dialConfig(ctx, s.config(cluster.UpTo(s.Cluster.Hosts)...))
+}
+
+func (s *Site) dialConfig(ctx context.Context, c client.Config) (cl *client.Client, err error) {
 	err = s.Await("a client connects", func(ctx context.Context) error {
-		cl, err = client.DialConfig(ctx, s.config(cluster.UpTo(s.Cluster.Hosts)...))
+		cl, err = client.DialConfig(ctx, c)
 		return err
 	})
 	if err == nil {

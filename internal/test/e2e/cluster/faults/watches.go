@@ -80,13 +80,13 @@ func (f *feed) write(ctx context.Context, cl *client.Client) (c change, err erro
 }
 
 // keepBusy writes files until the workload ends.
-func (f *feed) keepBusy() error {
+func (f *feed) keepBusy(interval time.Duration) error {
 	cl, err := f.s.dial(f.ctx)
 	if err != nil {
 		return err
 	}
 	f.s.Go(func() {
-		for Pause(f.ctx, pollInterval) {
+		for Pause(f.ctx, interval) {
 			ctx, cancel := context.WithTimeout(f.ctx, requestTimeout)
 			_, _ = f.write(ctx, cl) // any write may fail with its host
 			cancel()
@@ -285,5 +285,8 @@ func Watches(ctx context.Context, s *Site) (Checks, error) {
 		}
 		return errors.New("no error")
 	})
-	return Checks{During: f.check, Round: f.check, Lost: f.lost}, inTurn(f.keepBusy, f.check)
+	if err := f.keepBusy(pollInterval); err != nil {
+		return Checks{}, err
+	}
+	return Checks{During: f.check, Round: f.check, Lost: f.lost}, f.check()
 }

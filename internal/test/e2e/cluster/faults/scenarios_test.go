@@ -1,0 +1,70 @@
+package faults
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+var bins e2e.Binaries
+
+func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 4, &bins)) }
+
+// play runs a few rounds of what a target of the Makefile runs for long.
+func play(t *testing.T, rounds int, sc Scenario) {
+	t.Parallel()
+	r, err := sc.Run(bins, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	assert.Equal(t, rounds, len(r.Rounds))
+}
+
+func TestComebackOfAKilledQuorum(t *testing.T) {
+	play(t, 2, Comebacks(Spec{Size: 3}, 2, "2 of 3 hosts killed"))
+}
+
+func TestComebackFromSeparateJournals(t *testing.T) {
+	play(t, 2, Comebacks(Spec{Size: 3, Storage: Journal, Recorders: true}, 2, "3 of 3 hosts killed"))
+}
+
+func TestComebackOfTwoHosts(t *testing.T) { play(t, 2, Comebacks(Spec{Size: 2}, 2, "")) }
+
+func TestComebackOfRestartsInTurn(t *testing.T) { play(t, 2, Comebacks(Spec{Size: 3}, 2, "in turn")) }
+
+func TestPowerCuts(t *testing.T) { play(t, 4, PowerCuts(3, Journal, 4)) }
+
+func TestPowerCutsOfDurableWrites(t *testing.T) { play(t, 2, PowerCuts(3, Durable, 2)) }
+
+// One outage of each kind, without pauses. The ttl is the longest, for busy machines.
+func TestApplicationsDoNotNoticeRestarts(t *testing.T) {
+	need.Programs(t, "etcdctl", "prlimit")
+	o := Outages{Hosts: 3, TTL: time.Minute}
+	o.Rounds = len(o.kinds(nil))
+	play(t, o.Rounds, o.Scenario(bins))
+}
+
+// The cases are the rows of the table in doc/repair.md.
+func TestGuarantees(t *testing.T) {
+	const u, s, c = unreachable, stopped, crashed
+	for name, row := range map[string]struct {
+		hosts []injury
+		want  [3]Outcome // with memory, journal and durable
+	}{
+		"a minority crashes":          {[]injury{c, c | u, 0, 0, 0}, [3]Outcome{}},
+		"a quorum stalls":             {[]injury{u, u, 0}, [3]Outcome{}},
+		"SIGTERM to all":              {[]injury{s, s, s}, [3]Outcome{}},
+		"a quorum crashes":            {[]injury{c, c, 0}, [3]Outcome{Jumped, Jumped, Intact}},
+		"one of two crashes":          {[]injury{c, 0}, [3]Outcome{Jumped, Jumped, Intact}},
+		"the survivor is unreachable": {[]injury{c, c, u}, [3]Outcome{Jumped, Jumped, Intact}},
+		"all crash":                   {[]injury{c, c, c}, [3]Outcome{Emptied, Jumped, Intact}},
+	} {
+		assert.Equal(t, row.want, [3]Outcome{guarantee(Memory, row.hosts), guarantee(Journal, row.hosts), guarantee(Durable, row.hosts)}, name)
+	}
+}
