@@ -3,7 +3,6 @@ package peer
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
@@ -180,6 +179,5 @@ func (e *environment) addMismatch(s *membership.Status) {
 		{Text: "the node has replaced its data by a snapshot: check the disk and the memory of this host"},
 		{Text: fmt.Sprintf("keep %s.corrupt-REV for a bug report, and restart doozerd here to clear this problem", e.config.Journal)},
 	}
-	s.Trouble = append(slices.Clip(s.Trouble), mismatchText)
-	s.Problems = append(slices.Clip(s.Problems), membership.Problem{Text: mismatchText, Steps: steps})
+	s.Add(membership.Problem{Text: mismatchText, Steps: steps})
 }

@@ -271,3 +271,23 @@ func TestStoppingNodeDoesNotWaitForVotersThatHaveExited(t *testing.T) {
 	r.run(200 * time.Millisecond)
 	assert.T(t, a.Left())
 }
+
+// Copies of the volumes joined the cluster as observers, although their list had only themselves, and status named nothing.
+func TestMemberWithTheListOfAnotherClusterIsAProblem(t *testing.T) {
+	const text = "member 10.0.0.4:1 was started for other hosts than those of this cluster: 10.0.0.4:1, 10.0.0.5:1"
+	for hosts, want := range map[string][]string{
+		"10.0.0.4:1 10.0.0.5:1": {text},
+		"10.0.0.1:1 10.0.0.4:1": {}, // it is about to replace a host
+		"db1.example:1":         {}, // an observer may spell the hosts differently
+		"10.0.0.4:1":            {}, // it has no -a, and may have asked a DzNS
+	} {
+		r := committing(t)
+		r.observe("D", "10.0.0.4:1", "A")
+		r.giveDisk("D", "d")
+		r.reconfigure("D", func(c *Config) { c.Hosts = strings.Fields(hosts) })
+		r.store("ABCD", 2*disks.ShareInterval)
+		for _, at := range []string{"B", "D"} {
+			assert.Equal(t, want, r.cores[at].Status().Trouble, hosts, at)
+		}
+	}
+}

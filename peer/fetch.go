@@ -169,8 +169,7 @@ func (c *Core) addFetchStatus(s *membership.Status) {
 	megabytes := float64(f.bytes) / 1e6
 	progress := fmt.Sprintf("%d %% (%.1f MB at %.1f MB/s)", f.percent(), megabytes, megabytes/took.Seconds())
 	text := "this node is fetching the data from member " + membership.Printable(f.from)
-	s.Trouble = append(s.Trouble, text+": "+progress)
-	s.Problems = append(s.Problems, membership.Problem{Text: text, For: took, Steps: []membership.Step{{Text: "wait: it has " + progress}}})
+	s.Add(membership.Problem{Text: text, For: took, Steps: []membership.Step{{Text: "the transfer of the data is at " + progress}}})
 }
 
 // loseSeed records that process id sends no first snapshot.

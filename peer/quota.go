@@ -177,6 +177,7 @@ func (q *quota) review(s *membership.Status, size int64) {
 		quota += ", which is that of " + membership.Printable(of)
 	}
 	stored := " (" + memory.Format(size) + " are stored)"
+	// Status.Add cannot do this: only the sentence has the figure, and a warning is a problem without trouble.
 	if size < limit { // the cluster works, so this is no trouble: doozer status must not fail
 		text := fmt.Sprintf("the data takes more than %d %% of %s: %s, or %s", quotaWarning, quota, deleteData, raiseQuota)
 		s.Advice = append(s.Advice, text+stored)

@@ -232,6 +232,7 @@ func (s *running) status() *membership.Status {
 	s.addRivals(status)
 	s.addMismatch(status)
 	s.quota.review(status, s.store.Snapshot().Size())
+	adviseOfVoters(status)
 	return status
 }
 

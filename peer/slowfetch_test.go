@@ -190,8 +190,10 @@ func TestStatusAndLogShowTheProgressOfAFetch(t *testing.T) {
 	l := r.slowLine("B", 10, 0)
 	r.join("B", "10.0.0.2:1", "A")
 	r.run(4300*time.Millisecond, func() { l.deliver() })
-	trouble := strings.Join(r.cores["B"].Status().Trouble, "\n")
-	assert.T(t, strings.Contains(trouble, "fetching the data from member A: ") && strings.Contains(trouble, "% (5.0 MB at 1.2 MB/s)"), trouble)
+	problems := r.cores["B"].Status().Problems
+	fetch := problems[len(problems)-1]
+	assert.Equal(t, "this node is fetching the data from member A", fetch.Text)
+	assert.T(t, strings.HasSuffix(fetch.Steps[0].Text, "% (5.0 MB at 1.2 MB/s)"), fetch.Steps)
 	assert.Equal(t, 2, strings.Count(r.logs["B"].String(), `msg="fetching a snapshot" from=A percent=`))
 	r.until("B has joined", 5*time.Second, l.deliver)
 }

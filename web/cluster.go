@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -112,26 +111,6 @@ type Member struct {
 	Silence   time.Duration `json:"silenceNs"`   // since its last message; negative: unknown
 }
 
-// quorumAdvice says so if the number of voters is a bad choice.
-func quorumAdvice(s Status) []string {
-	voters := 0
-	for _, m := range s.Members {
-		if m.Role == Voter {
-			voters++
-		}
-	}
-	switch {
-	case len(s.Former) > 0: // a failure, and no choice
-	case voters == 1 && len(s.Journals) > 0:
-		return []string{"One voter alone: while it is down, so is the cluster. Three voters survive the loss of one."}
-	case voters == 1:
-		return []string{"One voter alone: when its process ends, the data is gone. Three voters survive the loss of one."}
-	case voters > 0 && voters%2 == 0:
-		return []string{fmt.Sprintf("%d voters survive the loss of no more than %d would: an odd number is better.", voters, voters-1)}
-	}
-	return nil
-}
-
 // A clusterView is the data of the cluster page.
 type clusterView struct {
 	Status
@@ -151,7 +130,7 @@ func (v *View) status(w http.ResponseWriter, r *http.Request) {
 	view := clusterView{
 		Status: Status{
 			Members: sortMembers(s.Members, rev), Trouble: append([]string{}, s.Trouble...),
-			Advice: append(append([]string{}, s.Advice...), quorumAdvice(s)...), CutOff: s.CutOff,
+			Advice: append([]string{}, s.Advice...), CutOff: s.CutOff,
 			Size: s.Size, Quota: s.Quota, Tolerates: s.Tolerates, Level: s.Level, Durable: s.Durable,
 			Suspended: s.Suspended, OtherClusters: s.OtherClusters,
 			Journals: s.Journals, Disks: s.Disks, OnDisks: s.OnDisks, Problems: problemsOf(s), Former: append([]Member{}, s.Former...),

@@ -35,7 +35,7 @@ func TestClusterPageListsVotersBySlot(t *testing.T) {
 	assert.Equal(t, tr.store.Snapshot().Rev(), self.Applied) // whatever the node said before
 	assert.Equal(t, time.Duration(0), self.Silence)
 	assert.Equal(t, Member{ID: "VOTER", Role: Voter, Slot: "2", Addr: "10.0.0.3:8046", Applied: 7, Lag: -1, Silence: -1}, voter)
-	assert.Equal(t, 1, len(s.Advice)) // two voters
+	assert.Equal(t, []string{}, s.Advice) // only the node gives advice
 }
 
 // The scripts of the pages iterate over these lists, so an empty one must not be null.

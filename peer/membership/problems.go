@@ -36,10 +36,7 @@ func (s *Status) Report(sentences ...string) {
 }
 
 // Add adds a problem. Urgent ones come first.
-func (s *Status) Add(p Problem) {
-	s.report(p.Text, p)
-	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return count(b.Urgent) - count(a.Urgent) })
-}
+func (s *Status) Add(p Problem) { s.report(p.Text, p) }
 
 // WriteProblem returns why nothing can be written, or nil.
 func (s *Status) WriteProblem() *Problem {
@@ -49,9 +46,11 @@ func (s *Status) WriteProblem() *Problem {
 	return nil
 }
 
-func (s *Status) report(sentence string, p Problem) {
+// report adds a sentence, and the problems that it sums up. Unlike their texts, the sentence may have figures that change.
+func (s *Status) report(sentence string, problems ...Problem) {
 	s.Trouble = append(s.Trouble, sentence)
-	s.Problems = append(s.Problems, p)
+	s.Problems = append(s.Problems, problems...)
+	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return count(b.Urgent) - count(a.Urgent) })
 }
 
 // findProblems adds the problems of the cluster.
@@ -90,7 +89,6 @@ func (c *Controller) findProblems(s *Status) {
 		s.Advice = append(s.Advice, words)
 	}
 	s.Report(c.unusedSlots()...)
-	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return count(b.Urgent) - count(a.Urgent) })
 }
 
 // fewVoters advises to let observers vote if the cluster cannot lose a voter, though it has enough members. It returns "" otherwise.
@@ -345,7 +343,7 @@ func (c *Controller) findFreeSlots(s *Status) {
 	if free == 0 {
 		return
 	}
-	s.Trouble = append(s.Trouble, fmt.Sprintf("slots without a voter: %d", free))
+	var problems []Problem
 	for _, g := range s.Gone {
 		p := Problem{Text: "voter " + Printable(g.Addr) + " is gone", Member: g.ID, For: g.For}
 		if s.Majority {
@@ -356,15 +354,16 @@ func (c *Controller) findFreeSlots(s *Status) {
 				p.Steps[1] = Step{Text: "or, if you do not replace it, remove it", Command: c.MemberCommand("remove", g.Addr)}
 			}
 		}
-		s.Problems = append(s.Problems, p)
+		problems = append(problems, p)
 	}
 	if unknown := free - len(s.Gone); unknown > 0 {
 		p := Problem{Text: fmt.Sprintf("slots without a voter: %d", unknown)}
 		if s.Majority {
 			p.Steps = c.fillOrClose(s)
 		}
-		s.Problems = append(s.Problems, p)
+		problems = append(problems, p)
 	}
+	s.report(fmt.Sprintf("slots without a voter: %d", free), problems...)
 }
 
 // diskHosts returns the addresses of the disks of a durable cluster, or nil.

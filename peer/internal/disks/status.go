@@ -107,6 +107,7 @@ func (t *Tracker) addByIdentity(s *membership.Status) {
 	}
 	slices.SortFunc(s.Disks, func(a, b membership.DiskStatus) int { return strings.Compare(a.Host, b.Host) })
 	t.addUnlistedVoters(s)
+	t.addStrangers(s)
 	if t.record.Next != nil || t.progress.committed > 0 && !t.isRecordCommitted() {
 		s.Report("the list of disks is changing: do not stop a host before that is done")
 	}
@@ -163,6 +164,29 @@ func (t *Tracker) addUnlistedVoters(s *membership.Status) {
 				{Text: "unless " + host + " replaces a host, add it", Command: t.members.MemberCommand("add", m.Addr)},
 			}})
 		}
+	}
+}
+
+// addStrangers reports the members that were started as hosts of another cluster, as copies of the volumes are. They
+// have joined because their journals name the hosts of this one. A list of one host is also that of a node without -a.
+func (t *Tracker) addStrangers(s *membership.Status) {
+	isListed := func(addr string) bool {
+		return slices.ContainsFunc(t.record.All(), func(d ctl.Disk) bool { return d.Addr == addr || t.addrOf(d) == addr })
+	}
+	for _, m := range s.Members {
+		report := t.journalOf(m.Addr)
+		if !report.counts(t.raw) {
+			continue
+		}
+		hosts := strings.Fields(report.hosts)
+		if len(hosts) < 2 || !slices.Contains(hosts, m.Addr) || slices.ContainsFunc(hosts, isListed) {
+			continue
+		}
+		host := membership.Printable(m.Addr)
+		text := "member " + host + " was started for other hosts than those of this cluster: " + printable(hosts)
+		s.Add(membership.Problem{Text: text, Member: m.ID, Steps: []membership.Step{
+			{Text: "stop doozerd on " + host + " if it has a copy of a volume, because it may take a slot. Otherwise add a host of this cluster to its -a"},
+		}})
 	}
 }
 

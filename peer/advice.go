@@ -1,0 +1,26 @@
+package peer
+
+import (
+	"fmt"
+
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// adviseOfVoters says so if the number of voters is a bad choice. No text has " voter ", by which scripts count the
+// rows of doozer status.
+func adviseOfVoters(s *membership.Status) {
+	voters := 0
+	for _, m := range s.Members {
+		voters += count(m.Voter && m.Addr != "")
+	}
+	const three = ". Three voters survive the loss of one"
+	switch {
+	case len(s.Gone) > 0: // a failure, and no choice
+	case voters == 1 && len(s.Journals) > 0:
+		s.Advice = append(s.Advice, "a single host votes: while it is down, so is the cluster"+three)
+	case voters == 1:
+		s.Advice = append(s.Advice, "a single host votes: when its process exits, the data is lost"+three)
+	case voters > 0 && voters%2 == 0:
+		s.Advice = append(s.Advice, fmt.Sprintf("%d voters tolerate no more failures than %d would: an odd number is better", voters, voters-1))
+	}
+}
