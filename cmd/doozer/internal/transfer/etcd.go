@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ha/doozerd/client"
@@ -245,7 +246,7 @@ func (im *etcdImporter) checkLeases(ctx context.Context, cl *client.Client) erro
 
 func (im *etcdImporter) write(ctx context.Context, cl *client.Client, p plan) error {
 	progress := im.Console.StartProgress("changed", len(p.del)+len(p.set))
-	w := keyWriter{client: cl, saved: &p.keys, piece: statusOf(ctx, cl).MaxValue, step: progress.Step}
+	w := keyWriter{client: cl, saved: &p.keys, piece: statusOf(ctx, cl).MaxValue, step: progress.Step, repeats: sync.OnceFunc(im.warnOfRepetition)}
 	err := im.writeAccounts(ctx, cl)
 	if err == nil {
 		err = im.writeKeys(ctx, &w, p)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
@@ -105,7 +106,7 @@ func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan)
 		return t.change(ctx, cl, p)
 	}
 	status := statusOf(ctx, cl)
-	w := keyWriter{client: cl, saved: &p.keys, piece: status.MaxValue}
+	w := keyWriter{client: cl, saved: &p.keys, piece: status.MaxValue, repeats: sync.OnceFunc(t.warnOfRepetition)}
 	if status.Level < store.LevelKeys { // a restore must not end the way back to the former release
 		return t.changeWithoutAttrs(ctx, cl, p, "the cluster is not at level 3: see doozer upgrade")
 	}
@@ -190,10 +191,11 @@ const (
 
 // A keyWriter collects changes of keys into transactions.
 type keyWriter struct {
-	client *client.Client
-	saved  *savedKeys
-	piece  int // bytes that the server takes in one request
-	step   func()
+	client  *client.Client
+	saved   *savedKeys
+	piece   int // bytes that the server takes in one request
+	step    func()
+	repeats func() // is called before a write with an unknown outcome is repeated
 
 	txn        keyspace.Txn
 	keys, size int
@@ -275,6 +277,9 @@ func (w *keyWriter) send(ctx context.Context, t *keyspace.Txn) (isRepeated bool,
 	err = w.client.RestoreKeys(ctx, t, w.piece)
 	if !errors.Is(err, client.ErrUnknownOutcome) && !errors.Is(err, client.ErrRange) {
 		return false, err
+	}
+	if errors.Is(err, client.ErrUnknownOutcome) {
+		w.repeats()
 	}
 	return true, w.client.RestoreKeys(ctx, t, w.piece)
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 
 	"golang.org/x/sync/semaphore"
 
@@ -97,7 +98,7 @@ func (t Transfer) count(p plan, err error) error {
 
 // change makes all changes in one transaction, or one by one if there are too many or the cluster refuses such a transaction.
 func (t Transfer) change(ctx context.Context, cl *client.Client, p plan) error {
-	done, err := changeAtOnce(ctx, cl, p)
+	done, err := t.changeAtOnce(ctx, cl, p)
 	if !done {
 		err = t.changeEach(ctx, cl, p)
 	}
@@ -105,11 +106,11 @@ func (t Transfer) change(ctx context.Context, cl *client.Client, p plan) error {
 }
 
 // changeAtOnce returns false if changeEach has to do what is left.
-func changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, err error) {
+func (t Transfer) changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, err error) {
 	if n := len(p.set) + len(p.del); n < 2 || n > client.MaxChanges {
 		return n == 0, nil
 	}
-	txn, size, isGuarded := cl.Txn(), 0, false
+	txn, size := cl.Txn(), 0
 	for _, f := range p.del {
 		txn.Del(f.path, f.rev)
 	}
@@ -119,15 +120,15 @@ func changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, er
 			return err != nil, err
 		}
 		txn.Set(left[0].path, left[0].rev, body)
-		isGuarded = isGuarded || left[0].rev != client.Clobber
 		left = left[1:]
 	}
 	_, err = txn.Commit(ctx)
 	if errors.Is(err, client.ErrUnknownOutcome) {
-		if isGuarded {
-			return false, nil
+		_, err = txn.Commit(ctx) // without guards, it may happen twice
+		if errors.Is(err, client.ErrRevMismatch) && !errors.Is(err, client.ErrUnknownOutcome) {
+			return false, nil // the first attempt may have written the files
 		}
-		_, err = txn.Commit(ctx) // it may happen twice
+		t.warnOfRepetition()
 	}
 	refused, failed := new(client.Error), new(client.ChangeError)
 	switch {
@@ -138,6 +139,13 @@ func changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, er
 		err = console.WithPath(failed.Path, err)
 	}
 	return true, err
+}
+
+// warnOfRepetition says that a write with an unknown outcome is repeated. No guard can stop the first attempt, because a file
+// that is deleted later passes each one.
+func (t Transfer) warnOfRepetition() {
+	t.Console.Warn("a write got no answer, and was repeated. The first attempt may still be applied when its server is back. " +
+		"If you change these files before that, check them afterwards.")
 }
 
 // changeEach makes the changes one by one, many at the same time. A deleted file may have been in the way of a directory, so
@@ -185,6 +193,7 @@ func (f storedFile) write(ctx context.Context, cl *client.Client, body []byte) e
 func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() error]) error {
 	room := semaphore.NewWeighted(maxInFlight)
 	progress := t.Console.StartProgress("changed", total)
+	warn := sync.OnceFunc(t.warnOfRepetition)
 	err := parallel.All(func(yield func(func() error) bool) {
 		for f, change := range changes {
 			path, size := f.path, min(int64(max(f.after, 1)), maxInFlight)
@@ -192,6 +201,7 @@ func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() err
 			if !yield(func() error {
 				err := change()
 				if errors.Is(err, client.ErrUnknownOutcome) {
+					warn()
 					err = change()
 				}
 				room.Release(size)

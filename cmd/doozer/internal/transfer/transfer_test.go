@@ -29,10 +29,15 @@ import (
 type forgetfulNode struct {
 	*peer.Node
 	transactions atomic.Int32
+	drops        atomic.Bool // it does not apply the first one
 }
 
 func (n *forgetfulNode) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
 	isFirst := n.transactions.Add(1) == 1
+	if isFirst && n.drops.Load() {
+		go done(store.Event{}, errors.New("the transaction is lost"))
+		return nil
+	}
 	return n.Node.Transact(ctx, t, func(e store.Event, err error) {
 		if isFirst {
 			err = errors.New("the outcome is lost")
@@ -73,7 +78,8 @@ func startForgetful(t *testing.T) *forgetful {
 	return f
 }
 
-// Import sends its transaction again if it does not know whether the files were written.
+// Import sends its transaction again if it does not know whether the files were written. It warns, because a server that was cut
+// off applies the first one when it is back.
 func TestImportAfterUnknownOutcome(t *testing.T) {
 	f := startForgetful(t)
 	dir := t.TempDir()
@@ -81,7 +87,7 @@ func TestImportAfterUnknownOutcome(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), []byte(name), 0o600))
 	}
 	assert.Equal(t, nil, f.Import(t.Context(), "/in", dir))
-	assert.Equal(t, "", f.stderr.String())
+	assert.T(t, strings.Contains(f.stderr.String(), "may still be applied"), f.stderr.String())
 	assert.Equal(t, int32(2), f.transactions.Load())
 	tree := f.Store().Snapshot()
 	for i, name := range []string{"a", "b"} {
@@ -90,18 +96,33 @@ func TestImportAfterUnknownOutcome(t *testing.T) {
 	}
 }
 
-// A restore writes all files in one transaction. If it does not know whether that has happened, it looks at each file.
+// A restore writes all files in one transaction. If that has happened without an answer, the guards refuse the second one.
 func TestRestoreAfterUnknownOutcome(t *testing.T) {
 	f := startForgetful(t)
 	assert.Equal(t, nil, Restore{Transfer: f.Transfer, File: "../../../../internal/journal/testdata/version1", Path: "/"}.Run(t.Context()))
 	assert.Equal(t, "4 files restored, 0 unchanged, 1 of sessions left out.\n", f.stderr.String())
-	assert.Equal(t, int32(1), f.transactions.Load())
+	assert.Equal(t, int32(2), f.transactions.Load())
 	tree := f.Store().Snapshot()
 	_, first, err := tree.Get("/config/app.conf")
 	assert.Equal(t, nil, err)
 	_, last, err := tree.Get("/config/new")
 	assert.Equal(t, []any{first + 3, nil}, []any{last, err})
-	assert.Equal(t, last+4, tree.Rev()) // the guards have refused to write them again
+	assert.Equal(t, last+1+4, tree.Rev()) // the guards have refused to write them again
+}
+
+// A restore wrote its files one by one if its transaction was lost, so applications saw half of it.
+func TestRestoreStaysAtomicIfItsServerFails(t *testing.T) {
+	f := startForgetful(t)
+	f.drops.Store(true)
+	assert.Equal(t, nil, Restore{Transfer: f.Transfer, File: "../../../../internal/journal/testdata/version1", Path: "/"}.Run(t.Context()))
+	assert.Equal(t, nil, f.Connect(t.Context(), func(ctx context.Context, cl *client.Client) error {
+		for first, err := range cl.Watch(ctx, "/config/*", 1) {
+			assert.T(t, err != nil || first.More, "the first file is in no transaction")
+			return err
+		}
+		return ctx.Err()
+	}))
+	assert.T(t, strings.Contains(f.stderr.String(), "may still be applied"), f.stderr.String())
 }
 
 // Release 1.3.0 has recorded no scope in the backup of a user.
