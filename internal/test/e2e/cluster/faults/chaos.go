@@ -31,7 +31,7 @@ type Chaos struct {
 // DrawChaos returns the cluster of a seed.
 func DrawChaos(seed uint64) Chaos {
 	r := rand.New(rand.NewPCG(seed, math.MaxUint64))
-	c := Chaos{Megabytes: int(math.Round(math.Pow(50, r.Float64()))), Files: []int{100, 1000, 10_000}[r.IntN(3)], TTL: 20 * time.Second}
+	c := Chaos{Megabytes: int(math.Round(math.Pow(50, r.Float64()))), Files: []int{100, 1000, 10_000}[r.IntN(3)]}
 	c.Size = []int{3, 5, 7}[r.IntN(3)]
 	c.Storage = []Storage{Memory, Journal, Durable}[r.IntN(3)]
 	c.TLS = r.IntN(2) == 0
@@ -42,11 +42,12 @@ func DrawChaos(seed uint64) Chaos {
 	if r.IntN(3) == 0 {
 		c.Flags = []string{"-timeout", "8"} // so that some faults outlast it
 	}
+	c.TTL = []time.Duration{10 * time.Second, 20 * time.Second}[r.IntN(2)] // the default shortens the suspension after a jump
 	return c
 }
 
 func (c Chaos) String() string {
-	parts := []string{fmt.Sprintf("%d hosts, %s, %d MB in %d files", c.Size, c.Storage, c.Megabytes, c.Files)}
+	parts := []string{fmt.Sprintf("%d hosts, %s, %d MB in %d files, ttl %v", c.Size, c.Storage, c.Megabytes, c.Files, c.TTL)}
 	if c.TLS {
 		parts = append(parts, "TLS")
 	}
@@ -71,7 +72,6 @@ func (c Chaos) Run(bins e2e.Binaries, seed uint64) (Summary, error) {
 	sc.Flags = slices.Concat(c.Flags, []string{"-quota", fmt.Sprint(quota), "-hist", "5000"})
 	if c.Storage != Memory {
 		sc.DiskSize = 64<<20 + 10*quota
-		sc.Flags = append(sc.Flags, "-journal-maxsize", fmt.Sprint(3*quota))
 	}
 	actions := model.Actions()
 	if c.More != nil {

@@ -122,8 +122,16 @@ func (e *Election) lost(o Outcome) error {
 	return nil
 }
 
+// maxSuspension is how long locks are suspended after a jump. That time does not count against the patience.
+const maxSuspension = 72 * time.Second
+
 // failOver stops the master. The standby must take over.
 func (e *Election) failOver() error {
+	for end := time.Now().Add(maxSuspension); time.Now().Before(end) && Pause(e.ctx, 5*pollInterval); {
+		if suspended, _ := e.s.isSuspended(); !suspended { // awaitMaster reports errors
+			break
+		}
+	}
 	k, err := e.awaitMaster()
 	if err != nil {
 		return err

@@ -37,6 +37,7 @@ type harm struct {
 	injuries  map[int]injury // by host, since the cluster was healthy
 	crashedAt time.Time      // when a host has crashed last
 	allowed   Outcome        // in this round
+	inDoubt   bool           // a write of the operator may be applied at the end of this round
 	isNew     bool           // the operator has founded the cluster again in this round
 }
 

@@ -142,16 +142,25 @@ func (m *Model) forget(name string) {
 
 // check reads all data at one host, and what the operator changes at each.
 func (m *Model) check() error {
+	if m.s.harm.inDoubt { // doozer has said so, and the operator looks at the files
+		files, err := m.s.files(teamDir + "/**")
+		if err != nil {
+			return err
+		}
+		m.files.replace(teamDir, nil)
+		for _, f := range files {
+			m.files[f.Path] = string(f.Body)
+		}
+		m.s.Count("rounds after which a write was in doubt")
+	}
 	members := m.s.Members()
 	n := members[m.s.Rand.IntN(len(members))]
 	return errors.Join(m.compare(teamDir, members...), m.compare(bulkDir, n), m.checkUsers(n))
 }
 
 // compare checks that some hosts have exactly the files of the model in a directory.
-func (m *Model) compare(dir string, hosts ...int) error { return m.compareWith(m.files, dir, hosts...) }
-
-func (m *Model) compareWith(all tree, dir string, hosts ...int) error {
-	want := all.below(dir)
+func (m *Model) compare(dir string, hosts ...int) error {
+	want := m.files.below(dir)
 	return m.s.Await(dir+" is read", func(ctx context.Context) error {
 		return m.s.atEach(ctx, hosts, func(cl *client.Client, _ int) error {
 			if err := cl.Nop(ctx); err != nil {

@@ -120,6 +120,16 @@ var interrupted = regexp.MustCompile(`may or may not|outcome unknown|no answer|n
 
 const interruptedCommands = "interrupted commands"
 
+// noteInterruption records that a write may have an unknown outcome. A host that is only unreachable may still apply it.
+func (s *Site) noteInterruption() {
+	s.Count(interruptedCommands)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, i := range s.harm.injuries {
+		s.harm.inDoubt = s.harm.inDoubt || i == unreachable
+	}
+}
+
 // errRefused is wrapped by the error of a command that has failed for another reason.
 var errRefused = errors.New("the command was refused")
 
@@ -143,11 +153,14 @@ func (s *Site) doozerOnce(ctx context.Context, token string, args ...string) (st
 	s.Note("doozer %s: %v: %.1000q", strings.Join(args, " "), cmd.ProcessState, said.String())
 	switch {
 	case err == nil:
+		if strings.Contains(said.String(), "may still be applied") {
+			s.noteInterruption()
+		}
 		return string(out), nil
 	case ctx.Err() == nil && !interrupted.MatchString(said.String()):
 		err = errRefused
 	default:
-		s.Count(interruptedCommands)
+		s.noteInterruption()
 	}
 	return "", fmt.Errorf("doozer %s: %w: %s", strings.Join(args, " "), err, said.String())
 }
