@@ -8,7 +8,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Without a majority of the voters nothing can be written. If all members end, the data is lost."
+          description: "Start it before another host fails: writes need a quorum of the voters. See repair.md."
       - alert: DoozerdConflict
         expr: increase(doozerd_conflicts_total[10m]) > 0
         labels: {severity: page}
@@ -21,7 +21,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has no quorum of the voters or of the disks"
-          description: "doozer status names the hosts, and what helps."
+          description: "doozer status names the hosts and the remedy."
       - alert: DoozerdSplitBrain
         expr: doozerd_other_clusters > 0
         for: 30s
@@ -42,6 +42,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the disk of {{ $labels.host }} does not answer or keep up"
+          description: "doozer status gives the reason. Read the log of doozerd on that host."
       - alert: DoozerdLocksSuspended
         expr: doozerd_locks_suspended == 1
         labels: {severity: ticket}
@@ -62,14 +63,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the data at {{ $labels.instance }} has reached the quota, and writes that add data are refused"
-          description: "An administrator's doozer status names the largest directories. Delete files, or restart the nodes one by one with more memory or a higher -quota."
+          description: "An administrator's doozer status names the largest directories. Delete files, or restart the hosts in turn with more memory or a higher -quota."
       - alert: DoozerdQuotaAlmostFull
         expr: doozerd_stored_bytes / doozerd_quota_bytes >= 0.8
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "the data at {{ $labels.instance }} takes {{ $value | humanizePercentage }} of the quota"
-          description: "At the quota, writes that add data are refused. Delete files, or restart the nodes one by one with more memory or a higher -quota."
+          description: "At the quota, writes that add data are refused. Delete files, or restart the hosts in turn with more memory or a higher -quota."
       - alert: DoozerdMemberSilent
         expr: doozerd_member_silence_seconds > 15
         labels: {severity: ticket}
@@ -87,13 +88,13 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the journal {{ $labels.journal }} is {{ $value | humanizeDuration }} behind"
-          description: "A power cut of all members would lose these changes. The log of doozerd there says why, or that of doozer journal."
+          description: "Without -durable, a power cut of all hosts can lose these changes. The log of doozerd on that host says why, or that of doozer journal."
       - alert: DoozerdWritesSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(doozerd_write_seconds_bucket[5m]))) > 0.5
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "one write in a hundred takes more than {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          summary: "the 99th percentile of the write latency at {{ $labels.instance }} is {{ $value | humanizeDuration }}"
       - alert: DoozerdOutcomeUnknown
         expr: increase(doozerd_proposals_total{outcome="unknown"}[10m]) > 0
         labels: {severity: ticket}
@@ -103,7 +104,7 @@ groups:
         expr: increase(doozerd_connections_refused_total[10m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has no room for more connections"
+          summary: "{{ $labels.instance }} refuses connections of clients"
           description: "Raise -max-conns and the limit of open files, or find out who opens so many."
       - alert: DoozerdCertificateExpires
         expr: doozerd_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -116,4 +117,4 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} cannot write its log"
-          description: "The reader of its standard error is too slow or has ended, or the disk is full."
+          description: "The reader of its standard error is too slow or has exited, or the disk is full."

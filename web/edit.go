@@ -64,7 +64,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	case v.config.Writer == nil:
 		return fail(http.StatusForbidden, "this page is for reading: doozerd was started without -web-edit")
 	case !v.rights.WritesAny():
-		return fail(http.StatusForbidden, "to write, sign in with the secret for writing")
+		return fail(http.StatusForbidden, "to write, sign in with the administrator's secret")
 	case kind != "application/json":
 		return fail(http.StatusUnsupportedMediaType, "the body must be application/json")
 	}

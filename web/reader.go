@@ -28,9 +28,9 @@ func (v *View) readerOf(r *http.Request) reader {
 		own.Rights = rights.Describe()
 	case rights.Level() <= v.auth.Anonymous():
 	case rights.IsAdmin():
-		own.Who, own.Rights = access.AdminName, "the secret for writing"
+		own.Who, own.Rights = access.AdminName, "the administrator's secret"
 	default:
-		own.Who, own.Rights = "read-only", "the secret for reading"
+		own.Who, own.Rights = "read-only", "the reading secret"
 	}
 	return own
 }

@@ -112,8 +112,7 @@ either if the quota has no room for all files, or the user may not write one of 
 
 Files that already have the right content are not written again, so after a failure just repeat
 the command. Files that are only in the store stay. /ctl, which belongs to the servers, is left
-out. Up to 256 files, of 1 MiB together, appear in one atomic step, if all servers have release
-1.2.0 or later.
+out. Up to 256 files, of 1 MiB together, appear in one atomic step.
 
 SOURCE may be the URL of a running etcd if PATH is /etcd/kv. Then import copies all keys of one
 revision, all leases with their ids and the time that they have left, and all users and roles, but
@@ -215,7 +214,7 @@ func journalCommand() command {
 log shows the changes. After a power cut of all servers, doozerd -recover FILE starts with the data.
 
 doozerd -journal FILE does the same without another process. This command is for hosts without a
-server, and for other limits. It is a client, so it needs a secret and -tlsca if others need them.
+server. It is a client, so it needs a secret and -tlsca if others need them.
 
 FILE begins with the state of the cluster. When it has grown, a new FILE begins, and the old one is
 called FILE.REV. Old ones are deleted after the time of -maxage, and earlier if all together are

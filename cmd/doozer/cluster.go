@@ -35,7 +35,7 @@ func revCommand() command {
 	return command{
 		name:    "rev",
 		summary: "print the current rev",
-		help:    `Prints the newest rev that the server has applied. Each change of a file has the next rev.`,
+		help:    `Prints the newest rev that the server has applied. Each change of a file has a higher rev.`,
 		example: `$ doozer rev
 10`,
 		options: []string{"json"},

@@ -42,7 +42,8 @@ If PROGRAM needs another user, write "sudo doozer lock", not "doozer lock ... su
 kill a program of another user, so two hosts could run it at once.
 
 With -n or -t, the exit status is 75 if another host has the lock, and PROGRAM does not run. After
-a recovery of the cluster, nobody can get a lock for up to 72 s. Only -t limits that wait.
+a recovery that may have lost writes, such as escape or salvage, nobody can get a lock for up to
+72 seconds. Only -t limits that wait. A restart of a durable cluster keeps its locks.
 
 Without -n, doozer also waits for a cluster that is still starting. If nobody listens at any
 address, it fails at once, unless -t allows more time.
@@ -133,14 +134,15 @@ until that process exits, which doozer itself never kills.
 
 With -check, the file is there only while the health check CMD passes. CMD runs every 2 seconds
 (-interval), and fails if it takes longer than that, or than 2 seconds if that is more. One success
-creates the file, and 3 failures in a row delete it. PROGRAM starts at once, with the token 0, and
-keeps running.
+creates the file, and 3 failures in a row delete it. PROGRAM starts at once, with the fencing
+token 0, and keeps running.
 
 With -drain, SIGTERM first deletes the file. PROGRAM gets the signal after TIME, so its clients
 can move away while it still serves. A second SIGTERM reaches it at once. Under systemd, set
 KillMode=mixed: otherwise PROGRAM gets the signal from there.
 
-If the cluster is still starting or has no quorum, PROGRAM starts after 5 seconds with the token 0.
+If the cluster is still starting or has no quorum, PROGRAM starts after 5 seconds, with the
+fencing token 0.
 
 The file excludes nobody, so PROGRAM continues if the cluster is down. Then, or if somebody deletes
 the file, doozer creates it again as soon as possible. If somebody ends the session (see unlock),

@@ -42,8 +42,8 @@ path, and the length of the new body, or "deleted". If GLOB is the path of a dir
 all files below it. Without GLOB, it prints all changes outside of /ctl.
 
 On a terminal, with -who and with -json, it adds the author of the change: the user and the address
-of the client. The user is admin for the secret for writing, and - without a secret. Both are - if
-the cluster itself has made the change, or a server before release 1.3.0.
+of the client. The user is admin for the administrator's secret, and - without a secret. Both are -
+if the change has no author, as when the cluster itself has made it.
 
 The changes come from the server: from its history, and before that from its journal. What it lacks
 comes from the other given servers. A user sees those of the files that it may read now. Standard

@@ -60,6 +60,9 @@ func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Se
 			advice = "The journal of another server may reach back further: name all servers with -a."
 		}
 	}
+	if file == "" && isRefused && refusal.Reason == past.TooEarly && refusal.Edge.IsBeginning() {
+		advice = "The cluster did not exist then. Give a later time, or name a journal or a backup of an earlier cluster: -journal FILE."
+	}
 	if file == "" && isRefused {
 		return nil, withAdvice(c.explainRefusal(refusal, at, "the server's history"), advice)
 	}

@@ -38,8 +38,7 @@ With -sync, it exits when a quorum has the changes on disk: see set.
 
 It prints the path and the new rev of each file that was changed. If a file has another rev,
 nothing is written, the exit status is 1, and the error names that file. No path may occur
-twice, be below another, or be in /ctl. There may be 256 changes. All servers need release
-1.2.0 or later.`,
+twice, be below another, or be in /ctl. There may be 256 changes.`,
 		example: `$ doozer txn 'check /app/release 12' 'set /app/limit -1 100' 'del /app/old 9'
 /app/limit 15
 /app/old 16`,

@@ -25,8 +25,9 @@ func undoCommand() command {
 		args:    []string{"PATH", "[WHEN]"},
 		summary: "put a file or directory back as it was at a time or rev",
 		help: `Puts the file or directory PATH back as it was at WHEN: a rev, or a time such as 10m (ago), 02:40,
-yesterday or 2026-12-21T02:40. -r REV and -since TIME mean the same. Files that were created since
-then are deleted. With -etcd, PATH is a prefix of etcd keys.
+yesterday or 2026-12-21T02:40. A day stands for its beginning, in the local time zone. -r REV and
+-since TIME mean the same. Files that were created since then are deleted. With -etcd, PATH is a
+prefix of etcd keys.
 
 Without WHEN, it undoes the last command: one write, one transaction, all of an import, a restore or
 a del -r, or deletions within a second of each other. If it is not certain where that command began,
@@ -87,22 +88,15 @@ func (c *call) undo(ctx context.Context) error {
 	if err := c.Show(c.Stdout, c.undoDiff(plan)); err != nil || c.dryRun {
 		return err
 	}
-	question := fmt.Sprintf("This puts %s back as of rev %d.", countFiles(len(plan)), d.Rev)
+	question := fmt.Sprintf("This puts %s back as of rev %d.", console.Count(len(plan), "file"), d.Rev)
 	if err := c.Confirm(ctx, []string{question}, "nothing was changed"); err != nil {
 		return err
 	}
 	if err := c.limited(ctx, func(ctx context.Context) error { return c.applyUndo(ctx, cl, plan) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stderr, "%s put back as of rev %d.\n", countFiles(len(plan)), d.Rev)
+	fmt.Fprintf(c.Stderr, "%s put back as of rev %d.\n", console.Count(len(plan), "file"), d.Rev)
 	return nil
-}
-
-func countFiles(n int) string {
-	if n == 1 {
-		return "1 file"
-	}
-	return fmt.Sprintf("%d files", n)
 }
 
 // undoSelection returns the files that the first argument names.

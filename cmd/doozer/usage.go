@@ -26,7 +26,8 @@ Environment:
   DOOZER_URI       the cluster, unless -a is given
   DOOZER_BOOT_URI  the DzNS, unless -b is given
   DOOZER_JOURNAL   the journal for log and undo, unless -journal is given
-  DOOZER_RWSECRET  the secret, as for doozerd, unless the URI has one; or else DOOZER_ROSECRET
+  DOOZER_RWSECRET  the administrator's secret, unless the URI has a secret or a token
+  DOOZER_ROSECRET  the reading secret, unless the URI has one or the server accepts DOOZER_RWSECRET
   DOOZER_TLSCA     the value of -tlsca; so each option for TLS has a variable
 A URI is 'HOST:PORT,HOST:PORT&sk=SECRET', or in full 'doozer:?ca=HOST:PORT&ca=HOST:PORT&sk=SECRET'.
 The shell needs the quotes. For a server of this host, 'sk=SECRET' is enough.

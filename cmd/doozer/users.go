@@ -22,8 +22,8 @@ func grantCommand() command {
 		summary: "let a user read or write below some paths; print its token",
 		help: `Lets USER read below each path of -read, and read and write below each path of -write. A path
 includes the keys of etcd that look like it. With -admin, USER is an administrator: it may do all
-that the secret for writing allows to a client, under its own name. etcd's clients know this right
-as the role root. Only administrators and the secret for writing can run grant.
+that the administrator's secret allows to a client, under its own name. etcd's clients know this
+right as the role root. grant needs the administrator's secret, or the token of an administrator.
 
 For a new user, it prints a token, which goes where a secret goes: 'HOST:PORT&sk=TOKEN'. The
 token cannot be shown again. -new-token replaces it at once. With -keep-old, the old token stays
@@ -31,9 +31,7 @@ valid for that time, so that programs can change over. A user has at most one ol
 -cert, a verified client certificate whose common name is USER is enough, and a new user gets no
 token.
 
-An existing user keeps its token and its other paths. All servers need release 1.3.0 or later,
-and servers of earlier releases cannot join while there are users. -admin and -keep-old need
-release 1.4.0.`,
+An existing user keeps its token and its other paths.`,
 		example: "$ doozer grant billing -write /billing -read /shared\nbilling-6JXN4QWZLK3T7RBHVD2MYCPA5E",
 		options: []string{"read", "write", "admin", "cert", "new-token", "keep-old", "json"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.grant) },
@@ -63,8 +61,8 @@ func usersCommand() command {
 		name:    "users",
 		summary: "list the users and their rights",
 		help: `Prints a line for each user: its name, how it proves who it is, and the paths that it may read
-and write. Roles are those of etcd: "etcdctl role get" shows them. Only administrators and the
-secret for writing can run users.`,
+and write. Roles are those of etcd: "etcdctl role get" shows them. The command needs the
+administrator's secret, or the token of an administrator.`,
 		example: "$ doozer users\nbilling  token  write /billing, read /shared",
 		options: []string{"json"},
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.users) },
@@ -85,7 +83,7 @@ func explainUsers(err error) error {
 	case errors.Is(err, client.ErrBadPath):
 		return errors.New("this server has no users: it needs release 1.3.0 or later")
 	case errors.Is(err, client.ErrPermission):
-		return console.Advise(err, "Only an administrator or the secret for writing, DOOZER_RWSECRET, manages users.")
+		return console.Advise(err, "To manage users, use the administrator's secret, DOOZER_RWSECRET, or the token of an administrator.")
 	}
 	return err
 }

@@ -250,8 +250,8 @@ It is no error if there are none. If the command fails, repeat it to delete the 
 
 With -n, it only prints what it would delete. It never deletes /ctl, which belongs to
 the servers. On a terminal, it asks before it deletes more than 10 files. Then it says on standard
-error how to get them back. The servers have them for the next 2000 changes, by default. A backup
-and a journal have them for longer.`,
+error how to get them back. By default, undo finds them for 30 days if the servers keep journals,
+and otherwise for the next 2000 changes.`,
 		example: `$ doozer del -r -n /config
 del /config/app.conf
 $ doozer del -r /config`,

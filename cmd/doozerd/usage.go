@@ -43,27 +43,27 @@ default port is in use, there is no WebView. An address that is given with -w mu
 
 Environment:
   DOOZER_BOOT_URI       default of -b
-  DOOZER_RWSECRET       clients need this secret to write
-  DOOZER_ROSECRET       clients need this secret or DOOZER_RWSECRET to read, also in
-                        the WebView
-  DOOZER_PEERSECRET     members prove this secret to each other (default:
+  DOOZER_RWSECRET       the administrator's secret: clients need it, or a token, to write
+  DOOZER_ROSECRET       the reading secret: with it set, reading needs a secret or a token, too
+  DOOZER_PEERSECRET     the members' secret: members prove it to each other (default:
                         DOOZER_RWSECRET)
 While you change a secret, set its variable to NEW` + daemon.OrOther + `OLD: both are accepted.
 
 Examples:
   doozerd -l 127.0.0.1:8046 -w 127.0.0.1:8000
-  doozerd -l A:8046 -a A:8046 -a B:8046 -a C:8046 -journal FILE   (one of three hosts)
+  doozerd -l A:8046 -a A:8046 -a B:8046 -a C:8046 -journal FILE -durable   (one of three hosts)
 
-Jobs of an operator, on one host after the other. Before the next one, doozer status must exit with 0:
-  Survive a power cut  all data is in memory, so always start doozerd with -journal FILE, on each
-                       host. -durable saves the last second, too
-  Replace a host       start doozerd on the new one, and change the list of -a on all hosts
-  Upgrade              restart doozerd with the new program
-  Add a secret         restart with DOOZER_RWSECRET=NEW` + daemon.OrNone + `. When all clients have it,
-                       as in DOOZER_URI='HOST:PORT&sk=NEW': NEW
-  Introduce TLS        make certificates as in run.md, and restart with -tlscert, -tlskey, -tlsca and
-                       -tlsplain. When all clients use TLS: without -tlsplain
-  Collect metrics      let Prometheus read http://HOST:` + daemon.DefaultWebPort + `/metrics. With TLS and DOOZER_ROSECRET:
+Jobs of an operator. Restart one host at a time, and wait until doozer status exits with 0:
+  Survive a power cut  Start doozerd with -journal FILE -durable on each host. Without -durable, the
+                       last 0.2 seconds can be lost. Without a journal, all data is lost
+  Replace a host       Start doozerd on the new host with the new -a list. Then run
+                       doozer member replace OLD NEW, and stop the old host
+  Upgrade              Restart doozerd with the new program: see upgrade.md
+  Add a secret         Restart with DOOZER_RWSECRET=NEW` + daemon.OrNone + `. Give it to the clients, as in
+                       DOOZER_URI='HOST:PORT&sk=NEW'. Then restart with DOOZER_RWSECRET=NEW
+  Introduce TLS        Make certificates as in run.md, and restart with -tlscert, -tlskey, -tlsca and
+                       -tlsplain. When all clients use TLS, restart without -tlsplain
+  Collect metrics      Let Prometheus read http://HOST:` + daemon.DefaultWebPort + `/metrics. With TLS and DOOZER_ROSECRET:
                          {job_name: doozerd, static_configs: [{targets: ['HOST:` + daemon.DefaultWebPort + `']}], scheme: https,
                          tls_config: {ca_file: ca.pem}, basic_auth: {username: any, password: SECRET}}
 

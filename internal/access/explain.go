@@ -63,7 +63,7 @@ func (c *Caller) Why(action string) string {
 	case c.user != "" && c.proof != byCertificate:
 		return "the token or password of user " + name + " was replaced or revoked"
 	case c.level == Reader:
-		return "the secret for reading gives no right to " + action
+		return "the reading secret gives no right to " + action
 	case c.user != "":
 		return "no user " + name + " signs in by certificate, and no secret or token was sent"
 	}

@@ -236,7 +236,7 @@ func TestRefusalSaysWhy(t *testing.T) {
 		{token, "GET", "/billing/missing", "user a.team has no right to read this"},
 		{token, "GET", "/etcd/kv/:billing:file", "user a.team has no right to read this"},
 		{token, "PUT", "/shared/file", "user a.team has no right to write this"},
-		{"ro", "PUT", "/shared/file", "the secret for reading gives no right to write this"},
+		{"ro", "PUT", "/shared/file", "the reading secret gives no right to write this"},
 		{token, "GET", access.UserPath("a.team"), "user a.team has no right to read this"},
 		{wrongToken, "ACCESS", "/a", "the token of user nobody is wrong, or was replaced or revoked"},
 		{"half-of-a-secret", "ACCESS", "/a", "the secret is wrong"},

@@ -145,7 +145,7 @@ func CheckName(name string) error {
 func (u *User) Validate() error {
 	switch {
 	case u.Name == AdminName:
-		return fmt.Errorf("the name %s is reserved for the secret for writing", AdminName)
+		return fmt.Errorf("the name %s is reserved for the administrator's secret", AdminName)
 	case len(u.Roles) > MaxRoles:
 		return fmt.Errorf("a user can have %d roles", MaxRoles)
 	}

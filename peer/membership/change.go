@@ -97,7 +97,7 @@ func (c *Controller) CheckChange(ch Change) error {
 	case voters > consensus.MaxVoters:
 		return fmt.Errorf("there can be only %d voters", consensus.MaxVoters)
 	case ch.Add != "" && !c.answers(c.roster.newestAt(ch.Add)):
-		return Pending(fmt.Sprintf("%s to join: start doozerd there, with this address in -l", Printable(ch.Add)))
+		return Pending(fmt.Sprintf("%s to join: it is still fetching the data, or doozerd must be started there with this address in -l", Printable(ch.Add)))
 	case live < majority(voters):
 		return fmt.Errorf("only %d of the remaining %d voters answer, which is no quorum: repair or remove the others first", live, voters)
 	}

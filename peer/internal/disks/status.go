@@ -94,7 +94,7 @@ func (t *Tracker) addReadOnlyJournals(s *membership.Status) {
 		}
 		text := "the disk of " + membership.Printable(member.Addr) + " does not count, because its journal has no write access"
 		s.Add(membership.Problem{Text: text, Steps: []membership.Step{
-			{Text: "give doozer journal the read-write secret there, or stop it and start doozerd with -journal"},
+			{Text: "give doozer journal the administrator's secret there, or stop it and start doozerd with -journal"},
 		}})
 	}
 }

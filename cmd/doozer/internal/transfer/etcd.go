@@ -324,11 +324,12 @@ func (im *etcdImporter) verify(ctx context.Context, cl *client.Client) error {
 		return err
 	}
 	if len(others) > 0 {
-		im.Console.Warn("%v", named(others).Err(fmt.Sprintf("%d keys are only in the cluster, and stay unless -delete is given", len(others))))
+		im.Console.Warn("%v", named(others).Err("only the cluster has "+console.Count(len(others), "key")+", which -delete would delete"))
 	}
 	im.warnOfPasswords()
-	return im.Console.Show(im.Console.Stdout, fmt.Appendf(nil, "the cluster has the %d keys of revision %d, %d leases, %d users and %d roles\n",
-		len(keys), revision, len(im.leases), len(im.accounts.users), len(im.accounts.roles)))
+	return im.Console.Show(im.Console.Stdout, fmt.Appendf(nil, "the cluster has the %s of revision %d, %s, %s and %s\n",
+		console.Count(len(keys), "key"), revision, console.Count(len(im.leases), "lease"),
+		console.Count(len(im.accounts.users), "user"), console.Count(len(im.accounts.roles), "role")))
 }
 
 // compareKeys returns the paths of the keys that were not copied as the source has them now, and of those that the import

@@ -40,7 +40,7 @@ func (im *etcdImporter) checkCluster(ctx context.Context, cl *client.Client) err
 	body, _, err := cl.Get(ctx, wire.UsersPath, client.Now)
 	switch {
 	case errors.Is(err, client.ErrPermission):
-		return console.Advise(err, "Only an administrator or the secret for writing, DOOZER_RWSECRET, imports a running etcd.")
+		return console.Advise(err, "To import a running etcd, use the administrator's secret, DOOZER_RWSECRET, or the token of an administrator.")
 	case err != nil && !errors.Is(err, client.ErrBadPath):
 		return err
 	case err != nil || json.Unmarshal(body, &info) != nil || !info.Administrators:

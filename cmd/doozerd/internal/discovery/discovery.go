@@ -55,7 +55,7 @@ func Find(ctx context.Context, c Config) (attach []string, byDzNS bool, err erro
 	member, err := (&bootstrap{Config: c}).run(ctx)
 	switch {
 	case errors.Is(err, client.ErrPermission):
-		return nil, false, fmt.Errorf("-b: %w: add the DzNS's secret for writing to the uri: &sk=SECRET", err)
+		return nil, false, fmt.Errorf("-b: %w: add the administrator's secret of the DzNS to the uri: &sk=SECRET", err)
 	case errors.Is(err, client.ErrReadOnly):
 		return nil, false, fmt.Errorf("-b: %w: give the addresses of its voters, too", err)
 	case err != nil:

@@ -229,7 +229,7 @@ func TestEtcdMovesByTheManual(t *testing.T) {
 			_, _ = source.Txn(ctx).Then(clientv3.OpPut("/app/1/1", "late"), clientv3.OpDelete("/app/2/2")).Commit() // the import shows the result
 		}
 	})), "2 keys differ", `"/app/1/1"`, `"/app/2/2"`)
-	s.sh(true, copyAll, "20003 keys", "3 leases, 2 users and 1 roles", "passwords", "app, root", "1 keys are only in the cluster")
+	s.sh(true, copyAll, "20003 keys", "3 leases, 2 users and 1 role\n", "passwords", "app, root", "only the cluster has 1 key,")
 	s.sh(true, strings.Replace(copyAll, "import", "import -delete", 1))
 	assert.T(t, s.dump(source) == s.dump(target), "the keys differ")
 
