@@ -45,6 +45,7 @@ type diskReport struct {
 	disk   string
 	stored int64
 	at     time.Duration
+	since  time.Duration // when this disk first reported from the address
 }
 
 // maxDiskReports is for how many hosts a member keeps a report.
@@ -192,7 +193,11 @@ func (t *Tracker) awaitsOriginal(d ctl.Disk) bool {
 	if t.record.HasQuorum(func(d ctl.Disk) bool { return t.diskAt(d.Addr) == d.ID }) {
 		wait = spareCopyWait
 	}
-	return t.now-t.progress.reports[d.Addr].at < wait
+	r := t.progress.reports[d.Addr]
+	if r.disk != d.ID { // the reports of another disk must not prolong the wait
+		return t.now-r.since < wait
+	}
+	return t.now-r.at < wait
 }
 
 // missesReports reports whether a report may have been lost. The answers to a round repeat them.
@@ -232,10 +237,10 @@ func (t *Tracker) takeReport(r *codec.Confirmation) {
 		return
 	}
 	if before.disk == r.Disk {
-		p.reports[r.Host] = diskReport{r.Disk, max(r.Stored, before.stored), t.now}
+		p.reports[r.Host] = diskReport{r.Disk, max(r.Stored, before.stored), t.now, before.since}
 		return
 	}
-	p.reports[r.Host] = diskReport{r.Disk, r.Stored, t.now}
+	p.reports[r.Host] = diskReport{r.Disk, r.Stored, t.now, t.now}
 	t.findMoved()
 	t.changes++
 	t.review.at, t.journals.sharedAt = 0, -ShareInterval

@@ -131,3 +131,19 @@ func TestDiskMovesToTheAddressOfALostOne(t *testing.T) {
 	got := v.withNewAddrs([]ctl.Disk{{ID: "LOST", Addr: "A:1"}, {ID: "B", Addr: "B:1"}})
 	assert.Equal(t, []ctl.Disk{{ID: "LOST", Addr: "B:1"}, {ID: "B", Addr: "A:1"}}, got)
 }
+
+// The reports of each disk made the member wait longer for the original of the other one, so nothing was ever committed.
+func TestExchangedDisksCount(t *testing.T) {
+	v := newVoter()
+	v.Config.Hosts = []string{"a:1", "b:1", "c:1"}
+	rev := v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
+	for _, now := range []time.Duration{time.Second, 2 * time.Second, time.Second + neededCopyWait} {
+		assert.Equal(t, int64(0), v.NextCommit(), now)
+		v.SetTime(now, now)
+		for host, disk := range map[string]string{"a:1": "a", "b:1": "c", "c:1": "b"} {
+			v.takeReport(&codec.Confirmation{Host: host, Disk: disk, Stored: rev})
+		}
+		v.findMoved()
+	}
+	assert.Equal(t, rev, v.NextCommit())
+}
