@@ -107,3 +107,15 @@ func TestHealedNetworkNeedsNoNewEpoch(t *testing.T) {
 	a.Works, b.Works = true, true
 	assert.Equal(t, "", run(a, b))
 }
+
+// The host forgot the salvaged one every two seconds, and then took the former record for the newest data.
+func TestEmptyHostStaysInTheAssemblyAfterASalvage(t *testing.T) {
+	salvaged, empty, former := inEpoch(seeker("A", 0, ""), "SALVAGED", 256, 5), seeker("B", 0, ""), seeker("C", 5, "ABC")
+	salvaged.Role, salvaged.Disk = Assembler, ""
+	empty.Role, empty.Disk, empty.Data.Cluster = Assembler, "", ""
+	run(salvaged, empty, former)
+	assert.Equal(t, Assembler, former.Role)
+	empty.did = Wait
+	run(salvaged, empty, former)
+	assert.Equal(t, []any{Assembler, Wait}, []any{empty.Role, empty.did})
+}

@@ -150,7 +150,13 @@ func (m *Machine) observe(l Local) {
 	s.Member, s.Open = l.Role == Member, l.Open && Of(s.Rev) == s.Promised
 	s.Shown = l.Role == Seeker && s.Leader != "" && l.Shown == s.Promised
 	s.Ready = l.Role == Seeker && !l.Busy || s.Member && m.isStalled()
-	s.Asks = s.Ready || l.Role == Seeker || l.Role == Assembler && s.record.Continues()
+	s.Asks = s.Ready || l.Role == Seeker || l.Role == Assembler && m.isNeededByOthers()
+}
+
+// isNeededByOthers reports whether others must keep hearing this assembler. A host with an empty disk that forgets a forced
+// successor, and hears the former record, leaves the assembly.
+func (m *Machine) isNeededByOthers() bool {
+	return m.self.record.Continues() || m.self.Cluster != "" && m.HearsRecord()
 }
 
 // setOwnData keeps the committed rev of the former epoch until the next one has its own.
