@@ -6,6 +6,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/hooks"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer/internal/disks"
@@ -21,11 +22,19 @@ func (n *Node) CleanStop() (diskmark.CleanStop, bool) {
 	if n.Close() != nil {
 		return diskmark.CleanStop{}, false
 	}
-	s, ok := n.stage.(*running)
+	return n.cleanStop()
+}
+
+func init() {
+	hooks.CleanStop = func(stepper any) (diskmark.CleanStop, bool) { return stepper.(*Stepper).cleanStop() }
+}
+
+func (d *driver) cleanStop() (diskmark.CleanStop, bool) {
+	s, ok := d.stage.(*running)
 	if !ok || !s.core.decidesAlone() || !s.core.hasLevel3() || s.core.disks.Commits() {
 		return diskmark.CleanStop{}, false
 	}
-	return diskmark.CleanStop{Cluster: s.core.cluster, LastChange: s.core.disks.LastChange(), Rev: n.store.Snapshot().Rev()}, true
+	return diskmark.CleanStop{Cluster: s.core.cluster, LastChange: s.core.disks.LastChange(), Rev: d.store.Snapshot().Rev()}, true
 }
 
 // decidesAlone reports whether no other process votes on any instance that this node has not applied.

@@ -23,7 +23,7 @@ const module = "github.com/ha/doozerd/"
 var mayImport = map[string]string{
 	"cmd/doozerd":                "server client store internal/logbuf internal/version cmd/doozerd/internal/daemon internal/memory internal/duration",
 	"cmd/doozer":                 "client peer/membership store internal/journal/salvage cmd/doozer/internal/archive cmd/doozer/internal/console cmd/doozer/internal/input cmd/doozer/internal/job cmd/doozer/internal/leased cmd/doozer/internal/oneprocessor cmd/doozer/internal/parallel cmd/doozer/internal/paths cmd/doozer/internal/render cmd/doozer/internal/shell cmd/doozer/internal/transfer internal/journal internal/journal/recorder internal/secret internal/socket internal/version internal/wire internal/resume cmd/doozer/internal/foreign internal/undo internal/etcd/etcdfile internal/access internal/memory cmd/doozer/internal/etcdsource internal/past internal/past/history internal/duration",
-	"peer":                       "internal/successor peer/bootstrap peer/codec peer/internal/disks peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark peer/internal/epoch peer/internal/flow peer/internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
+	"peer":                       "internal/hooks internal/successor peer/bootstrap peer/codec peer/internal/disks peer/link peer/membership peer/session consensus store internal/boottime internal/logbuf internal/wire internal/version internal/ctl internal/journal/diskmark peer/internal/epoch peer/internal/flow peer/internal/recovery internal/access internal/memory internal/etcd/etcdfile internal/keyspace internal/health internal/journal",
 	"peer/session":               "peer/codec store internal/ctl internal/keyspace",
 	"peer/bootstrap":             "peer/codec peer/link store internal/ctl peer/internal/recovery",
 	"peer/codec":                 "consensus store internal/ctl peer/internal/flow internal/wire internal/keyspace",
@@ -41,11 +41,12 @@ var mayImport = map[string]string{
 	"internal/wire":              "",
 	"internal/version":           "",
 	"internal/test/e2e":          "internal/test/reaper",
-	"internal/test/sim":          "peer consensus peer/codec peer/link peer/session store internal/ctl internal/journal internal/journal/diskmark internal/keyspace internal/memory",
+	"internal/test/sim":          "peer consensus peer/codec peer/link peer/session store internal/ctl internal/journal internal/journal/diskmark internal/keyspace internal/memory internal/hooks internal/journal/salvage",
 
 	"internal/access":             "store internal/ctl internal/etcd/etcdfile internal/keyspace",
 	"internal/keyspace":           "",
 	"internal/boottime":           "",
+	"internal/hooks":              "internal/journal/diskmark",
 	"internal/health":             "",
 	"internal/duration":           "",
 	"internal/journal":            "store internal/ctl internal/keyspace",

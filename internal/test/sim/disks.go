@@ -26,12 +26,13 @@ type journal struct {
 	tree     *store.Snapshot
 	time     time.Time // of the last event
 	logIndex uint64
+	isBackup bool
 }
 
 // journalOf returns what a journal has that follows n now.
 func journalOf(n *node) *journal {
 	last := n.core.Store().Last()
-	j := &journal{n.core.Cluster(), n.tree(), last.Time, last.LogIndex}
+	j := &journal{cluster: n.core.Cluster(), tree: n.tree(), time: last.Time, logIndex: last.LogIndex}
 	if j.time.IsZero() {
 		j.time = beginning.Add(n.memberSince)
 	}
@@ -63,7 +64,7 @@ func (d *disks) read(n *node) *peer.Recovery {
 }
 
 func (n *node) recoveryOf(j *journal, now time.Time) *peer.Recovery {
-	shown := codec.Journal{Cluster: j.cluster, Rev: j.tree.Rev(), Time: j.time.UnixMilli(), LogIndex: j.logIndex}
+	shown := codec.Journal{Cluster: j.cluster, Rev: j.tree.Rev(), Time: j.time.UnixMilli(), LogIndex: j.logIndex, Backup: j.isBackup}
 	r, err := peer.NewRecovery(shown, clusterID, now, func(yield func(store.Event, error) bool) {
 		for e := range j.tree.Files(0) {
 			if !yield(e, nil) {

@@ -98,7 +98,7 @@ func (c *epochClient) readLatest(p *process) {
 // readAgain checks that an old rev still has the same file.
 func (c *epochClient) readAgain(p *process) {
 	rev, now, path := c.known.Rev(), p.view().Snapshot().Rev(), c.w.randomPath()
-	if now < rev {
+	if now < rev || rev < c.jumpedTo {
 		return
 	}
 	if epochOf(now) > epochOf(rev) {
@@ -127,7 +127,10 @@ func (v *epochWatch) keepWatching() {
 }
 
 func (v *epochWatch) moveTo(p *process) {
-	if p == nil || p.shown < v.last {
+	if p != nil && v.after < v.jumpedTo && v.seen.log != nil && p.shown >= v.seen.rev {
+		v.beginAgain(p)
+	}
+	if p == nil || p.shown < v.last || v.after < v.jumpedTo {
 		return
 	}
 	if v.watcher != nil {
@@ -140,7 +143,7 @@ func (v *epochWatch) moveTo(p *process) {
 }
 
 func (v *epochWatch) receive(events []store.Event, err error) {
-	if err != nil {
+	if err != nil && !v.mayJump {
 		v.w.fail("the watch of %v after rev %d ends at %v: %v", v.glob, v.last, v.server, err)
 	}
 	for _, e := range events {

@@ -19,6 +19,7 @@ import (
 // A disk has what was synced.
 type disk struct {
 	mark         diskmark.Mark
+	cleanStop    diskmark.CleanStop
 	journal      *segment      // or nil
 	syncTime     time.Duration // at most
 	stalledUntil time.Duration
@@ -66,6 +67,8 @@ type process struct {
 	leftTree       *store.Snapshot
 	loaded         *segment
 	loadedFor      int64
+	offered        *segment // to an assembly
+	source         *process // of the data of the cluster that it has founded with others, or nil
 	shown, checked int64
 }
 
@@ -190,17 +193,31 @@ func (p *process) Raise(least int64) error {
 // readForAssembly reads the journal for a recovery without epochs.
 func (p *process) readForAssembly() <-chan peer.JournalResult {
 	result := make(chan peer.JournalResult, 1)
-	p.onDisk(func() {
-		j := p.disk.journal
-		if j == nil {
-			result <- peer.JournalResult{}
-			return
-		}
-		r := p.recoveryOf(&journal{cluster: j.cluster, tree: j.tree, time: beginning}, beginning.Add(p.w.now))
-		if r != nil && !j.isDamaged && p.disk.mark.Host == p.addr {
-			r.Disk, p.isHeld, p.unread = p, true, result
-		}
-		result <- peer.JournalResult{Recovery: r}
-	})
+	read := func() {
+		p.onDisk(func() { result <- peer.JournalResult{Recovery: p.readRecovery(result)} })
+	}
+	if p.w.plan.durable {
+		read()
+	} else {
+		p.w.after(quietTime, read)
+	}
 	return result
+}
+
+// readRecovery returns the data of the journal, or nil. It holds a disk that counts until the result is read or given up.
+func (p *process) readRecovery(result chan peer.JournalResult) *peer.Recovery {
+	j := p.disk.journal
+	if j == nil {
+		return nil
+	}
+	r := p.recoveryOf(&journal{cluster: j.cluster, tree: j.tree, time: beginning, logIndex: j.logIndex, isBackup: j.isBackup}, beginning.Add(p.w.now))
+	if r == nil {
+		return nil
+	}
+	p.offered = j
+	p.useCleanStop(r, j)
+	if !j.isDamaged && p.disk.mark.Host == p.addr {
+		r.Disk, p.isHeld, p.unread = p, true, result
+	}
+	return r
 }

@@ -104,6 +104,12 @@ func (d *epochs) kill(h *host) {
 	}
 }
 
+func (d *epochs) killAll() {
+	for _, h := range d.allHosts() {
+		d.kill(h)
+	}
+}
+
 // crash kills some hosts, which lose what they have not synced. They return in any order.
 func (d *epochs) crash(hosts []*host) {
 	for _, h := range hosts {

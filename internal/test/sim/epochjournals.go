@@ -22,7 +22,9 @@ type segment struct {
 	events         []store.Event
 	tree           *store.Snapshot // after them
 	committed      int64
+	logIndex       uint64
 	isDamaged      bool
+	isBackup       bool
 }
 
 func (j *segment) lastChange() int64 {
@@ -42,7 +44,7 @@ func (p *process) record() {
 		return
 	}
 	j, cluster, applied := p.disk.journal, p.core.Cluster(), p.tree().Rev()
-	isCurrent := p.disk.isIntact() && j.cluster == cluster && j.tree.Rev() >= p.lastChange()
+	isCurrent := p.hasRecordedAll()
 	switch {
 	case isCurrent && p.w.now-p.reportedAt < time.Second:
 		return
@@ -66,6 +68,11 @@ func (p *process) record() {
 			p.report(stored, cluster)
 		}
 	})
+}
+
+func (p *process) hasRecordedAll() bool {
+	j := p.disk.journal
+	return p.disk.isIntact() && j.cluster == p.core.Cluster() && j.tree.Rev() >= p.lastChange()
 }
 
 // lastChange returns the newest rev that the node has applied, pulses apart.
@@ -92,10 +99,12 @@ func (p *process) nextSegment() *segment {
 		} else if events, ok := p.eventsAfter(j.tree.Rev()); ok {
 			next := *j
 			next.cluster, next.events, next.tree = cluster, slices.Concat(j.events, events), tree
+			next.logIndex = applied.Last().LogIndex
 			return &next
 		}
 	}
-	return &segment{first: cluster, cluster: cluster, state: tree, tree: tree, past: applied.UndoLog(tree.Rev(), store.MaxUndoChanges, store.MaxUndoBytes)}
+	past := applied.UndoLog(tree.Rev(), store.MaxUndoChanges, store.MaxUndoBytes)
+	return &segment{first: cluster, cluster: cluster, state: tree, tree: tree, past: past, logIndex: applied.Last().LogIndex}
 }
 
 func (p *process) spansEpochs(j *segment) bool {
@@ -115,7 +124,8 @@ func (p *process) eventsAfter(rev int64) (events []store.Event, ok bool) {
 
 func (p *process) publish(j *segment) {
 	k := p.disk
-	if !k.isIntact() && k.mark.ID != "" {
+	isOfLostCluster := k.isIntact() && k.journal.tree.Rev() < p.drill.jumpedTo
+	if (!k.isIntact() || isOfLostCluster) && k.mark.ID != "" {
 		k.mark.ID = p.drill.newID()
 	}
 	if k.journal == nil || epochOf(k.journal.tree.Rev()) < epochOf(j.tree.Rev()) {
@@ -176,6 +186,10 @@ func (p *process) prefixOf(j *segment, rev int64) *segment {
 	loaded, prefix := p.load(j, rev, j.tree), *j
 	prefix.events = slices.DeleteFunc(slices.Clone(j.events), func(e store.Event) bool { return e.Rev > rev })
 	prefix.cluster, prefix.tree, prefix.committed = loaded.End.Cluster, loaded.Tree.Snapshot(), min(j.committed, rev)
+	prefix.logIndex = 0
+	if n := len(prefix.events); n > 0 {
+		prefix.logIndex = prefix.events[n-1].LogIndex
+	}
 	return &prefix
 }
 

@@ -12,6 +12,9 @@ import (
 // checkStored checks that a power cut at this moment could not take a position back, whichever hosts return first. So a
 // run need not have that power cut.
 func (d *epochs) checkStored(what string, at position) {
+	if !d.w.plan.durable {
+		return
+	}
 	hosts := slices.DeleteFunc(append(d.allHosts(), d.unplugged...), func(h *host) bool { return !h.disk.isIntact() })
 	hosts = withoutOutdatedClones(hosts)
 	for _, newest := range hosts {

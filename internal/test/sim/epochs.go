@@ -29,11 +29,25 @@ const (
 )
 
 func (p *plan) planEpochs(r *rand.Rand) {
-	if r.IntN(epochsShare) > 0 {
-		return
+	if r.IntN(epochsShare) == 0 {
+		p.becomeJournaled("epochs", r)
 	}
+}
+
+// journaledDrills have hosts whose journals are in the real format, and a ledger as their checker. The values are their stages.
+var journaledDrills = map[string]func(*epochs) []func(){
+	"epochs": func(d *epochs) []func() {
+		return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.drillOnCopies, d.checkRun}
+	},
+	"salvage": func(d *epochs) []func() {
+		return []func(){d.found, d.suffer, d.endFaults, d.resumeWithAll, d.loseQuorum, d.salvage, d.checkRun}
+	},
+	"clean-stop": func(d *epochs) []func() { return []func(){d.found, d.stopCleanly, d.checkRun} },
+}
+
+func (p *plan) becomeJournaled(drill string, r *rand.Rand) {
 	*p = plan{
-		drill: "epochs", durable: true, level3: r.IntN(8) > 0, observers: pick(r, 0, 0, 0, 0, 0, 1), etcdKeys: r.IntN(2) == 0, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
+		drill: drill, isJournaled: true, durable: true, level3: r.IntN(8) > 0, observers: pick(r, 0, 0, 0, 0, 0, 1), etcdKeys: r.IntN(2) == 0, voters: pick(r, 1, 3, 3, 3, 3, 3, 3, 5), ns: r.IntN(2) == 0,
 		window: pick(r, 16, 16, 16, 64, 64, 1024), retain: pick(r, 16, 4096), inFlight: pick(r, 1, 8), fillDelay: fill, history: 2000,
 		pulse: 3 * time.Second, timeout: pick(r, shortTimeout, time.Minute), writeTimeout: pick(r, 1500*time.Millisecond, 5*time.Second),
 		clients: 2, keys: 3, think: 800 * time.Millisecond, lockers: 2,
@@ -85,7 +99,7 @@ func (h *host) String() string { return h.addr }
 func (w *world) epochStages() []func() {
 	d := &epochs{ledger: newLedger(w), r: w.syncRand, cuts: map[[2]*host]int{}, ambushes: map[moment]func(*host){}}
 	w.epochs, d.promises = d, map[int64][]*host{}
-	return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.drillOnCopies, d.checkRun}
+	return journaledDrills[w.plan.drill](d)
 }
 
 func (d *epochs) newHost() *host { return &host{addr: d.w.newAddr(), disk: d.newDisk()} }
@@ -123,9 +137,10 @@ func (d *epochs) equip(n *node, c *peer.Config, s *peer.Surroundings) {
 	h := hosts[slices.Index(addrsOf(hosts), n.addr)]
 	p := &process{node: n, drill: d, host: h, disk: h.disk, logs: map[int64]*epochLog{}}
 	h.process, n.process = p, p
-	s.NewID, p.isRecordedOutside = d.newID, d.r.IntN(8) == 0
+	s.NewID = d.newID
+	p.isRecordedOutside = d.r.IntN(8) == 0 && c.Durable // a daemon records a clean stop only for its own journal
 	if p.hasDisk = !slices.Contains(d.guests, h); p.hasDisk {
-		c.Durable, c.Hosts, c.Journal = !h.withoutFlag, n.attach, "journal"
+		c.Durable, c.Hosts, c.Journal = c.Durable && !h.withoutFlag, n.attach, "journal"
 		s.Storage, s.Go, s.ReadJournal = p, p.onDisk, p.readForAssembly
 	}
 }
@@ -192,12 +207,16 @@ func unless(holds bool, format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
+func (d *epochs) startLoad() {
+	d.w.loadEnd = d.w.now + d.w.plan.faultTime
+	d.startClients()
+	d.w.startLockers()
+	d.w.writeKeys()
+}
+
 func (d *epochs) suffer() {
 	w := d.w
-	w.loadEnd = w.now + w.plan.faultTime
-	d.startClients()
-	w.startLockers()
-	w.writeKeys()
+	d.startLoad()
 	if len(d.hosts) > 1 && d.r.IntN(4) == 0 {
 		d.hosts[0].withoutFlag = true
 	}
@@ -279,6 +298,11 @@ func (d *epochs) awaitService(goal string) {
 		}
 		return unless(d.lockedAt > since || d.wasSuspended, "nobody gets the lock")
 	})
+}
+
+func (d *epochs) awaitWrite(goal string) {
+	since := d.w.now
+	d.await(goal, func() string { return unless(d.wroteAt > since, "no write succeeds") })
 }
 
 func (d *epochs) resumeWithAll() {

@@ -7,26 +7,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// epochSeeds returns the first seeds of the drill "epochs".
-func epochSeeds(count int) (seeds []uint64) {
-	for seed := uint64(firstSeed); len(seeds) < count; seed++ {
-		if newWorld(seed, nil).plan.drill == "epochs" {
-			seeds = append(seeds, seed)
-		}
-	}
-	return seeds
-}
-
 // The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
 func TestEpochs(t *testing.T) {
-	happened := map[string]int{}
-	for _, seed := range epochSeeds(40) {
-		w := newWorld(seed, nil)
-		assert.Equal(t, nil, w.simulate().Err, seed)
-		for what, count := range w.traced {
-			happened[what] += count
-		}
-	}
+	happened := runDrill(t, "epochs", 40)
 	for _, what := range []string{
 		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
 		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
@@ -60,13 +43,13 @@ func TestVoterFromTheFormerEpochHasNotExited(t *testing.T) {
 }
 
 func TestEpochsAreReplayed(t *testing.T) {
-	for _, seed := range epochSeeds(3) {
+	for _, seed := range seedsOf("epochs", 3) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
 }
 
 func BenchmarkEpochs(b *testing.B) {
-	for _, seed := range epochSeeds(b.N) {
+	for _, seed := range seedsOf("epochs", b.N) {
 		if r := Run(seed, nil); r.Err != nil {
 			b.Errorf("seed %d: %v", seed, r.Err)
 		}

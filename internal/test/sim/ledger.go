@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A ledger is the checker of the drill "epochs". It looks at each process after each turn, and takes all that the process
+// A ledger is the checker of journaledDrills. It looks at each process after each turn, and takes all that the process
 // shows to clients as seen. It knows from which journal each epoch was loaded, and nothing of promises or quorums.
 type ledger struct {
 	w    *world
@@ -21,7 +21,15 @@ type ledger struct {
 
 	seen         position        // the newest change that any process has shown; the zero value before the first record
 	tree         *store.Snapshot // as of that
-	wasSuspended bool            // a recovery before the first record has suspended the locks
+	wasSuspended bool            // a recovery before the first record has suspended the locks, or a revision jump has
+
+	identity string // of the newest cluster
+	highest  int64  // rev that any process has shown
+
+	// See jumps.go.
+	mayJump  bool
+	jumpedTo int64           // the first rev after the last jump, or 0
+	salvaged *store.Snapshot // the tree from which the operator has made the next cluster, or nil
 }
 
 // An epochLog has what the members of one epoch have applied.
@@ -34,6 +42,8 @@ type epochLog struct {
 	start   fileSums
 	files   fileSums
 	changes []change // without pulses
+
+	stoppedBy string // the process that has recorded a clean stop, or ""
 }
 
 // A change is an event, and the checksum of all files after it.
@@ -138,11 +148,14 @@ func (g *ledger) observe(p *process) {
 		g.extend(l, p)
 		g.checkTree(p, l, tree)
 	}
-	if view := p.view().Snapshot(); p.serves() && view.Rev() != p.shown {
+	if f := p.stepper.Founding(); f != nil && f.Source != "" {
+		p.source = g.w.byID[f.Source].process
+	}
+	if view := p.view().Snapshot(); p.serves() && view.Rev() != p.shown && view.Rev() <= p.applied {
 		if view.Rev() < p.shown {
 			g.w.fail("%s shows rev %d after rev %d", p.id, view.Rev(), p.shown)
 		}
-		p.shown = view.Rev()
+		p.shown, g.highest = view.Rev(), max(g.highest, view.Rev())
 		g.see(p, view)
 	}
 }
@@ -162,12 +175,15 @@ func (g *ledger) begin(p *process) *epochLog {
 		}
 		g.w.check.checkKeys(p.node, l.cluster, l.first, source)
 		g.w.check.checkKeys(p.node, l.cluster, l.first, tree)
-		p.drill.checkPromised(source, l.first)
+		if g.w.plan.durable {
+			p.drill.checkPromised(source, l.first)
+		}
 		g.w.after(time.Millisecond, p.drill.probe)
 		p.drill.reach(epochBegun, p.host)
 	} else if g.seen.log != nil {
-		g.w.fail("%s founds %s by an assembly, though the cluster is durable", p.id, l.cluster)
+		g.jump(p, tree)
 	}
+	g.identity = p.core.Identity()
 	l.last, l.files = l.first, maps.Clone(l.start)
 	g.logs = append(g.logs, l)
 	g.checkLaterEpochs()
@@ -175,7 +191,7 @@ func (g *ledger) begin(p *process) *epochLog {
 }
 
 // sourceOf returns the data from which p has begun the epoch of a tree: its journal, or what it had applied. It returns
-// nil after an assembly.
+// nil after an assembly, unless the cluster tells clients that it is the same one.
 func (p *process) sourceOf(tree *store.Snapshot) (position, *store.Snapshot) {
 	switch j := p.loaded; {
 	case j != nil && epochOf(p.loadedFor) == epochOf(tree.Rev()):
@@ -183,6 +199,10 @@ func (p *process) sourceOf(tree *store.Snapshot) (position, *store.Snapshot) {
 	case p.leftTree != nil && recordOf(tree).Mode != "":
 		p.w.traced["an epoch begins from memory"]++
 		return p.left, p.leftTree
+	case !p.w.plan.durable && p.core.Identity() == p.drill.identity:
+		j = cmp.Or(p.source, p).offered
+		p.w.trace("%s continues after a clean stop", p.id)
+		return position{p.drill.logOf(j.cluster), j.tree.Rev()}, j.tree
 	}
 	return position{}, nil
 }
@@ -197,6 +217,9 @@ func (g *ledger) extend(l *epochLog, p *process) {
 	for _, e := range withoutPulses(events) {
 		if g.w.out != nil {
 			g.w.trace("%s applies %d.%d: %s", p.id, epochOf(e.Rev), e.Rev%store.LeapSize, eventString(e))
+		}
+		if l.stoppedBy != "" {
+			g.w.fail("%s applies rev %d after %s has recorded a clean stop", p.id, e.Rev, l.stoppedBy)
 		}
 		l.files.apply(&e)
 		l.changes = append(l.changes, change{e, l.files.total()})
@@ -223,7 +246,7 @@ func (g *ledger) checkTree(p *process, l *epochLog, tree *store.Snapshot) {
 	}
 	p.checked = want.Rev
 	g.w.check.checkKeys(p.node, l.cluster, want.Rev, tree)
-	if keys := tree.Keys(); g.tree != nil && keys != nil && keys.Compacted() > g.w.compactedTo {
+	if keys := tree.Keys(); g.seen.log != nil && l.first >= g.jumpedTo && keys != nil && keys.Compacted() > g.w.compactedTo {
 		g.w.fail("%s has lost the history of keys before revision %d", p.id, keys.Compacted())
 	}
 	sum := uint64(0)
@@ -240,7 +263,10 @@ func (g *ledger) checkTree(p *process, l *epochLog, tree *store.Snapshot) {
 // see notes that p shows a tree to its clients.
 func (g *ledger) see(p *process, view *store.Snapshot) {
 	l := p.logs[epochOf(view.Rev())]
-	if record, _ := view.Stat(ctl.QuorumPath); record == store.Missing {
+	if view.Rev() < g.jumpedTo { // p is one of the last members of a lost cluster
+		return
+	}
+	if record, _ := view.Stat(ctl.QuorumPath); record == store.Missing && g.w.plan.durable {
 		if g.seen.log != nil && view.Rev() > g.seen.rev {
 			g.w.fail("%s shows rev %d without the record", p.id, view.Rev())
 		}
@@ -259,8 +285,11 @@ func (g *ledger) see(p *process, view *store.Snapshot) {
 
 func (g *ledger) advance(to position, tree *store.Snapshot) {
 	switch {
-	case g.tree == nil:
-		g.wasSuspended, g.w.compactedTo = isSuspended(tree), tree.Keys().Compacted()
+	case g.seen.log == nil:
+		g.wasSuspended = isSuspended(tree)
+		if keys := tree.Keys(); keys != nil {
+			g.w.compactedTo = max(g.w.compactedTo, keys.Compacted())
+		}
 	case isSuspended(tree) && !g.wasSuspended:
 		g.w.fail("locks are suspended at rev %d", to.rev)
 	case to.log != g.seen.log && recordOf(tree).Identity != recordOf(g.tree).Identity:
@@ -284,7 +313,7 @@ func (g *ledger) checkLaterEpochs() {
 
 // checkHolder checks that nobody can see a lock as free while its holder relies on it.
 func (g *ledger) checkHolder(l *locker) {
-	if rev, _ := g.tree.Stat(lockPath); l.believes() && rev != l.lock {
+	if rev, _ := g.tree.Stat(lockPath); l.believes() && l.lock > g.jumpedTo && rev != l.lock {
 		g.w.fail("locker %d has the lock with rev %d, and others see rev %d there", l.number, l.lock, rev)
 	}
 }

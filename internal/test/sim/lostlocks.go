@@ -33,7 +33,7 @@ func (p *plan) planLostLocks(r *rand.Rand) {
 
 // keepsLock returns how often a client does something until it gives its lock back, on average.
 func (p *plan) keepsLock() int {
-	if p.drill == "lost-locks" || p.drill == "epochs" {
+	if p.drill == "lost-locks" || p.isJournaled {
 		return 5
 	}
 	return 40

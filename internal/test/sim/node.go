@@ -36,7 +36,7 @@ type node struct {
 	attach  []string // the addresses that it was started with
 	stepper *peer.Stepper
 	links   *links
-	process *process // in the drill "epochs"; otherwise nil
+	process *process // in journaledDrills; otherwise nil
 
 	core        *peer.Core         // nil until it founds or joins a cluster
 	founding    *codec.Founding    // what it founded, or nil

@@ -32,6 +32,7 @@ type plan struct {
 	assembles         bool // its first members found it, and know nothing but a host list
 	releases          bool // some hosts run the first release, and each restart changes that
 	durable           bool // an answer needs a quorum of the disk hosts
+	isJournaled       bool // see journaledDrills
 	level3            bool // it is founded at that level
 	mixesLimits       bool // some processes do not support the limit of ttls
 

@@ -28,6 +28,55 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// A pastRun is what tests need of a run.
+type pastRun struct {
+	drill    string
+	err      error
+	happened map[string]int // by the formats of trace entries, and by the names that countChecked gives
+}
+
+// pastRuns lets the tests share their runs, because most of them take the first seeds of some kind.
+var pastRuns = map[uint64]pastRun{}
+
+func runOnce(seed uint64) pastRun {
+	if _, hasRun := pastRuns[seed]; !hasRun {
+		w := newWorld(seed, nil)
+		r := pastRun{drill: w.plan.drill, err: w.simulate().Err, happened: w.traced}
+		countChecked(w, r.happened)
+		pastRuns[seed] = r
+	}
+	return pastRuns[seed]
+}
+
+// runAll checks that some seeds pass, and returns what has happened in them.
+func runAll(t *testing.T, seeds []uint64) map[string]int {
+	happened := map[string]int{}
+	for _, seed := range seeds {
+		r := runOnce(seed)
+		if r.err != nil {
+			t.Errorf("seed %d: %v", seed, r.err)
+		}
+		for what, n := range r.happened {
+			happened[what] += n
+		}
+	}
+	return happened
+}
+
+// seedsOf returns the first seeds of a drill.
+func seedsOf(drill string, count int) (seeds []uint64) {
+	for seed := uint64(firstSeed); len(seeds) < count; seed++ {
+		if newWorld(seed, nil).plan.drill == drill {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
+func runDrill(t *testing.T, drill string, count int) map[string]int {
+	return runAll(t, seedsOf(drill, count))
+}
+
 // onceFailed are seeds that have found a bug. They count from earlySeeds, which keeps their plans.
 //   - Regrouping: a member left its cluster for good, because a first voter did not know yet that the cluster was founded.
 //   - Joining: a member sent a snapshot from before the first files of the cluster, which names no members.
@@ -103,22 +152,15 @@ var onceFailed = []uint64{1023430, 1013843, 1004571, 53030, 62569, 401321, 69914
 
 // All seeds pass. Together they have each kind of fault, and give each checker something to check.
 func TestSeeds(t *testing.T) {
-	seen := map[string]int{}
-	seeds := uint64(someSeeds)
+	count := uint64(someSeeds)
 	if n, err := strconv.ParseUint(os.Getenv(seedsVar), 10, 64); err == nil {
-		seeds = n
+		count = n
 	}
-	for seed := uint64(firstSeed); seed < firstSeed+seeds; seed++ {
-		w := newWorld(seed, nil)
-		r := w.simulate()
-		if r.Err != nil {
-			t.Errorf("seed %d: %v", seed, r.Err)
-		}
-		for what, n := range w.traced {
-			seen[what] += n
-		}
-		countChecked(w, seen)
+	var seeds []uint64
+	for k := range count {
+		seeds = append(seeds, firstSeed+k)
 	}
+	seen := runAll(t, seeds)
 	for _, what := range mustHappen {
 		assert.T(t, seen[what] > 0, what)
 	}
@@ -220,7 +262,7 @@ func TestVotersShareTheWindow(t *testing.T) {
 		w := newWorld(seed, nil)
 		assert.Equal(t, kind+" full-window", fmt.Sprint(w.plan.voters, " ", w.plan.kind()))
 		if !testing.Short() || kind == "7 lan" {
-			assert.Equal(t, nil, w.simulate().Err, seed)
+			runAll(t, []uint64{seed})
 		}
 	}
 }
@@ -243,9 +285,7 @@ func TestDrills(t *testing.T) {
 		if names[drill]++; names[drill] == runs && (drills[drill] != nil || foundingDrills[drill] != nil) {
 			left--
 		}
-		if r := w.simulate(); r.Err != nil {
-			t.Errorf("seed %d, %s: %v", seed, r.Kind, r.Err)
-		}
+		runAll(t, []uint64{seed})
 	}
 }
 
@@ -291,7 +331,7 @@ func TestEveryDrillIsPlanned(t *testing.T) {
 	for seed := range uint64(seeds) {
 		planned[newWorld(seed, nil).plan.drill] = true
 	}
-	for _, names := range []iter.Seq[string]{maps.Keys(drills), maps.Keys(foundingDrills)} {
+	for _, names := range []iter.Seq[string]{maps.Keys(drills), maps.Keys(foundingDrills), maps.Keys(journaledDrills)} {
 		for drill := range names {
 			assert.T(t, planned[drill], drill)
 		}

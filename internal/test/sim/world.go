@@ -108,7 +108,7 @@ func (w *world) simulate() (result Result) {
 	}()
 	underLoad := func() { w.run(w.loadEnd, w.failed) }
 	stages := []func(){w.startCluster, w.startLoad, underLoad, w.awaitRecovery, w.check.checkRun}
-	if w.plan.drill == "epochs" {
+	if w.plan.isJournaled {
 		stages = w.epochStages()
 	}
 	for _, stage := range stages {
@@ -163,6 +163,8 @@ func newWorld(seed uint64, out io.Writer) *world {
 	if seed < earlySeeds {
 		w.plan.planLevel(source(levelsTopic))
 		w.plan.planFullWindow(source(fullWindowTopic))
+		w.plan.planCleanStop(source(cleanStopTopic))
+		w.plan.planSalvage(source(salvageTopic))
 	}
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
