@@ -16,6 +16,13 @@ const gcPercent = 50
 // collecting that often takes 8 % of the processor time of a write from a client of etcd.
 const smallHeap = 32 << 20
 
+// A collection of a heap above largeHeap takes a tenth of a second or more, and with gcPercent collections take a third
+// of the processor time of writing many keys. So such a heap may double, as long as that adds at most largeGrowth.
+const (
+	largeHeap   = 48 << 20
+	largeGrowth = 128 << 20
+)
+
 // maxGCPercent is for an empty heap.
 const maxGCPercent = 400
 
@@ -40,7 +47,10 @@ func setGCPercent() {
 	runtime.SetFinalizer(new(garbage), adapt)
 }
 
-// gcPercentFor returns by how many percent a heap with this many bytes in use may grow, in steps of 25.
+// gcPercentFor returns by how many percent a heap with this many bytes in use may grow. It changes in steps.
 func gcPercentFor(live uint64) int {
+	if live > largeHeap {
+		return min(max(int(largeGrowth*100/live)/10*10, gcPercent), 100)
+	}
 	return min(max(int(smallHeap*100/max(live, 1))/25*25-100, gcPercent), maxGCPercent)
 }
