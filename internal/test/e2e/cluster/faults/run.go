@@ -128,11 +128,11 @@ func (sc Scenario) playRound(s *Site, f Fault) (r Round, err error) {
 	r.Fault = f
 	order := s.Members()
 	s.Rand.Shuffle(len(order), func(a, b int) { order[a], order[b] = order[b], order[a] })
-	s.Note("=== %s; hosts in the order %v", f.Name, order)
+	s.noteStep(fmt.Sprintf("=== %s; hosts in the order %v", f.Name, order))
 	if err := f.Inject.Do(s, order); err != nil {
 		return r, err
 	}
-	s.Note("healing")
+	s.noteStep("healing")
 	began := time.Now()
 	if err := f.Heal.Do(s, order); err != nil {
 		return r, err
@@ -146,7 +146,7 @@ func (sc Scenario) playRound(s *Site, f Fault) (r Round, err error) {
 		return r, err
 	}
 	r.Back = time.Since(began)
-	s.Note("checking after %v", r.Outcome)
+	s.noteStep(fmt.Sprint("checking after ", r.Outcome))
 	if err := s.each(func(w *running) error { return s.checkWorkload(w, r.Outcome) }); err != nil {
 		return r, err
 	}
@@ -159,6 +159,13 @@ func (sc Scenario) playRound(s *Site, f Fault) (r Round, err error) {
 		return r, err
 	}
 	return r, sc.After(s, r)
+}
+
+func (s *Site) noteStep(text string) {
+	if s.line != nil {
+		text += fmt.Sprintf("; the slow link has carried %.1f MB to its host, and %.1f MB from it", float64(s.line.Received())/1e6, float64(s.line.Sent())/1e6)
+	}
+	s.Note("%s", text)
 }
 
 // settle prepares the next round.

@@ -78,7 +78,8 @@ type Site struct {
 
 	ctx   context.Context // ends with the first failure, which is its cause
 	fail  context.CancelCauseFunc
-	hosts []*host // from 1 on
+	hosts []*host       // from 1 on
+	line  *cluster.Line // of slowHost, or nil
 	names atomic.Int64
 	tasks sync.WaitGroup // all goroutines and programs of workloads
 
@@ -137,7 +138,7 @@ func (s *Site) prepare() (err error) {
 		return err
 	}
 	if s.Cluster.Lines {
-		s.Cluster.SetLine(slowHost, s.Rate, s.Latency)
+		s.line = s.Cluster.SetLine(slowHost, s.Rate, s.Latency)
 	}
 	if s.TLS {
 		if _, err := s.Cluster.Sh(fmt.Sprintf("certify 30 $(seq %d)", s.Cluster.Hosts)); err != nil {
