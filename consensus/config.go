@@ -77,7 +77,7 @@ var (
 	ErrReadOnly = errors.New("consensus: not a voter")
 	// ErrBusy means that MaxWaiting proposals are waiting. The proposal was not accepted.
 	ErrBusy = errors.New("consensus: too many proposals waiting")
-	// ErrUnknown means that a snapshot covered the instance of the proposal. The proposal may have been decided or
+	// ErrUnknown means that a snapshot covered the instance of the proposal, or see [Engine.Withdraw]. The proposal may have been decided or
 	// not.
 	ErrUnknown = errors.New("consensus: outcome unknown")
 )

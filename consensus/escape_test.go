@@ -260,3 +260,19 @@ func TestWithdrawDoesNotNameMutationsOfLostBatch(t *testing.T) {
 	e.escape()
 	assert.Equal(t, map[uint64]string{}, e.ended)
 }
+
+// A voter that was cut off proposed its open batches again when it was back, however long after their clients had given up.
+func TestWithdrawnBatchIsNotProposedAgain(t *testing.T) {
+	e := newEscapeTest(t) // a owns 3, 6, 9, 12, 15
+	for tag := range uint64(2) {
+		assert.Equal(t, nil, e.Propose(tag+1, []byte{1}))
+		e.applyReady()
+	}
+	assert.Equal(t, []uint64(nil), e.Withdraw(1))
+	for _, instance := range []uint64{3, 6} {
+		e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "a", Range: one(instance)})
+	}
+	assert.Equal(t, []Failure{{1, ErrUnknown}}, e.Ready().Failures)
+	assert.Equal(t, 1, len(e.proposer.inFlight))
+	assert.Equal(t, []uint64{2}, e.proposer.inFlight[0].tags)
+}

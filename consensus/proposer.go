@@ -14,6 +14,8 @@ type proposer struct {
 	pending     []proposal
 	toRepropose []*suggestion // proposed before pending, oldest first
 	inFlight    []*suggestion // undecided, in order of instances
+	lastTag     uint64        // of the newest request
+	withdrawn   uint64        // batches with no higher tag are not proposed again
 	busyUntil   time.Duration // before that time we do not count as idle, because we have suggested lately
 }
 
@@ -31,6 +33,8 @@ type suggestion struct {
 	barriers []uint64
 	resend   backoff
 }
+
+func (s *suggestion) lastTag() uint64 { return slices.Max(slices.Concat(s.tags, s.barriers)) }
 
 func newProposer() proposer { return proposer{next: 1} }
 
@@ -55,7 +59,7 @@ func (e *Engine) enqueue(p proposal) error {
 	if len(e.proposer.pending) >= MaxWaiting {
 		return ErrBusy
 	}
-	e.proposer.pending = append(e.proposer.pending, p)
+	e.proposer.pending, e.proposer.lastTag = append(e.proposer.pending, p), p.tag
 	return nil
 }
 
@@ -197,10 +201,16 @@ func (e *Engine) suggest(inst *instance, s *suggestion) {
 func (e *Engine) suggestionDecided(inst *instance) {
 	p := &e.proposer
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(s *suggestion) bool { return s == inst.suggested })
-	if !inst.suggested.batch.Same(&inst.learner.batch) {
-		e.counters.Lost++
-		p.toRepropose = append(p.toRepropose, inst.suggested)
+	s := inst.suggested
+	if s.batch.Same(&inst.learner.batch) {
+		return
 	}
+	e.counters.Lost++
+	if p.withdrawn > 0 && s.lastTag() <= p.withdrawn {
+		e.fail(s, ErrUnknown)
+		return
+	}
+	p.toRepropose = append(p.toRepropose, s)
 }
 
 // resendSuggestions repeats undecided suggestions to the voters that have not answered. A voter that missed one
@@ -247,10 +257,13 @@ func (e *Engine) failPending() {
 //	a mutation in a batch that lost its instance   yes         no
 //	in a batch that is still open                  no          no
 //
+// An open batch that loses its instance later is not proposed again, and its requests fail with ErrUnknown.
+//
 // The engine reports a withdrawn request in no Decision and no Failure. But a mutation in a lost batch can still take
 // effect: a voter that accepted the batch and missed the decision of its instance decides the batch in an escape.
 func (e *Engine) Withdraw(upTo uint64) (tags []uint64) {
 	p := &e.proposer
+	p.withdrawn = max(p.withdrawn, min(upTo, p.lastTag))
 	p.pending = slices.DeleteFunc(p.pending, func(w proposal) bool {
 		if w.tag <= upTo {
 			tags = append(tags, w.tag)
@@ -258,7 +271,7 @@ func (e *Engine) Withdraw(upTo uint64) (tags []uint64) {
 		return w.tag <= upTo
 	})
 	p.toRepropose = slices.DeleteFunc(p.toRepropose, func(s *suggestion) bool {
-		if slices.Max(slices.Concat(s.tags, s.barriers)) > upTo {
+		if s.lastTag() > upTo {
 			return false // a batch is decided or withdrawn as a whole
 		}
 		tags = append(tags, s.barriers...)

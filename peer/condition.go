@@ -70,6 +70,7 @@ func (s *running) reviewCondition() {
 		return
 	}
 	s.conditionAt = s.now + s.config.FillDelay/2
+	s.core.withdrawOrphans()
 	condition := s.core.condition()
 	if !s.isMember { // clients still read the data of the former cluster
 		condition = health.NoQuorum

@@ -114,7 +114,7 @@ func (n *Node) Ready() bool { return n.hasJoined() }
 //
 // If Propose returns an error, the mutation does not happen and done is never called. The error is that of ctx,
 // [ErrClosed], or one with a method Forbidden if clients may not make this change. It also has a method NoSpace if the
-// reason is the quota.
+// reason is the quota. If ctx ends later, while the node has no quorum, done may get its error before the write timeout.
 func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error {
 	if err := membership.CheckClientWrite(n.store.Snapshot(), m); err != nil {
 		return err

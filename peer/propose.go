@@ -65,6 +65,8 @@ type proposal struct {
 	growth   int64  // what the change adds to the size of the store; 0 if that is unknown
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
 
+	gone <-chan struct{} // is closed when the client no longer waits; may be nil
+
 	needsLevel3 bool // whatever the level of the mutation is
 }
 
@@ -268,6 +270,7 @@ func newQueue(maxBytes int64) *queue {
 
 // put adds p. It blocks until there is room. It returns the error of ctx, or ErrClosed, if p was not added.
 func (q *queue) put(ctx context.Context, p proposal) error {
+	p.gone = ctx.Done()
 	p.held = weight{count: 1, bytes: min(max(int64(len(p.mutation)), p.growth), q.maxBytes)}
 	if err := q.acquire(ctx, p.held); err != nil {
 		return err

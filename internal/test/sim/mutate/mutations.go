@@ -48,7 +48,7 @@ var mutations = []mutation{
 	one("a range that spans two sets of voters is two ranges", in("consensus", "Engine.newRevocation", never("inst.voters != r.voters"))),
 	one("owners repeat undecided suggestions", in("consensus", "Engine.resendSuggestions", always("!s.resend.due(e.now)"))),
 	one("revoking voters repeat what was not answered", in("consensus", "Engine.continueRevocation", always("!r.resend.due(e.now)"))),
-	one("a batch that was decided as the no-op is proposed again", in("consensus", "Engine.suggestionDecided", skip("p.toRepropose = append(p.toRepropose, inst.suggested)"))),
+	one("a batch that was decided as the no-op is proposed again", in("consensus", "Engine.suggestionDecided", skip("p.toRepropose = append(p.toRepropose, s)"))),
 	one("a rejected voter waits before it revokes again", in("consensus", "Engine.backOff", skip("w.retryAt = max(w.retryAt, e.now+jitter(e.cfg.Rand, w.pause))"))),
 	one("a voter counts as heard when it has heard us", in("consensus", "Engine.onStatus", replace("p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)", "$; p.lastAck = e.now"))),
 	one("an instance that blocks is revoked even if its owner is heard", in("consensus", "Engine.revocationDue", replace("stalled || overdue || early", "silent && ($)"))),
