@@ -32,8 +32,9 @@ type base struct {
 }
 
 // wantsAfter returns the rev after which this node would take changes in place of a snapshot, or 0.
-func (c *Core) wantsAfter() int64 {
-	switch k := &c.catchUp; {
+func (r *fetcher) wantsAfter() int64 {
+	c := r.core
+	switch k := &r.catchUp; {
 	case k.host == nil || k.isMismatch:
 		return 0
 	case c.engine == nil:
@@ -45,11 +46,11 @@ func (c *Core) wantsAfter() int64 {
 }
 
 // similarTree returns the tree that has most of the values of the next snapshot.
-func (c *Core) similarTree() *store.Snapshot {
-	if tree := c.catchUp.base.tree; tree != nil {
+func (r *fetcher) similarTree() *store.Snapshot {
+	if tree := r.catchUp.base.tree; tree != nil {
 		return tree.Snapshot()
 	}
-	return c.store.Snapshot()
+	return r.core.store.Snapshot()
 }
 
 func (e *environment) replayOf(s *store.Store) *store.Replay {
@@ -57,8 +58,8 @@ func (e *environment) replayOf(s *store.Store) *store.Replay {
 }
 
 // takeDifference adds a piece of the difference if it is the next one, and reports that. The last one begins the replay.
-func (c *Core) takeDifference(p *codec.Part) bool {
-	f := c.fetching
+func (r *fetcher) takeDifference(p *codec.Part) bool {
+	f := r.fetching
 	if f.after == 0 {
 		return false // late
 	}
@@ -69,7 +70,7 @@ func (c *Core) takeDifference(p *codec.Part) bool {
 		return false
 	}
 	if f.difference = append(f.difference, p.Difference...); len(f.difference) == p.DifferenceSize {
-		c.beginReplay(f)
+		r.beginReplay(f)
 	}
 	return true
 }
@@ -78,15 +79,15 @@ func isSameTransfer(a, b *codec.Part) bool {
 	return a.Snapshot.Instance == b.Snapshot.Instance && a.DifferenceSize == b.DifferenceSize
 }
 
-func (c *Core) beginReplay(f *fetching) {
-	k := &c.catchUp
+func (r *fetcher) beginReplay(f *fetching) {
+	k := &r.catchUp
 	tree := k.base.tree
 	if k.base = (base{}); tree == nil {
-		tree = k.host.replayOf(c.store)
+		tree = k.host.replayOf(r.core.store)
 	}
 	f.replay.start(k.host, func() func() {
 		b, d, err := replayDifference(tree, f.difference, f.head.Rev)
-		return func() { c.replayed(f, b, d, err) }
+		return func() { r.replayed(f, b, d, err) }
 	})
 }
 
@@ -119,37 +120,37 @@ func replayDifference(tree *store.Replay, content []byte, rev int64) (*store.Bui
 }
 
 // replayed installs the result of a replay. If that is wrong, the node fetches a snapshot.
-func (c *Core) replayed(f *fetching, b *store.Builder, d *journal.Difference, err error) {
-	c.fetching = nil
+func (r *fetcher) replayed(f *fetching, b *store.Builder, d *journal.Difference, err error) {
+	r.fetching = nil
 	switch {
 	case err != nil:
-		c.log.Error(mismatchText+": it fetches a snapshot", "from", f.from, "after", f.after, "rev", f.head.Rev, "cause", err)
-		c.catchUp.isMismatch = true
-		c.catchUp.host.mismatches.Add(1)
-		c.fetchFrom(f.from, fetchTries)
+		r.core.log.Error(mismatchText+": it fetches a snapshot", "from", f.from, "after", f.after, "rev", f.head.Rev, "cause", err)
+		r.catchUp.isMismatch = true
+		r.catchUp.host.mismatches.Add(1)
+		r.fetchFrom(f.from, fetchTries)
 	case b != nil:
-		c.install(f, b, journal.Fetched{After: d.After, Rev: f.head.Rev, Events: d.Events})
+		r.core.install(f, b, journal.Fetched{After: d.After, Rev: f.head.Rev, Events: d.Events})
 	}
 }
 
 // isReplaying reports whether the whole difference has arrived.
-func (c *Core) isReplaying() bool { return c.fetching != nil && c.fetching.replay.done != nil }
+func (r *fetcher) isReplaying() bool { return r.fetching != nil && r.fetching.replay.done != nil }
 
 // noteFetched keeps for the journal what has been installed.
-func (c *Core) noteFetched(f journal.Fetched) {
-	k := &c.catchUp
+func (r *fetcher) noteFetched(f journal.Fetched) {
+	k := &r.catchUp
 	f.IsMismatch = k.isMismatch || k.fetched.IsMismatch
-	k.base, k.isMismatch, k.fetched, k.fetchedAt = base{}, false, f, c.now
+	k.base, k.isMismatch, k.fetched, k.fetchedAt = base{}, false, f, r.core.now
 }
 
 // forgetFetched frees the changes when the journal of this host has them, or has had time enough.
-func (c *Core) forgetFetched() {
-	k := &c.catchUp
+func (r *fetcher) forgetFetched() {
+	k := &r.catchUp
 	switch {
 	case k.fetched.Rev == 0:
-	case c.disks.StoredHere() >= k.fetched.Rev:
+	case r.core.disks.StoredHere() >= k.fetched.Rev:
 		k.fetched = journal.Fetched{}
-	case c.now-k.fetchedAt > snapshotKept:
+	case r.core.now-k.fetchedAt > snapshotKept:
 		k.fetched.After, k.fetched.Events = k.fetched.Rev, nil
 	}
 }
@@ -158,7 +159,7 @@ func (c *Core) forgetFetched() {
 func (n *Node) Fetched() (fetched journal.Fetched) {
 	done := make(chan struct{})
 	n.withCore(func(c *Core) {
-		fetched = c.catchUp.fetched
+		fetched = c.fetcher.catchUp.fetched
 		close(done)
 	}, func() { close(done) })
 	<-done

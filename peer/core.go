@@ -43,16 +43,13 @@ type Core struct {
 	pulse     pulse
 	lag       lagMeter
 	source    source
-	fetching  *fetching
-	catchUp   catchUp
+	fetcher   fetcher
 	regroup   *recovery.Machine
 	tail      logTail // once this node has left a lost cluster
 	joinedAt  time.Time
 
 	rosterChanges uint64
 	rosterAt      time.Duration // when the members have last changed
-
-	seeds []string // ids of members to fetch a first snapshot from
 
 	mutations [][]byte // of the decision that is applied
 
@@ -104,7 +101,7 @@ func (c *Core) Tick(now time.Duration) {
 	c.disks.SetTime(c.now, c.raw)
 	c.members.Tick(c.now, c.raw)
 	c.proposals.tick(c.now)
-	c.fetch()
+	c.fetcher.tick()
 	if c.engine == nil {
 		return
 	}
@@ -114,9 +111,9 @@ func (c *Core) Tick(now time.Duration) {
 	}
 	c.engine.Tick(c.now)
 	c.endOverdue()
-	c.tickLevel()
+	c.level.tick()
 	c.source.forget(c.now)
-	c.sendCollected()
+	c.source.sendCollected()
 	c.disks.Tick()
 	c.members.Reconcile()
 	c.noteRoster()
@@ -141,7 +138,7 @@ func (c *Core) NextTick() time.Duration {
 
 // Step handles a message of consensus. m.From must be the proved sender, a member of this cluster.
 func (c *Core) Step(m consensus.Message) {
-	if !c.takesPart() || c.isTooOld(m.From) || c.isKeptOut(m.From) {
+	if !c.takesPart() || c.level.isTooOld(m.From) || c.isKeptOut(m.From) {
 		return
 	}
 	c.members.Heard(m.From)
@@ -157,14 +154,14 @@ func (c *Core) take(n codec.Note, m recovery.Message) bool {
 	if n.To != c.config.ID {
 		return false
 	}
-	if c.isTooOld(n.From) || needsLimitLifted(n.Kind) && c.isKeptOut(n.From) {
+	if c.level.isTooOld(n.From) || needsLimitLifted(n.Kind) && c.isKeptOut(n.From) {
 		return true
 	}
 	switch n.Kind {
 	case codec.FetchPart:
-		c.onFetch(&n)
+		c.source.onFetch(&n)
 	case codec.PartOf:
-		c.onPart(&n)
+		c.fetcher.onPart(&n)
 	case codec.Assembling:
 		c.act(c.regroup.Take(m))
 	case codec.VotesOf:
@@ -193,8 +190,8 @@ func (c *Core) Refused(addr string) {
 
 // Lost says that the remote kernel closed the link to id. The process has probably ended.
 func (c *Core) Lost(id string) {
-	if c.fetching != nil && c.fetching.from == id {
-		c.fetching = nil // another member can send the rest
+	if c.fetcher.fetching != nil && c.fetcher.fetching.from == id {
+		c.fetcher.fetching = nil // another member can send the rest
 	}
 	if c.engine != nil {
 		c.members.Lost(id)
@@ -210,7 +207,7 @@ func (c *Core) Ready() Output {
 	}
 	c.members.SendForward()
 	c.sessions.Flush()
-	c.dropTooOld(&c.out)
+	c.level.dropTooOld(&c.out)
 	lent := c.out
 	c.out = Output{Messages: emptied(c.spare.Messages), Notes: emptied(c.spare.Notes)}
 	c.spare = lent
@@ -219,7 +216,7 @@ func (c *Core) Ready() Output {
 
 // advance handles the output of the engine. It reports whether there may be more.
 func (c *Core) advance() (more bool) {
-	c.submitWaiting()
+	c.level.submitWaiting()
 	if !c.config.FirstRelease {
 		c.engine.SetTimeOfDay(c.config.Time())
 	}
@@ -229,7 +226,7 @@ func (c *Core) advance() (more bool) {
 		c.answer(f.Tag, store.Event{}, failureOf(f.Err))
 	}
 	if r.SnapshotFrom != "" {
-		c.fetchFrom(c.nearestSource(r.SnapshotFrom), fetchTries)
+		c.fetcher.fetchFrom(c.fetcher.nearestSource(r.SnapshotFrom), fetchTries)
 	}
 	c.engine.ExtendLog(len(c.source.held) > 0)
 	for _, d := range r.Decisions {
@@ -254,7 +251,7 @@ func (c *Core) apply(d consensus.Decision) {
 		if r, ok := codec.DecodeRaise(m); ok {
 			raise = r
 		}
-		c.mutations = append(c.mutations, c.applicable(m, d.Instance))
+		c.mutations = append(c.mutations, c.level.applicable(m, d.Instance))
 	}
 	for i, event := range c.applyAll(c.mutations) {
 		c.members.Applied(event)
@@ -276,7 +273,7 @@ func (c *Core) apply(d consensus.Decision) {
 		c.pulse.at = c.now
 	}
 	if raise.Level > 0 {
-		c.raised(d.Instance, raise)
+		c.level.raised(d.Instance, raise)
 	}
 	for _, tag := range d.Barriers {
 		c.answer(tag, store.Event{}, nil)
@@ -292,9 +289,9 @@ func (c *Core) note(n codec.Note) {
 // Status returns how this node sees itself and its cluster.
 func (c *Core) Status() *membership.Status {
 	s := c.members.Status(c.cluster)
-	s.Level = c.currentLevel()
+	s.Level = c.level.current()
 	if c.engine != nil {
-		if words := c.describeLevel(); words != "" {
+		if words := c.level.describe(); words != "" {
 			s.Advice = append(s.Advice, words)
 		}
 	}
@@ -302,7 +299,7 @@ func (c *Core) Status() *membership.Status {
 	if c.engine != nil {
 		c.disks.AddDisks(s)
 	}
-	c.addFetchStatus(s)
+	c.fetcher.addStatus(s)
 	return s
 }
 
@@ -376,10 +373,10 @@ func (c *Core) Escape(cluster string) {
 	c.cluster = cluster
 	c.members.Escape()
 	c.source.forgetAll() // they name former voters
-	c.fetching = nil
+	c.fetcher.fetching = nil
 	c.engine.Escape()
 	c.withdraw(c.proposals.lastTag)
-	c.endWaiting(ErrNoMajority)
+	c.level.endWaiting(ErrNoMajority)
 	c.leap(former)
 	c.abandonUpTo(c.proposals.lastTag, errEscaped)
 	c.disks.EndWaits()
@@ -404,7 +401,7 @@ func (c *Core) batchesOf(decisions []consensus.Decision) [][][]byte {
 	for k, d := range decisions {
 		for _, m := range d.Batch.Mutations {
 			if !isRaised {
-				m = c.applicable(m, d.Instance)
+				m = c.level.applicable(m, d.Instance)
 			}
 			batches[k] = append(batches[k], m)
 		}

@@ -231,7 +231,7 @@ func (s *running) isCommitted() bool {
 // clients wait meanwhile.
 func (s *running) linkOpened(id string) {
 	c := s.core
-	c.fetchAgain(id)
+	c.fetcher.fetchAgain(id)
 	if s.epochs.joins == 0 && !c.disks.Commits() {
 		return
 	}

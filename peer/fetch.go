@@ -14,6 +14,15 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
+// A fetcher gets the data for a Core: a snapshot, or the changes that it lacks (see catchup.go). It changes the Core only
+// by [Core.install].
+type fetcher struct {
+	core     *Core
+	fetching *fetching // or nil
+	seeds    []string  // ids of members to fetch a first snapshot from
+	catchUp  catchUp
+}
+
 // A fetching is a snapshot that this node is fetching.
 type fetching struct {
 	from        string
@@ -48,19 +57,21 @@ const (
 
 // fetchFrom begins to fetch a snapshot from process id. It returns false if another fetch is under way, unless that member has not
 // answered the first request.
-func (c *Core) fetchFrom(id string, tries int) bool {
-	if f := c.fetching; f != nil && (f.from == id || f.head != nil || f.isArriving || f.requests < 2) {
+func (r *fetcher) fetchFrom(id string, tries int) bool {
+	c := r.core
+	if f := r.fetching; f != nil && (f.from == id || f.head != nil || f.isArriving || f.requests < 2) {
 		return false
 	}
-	c.fetching = &fetching{from: id, maxRequests: tries, after: c.wantsAfter(), beganAt: c.raw, loggedAt: c.raw}
-	c.fetching.sequence.Begin(c.raw)
-	c.ask()
+	r.fetching = &fetching{from: id, maxRequests: tries, after: r.wantsAfter(), beganAt: c.raw, loggedAt: c.raw}
+	r.fetching.sequence.Begin(c.raw)
+	r.ask()
 	return true
 }
 
 // nearestSource returns the voter to fetch a snapshot from, when process id has offered one. That is id, unless a voter
 // that answers and is ahead of this node has less than half its round trip.
-func (c *Core) nearestSource(id string) string {
+func (r *fetcher) nearestSource(id string) string {
+	c := r.core
 	var limit time.Duration
 	for p := range c.engine.Peers() {
 		if p.ID == id {
@@ -76,32 +87,33 @@ func (c *Core) nearestSource(id string) string {
 	return id
 }
 
-// fetch repeats a request that was not answered, and gives up a source without progress. Before the first snapshot it asks the
+// tick repeats a request that was not answered, and gives up a source without progress. Before the first snapshot it asks the
 // seeds in turn.
-func (c *Core) fetch() {
-	c.forgetFetched()
-	if f := c.fetching; f != nil && f.replay.isBusy() {
+func (r *fetcher) tick() {
+	c := r.core
+	r.forgetFetched()
+	if f := r.fetching; f != nil && f.replay.isBusy() {
 		return
 	}
-	f := c.fetching
+	f := r.fetching
 	if f == nil {
-		if c.engine == nil && len(c.seeds) > 0 {
-			c.fetchFrom(c.seeds[0], fetchTries)
-			c.seeds = append(c.seeds[1:], c.seeds[0])
+		if c.engine == nil && len(r.seeds) > 0 {
+			r.fetchFrom(r.seeds[0], fetchTries)
+			r.seeds = append(r.seeds[1:], r.seeds[0])
 		}
 		return
 	}
-	c.logProgress()
+	r.logProgress()
 	f.isArriving = f.isArriving && c.now-f.progressAt < fetchPatience/2
 	switch {
 	case f.head != nil && c.now-f.progressAt > fetchPatience:
 		c.log.Warn("a member has stopped sending its snapshot", "from", f.from, "percent", f.percent())
-		c.fetching = nil
+		r.fetching = nil
 	case !f.isDue(c.now, c.config.FillDelay):
 	case f.head == nil && f.requests >= f.maxRequests:
-		c.fetching = nil // the engine names another member, or the next seed is asked
+		r.fetching = nil // the engine names another member, or the next seed is asked
 	default:
-		c.ask()
+		r.ask()
 	}
 }
 
@@ -121,35 +133,36 @@ func (f *fetching) isDue(now, fillDelay time.Duration) bool {
 
 // arriving says that a frame from process id is arriving. A part may take any time, as long as it does. It reports whether
 // this node fetches from id.
-func (c *Core) arriving(id string) bool {
-	f := c.fetching
+func (r *fetcher) arriving(id string) bool {
+	f := r.fetching
 	if f == nil || f.from != id {
 		return false
 	}
-	f.isArriving, f.progressAt, f.requests = true, c.now, 1
+	f.isArriving, f.progressAt, f.requests = true, r.core.now, 1
 	return true
 }
 
 // arrived says that a frame from process id is complete. It need not have been a part.
-func (c *Core) arrived(id string) {
-	if f := c.fetching; f != nil && f.from == id {
+func (r *fetcher) arrived(id string) {
+	if f := r.fetching; f != nil && f.from == id {
 		f.isArriving = false
 	}
 }
 
 // fetchAgain repeats the first request to process id, because a link has opened, and there was none for the request or its answer.
-func (c *Core) fetchAgain(id string) {
-	if f := c.fetching; f != nil && f.from == id && f.head == nil && !f.isArriving {
+func (r *fetcher) fetchAgain(id string) {
+	if f := r.fetching; f != nil && f.from == id && f.head == nil && !f.isArriving {
 		f.requests = 0
-		c.ask()
+		r.ask()
 	}
 }
 
 // percent returns how many of the files and their changes have arrived. Nobody knows the length of the history of keys.
 func (f *fetching) percent() int { return min(100*f.offset()/max(f.head.Length(), 1), 99) }
 
-func (c *Core) logProgress() {
-	if f := c.fetching; f.head != nil && c.raw-f.loggedAt >= fetchLogInterval {
+func (r *fetcher) logProgress() {
+	c := r.core
+	if f := r.fetching; f.head != nil && c.raw-f.loggedAt >= fetchLogInterval {
 		f.loggedAt = c.raw
 		if f.head.DifferenceSize > 0 {
 			c.log.Info("fetching the missed changes", "from", f.from, "percent", f.percent(), "bytes", f.bytes)
@@ -159,13 +172,13 @@ func (c *Core) logProgress() {
 	}
 }
 
-// addFetchStatus reports the progress of a fetch. A problem keeps its text, so the figures are in its step.
-func (c *Core) addFetchStatus(s *membership.Status) {
-	f := c.fetching
+// addStatus reports the progress of a fetch. A problem keeps its text, so the figures are in its step.
+func (r *fetcher) addStatus(s *membership.Status) {
+	f := r.fetching
 	if f == nil || f.head == nil {
 		return
 	}
-	took := max(c.raw-f.beganAt, time.Millisecond)
+	took := max(r.core.raw-f.beganAt, time.Millisecond)
 	megabytes := float64(f.bytes) / 1e6
 	progress := fmt.Sprintf("%d %% (%.1f MB at %.1f MB/s)", f.percent(), megabytes, megabytes/took.Seconds())
 	text := "this node is fetching the data from member " + membership.Printable(f.from)
@@ -173,19 +186,20 @@ func (c *Core) addFetchStatus(s *membership.Status) {
 }
 
 // loseSeed records that process id sends no first snapshot.
-func (c *Core) loseSeed(id string) {
-	if c.engine != nil || !slices.Contains(c.seeds, id) {
+func (r *fetcher) loseSeed(id string) {
+	if r.core.engine != nil || !slices.Contains(r.seeds, id) {
 		return
 	}
-	c.seeds = slices.DeleteFunc(c.seeds, func(seed string) bool { return seed == id })
-	if c.fetching != nil && c.fetching.from == id {
-		c.fetching = nil
+	r.seeds = slices.DeleteFunc(r.seeds, func(seed string) bool { return seed == id })
+	if r.fetching != nil && r.fetching.from == id {
+		r.fetching = nil
 	}
 }
 
 // ask acknowledges the parts that have arrived, and asks for the next ones.
-func (c *Core) ask() {
-	f := c.fetching
+func (r *fetcher) ask() {
+	c := r.core
+	f := r.fetching
 	f.askedAt = c.now
 	f.requests++
 	n := codec.Note{Kind: codec.FetchPart, To: f.from}
@@ -203,9 +217,10 @@ func (c *Core) ask() {
 }
 
 // onPart handles a part of the snapshot that is being fetched, or the count of the parts that were sent.
-func (c *Core) onPart(n *codec.Note) {
-	f, p := c.fetching, n.Part
-	if f == nil || n.From != f.from || c.isReplaying() {
+func (r *fetcher) onPart(n *codec.Note) {
+	c := r.core
+	f, p := r.fetching, n.Part
+	if f == nil || n.From != f.from || r.isReplaying() {
 		return
 	}
 	f.hasWindow = n.Sequence.Attempt > 0
@@ -217,14 +232,14 @@ func (c *Core) onPart(n *codec.Note) {
 		instance = p.Snapshot.Instance
 	}
 	if c.engine != nil && instance <= c.engine.LastApplied() {
-		c.fetching = nil // this node has caught up in another way
+		r.fetching = nil // this node has caught up in another way
 		return
 	}
 	if isCollecting := p == nil && n.Fetch.After > 0; isCollecting {
 		f.progressAt, f.requests = c.now, 1
 	}
-	isProgress := p != nil && c.takePart(p)
-	if c.fetching == nil || c.isReplaying() {
+	isProgress := p != nil && r.takePart(p)
+	if r.fetching == nil || r.isReplaying() {
 		return
 	}
 	if isProgress {
@@ -235,31 +250,32 @@ func (c *Core) onPart(n *codec.Note) {
 	case f.sequence.IsGap(n.Sequence):
 		f.sequence.Begin(c.raw)
 		f.requests = max(f.requests-1, 0) // the source has answered
-		c.ask()
+		r.ask()
 	case p != nil && f.sequence.Take(n.Sequence), isProgress && !f.hasWindow:
-		c.ask()
+		r.ask()
 	}
 }
 
 // takePart adds a part to the snapshot if it is the next one, and reports that. The last part ends the fetch, and so does an
 // invalid one.
-func (c *Core) takePart(p *codec.Part) bool {
-	f := c.fetching
+func (r *fetcher) takePart(p *codec.Part) bool {
+	c := r.core
+	f := r.fetching
 	if p.DifferenceSize > 0 {
-		return c.takeDifference(p)
+		return r.takeDifference(p)
 	}
 	if p.Offset == 0 && (f.head == nil || !isSameTransfer(p, f.head)) {
 		f.head, f.builder, f.after, f.difference = p, store.NewBuilder(p.Rev), 0, nil
 		f.changes, f.keyChanges, f.keyBytes = 0, 0, 0
 		f.builder.Deleted(p.Deleted)
-		f.builder.Reuse(c.similarTree())
+		f.builder.Reuse(r.similarTree())
 	}
 	if f.head == nil || !isSameTransfer(p, f.head) || p.Offset != f.offset() {
 		return false // repeated or late
 	}
 	if err := f.add(p); err != nil {
 		c.log.Error("a member sent an invalid snapshot", "from", f.from, "err", err)
-		c.fetching = nil
+		r.fetching = nil
 		return false
 	}
 	err := f.addHistory(p)
@@ -270,7 +286,7 @@ func (c *Core) takePart(p *codec.Part) bool {
 	if f.offset() < f.head.Length() || wantsMore {
 		return true
 	}
-	c.fetching = nil
+	r.fetching = nil
 	c.install(f, f.builder, journal.Fetched{After: f.head.Rev, Rev: f.head.Rev})
 	return true
 }
@@ -338,7 +354,7 @@ func (c *Core) install(f *fetching, b *store.Builder, fetched journal.Fetched) {
 
 func (c *Core) installAt(head *codec.Part, b *store.Builder, fetched journal.Fetched) error {
 	before, wasVoter, install := uint64(0), false, c.store.CatchUp
-	if c.engine == nil || c.catchUp.isMismatch {
+	if c.engine == nil || c.fetcher.catchUp.isMismatch {
 		install = c.store.Install // the store may have the data of a former cluster, or wrong data
 	}
 	if c.engine == nil {
@@ -361,7 +377,7 @@ func (c *Core) installAt(head *codec.Part, b *store.Builder, fetched journal.Fet
 			panic("peer: broken: the engine went on from a snapshot, and the store did not: " + err.Error())
 		}
 	}
-	if c.noteFetched(fetched); head.DifferenceSize > 0 {
+	if c.fetcher.noteFetched(fetched); head.DifferenceSize > 0 {
 		c.log.Info("took the missed changes", "after", fetched.After, "rev", head.Rev, "changes", len(fetched.Events), "bytes", head.DifferenceSize)
 	} else {
 		c.log.Info("took a snapshot", "instance", head.Snapshot.Instance, "before", before, "rev", head.Rev, "files", head.Files)

@@ -98,7 +98,7 @@ func TestFoundersFetchSnapshotsFromEachOther(t *testing.T) {
 	assert.Equal(t, nil, err)
 	_, err = e.AppendNote(nil, &parts[0])
 	assert.Equal(t, nil, err)
-	b.fetchFrom("A", 1)
+	b.fetcher.fetchFrom("A", 1)
 	parts[0].Part.Snapshot.Instance = 5 // as if the sender had applied the skipped instances
 	parts[0].Part.Snapshot.Eras[0].From = 1
 	b.Take(parts[0])
@@ -123,10 +123,10 @@ func TestLatePartOfAnotherSnapshotIsIgnored(t *testing.T) {
 	assert.Equal(t, nil, err)
 	c.Tick(1)
 	c.Take(part(codec.Fetch{Above: old.Part.Snapshot.Instance}))
-	before := c.fetching.builder.Len()
+	before := c.fetcher.fetching.builder.Len()
 	assert.Equal(t, late.Part.Offset, before)
 	c.Take(late)
-	assert.Equal(t, before, c.fetching.builder.Len())
+	assert.Equal(t, before, c.fetcher.fetching.builder.Len())
 }
 
 // A client can wait for the event that led to the first snapshot, even if nothing can be decided any more.
@@ -187,7 +187,7 @@ func TestFetchLeavesMemberThatDoesNotAnswer(t *testing.T) {
 		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), strings.Repeat("x", 1<<16)))
 	}
 	delete(r.cut, "C")
-	r.cores["C"].fetchFrom("ENDED", fetchTries)
+	r.cores["C"].fetcher.fetchFrom("ENDED", fetchTries)
 	r.until("C has all", 2*time.Second, func() bool { return r.file("C", "/f79") != "" })
 }
 

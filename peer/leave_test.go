@@ -61,7 +61,7 @@ func TestOnlyVoterStaysIfItHadOthers(t *testing.T) {
 func TestOnlyVoterStaysIfProcessHasBegunToJoin(t *testing.T) {
 	r := founded(t, 1, 1)
 	a := r.cores["A"]
-	a.onFetch(&codec.Note{Kind: codec.FetchPart, From: "B", To: "A"})
+	a.source.onFetch(&codec.Note{Kind: codec.FetchPart, From: "B", To: "A"})
 	a.Leave()
 	r.run(2 * leaveLimit)
 	assert.T(t, !a.Left() && !a.LeaveOverdue())

@@ -31,6 +31,8 @@ import (
 // Every member applies a transaction in an instance below as a failure, as the first release does. For level 3,
 // see level3.go.
 type level struct {
+	core *Core
+
 	from            uint64         // first instance of LevelTransaction; 0 if it is not known to begin anywhere
 	supported       map[string]int // the level that other processes support, by id
 	anyOld          bool           // one of them does not support all levels
@@ -96,34 +98,34 @@ func (c *Core) LearnLevel(from uint64) bool {
 }
 
 // isTooOld reports whether this node must not exchange messages with process id.
-func (c *Core) isTooOld(id string) bool {
-	if !c.level.anyOld {
+func (l *level) isTooOld(id string) bool {
+	if !l.anyOld {
 		return false
 	}
-	level, known := c.level.supported[id]
-	return known && level < c.minLinks()
+	level, known := l.supported[id]
+	return known && level < l.minLinks()
 }
 
 // dropTooOld removes the messages and notes to processes that do not support the level of the cluster.
-func (c *Core) dropTooOld(o *Output) {
-	if c.level.anyOld && c.minLinks() > 0 {
-		o.Messages = slices.DeleteFunc(o.Messages, func(m consensus.Message) bool { return c.isTooOld(m.To) })
-		o.Notes = slices.DeleteFunc(o.Notes, func(n codec.Note) bool { return c.isTooOld(n.To) })
+func (l *level) dropTooOld(o *Output) {
+	if l.anyOld && l.minLinks() > 0 {
+		o.Messages = slices.DeleteFunc(o.Messages, func(m consensus.Message) bool { return l.isTooOld(m.To) })
+		o.Notes = slices.DeleteFunc(o.Notes, func(n codec.Note) bool { return l.isTooOld(n.To) })
 	}
-	if c.level.anyWithoutLimit && c.engine != nil {
-		o.Messages = slices.DeleteFunc(o.Messages, func(m consensus.Message) bool { return c.isKeptOut(m.To) })
+	if l.anyWithoutLimit && l.core.engine != nil {
+		o.Messages = slices.DeleteFunc(o.Messages, func(m consensus.Message) bool { return l.core.isKeptOut(m.To) })
 	}
 }
 
 // hasTransactions reports whether an instance that is not applied yet has at least LevelTransaction.
-func (c *Core) hasTransactions(instance uint64) bool {
-	return c.level.from != 0 && instance >= c.level.from || c.hasLevel3()
+func (l *level) hasTransactions(instance uint64) bool {
+	return l.from != 0 && instance >= l.from || l.core.hasLevel3()
 }
 
 // applicable returns what the store has to apply for a mutation that was decided at an instance. That is nothing, which
 // fails, if the level of the instance is too low.
-func (c *Core) applicable(mutation []byte, instance uint64) []byte {
-	if store.LevelOf(mutation) > store.LevelMutation && !c.hasTransactions(instance) {
+func (l *level) applicable(mutation []byte, instance uint64) []byte {
+	if store.LevelOf(mutation) > store.LevelMutation && !l.hasTransactions(instance) {
 		return nil
 	}
 	return mutation
@@ -139,68 +141,70 @@ func (p *proposal) level() int {
 
 // isHeldBack reports whether p must not be proposed yet. Before the first record, that holds for each change whose answer
 // waits for no disk: a crash would forget a lock without suspending the next one.
-func (c *Core) isHeldBack(p *proposal) bool {
-	return c.awaitsLevel(p) || p.mutation != nil && !p.waits && c.disks.AwaitsFirstRecord()
+func (l *level) isHeldBack(p *proposal) bool {
+	return l.awaitsLevel(p) || p.mutation != nil && !p.waits && l.core.disks.AwaitsFirstRecord()
 }
 
 // awaitsLevel reports whether p must wait until the level of the cluster is raised.
-func (c *Core) awaitsLevel(p *proposal) bool {
+func (l *level) awaitsLevel(p *proposal) bool {
+	c := l.core
 	switch p.level() {
 	case store.LevelKeys:
 		return !c.hasLevel3()
 	case store.LevelTransaction:
-		return !c.config.FirstRelease && !c.hasTransactions(c.engine.LastApplied()+1)
+		return !c.config.FirstRelease && !l.hasTransactions(c.engine.LastApplied()+1)
 	}
 	return false
 }
 
 // await keeps p until the level of the cluster is raised, and proposes that.
-func (c *Core) await(p proposal) {
+func (l *level) await(p proposal) {
+	c := l.core
 	if !c.engine.Writable() {
 		c.out.answered.add(p.answer(store.Event{}, ErrReadOnly))
 		return
 	}
-	if len(c.level.waiting) == 0 {
-		c.level.since = c.now
+	if len(l.waiting) == 0 {
+		l.since = c.now
 	}
-	c.level.waiting = append(c.level.waiting, p)
-	c.raise()
+	l.waiting = append(l.waiting, p)
+	l.raise()
 }
 
 // raise proposes to raise the level, unless a member does not support it. While a member has not been reached, which is
 // usual in the first moments of a process, nothing happens: Tick tries again.
-func (c *Core) raise() {
+func (l *level) raise() {
 	switch {
-	case c.level.raising || c.hasLevel3():
-	case c.level.unrecorded || c.mayRaise(store.LevelKeys):
-		c.proposeLevel3()
-	case c.level.from == 0 && c.mayRaise(store.LevelTransaction):
-		c.proposeLevel2()
+	case l.raising || l.core.hasLevel3():
+	case l.unrecorded || l.mayRaise(store.LevelKeys):
+		l.proposeLevel3()
+	case l.from == 0 && l.mayRaise(store.LevelTransaction):
+		l.proposeLevel2()
 	}
 }
 
 // mayRaise reports whether a proposal waits for a level that all members support. If one does not, it refuses these
 // proposals.
-func (c *Core) mayRaise(level int) bool {
-	if !slices.ContainsFunc(c.level.waiting, func(p proposal) bool { return p.level() == level }) {
+func (l *level) mayRaise(level int) bool {
+	if !slices.ContainsFunc(l.waiting, func(p proposal) bool { return p.level() == level }) {
 		return false
 	}
-	if err := c.checkRoomForKeys(); err != nil && level == store.LevelKeys {
-		c.refuseWaiting(level, err)
+	if err := l.core.checkRoomForKeys(); err != nil && level == store.LevelKeys {
+		l.refuseWaiting(level, err)
 		return false
 	}
-	old, unreached := c.lacking(level)
+	old, unreached := l.lacking(level)
 	if old != "" {
-		c.refuseWaiting(level, errLevel(c.tooOld(old, level)))
+		l.refuseWaiting(level, errLevel(l.tooOld(old, level)))
 	}
 	return old == "" && unreached == ""
 }
 
 // lacking returns a member that does not support a level, and one of which this node does not know. "" means none.
-func (c *Core) lacking(level int) (old, unreached string) {
-	for _, id := range c.levelMembers() {
-		switch version, known := c.level.supported[id]; {
-		case id == c.config.ID || version >= linksFor(level):
+func (l *level) lacking(level int) (old, unreached string) {
+	for _, id := range l.members() {
+		switch version, known := l.supported[id]; {
+		case id == l.core.config.ID || version >= linksFor(level):
 		case known:
 			old = cmp.Or(old, id)
 		default:
@@ -211,28 +215,28 @@ func (c *Core) lacking(level int) (old, unreached string) {
 }
 
 // tooOld says that member id keeps the cluster from a level.
-func (c *Core) tooOld(id string, level int) string {
+func (l *level) tooOld(id string, level int) string {
 	if level == store.LevelTransaction {
-		return c.members.TooOld(id)
+		return l.core.members.TooOld(id)
 	}
-	return fmt.Sprintf("member %s runs a release before %s, which has no level %d: upgrade it first", c.members.Named(id), level3Release, level)
+	return fmt.Sprintf("member %s runs a release before %s, which has no level %d: upgrade it first", l.core.members.Named(id), level3Release, level)
 }
 
-func (c *Core) proposeLevel2() {
-	members := c.levelMembers()
-	c.level.raising = true
-	c.submit(proposal{mutation: codec.Raise{Level: store.LevelTransaction, Members: members}.Append(nil), done: func(_ store.Event, err error) {
-		c.level.raising = false
+func (l *level) proposeLevel2() {
+	members := l.members()
+	l.raising = true
+	l.core.submit(proposal{mutation: codec.Raise{Level: store.LevelTransaction, Members: members}.Append(nil), done: func(_ store.Event, err error) {
+		l.raising = false
 		if err != nil {
-			c.endWaiting(ErrNoMajority) // what waited was never proposed
+			l.endWaiting(ErrNoMajority) // what waited was never proposed
 		}
 	}})
 }
 
-// levelMembers returns the members, and the voters of all instances that are not applied yet.
-func (c *Core) levelMembers() []string {
-	ids := c.members.Registered()
-	for _, era := range c.engine.Snapshot().Eras {
+// members returns the members, and the voters of all instances that are not applied yet.
+func (l *level) members() []string {
+	ids := l.core.members.Registered()
+	for _, era := range l.core.engine.Snapshot().Eras {
 		ids = append(ids, era.Voters...)
 	}
 	slices.Sort(ids)
@@ -240,34 +244,35 @@ func (c *Core) levelMembers() []string {
 }
 
 // raised handles a decision to raise the level, after its instance was applied. All members come to the same result.
-func (c *Core) raised(instance uint64, r codec.Raise) {
+func (l *level) raised(instance uint64, r codec.Raise) {
+	c := l.core
 	if c.config.FirstRelease || r.Level != store.LevelTransaction {
 		return
 	}
-	for _, id := range c.levelMembers() {
+	for _, id := range l.members() {
 		if !slices.Contains(r.Members, id) {
 			c.log.Info("the level of the cluster is not raised: a process has become a member meanwhile", "id", id)
-			if len(c.level.waiting) > 0 {
-				c.raise()
+			if len(l.waiting) > 0 {
+				l.raise()
 			}
 			return
 		}
 	}
 	from := instance + c.engine.Window()
-	if c.level.from != 0 && c.level.from != from {
+	if l.from != 0 && l.from != from {
 		return // an earlier decision has raised it
 	}
-	c.level.from = from
+	l.from = from
 	c.engine.SkipWindow()
-	c.log.Info("the level of the cluster is raised: members need release "+levelRelease+" or later", "level", r.Level, "from", c.level.from)
+	c.log.Info("the level of the cluster is raised: members need release "+levelRelease+" or later", "level", r.Level, "from", l.from)
 }
 
 // levelRelease is the first release that supports LevelTransaction.
 const levelRelease = "1.2.0"
 
 // takeWaiting removes and returns the waiting proposals that match.
-func (c *Core) takeWaiting(matches func(*proposal) bool) (taken []proposal) {
-	c.level.waiting = slices.DeleteFunc(c.level.waiting, func(p proposal) bool {
+func (l *level) takeWaiting(matches func(*proposal) bool) (taken []proposal) {
+	l.waiting = slices.DeleteFunc(l.waiting, func(p proposal) bool {
 		if !matches(&p) {
 			return false
 		}
@@ -278,48 +283,49 @@ func (c *Core) takeWaiting(matches func(*proposal) bool) (taken []proposal) {
 }
 
 // submitWaiting proposes what has waited for a level, once the next instance has it.
-func (c *Core) submitWaiting() {
-	for _, p := range c.takeWaiting(func(p *proposal) bool { return !c.isHeldBack(p) }) {
-		c.submit(p)
+func (l *level) submitWaiting() {
+	for _, p := range l.takeWaiting(func(p *proposal) bool { return !l.isHeldBack(p) }) {
+		l.core.submit(p)
 	}
 }
 
 // refuseWaiting answers the proposals that wait for this level or a higher one.
-func (c *Core) refuseWaiting(level int, err error) {
-	for _, p := range c.takeWaiting(func(p *proposal) bool { return p.level() >= level }) {
-		c.out.answered.add(p.answer(store.Event{}, err))
+func (l *level) refuseWaiting(level int, err error) {
+	for _, p := range l.takeWaiting(func(p *proposal) bool { return p.level() >= level }) {
+		l.core.out.answered.add(p.answer(store.Event{}, err))
 	}
 }
 
 // endWaiting answers all proposals that wait for a level.
-func (c *Core) endWaiting(err error) { c.refuseWaiting(store.LevelMutation, err) }
+func (l *level) endWaiting(err error) { l.refuseWaiting(store.LevelMutation, err) }
 
-// tickLevel tries again to raise the level, or answers the proposals that have waited for it for the write timeout.
-func (c *Core) tickLevel() {
+// tick tries again to raise the level, or answers the proposals that have waited for it for the write timeout.
+func (l *level) tick() {
+	c := l.core
 	switch {
-	case c.level.unrecorded && c.members.HadOthers() && c.engine.Writable():
-		c.raise()
-	case len(c.level.waiting) == 0:
-	case c.now-c.level.since <= c.config.WriteTimeout:
-		c.raise()
+	case l.unrecorded && c.members.HadOthers() && c.engine.Writable():
+		l.raise()
+	case len(l.waiting) == 0:
+	case c.now-l.since <= c.config.WriteTimeout:
+		l.raise()
 	default:
-		next := c.currentLevel() + 1
-		if _, id := c.lacking(store.LevelKeys); id != "" {
-			c.refuseWaiting(next, errLevel(fmt.Sprintf("member %s was not reached, and may run a release without level %d", c.members.Named(id), next)))
+		next := l.current() + 1
+		if _, id := l.lacking(store.LevelKeys); id != "" {
+			l.refuseWaiting(next, errLevel(fmt.Sprintf("member %s was not reached, and may run a release without level %d", c.members.Named(id), next)))
 		}
-		c.endWaiting(ErrNoMajority)
+		l.endWaiting(ErrNoMajority)
 	}
 }
 
-// describeLevel returns advice for the operator about the level, or "".
-func (c *Core) describeLevel() string {
-	level := c.currentLevel()
+// describe returns advice for the operator about the level, or "".
+func (l *level) describe() string {
+	level := l.current()
 	if level == store.LevelKeys {
 		return ""
 	}
 	for next := level + 1; next <= store.LevelKeys; next++ {
-		if old, _ := c.lacking(next); old != "" {
-			return fmt.Sprintf("level %d: %s", level, c.tooOld(old, next))
+		if old, _ := l.lacking(next); old != "" {
+			return fmt.Sprintf("level %d: %s", level, l.tooOld(old, next))
 		}
 	}
 	return fmt.Sprintf("level %d: a downgrade is still possible. To use all features of %s, and give that up, run: doozer upgrade", level, level3Release)

@@ -38,12 +38,12 @@ func (c *Core) RaiseLevel(done func(error)) {
 // hasLevel3 reports whether this node has applied the raise.
 func (c *Core) hasLevel3() bool { return c.store.Snapshot().HasLevel3() }
 
-// currentLevel returns the level of the cluster, as far as this node knows.
-func (c *Core) currentLevel() int {
+// current returns the level of the cluster, as far as this node knows.
+func (l *level) current() int {
 	switch {
-	case c.level.unrecorded || c.hasLevel3():
+	case l.unrecorded || l.core.hasLevel3():
 		return store.LevelKeys
-	case c.level.from != 0:
+	case l.from != 0:
 		return store.LevelTransaction
 	}
 	return store.LevelMutation
@@ -61,38 +61,39 @@ func linksFor(level int) int {
 }
 
 // minLinks returns the oldest version of links that members must speak, or 0 for any.
-func (c *Core) minLinks() int { return linksFor(c.currentLevel()) }
+func (l *level) minLinks() int { return linksFor(l.current()) }
 
 // startsAtLevel3 reports whether this process founds empty clusters at level 3.
 func (c *Config) startsAtLevel3() bool { return !c.KeepLevel && c.links() >= linksWithLevel3 }
 
 // raiseNew proposes the raise together with the first files of an empty cluster, if all founders support it. It
 // returns false while that is unknown.
-func (c *Core) raiseNew() (isKnown bool) {
-	if c.members.Founding().Source != "" || !c.config.startsAtLevel3() {
+func (l *level) raiseNew() (isKnown bool) {
+	if l.core.members.Founding().Source != "" || !l.core.config.startsAtLevel3() {
 		return true
 	}
-	old, unreached := c.lacking(store.LevelKeys)
+	old, unreached := l.lacking(store.LevelKeys)
 	if old == "" && unreached == "" {
-		c.proposeLevel3()
+		l.proposeLevel3()
 	}
 	return old != "" || unreached == ""
 }
 
 // raiseAlone puts an empty cluster of one at level 3. Clients may rely on the eight files and revs of a plain new node.
 // So that one records its level only when a second member or a proposal needs it.
-func (c *Core) raiseAlone() error {
+func (l *level) raiseAlone() error {
+	c := l.core
 	switch {
 	case !c.config.startsAtLevel3():
 	case c.config.RecordLevel || c.config.Journal != "":
 		return c.createFile(store.RaiseLevel())
 	default:
-		c.level.unrecorded = true
+		l.unrecorded = true
 	}
 	return nil
 }
 
-// impliesLevel3 reports whether a file shows that its cluster was founded by [Core.raiseAlone], so that it has reported
+// impliesLevel3 reports whether a file shows that its cluster was founded by [level.raiseAlone], so that it has reported
 // level 3, whether or not the tree records that.
 func impliesLevel3(e store.Event) bool {
 	release := membership.ReleaseOfLoneFounder(e)
@@ -117,21 +118,21 @@ func withLevel3(rev int64, files treeFiles) (*store.Snapshot, error) {
 }
 
 // proposeLevel3 proposes the raise, unless one is under way.
-func (c *Core) proposeLevel3() {
-	if c.level.raising {
+func (l *level) proposeLevel3() {
+	if l.raising {
 		return
 	}
-	c.level.raising = true
-	c.submit(proposal{mutation: store.RaiseLevel().Append(nil), done: func(e store.Event, err error) {
-		c.level.raising = false
+	l.raising = true
+	l.core.submit(proposal{mutation: store.RaiseLevel().Append(nil), done: func(e store.Event, err error) {
+		l.raising = false
 		switch {
 		case err != nil:
-			c.endWaiting(ErrNoMajority) // what waited was never proposed
+			l.endWaiting(ErrNoMajority) // what waited was never proposed
 		case e.Err != nil:
-			c.refuseWaiting(store.LevelKeys, errLevel(fmt.Sprintf("the level cannot be raised: %s: %v: delete the files in it", store.LevelPath, e.Err)))
+			l.refuseWaiting(store.LevelKeys, errLevel(fmt.Sprintf("the level cannot be raised: %s: %v: delete the files in it", store.LevelPath, e.Err)))
 		default:
-			c.level.unrecorded = false
-			c.log.Info("the level of the cluster is raised: members need release "+level3Release+" or later", "to", store.LevelKeys, "rev", e.Rev)
+			l.unrecorded = false
+			l.core.log.Info("the level of the cluster is raised: members need release "+level3Release+" or later", "to", store.LevelKeys, "rev", e.Rev)
 		}
 	}})
 }

@@ -21,9 +21,9 @@ const linksWithLimit = 3
 const freshContact = 8 * time.Second
 
 // allSupportLimit reports whether all members support the limit.
-func (c *Core) allSupportLimit() bool {
-	return !slices.ContainsFunc(c.levelMembers(), func(id string) bool {
-		return id != c.config.ID && c.level.supported[id] < linksWithLimit
+func (l *level) allSupportLimit() bool {
+	return !slices.ContainsFunc(l.members(), func(id string) bool {
+		return id != l.core.config.ID && l.supported[id] < linksWithLimit
 	})
 }
 
@@ -62,7 +62,7 @@ func (c *Core) isKeptOut(id string) bool {
 // Otherwise it returns 0. votes are what the node has applied after that, and tree is the result.
 func (c *Core) contactOf(votes [][]byte) func(tree *store.Snapshot) time.Duration {
 	contact := c.pulse.contact
-	if !c.allSupportLimit() || slices.ContainsFunc(votes, c.mayAddWithoutLimit) {
+	if !c.level.allSupportLimit() || slices.ContainsFunc(votes, c.mayAddWithoutLimit) {
 		contact = 0
 	}
 	return func(tree *store.Snapshot) time.Duration {

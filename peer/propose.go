@@ -150,8 +150,8 @@ func (c *Core) propose(p proposal) {
 	if !reliesOnDisks && c.disks.NeedsConfirmation() {
 		p.round = c.disks.NextRound() // beside consensus, so it costs no further round trip
 	}
-	if c.isHeldBack(&p) {
-		c.await(p)
+	if c.level.isHeldBack(&p) {
+		c.level.await(p)
 		return
 	}
 	c.submit(p)
@@ -231,7 +231,7 @@ func (c *Core) withdraw(tag uint64) {
 // Abandon answers all proposals under way with ErrOutcomeUnknown.
 func (c *Core) Abandon() {
 	c.disks.EndWaits()
-	c.endWaiting(ErrNoMajority)
+	c.level.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrOutcomeUnknown)
 	c.abandonUpTo(c.proposals.lastTag, ErrOutcomeUnknown)
 }

@@ -297,8 +297,8 @@ func recoverCore(config Config, f codec.Founding, r *Recovery, via string) (*Cor
 	c.level.from = 1 // all voters are of a release that knows journals
 	if f.Source != c.config.ID {
 		c.members.Found(&f)
-		if c.seeds = []string{f.Source}; via != "" && via != f.Source {
-			c.seeds = append(c.seeds, via) // it may have no data itself yet
+		if c.fetcher.seeds = []string{f.Source}; via != "" && via != f.Source {
+			c.fetcher.seeds = append(c.fetcher.seeds, via) // it may have no data itself yet
 		}
 		return c, nil
 	}

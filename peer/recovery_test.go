@@ -124,7 +124,7 @@ func TestFirstSnapshotComesFromTheSource(t *testing.T) {
 		notes := b.Ready().Notes
 		assert.Equal(t, 1, len(notes))
 		assert.Equal(t, from, notes[0].To)
-		b.loseSeed(from)
+		b.fetcher.loseSeed(from)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *Core) act(actions []recovery.Action) {
 func (c *Core) failRequests() {
 	c.disks.EndWaits()
 	c.withdraw(c.proposals.lastTag)
-	c.endWaiting(ErrNoMajority)
+	c.level.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrNoMajority)
 	c.abandonUpTo(c.proposals.lastTag, errOverdue)
 	if c.lacksQuorum() && !c.disks.Record().Continues() {

@@ -7,17 +7,17 @@ const linksOfRelease14 = 5
 // reached does not count.
 func (n *Node) EarlierMember() string {
 	name := make(chan string, 1)
-	n.withCore(func(c *Core) { name <- c.earlierMember() }, func() { name <- "" })
+	n.withCore(func(c *Core) { name <- c.level.earlierMember() }, func() { name <- "" })
 	return <-name
 }
 
-func (c *Core) earlierMember() string {
-	if !c.Joined() {
+func (l *level) earlierMember() string {
+	if !l.core.Joined() {
 		return ""
 	}
-	for _, id := range c.levelMembers() {
-		if version, known := c.level.supported[id]; known && version < linksOfRelease14 {
-			return c.members.Named(id)
+	for _, id := range l.members() {
+		if version, known := l.supported[id]; known && version < linksOfRelease14 {
+			return l.core.members.Named(id)
 		}
 	}
 	return ""

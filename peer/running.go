@@ -116,7 +116,7 @@ func joinFrom(e *environment, member link.Remote, own base, rediscover func() st
 	if err != nil {
 		return nil, err
 	}
-	core.catchUp.base = own
+	core.fetcher.catchUp.base = own
 	e.router.setAddr(member)
 	return newRunning(e, core, rediscover), nil
 }
@@ -126,7 +126,7 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now, seedTimeout: seedTimeout}
 	e.setClusterID(c.Cluster())
 	c.disks.HasStorage = e.surroundings.Storage != nil
-	c.catchUp.host = e
+	c.fetcher.catchUp.host = e
 	for id := range e.linkVersions {
 		s.tellLevel(id)
 	}
@@ -207,19 +207,19 @@ func (s *running) tick(now time.Duration) {
 	s.reviewCondition()
 	s.readMark()
 	s.markDisk()
-	if s.core.isReplaying() {
+	if s.core.fetcher.isReplaying() {
 		s.partAt = now
 	}
-	s.cannotJoin = s.core.engine == nil && (len(s.core.seeds) == 0 || now-s.partAt > s.seedTimeout)
+	s.cannotJoin = s.core.engine == nil && (len(s.core.fetcher.seeds) == 0 || now-s.partAt > s.seedTimeout)
 }
 
 // warnNoData logs once that the member that this node has dialled sends no snapshot.
 func (s *running) warnNoData() {
-	if len(s.core.seeds) == 0 || s.warnedNoData {
+	if len(s.core.fetcher.seeds) == 0 || s.warnedNoData {
 		return
 	}
 	s.warnedNoData = true
-	s.log.Warn("a member that was asked for the data sends none: can it reach this node at its -l?", "addr", s.config.Addr, "members", s.core.seeds)
+	s.log.Warn("a member that was asked for the data sends none: can it reach this node at its -l?", "addr", s.config.Addr, "members", s.core.fetcher.seeds)
 }
 
 func (s *running) nextTick() time.Duration { return s.core.NextTick() }
@@ -294,7 +294,7 @@ func (s *running) founderEnded(addr string) {
 
 func (s *running) lost(id string) {
 	s.core.Lost(id)
-	s.core.loseSeed(id)
+	s.core.fetcher.loseSeed(id)
 }
 
 func (s *running) met(addr string, other link.Remote) {
@@ -368,16 +368,16 @@ func (s *running) logRefused(addr string, r *link.Refusal) {
 
 // loseSeedsAt records that process id is at an address, or that none is if id is "". So no process that was there before sends a snapshot.
 func (s *running) loseSeedsAt(addr, id string) {
-	for _, seed := range slices.Clone(s.core.seeds) {
+	for _, seed := range slices.Clone(s.core.fetcher.seeds) {
 		if seed != id && s.router.addrs[seed] == addr {
-			s.core.loseSeed(seed)
+			s.core.fetcher.loseSeed(seed)
 		}
 	}
 }
 
 // arriving says that a frame from a process is arriving.
 func (s *running) arriving(from link.Remote) {
-	if s.core.arriving(from.ID) {
+	if s.core.fetcher.arriving(from.ID) {
 		s.partAt = s.core.raw
 	}
 }
@@ -388,7 +388,7 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 		return
 	}
 	s.router.markActive(from)
-	s.core.arrived(from.ID)
+	s.core.fetcher.arrived(from.ID)
 	for _, m := range r.Messages {
 		s.core.Step(m)
 	}
@@ -404,7 +404,7 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 				s.noteOtherCluster(m.Addr)
 			}
 			if m.Left == s.core.Cluster() || m.Assembles() && s.core.raw-s.partAt > lateNotes {
-				s.core.loseSeed(from.ID) // it has left the cluster
+				s.core.fetcher.loseSeed(from.ID) // it has left the cluster
 			}
 		}
 		if !s.core.take(note, m) {
@@ -459,7 +459,7 @@ func (s *running) link() {
 	}
 	with = append(with, s.router.unregistered()...)
 	if s.core.engine == nil {
-		for _, id := range s.core.seeds {
+		for _, id := range s.core.fetcher.seeds {
 			with = append(with, link.Peer{ID: id, Addr: s.router.addrs[id]})
 		}
 	}
@@ -509,7 +509,7 @@ func (s *running) flush() {
 	o := s.core.Ready()
 	s.lastCommitted.Store(s.core.disks.CommittedChange())
 	s.router.levelFrom = s.core.LevelFrom()
-	if least := s.core.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithLevel3 {
+	if least := s.core.level.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithLevel3 {
 		s.minLinkVersion.Store(uint32(least))
 	}
 	s.router.send(o.Messages)

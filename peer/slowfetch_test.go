@@ -63,11 +63,11 @@ func (l *slowLine) deliver() bool {
 	for len(l.queue) > 0 && l.queue[0].begin <= l.r.now {
 		n := l.queue[0]
 		if n.end > l.r.now {
-			c.arriving(n.From)
+			c.fetcher.arriving(n.From)
 			break
 		}
 		l.queue = l.queue[1:]
-		c.arrived(n.From)
+		c.fetcher.arrived(n.From)
 		c.Take(n.Note)
 	}
 	return c.Joined()
@@ -133,7 +133,7 @@ func TestFetchOutlastsAnOutage(t *testing.T) {
 	l, from := r.slowLine("B", 10, 50*time.Millisecond), r.now+2*time.Second
 	l.drops = func(*codec.Note) bool { return r.now > from && r.now < from+8*time.Second }
 	r.join("B", "10.0.0.2:1", "A")
-	r.cores["B"].fetchFrom("A", isolatedTries)
+	r.cores["B"].fetcher.fetchFrom("A", isolatedTries)
 	r.until("B has joined", 15*time.Second, l.deliver)
 	assert.T(t, l.sent < total*101/100, l.sent)
 }
@@ -207,8 +207,8 @@ func TestNoPartsForANodeThatHasEverything(t *testing.T) {
 	}
 	b := r.cores["B"]
 	r.until("B has all", time.Second, func() bool { return b.engine.LastApplied() == r.cores["A"].engine.LastApplied() })
-	b.fetchFrom("A", isolatedTries)
-	r.until("the fetch has ended", 5*rigTurn, func() bool { return b.fetching == nil })
+	b.fetcher.fetchFrom("A", isolatedTries)
+	r.until("the fetch has ended", 5*rigTurn, func() bool { return b.fetcher.fetching == nil })
 }
 
 func TestLaggingVoterFetchesFromTheNearerMember(t *testing.T) {

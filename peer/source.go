@@ -24,6 +24,8 @@ const leastWindow = codec.MaxPartBytes * 3 / 2
 // A source holds the snapshots that other processes fetch part by part. A snapshot is immutable, so keeping one
 // costs only the memory of what has changed since. If that is too much, the store revokes it, and the fetch starts again.
 type source struct {
+	core *Core
+
 	held    []*servedSnapshot
 	uploads map[string]*upload // by the id of the receiver
 
@@ -53,36 +55,37 @@ type servedSnapshot struct {
 
 // onFetch sends parts of the snapshot that was asked for. If that one is not kept, it sends the first parts of
 // the newest.
-func (c *Core) onFetch(n *codec.Note) {
-	if c.engine == nil || !c.Joined() && !c.foundsWith(n.From) || c.members.Escaping() || n.Fetch.Offset < 0 {
+func (s *source) onFetch(n *codec.Note) {
+	c := s.core
+	if c.engine == nil || !c.Joined() && !s.foundsWith(n.From) || c.members.Escaping() || n.Fetch.Offset < 0 {
 		return
 	}
-	c.source.forget(c.now)
+	s.forget(c.now)
 	if n.Sequence.Attempt == 0 || c.config.FirstRelease {
-		c.sendOnePart(n)
+		s.sendOnePart(n)
 		return
 	}
-	u := c.source.uploads[n.From]
+	u := s.uploads[n.From]
 	if u == nil || !u.Continues(n.Sequence) {
-		u = c.beginUpload(n)
+		u = s.beginUpload(n)
 	}
-	d := c.differenceFor(n)
+	d := s.differenceFor(n)
 	if d != nil && d.job.done != nil { // the receiver must not give up meanwhile
 		d.request, u.askedAt = *n, c.now
-		c.use(d.snapshot, n.Fetch)
+		s.use(d.snapshot, n.Fetch)
 		c.note(codec.Note{Kind: codec.PartOf, To: n.From, Sequence: u.Next(), Fetch: codec.Fetch{Instance: d.snapshot.position.Instance, After: d.after}})
 		return
 	}
 	switch {
 	case d != nil && u.difference != d:
 		u.snapshot, u.difference, u.offset, u.isSent = d.snapshot, d, d.offsetFor(n.Fetch), false
-	case u.snapshot == nil || u.difference != d || !slices.Contains(c.source.held, u.snapshot):
+	case u.snapshot == nil || u.difference != d || !slices.Contains(s.held, u.snapshot):
 		u.difference = nil
-		u.snapshot, u.offset = c.snapshotFor(n.Fetch)
+		u.snapshot, u.offset = s.snapshotFor(n.Fetch)
 		u.isSent = n.Fetch.Above > 0 && u.snapshot.position.Instance <= n.Fetch.Above // the count tells the receiver that
 	}
 	u.askedAt = c.now
-	c.use(u.snapshot, n.Fetch)
+	s.use(u.snapshot, n.Fetch)
 	if !u.Acknowledge(c.now, n.Sequence) {
 		c.note(codec.Note{Kind: codec.PartOf, To: n.From, Sequence: u.Next(), Fetch: codec.Fetch{Instance: u.snapshot.position.Instance}})
 	}
@@ -102,48 +105,48 @@ func (u *upload) nextPart() (p *codec.Part, next int, isLast bool) {
 }
 
 // beginUpload begins the attempt of a request. Its window leaves half of the link's queue to other frames.
-func (c *Core) beginUpload(n *codec.Note) *upload {
-	if c.source.uploads == nil {
-		c.source.uploads = map[string]*upload{}
+func (s *source) beginUpload(n *codec.Note) *upload {
+	if s.uploads == nil {
+		s.uploads = map[string]*upload{}
 	}
-	queue := int(memory.AtMost(c.config.shares().LinkQueue(), link.DefaultMaxQueueBytes))
+	queue := int(memory.AtMost(s.core.config.shares().LinkQueue(), link.DefaultMaxQueueBytes))
 	u := &upload{Sender: flow.NewSender(n.Sequence, leastWindow, max(queue/2, 1))}
-	c.source.uploads[n.From] = u
+	s.uploads[n.From] = u
 	return u
 }
 
 // sendOnePart answers a process of a release before 1.4.0, which asks for each part by itself.
-func (c *Core) sendOnePart(n *codec.Note) {
-	h, offset := c.snapshotFor(n.Fetch)
-	c.use(h, n.Fetch)
+func (s *source) sendOnePart(n *codec.Note) {
+	h, offset := s.snapshotFor(n.Fetch)
+	s.use(h, n.Fetch)
 	part, _, _ := h.part(offset)
-	if c.config.FirstRelease {
+	if s.core.config.FirstRelease {
 		for k := range part.Content {
 			part.Content[k].Changed = 0
 		}
 		part.History = nil
 	}
-	c.note(codec.Note{Kind: codec.PartOf, To: n.From, Part: part})
+	s.core.note(codec.Note{Kind: codec.PartOf, To: n.From, Part: part})
 }
 
 // snapshotFor returns the snapshot that answers a request, and the offset of the first part to send.
-func (c *Core) snapshotFor(f codec.Fetch) (h *servedSnapshot, offset int) {
-	h = c.source.find(f.Instance)
+func (s *source) snapshotFor(f codec.Fetch) (h *servedSnapshot, offset int) {
+	h = s.find(f.Instance)
 	if f.After > 0 { // the offset is one in a difference
 		h = nil
 	}
 	continues := f.Offset > 0 && f.Above == 0 // perhaps the snapshot of instance 0, which a recovery has
 	if h == nil || !h.mayHave(f.Offset) || h.position.Instance <= f.Above && !continues {
-		return c.newest(f.Above, f.After), 0
+		return s.newest(f.Above, f.After), 0
 	}
 	return h, f.Offset
 }
 
 // use keeps a snapshot for a request, and this node, too, if it is about to leave.
-func (c *Core) use(h *servedSnapshot, f codec.Fetch) {
-	h.used = c.now
+func (s *source) use(h *servedSnapshot, f codec.Fetch) {
+	h.used = s.core.now
 	if h.position.Instance > f.Above {
-		c.members.Joining() // a process that has applied all of this already is not joining: one that has lost the majority asks again and again
+		s.core.members.Joining() // a process that has applied all of this already is not joining: one that has lost the majority asks again and again
 	}
 }
 
@@ -164,8 +167,8 @@ func partSize(p *codec.Part) int {
 
 // foundsWith reports whether this node is founding a cluster together with id. id may need a snapshot even
 // though the store is still empty. A joining process waits until it is not.
-func (c *Core) foundsWith(id string) bool {
-	f := c.members.Founding()
+func (s *source) foundsWith(id string) bool {
+	f := s.core.members.Founding()
 	return f != nil && f.Has(id)
 }
 
@@ -180,8 +183,9 @@ func (s *source) find(instance uint64) *servedSnapshot {
 
 // newest returns a recent snapshot. If possible, its instance is above the given one, and it has rev. It names the current voters: those before them may
 // have ended, and the process that joins would have to find others first.
-func (c *Core) newest(above uint64, rev int64) *servedSnapshot {
-	s, position := &c.source, c.engine.Snapshot()
+func (s *source) newest(above uint64, rev int64) *servedSnapshot {
+	c := s.core
+	position := c.engine.Snapshot()
 	if k := len(s.held); k > 0 && c.now-s.held[k-1].born < snapshotFresh {
 		h := s.held[k-1]
 		isNewEnough := h.position.Instance > above && h.files().Rev() >= rev || position.Instance <= above

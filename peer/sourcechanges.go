@@ -32,15 +32,16 @@ type servedDifference struct {
 }
 
 // differenceFor returns the difference that answers a request, or nil if a snapshot does.
-func (c *Core) differenceFor(n *codec.Note) *servedDifference {
-	f, s := n.Fetch, &c.source
+func (s *source) differenceFor(n *codec.Note) *servedDifference {
+	c := s.core
+	f := n.Fetch
 	record := c.disks.Record()
-	if !record.Commits() || c.catchUp.host == nil || f.After < max(record.Since, 1) || f.Above >= c.engine.LastApplied() && f.Above > 0 {
+	if !record.Commits() || c.fetcher.catchUp.host == nil || f.After < max(record.Since, 1) || f.Above >= c.engine.LastApplied() && f.Above > 0 {
 		return nil
 	}
 	d := s.differences[n.From]
 	if d == nil || d.after != f.After || d.snapshot.position.Instance <= f.Above && f.Offset == 0 {
-		d = c.collect(n.From, f)
+		d = s.collect(n.From, f)
 	}
 	if d.job.isBusy() && c.now-d.beganAt > collectTimeout {
 		d.job.done = nil
@@ -52,16 +53,17 @@ func (c *Core) differenceFor(n *codec.Note) *servedDifference {
 }
 
 // collect begins to collect the changes for a process, on another goroutine.
-func (c *Core) collect(id string, f codec.Fetch) *servedDifference {
-	d := &servedDifference{after: f.After, snapshot: c.newest(f.Above, f.After), beganAt: c.now}
-	if c.source.differences == nil {
-		c.source.differences = map[string]*servedDifference{}
+func (s *source) collect(id string, f codec.Fetch) *servedDifference {
+	c := s.core
+	d := &servedDifference{after: f.After, snapshot: s.newest(f.Above, f.After), beganAt: c.now}
+	if s.differences == nil {
+		s.differences = map[string]*servedDifference{}
 	}
-	c.source.differences[id] = d
+	s.differences[id] = d
 	tree := d.snapshot.files()
-	from := changeSources{memory: c.store, journal: c.catchUp.host.replayStorage(), line: lineOf(c.epochData())}
+	from := changeSources{memory: c.store, journal: c.fetcher.catchUp.host.replayStorage(), line: lineOf(c.epochData())}
 	limit := min(max(tree.Size(), leastDifferenceLimit), memory.AtMost(c.config.shares().Snapshots(), codec.MaxDifference))
-	d.job.start(c.catchUp.host, func() func() {
+	d.job.start(c.fetcher.catchUp.host, func() func() {
 		content, err := from.difference(f.After, tree, limit)
 		return func() {
 			if d.content = content; err != nil {
@@ -73,13 +75,13 @@ func (c *Core) collect(id string, f codec.Fetch) *servedDifference {
 }
 
 // sendCollected answers the requests that have waited for their differences.
-func (c *Core) sendCollected() {
-	if len(c.source.differences) == 0 {
+func (s *source) sendCollected() {
+	if len(s.differences) == 0 {
 		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(c.source.differences)) {
-		if d := c.source.differences[id]; d != nil && d.job.done != nil && !d.job.isBusy() {
-			c.onFetch(&d.request)
+	for _, id := range slices.Sorted(maps.Keys(s.differences)) {
+		if d := s.differences[id]; d != nil && d.job.done != nil && !d.job.isBusy() {
+			s.onFetch(&d.request)
 		}
 	}
 }

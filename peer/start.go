@@ -24,7 +24,7 @@ func foundCore(config Config, f codec.Founding) (*Core, error) {
 	if err := c.found(f); err != nil || len(f.Voters) > 1 {
 		return c, err
 	}
-	return c, c.raiseAlone()
+	return c, c.level.raiseAlone()
 }
 
 // newFounder returns a core without an engine, for one of the first voters.
@@ -61,7 +61,7 @@ func joinCore(config Config, cluster string, vias ...string) (*Core, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.seeds = vias
+	c.fetcher.seeds = vias
 	return c, nil
 }
 
@@ -83,6 +83,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		level:     level{supported: map[string]int{}},
 		pulse:     pulse{at: config.Pulse},
 	}
+	c.level.core, c.source.core, c.fetcher.core = c, c, c
 	c.regroup = newRegrouping(c)
 	c.members = membership.New(membership.Config{
 		ID:        config.ID,
@@ -105,8 +106,8 @@ func newCore(config Config, cluster string) (*Core, error) {
 		IsDurable:  func() bool { return c.disks.Record().Continues() && c.disks.Committed() > 0 },
 		HasJournal: func() bool { return c.disks.HasOwnJournal() },
 		MayVote:    func() bool { return c.disks.MayVote() },
-		RaiseNew:   c.raiseNew,
-		Fetch:      func(from string) bool { return c.fetchFrom(from, isolatedTries) },
+		RaiseNew:   c.level.raiseNew,
+		Fetch:      func(from string) bool { return c.fetcher.fetchFrom(from, isolatedTries) },
 	}, c.store)
 	c.disks = disks.New(diskConfig(&config), diskView{c}, c.members)
 	c.sessions = session.New(session.Config{
@@ -125,7 +126,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 			return rev
 		},
 		Pulse:       config.Pulse,
-		HasSessions: func() bool { return c.engine != nil && c.hasTransactions(c.engine.LastApplied()) },
+		HasSessions: func() bool { return c.engine != nil && c.level.hasTransactions(c.engine.LastApplied()) },
 
 		Cluster: func() string {
 			if config.links() < linksWithLimit {
@@ -134,7 +135,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 			return c.cluster
 		},
 		// A durable recovery suspends nothing, and lifting a limit would delay locks while a voter is down.
-		AllSupportLimit: func() bool { return c.allSupportLimit() && !c.disks.Commits() },
+		AllSupportLimit: func() bool { return c.level.allSupportLimit() && !c.disks.Commits() },
 		Applied:         func() uint64 { return c.engine.LastApplied() },
 		AllHaveApplied:  c.allHaveApplied,
 		Request:         func(m store.Mutation) { c.members.Request(m) },
