@@ -127,7 +127,7 @@ race: ## run every test under the race detector
 sim: ## simulate SEEDS (300) clusters from seed FIRST (1) on, or fresh ones (FIRST=0); SEED=s replays one with a trace
 	@$(GO) run ./internal/test/sim/simulate $(if $(SEED),-seed $(SEED),-seeds $(SEEDS) -first $(FIRST))
 
-mutation-test: ## break each rule of the protocol, and see that the simulation notices
+mutation-test: ## break each rule of the protocol, and see that the simulation or a test notices
 	@$(GO) run ./internal/test/sim/mutate
 
 fuzz: ## run every fuzz target for FUZZTIME (1m) each

@@ -1,6 +1,6 @@
 // Package sim simulates clusters: nodes on simulated time, with a simulated network, faults, operators and clients.
 //
-// It runs the code of production: a node.Stepper has all stages of a node, from the first address that it dials to the end. Only
+// It runs the code of production: a peer.Stepper has all stages of a node, from the first address that it dials to the end. Only
 // the loop around them and the links are its own. links.go reports to a node what package link reports. Messages of consensus are
 // encoded only in runs with damaged frames: everywhere, that would take half of the time.
 //
@@ -9,7 +9,7 @@
 // The checkers know nothing of Paxos. They judge what clients saw: one history, acknowledged writes present, no write
 // applied twice, linearizable reads, watches without a gap, and a cluster that recovers when the faults stop.
 //
-// Some seeds are drills, in which one thing happens and nothing else: see drills.go, foundings.go, restarts.go and comebacks.go. In some
+// Some seeds are drills, in which one thing happens and nothing else: see drills.go, foundings.go, restarts.go, comebacks.go and epochs.go. In some
 // of them the network reads each message, and loses or delays the ones whose loss does the most harm.
 //
 // The package must not read a clock or use a global source of randomness. It must not iterate over a map where the order

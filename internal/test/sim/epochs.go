@@ -56,7 +56,7 @@ func (p *plan) becomeJournaled(drill string, r *rand.Rand) {
 	}
 }
 
-// epochs is the state of the drill.
+// epochs is the state of one of journaledDrills.
 type epochs struct {
 	*ledger
 	r       *rand.Rand

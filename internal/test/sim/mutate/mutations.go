@@ -4,8 +4,8 @@ package main
 // well.
 type mutation struct {
 	rule    string
-	changes []change
-	only    string // simulate only clusters of this kind; "": all
+	changes []change // each in another function
+	only    string   // simulate only clusters of this kind; "": all
 }
 
 // A change replaces an expression or a statement of a function. It names that by its source, which must occur exactly
@@ -42,31 +42,31 @@ var mutations = []mutation{
 	one("any two majorities share a voter", in("consensus", "voterSet.quorum", replace("len(vs.ids)/2 + 1", "max(1, $-1)"))),
 	one("an acceptor keeps its promise", in("consensus", "acceptor.promise", skip("a.promised = ballot"))),
 	one("a promise carries what was accepted", in("consensus", "instance.votes", never("a.hasAccepted"))),
-	one("a revoking voter proposes the batch of the highest ballot", in("consensus", "revokedInstance.noteVote", always("(!ri.hasVote || ballot > ri.ballot)"))),
+	drill("overruled", "a revoking voter proposes the batch of the highest ballot", in("consensus", "revokedInstance.noteVote", always("(!ri.hasVote || ballot > ri.ballot)"))),
 	one("a skip names its range", in("consensus", "Engine.onSuggest", replace("e.learnSkip(m.From, m.Skip)", "e.learnSkip(m.From, Range{0, m.Range.Lo})"))),
 	one("new voters vote a window after the decision that names them", in("consensus", "Engine.voterSetAfter", replace("next := e.newVoterSet(i+e.window.size, ids)", "next := e.newVoterSet(i+1, ids)"))),
 	one("a range that spans two sets of voters is two ranges", in("consensus", "Engine.newRevocation", never("inst.voters != r.voters"))),
 	one("owners repeat undecided suggestions", in("consensus", "Engine.resendSuggestions", always("!s.resend.due(e.now)"))),
 	one("revoking voters repeat what was not answered", in("consensus", "Engine.continueRevocation", always("!r.resend.due(e.now)"))),
 	one("a batch that was decided as the no-op is proposed again", in("consensus", "Engine.suggestionDecided", skip("p.toRepropose = append(p.toRepropose, s)"))),
-	one("a rejected voter waits before it revokes again", in("consensus", "Engine.backOff", skip("w.retryAt = max(w.retryAt, e.now+jitter(e.cfg.Rand, w.pause))"))),
-	one("a voter counts as heard when it has heard us", in("consensus", "Engine.onStatus", replace("p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)", "$; p.lastAck = e.now"))),
+	drill("surge", "a rejected voter waits before it revokes again", in("consensus", "Engine.backOff", skip("w.retryAt = max(w.retryAt, e.now+jitter(e.cfg.Rand, w.pause))"))),
+	drill("deaf", "a voter counts as heard when it has heard us", in("consensus", "Engine.onStatus", replace("p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)", "$; p.lastAck = e.now"))),
 	one("an instance that blocks is revoked even if its owner is heard", in("consensus", "Engine.revocationDue", replace("stalled || overdue || early", "silent && ($)"))),
 	one("promises above a snapshot stay", in("consensus", "Engine.restart", never("kept.number == i"))),
 	one("a batch that a snapshot jumped over is not proposed again", in("consensus", "Engine.failCovered", replace("e.fail(s, ErrUnknown)", "e.proposer.toRepropose = append(e.proposer.toRepropose, s)"))),
-	one("an escape adopts what the survivor accepted", in("consensus", "acceptor.adopted", replace("a.batch", "Batch{}"))),
-	{rule: "silence counts only while the node's own loop runs", changes: []change{
+	drill("majority-lost", "an escape adopts what the survivor accepted", in("consensus", "acceptor.adopted", replace("a.batch", "Batch{}"))),
+	{rule: "silence counts only while the node's own loop runs", only: "suspended", changes: []change{
 		in("consensus", "Engine.Tick", replace("e.now += min(step, e.cfg.FillDelay)", "e.now += step")),
 		in("peer", "Core.Tick", replace("c.now += min(now-c.raw, c.config.FillDelay)", "c.now += now - c.raw")),
 	}},
 	one("a barrier is decided like a write", in("peer", "Core.proposeToEngine", replace("c.engine.Barrier(tag)", "func() error { c.answer(tag, store.Event{}, nil); return nil }()"))),
-	one("a majority must report the silence of a voter before it is evicted", in("peer/membership", "Controller.evict", never("c.suspectedBy(v, id) < majority(len(v.voters))"))),
+	drill("link-cut", "a majority must report the silence of a voter before it is evicted", in("peer/membership", "Controller.evict", never("c.suspectedBy(v, id) < majority(len(v.voters))"))),
 	one("a slot is taken as it was seen", in("peer/membership", "Controller.takeSlot", replace("l.rev", "1 << 62"))),
 	one("a node that leaves takes no slot", in("peer/membership", "Controller.takeSlot", never("c.leaving.on"))),
 	one("a node registers again when its registration is gone", in("peer/membership", "Controller.keepRegistered", replace("c.founding != nil || c.leaving.on && !v.voter && !c.leaving.registrationPending", "$ || c.leaving.until > 0"))),
 	one("a voter that connects again keeps its slot", in("peer/membership", "Controller.dropMissing", replace("gone := c.isGone(p.ID) && c.engine.Silence(p.ID) >= idleSilence*c.config.FillDelay", "gone := c.isGone(p.ID)"))),
 	one("the last voters restore their slots", in("peer/membership", "Controller.restoreVoterSlot", always("len(v.roster.voters) > 0"))),
-	one("a voter that leaves stays until its successors have what it knows", in("peer/membership", "Controller.leave", never("c.successorsApplied(v) < majority(len(v.voters))"))),
+	drill("wan handover", "a voter that leaves stays until its successors have what it knows", in("peer/membership", "Controller.leave", never("c.successorsApplied(v) < majority(len(v.voters))"))),
 	one("a snapshot brings the tree", in("peer", "Core.installAt", replace("head.Rev > c.store.Snapshot().Rev()", "$ && before == 0"))),
 	one("all members know the same time of a change", in("peer", "Core.apply", replace("c.store.SetChanged(d.Batch.Time())", "c.store.SetChanged(c.config.Time())"))),
 	one("a snapshot brings the times of its files", in("peer", "fetching.add", replace("file.Changed", "0"))),
@@ -77,9 +77,9 @@ var mutations = []mutation{
 	founding("a founding waits for those that are silent", in("peer/bootstrap", "Assembly.promiseTimeout", never("a.owesPromise(l) && (a.hasAll(*l) || !a.isComplete())"))),
 	founding("a host that is out of reach may have the data", in("peer/bootstrap", "Assembly.reachTimeout", always("l.presence == occupied || l.presence == vacant"))),
 	founding("nothing is founded beside a member that refuses", in("peer/bootstrap", "Assembly.RefusedBy", never("m != link.NoMember"))),
-	one("a transaction in an instance below the level fails", in("peer", "level.applicable", never("store.LevelOf(mutation) > store.LevelMutation && !l.hasTransactions(instance)"))),
-	one("processes that are too old learn nothing more", in("peer", "level.isTooOld", always("!l.anyOld"))),
-	one("frames tell where the level begins", in("peer", "Core.LearnLevel", skip("c.level.from = from"))),
+	drill("mixed", "a transaction in an instance below the level fails", in("peer", "level.applicable", never("store.LevelOf(mutation) > store.LevelMutation && !l.hasTransactions(instance)"))),
+	drill("mixed", "processes that are too old learn nothing more", in("peer", "level.isTooOld", always("!l.anyOld"))),
+	drill("mixed", "frames tell where the level begins", in("peer", "Core.LearnLevel", skip("c.level.from = from"))),
 	one("all files of a transaction appear at the same moment", in("store", "Snapshot.transact",
 		replace("w.finish()", "func() []*version { all := $; if len(all) > 1 { all[0].snapshot.root = s.root }; return all }()"))),
 	one("a damaged frame is refused", in("internal/wire", "checkPeerHead", never("binary.BigEndian.Uint32(body) != peerChecksum(body[checksumSize:])"))),
@@ -96,7 +96,7 @@ var mutations = []mutation{
 	lock("sessions are suspended after an escape", in("peer", "Core.leap", replace("successor.Escape.Changes", "successor.Salvage.Changes"))),
 	lock("a file is bound only to a session that is there", in("store", "edit.rebind", never("e == nil"))),
 	outage("a new cluster goes on from the newest journal", in("peer/internal/recovery", "IsNewer", replace("decidedRev(a) >= decidedRev(b)", "decidedRev(a) <= decidedRev(b)"))),
-	outage("a process accepts no founding that leaves out data of its journal", in("peer/bootstrap", "Assembly.includesOwnJournal", replace("own != nil && includes(f, own) && a.mayAccept(f)", "own != nil"))),
+	outage("a process accepts no founding that leaves out data of its journal", in("peer/bootstrap", "Assembly.includesOwnJournal", always("includes(f, own)"))),
 	outage("no cluster is created before the hosts have shown their journals", in("peer/bootstrap", "Assembly.journalTimeout", always("!a.recovers()"))),
 	outage("revs after a power cut are above all that a lost cluster had", in("peer", "firstRev", replace("first, err = store.NextLeap(first)", "first, err = store.NextLeap(rev)"))),
 	outage("the voters fetch the data before they take part", in("peer", "recoverCore", skip("c.members.Found(&f)"))),
@@ -177,6 +177,20 @@ var mutations = []mutation{
 	disk("a disk takes no data of an earlier cluster", in("internal/journal/recorder", "follower.trySwitch", never("n.stateRev/store.LeapSize < mark.Least/store.LeapSize"))),
 	disk("a disk with a mark of another cluster does not count", in("internal/journal/recorder", "follower.noteDisk", never("rev < mark.Least || epochOf(rev) != epochOf(mark.Least) || epochOf(rev) != epochOf(f.cluster.Rev)"))),
 	disk("the journal stores nothing while its node reads it", in("internal/journal/diskmark", "Lock", always("err == nil && locked"))),
+	drill("lan full-window", "a voter suggests only its share of the window", in("consensus", "Engine.hasShareFor", always("own == 0"))),
+	drill("lan full-window", "each voter has room for one batch", in("consensus", "Engine.admit", always("w.bytesOf[inst.owner()] > 0"))),
+	cleanStop("only the last voter records a clean stop", in("peer", "driver.cleanStop", never("!s.core.decidesAlone()"))),
+	cleanStop("a journal that lacks the last change is not continued", in("peer", "Recovery.Continue", never("j.Rev < stop.LastChange"))),
+	cleanStop("the next cluster keeps the revs", in("peer", "recoverCore", never("r.whole != nil"))),
+	cleanStop("the next cluster keeps the sessions", in("peer", "Core.continueAfterStop", replace("successor.CleanStop", "successor.Recovery"))),
+	cleanStop("the next cluster keeps the identity", in("peer", "identityOf", never("isOurs && tree.HasLevel3()"))),
+	cleanStop("a simulated process deletes the record that it has read", in("internal/test/sim", "process.useCleanStop", skip("p.disk.cleanStop = diskmark.CleanStop{}"))),
+	salvage("the revs are above all epochs of the lost disks", in("internal/journal/salvage", "Successor", replace("leaps", "0"))),
+	salvage("the next cluster has all files of the journal", in("internal/journal/salvage", "Successor", replace("successor.Salvage.Keeps(e)", `$ && e.Path != "/k/0"`))),
+	salvage("the next cluster descends from the lost one", in("internal/journal/salvage", "Successor", replace("successor.Salvage.Changes(former)", "($)[:0]"))),
+	salvage("sessions are suspended after a start from a backup", in("peer", "newRecovery", replace("successor.Backup", "successor.Salvage"))),
+	salvage("the hosts with empty disks keep hearing the salvaged one", in("peer/internal/epoch", "Machine.isNeededByOthers", never("m.HearsRecord()"))),
+	salvage("the reports of another disk do not prolong the wait for an original", in("peer/internal/disks", "Tracker.awaitsOriginal", never("r.disk != d.ID"))),
 	epochs("clients see only what is committed", in("peer", "Core.installTree", replace("c.store.DeferCommits(c.disks.Commits())", "c.store.DeferCommits(false)"))),
 	epochs("a commit needs a quorum of the disks", in("peer/internal/disks", "Tracker.NextCommit", replace("rev := min(max(t.record.Reached(t.storedOn), p.heard), p.applied)", "$; rev = min(max(rev, t.StoredHere()), p.applied)"))),
 	epochs("an answer waits for the commit", in("peer", "Core.answerCommitted", always("p.renews"))),
@@ -221,6 +235,12 @@ func drill(name, rule string, c change) mutation {
 
 // epochs is one for a rule of durable clusters.
 func epochs(rule string, c change) mutation { return drill("epochs", "epochs: "+rule, c) }
+
+// cleanStop is one for a rule of clean shutdowns.
+func cleanStop(rule string, c change) mutation { return drill("clean-stop", "clean stop: "+rule, c) }
+
+// salvage is one for a rule of the recovery from a lost disk quorum.
+func salvage(rule string, c change) mutation { return drill("salvage", "salvage: "+rule, c) }
 
 // disk is one for a rule of writes that wait for disks.
 func disk(rule string, c change) mutation {

@@ -8,6 +8,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -23,8 +24,9 @@ func main() {
 	seeds := flag.Uint64("seeds", 100, "how many seeds to run")
 	first := flag.Uint64("first", 1, "the first of them; 0 draws one from the clock")
 	one := flag.String("seed", "", "run only this one, with a trace")
-	workers := flag.Int("workers", runtime.NumCPU(), "how many to run at a time")
+	workers := flag.Int("workers", runtime.GOMAXPROCS(0), "how many to run at a time")
 	only := flag.String("only", "", "run only those of them whose kind contains this: a latency, a drill, or both")
+	clusters := flag.Int("clusters", math.MaxInt, "stop after so many clusters of that kind")
 	all := flag.Bool("v", false, "print a line for each seed")
 	hash := flag.Bool("hash", false, "print for each seed a hash of all messages and outcomes, and a hash of the logs")
 	until := flag.Bool("until", false, "stop at the first failure")
@@ -38,7 +40,7 @@ func main() {
 		*first = uint64(begun.UnixNano()/1000) % freshSeeds
 	}
 	fmt.Fprintf(os.Stderr, "seeds %d to %d\n", *first, *first+*seeds-1)
-	r := runner{next: *first, end: *first + *seeds, only: *only, until: *until, all: *all, hash: *hash}
+	r := runner{next: *first, end: *first + *seeds, only: *only, clusters: *clusters, until: *until, all: *all, hash: *hash}
 	r.run(*workers)
 	fmt.Printf("%d seeds, %d failures\n", r.ran, r.failures)
 	fmt.Fprintf(os.Stderr, "seeds %d to %d took %v\n", *first, r.next-1, time.Since(begun).Round(time.Millisecond))
@@ -59,6 +61,7 @@ type runner struct {
 	mu            sync.Mutex
 	next, end     uint64 // seeds
 	only          string // of this kind
+	clusters      int    // at most
 	until         bool   // the first failure
 	all           bool   // are reported
 	hash          bool   // of each run is printed
@@ -90,7 +93,7 @@ func (r *runner) simulate(seed uint64) sim.Result {
 func (r *runner) take() (seed uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.next < r.end && !(r.until && r.failures > 0) {
+	for r.next < r.end && r.ran < r.clusters && !(r.until && r.failures > 0) {
 		r.next++
 		if r.only == "" || strings.Contains(sim.Kind(r.next-1), r.only) {
 			r.ran++
