@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
@@ -28,10 +27,7 @@ type Replay struct {
 	indexed    int               // changes since the indexes of keys were derived
 }
 
-// lastReplayRun counts down from privateRun. The nodes of a finished replay keep their run, so no other one may have it.
-var lastReplayRun atomic.Int64
-
-func (r *Replay) nextRun() { r.run = privateRun + lastReplayRun.Add(-1) }
+func (r *Replay) nextRun() { r.run = lastRun.Add(1) }
 
 // Replay continues from the version of b, which log has led to. The replay keeps a history with the limits of
 // [Store.UndoLog]. The error is that of [Builder.Snapshot].

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"sync/atomic"
+
 	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
 )
@@ -21,11 +23,12 @@ const maxRun = 64
 // one event asks for the next one then.
 func (s *Store) runLimit() int { return min(maxRun, max(1, s.History()/4)) }
 
+// lastRun counts the runs of all stores and replays. Nodes keep the number of their run, and a replay brings them from one store to
+// another, so no two runs may have the same one. The numbers never affect a result.
+var lastRun atomic.Int64
+
 // nextRun begins a run.
-func (s *Store) nextRun() turn {
-	s.lastRun++
-	return turn{s.lastRun, s.changed}
-}
+func (s *Store) nextRun() turn { return turn{lastRun.Add(1), s.changed} }
 
 // sharesRun reports whether an encoded mutation changes one file, and cannot concern keys, leases or the level.
 func sharesRun(mutation []byte) bool {

@@ -216,3 +216,24 @@ func TestRunEmptiesLargeDirectory(t *testing.T) {
 	assert.Equal(t, int64(0), s.Snapshot().Size())
 	assert.Equal(t, nil, s.Check())
 }
+
+// A replay shares nodes with its store. The runs of another store that installs it must not take them for their own.
+func TestRunLeavesNodesOfAnotherStore(t *testing.T) {
+	const runs = 4
+	first, second := New(100), New(100)
+	for range runs {
+		set(first, "/dir/a", Clobber, "first")
+	}
+	b, err := first.Replay(100, 1<<20).Finish(runs, nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, second.Install(b))
+	for range runs - 1 {
+		set(second, "/other", Clobber, "")
+	}
+	before := second.Snapshot()
+	set(second, "/dir/a", Clobber, "second")
+	for _, tree := range []*Snapshot{first.Snapshot(), before} {
+		body, _, err := tree.Get("/dir/a")
+		assert.Equal(t, []any{"first", nil}, []any{string(body), err})
+	}
+}

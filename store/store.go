@@ -27,7 +27,6 @@ type Store struct {
 	time     time.Time // of the next events
 	changed  int64     // of the next events: see Event.Changed
 	logIndex uint64    // of the next mutation; 0 if it is unknown
-	lastRun  int64     // its number
 	authors  authors
 	versions []*version
 	events   []Event // the result of ApplyAll
