@@ -217,6 +217,7 @@ var (
 		7:  {name: "deleted", times: 1, bytes: MaxPeerPath},
 		10: {name: "undo", times: MaxPeerFiles, bytes: MaxPeerFrame, parts: peerUndoParts},
 		11: {name: "key history", times: 1, bytes: MaxPeerFrame},
+		17: {name: "difference", times: 1, bytes: MaxPeerFrame},
 	}
 	peerUndoParts = []part{
 		1: {name: "change", times: 1, bytes: MaxPeerFrame, parts: peerFileParts},
