@@ -94,13 +94,13 @@ compile-race: $(AFTER) # it needs gcc
 compile-quick:
 	@$(GO) list -export ./cmd/... >/dev/null
 
-test-programs:
-	$(GO) test -p 3 -count=1 -vet=off -timeout $(PATIENCE) $(PROGRAMS)
+test-programs: # test-differential has the tests that need etcd
+	$(GO) test -p 3 -count=1 -vet=off -timeout $(PATIENCE) $$($(GO) list $(PROGRAMS) | grep -vxF "$$($(GO) list $(MIGRATION))")
 
 test-packages: export SIM_SEEDS = $(SEEDS)
 test-packages: # the detector replaces the system calls that the first tests are about
 	$(GO) test -vet=off -timeout $(PATIENCE) -run 'Descriptor|DirectWrite' ./client ./server
-	$(GO) test -p 2 -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS) $(MIGRATION))")
+	$(GO) test -p 2 -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS))")
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).
 test-concurrency:

@@ -274,7 +274,7 @@ func TestEtcdThatNeedsOnlyACertificate(t *testing.T) {
 	long := strings.Repeat("\x01", 5000)
 	s.ok(source.Put(s.ctx, long, ""))
 	s.sh(false, command, "it is too long", "-partial")
-	s.sh(true, strings.Replace(command, "import", "import -partial", 1), "left out", "the 1 keys")
+	s.sh(true, strings.Replace(command, "import", "import -partial", 1), "left out", "the 1 key of")
 	s.ok(source.Delete(s.ctx, long))
 	assert.Equal(t, s.dump(source), s.dump(s.connect(s.new, "", "")))
 }
