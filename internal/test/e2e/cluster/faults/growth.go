@@ -3,6 +3,7 @@ package faults
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
@@ -61,8 +62,8 @@ var figures = []struct {
 	{"goroutines", func(t sample) float64 { return float64(t.Goroutines) }, 8},
 }
 
-// checkGrowth compares the largest figures in the last third of each process's life with those in the first.
-func (l processes) checkGrowth() error {
+// checkGrowth compares the largest figures in the last third of each process's life with those in the first. It writes them to w.
+func (l processes) checkGrowth(w io.Writer) error {
 	var errs []error
 	judged := 0
 	for _, life := range l {
@@ -72,15 +73,15 @@ func (l processes) checkGrowth() error {
 		life = life[warmUp:]
 		judged++
 		third := len(life) / 3
-		fmt.Printf("host %d, process %d, at most in the first third of %d faults and in the last:", life[0].host, life[0].pid, len(life))
+		fmt.Fprintf(w, "host %d, process %d, at most in the first third of %d faults and in the last:", life[0].host, life[0].pid, len(life))
 		for _, f := range figures {
 			before, after := largest(life[:third], f.of), largest(life[len(life)-third:], f.of)
-			fmt.Printf(" %s %.1f, %.1f;", f.what, before, after)
+			fmt.Fprintf(w, " %s %.1f, %.1f;", f.what, before, after)
 			if after > before*maxGrowth+f.slack {
 				errs = append(errs, fmt.Errorf("%s of host %d grew from %.1f to %.1f", f.what, life[0].host, before, after))
 			}
 		}
-		fmt.Println()
+		fmt.Fprintln(w)
 	}
 	if judged == 0 {
 		return errors.New("too short to say whether anything grows")

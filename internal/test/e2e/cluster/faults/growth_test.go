@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -42,12 +43,12 @@ func TestGrowthIsFound(t *testing.T) {
 				l.add([]sample{now})
 			}
 			assert.Equal(t, 3, len(l))
-			err := l.checkGrowth()
+			err := l.checkGrowth(io.Discard)
 			assert.T(t, err != nil && strings.Contains(err.Error(), what), what, err)
-			assert.Equal(t, nil, processes{first, third}.checkGrowth())
+			assert.Equal(t, nil, processes{first, third}.checkGrowth(io.Discard))
 		}
 	}
-	assert.T(t, processes{}.checkGrowth() != nil)
+	assert.T(t, processes{}.checkGrowth(io.Discard) != nil)
 }
 
 // The history of a node that was just started is not full yet.
@@ -57,5 +58,5 @@ func TestYoungProcessMayGrow(t *testing.T) {
 			t.Heap /= 2
 		}
 	})}
-	assert.Equal(t, nil, l.checkGrowth())
+	assert.Equal(t, nil, l.checkGrowth(io.Discard))
 }

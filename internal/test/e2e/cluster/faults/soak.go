@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/ha/doozerd/client"
@@ -89,6 +90,6 @@ func SoakCommand(flags *flag.FlagSet) func(e2e.Binaries, uint64) error {
 		fmt.Println("| after | fault | longest time without a write | locks taken | memory in MB, of hosts 1, 2, 3 | heap | threads | descriptors | goroutines | processor, host 1 |\n|---|---|---|---|---|---|---|---|---|---|")
 		r, err := sc.Run(bins, seed)
 		fmt.Println(r)
-		return errors.Join(err, lives.checkGrowth())
+		return errors.Join(err, lives.checkGrowth(os.Stdout))
 	}
 }
