@@ -22,7 +22,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/peer/membership"
@@ -326,25 +328,38 @@ func floodWaits(t *testing.T, n *Node) {
 func floodEtcdWatches(t *testing.T, conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	create := func(stream pb.Watch_WatchClient) (refusal string) {
-		request := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: bytes.Repeat([]byte("k"), 4000)}}
-		assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: request}))
-		answer, err := stream.Recv()
-		assert.Equal(t, nil, err)
-		return answer.CancelReason
+	first := fillWatchStream(ctx, t, conn)
+	assert.T(t, first > 0, "the first stream has no room")
+	cancel()
+	for begin := time.Now(); ; {
+		ctx, cancel := context.WithCancel(t.Context())
+		again := fillWatchStream(ctx, t, conn)
+		cancel()
+		if again >= first {
+			return
+		}
+		assert.T(t, time.Since(begin) < Patience, "the watches of an ended stream still count", again, first)
 	}
+}
+
+// fillWatchStream returns how many watches the node takes on a new stream. That needs memory, too, so it may be refused itself.
+func fillWatchStream(ctx context.Context, t *testing.T, conn *grpc.ClientConn) (watches int) {
+	const refusal = "10 MiB of memory"
 	stream, err := pb.NewWatchClient(conn).Watch(ctx)
 	assert.Equal(t, nil, err)
-	refusal := ""
-	for refusal == "" {
-		refusal = create(stream)
-	}
-	assert.T(t, strings.Contains(refusal, "10 MiB of memory"), refusal)
-	cancel()
-	stream, err = pb.NewWatchClient(conn).Watch(t.Context())
-	assert.Equal(t, nil, err)
-	for begin := time.Now(); create(stream) != ""; {
-		assert.T(t, time.Since(begin) < Patience, "the watches of the first stream still count")
+	request := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: bytes.Repeat([]byte("k"), 4000)}}
+	for ; ; watches++ {
+		_ = stream.Send(&pb.WatchRequest{RequestUnion: request}) // Recv returns the cause
+		answer, err := stream.Recv()
+		if watches == 0 && status.Code(err) == codes.ResourceExhausted {
+			assert.T(t, strings.Contains(err.Error(), refusal), err)
+			return 0
+		}
+		assert.Equal(t, nil, err)
+		if answer.Canceled {
+			assert.T(t, strings.Contains(answer.CancelReason, refusal), answer.CancelReason)
+			return watches
+		}
 	}
 }
 
