@@ -14,7 +14,6 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
@@ -138,10 +137,7 @@ func (s *Site) CutPower(hosts ...int) error {
 	if s.Storage == Journal {
 		ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
 		defer cancel()
-		_ = s.atEach(ctx, hosts, func(cl *client.Client, n int) (err error) { // a host that does not answer has promised nothing
-			stored[n], err = s.stored(ctx, cl, n)
-			return err
-		})
+		stored, _ = s.stored(ctx, hosts) // a host that does not answer has promised nothing
 	}
 	s.suffer(crashed, hosts...)
 	err := s.eachDisk(hosts, (*disk).cutPower)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/ctl"
@@ -79,15 +80,25 @@ func checkVoters(ctx context.Context, cl *client.Client, want []string) error {
 	return err
 }
 
-// stored returns the rev up to which a host says that its journal has everything.
-func (s *Site) stored(ctx context.Context, cl *client.Client, n int) (int64, error) {
-	st, err := statusOf(ctx, cl)
-	for _, j := range st.Journals {
-		if strings.HasSuffix(j.Name, ":"+s.journalOption(n)) {
-			return j.Stored, nil
+// stored returns, by host, the rev up to which some nodes say that its journal has everything. A node shows the journals that
+// follow it, and doozer journal may follow any member. The answers count even if another node gives none.
+func (s *Site) stored(ctx context.Context, asked []int) ([]int64, error) {
+	var mu sync.Mutex
+	stored := make([]int64, len(s.hosts))
+	err := s.atEach(ctx, asked, func(cl *client.Client, _ int) error {
+		st, err := statusOf(ctx, cl)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, j := range st.Journals {
+			for n := range stored {
+				if strings.HasSuffix(j.Name, ":"+s.journalOption(n)) {
+					stored[n] = max(stored[n], j.Stored)
+				}
+			}
 		}
-	}
-	return 0, err
+		return err
+	})
+	return stored, err
 }
 
 // awaitCopies waits until each member has all that was written, also in its journal. No later fault may take that back.
@@ -97,16 +108,18 @@ func (s *Site) awaitCopies() error {
 		return err
 	}
 	return s.Await("each host has all writes", func(ctx context.Context) error {
-		return s.atEach(ctx, s.Members(), func(cl *client.Client, n int) error {
-			if err := cl.Nop(ctx); err != nil || s.Storage == Memory {
-				return err
-			}
-			stored, err := s.stored(ctx, cl, n)
-			if err == nil && stored < rev {
-				return fmt.Errorf("its journal is at rev %d of %d", stored, rev)
-			}
+		members := s.Members()
+		err := s.atEach(ctx, members, func(cl *client.Client, _ int) error { return cl.Nop(ctx) })
+		if err != nil || s.Storage == Memory {
 			return err
-		})
+		}
+		stored, err := s.stored(ctx, members)
+		for _, n := range members {
+			if err == nil && stored[n] < rev {
+				return fmt.Errorf("the journal of host %d is at rev %d of %d", n, stored[n], rev)
+			}
+		}
+		return err
 	})
 }
 

@@ -1,6 +1,8 @@
 package faults
 
 import (
+	"context"
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -67,4 +69,21 @@ func TestGuarantees(t *testing.T) {
 	} {
 		assert.Equal(t, row.want, [3]Outcome{guarantee(Memory, row.hosts), guarantee(Journal, row.hosts), guarantee(Durable, row.hosts)}, name)
 	}
+}
+
+// doozer journal stays with the member to which it has turned while its own node was down. Only that one shows it then.
+func TestSeparateJournalAtAnotherMember(t *testing.T) {
+	hasMoved := func(s *Site, _ []int) error {
+		return s.Await("the journal follows another member", func(ctx context.Context) error {
+			stored, err := s.stored(ctx, []int{2, 3})
+			if err == nil && stored[1] == 0 {
+				return errors.New("none shows it")
+			}
+			return err
+		})
+	}
+	play(t, 1, Scenario{
+		Spec: Spec{Size: 3, Storage: Journal, Recorders: true},
+		Next: func(_ *Site, round int) (Fault, bool) { return Stopped(Host(1)).Then(hasMoved), round == 0 },
+	})
 }
