@@ -17,12 +17,13 @@ func TestParseSince(t *testing.T) {
 		"today": "2026-12-21 00:00:00", "yesterday": "2026-12-20 00:00:00", "3h": "2026-12-21 11:30:00", "2d": "2026-12-19 14:30:00",
 		"02:40": "2026-12-21 02:40:00", "18:00": "2026-12-20 18:00:00", "2026-12-01": "2026-12-01 00:00:00", "2026-12-01 07:08": "2026-12-01 07:08:00",
 		"2026-12-01T07:08": "2026-12-01 07:08:00", "2026-12-01T07:08:09Z": "2026-12-01 08:08:09", "90": "2026-12-21 14:28:30",
+		"yesterday 02:40": "2026-12-20 02:40:00", "yesterday 18:00:05": "2026-12-20 18:00:05", "today 02:40": "2026-12-21 02:40:00",
 	} {
 		got, err := parseSince(text, now)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, want, got.In(zone).Format(time.DateTime), text)
 	}
-	for _, text := range []string{"soon", "-3h", "2026-13-01", "25:00", "d"} {
+	for _, text := range []string{"soon", "-3h", "2026-13-01", "25:00", "d", "yesterday 25:00", "yesterday 3h"} {
 		_, err := parseSince(text, now)
 		assert.T(t, err != nil, text)
 	}

@@ -25,9 +25,9 @@ func undoCommand() command {
 		args:    []string{"PATH", "[WHEN]"},
 		summary: "put a file or directory back as it was at a time or rev",
 		help: `Puts the file or directory PATH back as it was at WHEN: a rev, or a time such as 10m (ago), 02:40,
-yesterday or 2026-12-21T02:40. A day stands for its beginning, in the local time zone. -r REV and
--since TIME mean the same. Files that were created since then are deleted. With -etcd, PATH is a
-prefix of etcd keys.
+'yesterday 14:00' or 2026-12-21T02:40, in the local time zone. A day without a time stands for its
+beginning. -r REV and -since TIME mean the same as WHEN. Files that were created since then are
+deleted. With -etcd, PATH is a prefix of etcd keys.
 
 Without WHEN, it undoes the last command: one write, one transaction, all of an import, a restore or
 a del -r, or deletions within a second of each other. If it is not certain where that command began,

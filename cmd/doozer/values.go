@@ -105,14 +105,15 @@ func sizeText(n int64) string {
 // parseSince returns the time that a person means.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	today := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
-	switch text {
+	date := text
+	switch day, _, _ := strings.Cut(text, " "); day {
 	case "today":
-		return today, nil
+		date = today.Format(time.DateOnly) + text[len(day):]
 	case "yesterday":
-		return today.AddDate(0, 0, -1), nil
+		date = today.AddDate(0, 0, -1).Format(time.DateOnly) + text[len(day):]
 	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+		if t, err := time.ParseInLocation(layout, date, now.Location()); err == nil {
 			return t, nil
 		}
 	}
