@@ -121,7 +121,7 @@ func changeUser(ctx context.Context, cl *client.Client, name string, edit func(u
 }
 
 func (c *call) grant(ctx context.Context, cl *client.Client) error {
-	if c.keepOld > 0 && !c.newToken {
+	if c.given["keep-old"] && !c.newToken {
 		return errors.New("-keep-old needs -new-token")
 	}
 	info, err := usersInfo(ctx, cl)
