@@ -195,12 +195,16 @@ var advice = [][2]string{
 	{"unknown authority", "Set ETCDCTL_CACERT to the file of its authority."},
 	{"remote error: tls", "Set ETCDCTL_CERT and ETCDCTL_KEY to a client certificate that etcd accepts."},
 	{"CommonName", "With authentication, the JSON interface of etcd takes only a client certificate without a common name."},
+	{"HTTP response to HTTPS client", "This etcd has no TLS: write http:// in its URL."},
 	{"404 Not Found", "It needs etcd 3.4 or later, with --enable-grpc-gateway."},
 	{"has been compacted", "Pause the compaction of etcd, and repeat the command."},
 }
 
 func (s *Source) failure(cause error) error {
 	e := &Error{URL: s.config.URL, Text: cause.Error()}
+	if strings.HasPrefix(s.config.URL, "http://") && (says(cause, "EOF") || says(cause, "connection reset")) {
+		e.Advice = "If this etcd uses TLS, write https:// in its URL. Otherwise repeat the command when it works."
+	}
 	for _, row := range advice {
 		if says(cause, row[0]) {
 			e.Advice = row[1]

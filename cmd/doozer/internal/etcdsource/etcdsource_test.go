@@ -1,6 +1,7 @@
 package etcdsource
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -57,6 +58,19 @@ func TestBadPagesAreErrors(t *testing.T) {
 	} {
 		_, err := readFrom(t, Config{}, firstOfTwo, second)
 		assert.T(t, strings.Contains(fmt.Sprint(err), want), second, err)
+	}
+}
+
+func TestWrongSchemeIsNamed(t *testing.T) {
+	for _, tt := range []struct{ url, cause, want string }{
+		{"http://a:1", "EOF", "write https://"},
+		{"http://a:1", "read: connection reset by peer", "write https://"},
+		{"https://a:1", "http: server gave HTTP response to HTTPS client", "write http://"},
+		{"https://a:1", "EOF", ""},
+	} {
+		s := &Source{config: Config{URL: tt.url}}
+		failure, _ := errors.AsType[*Error](s.failure(errors.New(tt.cause)))
+		assert.T(t, strings.Contains(failure.Advice, tt.want) && (tt.want == "") == (failure.Advice == ""), tt, failure.Advice)
 	}
 }
 
