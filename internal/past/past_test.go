@@ -365,6 +365,18 @@ func TestJournalOfAnotherClusterIsNotRead(t *testing.T) {
 	assert.T(t, errors.As(err, new(*Refusal)), err)
 }
 
+// With large values, a segment begins with fewer old changes than the history has. The client must not be told that
+// there is no journal.
+func TestJournalShorterThanHistoryIsNamed(t *testing.T) {
+	h, rev := pushedOut(t, 20)
+	h.history = 2
+	h.rotate()
+	h.old = nil
+	_, err := New(h.config()).Since(t.Context(), Selection{Path: "/a"}, Moment{Rev: rev})
+	refusal, isRefused := errors.AsType[*Refusal](err)
+	assert.T(t, isRefused && refusal.Edge.InJournal, err)
+}
+
 func TestDamageIsAGap(t *testing.T) {
 	h, rev := pushedOut(t, 40)
 	r := New(h.config())

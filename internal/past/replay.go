@@ -41,6 +41,8 @@ type replay struct {
 	cause  string    // why the changes after rev are not in the journal
 	files  *fileSet  // of the selection as of rev, if the question needs them; nil in the history
 	border int64     // the history has everything after it, and all before it is committed
+
+	reachesBorder bool // the journal was read up to the border, or begins after it
 }
 
 // lagPauses are the times for which a replay waits until the journal has what has just left the history.
@@ -84,6 +86,7 @@ func (r *replay) readSegments(names []string) (err error) {
 		err = r.readSegment(names[len(names)-1])
 	}
 	if errors.Is(err, errBorder) {
+		r.reachesBorder = true
 		return nil
 	}
 	return err
@@ -92,7 +95,9 @@ func (r *replay) readSegments(names []string) (err error) {
 func (r *replay) readHistory() error {
 	h := r.history
 	if !r.begun || r.rev < h.Edge.Rev && !r.isRecoveryAt(h.Edge.Rev, h.Origin) {
-		if err := r.passEdge(h.Edge); err != nil {
+		edge := h.Edge
+		edge.InJournal = r.reachesBorder && edge.Rev > 0 // there is a journal, but it has nothing older
+		if err := r.passEdge(edge); err != nil {
 			return err
 		}
 	}
