@@ -15,7 +15,7 @@ func adviseOfVoters(s *membership.Status) {
 	}
 	const three = ". Three voters survive the loss of one"
 	switch {
-	case len(s.Gone) > 0: // a failure, and no choice
+	case len(s.Gone) > 0 || len(s.Disks) > voters: // a failure, and no choice
 	case voters == 1 && len(s.Journals) > 0:
 		s.Advice = append(s.Advice, "a single host votes: while it is down, so is the cluster"+three)
 	case voters == 1:

@@ -291,3 +291,12 @@ func TestMemberWithTheListOfAnotherClusterIsAProblem(t *testing.T) {
 		}
 	}
 }
+
+// An observer takes the slot of a dead host, but not its place among the disks. So waiting is no remedy.
+func TestDurableStatusDoesNotWaitForAnObserver(t *testing.T) {
+	r := committing(t)
+	r.observe("D", "10.0.0.14:1", "A")
+	r.kill("C")
+	r.store("AB", leastSilence+time.Second)
+	assert.Equal(t, "start doozerd on 10.0.0.3:1", r.cores["A"].Status().Problems[0].Steps[0].Text)
+}

@@ -144,7 +144,7 @@ func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
 	if _, closed := c.linkClosedAt[m.ID]; closed {
 		p.Text, step = "voter "+host+" has ended", "start doozerd on "+host
 	}
-	if next := c.waitingObserver(s); s.Majority && next != "" {
+	if next := c.waitingObserver(s); s.Majority && next != "" && !c.isDurable() { // its disk would not count
 		step = "wait: " + next + " takes its place by itself"
 	}
 	if s.Majority || c.refusals[m.Addr] != "" {
