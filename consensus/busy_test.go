@@ -18,7 +18,13 @@ type busyCluster struct {
 	planned int
 	hosts   []*busyHost
 	writes  []time.Duration // when clients got their answers
+	large   []time.Duration // the same for largeTag
+	pause   time.Duration   // of a client between two writes
+	carry   func(from, to *busyHost, frame []Message, arrive func())
 }
+
+// largeTag is the tag of a large write. No client repeats it.
+const largeTag = 1 << 32
 
 // What the work of a host takes. It is about what a host of a cluster that is at its limit has to do.
 const (
@@ -63,9 +69,10 @@ type busyHost struct {
 	wakeAt    time.Duration
 }
 
-func newBusyCluster(clients int) *busyCluster {
-	c := &busyCluster{}
-	ids := []string{"a", "b", "c"}
+func newBusyCluster(size, clients int) *busyCluster {
+	c := &busyCluster{pause: pauseOfClients}
+	c.carry = func(_, _ *busyHost, _ []Message, arrive func()) { c.after(oneWay, arrive) }
+	ids := []string{"a", "b", "c", "d", "e", "f", "g"}[:size]
 	for k, id := range ids {
 		e, err := New(Config{ID: id, Rand: rand.New(rand.NewPCG(uint64(k), 1))}, Founding(ids...))
 		must(err == nil, "a good configuration is refused")
@@ -118,7 +125,11 @@ func (h *busyHost) turn() {
 	}
 	h.inbox = h.inbox[n:]
 	for _, tag := range h.proposals {
-		must(h.engine.Propose(tag, []byte("x")) == nil, "a voter refuses a proposal")
+		mutation := []byte("x")
+		if tag == largeTag {
+			mutation = make([]byte, largeWrite)
+		}
+		must(h.engine.Propose(tag, mutation) == nil, "a voter refuses a proposal")
 	}
 	h.proposals = h.proposals[:0]
 	frames, answered, more := h.drain()
@@ -148,15 +159,19 @@ func (h *busyHost) drain() (frames map[string][]Message, answered []uint64, work
 func (h *busyHost) endTurn(frames map[string][]Message, answered []uint64) {
 	for _, to := range h.hosts {
 		if f := frames[to.engine.id]; f != nil {
-			h.after(oneWay, func() {
+			h.carry(h, to, f, func() {
 				to.inbox = append(to.inbox, f)
 				to.turn()
 			})
 		}
 	}
 	for _, client := range answered {
+		if client == largeTag {
+			h.large = append(h.large, h.now)
+			continue
+		}
 		h.writes = append(h.writes, h.now)
-		h.after(pauseOfClients, func() { h.propose(client) })
+		h.after(h.pause, func() { h.propose(client) })
 	}
 	h.working = false
 	if len(h.inbox)+len(h.proposals) > 0 {
@@ -192,7 +207,7 @@ func (c *busyCluster) longestPause(from time.Duration) (pause time.Duration) {
 // must catch up without waiting for timers.
 func TestStoppedVoterCatchesUpAtOnce(t *testing.T) {
 	for _, later := range []time.Duration{50, 100, 300} {
-		c := newBusyCluster(64)
+		c := newBusyCluster(3, 64)
 		c.run(time.Second)
 		c.hosts[2].stopped = true
 		c.run(1500 * time.Millisecond)

@@ -235,6 +235,9 @@ func (e *Engine) drop() { e.counters.Dropped++ }
 
 func (e *Engine) send(m Message) {
 	must(m.To != e.id, "a message is addressed to its sender")
+	if e.isInTransit(&m) {
+		return
+	}
 	m.From = e.id
 	e.out.messages = append(e.out.messages, m)
 }

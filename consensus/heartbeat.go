@@ -30,6 +30,8 @@ type peer struct {
 	rttvar       time.Duration // mean deviation of the round trip
 	measuredFrom time.Duration // the round trips of Status messages that we sent before are not measured
 
+	lateUntil       time.Duration    // see isLate
+	inTransit       []transit        // oldest first
 	recentTrips     [5]time.Duration // newest first
 	roundTrip       time.Duration    // how long an answer may take: see measure
 	heardMajorityAt time.Duration    // our clock when it last told us that a majority answers it; 0 if never

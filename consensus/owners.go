@@ -31,7 +31,7 @@ func (e *Engine) checkOwners() {
 			e.continueRevocation(w)
 		}
 		mayStart := w.revocation == nil && e.now >= w.retryAt
-		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) {
+		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) && !e.isCongested(inst.voters) {
 			e.revoke(w, inst)
 		}
 	}
@@ -72,6 +72,9 @@ func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 		if silent && w.peer.linkClosed() {
 			waited += timeout // the closed link proves what the timeout would
 		}
+	}
+	if e.isLate(w.peer) && waited < lateGrace {
+		return false
 	}
 	quiet, stall := time.Duration(0), timeout // how long nothing has come while we wait, and how long is too long
 	if w.peer != nil {

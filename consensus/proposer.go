@@ -82,6 +82,9 @@ func (e *Engine) suggestPending() {
 		if !e.hasShareFor(p.nextSize(e.cfg.BatchBytes)) {
 			break
 		}
+		if len(p.toRepropose) > 0 && e.isCongested(e.current()) {
+			break
+		}
 		inst := e.nextOwnInstance()
 		if inst == nil {
 			e.require(e.window.end() - 1) // the window must move up first
@@ -114,6 +117,9 @@ func (e *Engine) nextOwnInstance() *instance {
 		if p.applied > e.decidedUpTo+MaxLogBatches {
 			next = max(next, p.applied+1)
 		}
+	}
+	if lost := e.proposer.toRepropose; len(lost) > 0 && lost[0].batch.bytes() >= largeMessage {
+		next = max(next, e.farInstance())
 	}
 	for inst := range e.window.owned(Range{next, e.window.end()}, e.id) {
 		if !inst.learner.decided && inst.acceptor.promised == 0 {

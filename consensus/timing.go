@@ -17,6 +17,7 @@ import "time"
 //	  the link to its owner was closed                     0, and the same for each voter before us
 //	  its owner answers                                    revokeEvenIfAlive*T, and the same for each voter before us
 //	  we are its owner                                     revokeEvenIfAlive*T/2, and the same for each voter before us
+//	  a large batch of its owner has just come too late    lateGrace at least
 //	we revoke again, after another voter's Prepare         T/2 to 3T/2 at random
 //	we revoke again, after a Reject                        a random pause around T/2, which doubles up to maxBackoff
 //	an observer leaves a silent upstream                   revokeEvenIfAlive*T, at most maxUpstreamTimeout*F
