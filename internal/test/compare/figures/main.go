@@ -38,6 +38,7 @@ var parts = []report.Part{
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},
 	{Name: "journals", Title: "Clusters: a journal beside each node", Measure: measureJournals},
 	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},
+	{Name: "sites", Title: "Clusters: latency with 20 ms between the hosts, beside etcd", Measure: measureSites},
 	{Name: "slowdisk", Title: "Clusters: writes that wait for disks, one of which is slow", Measure: measureSlowDisk},
 	{Name: "nats", Title: "Clusters: beside NATS JetStream", Measure: measureNATS},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},

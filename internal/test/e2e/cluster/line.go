@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,16 @@ func (c *Cluster) SetLine(n int, rate float64, roundTrip time.Duration) *Line {
 	defer w.mu.Unlock()
 	w.lines[byte(n)] = l
 	return l
+}
+
+// SetDistance delays the packets between any two hosts, but not those of this machine: its clients are beside each host.
+// The cluster needs [Options.Lines].
+func (c *Cluster) SetDistance(roundTrip time.Duration) {
+	w := c.emulator
+	between := w.newDirection(math.Inf(1), roundTrip/2)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.between = between
 }
 
 // Received returns the bytes of all packets that have reached the host.

@@ -39,6 +39,7 @@ type emulator struct {
 	ends     map[[4]byte]*os.File // by the address of a host; this machine has one, too
 	impaired map[[4]byte]bool     // hosts of which what they send is lost or late
 	lines    map[byte]*Line       // by the last byte of the address of a host
+	between  *direction           // for packets from one host to another, or nil
 	closed   chan struct{}
 	work     sync.WaitGroup
 	commands *os.File
@@ -52,6 +53,9 @@ const (
 
 const maxPacket = 64 << 10
 
+// thisMachine is the last byte of the address of this machine.
+const thisMachine = 254
+
 // newEmulator makes the hosts of c.
 func newEmulator(c *Cluster) (*emulator, error) {
 	w := &emulator{dir: c.dir, ends: map[[4]byte]*os.File{}, impaired: map[[4]byte]bool{}, lines: map[byte]*Line{}, closed: make(chan struct{})}
@@ -63,7 +67,7 @@ func newEmulator(c *Cluster) (*emulator, error) {
 	for n := 0; n <= c.Hosts; n++ {
 		host, device, ns := n, fmt.Sprintf("%s%d", c.prefix, n), ""
 		if n == 0 {
-			host = 254
+			host = thisMachine
 		}
 		end, err := openTun(device)
 		if err != nil {
@@ -141,8 +145,11 @@ func (w *emulator) forward(from [4]byte, end *os.File) {
 		}
 		w.mu.Lock()
 		rough, fromLine, toLine := w.impaired[from], w.lines[from[3]], w.lines[packet[destination+3]]
+		between := w.between
 		w.mu.Unlock()
 		switch {
+		case between != nil && from[3] != thisMachine && packet[destination+3] != thisMachine:
+			between.send(packet, to)
 		case fromLine != nil:
 			fromLine.out.send(packet, to)
 		case toLine != nil:
