@@ -4,6 +4,11 @@ typed restore-drill.1 >found
 grep -qx /config/precious found
 fails grep -q later found
 
+# With a damaged backup, the drill ends and lists nothing.
+truncate -s -20 /var/backups/doozer
+fails env TMPDIR="$PWD" bash restore-drill.1 >found
+[ ! -s found ]
+
 # Copies of all volumes start beside the cluster, and later than its last write.
 for n in 1 2 3; do cp -a disk$n disk$((n + 3)); done
 doozer put /config/later 'after the copy'

@@ -12,12 +12,12 @@ doozer put /config/port 8080
 typed log-and-undo.1 | grep USD
 
 # The cluster is younger than the times in the examples, so all of them become a rev.
-for line in 1 2 3; do
+for line in 1 2 3 4; do
 	doozer put /config/port 8080
 	[ $line != 1 ] || { doozer put /config/port 80 && doozer put /config/port 8080; }
-	typed log-and-undo.2 "$line!d; s/ (10m|4710) / $rev /"
+	typed log-and-undo.2 "$line!d; s/ (10m|'yesterday 14:00'|4710) / $rev /"
 	[ "$(doozer get /config/port)" = 80 ]
 done
 doozer put /etcd/kv/:apisix:routes:1 wrong
-typed log-and-undo.2 "4!d; s/02:40/$rev/"
+typed log-and-undo.2 "5!d; s/02:40/$rev/"
 [ -z "$(doozer get /etcd/kv/:apisix:routes:1)" ]
