@@ -130,7 +130,7 @@ func (f *File) Unlock() {
 	}
 }
 
-// Relock locks the file again after Unlock, and reads the mark. It returns false if somebody else has the lock, or if
+// Relock locks the file again after Unlock, or keeps its lock, and reads the mark. It returns false if somebody else has the lock, or if
 // the file was deleted or replaced: then Close it, and call Lock. f may be nil.
 func (f *File) Relock() bool {
 	if f == nil {

@@ -21,13 +21,27 @@ type Held struct {
 
 // Hold loads the tree of the journal at path. The address in its mark does not matter.
 func Hold(path string, c Config, log *slog.Logger) (*Held, error) {
-	h := &Held{config: c}
-	err := h.open(path, log)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	h := new(Held)
+	if err := h.Reload(path, c, log); err != nil {
 		h.Close()
 		return nil, err
 	}
 	return h, nil
+}
+
+// Reload loads the journal again. Its mark stays locked, or a salvage could begin in between.
+func (h *Held) Reload(path string, c Config, log *slog.Logger) error {
+	h.Segment.Close()
+	h.Segment, h.config = Segment{}, c
+	if !h.mark.Relock() {
+		h.mark.Close()
+		h.mark = nil
+	}
+	err := h.open(path, log)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 func (h *Held) open(path string, log *slog.Logger) error {
@@ -35,7 +49,9 @@ func (h *Held) open(path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	h.mark, err = diskmark.LockSoon(current, false)
+	if h.mark == nil {
+		h.mark, err = diskmark.LockSoon(current, false)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package loader
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -62,4 +64,32 @@ func TestEmptyJournalOfADiskWithAnIdentityIsDamaged(t *testing.T) {
 		h.Close()
 		assert.Equal(t, id != "", h.Damage != nil)
 	}
+}
+
+// A node that waits for its quorum loads a damaged journal again and again. A salvage must not get the lock in between. A disk that the
+// operator has put in its place must be noticed.
+func TestReloadKeepsTheLock(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	newDisk := func(id string) {
+		assert.Equal(t, nil, os.RemoveAll(file+".disk"))
+		mark, err := diskmark.Lock(t.Context(), file, true)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, []error{nil, nil, nil}, []error{mark.Store(diskmark.Mark{ID: id}), mark.Close(), os.WriteFile(file, nil, 0o600)})
+	}
+	newDisk("OLD")
+	config, log := Config{Tree: new(journal.LoadConfig)}, slog.New(slog.DiscardHandler)
+	h, err := Hold(file, config, log)
+	assert.Equal(t, nil, err)
+	defer h.Close()
+	locked := h.mark
+	assert.Equal(t, nil, h.Reload(file, config, log))
+	assert.T(t, h.mark == locked && h.Damage != nil)
+
+	newDisk("NEW")
+	assert.Equal(t, nil, h.Reload(file, config, log))
+	assert.Equal(t, "NEW", h.mark.Mark().ID)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = diskmark.Lock(ended, file, false)
+	assert.T(t, errors.Is(err, context.Canceled), err)
 }

@@ -83,14 +83,18 @@ func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
 }
 
 func (s *storage) load() (err error) {
-	s.Release()
 	c := loader.Config{Tree: &journal.LoadConfig{MaxChanges: s.changes, MaxBytes: s.bytes}, Progress: s.noteProgress}
 	if own := s.store.Load(); own != nil && own.Snapshot().Rev() > 0 {
 		c.Tree.Similar = own.Snapshot()
 	}
 	begin := time.Now()
 	s.loggedAt = begin
-	if s.held, err = loader.Hold(string(s.Beside), c, s.log); err != nil {
+	if s.held == nil {
+		s.held, err = loader.Hold(string(s.Beside), c, s.log)
+	} else {
+		err = s.held.Reload(string(s.Beside), c, s.log)
+	}
+	if err != nil {
 		return err
 	}
 	j, loaded := &s.summary, s.held.Loaded
