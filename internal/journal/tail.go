@@ -109,7 +109,9 @@ func hasRecord(tail []byte, written int, rev int64, matches func(at int, r Recor
 			}
 		} else if at > 0 && end >= written {
 			checked += len(body)
-			if last, err := decodeRecord(body); err == nil && last.Rev > rev && matches(at, last) {
+			last, err := decodeRecord(body)
+			isCut := last.Unsynced > 0 && end > written // zeros have replaced the end of that number
+			if err == nil && !isCut && last.Rev > rev && matches(at, last) {
 				return true
 			}
 		}

@@ -34,3 +34,29 @@ func TestOnlyZerosInTheLastBatchAreTorn(t *testing.T) {
 		}
 	}
 }
+
+// A sector may begin at any byte of a record, also within the number that says what was synced.
+func TestAnySectorsOfTheLastBatchMayBeLost(t *testing.T) {
+	for shift := range 80 {
+		var file bytes.Buffer
+		w, err := NewWriter(&file, Record{})
+		err = errors.Join(err, w.Write(Record{Kind: StateEnd, Rev: 1}))
+		err = errors.Join(err, w.Write(Record{Kind: Set, Rev: 2, Path: "/a", Body: bytes.Repeat([]byte("x"), shift), Unsynced: 1}))
+		synced := w.Size()
+		for rev := int64(3); w.Size() < 4*sectorSize; rev++ {
+			err = errors.Join(err, w.Write(Record{Kind: Set, Rev: rev, Path: "/a", Body: bytes.Repeat([]byte("x"), 50), Unsynced: 1 + w.Size() - synced}))
+		}
+		assert.Equal(t, nil, errors.Join(err, w.Flush()))
+		for lost := range 1 << 5 {
+			content := bytes.Clone(file.Bytes())
+			for at := synced; at < w.Size(); at++ {
+				if lost&(1<<(at/sectorSize)) != 0 {
+					content[at] = 0
+				}
+			}
+			s, err := Summarize(bytes.NewReader(content))
+			assert.Equal(t, nil, err)
+			assert.T(t, s.IsWhole() && s.End.Offset >= synced, shift, lost, s.Damage)
+		}
+	}
+}
