@@ -164,6 +164,18 @@ func TestPulseIsContact(t *testing.T) {
 	c.decide()
 }
 
+// Another voter may have become the session leader while the answer to the barrier was on its way.
+func TestContactCountsFromWhenTheBarrierWasProposed(t *testing.T) {
+	c := newCluster(t, "A", "B")
+	c.open("A", "S")
+	c.pass(5*time.Second, "A", "B")
+	c.keepers["A"].Renew("S", func(time.Duration, error) {})
+	assert.Equal(t, 1, len(c.queue)) // the barrier
+	c.clock += 300 * time.Millisecond
+	c.decide()
+	assert.Equal(t, "9.7s", c.renew("A", "S"))
+}
+
 // Many idle sessions must not cost a message each.
 func TestRenewalsShareNotes(t *testing.T) {
 	c := newCluster(t, "A", "B")

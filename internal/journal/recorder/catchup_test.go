@@ -231,8 +231,9 @@ func TestDiskCountsForAnEpochOnlyWithTheFetchedChanges(t *testing.T) {
 	hangs.Store(true)
 	n.fetch(first.next(1), after)
 	<-waits
-	assert.Equal(t, after, n.reported.Load())
+	reported := n.reported.Load()
 	close(answers)
+	assert.Equal(t, after, reported)
 	n.expect()
 	assert.T(t, synced.Load() >= n.reported.Load())
 	n.stop()
