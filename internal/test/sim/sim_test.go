@@ -325,6 +325,13 @@ func TestMostClustersBeginAtLevel3(t *testing.T) {
 	assert.T(t, seeds*85/100 < count && count < seeds*95/100, count)
 }
 
+// A single host without a journal records its level only when it needs to. The checker took that for a lower level.
+func TestUnrecordedLevel3Counts(t *testing.T) {
+	w := newWorld(5000142, nil)
+	assert.Equal(t, nil, w.simulate().Err)
+	assert.T(t, w.plan.level3 && !w.alive()[0].tree().HasLevel3())
+}
+
 func TestEveryDrillIsPlanned(t *testing.T) {
 	const seeds = 20_000
 	planned := map[string]bool{}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"slices"
 	"testing"
@@ -23,6 +24,18 @@ func TestMutationsApply(t *testing.T) {
 	if _, err := mutatedSources(top); err != nil {
 		t.Error(err)
 	}
+}
+
+// After a new mutation, run: go run ./internal/test/sim/mutate -save -only RULE
+func TestEachMutationWasNoticedOnce(t *testing.T) {
+	known, err := readNoticed(top)
+	assert.Equal(t, nil, err)
+	var rules []string
+	for _, m := range mutations {
+		rules = append(rules, m.rule)
+	}
+	slices.Sort(rules)
+	assert.Equal(t, rules, slices.Sorted(maps.Keys(known)))
 }
 
 func TestSourceMustOccurOnce(t *testing.T) {

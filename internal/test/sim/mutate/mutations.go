@@ -219,6 +219,21 @@ var mutations = []mutation{
 	epochs("the common prefix is found by epoch", in("peer", "commonPrefix", replace("rev := ctl.ParseOrigin([]byte(own.Origin)).With(own.Cluster, own.Rev).CommonPrefix(lineOf(member))", "rev := min(own.Rev, member.Rev)"))),
 	epochs("the digest finds a change that was not replayed", in("peer", "replayDifference", replace("e.Rev > own", `$ && e.Path != "/ctl/origin"`))),
 	epochs("a record begins each epoch in a segment", in("internal/journal", "Place.After", never(`r.Cluster != ""`))),
+	catchUp("the common prefix ends at the lower of two ends", in("internal/ctl", "Ancestors.CommonPrefix", replace("min(one.Rev, end)", "one.Rev"))),
+	catchUp("a journal is cut at the common prefix", in("internal/journal/recorder", "follower.mayGoOn", always("f.cluster.line().Includes(end.Cluster, end.Change)"))),
+	catchUp("a host compares the digest before it serves", in("peer", "replayDifference", never("journal.Digest(result) != d.Digest"))),
+	catchUp("the digest covers revs", in("internal/journal", "Digest", replace("e.Rev", "0"))),
+	catchUp("the digest covers values", in("internal/journal", "Digest", skip("_, _ = sum.Write(e.Body)"))),
+	catchUp("the digest covers sessions", in("internal/journal", "Digest", replace("e.Session", `""`))),
+	catchUp("the digest covers the attributes of keys", in("internal/journal", "Digest", replace("e.Key.Append(head)", "head"))),
+	catchUp("a journal with another digest is not continued", in("internal/journal/recorder", "follower.mayGoOn", never("f.cluster.IsMismatch"))),
+	catchUp("an epoch counts only if all before it is intact", in("internal/journal", "Reader.next", never("sum != binary.BigEndian.Uint32(head[4:])"))),
+	catchUp("an epoch that a host has missed gets its record", in("internal/journal/recorder", "follower.epochBegunBy", replace("epoch.Cluster", "($)[:0] + f.cluster.Cluster"))),
+	catchUp("what was not known to be synced is written again", in("internal/journal/recorder", "Found.reopen", replace("f.Synced", "at.Offset"))),
+	catchUp("a disk counts only when it has the fetched changes", in("internal/journal/recorder", "follower.store", replace("p.syncTo(end)", "func() error { f.noteStored(mark, seen); return $ }()"))),
+	catchUp("nothing is appended behind a gap", in("internal/journal/recorder", "nodeSource.events", always("fetched.After < from"))),
+	catchUp("no changes are served across a gap", in("internal/journal", "ReadChanges", replace("tooEarly(r.Rev)", "nil"))),
+	catchUp("no changes are served that no epoch has adopted", in("internal/journal", "ReadChanges", always("line.Includes(cluster, r.Rev)"))),
 	epochs("zeros in the last batch are no damage", in("internal/journal", "hasZeroSector", replace("true", "false"))),
 	epochs("a host ignores other histories", in("peer/internal/epoch", "Machine.conflictWith", always(`!s.record.Continues() || h.Cluster == "" || !h.isRelated(s)`))),
 	epochs("an epoch without a committed change is a fork", in("peer/internal/epoch", "Machine.conflictWith", never("h.isForkOf(s)"))),
@@ -235,6 +250,9 @@ func drill(name, rule string, c change) mutation {
 
 // epochs is one for a rule of durable clusters.
 func epochs(rule string, c change) mutation { return drill("epochs", "epochs: "+rule, c) }
+
+// catchUp is one for a rule by which a host continues its own journal.
+func catchUp(rule string, c change) mutation { return drill("epochs", "catch-up: "+rule, c) }
 
 // cleanStop is one for a rule of clean shutdowns.
 func cleanStop(rule string, c change) mutation { return drill("clean-stop", "clean stop: "+rule, c) }

@@ -29,6 +29,10 @@ const (
 
 	// patience ends a program that a mutation has made hang.
 	patience = 15 * time.Minute
+
+	// A test waits minutes for what a mutation prevents. So it gets only a multiple of the time that it needs without one.
+	leastTimeout = 15 * time.Second
+	slowdown     = 10
 )
 
 func buildPrograms(top, work string) (*programs, error) {
@@ -81,7 +85,7 @@ func (p *programs) goCommand(verb string, args ...string) (string, error) {
 
 var (
 	errSurvived     = errors.New("the mutation has survived")
-	errFailsWithout = errors.New("it also fails without the mutation")
+	errFailsWithout = errors.New("it fails without the mutation")
 )
 
 // try returns the check that notices a mutant, and how that fails. It tries last first, unless that is the zero value.
@@ -103,31 +107,34 @@ func (p *programs) try(m mutant, last check, clusters int) (by check, failure st
 	return by, failure, err
 }
 
-// notices returns how a check fails with a mutant, or "". It is an error if the check fails without the mutant, too.
+// notices returns how a check fails with a mutant, or "". It is an error if the check fails without the mutant.
 func (p *programs) notices(c check, m mutant) (failure string, err error) {
-	failure, err = p.failureOf(c, m)
-	if failure == "" || err != nil {
+	if err := p.buildTests(c.pkg); err != nil {
 		return "", err
 	}
-	without, err := p.failureOf(c, original)
+	begun := time.Now()
+	without, err := p.failureOf(c, original, patience)
 	if without != "" {
-		return "", fmt.Errorf("%v: %w: %s", c, errFailsWithout, without)
+		err = fmt.Errorf("%v: %w: %s", c, errFailsWithout, without)
 	}
-	return failure, err
+	if err != nil {
+		return "", err
+	}
+	return p.failureOf(c, m, leastTimeout+slowdown*time.Since(begun))
 }
 
 var (
 	failedSeed = regexp.MustCompile(`seed (\d+) .*?: FAILED: (.*?) \(\d+ instances`)
-	failedTest = regexp.MustCompile(`--- FAIL: (\w+)`)
+	failedTest = regexp.MustCompile(`(?:--- FAIL:|test timed out after .*\s+running tests:)\s+(\w+)`)
 )
 
-// failureOf returns "" if a check passes.
-func (p *programs) failureOf(c check, m mutant) (string, error) {
+// failureOf returns "" if a check passes. A test fails after the timeout.
+func (p *programs) failureOf(c check, m mutant, timeout time.Duration) (string, error) {
 	if c.test == "" {
 		_, failure, err := p.firstFailedSeed(m, "-first", fmt.Sprint(c.seed), "-seeds", "1")
 		return failure, err
 	}
-	name, err := p.firstFailedTest(m, c.pkg, "-test.run", "^"+c.test+"$")
+	name, err := p.firstFailedTest(m, c.pkg, "-test.run", "^"+c.test+"$", "-test.timeout", timeout.String())
 	if name == "" {
 		return "", err
 	}
@@ -157,8 +164,12 @@ func testsOf(pkg string) []string {
 	switch {
 	case pkg == "internal/test/sim": // its tests are seeds
 		return nil
+	case pkg == "internal/journal":
+		return []string{pkg, "internal/journal/loader", "internal/journal/recorder"}
 	case pkg == "internal/journal/diskmark":
 		return []string{pkg, "internal/journal/recorder"}
+	case pkg == "peer/internal/recovery":
+		return []string{pkg, "peer/bootstrap", "peer"}
 	case strings.HasPrefix(pkg, "peer/"): // tests of whole nodes hold what their parts do
 		return []string{pkg, "peer"}
 	}
@@ -175,13 +186,22 @@ func (p *programs) firstFailedSeed(m mutant, args ...string) (seed uint64, failu
 	return seed, failed[2], err
 }
 
+// buildTests builds the tests of a package once. pkg is "" for a seed.
+func (p *programs) buildTests(pkg string) error {
+	if pkg == "" || p.tests[pkg] != "" {
+		return nil
+	}
+	program := filepath.Join(p.work, strings.ReplaceAll(pkg, "/", "_")+".test")
+	if _, err := p.goCommand("test", "-c", "-vet=off", "-o", program, "./"+pkg); err != nil {
+		return err
+	}
+	p.tests[pkg] = program
+	return nil
+}
+
 func (p *programs) firstFailedTest(m mutant, pkg string, args ...string) (name string, err error) {
-	if p.tests[pkg] == "" {
-		program := filepath.Join(p.work, strings.ReplaceAll(pkg, "/", "_")+".test")
-		if _, err := p.goCommand("test", "-c", "-vet=off", "-o", program, "./"+pkg); err != nil {
-			return "", err
-		}
-		p.tests[pkg] = program
+	if err := p.buildTests(pkg); err != nil {
+		return "", err
 	}
 	out, err := p.run(m, pkg, p.tests[pkg], args...)
 	failed := failedTest.FindStringSubmatch(out)
