@@ -39,7 +39,7 @@ func (e *Engine) onSuggest(m *Message) {
 	e.noteLateness(m)
 	inst := e.window.at(m.Range.Lo)
 	if inst == nil {
-		e.answerApplied(m.From, m.Range)
+		e.answerApplied(m)
 		e.noteBeyondWindow(m)
 		return
 	}
@@ -105,7 +105,7 @@ func (e *Engine) rejectSuggestion(inst *instance, m *Message) {
 // onPrepare answers a Prepare, which covers many instances of one owner. A Promise names exactly the instances that
 // it covers. Decided instances are answered with their decision.
 func (e *Engine) onPrepare(m *Message) {
-	e.answerApplied(m.From, m.Range)
+	e.answerApplied(m)
 	e.skipPrepared(m)
 	newBallot := false
 	reply := coalescer{engine: e, to: m.From}
@@ -144,7 +144,7 @@ func (inst *instance) votes() []Vote {
 // onAccept handles the second phase of a revocation: the no-op, or a batch that may have been chosen, at a ballot
 // that the sender has prepared.
 func (e *Engine) onAccept(m *Message) {
-	e.answerApplied(m.From, m.Range)
+	e.answerApplied(m)
 	toProposer, toAll := coalescer{engine: e, to: m.From}, coalescer{engine: e}
 	for inst := range e.window.owned(m.Range, m.Owner) {
 		e.acceptRevocation(inst, m, &toProposer, &toAll)

@@ -32,7 +32,7 @@ func (e *Engine) requestMissing() {
 		c.retry.start(e.now, e.requestAfter(missing))
 		return
 	}
-	if c.retry.due(e.now) {
+	if !e.awaitsAnswer() && c.retry.due(e.now) {
 		e.sendPull(e.requestFrom(missing))
 		if c.tries < len(e.peers) { // the one that was asked may lack the instance, too; an answer takes no longer than this
 			c.retry.start(e.now, e.timeout()/2)
@@ -101,6 +101,9 @@ func (e *Engine) sendPull(to string) {
 	}
 	e.counters.Pulls++
 	e.catchUp.askedLast = to
+	if p := e.peer(to); p != nil {
+		p.pulledAt = e.now
+	}
 	e.send(Message{Kind: Pull, To: to, Range: Range{e.decidedUpTo + 1, e.requiredUpTo + 1}})
 }
 
@@ -109,7 +112,7 @@ func (e *Engine) sendPull(to string) {
 func (e *Engine) continueCatchUp() {
 	c := &e.catchUp
 	e.learnPendingLog()
-	if c.pullNowFrom == "" || e.window.applied < e.decidedUpTo {
+	if c.pullNowFrom == "" || e.window.applied < e.decidedUpTo || e.awaitsAnswer() {
 		return
 	}
 	if e.decidedUpTo < e.requiredUpTo {
@@ -133,7 +136,7 @@ func (e *Engine) noteBeyondWindow(m *Message) {
 // sender waits for them.
 func (e *Engine) onPull(m *Message) {
 	if m.Range.Lo <= e.window.applied {
-		e.answerApplied(m.From, m.Range)
+		e.answerApplied(m)
 		return
 	}
 	e.broadcastSkip(e.skipTo(m.Range.Hi))
@@ -157,26 +160,36 @@ func (e *Engine) answerPull(inst *instance, answer *coalescer) {
 	}
 }
 
-// answerApplied answers for the instances of r that we have applied, if there are any. It sends their decisions, or
+// answerApplied answers for the instances of m that we have applied, if there are any. It sends their decisions, or
 // advises to take a snapshot. We never promise or accept there, because we no longer have the acceptors. An engine
 // that was away asks about many instances at once. One answer has nearly all of them, so we send it only one in
-// each turn.
-func (e *Engine) answerApplied(to string, r Range) {
+// each turn. Only a Pull gets a large answer, because all other messages go to every voter.
+func (e *Engine) answerApplied(m *Message) {
+	to, r := m.From, m.Range
 	if r.empty() || r.Lo == 0 || r.Lo > e.window.applied || slices.Contains(e.out.sentLogTo, to) {
 		return
 	}
-	e.out.sentLogTo = append(e.out.sentLogTo, to)
-	batches, ok := e.log.from(r.Lo, MaxLogBatches)
-	if !ok {
-		e.send(Message{Kind: TakeSnapshot, To: to, Applied: e.window.applied})
+	if m.Kind != Pull && slices.Contains(e.out.mustPull, to) {
 		return
 	}
-	e.send(Message{Kind: Log, To: to, Range: Range{r.Lo, r.Lo + uint64(len(batches))}, Batches: batches, Applied: e.window.applied})
+	answer := Message{Kind: TakeSnapshot, To: to, Applied: e.window.applied}
+	if batches, ok := e.log.from(r.Lo, MaxLogBatches); ok {
+		answer.Kind, answer.Range, answer.Batches = Log, Range{r.Lo, r.Lo + uint64(len(batches))}, batches
+	}
+	if m.Kind != Pull && answer.bytes() >= largeMessage {
+		e.out.mustPull = append(e.out.mustPull, to)
+		return
+	}
+	e.out.sentLogTo = append(e.out.sentLogTo, to)
+	e.send(answer)
 }
 
 // onLog handles a part of the log. It may begin before our window and end beyond it.
 func (e *Engine) onLog(m *Message) {
 	e.noteApplied(m)
+	if p := e.peer(m.From); p != nil {
+		p.pulledAt = 0
+	}
 	before := e.decidedUpTo
 	e.catchUp.pendingLog, e.catchUp.pendingAt = m.Batches, m.Range.Lo
 	e.learnPendingLog()

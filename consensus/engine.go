@@ -58,6 +58,7 @@ type output struct {
 	failures     []Failure
 	snapshotFrom string
 	sentLogTo    []string // who was sent a part of the log since the last Ready: see answerApplied
+	mustPull     []string // who was sent none, because it is large
 }
 
 // Ready is what an engine asks its caller to do. The slices are valid until the next call of Ready.
@@ -162,7 +163,8 @@ func (e *Engine) Ready() Ready {
 	e.feedObservers()
 	r := Ready{Messages: e.out.messages, Decisions: e.decisions(), Failures: e.out.failures, SnapshotFrom: e.out.snapshotFrom}
 	e.out.messages, e.out.lentMessages = reuse(e.out.lentMessages), e.out.messages
-	e.out.failures, e.out.snapshotFrom, e.out.sentLogTo = nil, "", e.out.sentLogTo[:0]
+	e.out.failures, e.out.snapshotFrom = nil, ""
+	e.out.sentLogTo, e.out.mustPull = e.out.sentLogTo[:0], e.out.mustPull[:0]
 	return r
 }
 

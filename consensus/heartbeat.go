@@ -30,6 +30,8 @@ type peer struct {
 	rttvar       time.Duration // mean deviation of the round trip
 	measuredFrom time.Duration // the round trips of Status messages that we sent before are not measured
 
+	pulledAt        time.Duration    // when we sent it a Pull; 0 if it has sent its log since
+	arrivingUntil   time.Duration    // see Arriving
 	lateUntil       time.Duration    // see isLate
 	inTransit       []transit        // oldest first
 	recentTrips     [5]time.Duration // newest first

@@ -21,6 +21,7 @@ type slowLink struct {
 type queuedFrame struct {
 	rest   int // bytes
 	arrive func()
+	part   func() // some of it has arrived
 }
 
 const (
@@ -30,8 +31,8 @@ const (
 	messageSize = 50       // without batches
 )
 
-func (l *slowLink) send(other *busyHost, frame []Message, arrive func()) {
-	f := &queuedFrame{arrive: arrive}
+func (l *slowLink) send(other, to *busyHost, frame []Message, arrive func()) {
+	f := &queuedFrame{arrive: arrive, part: func() { to.engine.Arriving(frame[0].From) }}
 	for _, m := range frame {
 		f.rest += messageSize + m.bytes()
 	}
@@ -58,30 +59,32 @@ func (l *slowLink) sendPacket() {
 		if f.rest == 0 {
 			l.queues[other] = l.queues[other][1:]
 			l.after(time.Duration(n)*slowByte+slowOneWay, f.arrive)
+		} else {
+			l.after(time.Duration(n)*slowByte+slowOneWay, f.part)
 		}
 		return
 	}
 }
 
 // newSlowCluster returns a cluster whose first host is behind a slow link. A client at each host writes with a pause.
-func newSlowCluster(size int, pause time.Duration) (c *busyCluster, up *slowLink) {
+func newSlowCluster(size int, pause time.Duration) (c *busyCluster, up, down *slowLink) {
 	c = newBusyCluster(size, size)
 	c.pause = pause
 	up = &slowLink{busyCluster: c, queues: map[*busyHost][]*queuedFrame{}}
-	down := &slowLink{busyCluster: c, queues: map[*busyHost][]*queuedFrame{}}
+	down = &slowLink{busyCluster: c, queues: map[*busyHost][]*queuedFrame{}}
 	direct := c.carry
 	c.carry = func(from, to *busyHost, frame []Message, arrive func()) {
 		switch c.hosts[0] {
 		case from:
-			up.send(to, frame, arrive)
+			up.send(to, to, frame, arrive)
 		case to:
-			down.send(from, frame, arrive)
+			down.send(from, to, frame, arrive)
 		default:
 			direct(from, to, frame, arrive)
 		}
 	}
 	c.run(2 * time.Second)
-	return c, up
+	return c, up, down
 }
 
 const largeWrite = 512 << 10
@@ -102,7 +105,7 @@ func TestLargeWriteAtAVoterBehindASlowLink(t *testing.T) {
 	for _, size := range []int{3, 5, 7} {
 		for _, pause := range []time.Duration{80, 150, 1000} {
 			t.Run(fmt.Sprintf("%d hosts, pauses of %d ms", size, pause), func(t *testing.T) {
-				c, up := newSlowCluster(size, pause*time.Millisecond)
+				c, up, _ := newSlowCluster(size, pause*time.Millisecond)
 				from, once := c.now, (size-1)*largeWrite
 				var copies []float64
 				for range 4 {
@@ -134,5 +137,24 @@ func TestLargeMessageIsRepeatedAfterAnEcho(t *testing.T) {
 		e.Step(Message{Kind: Status, From: "b", To: "a", Sent: time.Duration(k + 1), Echo: step.echo})
 		e.Step(pull)
 		assert.Equal(t, step.copies, len(sent(e, Suggest)), k)
+	}
+}
+
+// Others write faster than the link of a voter can carry. It must not get the same log from each of them, or it never catches up.
+func TestVoterBehindASlowLinkCatchesUp(t *testing.T) {
+	for _, size := range []int{3, 7} {
+		const writes = 24
+		c, _, down := newSlowCluster(size, time.Second)
+		received, began := down.bytes, c.now
+		for k := range writes {
+			c.hosts[1+k%(size-1)].writeLarge(t)
+		}
+		for written := c.hosts[1].engine.LastApplied(); c.hosts[0].engine.LastApplied() < written; {
+			assert.T(t, c.now-began < time.Minute, size, "it never catches up")
+			c.run(10 * time.Millisecond)
+		}
+		c.run(5 * time.Second)
+		copies := float64(down.bytes-received) / (writes * largeWrite)
+		assert.T(t, copies < 2, size, copies)
 	}
 }

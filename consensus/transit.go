@@ -11,6 +11,9 @@ const (
 	largeMessage = 32 << 10 // bytes of mutations; at 10 Mbit/s, four of them take the default fill delay
 	maxInTransit = 64       // large messages that we remember for each voter
 
+	// arrivalGap is how many fill delays may pass between two parts of a message. TCP needs that long to repeat a lost packet.
+	arrivalGap = 5
+
 	// lateGrace is how long we wait for an instance of a voter whose large batch has come too late. Its next attempt must be able to win.
 	lateGrace = 2 * time.Second
 )
@@ -93,4 +96,19 @@ func (m *Message) bytes() int {
 		n += m.Batches[k].bytes()
 	}
 	return n
+}
+
+// Arriving reports that a part of a message from the voter id has arrived. A caller whose links may be slow should call it while that goes
+// on. The engine then does not ask other voters for what may be in that message.
+func (e *Engine) Arriving(id string) {
+	if p := e.peer(id); p != nil {
+		p.arrivingUntil = e.now + arrivalGap*e.cfg.FillDelay
+	}
+}
+
+// awaitsAnswer reports whether the answer to a Pull may be arriving. It comes before the echo of any later Status.
+func (e *Engine) awaitsAnswer() bool {
+	return slices.ContainsFunc(e.peers, func(p *peer) bool {
+		return e.now < p.arrivingUntil && p.pulledAt > 0 && p.lastAck <= p.pulledAt && !p.linkClosed()
+	})
 }

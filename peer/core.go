@@ -226,7 +226,7 @@ func (c *Core) advance() (more bool) {
 		c.answer(f.Tag, store.Event{}, failureOf(f.Err))
 	}
 	if r.SnapshotFrom != "" {
-		c.fetcher.fetchFrom(c.fetcher.nearestSource(r.SnapshotFrom), fetchTries)
+		c.fetcher.takeAdvice(r.SnapshotFrom)
 	}
 	c.engine.ExtendLog(len(c.source.held) > 0)
 	for _, d := range r.Decisions {

@@ -21,6 +21,9 @@ type fetcher struct {
 	fetching *fetching // or nil
 	seeds    []string  // ids of members to fetch a first snapshot from
 	catchUp  catchUp
+
+	lastSource string        // of the last snapshot
+	keptUntil  time.Duration // that member keeps its log from the snapshot on
 }
 
 // A fetching is a snapshot that this node is fetching.
@@ -66,6 +69,17 @@ func (r *fetcher) fetchFrom(id string, tries int) bool {
 	r.fetching.sequence.Begin(c.raw)
 	r.ask()
 	return true
+}
+
+// takeAdvice fetches a snapshot, because the log of process id lacks what this node needs. After a long transfer, only its source still has
+// that. The engine asks the voters in turn, so it will come to that one.
+func (r *fetcher) takeAdvice(id string) {
+	c := r.core
+	sourceHasLog := id != r.lastSource && c.now < r.keptUntil
+	if sourceHasLog && slices.Contains(c.engine.Voters(), r.lastSource) && c.engine.Silence(r.lastSource) < fetchKeepAlive {
+		return
+	}
+	r.fetchFrom(r.nearestSource(id), fetchTries)
 }
 
 // nearestSource returns the voter to fetch a snapshot from, when process id has offered one. That is id, unless a voter
@@ -349,7 +363,9 @@ func (f *fetching) add(p *codec.Part) error {
 func (c *Core) install(f *fetching, b *store.Builder, fetched journal.Fetched) {
 	if err := c.installAt(f.head, b, fetched); err != nil {
 		c.log.Error("a snapshot from a member cannot be used", "from", f.from, "err", err)
+		return
 	}
+	c.fetcher.lastSource, c.fetcher.keptUntil = f.from, c.now+snapshotKept
 }
 
 func (c *Core) installAt(head *codec.Part, b *store.Builder, fetched journal.Fetched) error {

@@ -377,6 +377,9 @@ func (s *running) loseSeedsAt(addr, id string) {
 
 // arriving says that a frame from a process is arriving.
 func (s *running) arriving(from link.Remote) {
+	if s.core.engine != nil {
+		s.core.engine.Arriving(from.ID)
+	}
 	if s.core.fetcher.arriving(from.ID) {
 		s.partAt = s.core.raw
 	}

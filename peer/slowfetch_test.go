@@ -231,3 +231,25 @@ func TestLaggingVoterFetchesFromTheNearerMember(t *testing.T) {
 		r.until("C has all", 2*time.Second, func() bool { return r.file("C", "/f19") != "" })
 	}
 }
+
+// A voter had fetched all data for 15 seconds. The next voter that it asked had dropped the log since then, so it fetched all data again.
+func TestNoSecondSnapshotWhileTheSourceKeepsItsLog(t *testing.T) {
+	for _, c := range []struct {
+		name, adviser string
+		then          func(*rig)
+		fetches       bool
+	}{
+		{"the source has the log", "B", func(*rig) {}, false},
+		{"the source lacks it", "A", func(*rig) {}, true},
+		{"the source has crashed", "B", func(r *rig) { r.kill("A"); r.run(2 * fetchKeepAlive) }, true},
+		{"the source has dropped it", "B", func(r *rig) { r.run(snapshotKept) }, true},
+	} {
+		r := founded(t, 2, 3)
+		r.join("C", "10.0.0.3:1", "A")
+		r.until("C votes", 10*time.Second, func() bool { return r.cores["C"].Writable() })
+		c.then(r)
+		f := &r.cores["C"].fetcher
+		f.takeAdvice(c.adviser)
+		assert.Equal(t, c.fetches, f.fetching != nil, c.name)
+	}
+}
