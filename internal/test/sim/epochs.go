@@ -250,10 +250,10 @@ func (d *epochs) resumeWithQuorum() {
 }
 
 // bareQuorum returns hosts whose disks are a quorum, and no longer one without any of them. While the list may change, that
-// takes all hosts.
+// takes all hosts. So it does while a clone is about to give up its identity.
 func (d *epochs) bareQuorum() []*host {
 	hosts := slices.DeleteFunc(d.shuffled(d.allHosts()), func(h *host) bool { return h.off })
-	if d.changing {
+	if d.changing || hasClones(hosts) {
 		return hosts
 	}
 	for k := len(hosts) - 1; k >= 0; k-- {
@@ -262,6 +262,18 @@ func (d *epochs) bareQuorum() []*host {
 		}
 	}
 	return hosts
+}
+
+func hasClones(hosts []*host) bool {
+	seen := map[string]bool{}
+	for _, h := range hosts {
+		id := h.disk.mark.ID
+		if id != "" && seen[id] {
+			return true
+		}
+		seen[id] = true
+	}
+	return false
 }
 
 // isQuorum reports whether some hosts have a quorum of each list that may count.

@@ -60,3 +60,8 @@ func BenchmarkEpochs(b *testing.B) {
 func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
 	assert.Equal(t, nil, Run(902000708, nil).Err)
 }
+
+// Two new hosts have the same disk, of which the list knows nothing yet. No list could name both.
+func TestClonesOfAnUnlistedDiskGetListed(t *testing.T) {
+	assert.Equal(t, nil, Run(904011373, nil).Err)
+}

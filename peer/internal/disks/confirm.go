@@ -80,8 +80,17 @@ func (t *Tracker) HasOwnReport() bool {
 
 // CopiedDisk returns the identity of the own disk if it is a copy of a listed one that is still in use, or "". Only an
 // answer to this process proves that. A report may be from before the disk was moved, or name its former address.
+//
+// Of disks that share an identity and are not listed yet, the one with the lowest address counts as the original.
 func (t *Tracker) CopiedDisk() string {
 	own, _ := t.Mark()
+	if !t.record.Lists(own.ID) {
+		for addr := range t.progress.reports {
+			if addr < t.Addr && t.diskAt(addr) == own.ID {
+				return own.ID
+			}
+		}
+	}
 	for _, d := range t.record.All() {
 		isElsewhere := d.Addr != t.Addr && t.rounds.answers[d.Addr].Disk == d.ID
 		if isElsewhere && own.ID == d.ID {
