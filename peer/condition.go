@@ -40,6 +40,16 @@ func (c *Core) measureLag() time.Duration {
 	return c.now - c.lag.at
 }
 
+// appliedBy returns the last instance that a voter is known to have applied, and how old that knowledge may be.
+func (c *Core) appliedBy(id string) (instance uint64, age time.Duration) {
+	for p := range c.engine.Peers() {
+		if p.ID == id {
+			return p.Applied, p.Silence
+		}
+	}
+	return 0, 0
+}
+
 // condition returns the condition of the node. Call it regularly.
 func (c *Core) condition() health.Condition {
 	if !c.takesPart() {

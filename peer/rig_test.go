@@ -33,11 +33,12 @@ type rig struct {
 	tune       func(*Config) // changes the configuration of the processes to be started; may be nil
 	logs       map[string]*bytes.Buffer
 
-	overhear   func(from string, o Output) // called with all output; may be nil
-	divert     func(n *codec.Note) bool    // may change a note, or take it out of the mail; may be nil
-	delays     map[string]time.Duration    // of what one process sends to another, as "A B"
-	met        map[string]string           // addresses at which a core has met a process, with both ids
-	lacksTimes bool                        // data may have come from a process of the first release, without the times of files
+	overhear   func(from string, o Output)   // called with all output; may be nil
+	divert     func(n *codec.Note) bool      // may change a note, or take it out of the mail; may be nil
+	loses      func(*consensus.Message) bool // may be nil
+	delays     map[string]time.Duration      // of what one process sends to another, as "A B"
+	met        map[string]string             // addresses at which a core has met a process, with both ids
+	lacksTimes bool                          // data may have come from a process of the first release, without the times of files
 }
 
 const (
@@ -188,7 +189,9 @@ func (r *rig) send(from string, o Output) {
 		r.overhear(from, o)
 	}
 	for _, m := range o.Messages {
-		r.post(from, m.To, func(c *Core) { c.Step(m) })
+		if r.loses == nil || !r.loses(&m) {
+			r.post(from, m.To, func(c *Core) { c.Step(m) })
+		}
 	}
 	for _, n := range o.Notes {
 		if r.divert == nil || !r.divert(&n) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
@@ -28,6 +29,23 @@ func TestSessionEndsWhileTwoVotersDoNotHearEachOther(t *testing.T) {
 	assert.Equal(t, store.Missing, revOf(r.cores["C"].Store().Snapshot(), store.SessionDir+"S"))
 	assert.T(t, changes <= 3, changes)
 	r.apart["A B"] = false
+}
+
+// The session leader answers heartbeats, but its link is too slow for what the others write. Their clients lost their locks.
+func TestSessionLeaderThatLagsIsReplaced(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.cores["C"].Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
+	r.until("A is in charge", 5*time.Second, func() bool { return r.file("C", store.KeeperPath) == "A" })
+	r.run(5 * time.Second)
+	assert.Equal(t, "A", r.file("C", store.KeeperPath))
+	r.loses = func(m *consensus.Message) bool { return m.To == "A" && m.Kind != consensus.Status }
+	r.until("B is in charge", 4*time.Second, func() bool { return r.file("C", store.KeeperPath) == "B" })
+	renewed := error(ErrNoMajority)
+	r.cores["C"].Sessions().Renew("S", func(_ time.Duration, err error) { renewed = err })
+	r.until("the session is renewed", 2*time.Second, func() bool { return renewed == nil })
+	r.loses = nil
+	r.run(5 * time.Second)
+	assert.Equal(t, "B", r.file("A", store.KeeperPath))
 }
 
 // Clients wait for answers about their sessions while a member leaves a lost cluster.

@@ -137,6 +137,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 		// A durable recovery suspends nothing, and lifting a limit would delay locks while a voter is down.
 		AllSupportLimit: func() bool { return c.level.allSupportLimit() && !c.disks.Commits() },
 		Applied:         func() uint64 { return c.engine.LastApplied() },
+		AppliedBy:       c.appliedBy,
 		AllHaveApplied:  c.allHaveApplied,
 		Request:         func(m store.Mutation) { c.members.Request(m) },
 

@@ -35,6 +35,8 @@ type Config struct {
 	AllSupportLimit func() bool
 	// Applied returns the last instance that this node has applied.
 	Applied func() uint64
+	// AppliedBy returns the last instance that another voter is known to have applied, and how old that knowledge may be. It may be nil.
+	AppliedBy func(id string) (instance uint64, age time.Duration)
 	// AllHaveApplied reports whether each process that may take itself for a voter has applied an instance. If that is not certain, it
 	// returns false.
 	AllHaveApplied func(instance uint64) bool
@@ -60,6 +62,7 @@ type Keeper struct {
 	sendAt   time.Duration   // when
 	taking   bool            // this node has proposed to be in charge
 	last     keeperActivity
+	lag      keeperLag
 	limit    limit
 	sent     []codec.Renewal // of the notes of the last Flush
 
@@ -82,6 +85,13 @@ type keeperActivity struct {
 	heard   []string      // voters
 	written int64         // revs of its file and its pulse, added up
 	unheard time.Duration // when it has last written one of them although this node did not hear it; 0 if it has not
+}
+
+// keeperLag says since when the voter in charge has lacked an instance that this node has applied.
+type keeperLag struct {
+	id       string
+	instance uint64
+	since    time.Duration
 }
 
 // A lessor is what the voter in charge knows. It lasts until the file of the keeper changes.
@@ -351,9 +361,12 @@ func (k *Keeper) NextTick() time.Duration {
 	return max(next-k.now, 0)
 }
 
-// takeCharge makes this node the voter in charge if there is none that is heard, and this node is the first voter.
+// takeCharge makes this node the voter in charge if there is none that is heard and keeps up, and this node is the first other voter.
 func (k *Keeper) takeCharge(voters []string) {
 	id, rev := k.keeper()
+	if slices.Contains(voters, id) && k.lags(id) {
+		voters = slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
+	}
 	if len(voters) == 0 || voters[0] != k.config.ID || slices.Contains(voters, id) || k.taking {
 		return
 	}
@@ -368,6 +381,18 @@ func (k *Keeper) takeCharge(voters []string) {
 			k.config.Logger.Info("this node is in charge of the sessions", "rev", e.Rev, "before", id)
 		}
 	})
+}
+
+// lags reports whether the voter in charge is maxLag behind this node, as behind a slow link. It can grant nothing until it has caught up.
+func (k *Keeper) lags(id string) bool {
+	if k.config.AppliedBy == nil {
+		return false
+	}
+	applied, age := k.config.AppliedBy(id)
+	if id != k.lag.id || applied >= k.lag.instance {
+		k.lag = keeperLag{id, k.config.Applied(), k.now}
+	}
+	return k.now-age-k.lag.since >= maxLag
 }
 
 // noteActivity notes whether the voter in charge still writes although this node does not hear it. Then other voters hear it. Two voters that do

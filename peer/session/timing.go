@@ -13,6 +13,7 @@ import (
 //	contactShare      T/10       a contact that is older is renewed by a barrier before a session is
 //	scanInterval      0.5 s      the voter in charge looks for sessions to end, or sooner if it knows that one is due
 //	pulsesMissed      3 pulses   a voter in charge that is not heard counts as alive for this long after it has written
+//	maxLag            1.5 s      a voter in charge that lacks an instance for this long is replaced
 //	renewPatience     2 s        a request that was not answered fails, and the client tries another server
 //	patience          1.2 T      a session ends that was not renewed for this long; two clocks may differ by this much
 //	limitPause        10 s       the limit of ttls is set if nothing speaks against it for this long
@@ -27,6 +28,7 @@ const (
 	contactShare  = 10
 	scanInterval  = 500 * time.Millisecond
 	pulsesMissed  = 3
+	maxLag        = 1500 * time.Millisecond
 	renewPatience = 2 * time.Second
 	limitPause    = 10 * time.Second
 	longPause     = 10 * time.Minute
