@@ -64,8 +64,8 @@ type Config struct {
 	RetainBytes int
 
 	// WindowBytes bounds the mutations of other voters that wait in the window behind an undecided instance. Further
-	// ones are ignored, and pulled later, but each voter has room for one batch. An engine limits its own batches to an
-	// equal share of this size. By default only Window bounds them.
+	// ones are ignored, and pulled later, but each voter has room for one batch. An engine limits its own batches to half
+	// of an equal share of this size. By default only Window bounds them.
 	WindowBytes int
 }
 

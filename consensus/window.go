@@ -103,10 +103,11 @@ func (e *Engine) admit(inst *instance, batch *Batch) bool {
 }
 
 // hasShareFor reports whether we may suggest a batch of a size. The voters divide WindowBytes among themselves, because a
-// batch that a quorum ignores must wait for a timeout, and so must all after it.
+// batch that a quorum ignores must wait for a timeout, and so must all after it. We use half of our part: a voter that is a moment
+// behind still holds the batches that we have just applied.
 func (e *Engine) hasShareFor(size int) bool {
 	own, others := e.window.bytesOf[e.id], len(e.Voters())-1
-	return own == 0 || e.cfg.WindowBytes == 0 || (own+size)*others <= e.cfg.WindowBytes
+	return own == 0 || e.cfg.WindowBytes == 0 || 2*(own+size)*others <= e.cfg.WindowBytes
 }
 
 // clip returns the part of r that is in the window.

@@ -74,7 +74,7 @@ func TestAcceptedBatchNeedsNoMoreRoom(t *testing.T) {
 
 // Seven voters filled each other's windows, and each batch waited for a resend.
 func TestVoterSuggestsOnlyItsShareOfTheWindow(t *testing.T) {
-	e := newEngineWith(t, Config{Window: 64, WindowBytes: 4000, BatchBytes: 1000})
+	e := newEngineWith(t, Config{Window: 64, WindowBytes: 8000, BatchBytes: 1000})
 	for tag := range uint64(4) {
 		assert.Equal(t, nil, e.Propose(tag, make([]byte, 1000)))
 	}

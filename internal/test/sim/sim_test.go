@@ -258,7 +258,7 @@ func TestClusterRecoversWithAFullWindow(t *testing.T) {
 // With the real ratio of window to writes, seven or nine voters filled each other's windows. Writes took a hundred times as
 // long in a LAN, and timed out in a WAN.
 func TestVotersShareTheWindow(t *testing.T) {
-	for seed, kind := range map[uint64]string{163: "5 lan", 928: "7 lan", 45: "9 lan", 2721: "7 wan", 460: "9 wan"} {
+	for seed, kind := range map[uint64]string{163: "5 lan", 928: "7 lan", 45: "9 lan", 906000896: "9 lan", 2721: "7 wan", 460: "9 wan"} {
 		w := newWorld(seed, nil)
 		assert.Equal(t, kind+" full-window", fmt.Sprint(w.plan.voters, " ", w.plan.kind()))
 		if !testing.Short() || kind == "7 lan" {
