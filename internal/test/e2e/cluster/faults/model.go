@@ -160,9 +160,18 @@ func (m *Model) check() error {
 
 // compare checks that some hosts have exactly the files of the model in a directory.
 func (m *Model) compare(dir string, hosts ...int) error {
+	return m.compareAt(dir, func() []int { return hosts })
+}
+
+// compareAtOne is compare for a host without a fault. Each attempt chooses it again, because a fault may come meanwhile.
+func (m *Model) compareAtOne(dir string) error {
+	return m.compareAt(dir, func() []int { return m.s.intact()[:1] })
+}
+
+func (m *Model) compareAt(dir string, hosts func() []int) error {
 	want := m.files.below(dir)
 	return m.s.Await(dir+" is read", func(ctx context.Context) error {
-		return m.s.atEach(ctx, hosts, func(cl *client.Client, _ int) error {
+		return m.s.atEach(ctx, hosts(), func(cl *client.Client, _ int) error {
 			if err := cl.Nop(ctx); err != nil {
 				return err
 			}

@@ -21,7 +21,7 @@ import (
 // action returns what the operator does as a fault.
 func (m *Model) action(name string, do func() error) Fault {
 	return Fault{Name: name, Inject: func(s *Site, _ []int) error {
-		return inTurn(do, func() error { return m.compare(teamDir, s.intact()[0]) })
+		return inTurn(do, func() error { return m.compareAtOne(teamDir) })
 	}}
 }
 
@@ -119,7 +119,7 @@ func (m *Model) restoreAsUser() error {
 	if _, err := m.s.Doozer("restore", "-delete", file); err != nil {
 		return err
 	}
-	return m.compare(bulkDir, m.s.intact()[0])
+	return m.compareAtOne(bulkDir)
 }
 
 // commandGap separates two commands for doozer undo, which takes deletes within a second for one.
@@ -143,7 +143,7 @@ func (m *Model) undoMistake() error {
 		}
 		if errors.Is(err, errRefused) {
 			m.s.Count("undos that asked for a rev")
-			if err := m.compare(teamDir, m.s.intact()[0]); err != nil {
+			if err := m.compareAtOne(teamDir); err != nil {
 				return err
 			}
 		}
@@ -268,7 +268,7 @@ func (m *Model) importTooMuch() error {
 	if _, err := m.s.Doozer("import", teamDir, name); !errors.Is(err, errRefused) || !strings.Contains(err.Error(), "quota") {
 		return errors.Join(errors.New("an import that does not fit was not refused"), err)
 	}
-	if err := m.compare(teamDir, m.s.intact()[0]); err != nil {
+	if err := m.compareAtOne(teamDir); err != nil {
 		return fmt.Errorf("after an import that does not fit: %w", err)
 	}
 	return nil
