@@ -258,7 +258,7 @@ func (im *etcdImporter) write(ctx context.Context, cl *client.Client, p plan) er
 }
 
 func (im *etcdImporter) writeKeys(ctx context.Context, w *keyWriter, p plan) error {
-	// Clients of the source wait for revisions above its own. One that reads at those must be told to begin anew.
+	// Clients of the source wait for revisions above its own. One that reads at those must be told to read again.
 	if _, err := w.send(ctx, keyspace.Do(keyspace.Op{Kind: keyspace.Advance, Revision: im.revision})); err != nil {
 		return err
 	}

@@ -117,7 +117,7 @@ func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan)
 	} else if err != nil {
 		return err
 	}
-	// This cluster lacks the history of the source. A reader with one of its revisions must be told to begin anew.
+	// This cluster lacks the history of the source. A reader with one of its revisions must be told to read again.
 	lacksHistory := p.keys.isForeign || revision < p.keys.revision
 	if lacksHistory {
 		if err := w.compact(ctx); err != nil {

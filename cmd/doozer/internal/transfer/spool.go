@@ -10,7 +10,7 @@ import (
 const spoolInMemory = 16 << 20
 
 // A spool keeps the values of a source, which may not fit into memory. Without a place for a temporary file, as in some
-// containers, they stay there all the same.
+// containers, they still stay there.
 type spool struct {
 	head []byte
 	file *os.File // has what follows head

@@ -61,7 +61,7 @@ func readyCheck(n *peer.Node, writeProblem func() error) func(context.Context) e
 var errDiskUncounted = errors.New("the disk of this host does not count toward the quorum yet")
 
 // writeCheck returns a function that says why writes cannot succeed. It also fails until the disk of this host has
-// counted once, because whoever waits for a ready node stops the next host afterwards.
+// counted once, because a script that waits for a ready node stops the next host afterwards.
 func (d *daemon) writeCheck(n *peer.Node) func() error {
 	var hasCounted atomic.Bool
 	return func() error {
