@@ -126,6 +126,7 @@ func (e *Engine) Applied(i uint64, voters []string) {
 	must(i == e.window.applied+1 && i <= e.delivered, "Applied was called out of order")
 	inst := e.window.at(i)
 	e.log.append(i, inst.learner.batch)
+	e.dropSpareLog()
 	next := e.voterSetAfter(i, voters)
 	e.window.advance(next)
 	e.dropOldVoterSets()

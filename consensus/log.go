@@ -44,6 +44,25 @@ func (e *Engine) ExtendLog(on bool) {
 	}
 }
 
+// spareLogBytes is how much of the log is kept although all engines that we know of have applied it. The observer of another voter may
+// switch to us.
+const spareLogBytes = 8 << 20
+
+// dropSpareLog drops the rest of that log. It would take more memory than the data of most clusters.
+func (e *Engine) dropSpareLog() {
+	l := &e.log
+	if l.bytes <= spareLogBytes || l.extended || len(e.departed) > 0 {
+		return
+	}
+	byAll := e.window.applied
+	for p := range e.Peers() {
+		byAll = min(byAll, p.Applied)
+	}
+	for l.bytes > spareLogBytes && l.count > 1 && l.first <= byAll {
+		l.dropFirst()
+	}
+}
+
 // resize changes the number of entries, and keeps the newest.
 func (l *log) resize(size int) {
 	for l.count > size {

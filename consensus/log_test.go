@@ -48,3 +48,22 @@ func TestExtendedLogIsBounded(t *testing.T) {
 	e.ExtendLog(false)
 	expect(98)
 }
+
+func TestLogIsLargeOnlyWhileSomebodyNeedsIt(t *testing.T) {
+	e := newEngine(t)
+	const size, batches = 1 << 20, 20
+	for i := uint64(1); i <= batches; i++ {
+		e.log.append(i, Batch{Proposer: "b", Seq: i, Mutations: [][]byte{make([]byte, size)}})
+	}
+	e.window.applied = batches
+	firstAfter := func(b, c uint64) uint64 {
+		e.peer("b").applied, e.peer("c").applied = b, c
+		e.dropSpareLog()
+		return e.log.first
+	}
+	assert.Equal(t, uint64(4), firstAfter(batches, 3))
+	e.ExtendLog(true)
+	assert.Equal(t, uint64(4), firstAfter(batches, batches))
+	e.ExtendLog(false)
+	assert.Equal(t, uint64(batches-spareLogBytes/size+1), firstAfter(batches, batches))
+}
