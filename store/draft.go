@@ -71,7 +71,7 @@ func (w *draft) change(d *edit) error {
 	}
 	old := keySet{w.tree.keys.byKey}.Get(name)
 	if d.Op == Set {
-		w.nextKey(d, old, name)
+		w.nextKey(d, old, bytes.Clone(name))
 		if old != nil && d.Session == "" {
 			d.key.Lease = old.Lease
 		}
@@ -83,20 +83,29 @@ func (w *draft) change(d *edit) error {
 // level 2, unless an import has moved the counter past the revs.
 func (w *draft) revision() int64 { return max(w.before.keys.Revision+1, w.lastRev) }
 
-// nextKey lets the Set d make the version after old, which may be nil. That has no lease.
+// nextKey lets the Set d make the version after old, which may be nil. That has no lease. It keeps name.
 func (w *draft) nextKey(d *edit, old *keyspace.Key, name []byte) {
 	d.room = &keyFile{key: keyspace.Key{Value: d.Body, Attrs: keyspace.Attrs{Created: w.revision(), Modified: w.revision(), Version: 1}}}
 	k := &d.room.key
-	if d.key = k; old != nil {
-		k.Key, k.Created, k.Version = old.Key, old.Created, old.Version+1
-	} else {
-		k.Key = bytes.Clone(name)
+	if d.key, k.Key = k, name; old != nil {
+		k.Created, k.Version = old.Created, old.Version+1
 	}
 }
 
-// ownKeys returns the state of the keys for a change. It is a copy, since an earlier read may have the present one.
+// keyAndValueToKeep is bodyToKeep for a put. Both share one allocation, because the garbage collector visits each one.
+func keyAndValueToKeep(op *keyspace.Op, mutation []byte) (key, value []byte) {
+	if len(op.Value) == 0 || isMostOf(mutation, op.Value) {
+		return bytes.Clone(op.Key), bodyToKeep(op.Value, mutation)
+	}
+	both := slices.Concat(op.Key, op.Value)
+	return both[:len(op.Key):len(op.Key)], both[len(op.Key):]
+}
+
+// ownKeys returns the state of the keys for a change. It is a copy if the former version or a read has the present one.
 func (w *draft) ownKeys() *keyState {
-	w.tree.keys = new(*w.tree.keys)
+	if w.tree.keys == w.before.keys || w.indexRun == 0 {
+		w.tree.keys = new(*w.tree.keys)
+	}
 	return w.tree.keys
 }
 

@@ -71,7 +71,9 @@ func isIndexDue(unindexed int, byKey *node) bool {
 // add appends changes, which have led to the state k. Its index is nil if that is not up to date.
 func (l *keyLog) add(changes []keyspace.Change, k *keyState) {
 	h := l.history
-	h.changes = slices.Grow(h.changes, len(changes))
+	if len(h.changes)+len(changes) > cap(h.changes) { // append would copy a long history more often
+		h.changes = slices.Grow(h.changes, len(changes)+len(h.changes)/2)
+	}
 	for _, c := range changes {
 		l.total += changeSize(c)
 		h.changes = append(h.changes, loggedChange{c, l.total})

@@ -61,6 +61,7 @@ func (e *evaluation) txn(t *keyspace.Txn, r *keyspace.Result) error {
 		ops = t.Then
 	}
 	r.Ops = make([]keyspace.Result, len(ops))
+	e.versions, e.changes = slices.Grow(e.versions, len(ops)), slices.Grow(e.changes, len(ops))
 	for i := range ops {
 		if err := e.op(&ops[i], &r.Ops[i]); err != nil {
 			return err
@@ -142,8 +143,9 @@ func (e *evaluation) put(op *keyspace.Op, r *keyspace.Result) error {
 	if !ok {
 		return keyspace.ErrBadKey
 	}
-	d := setting(path, bodyToKeep(op.Value, e.mutation))
-	e.nextKey(d, old, op.Key)
+	name, value := keyAndValueToKeep(op, e.mutation)
+	d := setting(path, value)
+	e.nextKey(d, old, name)
 	k := d.key
 	restoresValue := op.Kind == keyspace.Restore && op.Lease == 0 && old != nil // as a native set does
 	keepsLease := op.KeepLease || restoresValue

@@ -253,11 +253,13 @@ func (s *Snapshot) afterMutation(now turn, mutation []byte) ([]*version, error) 
 // bodyToKeep returns body, which is a part of mutation, or a copy of it. The part keeps the whole mutation in memory, so it is only
 // used if the rest of that is at most a quarter of the body.
 func bodyToKeep(body, mutation []byte) []byte {
-	if len(mutation)-len(body) <= len(body)/4 {
+	if isMostOf(mutation, body) {
 		return body
 	}
 	return bytes.Clone(body)
 }
+
+func isMostOf(mutation, body []byte) bool { return len(mutation)-len(body) <= len(body)/4 }
 
 // next returns the version after s, for a mutation that shares a run. It has the result, or the reason of the failure in
 // /ctl/err.
