@@ -9,7 +9,7 @@ import (
 // A heap may grow by half. A tiny one may grow by more, and so may a large one while that takes little memory.
 func TestGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{0: 400, 3 << 20: 400, 10 << 20: 200, 16 << 20: 100, 24 << 20: 50,
-		64 << 20: 100, 160 << 20: 80, 256 << 20: 50, 1 << 40: 50} {
+		64 << 20: 150, 160 << 20: 90, 288 << 20: 50, 1 << 40: 50} {
 		assert.Equal(t, want, gcPercentFor(live), live)
 	}
 }
