@@ -21,26 +21,23 @@ import (
 
 // A restartCase is the data and the network of three durable hosts.
 type restartCase struct {
+	name       string
 	keys, size int
 	megabits   int
 	roundTrip  time.Duration
 }
 
 var restartCases = []restartCase{
-	{100_000, 2000, 1000, 0},
-	{500_000, 100, 1000, 0},
-	{25_000, 2000, 100, 20 * time.Millisecond},
-	{100_000, 2000, 100, 20 * time.Millisecond},
+	{"100,000 keys of 2 kB, 1 Gbit/s", 100_000, 2000, 1000, 0},
+	{"500,000 keys of 100 bytes, 1 Gbit/s", 500_000, 100, 1000, 0},
+	{"25,000 keys of 2 kB, 100 Mbit/s, 20 ms", 25_000, 2000, 100, 20 * time.Millisecond},
+	{"100,000 keys of 2 kB, 100 Mbit/s, 20 ms", 100_000, 2000, 100, 20 * time.Millisecond},
 }
 
 const (
 	maxRestartRatio = 1.5 // of the pause to that of etcd, if a quorum restarts
 	maxRestartShare = 5.0 // percent of the data that is sent, or written by a host
 )
-
-func (k restartCase) String() string {
-	return fmt.Sprintf("%d keys of %d bytes, %d Mbit/s, %v", k.keys, k.size, k.megabits, k.roundTrip)
-}
 
 // measureRestarts kills one, two and three hosts, and starts them at once. The pause lasts until a new client has written.
 func measureRestarts(r *report.Run) error {
@@ -52,7 +49,7 @@ func measureRestarts(r *report.Run) error {
 	}
 	for _, k := range restartCases {
 		if err := k.measure(r); err != nil {
-			return fmt.Errorf("%v: %w", k, err)
+			return fmt.Errorf("%s: %w", k.name, err)
 		}
 	}
 	return nil
@@ -82,7 +79,7 @@ func (k restartCase) measure(r *report.Run) error {
 				pauses[which], sent[which], written[which] = append(pauses[which], c.pause), append(sent[which], c.sent), append(written[which], c.written)
 			}
 		}
-		what := fmt.Sprintf("%d of 3 hosts restart, %v", hosts, k)
+		what := fmt.Sprintf("%d of 3 hosts restart, %s", hosts, k.name)
 		pause := report.Comparison{What: what, Unit: "s", Ours: pauses[0], Theirs: pauses[1]}
 		if hosts == 1 {
 			r.Add(pause.Figure())
