@@ -24,9 +24,18 @@ func (v *View) selectionOf(p string) past.Selection {
 	return past.Selection{Path: p, Allows: func(path string) bool { return rights.SeesAll(path) && !ctl.IsOfAccess(path) }}
 }
 
-// differenceSince compares the files at or below p with what they were.
+// differenceSince compares the files at or below p with what they were. Changes have their time in milliseconds, so those in
+// the millisecond of at count as later ones, unless nothing earlier is known.
 func (v *View) differenceSince(ctx context.Context, p string, at past.Moment) (*past.Difference, error) {
-	return v.past.For(v.rights.User()).Since(ctx, v.selectionOf(p), at)
+	reader, files := v.past.For(v.rights.User()), v.selectionOf(p)
+	if at.Time.UnixMilli() <= 0 { // a rev, or a time before all changes
+		return reader.Since(ctx, files, at)
+	}
+	d, err := reader.Since(ctx, files, past.Moment{Time: time.UnixMilli(at.Time.UnixMilli() - 1)})
+	if refusal, ok := errors.AsType[*past.Refusal](err); ok && refusal.Edge.Time.UnixMilli() == at.Time.UnixMilli() {
+		return reader.Since(ctx, files, at)
+	}
+	return d, err
 }
 
 // differenceFrom is differenceSince for a time, or else for the first later one that is known. It returns that time.
