@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
@@ -17,6 +18,15 @@ type process struct {
 	cmd    *exec.Cmd
 	output *os.File      // its standard output and error
 	lines  *bufio.Reader // of output
+}
+
+// outputPatience is how long a script waits for output. Then it fails with its line, where the timeout of go test names none.
+const outputPatience = 5 * time.Minute
+
+// patientLines returns the output, which can be read for outputPatience.
+func (p *process) patientLines() *bufio.Reader {
+	_ = p.output.SetReadDeadline(time.Now().Add(outputPatience)) // fails for a terminal, and after closeCommand
+	return p.lines
 }
 
 // startCommand starts a program. lineCommand reads its output.
@@ -64,7 +74,7 @@ func lineCommand(ts *testscript.TestScript, args []string) {
 	line, isUsed := "", true
 	for _, pattern := range args[1:] {
 		if isUsed {
-			read, err := processOf(ts, args[0]).lines.ReadString('\n')
+			read, err := processOf(ts, args[0]).patientLines().ReadString('\n')
 			ts.Check(err)
 			line = strings.TrimRight(read, "\r\n")
 		}
@@ -102,7 +112,7 @@ func sendCommand(ts *testscript.TestScript, args []string) {
 // have read all output.
 func endedCommand(ts *testscript.TestScript, args []string) {
 	p := processOf(ts, args[0])
-	rest, err := io.ReadAll(p.lines)
+	rest, err := io.ReadAll(p.patientLines())
 	ts.Check(err)
 	checkStatus(ts, args[1], p.cmd.Wait())
 	if len(rest) > 0 {
