@@ -5,7 +5,6 @@ import (
 	"flag"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -108,11 +107,6 @@ var scriptCommands = map[string]func(*testscript.TestScript, []string){
 
 func TestScripts(t *testing.T) {
 	runtime.SetDefaultGOMAXPROCS() // this process serves the nodes of all scripts
-	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
-		if signal.Ignored(s) { // by nohup, or a script that runs the tests in the background: the programs would inherit that
-			signal.Notify(make(chan os.Signal, 1), s)
-		}
-	}
 	testscript.Run(t, testscript.Params{Dir: "testdata", Setup: setup, Cmds: scripts.Commands(scriptCommands), Condition: condition})
 }
 

@@ -1,5 +1,5 @@
 // Package reaper makes sure that no process outlives the test binary that has started it, even if that binary panics,
-// times out or is killed. Only Linux can do that; elsewhere the package does nothing.
+// times out or is killed. Only Linux can do that.
 //
 // Cleanup functions do not run in these cases, and a parent-death signal reaches no grandchild. So [Supervise] puts
 // two supervisors above the tests:

@@ -28,6 +28,7 @@ func Supervise() {
 		detachTerminal()
 		status, err = supervise("off", &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL})
 	default:
+		resetIgnoredSignals()
 		return
 	}
 	if err != nil {
