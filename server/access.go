@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/resume"
@@ -57,7 +58,7 @@ func grantAccess(c *conn, r *request) error {
 	granted := authority.Anonymous() > access.None || r.rights.User() != ""
 	why := ""
 	if len(r.value) > 0 {
-		shown := authority.BySecret(string(r.value))
+		shown := c.credentialOf(string(r.value))
 		why = shown.WhyNoToken()
 		if granted = !shown.IsZero(); granted {
 			c.setCaller(c.caller.Load().With(shown))
@@ -71,6 +72,22 @@ func grantAccess(c *conn, r *request) error {
 		c.respond(denial(r.tag, why))
 	}
 	return nil
+}
+
+// newTokenTimeout limits how long a node catches up before it refuses a token.
+const newTokenTimeout = time.Second
+
+// credentialOf checks a secret or a token. Another member may have issued the token just now, and a refusal is final for the
+// client, so a voter catches up first. An observer does not: that would let anybody cause writes.
+func (c *conn) credentialOf(text string) access.Credential {
+	shown := c.srv.authority.BySecret(text)
+	if shown.WhyNoToken() == "" || !c.node.Writable() {
+		return shown
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, newTokenTimeout)
+	defer cancel()
+	_ = resume.CatchUp(c.node)(ctx) // without a quorum, the users of this node count
+	return c.srv.authority.BySecret(text)
 }
 
 // denial refuses a request. The reason is in the value, because clients compare the detail. Only users get one.

@@ -7,7 +7,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
 )
 
 type testDesk struct{ escaped []string }
@@ -74,4 +76,26 @@ func TestNodeNotReadyClosesConnections(t *testing.T) {
 	c.expectEnd()
 	ready.Store(true)
 	r.dial().roundTrip(req(REV, noTag), &wire.Response{Rev: ptr[int64](0)})
+}
+
+// A script uses a token as soon as doozer grant has printed it, and its client may choose a node that does not have the user yet.
+func TestNewTokenWorksAtNodeThatLags(t *testing.T) {
+	rig := newRig(t, func(c *Config) { c.RWSecret = "admin" })
+	user := access.User{Name: "shop"}
+	token := user.NewToken()
+	show := func(secret string) *wire.Response {
+		return rig.dial().call(&wire.Request{Tag: new(int32(1)), Verb: wire.Request_ACCESS.Enum(), Value: []byte(secret)})
+	}
+	rig.node.missed = []store.Mutation{{Op: store.Set, Path: access.UserPath(user.Name), Guard: store.Clobber, Body: user.Marshal()}}
+
+	assert.Equal(t, wire.DetailPermission, show("no-token").GetErrDetail())
+	assert.Equal(t, int64(0), rig.node.store.Snapshot().Rev(), "a wrong secret has cost a barrier")
+	assert.Equal(t, "", show(token).GetErrDetail())
+	assert.Equal(t, wire.DetailPermission, show(user.NewToken()).GetErrDetail())
+
+	rig.node.mu.Lock()
+	rig.node.full = true // as without a quorum
+	rig.node.mu.Unlock()
+	assert.Equal(t, "", show(token).GetErrDetail())
+	assert.Equal(t, wire.DetailPermission, show(user.NewToken()).GetErrDetail())
 }

@@ -25,6 +25,8 @@ type fakeNode struct {
 	failure error // passed to done instead of an event
 	full    bool  // Propose and Barrier block
 
+	missed []store.Mutation // decided elsewhere, and applied by the next Barrier
+
 	journal    string // the last report of a journal
 	journalRev int64
 }
@@ -48,7 +50,13 @@ func (n *fakeNode) Propose(ctx context.Context, m store.Mutation, done func(stor
 }
 
 func (n *fakeNode) Barrier(ctx context.Context, done func(error)) error {
-	return n.decide(ctx, func() { done(n.failure) })
+	return n.decide(ctx, func() {
+		for _, m := range n.missed {
+			n.store.Apply(m.Append(nil))
+		}
+		n.missed = nil
+		done(n.failure)
+	})
 }
 
 func (n *fakeNode) decide(ctx context.Context, decision func()) error {
