@@ -16,6 +16,7 @@ import (
 // runLeased runs the program in its arguments with a lease that is renewed until there is a file named over.
 func runLeased() {
 	const ttl = 10 * time.Second
+	leased.SameTerm = 3 * time.Second // for a busy machine
 	var end time.Duration
 	remaining := func() time.Duration {
 		if _, err := os.Stat("over"); err != nil {

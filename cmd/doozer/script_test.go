@@ -122,6 +122,7 @@ type scriptState struct {
 type stateKey struct{}
 
 // setup also keeps the race detector from delaying the end of each program by a second. JOURNAL is a journal of version 1.
+// TTY has files for ttyin and ttyout. testscript needs some input for a terminal, and eof has no echo that could split the output.
 func setup(e *testscript.Env) error {
 	e.Setenv("GORACE", "atexit_sleep_ms=0")
 	journal, err := filepath.Abs("../../internal/journal/testdata/version1")
@@ -129,6 +130,11 @@ func setup(e *testscript.Env) error {
 		return err
 	}
 	e.Setenv("JOURNAL", journal)
+	tty, err := filepath.Abs("testdata/tty")
+	if err != nil {
+		return err
+	}
+	e.Setenv("TTY", tty)
 	e.Values[stateKey{}] = &scriptState{t: e.T(), proxies: map[string]*e2e.Proxy{}, processes: map[string]*process{}}
 	return nil
 }

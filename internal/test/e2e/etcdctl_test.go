@@ -72,11 +72,17 @@ func (f *follower) next(patterns ...string) {
 // interrupt ends the command as Ctrl-C does. Nothing more may be printed.
 func (f *follower) interrupt() {
 	f.t.Helper()
+	assert.Equal(f.t, "", f.rest(), f.cmd.Args[1:])
+}
+
+// rest interrupts the command, and returns the output that was not read.
+func (f *follower) rest() string {
+	f.t.Helper()
 	assert.Equal(f.t, nil, f.cmd.Process.Signal(os.Interrupt))
 	rest, err := io.ReadAll(f.lines)
 	assert.Equal(f.t, nil, err)
-	assert.Equal(f.t, "", string(rest), f.cmd.Args[1:])
 	_ = f.cmd.Wait() // the status is that of a signal for some commands
+	return string(rest)
 }
 
 // etcdctl writes, watches, holds a lock, leads an election and renews a lease. One of three nodes is killed meanwhile: everything goes on.
@@ -121,7 +127,7 @@ func TestEtcdctlOutlivesANode(t *testing.T) {
 	leader.interrupt()
 	e.prints("", "get", "--prefix", "/leader")
 	renewal.next("lease "+lease+` keepalived with TTL\(10\)`, "lease "+lease+` keepalived with TTL\(10\)`)
-	renewal.interrupt()
+	assert.Equal(t, "", strings.ReplaceAll(renewal.rest(), "lease "+lease+" keepalived with TTL(10)\n", "")) // one every 3 seconds
 	e.prints("lease "+lease+" revoked\n", "lease", "revoke", lease)
 	watch.next("DELETE", "/app/leased", "")
 	watch.interrupt()

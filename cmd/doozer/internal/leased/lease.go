@@ -31,8 +31,8 @@ const (
 	killShare = 20 // SIGKILL comes ttl/killShare before the end
 )
 
-// sameTerm is the time within which doozer and its watchdog get a SIGTERM that was sent to both.
-const sameTerm = 100 * time.Millisecond
+// SameTerm is the time within which doozer and its watchdog get a SIGTERM that was sent to both. Tests change it.
+var SameTerm = 100 * time.Millisecond
 
 // killPatience limits how long doozer waits until the processes that it has killed are gone.
 const killPatience = time.Second

@@ -13,5 +13,5 @@ func TestManualLimits(t *testing.T) {
 	doc.States("SIGTERM", manual.Time(ttl/TermShare))
 	doc.States("SIGKILL", manual.Time(ttl/killShare))
 	doc.States("killed", manual.Time(killPatience))
-	doc.States("systemd", manual.Time(sameTerm))
+	doc.States("systemd", manual.Time(SameTerm))
 }

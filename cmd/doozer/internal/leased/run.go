@@ -209,10 +209,10 @@ func (j *job) beginDrain() chan struct{} {
 
 // watchdogGotTerm reports whether the watchdog gets a SIGTERM now.
 func (j *job) watchdogGotTerm() bool {
-	for timeout := time.After(sameTerm); ; {
+	for timeout := time.After(SameTerm); ; {
 		select {
 		case at := <-j.terms:
-			if boottime.Now()-at <= sameTerm {
+			if boottime.Now()-at <= SameTerm {
 				return true
 			}
 		case <-timeout:

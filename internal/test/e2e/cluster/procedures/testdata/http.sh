@@ -5,7 +5,7 @@ done
 
 typed files-over-http.1
 typed files-over-http.2 '$d' | grep 8080
-typed files-over-http.2 "\$!d; s/\"12\"/\"$(doozer stat /config/port | cut -d ' ' -f 1)\"/"
+typed files-over-http.2 "\$!d; s/\"12\"/\"$(ask 1 stat /config/port | cut -d ' ' -f 1)\"/"
 [ "$(doozer get -latest /config/port)" = 8081 ]
 
 rev=$(doozer put /app/replicas 3)

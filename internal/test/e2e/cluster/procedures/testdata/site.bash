@@ -72,6 +72,12 @@ prints() {
 	grep -qE -- "$1" printed || { cat printed; return 1; }
 }
 
+# applied returns when each host has the last write. A read goes to any of them, and may be milliseconds old.
+applied() {
+	local n
+	for n in $list; do ask "$n" nop; done
+}
+
 # tolerant waits until each host says that the cluster is durable, and that a host may fail.
 tolerant() {
 	local n
@@ -100,6 +106,7 @@ start 1 2 3
 tolerant
 eventually typed connect.1
 doozer put /config/precious before
+applied
 
 . "$script"
 

@@ -1,5 +1,6 @@
 token=$(typed users.1)
 typed users.2 "s/billing-[A-Z0-9]+/$token/"
+applied
 typed users.3 | grep '/billing/currency  3  billing  '
 new=$(typed rotate-a-token.1)
 for secret in "$token" "$new"; do doozer -a "db1.example&sk=$secret" put /billing/currency USD; done
