@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -135,6 +136,8 @@ type recorder struct {
 	disk   atomic.Pointer[diskOfHost] // nil while it does not count
 	took   atomic.Int64               // how long the last fsync took
 	wanted atomic.Bool                // somebody waits for the disks, so each change is stored at once
+
+	reporting sync.Mutex // keeps a report from having the rev of one epoch and the disk of the next
 }
 
 // Run keeps a journal until ctx ends. Before it returns, it stores all that has arrived. It tries again after most errors. It returns
@@ -224,7 +227,10 @@ func (r *recorder) reportTo(ctx context.Context, s Source, ended bool) error {
 }
 
 func (r *recorder) report(ended bool) *wire.JournalReport {
-	report := &wire.JournalReport{Name: r.Name, Stored: r.durable.Load(), Ended: ended}
+	r.reporting.Lock()
+	stored, d := r.durable.Load(), r.disk.Load()
+	r.reporting.Unlock()
+	report := &wire.JournalReport{Name: r.Name, Stored: stored, Ended: ended}
 	if p := r.problem.Load(); p != nil {
 		report.Problem = *p
 	}
@@ -233,7 +239,7 @@ func (r *recorder) report(ended bool) *wire.JournalReport {
 			report.Former = *kept
 		}
 	}
-	if d := r.disk.Load(); d != nil {
+	if d != nil {
 		report.Disk = d.id
 		report.Host, report.Hosts, report.Cluster, report.Took = d.host, d.hosts, d.cluster, time.Duration(r.took.Load())
 	}

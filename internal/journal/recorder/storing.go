@@ -145,8 +145,10 @@ func (f *follower) noteStored(mark diskmark.Mark, rev int64) {
 	}
 	f.highest = max(f.highest, f.part.stored.Load().Rev) // only pulses are between that and rev
 	disk := f.disk.Load()
+	f.reporting.Lock()
 	f.noteDisk(mark, rev)
 	hasMore := f.durable.Swap(rev) != rev
+	f.reporting.Unlock()
 	if hasMore && f.wanted.Load() || f.disk.Load() != disk {
 		f.reportNow()
 	}
