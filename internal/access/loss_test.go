@@ -98,7 +98,7 @@ func TestRevokeFailsNoWriteThatIsStillAllowed(t *testing.T) {
 		}),
 		native(func(i int) *wire.Request {
 			verb := []wire.Request_Verb{wire.Request_OPEN, wire.Request_MARK, wire.Request_END}[i%3]
-			return &wire.Request{Verb: &verb, Session: new(fmt.Sprint("S", i/3)), Ttl: new(int32(5000))}
+			return &wire.Request{Verb: &verb, Session: new(fmt.Sprint("S", i/3)), Ttl: new(int32(60000))}
 		}),
 		func(int) error {
 			_, err := kv.Put(user, &pb.PutRequest{Key: []byte("/billing/a")})

@@ -39,6 +39,7 @@ func TestBrowserUser(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")
 	flags := []string{"-web-edit", "-hist", "20", "-journal", journal}
 	s := newSite(t, Options{Flags: flags, Env: []string{"DOOZER_RWSECRET=write", "DOOZER_ROSECRET=read"}}, browser.Options{})
+	eventually(t, "the journal has begun", func() bool { return strings.Contains(s.node.Stderr(), "begins with rev") })
 	token := s.run("write", "grant", "billing-and-invoices", "-write", "/billing", "-read", "/shared")
 	platform := s.run("write", "grant", "platform", "-write", "/shared", "-write", "/busy")
 	s.run(platform, "put", "/shared/region", "eu")

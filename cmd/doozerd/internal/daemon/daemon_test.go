@@ -42,9 +42,7 @@ func withDaemon(t *testing.T, c Config, use func(*client.Client)) (addr string) 
 }
 
 func TestDaemonRecoversFromItsJournal(t *testing.T) {
-	c := Defaults()
-	c.Name, c.Web = "127.0.0.1:0", "false"
-	c.Journal, c.Durable = filepath.Join(t.TempDir(), "journal"), true
+	c := durableConfig(t)
 	c.WriteTimeout = time.Hour // a disk may be slow
 	c.Name = withDaemon(t, c, func(cl *client.Client) {
 		_, err := cl.Set(t.Context(), "/a", client.Clobber, []byte("kept"))
@@ -60,7 +58,9 @@ func TestDaemonRecoversFromItsJournal(t *testing.T) {
 // durableConfig is that of a single durable node at a free port.
 func durableConfig(t *testing.T) Config {
 	c := Defaults()
-	c.Name, c.Web = "127.0.0.1:0", "false"
+	host, _, err := net.SplitHostPort(unusedAddr(t)) // so the port stays free during a restart
+	assert.Equal(t, nil, err)
+	c.Name, c.Web = host+":0", "false"
 	c.Journal, c.Durable = filepath.Join(t.TempDir(), "journal"), true
 	return c
 }

@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"io"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -43,9 +45,11 @@ func TestEtcdTrafficCountsInTheMetrics(t *testing.T) {
 	})
 }
 
+var lastHost atomic.Int32
+
 // unusedAddr returns an address on a host that no other test uses, so the port stays free.
 func unusedAddr(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.48:0")
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.48.%d:0", 1+lastHost.Add(1)%250))
 	if err != nil { // macOS has only one loopback address
 		l, err = net.Listen("tcp", "127.0.0.1:0")
 	}

@@ -60,7 +60,7 @@ func newSite(t *testing.T) *site {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	s := &site{T: t, ctx: ctx, dir: t.TempDir()}
-	cert, err := e2e.Certify(x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}, nil)
+	cert, err := e2e.Certify(x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), ownHost}}, nil)
 	s.must(err)
 	s.must(e2e.WritePEM(cert, s.file("ca.pem"), s.file("key.pem")))
 	s.tls = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{cert}}
@@ -82,8 +82,14 @@ func (s *site) ok(_ any, err error) {
 
 func (s *site) file(name string) string { return filepath.Join(s.dir, name) }
 
+// ownHost has no servers of other tests, so a port stays free until its server has started.
+var ownHost = net.IPv4(127, 0, 49, 1)
+
 func (s *site) freeAddr() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", ownHost.String()+":0")
+	if err != nil { // macOS has only one loopback address
+		l, err = net.Listen("tcp", "127.0.0.1:0")
+	}
 	s.must(err)
 	defer l.Close()
 	return l.Addr().String()

@@ -35,7 +35,7 @@ func TestRestartCostsWhatWasMissed(t *testing.T) {
 		crash 3; fill missed 600; up 3; tolerant
 		logs 3 'took the missed changes'
 		crash 2 3; up 2 3; tolerant
-		crash 3; fill older 600; crash 1 2; up 1 2; fill newer 600; up 3; tolerant
+		crash 3; fill older 600; crash 1 2; up 1 2; serving 1 2; voting 1 2; fill newer 600; up 3; tolerant
 		crash 1 2 3; up 1 2 3; tolerant
 		for n in 1 2 3; do
 			[ $(grep -c 'took a snapshot\|begins with rev' $dir/log.$n) = $(<$dir/count.$n) ]
