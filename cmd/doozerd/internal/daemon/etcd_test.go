@@ -1,8 +1,8 @@
 package daemon
 
 import (
-	"io"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
