@@ -121,26 +121,3 @@ func TestAuthorIsUnknownWhileTheJournalHangs(t *testing.T) {
 		assert.T(t, v.authorOf(t.Context(), store.Event{Path: "/a", Changed: 1}) == nil)
 	})
 }
-
-// Changes have their time in milliseconds. One that is made in the millisecond of since must be listed, as by doozer log -since,
-// and undone.
-func TestChangesSinceATimeIncludeItsMillisecond(t *testing.T) {
-	since := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	tr := newTree(t, 10)
-	v := viewOf(t, Config{Node: tr, Writer: tr})
-	tr.store.SetChanged(since.Add(-time.Millisecond))
-	tr.set("/app/port", "old")
-	tr.store.SetChanged(since)
-	tr.set("/app/port", "new")
-
-	for _, text := range []string{"2026-01-01T00:00:00Z", "2026-01-01T00:00:00.0007Z"} {
-		set := getJSON[changeSet](t, v, "/_/changes?dir=/app&since="+text)
-		assert.Equal(t, []any{1, timeText(since)}, []any{len(set.Changes), set.Since}, text)
-		assert.Equal(t, []string{"old", "new"}, []string{set.Changes[0].Before.Text, set.Changes[0].After.Text})
-		p := getJSON[undoPreview](t, v, "/_/undo?path=/app&since="+text)
-		assert.Equal(t, 1, len(p.Changes), text)
-		assert.Equal(t, "old", p.Changes[0].After.Text)
-	}
-	list, _ := changesOf(t, v, "/app", since.Add(time.Second))
-	assert.Equal(t, 0, len(list))
-}

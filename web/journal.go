@@ -24,18 +24,9 @@ func (v *View) selectionOf(p string) past.Selection {
 	return past.Selection{Path: p, Allows: func(path string) bool { return rights.SeesAll(path) && !ctl.IsOfAccess(path) }}
 }
 
-// differenceSince compares the files at or below p with what they were. Changes have their time in milliseconds, so those in
-// the millisecond of at count as later ones, unless nothing earlier is known.
+// differenceSince compares the files at or below p with what they were.
 func (v *View) differenceSince(ctx context.Context, p string, at past.Moment) (*past.Difference, error) {
-	reader, files := v.past.For(v.rights.User()), v.selectionOf(p)
-	if at.Time.UnixMilli() <= 0 { // a rev, or a time before all changes
-		return reader.Since(ctx, files, at)
-	}
-	d, err := reader.Since(ctx, files, past.Moment{Time: time.UnixMilli(at.Time.UnixMilli() - 1)})
-	if refusal, ok := errors.AsType[*past.Refusal](err); ok && refusal.Edge.Time.UnixMilli() == at.Time.UnixMilli() {
-		return reader.Since(ctx, files, at)
-	}
-	return d, err
+	return v.past.For(v.rights.User()).Since(ctx, v.selectionOf(p), at)
 }
 
 // differenceFrom is differenceSince for a time, or else for the first later one that is known. It returns that time.

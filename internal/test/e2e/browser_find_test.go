@@ -68,7 +68,7 @@ func TestBrowserFindsFiles(t *testing.T) {
 	// What has changed?
 	s.must(s.page.Click("#changes-button"))
 	s.wait(`location.search === "?since=10m" && document.querySelectorAll(".changes .version").length === 200`)
-	since := eval[string](s, `new Date().toISOString()`)
+	since := eval[string](s, `new Date(Date.now() - 1).toISOString()`) // the next change may be in this millisecond
 	s.set("/app/web/My_Config", "port 8081")
 	s.del("/app/many/f0000")
 	s.show("/app?since=" + since)
