@@ -44,6 +44,9 @@ type running struct {
 	onLeft      func()        // called when the other members no longer need this node
 	err         error         // why the node ends
 
+	// The published status says that a new cluster waits for its disks. Health checks must not say so after a write.
+	awaitedDisks bool
+
 	sightings map[string]sighting // of other clusters, by host
 	marking   marking
 
@@ -199,8 +202,8 @@ func (s *running) tick(now time.Duration) {
 	if s.linkedChanges != s.core.linkChanges() || s.router.changed || now >= s.linkAt {
 		s.link()
 	}
-	if now >= s.statusAt {
-		s.statusAt = now + statusInterval
+	if now >= s.statusAt || s.awaitedDisks && !s.core.disks.AwaitsFirstRecord() {
+		s.statusAt, s.awaitedDisks = now+statusInterval, s.core.disks.AwaitsFirstRecord()
 		s.lastStatus.Store(s.status())
 		s.checkRoom(s.lastStatus.Load())
 	}

@@ -3,8 +3,10 @@ package daemon
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -140,5 +142,20 @@ func TestNodeThatStopsStillAnswersItsLastClients(t *testing.T) {
 		_, err = last.Rev(t.Context())
 		last.Close()
 		assert.Equal(t, []error{nil, nil}, []error{err, <-exited})
+	})
+}
+
+// A node that has acknowledged a write must not say that nothing can be written, as its last status may.
+func TestNewDurableNodeIsReadyAfterItsFirstWrite(t *testing.T) {
+	c := durableConfig(t)
+	c.Web, c.WriteTimeout = unusedAddr(t), time.Hour
+	withDaemon(t, c, func(cl *client.Client) {
+		appendTo(t, "")(cl)
+		response, err := http.Get("http://" + c.Web + "/readyz")
+		assert.Equal(t, nil, err)
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, http.StatusOK, response.StatusCode, string(text))
 	})
 }
