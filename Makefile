@@ -49,7 +49,7 @@ quick-programs: compile-quick
 # Packages that start goroutines are tested with the race detector, all others without. Tests of whole programs take several
 # times as long with the detector, so only some tests of doozerd run with it; make race runs all.
 # lint has the checks of go vet, which go test would repeat for each package (-vet=off).
-CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/logbuf ./internal/journal/recorder ./peer/link ./server ./web
+CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/sys/logbuf ./cmd/internal/recorder ./peer/link ./server ./web
 
 # Most tests of package peer use no goroutines. The others are in these files.
 NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')

@@ -6,9 +6,9 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/ctl/successor"
 	"github.com/ha/doozerd/internal/hooks"
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // Only C is short of memory. All members agree on the compaction, before C has to drop history by itself.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/boottime"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/sys/boottime"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"

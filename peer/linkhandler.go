@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"

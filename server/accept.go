@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 )
 
 // Serve accepts connections on l and serves each one. It closes l, and returns when l or the server

@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // A disconnectWatcher detects that the client disconnects while the reader is blocked by the node,

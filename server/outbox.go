@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 const (

@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/resume"
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/logbuf"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // ErrReadOnly can be returned by implementations of [Node]: the node accepts no writes, and this

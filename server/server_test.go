@@ -23,7 +23,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/wire"
 )
 

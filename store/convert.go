@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // This file converts the keys of level 2. There a key has a description in a second file, and perhaps a second name, and a

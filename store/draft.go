@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // A draft collects the changes of one mutation that is a run of its own. Nothing that others can see changes before finish.

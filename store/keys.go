@@ -6,8 +6,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // From level 3 on, a file in etcdfile.Dir that is named after a key has the attributes of that key. Names do not sort as

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // errNoChange is in /ctl/err after a transaction of keys that had nothing to change. That makes a rev, as a failed guard

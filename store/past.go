@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // This file copies the retained changes to another store, after the tree. Without them, a client could not

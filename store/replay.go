@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // A Replay continues a tree with the events that another store has applied, as a journal has them. Pulses are left out,

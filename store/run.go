@@ -3,8 +3,8 @@ package store
 import (
 	"sync/atomic"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // A run is a number of mutations that are applied one after the other, and become visible at the same moment. So they need not

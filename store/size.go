@@ -4,8 +4,8 @@ import (
 	"math/bits"
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // EntryOverhead is what a file or a directory adds to [Snapshot.Size] besides its name and value, in bytes. A file takes

@@ -4,7 +4,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 

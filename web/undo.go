@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/store"
 )
 

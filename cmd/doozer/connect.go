@@ -20,8 +20,8 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
-	"github.com/ha/doozerd/internal/secret"
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/cmd/internal/secret"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // withClient connects to the cluster and calls f. -timeout limits both together.

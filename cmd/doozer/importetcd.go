@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/etcdsource"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // importEtcd copies the running etcd at url. It signs in by the variables of etcdctl, so no password is in an argument.

@@ -8,7 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // If -timeout interrupts an attempt, the error must still lead to the reason why the server waits, and not to a firewall.

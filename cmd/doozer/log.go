@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
@@ -120,7 +120,7 @@ func (c *call) logOfFile(ctx context.Context, file string, s past.Selection, spa
 
 // backupIn returns the state of a file if that is a backup, or else nil.
 func backupIn(file string) *journal.State {
-	if parts, _ := recorder.Parts(file); len(parts) != 1 || isThere(file+journalLock) {
+	if parts, _ := segments.List(file); len(parts) != 1 || isThere(file+journalLock) {
 		return nil
 	}
 	in, err := os.Open(file)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/duration"
+	"github.com/ha/doozerd/cmd/internal/duration"
 )
 
 func TestParseSince(t *testing.T) {

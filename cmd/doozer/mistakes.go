@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
-	"github.com/ha/doozerd/internal/duration"
+	"github.com/ha/doozerd/cmd/internal/duration"
 	"github.com/ha/doozerd/store"
 )
 

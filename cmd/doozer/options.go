@@ -14,9 +14,9 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/internal/duration"
+	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/duration"
-	"github.com/ha/doozerd/internal/journal/recorder"
 )
 
 const (

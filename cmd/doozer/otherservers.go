@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/internal/history"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/past/history"
 	"github.com/ha/doozerd/internal/wire"
 )
 

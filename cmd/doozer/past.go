@@ -12,9 +12,10 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/archive"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/cmd/internal/history"
+	"github.com/ha/doozerd/cmd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/past/history"
 )
 
 // This file decides who answers the questions of log and undo, and explains the refusals.
@@ -34,7 +35,7 @@ func (c *call) pastSelection(arg string) past.Selection {
 
 // offline returns the reader of a journal or a backup on this host.
 func offline(file string) *past.Reader {
-	return past.New(past.Config{Journal: file, Segments: recorder.Parts})
+	return past.New(past.Config{Journal: file, Segments: segments.List})
 }
 
 // differenceSince asks the servers. It reads a journal on this host if the user names one, or if the server has none.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 	"github.com/ha/doozerd/internal/test/need"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/render"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/scripts"
 	"github.com/ha/doozerd/internal/test/need"

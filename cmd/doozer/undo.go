@@ -13,9 +13,9 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/duration"
+	"github.com/ha/doozerd/cmd/internal/duration"
 )
 
 // parseRev reads a rev as a person writes it: decimal, with or without a sign.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/version"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/duration"
+	"github.com/ha/doozerd/cmd/internal/duration"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )

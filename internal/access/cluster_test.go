@@ -15,12 +15,12 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/store"
 	"github.com/ha/doozerd/web"
 )

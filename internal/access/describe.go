@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // This file tells a user what it may do, so that a page offers only that.

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/store"
 )
 

@@ -27,8 +27,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/etcd/recipepb"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/internal/wire/recipepb"
 	"github.com/ha/doozerd/store"
 )
 

@@ -83,15 +83,6 @@ func (s *State) read(c change, r *Reader) (Record, error) {
 // part of a transaction. Bodies of unchanged files stay in the file. The error is that of [NewReader], ErrTooEarly, or a
 // *DamageError if the file has no complete state.
 func ReadState(in io.ReadSeeker, rev int64) (*State, error) {
-	return readState(in, func(r Record) bool { return r.Rev <= rev })
-}
-
-// ReadStateAt is ReadState for a time. If the file begins later, the result is the state with which it begins.
-func ReadStateAt(in io.ReadSeeker, at time.Time) (*State, error) {
-	return readState(in, func(r Record) bool { return r.Kind == StateEnd || !r.Time.After(at) })
-}
-
-func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 	r, err := readAgain(in)
 	if err != nil {
 		return nil, err
@@ -119,9 +110,9 @@ func readState(in io.ReadSeeker, belongs func(Record) bool) (*State, error) {
 			return nil, err
 		case record.Kind == File:
 			continue
-		case !belongs(record) && record.Kind == StateEnd:
+		case record.Rev > rev && record.Kind == StateEnd:
 			return nil, tooEarly(record.Rev)
-		case !belongs(record):
+		case record.Rev > rev:
 			return s, nil
 		}
 		if record.Kind == Set || record.Kind == Del {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/store"
 )
 

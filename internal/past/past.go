@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 

@@ -21,8 +21,8 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/internal/test/manual"
-	"github.com/ha/doozerd/internal/undo"
 	"github.com/ha/doozerd/store"
 )
 

@@ -17,4 +17,4 @@ plugin=$(mktemp -d)
 trap 'rm -r "$plugin"' EXIT
 go build -o "$plugin/" google.golang.org/protobuf/cmd/protoc-gen-go
 protoc --plugin=protoc-gen-go="$plugin/protoc-gen-go" \
-	--go_out="${1:-.}" --go_opt=module=github.com/ha/doozerd internal/wire/*.proto internal/etcd/recipepb/*.proto
+	--go_out="${1:-.}" --go_opt=module=github.com/ha/doozerd internal/wire/*.proto internal/wire/recipepb/*.proto

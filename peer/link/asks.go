@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
 )
 

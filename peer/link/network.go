@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // writeChunk is how many bytes are written under one deadline. A slow network may take long for a whole queue,

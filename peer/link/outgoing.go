@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
 )
 

@@ -43,10 +43,10 @@ func isFounded(tree *store.Snapshot) bool {
 }
 
 // IsNamed reports whether e can be a file of a cluster of this name. Only one file tells the name.
-func IsNamed(e store.Event, name string) bool { return e.Path != namePath || string(e.Body) == name }
+func IsNamed(e store.Event, name string) bool { return ctl.IsNamed(e.Path, e.Body, name) }
 
 // ListsVoterOf reports whether the file at path is the entry of a voter of a cluster of this name, in /ctl/ns.
-func ListsVoterOf(path, name string) bool { return strings.HasPrefix(path, nsDirs+name+"/") }
+func ListsVoterOf(path, name string) bool { return ctl.ListsVoterOf(path, name) }
 
 // IsOfMembers reports whether the file at path is about the members of a cluster of this name. When they have all ended, the
 // file means nothing any more.

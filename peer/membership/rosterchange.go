@@ -1,11 +1,9 @@
 package membership
 
 import (
-	"fmt"
-	"strconv"
 	"strings"
-	"unicode"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -40,15 +38,5 @@ func (c *Controller) noteChange(e store.Event) {
 // Printable returns a text that anybody may have written, quoted and shortened if it does not fit into a
 // sentence.
 func Printable(text string) string {
-	if len(text) > maxPlain || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) }) {
-		return strconv.QuoteToGraphic(fmt.Sprintf("%.*s", maxQuoted, text))
-	}
-	return text
+	return ctl.Printable(text)
 }
-
-// Limits of Printable: maxPlain is enough for every address; of a longer or unprintable text, maxQuoted
-// characters are shown.
-const (
-	maxPlain  = 264 // bytes
-	maxQuoted = 64
-)

@@ -7,15 +7,16 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
 // Files and directories that the members maintain.
 const (
-	namePath = "/ctl/name"
+	namePath = ctl.NamePath
 	calDir   = "/ctl/cal/"
 	nodeDirs = "/ctl/node/"
-	nsDirs   = "/ctl/ns/"
+	nsDirs   = ctl.NSDirs
 )
 
 // Files in the directory of a member.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // cleanSuffix follows the name of the journal.

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // suffix follows the name of the journal.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // Remove deletes the mark of a journal, if there is one. The disk then counts as a new one.

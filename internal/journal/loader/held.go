@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/store"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
-	"github.com/ha/doozerd/internal/journal/recorder"
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // A Config says how a segment is read.
@@ -105,7 +105,7 @@ func newestFirst(current string) iter.Seq2[*os.File, error] {
 		if !errors.Is(err, fs.ErrNotExist) && !yield(f, err) {
 			return
 		}
-		parts, err := recorder.Parts(current)
+		parts, err := segments.List(current)
 		if err != nil {
 			yield(nil, PathError{err})
 			return
@@ -114,7 +114,7 @@ func newestFirst(current string) iter.Seq2[*os.File, error] {
 		for _, name := range slices.Backward(parts) {
 			switch {
 			case name == current:
-			case errors.Is(recorder.CheckSegment(context.Background(), name), recorder.ErrNoSegment):
+			case errors.Is(segments.Check(context.Background(), name), segments.ErrNoSegment):
 				backups = append(backups, name)
 			case !yield(localfile.Open(name)):
 				return

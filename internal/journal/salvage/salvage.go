@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/ctl/successor"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/loader"
-	"github.com/ha/doozerd/internal/journal/recorder"
-	"github.com/ha/doozerd/internal/localfile"
-	"github.com/ha/doozerd/internal/successor"
+	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -70,8 +70,8 @@ func Prepare(ctx context.Context, name string) (*Plan, error) {
 
 // lock takes both locks: a member has that of the recorder, and a node that waits for a quorum has that of the mark.
 func (p *Plan) lock(ctx context.Context) error {
-	writer, err := recorder.Exclude(p.file)
-	if errors.Is(err, recorder.ErrLocked) {
+	writer, err := segments.Exclude(p.file)
+	if errors.Is(err, segments.ErrLocked) {
 		return ErrInUse
 	} else if err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/past"
 )
 
@@ -219,7 +219,7 @@ func TestJournalOnFullDisk(t *testing.T) {
 }
 
 func changesWithoutGap(t *testing.T, file string) (changes []past.Change) {
-	r := past.New(past.Config{Journal: file, Segments: recorder.Parts})
+	r := past.New(past.Config{Journal: file, Segments: segments.List})
 	assert.Equal(t, nil, r.Changes(t.Context(), past.Selection{Path: "/**"}, past.Span{}, func(e past.Entry) error {
 		if e.Edge == nil {
 			changes = append(changes, e.Change)

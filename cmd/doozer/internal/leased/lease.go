@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
 // A Lease is the right of a program to run, which may be renewed.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
 // jobSignals are the signals that doozer passes on to its command.

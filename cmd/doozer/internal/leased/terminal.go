@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
 // stopPatience is how long doozer expects that a signal which should stop it takes effect. Some processes cannot be stopped from

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
 // watchdogPulse is how often the watchdog looks at the clock, at least. The timers of Go stand still while the machine

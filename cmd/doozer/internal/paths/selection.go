@@ -3,7 +3,7 @@ package paths
 import (
 	"strings"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // A Selection is the files that a command is about: a file, a directory, or the etcd keys with a prefix.

@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/rights"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // Times of a Renderer. Tests shorten them.

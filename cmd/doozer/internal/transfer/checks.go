@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/rights"
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"

@@ -15,9 +15,9 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/etcdsource"
 	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/rights"
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // Export copies the directory dir to a new local directory target, or as JSON to one file or standard output.

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
-	"github.com/ha/doozerd/internal/localfile"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // maxLocalName is the longest file name of common file systems, in bytes.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozerd/internal/certs"
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 )
 
 const (

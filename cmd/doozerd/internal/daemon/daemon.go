@@ -19,13 +19,13 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozerd/internal/discovery"
-	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/logbuf"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/web"
 )
 
@@ -209,7 +209,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		NS:           ns,
 		Memory:       d.Memory,
 		Quota:        d.quota(),
-		QuotaExempt:  etcd.QuotaExempt,
+		QuotaExempt:  etcd.QuotaExempt(),
 		History:      d.Hist,
 		Pulse:        d.Pulse,
 		FillDelay:    d.Fill,

@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 )
 
 // withDaemon runs a daemon in this process while use has a client of it.

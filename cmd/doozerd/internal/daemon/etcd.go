@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/web"
 )
 
@@ -44,7 +44,7 @@ func (d *daemon) listenEtcd() error {
 		if d.TLSClients {
 			auth = tls.RequireAndVerifyClientCert
 		}
-		l = etcd.ListenTLS(l, d.tls.Server(auth, etcd.Protocols...), d.listenTLS)
+		l = etcd.ListenTLS(l, d.tls.Server(auth, etcd.Protocols()...), d.listenTLS)
 	} else {
 		l = socket.DirectListener(l)
 	}

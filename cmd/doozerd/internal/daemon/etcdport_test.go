@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/test/e2e"
 )
 

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/cmd/internal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 )
@@ -84,7 +85,7 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 		isNew := err.Error() != logged
 		logged = err.Error()
 		switch {
-		case !errors.Is(err, recorder.ErrLocked):
+		case !errors.Is(err, segments.ErrLocked):
 			node.NoteOwnJournal(&wire.JournalReport{Name: c.Name, Problem: err.Error()})
 			if isNew {
 				d.log.Error("the journal cannot be used", "cause", err)

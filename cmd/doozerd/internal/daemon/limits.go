@@ -6,10 +6,10 @@ import (
 	"math"
 	"syscall"
 
-	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/server"
+	"github.com/ha/doozerd/server/etcd"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // portPatience is how long a port may be in use before that is an error. A process that was killed a moment ago may still have it, and the

@@ -1,7 +1,7 @@
 package daemon
 
 import (
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/peer"
@@ -13,7 +13,7 @@ func (d *daemon) pastOf(node *peer.Node) withPast {
 		d.past = past.New(past.Config{
 			History:  past.InStore(node.Store(), node.EpochCluster),
 			Journal:  d.Recover,
-			Segments: recorder.Parts,
+			Segments: segments.List,
 			IsOwn:    true,
 			MayLag:   true,
 			MaxBytes: memory.Total(d.Memory).Past(),

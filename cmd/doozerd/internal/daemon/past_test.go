@@ -15,9 +15,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/internal/history"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/past/history"
-	"github.com/ha/doozerd/internal/undo"
+	"github.com/ha/doozerd/internal/past/undo"
 )
 
 // pagePlan returns what the undo of the WebView would make of each file.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/internal/secret"
+	"github.com/ha/doozerd/cmd/internal/secret"
 	"github.com/ha/doozerd/peer/link"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/web"
 )
 

@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/ctl/successor"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/loader"
-	"github.com/ha/doozerd/internal/journal/recorder"
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/successor"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )

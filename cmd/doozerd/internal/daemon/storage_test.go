@@ -13,9 +13,9 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/journal/recorder"
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -98,7 +98,7 @@ func TestRestartsContinueOneSegmentWithoutAGap(t *testing.T) {
 		})
 	}
 	count := func() (n struct{ changes, warnings int }) {
-		r := past.New(past.Config{Journal: c.Journal, Segments: recorder.Parts})
+		r := past.New(past.Config{Journal: c.Journal, Segments: segments.List})
 		assert.Equal(t, nil, r.Changes(t.Context(), past.Selection{Path: "/a"}, past.Span{}, func(e past.Entry) error {
 			if e.Edge == nil {
 				n.changes++
@@ -111,7 +111,7 @@ func TestRestartsContinueOneSegmentWithoutAGap(t *testing.T) {
 	}
 	assert.Equal(t, "{3 0}", fmt.Sprint(count()))
 
-	parts, err := recorder.Parts(c.Journal)
+	parts, err := segments.List(c.Journal)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []string{c.Journal}, parts)
 }

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // webConns limits the connections to the WebView. Beyond the limit, a new connection replaces the

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozerd/internal/logbuf"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 )
 
 // wrongSecretsLogInterval is the least time between two log messages about wrong secrets.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // A bootstrap finds a member of the cluster by the DzNS, or makes this node the one that

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/socket"
+	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // findMember returns the first of addrs that belongs to a member of the cluster. If there is

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/server/etcd"
 )
 
 func TestAccess(t *testing.T) {
@@ -169,7 +169,7 @@ func TestRequestsThatArriveAreLimited(t *testing.T) {
 	r.must(err)
 	f := http2.NewFramer(conn, conn)
 	r.must(f.WriteSettings())
-	const requests = 4 * etcd.MaxReceiving
+	const requests = 4 * maxReceiving
 	for i := range uint32(requests) {
 		var header bytes.Buffer
 		e := hpack.NewEncoder(&header)
@@ -197,12 +197,12 @@ func TestRequestsThatArriveAreLimited(t *testing.T) {
 		}
 	}
 	var last uint32
-	for range etcd.MaxReceiving {
+	for range maxReceiving {
 		last = next()
 	}
 	r.must(f.WritePing(false, [8]byte{}))
 	assert.Equal(t, uint32(0), next())
-	for range requests - etcd.MaxReceiving {
+	for range requests - maxReceiving {
 		r.must(f.WriteRSTStream(last, http2.ErrCodeCancel))
 		last = next()
 	}
@@ -214,7 +214,7 @@ func TestStreamsDoNotWaitForRequests(t *testing.T) {
 	lease, watch := r.lease(), r.watch("a")
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	for range 2 * etcd.MaxReceiving {
+	for range 2 * maxReceiving {
 		_, err := r.client.ActiveConnection().NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName)
 		r.must(err)
 	}

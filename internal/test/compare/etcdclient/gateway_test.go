@@ -11,8 +11,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/test/etcdtest"
+	"github.com/ha/doozerd/server/etcd"
 )
 
 // An unsteadyNode cannot renew sessions for a moment, as after the end of the voter in charge of them.

@@ -10,9 +10,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/test/etcdtest"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/store"
 )
 

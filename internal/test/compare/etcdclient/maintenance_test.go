@@ -13,8 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 func TestHashOfKeys(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/ha/doozerd/internal/etcd"
+	"github.com/ha/doozerd/server/etcd"
 )
 
 func TestRequireLeader(t *testing.T) {

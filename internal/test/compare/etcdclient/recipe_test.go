@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/ha/doozerd/internal/etcd/recipepb"
+	"github.com/ha/doozerd/internal/wire/recipepb"
 )
 
 // lock asks the lock service for the lock "l", and returns when the client is in the queue.

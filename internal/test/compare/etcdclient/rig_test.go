@@ -14,8 +14,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 
-	"github.com/ha/doozerd/internal/etcd"
 	"github.com/ha/doozerd/internal/test/etcdtest"
+	"github.com/ha/doozerd/server/etcd"
+)
+
+// Limits of one connection, as doc/etcd.md states them.
+const (
+	maxReceiving = 16
+	maxWatches   = 65536
 )
 
 // A rig has a server for a node, and a client.

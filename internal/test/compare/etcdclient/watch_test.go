@@ -10,8 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/ha/doozerd/internal/etcd"
-	"github.com/ha/doozerd/internal/etcd/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -119,11 +118,11 @@ func TestWatchRefusals(t *testing.T) {
 	many, err := pb.NewWatchClient(r.client.ActiveConnection()).Watch(ctx)
 	r.must(err)
 	go func() {
-		for range etcd.MaxWatches - 2 {
+		for range maxWatches - 2 {
 			many.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: new(pb.WatchCreateRequest)}})
 		}
 	}()
-	for range etcd.MaxWatches - 2 {
+	for range maxWatches - 2 {
 		assert.Equal(t, "", r.receive(many).CancelReason)
 	}
 	assert.Equal(t, "", second(&pb.WatchCreateRequest{Key: []byte("a")})) // in the place of its stream

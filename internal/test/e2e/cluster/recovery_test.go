@@ -14,7 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/past"
 )
 
@@ -141,7 +141,7 @@ func TestJournalHasWhatARestartedNodeMissed(t *testing.T) {
 		want = append(want, rev)
 	}
 	revs := func() (revs []int64) {
-		r := past.New(past.Config{Journal: file(1), Segments: recorder.Parts})
+		r := past.New(past.Config{Journal: file(1), Segments: segments.List})
 		_ = r.Changes(ctx, past.Selection{Path: "/n"}, past.Span{}, func(e past.Entry) error { // there may be no file yet
 			if e.Edge == nil {
 				revs = append(revs, e.Rev)

@@ -165,9 +165,9 @@ func testsOf(pkg string) []string {
 	case pkg == "internal/test/sim": // its tests are seeds
 		return nil
 	case pkg == "internal/journal":
-		return []string{pkg, "internal/journal/loader", "internal/journal/recorder"}
+		return []string{pkg, "internal/journal/loader", "cmd/internal/recorder"}
 	case pkg == "internal/journal/diskmark":
-		return []string{pkg, "internal/journal/recorder"}
+		return []string{pkg, "cmd/internal/recorder"}
 	case pkg == "peer/internal/recovery":
 		return []string{pkg, "peer/bootstrap", "peer"}
 	case strings.HasPrefix(pkg, "peer/"): // tests of whole nodes hold what their parts do

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
 // holderCommand is the first argument of a process that takes locks.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/internal/boottime"
+	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
 const (

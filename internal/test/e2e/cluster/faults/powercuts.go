@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/journal/recorder"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
@@ -238,8 +238,8 @@ func (d *durableCuts) cutUnderLoad(s *Site, order []int) error {
 func removeOldSegments(s *Site, order []int) error {
 	const kept = 3
 	for _, n := range order {
-		segments, err := recorder.Parts(s.journal(n))
-		for _, name := range segments[:max(0, len(segments)-kept)] {
+		names, err := segments.List(s.journal(n))
+		for _, name := range names[:max(0, len(names)-kept)] {
 			err = errors.Join(err, os.Remove(name))
 		}
 		if err != nil {

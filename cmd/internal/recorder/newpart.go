@@ -1,0 +1,187 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/sys/localfile"
+	"github.com/ha/doozerd/store"
+)
+
+// A newPart is to take the place of the part that is being written. It has a state, and copies the changes since from that part.
+type newPart struct {
+	*part
+	stateRev int64
+	mark     journal.Mark // in the other part: everything before is copied, or older than the state
+	err      error        // why there is no new part
+}
+
+func (n *newPart) discard() {
+	if n != nil && n.part != nil {
+		n.close()
+	}
+}
+
+// maxRest is how many bytes of changes may be left to copy when a new part takes the place of another one. Meanwhile no changes are
+// written.
+const maxRest = 4 << 20
+
+// takeState makes a new part from the files of the cluster as of one rev, and from the changes that the part from has behind mark.
+// Before mark, that one has everything up to seen.
+func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark, seen int64) *newPart {
+	n := &newPart{mark: mark}
+	if n.part, n.err = createPart(f.File+newSuffix, f.header()); n.err == nil {
+		n.err = f.writeState(ctx, n)
+	}
+	if n.err == nil && n.stateRev < seen {
+		n.err = fmt.Errorf("the server is behind: it has rev %d, and the journal has %d", n.stateRev, seen)
+	}
+	for n.err == nil {
+		size := from.storedSize()
+		if size-n.mark.Offset <= maxRest {
+			n.err = n.sync()
+			break
+		}
+		n.mark, n.err = n.copyFrom(from, n.mark, size)
+	}
+	return n
+}
+
+// writeState writes the files as of one rev.
+func (f *follower) writeState(ctx context.Context, n *newPart) error {
+	for ev, err := range f.source.State(ctx) {
+		switch {
+		case err != nil:
+			return fmt.Errorf("the files of the cluster could not be read: %w", err)
+		case ev.Path == "":
+			n.stateRev = ev.Rev
+			return n.endState(journal.Record{Kind: journal.StateEnd, Rev: ev.Rev, Body: ev.Body, Time: time.Now()})
+		case store.IsPulse(ev.Path):
+			continue
+		}
+		if err := n.write(journal.FileOf(&ev)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// trySwitch makes the new part the current one, if there is one and the old part has everything that is in the state of the new one.
+func (f *follower) trySwitch(mark diskmark.Mark) error {
+	n := f.successor
+	if n == nil {
+		return nil
+	}
+	defer f.warnIfSlow()()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n.err == nil {
+		if f.seen < max(n.stateRev, f.least) {
+			return nil
+		}
+		switch {
+		case n.stateRev/store.LeapSize < mark.Least/store.LeapSize:
+			return errRefused
+		case n.stateRev < mark.Least:
+			return errMarked
+		}
+		if err := f.completePart(n.stateRev); err != nil {
+			return err
+		}
+		if mark, n.err = f.keepIdentity(mark, f.seen); n.err == nil {
+			n.err = f.publish(n, mark)
+		}
+	}
+	f.successor, f.isBuilding, f.buildAfter = nil, false, time.Now().Add(stateRetry)
+	if errors.Is(n.err, errOutpaced) { // the current part grows fast
+		f.buildAfter = time.Now().Add(outpacedRetry)
+	}
+	if n.err != nil {
+		n.discard()
+		if f.phase == recording && f.makeRoom(n.err) {
+			f.buildAfter = time.Time{}
+			return nil
+		}
+		if f.phase == collecting {
+			return n.err
+		}
+		f.logFailure(fmt.Errorf("no new part can begin: %w", n.err))
+		return nil
+	}
+	f.part.close()
+	f.removeTemporary()
+	f.part, f.phase, f.dirty, f.buildAfter = n.part, recording, false, time.Time{}
+	f.isDamaged, f.checked = false, time.Now()
+	f.missed, f.pause, f.failure = false, minPause, "" // it works
+	if err := f.storeName(); err != nil {
+		return err
+	}
+	f.noteWorks()
+	f.noteStored(mark, f.seen)
+	f.dropTails()
+	f.cleaned = time.Time{} // there is one more old part
+	return nil
+}
+
+// completePart stores the part, and makes it say that it has everything up to rev. Otherwise readers would see a gap
+// before the next one.
+func (f *follower) completePart(rev int64) error {
+	if f.part.rev < rev {
+		if err := f.writePosition(f.part); err != nil {
+			return err
+		}
+	}
+	return f.part.sync()
+}
+
+// publish completes a new part and gives it the name of the current one. The old one keeps another name. There is a current part at
+// every moment.
+func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
+	if _, err := n.copyFrom(f.part, n.mark, f.part.w.Size()); err != nil {
+		return err
+	}
+	if err := f.writePosition(n.part); err != nil {
+		return err
+	}
+	if (mark.ID != "" || f.Durable) && n.w.Size() == n.stateSize { // otherwise it would look like a backup
+		if err := n.write(f.position()); err != nil {
+			return err
+		}
+	}
+	if err := n.sync(); err != nil {
+		return err
+	}
+	former := f.former
+	if f.phase == recording {
+		former = fmt.Sprintf("%s.%d", f.File, f.part.rev)
+	}
+	if former != "" {
+		var err error
+		if former, err = localfile.Keep(f.File, former); err != nil {
+			return err
+		}
+		former = "; what was before is in " + former
+	}
+	if err := os.Rename(n.name, f.File); err != nil {
+		return err
+	}
+	n.name, n.isNew = f.File, false
+	f.logf("%s begins with rev %d%s", f.File, n.stateRev, former)
+	return nil
+}
+
+// storeName makes the disk store that the part is the current one. Before that, a power cut can bring the former one back.
+func (f *follower) storeName() error {
+	f.part.doubtful.Store(true)
+	if err := localfile.SyncDirectory(filepath.Dir(f.File)); err != nil {
+		return err
+	}
+	f.part.doubtful.Store(false)
+	return nil
+}

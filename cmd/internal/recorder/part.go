@@ -1,0 +1,258 @@
+package recorder
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/sys/localfile"
+)
+
+// A part is a file that this process writes.
+type part struct {
+	name      string
+	isNew     bool // it is not the current part yet
+	file      *os.File
+	out       *localfile.Appender
+	w         *journal.Writer // writes to out
+	stateSize int64           // with the state alone
+	rev       int64           // of the last record
+	logIndex  uint64          // of the last record; 0 if it is unknown
+	end       journal.Place   // behind the last record that does not end within a transaction
+	version   int             // of the format
+	committed int64           // the highest Committed that this process has written
+
+	syncing  sync.Mutex
+	stored   atomic.Pointer[journal.Place] // up to where the disk has the file; nil before the first sync
+	took     time.Duration                 // of the last sync
+	doubtful atomic.Bool                   // a sync has failed, so what is read from the file may not be on the disk
+	reserved int64                         // up to here, the file has space for more changes; 0 if it has none
+	mutation int64                         // moving average of the bytes of one mutation
+}
+
+const (
+	// reserveSize is by how many bytes a part grows at a time while somebody waits for each change.
+	reserveSize = 1 << 20
+
+	// reservePiece is how many of them are written at a time. Linux caches a file in folios as large as the writes that have made them, and
+	// each later write and sync goes through all blocks of its folio.
+	reservePiece = 16 << 10
+
+	// largeMutation is the average size from which no space is reserved. The zeros double what the disk writes, and for bulk data that counts
+	// more than the time of one sync.
+	largeMutation = 4 << 10
+	averagedOver  = 8
+)
+
+// createPart begins a new file.
+func createPart(name string, header journal.Record) (*part, error) {
+	file, err := createFile(name)
+	if err != nil {
+		return nil, err
+	}
+	p := &part{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
+	if p.w, err = journal.NewWriter(p.out, header); err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func createFile(name string) (*os.File, error) {
+	return localfile.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, fileMode)
+}
+
+// raiseVersion is called before a record of a later version is written. The sync that stores a record of level 3 stores
+// its version, too. That of an epoch must be stored first, because an earlier release would misread the record.
+func (p *part) raiseVersion(version int) error {
+	if err := p.w.Flush(); err != nil {
+		return err
+	}
+	err := journal.SetVersion(p.file, version)
+	if err == nil && version > 2 && !p.isNew {
+		err = p.syncFile()
+	}
+	if err == nil {
+		p.version = version
+	}
+	return err
+}
+
+func (p *part) write(r journal.Record) error {
+	if version := r.Version(); version > p.version {
+		if err := p.raiseVersion(version); err != nil {
+			return err
+		}
+	}
+	if r.Kind > journal.StateEnd && r.Kind != journal.KeyHistory {
+		r.Unsynced = 1 + p.unsynced()
+		p.committed = max(p.committed, r.Committed)
+	}
+	err := p.w.Write(r)
+	p.rev, p.logIndex = r.Rev, r.LogIndex
+	if !r.More {
+		if r.Kind == journal.Set {
+			p.mutation += (min(p.w.Size()-p.end.Offset, reserveSize) - p.mutation) / averagedOver
+		}
+		p.end = p.end.After(&r, p.w.Mark())
+	}
+	return err
+}
+
+// unsynced returns how many bytes at the end of the part a power cut may take. A new part is stored before it gets the
+// name of the journal, so none of it can be torn then.
+func (p *part) unsynced() int64 {
+	if p.isNew {
+		return 0
+	}
+	return p.w.Size() - p.storedSize()
+}
+
+// endState ends the state, which is as of rev.
+func (p *part) endState(end journal.Record) error {
+	err := p.write(end)
+	p.stateSize = p.w.Size()
+	return err
+}
+
+// hasGrown reports whether the part has enough changes to begin another one.
+func (p *part) hasGrown(minChanges int64) bool {
+	return p.w.Size()-p.stateSize > max(minChanges, 2*p.stateSize)
+}
+
+// copyFrom copies the changes that another part has from a mark up to a size. It returns the mark behind them.
+func (p *part) copyFrom(from *part, mark journal.Mark, size int64) (journal.Mark, error) {
+	mark, err := p.copyChanges(io.NewSectionReader(from.file, mark.Offset, size-mark.Offset), mark)
+	if err != nil {
+		err = fmt.Errorf("%s: %w", from.name, err)
+	}
+	return mark, err
+}
+
+// copyChanges copies the changes that begin at a mark, if they are newer than this part.
+func (p *part) copyChanges(from io.Reader, mark journal.Mark) (journal.Mark, error) {
+	r := journal.ReadFrom(from, mark)
+	for {
+		record, err := r.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return r.Mark(), nil
+		case err != nil:
+			return mark, err
+		case record.Rev <= p.rev:
+			continue
+		}
+		if err := p.write(record); err != nil {
+			return mark, err
+		}
+	}
+}
+
+// sync stores the part.
+func (p *part) sync() error {
+	if err := p.w.Flush(); err != nil {
+		return err
+	}
+	return p.syncTo(p.end)
+}
+
+// reserve fills the space behind the part with zeros, unless some is left or mutations are large. Changes that are written there leave the length of the
+// file and its place on the disk as they are, so an fsync stores nothing else.
+func (p *part) reserve() error {
+	size := p.w.Size()
+	if size <= p.reserved || p.mutation >= largeMutation {
+		return nil
+	}
+	zeros := make([]byte, reservePiece)
+	for p.reserved = size; p.reserved < size+reserveSize; {
+		n, err := p.file.WriteAt(zeros[p.reserved%reservePiece:], p.reserved)
+		if err != nil { // NFS may report here, and only here, that it has lost an earlier write
+			return err
+		}
+		p.reserved += int64(n)
+	}
+	return nil
+}
+
+// close closes the file. The space that was not needed is given back. A killed process leaves it: readers take the zeros for the end.
+func (p *part) close() {
+	if p.reserved > 0 {
+		_ = p.file.Truncate(p.w.Size())
+	}
+	p.file.Close()
+}
+
+// syncTo stores the part up to a place. What is behind it may be written meanwhile.
+func (p *part) syncTo(end journal.Place) error {
+	begin := time.Now()
+	err := p.syncFile()
+	p.took = time.Since(begin)
+	if err == nil {
+		p.stored.Store(&end)
+	}
+	return err
+}
+
+// syncFile fails for good after the first failure. The kernel reports that only once, and two goroutines may sync.
+func (p *part) syncFile() error {
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
+	if p.doubtful.Load() {
+		return errDoubtful
+	}
+	err := p.out.Sync()
+	p.doubtful.Store(errors.As(err, new(localfile.SyncError)))
+	return err
+}
+
+var errDoubtful = errors.New("an earlier sync has failed")
+
+// storedSize returns up to which size the disk has the file.
+func (p *part) storedSize() int64 {
+	if end := p.stored.Load(); end != nil {
+		return end.Offset
+	}
+	return 0
+}
+
+// isInPlace reports whether the part still has its name. Somebody may have moved or deleted it.
+func (p *part) isInPlace() bool {
+	here, err := p.file.Stat()
+	if err != nil {
+		return false
+	}
+	there, err := os.Stat(p.name)
+	return err == nil && os.SameFile(here, there)
+}
+
+// continueAt makes the next records follow a place.
+func (p *part) continueAt(at journal.Place) {
+	p.out.MoveTo(at.Offset)
+	p.w, p.rev, p.logIndex, p.end = at.Append(p.out), at.Rev, at.LogIndex, at
+}
+
+// cutAt makes the part end at a place. The caller syncs it before it writes more: otherwise, a power cut could mix old and
+// new records.
+func (p *part) cutAt(at journal.Place) error {
+	if err := p.file.Truncate(at.Offset); err != nil {
+		return err
+	}
+	p.continueAt(at)
+	p.reserved = 0
+	return nil
+}
+
+// goOn makes the disk have all of a part that this process has stored before. What cannot be stored is cut off.
+func (p *part) goOn() error {
+	if isComplete := p.w.Size() == p.end.Offset && p.w.Flush() == nil; !isComplete {
+		if err := p.cutAt(*p.stored.Load()); err != nil {
+			return err
+		}
+	}
+	return p.sync()
+}

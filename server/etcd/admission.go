@@ -1,0 +1,129 @@
+package etcd
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/wire/recipepb"
+)
+
+const (
+	// jsonCopies is about how often the gateway has an answer in memory.
+	jsonCopies = 4
+
+	// arrivalTimeout is how long a write of unknown size keeps others waiting.
+	arrivalTimeout = time.Second
+
+	// exchangeKey is the metadata by which a call of the gateway finds its HTTP request.
+	exchangeKey = "doozerd-exchange"
+)
+
+// An admission limits the memory of the requests and large answers of all connections.
+type admission struct {
+	requests, answers *memory.Gate
+	maxRequest        int64
+	maxJSONAnswer     int64
+
+	lastID    atomic.Uint64
+	exchanges sync.Map // of the HTTP requests in progress, by id
+}
+
+// An exchange is an HTTP request in progress.
+type exchange struct {
+	ctx   context.Context
+	evict func()
+}
+
+func newAdmission(c *Config) *admission {
+	m := memory.Total(c.Memory)
+	return &admission{
+		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.Answers()),
+		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.Answers()/2, maxJSONAnswer),
+	}
+}
+
+func hasValues(request any) bool {
+	switch request.(type) {
+	case *pb.PutRequest, *pb.TxnRequest, *recipepb.TermRequest, *recipepb.QueueRequest:
+		return true
+	}
+	return false
+}
+
+// admitWrite waits for room for the largest request, because gRPC does not tell the size before it has read all.
+func (a *admission) admitWrite(ctx context.Context) (*memory.Pass, error) {
+	pass, err := a.requests.Enter(ctx, a.maxRequest)
+	if err != nil {
+		return nil, status.FromContextError(err).Err()
+	}
+	pass.OnStall(arrivalTimeout, pass.Release)
+	return pass, nil
+}
+
+// admitAnswer waits for room for a large answer: see call.reserveAnswer. conn is nil with JSON.
+func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, more int) (*memory.Pass, error) {
+	if conn == nil && a.answers != nil {
+		switch _, ok := a.exchangeOf(ctx); {
+		case !ok: // a stream, whose messages are small or single values
+			return nil, nil
+		case int64(size) > a.maxJSONAnswer:
+			return nil, status.Errorf(codes.ResourceExhausted,
+				"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once", memory.Format(a.maxJSONAnswer))
+		}
+		size *= jsonCopies
+	}
+	pass, err := a.answers.Enter(ctx, int64(size+more))
+	return pass, status.FromContextError(err).Err()
+}
+
+// keepUntilWritten releases the room of an answer when the client has it, or has kept others waiting for too long.
+func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass *memory.Pass, size int) {
+	if conn != nil {
+		pass.OnStall(memory.StallTimeout, conn.cut)
+		conn.keepUntilWritten(pass, size)
+	} else if e, ok := a.exchangeOf(ctx); ok {
+		pass.OnStall(memory.StallTimeout, e.evict)
+		context.AfterFunc(e.ctx, pass.Release)
+	} else {
+		pass.Release()
+	}
+}
+
+func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
+	found, _ := a.exchanges.Load(strings.Join(metadata.ValueFromIncomingContext(ctx, exchangeKey), ""))
+	e, ok := found.(exchange)
+	return e, ok
+}
+
+// handler limits the calls of the KV service that h serves at once.
+func (a *admission) handler(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		const header = "Grpc-Metadata-" + exchangeKey
+		r.Header.Del(header)
+		if !strings.HasPrefix(r.URL.Path, "/v3/kv/") {
+			h.ServeHTTP(w, r)
+			return
+		}
+		pass, evict, err := a.requests.EnterHTTP(w, r, a.maxRequest)
+		if err != nil {
+			return // the client is gone
+		}
+		defer pass.Release()
+		id := strconv.FormatUint(a.lastID.Add(1), 10)
+		r.Header.Set(header, id)
+		a.exchanges.Store(id, exchange{r.Context(), evict})
+		defer a.exchanges.Delete(id)
+		h.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,100 @@
+package etcd
+
+import (
+	"cmp"
+	"hash/fnv"
+	"iter"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/server/etcd/internal/level2"
+	"github.com/ha/doozerd/store"
+)
+
+// version is the release of etcd whose protocol this is. Clients compare it: from 3.5.13 on, Kubernetes
+// relies on progress reports.
+const version = "3.6.0"
+
+// A service implements the calls of etcd. Those that it lacks answer Unimplemented.
+type service struct {
+	pb.UnimplementedKVServer
+	pb.UnimplementedLeaseServer
+	pb.UnimplementedWatchServer
+	pb.UnimplementedClusterServer
+	pb.UnimplementedMaintenanceServer
+	pb.UnimplementedAuthServer
+
+	config *Config
+	store  *store.Store
+	auth   *access.Authority
+	hub    *hub
+	member uint64 // id of this node
+
+	closing  chan struct{} // closed when the server shuts down
+	quorum   *quorumMonitor
+	resumes  *resume.Checker
+	requests requestCounters
+
+	watchMemory memory.Budget
+	admission   *admission
+	snapshots   *semaphore.Weighted // each keeps a version of the tree in memory
+}
+
+func newService(c Config) *service {
+	c = c.withDefaults()
+	tree := c.Node.Store()
+	s := &service{
+		config: &c, store: tree, auth: newAuthority(&c), hub: newHub(tree, memory.Total(c.Memory).Unread()), member: hash(c.Addr),
+		quorum: newQuorumMonitor(c.HasQuorum), closing: make(chan struct{}), requests: newRequestCounters(),
+		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()}, admission: newAdmission(&c),
+		snapshots: semaphore.NewWeighted(maxSnapshots),
+	}
+	s.resumes = resume.NewCheckerOf(s.revision, resume.CatchUp(c.Node))
+	return s
+}
+
+func hash(text string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(text))
+	return cmp.Or(h.Sum64(), 1)
+}
+
+// header returns the header of an answer as of a revision.
+func (s *service) header(revision int64) *pb.ResponseHeader {
+	return &pb.ResponseHeader{
+		ClusterId: hash(s.config.Node.Cluster()), MemberId: s.member, Revision: revision,
+		RaftTerm: uint64(revision/store.LeapSize) + 2, // clients refuse a server whose term is lower than before
+	}
+}
+
+func (s *service) headerNow() *pb.ResponseHeader { return s.header(s.revision()) }
+
+// A keyView is what both levels have of [keyspace.View]. It keeps history in memory, so drop it before sending.
+type keyView interface {
+	keyspace.Reader
+	Read(*keyspace.Txn) (*keyspace.Result, error)
+	Revision() int64
+	Compacted() int64
+	Lease(id int64) (keyspace.Lease, bool)
+	Leases() iter.Seq[keyspace.Lease]
+	LeaseKeys(id int64) iter.Seq[*keyspace.Key]
+}
+
+func viewOf(s *store.Store, tree *store.Snapshot) keyView {
+	if keys := tree.Keys(); keys != nil {
+		return keys
+	}
+	return level2.View{Store: s, Tree: tree}
+}
+
+// view returns the newest keys of this node.
+func (s *service) view() keyView { return viewOf(s.store, s.store.Snapshot()) }
+
+func (s *service) revision() int64 { return s.view().Revision() }
+
+func (s *service) hasLevel3() bool { return s.store.Snapshot().HasLevel3() }
