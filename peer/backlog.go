@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -16,23 +17,15 @@ func isBacklogFull(s *store.Store) bool {
 	return s.UncommittedBytes() > min(MaxUncommittedBytes, s.HistoryBytes())
 }
 
-// A backlogError reports a write that was not proposed, because earlier ones still wait for the disks.
-type backlogError struct{}
-
-func (backlogError) Error() string { return wire.DetailBacklog }
-
-// Forbidden marks the error for package server, which sends the text to the client.
-func (backlogError) Forbidden() bool { return true }
-
-// Timeout says that the write may succeed later.
-func (backlogError) Timeout() bool { return true }
+// errBacklog reports a write that was not proposed, because earlier ones still wait for the disks.
+var errBacklog error = backend.OverloadError(wire.DetailBacklog)
 
 // awaitBacklog returns when s has room for another uncommitted change, or fails after SyncTimeout.
 func awaitBacklog(ctx context.Context, s *store.Store) error {
 	if !isBacklogFull(s) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, SyncTimeout, backlogError{})
+	ctx, cancel := context.WithTimeoutCause(ctx, SyncTimeout, errBacklog)
 	defer cancel()
 	ticker := time.NewTicker(backlogInterval)
 	defer ticker.Stop()

@@ -17,7 +17,7 @@ func TestWritesStopWhileTooMuchWaitsForDisks(t *testing.T) {
 			assert.Equal(t, nil, awaitBacklog(t.Context(), s))
 			s.Apply(store.Mutation{Op: store.Set, Path: "/f", Guard: store.Clobber, Body: make([]byte, 100<<10)}.Append(nil))
 		}
-		assert.Equal(t, backlogError{}, awaitBacklog(t.Context(), s))
+		assert.Equal(t, errBacklog, awaitBacklog(t.Context(), s))
 
 		waiting := make(chan error)
 		go func() { waiting <- awaitBacklog(t.Context(), s) }()

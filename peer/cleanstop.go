@@ -7,7 +7,6 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/ctl/successor"
-	"github.com/ha/doozerd/internal/hooks"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
@@ -23,10 +22,6 @@ func (n *Node) CleanStop() (diskmark.CleanStop, bool) {
 		return diskmark.CleanStop{}, false
 	}
 	return n.cleanStop()
-}
-
-func init() {
-	hooks.CleanStop = func(stepper any) (diskmark.CleanStop, bool) { return stepper.(*Stepper).cleanStop() }
 }
 
 func (d *driver) cleanStop() (diskmark.CleanStop, bool) {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/store"
 )
@@ -15,7 +14,7 @@ import (
 // before that. Package disks finds the committed rev. This file keeps the store and the answers behind it.
 
 // errUnconfirmed is ErrOutcomeUnknown for a change that this node has applied, perhaps in a former epoch.
-var errUnconfirmed error = timeoutError(wire.DetailUnknown + "no quorum of the disk hosts answered in time, the write may have happened")
+var errUnconfirmed = newUnknownOutcome("no quorum of the disk hosts answered in time, the write may have happened")
 
 // Identity returns the id of the cluster that clients see. Unlike [Core.Cluster], it is the same in all epochs.
 func (c *Core) Identity() string { return cmp.Or(c.identity, c.cluster) }

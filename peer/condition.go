@@ -9,18 +9,6 @@ import (
 // This file finds the condition that the node reports to clients. Its limits are much shorter than those of the status
 // and of evictions: after a false alarm, clients only move to a node that works.
 
-func init() {
-	health.OfDesk = func(desk any) health.Condition {
-		d, ok := desk.(interface{ condition() health.Condition }) // also a type that embeds Desk
-		if !ok {
-			return health.Working
-		}
-		return d.condition()
-	}
-}
-
-func (d Desk) condition() health.Condition { return health.Condition(d.Node.condition.Load()) }
-
 // A lagMeter measures for how long a node has lacked a decision that another member has applied.
 type lagMeter struct {
 	instance uint64        // the newest one that another member had applied

@@ -6,7 +6,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/health"
+	"github.com/ha/doozerd/store"
 )
 
 func (r *rig) hasCondition(id string, want health.Condition) func() bool {
@@ -48,9 +50,9 @@ func TestNodeThatLacksADecisionLags(t *testing.T) {
 	r.until("it lags", maxLag, r.hasCondition("A", health.Lagging))
 }
 
-// The daemon gives its server a desk with more methods.
+// Another program may give its server a desk with more methods.
 func TestDeskInsideAnotherReportsTheCondition(t *testing.T) {
-	desk := struct{ Desk }{Desk{Node: &Node{driver: driver{environment: new(environment)}}}}
+	desk := struct{ Desk }{Desk{Node: &Node{driver: driver{environment: &environment{store: store.New(1)}}}}}
 	desk.Node.condition.Store(int32(health.NoQuorum))
-	assert.Equal(t, health.NoQuorum, health.OfDesk(desk))
+	assert.Equal(t, health.NoQuorum, backend.Of(nil, desk).Condition())
 }

@@ -38,6 +38,11 @@ type epochStage interface {
 	take(step epoch.Step) (stage, error)
 }
 
+var (
+	_ epochStage = (*seeking)(nil)
+	_ epochStage = (*running)(nil)
+)
+
 // stepEpochs lets the stage take the next step of the view change, and tells the other hosts.
 func (d *driver) stepEpochs() {
 	v := &d.epochs

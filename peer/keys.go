@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
@@ -60,22 +61,14 @@ func (n *Node) checkKeyGuards(ctx context.Context, changes []store.Change) error
 		return ctx.Err()
 	case err := <-passed:
 		if err != nil {
-			return guardError(wire.DetailNoMajority)
+			return backend.ForbiddenError(wire.DetailNoMajority)
 		}
 	}
 	if i := slices.IndexFunc(changes, isAhead); i >= 0 {
-		return guardError(fmt.Sprintf("not written: the cluster has not reached rev %d. A revision of etcd is no guard for %s: take the rev of the file", changes[i].Guard, changes[i].Path))
+		return backend.ForbiddenError(fmt.Sprintf("not written: the cluster has not reached rev %d. A revision of etcd is no guard for %s: take the rev of the file", changes[i].Guard, changes[i].Path))
 	}
 	return nil
 }
-
-// A guardError reports a write that checkKeyGuards has refused.
-type guardError string
-
-func (e guardError) Error() string { return string(e) }
-
-// Forbidden marks the error for package server, which sends the text to the client.
-func (guardError) Forbidden() bool { return true }
 
 // MaxKeyHistory limits the history of etcd's keys, in bytes, however much memory there is. A recovery reads, sends and
 // stores all of it before it serves.
@@ -89,5 +82,5 @@ func (c *Core) checkRoomForKeys() error {
 	if rev != store.Dir || quota == 0 || size <= quota {
 		return nil
 	}
-	return errLevel(fmt.Sprintf("level 3 needs %s for this data, and the quota is %s: %s, or %s", memory.Format(size), memory.Format(quota), deleteData, raiseQuota))
+	return backend.ForbiddenError(fmt.Sprintf("level 3 needs %s for this data, and the quota is %s: %s, or %s", memory.Format(size), memory.Format(quota), deleteData, raiseQuota))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -46,14 +47,6 @@ type level struct {
 // maxSupported is how many processes are known by the level that they support. If there are more, those are forgotten that
 // support the newest one and are no members.
 const maxSupported = 4096
-
-// errLevel reports a proposal that needs a level which the cluster does not have. It does not happen.
-type errLevel string
-
-func (e errLevel) Error() string { return string(e) }
-
-// Forbidden marks the error for package server, which sends the text to the client.
-func (errLevel) Forbidden() bool { return true }
 
 // links returns the newest version of links that this process speaks. That is the highest level that it supports, or a
 // later version.
@@ -195,7 +188,7 @@ func (l *level) mayRaise(level int) bool {
 	}
 	old, unreached := l.lacking(level)
 	if old != "" {
-		l.refuseWaiting(level, errLevel(l.tooOld(old, level)))
+		l.refuseWaiting(level, backend.ForbiddenError(l.tooOld(old, level)))
 	}
 	return old == "" && unreached == ""
 }
@@ -311,7 +304,7 @@ func (l *level) tick() {
 	default:
 		next := l.current() + 1
 		if _, id := l.lacking(store.LevelKeys); id != "" {
-			l.refuseWaiting(next, errLevel(fmt.Sprintf("member %s was not reached, and may run a release without level %d", c.members.Named(id), next)))
+			l.refuseWaiting(next, backend.ForbiddenError(fmt.Sprintf("member %s was not reached, and may run a release without level %d", c.members.Named(id), next)))
 		}
 		l.endWaiting(ErrNoMajority)
 	}

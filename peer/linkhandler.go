@@ -95,6 +95,8 @@ func (h *linkHandler) Receive(from link.Remote, body []byte) {
 	h.pass(f.handle)
 }
 
+var _ link.ProgressHandler = (*linkHandler)(nil)
+
 // Arriving tells a member that a frame is arriving. No other stage gets large frames.
 func (h *linkHandler) Arriving(from link.Remote) {
 	h.pass(func(s stage) {

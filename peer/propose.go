@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
@@ -19,40 +20,32 @@ var (
 	ErrClosed = errors.New("node is closed")
 
 	// ErrReadOnly reports a proposal to a node that is no voter. It does not happen.
-	ErrReadOnly error = readOnlyError{}
+	ErrReadOnly error = backend.ReadOnlyError("node is an observer")
 
 	// ErrNoMajority reports a proposal that no other voter has seen, because there was no majority in time. It
 	// does not happen.
-	ErrNoMajority error = timeoutError(wire.DetailNoMajority)
+	ErrNoMajority error = backend.TimeoutError(wire.DetailNoMajority)
 
 	// ErrOutcomeUnknown reports a proposal whose decision this node does not know. It may have happened, or
 	// happen later.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 
 	// errOverdue is ErrOutcomeUnknown after the write timeout.
-	errOverdue error = timeoutError(wire.DetailUnknown + "no majority of the voters answered in time, the write may still happen")
+	errOverdue = newUnknownOutcome("no majority of the voters answered in time, the write may still happen")
 
 	// errEscaped is ErrOutcomeUnknown after an escape.
-	errEscaped error = timeoutError(wire.DetailUnknown + "no majority of the voters answered, and this server goes on without them: the write may have happened")
+	errEscaped = newUnknownOutcome("no majority of the voters answered, and this server goes on without them: the write may have happened")
 )
 
-// A timeoutError tells package server to send the text to the client.
-type timeoutError string
+// An unknownOutcome is a timeout after which the write may still happen.
+type unknownOutcome struct{ backend.TimeoutError }
 
-func (e timeoutError) Error() string { return string(e) }
+func newUnknownOutcome(reason string) error {
+	return unknownOutcome{backend.TimeoutError(wire.DetailUnknown + reason)}
+}
 
-// Timeout returns true.
-func (e timeoutError) Timeout() bool { return true }
-
-// Is reports whether e is target. All but ErrNoMajority are ErrOutcomeUnknown.
-func (e timeoutError) Is(target error) bool { return target == ErrOutcomeUnknown && e != ErrNoMajority }
-
-type readOnlyError struct{}
-
-func (readOnlyError) Error() string { return "node is an observer" }
-
-// ReadOnly marks the error for package server.
-func (readOnlyError) ReadOnly() bool { return true }
+// Is makes the error an [ErrOutcomeUnknown].
+func (unknownOutcome) Is(target error) bool { return target == ErrOutcomeUnknown }
 
 // A proposal is a mutation, or a barrier if mutation is nil.
 type proposal struct {

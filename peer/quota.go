@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/link"
@@ -107,7 +108,7 @@ func (q *quota) reserveBytes(s *store.Store, growth int64, changes []store.Chang
 		}
 		r.release()
 	}
-	return reservation{}, &quotaError{used: before, growth: r.bytes, limit: limit}
+	return reservation{}, errNoSpace(before, r.bytes, limit)
 }
 
 // exemption returns the exempt glob that matches all changes, or nil.
@@ -119,20 +120,6 @@ func (q *quota) exemption(changes []store.Change) *store.Glob {
 	}
 	return nil
 }
-
-// A quotaError reports a write that was not proposed, because there is no room for it.
-type quotaError struct{ used, growth, limit int64 }
-
-func (e *quotaError) Error() string {
-	return fmt.Sprintf("%s%s are stored, the write adds %s, and the quota is %s: %s, or %s", wire.DetailNoSpace,
-		memory.Format(e.used), memory.Format(e.growth), memory.Format(e.limit), deleteData, raiseQuota)
-}
-
-// Forbidden marks the error for package server, which sends the text to the client.
-func (*quotaError) Forbidden() bool { return true }
-
-// NoSpace marks the error for the protocols that have a code for it.
-func (*quotaError) NoSpace() bool { return true }
 
 const (
 	deleteData = "delete files that are no longer needed"
@@ -199,3 +186,9 @@ func (q *quota) forgetStrangers(members []membership.MemberStatus) {
 
 // Quota returns the lowest quota of all voters, in bytes, or 0 if none has one. See [Config.Quota].
 func (n *Node) Quota() int64 { return n.quota.limit.Load() }
+
+// errNoSpace reports a write that was not proposed, because there is no room for it.
+func errNoSpace(used, growth, limit int64) error {
+	return backend.NoSpaceError(fmt.Sprintf("%s%s are stored, the write adds %s, and the quota is %s: %s, or %s",
+		wire.DetailNoSpace, memory.Format(used), memory.Format(growth), memory.Format(limit), deleteData, raiseQuota))
+}

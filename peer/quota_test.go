@@ -1,13 +1,13 @@
 package peer
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -22,8 +22,6 @@ func storeWith(c store.Change) *store.Store {
 	s.Apply(store.Mutation{Op: c.Op, Path: c.Path, Guard: c.Guard, Body: c.Body}.Append(nil))
 	return s
 }
-
-func isNoSpace(err error) bool { return errors.As(err, new(*quotaError)) }
 
 func TestFullQuotaRefusesOnlyGrowth(t *testing.T) {
 	s := storeWith(setOf("/a", 20_000))
@@ -47,7 +45,7 @@ func TestFullQuotaRefusesOnlyGrowth(t *testing.T) {
 		{false, store.Transaction{setOf("/exempt", 20)}},
 	} {
 		room, err := q.reserve(s, c.changes...)
-		assert.Equal(t, c.refused, isNoSpace(err), c.changes[0].Path, len(c.changes[0].Body))
+		assert.Equal(t, c.refused, backend.IsNoSpace(err), c.changes[0].Path, len(c.changes[0].Body))
 		room.release()
 		assert.Equal(t, [2]int64{}, [2]int64{q.reserved.Load(), q.exempted.Load()})
 	}

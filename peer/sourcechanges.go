@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/memory"
@@ -109,7 +110,7 @@ func lineOf(d codec.EpochData) ctl.Ancestors {
 // changeSources are where a member has its changes. Any goroutine may read them.
 type changeSources struct {
 	memory  *store.Store
-	journal replayStorage // or nil
+	journal backend.ReplayStorage // or nil
 	line    ctl.Ancestors
 }
 

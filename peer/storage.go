@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/store"
 )
@@ -33,25 +33,13 @@ type Storage interface {
 	Release()
 }
 
-// A replayStorage is a Storage that lets a host fetch only the changes that it lacks. Any other one gets snapshots.
-type replayStorage interface {
-	// Replay returns the held journal up to a rev. Like Load, it is called while no other of these calls runs.
-	Replay(rev int64) (*store.Replay, error)
-
-	// ReadChanges is [journal.ReadChanges] for all segments. It may be called at any time.
-	ReadChanges(line ctl.Ancestors, after, upTo int64, take func([]store.Event) error) (int64, error)
-
-	// Progress returns how many bytes Hold has read so far, and of how many. It does not block.
-	Progress() (read, size int64)
-}
-
 // replayStorage returns nil if the storage is none.
-func (e *environment) replayStorage() replayStorage {
+func (e *environment) replayStorage() backend.ReplayStorage {
 	storage := e.surroundings.Storage
 	if impatient, ok := storage.(*impatientStorage); ok {
 		storage = impatient.Storage
 	}
-	replays, _ := storage.(replayStorage)
+	replays, _ := storage.(backend.ReplayStorage)
 	return replays
 }
 

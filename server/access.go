@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -17,10 +17,10 @@ import (
 
 // This file applies the decisions of package access to the verbs.
 
-func newAuthority(c *Config) *access.Authority {
+func newAuthority(c *Config, node backend.Node) *access.Authority {
 	return access.New(access.Config{
-		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
-		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: resume.CatchUp(c.Node), EarlierMember: access.EarlierMemberOf(c.Node),
+		Store: node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
+		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: backend.CatchUp(node), EarlierMember: node.EarlierMember,
 	})
 }
 
@@ -86,7 +86,7 @@ func (c *conn) credentialOf(text string) access.Credential {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, newTokenTimeout)
 	defer cancel()
-	_ = resume.CatchUp(c.node)(ctx) // without a quorum, the users of this node count
+	_ = backend.CatchUp(c.node)(ctx) // without a quorum, the users of this node count
 	return c.srv.authority.BySecret(text)
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/json"
+
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -51,28 +52,20 @@ func (c *conn) adminHandler(r *request) *handler {
 	return adminHandlers[adminRequest{r.verb, r.path}]
 }
 
-// clusterDesk is the optional method of a Desk.
-type clusterDesk interface{ Cluster() string }
-
-func knowsCluster(c *conn, _ *request) responseError {
-	_, ok := c.config().Desk.(clusterDesk)
-	return failUnless(ok, wire.Response_BAD_PATH)
-}
-
 // clusterID reads the rev before the id, so that the rev is certainly one of that cluster.
 func clusterID(c *conn, r *request) error {
-	if node := c.appliedFor(r); node != nil {
-		rev := node.Applied().Snapshot().Rev()
-		c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: rev, value: []byte(node.EpochCluster())})
+	if c.readsApplied(r) {
+		rev := c.node.Applied().Snapshot().Rev()
+		c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: rev, value: []byte(c.node.EpochCluster())})
 		return nil
 	}
 	tree := c.node.Store().Snapshot()
-	answer := response{tag: r.tag, fields: hasRev | hasValue, rev: tree.Rev(), value: []byte(c.config().Desk.(clusterDesk).Cluster())}
+	answer := response{tag: r.tag, fields: hasRev | hasValue, rev: tree.Rev(), value: []byte(c.node.Cluster())}
 	// A recovery that may have lost something gives each file a new rev, and nobody rewrites this one.
 	if kept, _ := tree.Stat(store.LevelPath); kept > 0 && kept/store.LeapSize < tree.Rev()/store.LeapSize {
 		answer.fields, answer.length = answer.fields|hasLen, int32(kept/store.LeapSize)
 	}
-	if desk, ok := c.config().Desk.(interface{ Durable() bool }); ok && desk.Durable() {
+	if c.node.Durable() {
 		answer.fields, answer.flags = answer.fields|hasFlags, wire.FlagDurable
 	}
 	c.respond(answer)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
@@ -34,7 +35,7 @@ const (
 // them.
 type conn struct {
 	srv      *Server
-	node     Node
+	node     backend.Node
 	nc       net.Conn
 	tcp      *net.TCPConn // the same connection, or nil if it uses TLS
 	requests verbCounts   // written only by the reader
@@ -95,7 +96,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	socket.Unblock(nc)
 	c := &conn{
 		srv:       s,
-		node:      s.config.Node,
+		node:      s.node,
 		nc:        nc,
 		tcp:       socket.PlainTCP(nc),
 		in:        wire.NewReader(nc, s.config.MaxValue+wire.FrameSlack),

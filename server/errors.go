@@ -47,15 +47,3 @@ func errorOf(err error) responseError {
 	}
 	return otherError(err.Error())
 }
-
-// isReadOnly reports whether err says that the node accepts no writes.
-func isReadOnly(err error) bool {
-	var marked interface{ ReadOnly() bool }
-	return errors.As(err, &marked) && marked.ReadOnly()
-}
-
-// isForbidden reports whether err says that the node refuses this particular change.
-func isForbidden(err error) bool {
-	var marked interface{ Forbidden() bool }
-	return errors.As(err, &marked) && marked.Forbidden()
-}

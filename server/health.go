@@ -10,7 +10,7 @@ func (c *conn) conditionFor(r *request) health.Condition {
 	if !r.needsWorking {
 		return health.Working
 	}
-	return health.OfDesk(c.config().Desk)
+	return c.node.Condition()
 }
 
 // nodeWorks is a precondition of all verbs. A client that knows other servers gets neither an old answer, nor does its

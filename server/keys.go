@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"slices"
 	"strconv"
 
@@ -11,18 +10,8 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// keyWriter is the optional method of a Node for wire.KeysPath.
-type keyWriter interface {
-	ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.Txn, done func(*keyspace.Result, error)) error
-}
-
 // minKeysLimit is the least size that a transaction for wire.KeysPath may have. The largest value of etcd's clients fits.
 const minKeysLimit = 2 << 20
-
-func writesKeys(c *conn, _ *request) responseError {
-	_, ok := c.node.(keyWriter)
-	return failUnless(ok, wire.Response_BAD_PATH)
-}
 
 // restoreKeys takes a piece of a transaction, and proposes that after the last one.
 func restoreKeys(c *conn, r *request) error {
@@ -50,7 +39,7 @@ func restoreKeys(c *conn, r *request) error {
 	}
 	by := access.EnvelopeOf(c.proposing(r.rights))
 	return c.submit(t, func() error {
-		return c.node.(keyWriter).ProposeKeys(c.ctx, by, txn, func(result *keyspace.Result, err error) { c.answerKeys(t, result, err) })
+		return c.node.ProposeKeys(c.ctx, by, txn, func(result *keyspace.Result, err error) { c.answerKeys(t, result, err) })
 	})
 }
 

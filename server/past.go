@@ -103,7 +103,7 @@ func (c *conn) askPast(r *request) (refusal response, ok bool) {
 	a := &pastAnswer{rights: r.rights, pieces: make(chan []byte)}
 	a.ctx, a.cancel = context.WithCancel(c.ctx)
 	c.pastAnswer = a
-	source := past.Of(c.config().Desk, c.node.Store()).For(r.rights.User())
+	source := c.node.Past().For(r.rights.User())
 	go func() { // the connection does not wait for it, because the disk may hang
 		defer close(a.pieces)
 		out := bufio.NewWriterSize(a, pastPiece)

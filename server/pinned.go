@@ -16,7 +16,7 @@ const maxPinned = 16
 // can finish even if its rev has left the store's history meanwhile. The first request of a listing
 // pins the snapshot.
 type pinnedSnapshots struct {
-	node Node
+	store *store.Store
 
 	mu   sync.Mutex
 	pins []*pinnedSnapshot
@@ -31,7 +31,7 @@ type pinnedSnapshot struct {
 // at returns the snapshot of rev, see [store.Store.At]. lists says that the request is part of a
 // listing.
 func (p *pinnedSnapshots) at(rev int64, lists bool) (*store.Snapshot, error) {
-	s, err := p.node.Store().At(rev)
+	s, err := p.store.At(rev)
 	if errors.Is(err, store.ErrFuture) {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (p *pinnedSnapshots) find(rev int64) *pinnedSnapshot {
 // pin pins s, if there is room or another snapshot can be replaced.
 func (p *pinnedSnapshots) pin(s *store.Snapshot) {
 	now := time.Now()
-	pin := &pinnedSnapshot{rev: s.Rev(), hold: p.node.Store().Hold(s), pinnedAt: now, lastRead: now}
+	pin := &pinnedSnapshot{rev: s.Rev(), hold: p.store.Hold(s), pinnedAt: now, lastRead: now}
 	if len(p.pins) < maxPinned {
 		p.pins = append(p.pins, pin)
 		if len(p.pins) == 1 {
@@ -84,7 +84,7 @@ func (p *pinnedSnapshots) replaceable(now time.Time) int {
 		if best >= 0 && !pin.lastRead.Before(p.pins[best].lastRead) {
 			continue
 		}
-		if _, err := p.node.Store().At(pin.rev); err == nil || now.Sub(pin.lastRead) > pinInUse {
+		if _, err := p.store.At(pin.rev); err == nil || now.Sub(pin.lastRead) > pinInUse {
 			best = i
 		}
 	}

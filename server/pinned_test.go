@@ -46,7 +46,7 @@ func TestListingFinishesAfterRevLeftHistory(t *testing.T) {
 func TestPinnedSnapshotsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := newFakeNode()
-		h := pinnedSnapshots{node: node}
+		h := pinnedSnapshots{store: node.Store()}
 		has := func(rev int64) bool {
 			_, err := h.at(rev, false)
 			return err == nil
@@ -80,7 +80,7 @@ func TestPinnedSnapshotsExpire(t *testing.T) {
 func TestPinnedSnapshotsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := newFakeNode()
-		h := pinnedSnapshots{node: node}
+		h := pinnedSnapshots{store: node.Store()}
 		list := func() int64 {
 			rev := node.set("/a", "")
 			_, err := h.at(rev, true)

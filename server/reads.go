@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -43,7 +44,7 @@ func readLatest(c *conn, r *request) error {
 		switch {
 		case err == nil:
 			c.finishWrite(c.respondFrom(getFile, c.node.Store().Snapshot(), &late))
-		case isTimeout(err):
+		case backend.IsTimeout(err):
 			c.finishWrite(errorResponse(late.tag, otherError(wire.DetailNotRead)))
 		default:
 			c.failWrite(late.tag, err)

@@ -9,11 +9,6 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 )
 
-// A bulkRenewer is a [SessionNode] that takes several renewals at once. It calls done once for each.
-type bulkRenewer interface {
-	RenewSessions(ids []string, done func(ttl time.Duration, err error))
-}
-
 // validMoreSessions also stores the ids of all sessions in r.
 func validMoreSessions(_ *conn, r *request) responseError {
 	if r.moreSessions == "" {
@@ -39,17 +34,11 @@ func validMoreSessions(_ *conn, r *request) responseError {
 func renewSessions(c *conn, r *request) error {
 	count := len(r.sessions)
 	all := &renewal{conn: c, tag: r.tag, count: count, ttl: ctl.MaxTTL, waiting: count}
-	return c.askKeeper(func(node SessionNode) {
+	return c.askKeeper(func() {
 		c.mu.Lock()
 		c.writes += count - 1
 		c.mu.Unlock()
-		if node, ok := node.(bulkRenewer); ok {
-			node.RenewSessions(r.sessions, all.done)
-			return
-		}
-		for _, id := range r.sessions {
-			node.RenewSession(id, all.done)
-		}
+		c.node.RenewSessions(r.sessions, all.done)
 	})
 }
 

@@ -22,20 +22,16 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/sys/socket"
 )
 
 // ErrReadOnly can be returned by implementations of [Node]: the node accepts no writes, and this
 // one was not done. Any error with a method ReadOnly() bool that returns true has the same effect.
-var ErrReadOnly error = readOnlyError{}
-
-type readOnlyError struct{}
-
-func (readOnlyError) Error() string  { return "node takes no writes" }
-func (readOnlyError) ReadOnly() bool { return true }
+var ErrReadOnly error = backend.ReadOnlyError("node takes no writes")
 
 // ErrClosed is returned by Serve after Close.
 var ErrClosed = errors.New("server is closed")
@@ -43,6 +39,7 @@ var ErrClosed = errors.New("server is closed")
 // Server serves one node on any number of listeners. Its methods may be called from any goroutine.
 type Server struct {
 	config        Config // with defaults
+	node          backend.Node
 	authority     *access.Authority
 	refusedLog    logbuf.Limiter
 	pinned        pinnedSnapshots
@@ -84,12 +81,14 @@ func New(c Config) (*Server, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
+	node := backend.Of(c.Node, c.Desk)
 	s := &Server{
+		node:          node,
 		config:        c.withDefaults(),
-		authority:     newAuthority(&c),
-		pinned:        pinnedSnapshots{node: c.Node},
-		pinnedApplied: pinnedSnapshots{node: uncommitted{c.Node}},
-		resumes:       resume.NewChecker(c.Node.Store(), resume.CatchUp(c.Node)),
+		authority:     newAuthority(&c, node),
+		pinned:        pinnedSnapshots{store: node.Store()},
+		pinnedApplied: pinnedSnapshots{store: node.Applied()},
+		resumes:       resume.NewChecker(node.Store(), backend.CatchUp(node)),
 		listeners:     make(map[net.Listener]bool),
 		conns:         make(map[*conn]bool),
 	}
@@ -211,7 +210,7 @@ func (s *Server) stop() error {
 		return nil
 	}
 	s.closed = true
-	delivered := s.config.Node.Store().Delivered()
+	delivered := s.node.Store().Delivered()
 	for c := range s.conns { // watches resume from here, so the next server needs no older history
 		c.sendPositions(delivered)
 	}

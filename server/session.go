@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -26,11 +27,6 @@ type SessionNode interface {
 	// EndSession ends a session at once, and MarkSession after its ttl.
 	EndSession(id string, done func(error))
 	MarkSession(id string, done func(error))
-}
-
-func keepsSessions(c *conn, _ *request) responseError {
-	_, ok := c.node.(SessionNode)
-	return failUnless(ok, wire.Response_UNKNOWN_VERB)
 }
 
 func givenSession(_ *conn, r *request) responseError { return missingUnless(r.hasSession) }
@@ -81,7 +77,7 @@ func openSession(c *conn, r *request) error {
 	t, id := r.tag, r.session
 	s := ctl.Session{TTL: r.ttl, Owner: string(r.value), Addr: c.nc.RemoteAddr().String()}
 	open := func(rights *access.Rights, done func(store.Event, error)) error {
-		rights.OpenSession(c.node.(SessionNode), id, s, func(rev int64, err error) { done(store.Event{Rev: rev}, err) })
+		rights.OpenSession(c.node, id, s, func(rev int64, err error) { done(store.Event{Rev: rev}, err) })
 		return nil
 	}
 	return c.changeSession(r, "", open, func(e store.Event, err error) {
@@ -101,7 +97,7 @@ func endSession(c *conn, r *request) error {
 		return nil
 	}
 	end := func(rights *access.Rights, done func(store.Event, error)) error {
-		rights.EndSession(c.node.(SessionNode), id, func(err error) { done(store.Event{}, err) })
+		rights.EndSession(c.node, id, func(err error) { done(store.Event{}, err) })
 		return nil
 	}
 	return c.changeSession(r, id, end, func(_ store.Event, err error) { c.finishSession(response{tag: t}, err) })
@@ -110,7 +106,7 @@ func endSession(c *conn, r *request) error {
 func markSession(c *conn, r *request) error {
 	t, id := r.tag, r.session
 	mark := func(rights *access.Rights, done func(store.Event, error)) error {
-		rights.MarkSession(c.node.(SessionNode), id, func(err error) { done(store.Event{}, err) })
+		rights.MarkSession(c.node, id, func(err error) { done(store.Event{}, err) })
 		return nil
 	}
 	return c.changeSession(r, id, mark, func(_ store.Event, err error) { c.finishSession(response{tag: t}, err) })
@@ -119,15 +115,15 @@ func markSession(c *conn, r *request) error {
 // changeSession is proposeChanges for a session of the client. id is "" for a new one. propose must return nil.
 func (c *conn) changeSession(r *request, id string, propose func(*access.Rights, func(store.Event, error)) error, done func(store.Event, error)) error {
 	check := func(rights *access.Rights) error { return rights.CheckSession(c.ctx, id) }
-	return c.askKeeper(func(SessionNode) {
+	return c.askKeeper(func() {
 		_ = c.caller.Load().Propose(r.rights, access.Write{Check: check, Propose: propose}, done)
 	})
 }
 
 // askKeeper counts a request about a session as a write in progress, and calls ask.
-func (c *conn) askKeeper(ask func(SessionNode)) error {
+func (c *conn) askKeeper(ask func()) error {
 	propose := func() error {
-		ask(c.node.(SessionNode))
+		ask()
 		return nil
 	}
 	if c.flush(); c.mayContinue(c.reserveWrite) { // there is room, so nothing needs to watch for a disconnect
@@ -141,18 +137,13 @@ func (c *conn) finishSession(r response, err error) {
 	switch {
 	case err == nil:
 		c.finishWrite(r)
-	case isNoSession(err):
+	case backend.IsNoSession(err):
 		c.finishWrite(errorResponse(r.tag, responseError{code: wire.Response_NOSESSION}))
 	case isStoreError(err), errors.Is(err, store.ErrRevoked):
 		c.finishWrite(errorResponse(r.tag, errorOf(err)))
 	default:
 		c.failWrite(r.tag, err)
 	}
-}
-
-func isNoSession(err error) bool {
-	var missing interface{ NoSession() bool }
-	return errors.As(err, &missing) && missing.NoSession()
 }
 
 // heldFiles returns the files that are bound to a session. While sessions are suspended, the tree may be older than what clients of a

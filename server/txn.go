@@ -15,12 +15,6 @@ type Transactor interface {
 	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
 }
 
-// transactor is the precondition that the node accepts transactions.
-func transactor(c *conn, _ *request) responseError {
-	_, ok := c.node.(Transactor)
-	return failUnless(ok, wire.Response_UNKNOWN_VERB)
-}
-
 // validTransaction also stores the decoded transaction in r.
 func validTransaction(c *conn, r *request) responseError {
 	size := 0
@@ -57,7 +51,7 @@ func applyTransaction(c *conn, r *request) error {
 	t, transaction := r.tag, r.transaction
 	return c.submit(t, func() error {
 		propose := func(ctx context.Context, done func(store.Event, error)) error {
-			return c.node.(Transactor).Transact(ctx, transaction, done)
+			return c.node.Transact(ctx, transaction, done)
 		}
 		return c.proposeChanges(r, transaction, propose, c.answerWrite(t, transactionResponse))
 	})

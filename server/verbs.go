@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -24,7 +25,7 @@ type request struct {
 	hasOffset bool
 	hasRev    bool
 	wantsTime bool // of files
-	applied   bool // see appliedFor
+	applied   bool // see readsApplied
 	resumes   bool // the client has seen the rev before rev
 
 	needsWorking bool // see nodeWorks
@@ -148,6 +149,22 @@ func (c *conn) handle(r *request) error {
 		}
 	}
 	return h.serve(c, r)
+}
+
+// These preconditions fail only at the node of another program. The server then answers as a release without the verb
+// or the path does.
+var (
+	transactor    = requires(backend.Transactions, wire.Response_UNKNOWN_VERB)
+	keepsSessions = requires(backend.AdminSessions, wire.Response_UNKNOWN_VERB)
+	knowsJournals = requires(backend.Reports, wire.Response_UNKNOWN_VERB)
+	waitsForDisks = requires(backend.Syncs, wire.Response_UNKNOWN_VERB)
+	knowsCluster  = requires(backend.ClusterID, wire.Response_BAD_PATH)
+	writesKeys    = requires(backend.Keys, wire.Response_BAD_PATH)
+	isOperated    = requires(backend.Operated, wire.Response_BAD_PATH)
+)
+
+func requires(ability backend.Ability, code wire.Response_Err) precondition {
+	return func(c *conn, _ *request) responseError { return failUnless(c.node.Has(ability), code) }
 }
 
 func writable(c *conn, _ *request) responseError {

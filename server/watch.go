@@ -480,7 +480,7 @@ func sameEvents(a, b []store.Event) bool {
 func (s *Server) sendPositions() {
 	ticker := time.NewTicker(positionInterval)
 	defer ticker.Stop()
-	tree := s.config.Node.Store()
+	tree := s.node.Store()
 	for last := int64(0); ; {
 		select {
 		case <-ticker.C:

@@ -2,9 +2,9 @@ package server
 
 import (
 	"context"
-	"errors"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -112,7 +112,7 @@ func (c *conn) reserveWrite() bool {
 
 // proposeFailed handles an error of Node.Propose or Node.Barrier.
 func (c *conn) proposeFailed(t tag, err error) error {
-	if !isReadOnly(err) && !isForbidden(err) {
+	if !backend.IsReadOnly(err) && !backend.IsForbidden(err) {
 		return err
 	}
 	c.failWrite(t, err)
@@ -132,10 +132,10 @@ func (c *conn) finishWrite(r response) {
 // loop may call it.
 func (c *conn) failWrite(t tag, err error) {
 	switch {
-	case isReadOnly(err):
+	case backend.IsReadOnly(err):
 		c.finishWrite(errorResponse(t, responseError{code: wire.Response_READONLY}))
 		return
-	case isTimeout(err), isForbidden(err):
+	case backend.IsTimeout(err), backend.IsForbidden(err):
 		c.finishWrite(errorResponse(t, otherError(err.Error())))
 		return
 	}
@@ -148,10 +148,4 @@ func (c *conn) failWrite(t tag, err error) {
 func (c *conn) releaseWrite() {
 	c.writes--
 	c.unblockReader()
-}
-
-// isTimeout reports whether err says that no majority answered in time.
-func isTimeout(err error) bool {
-	var t interface{ Timeout() bool }
-	return errors.As(err, &t) && t.Timeout()
 }

@@ -6,16 +6,17 @@ import (
 	"net/http"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/store"
 )
 
 // A handler serves a request of a client that may read something. It gets a copy of the view for this client:
 //
 //   - history has only what the client may read, in every version and every event;
-//   - config.Writer refuses what the client may not write, and adds the author to the rest;
+//   - writer refuses what the client may not write, and adds the author to the rest;
 //   - a tree from anywhere else must pass through history.View.
 //
-// So a handler needs no check of its own, and must not use config.Node.Store.
+// So a handler needs no check of its own, and must not use config.Node.Store or config.Writer.
 type handler func(*View, http.ResponseWriter, *http.Request)
 
 type callerKey struct{}
@@ -31,9 +32,7 @@ func (v *View) serve(h handler) http.HandlerFunc {
 func (v *View) as(c *access.Caller) *View {
 	own := *v
 	own.caller, own.rights, own.history = c, c.Rights(), history{c.DataTree()}
-	if v.config.Writer != nil {
-		own.config.Writer = checkedWriter{v.config.Writer, c}
-	}
+	own.writer.caller = c
 	return &own
 }
 
@@ -70,19 +69,11 @@ func wholeNode(h http.Handler) handler {
 	}
 }
 
-// A checkedWriter writes for one client. Its refusals have a method Forbidden.
+// A checkedWriter writes for one client. It refuses with a backend.ForbiddenError.
 type checkedWriter struct {
-	node   Writer
+	node   backend.Node
 	caller *access.Caller
 }
-
-// A forbiddenError is a change that this node never makes.
-type forbiddenError string
-
-func (e forbiddenError) Error() string { return string(e) }
-
-// Forbidden returns true.
-func (forbiddenError) Forbidden() bool { return true }
 
 // Propose proposes m if the client may.
 func (w checkedWriter) Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error {
@@ -98,7 +89,7 @@ func (w checkedWriter) write(ctx context.Context, changes []store.Change, propos
 	rights := w.caller.Rights()
 	switch err := check(rights); {
 	case errors.Is(err, access.ErrDenied):
-		return forbiddenError(denial(w.caller, access.ToWrite))
+		return backend.ForbiddenError(denial(w.caller, access.ToWrite))
 	case err != nil:
 		return err
 	}
@@ -107,12 +98,11 @@ func (w checkedWriter) write(ctx context.Context, changes []store.Change, propos
 
 // Transact proposes t if the client may.
 func (w checkedWriter) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
-	node, ok := w.node.(transactor)
-	if !ok {
-		return forbiddenError("this node changes only one file at a time")
+	if !w.node.Has(backend.Transactions) {
+		return backend.ForbiddenError("this node changes only one file at a time")
 	}
 	propose := func(rights *access.Rights, done func(store.Event, error)) error {
-		return node.Transact(rights.Context(ctx), t, done)
+		return w.node.Transact(rights.Context(ctx), t, done)
 	}
 	return w.write(ctx, t, propose, done)
 }
@@ -124,8 +114,8 @@ func (w checkedWriter) EndSession(id string, done func(error)) {
 		done(err)
 		return
 	}
-	if node, ok := w.node.(sessionEnder); ok {
-		rights.EndSession(node, id, done)
+	if w.node.Has(backend.EndingSession) {
+		rights.EndSession(w.node, id, done)
 	} else {
 		done(store.ErrNoSession)
 	}

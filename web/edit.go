@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/store"
 )
 
@@ -146,7 +147,7 @@ type outcome struct {
 // propose proposes m and waits for the outcome.
 func (v *View) propose(ctx context.Context, m store.Mutation) (int, editAnswer) {
 	return v.await(ctx, func(ctx context.Context, done func(store.Event, error)) error {
-		return v.config.Writer.Propose(ctx, m, done)
+		return v.writer.Propose(ctx, m, done)
 	})
 }
 
@@ -163,9 +164,9 @@ func (v *View) await(ctx context.Context, begin func(context.Context, func(store
 		decided <- outcome{e, err}
 	})
 	switch {
-	case isNoSpace(err):
+	case backend.IsNoSpace(err):
 		return http.StatusInsufficientStorage, editAnswer{Error: err.Error()}
-	case isForbidden(err):
+	case backend.IsForbidden(err):
 		return http.StatusForbidden, editAnswer{Error: err.Error()}
 	case err != nil:
 		return http.StatusServiceUnavailable, editAnswer{Error: unavailable(err)}
@@ -188,21 +189,8 @@ func (v *View) await(ctx context.Context, begin func(context.Context, func(store
 
 // unavailable explains why a node did not accept a write.
 func unavailable(err error) string {
-	var r interface{ ReadOnly() bool }
-	if errors.As(err, &r) && r.ReadOnly() {
+	if backend.IsReadOnly(err) {
 		return "this node takes no writes: it is an observer"
 	}
 	return err.Error()
-}
-
-// isForbidden reports whether the node refuses this change in principle.
-func isForbidden(err error) bool {
-	var f interface{ Forbidden() bool }
-	return errors.As(err, &f) && f.Forbidden()
-}
-
-// isNoSpace reports whether the change exceeds the quota.
-func isNoSpace(err error) bool {
-	var f interface{ NoSpace() bool }
-	return errors.As(err, &f) && f.NoSpace()
 }

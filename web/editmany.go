@@ -11,16 +11,6 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A transactor is a [Writer] that also proposes transactions.
-type transactor interface {
-	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
-}
-
-// A sessionEnder is a [Writer] that also ends sessions of clients.
-type sessionEnder interface {
-	EndSession(id string, done func(error))
-}
-
 // transaction returns the changes of an edit that concerns a file or a directory with all that is in it. It copies Source to Path, where
 // nothing must be, or deletes Path, unless a file there is newer than Guard.
 func (e *editRequest) transaction(snap *store.Snapshot) (t store.Transaction, err error) {
@@ -83,27 +73,24 @@ func (v *View) editMany(ctx context.Context, e *editRequest) (int, editAnswer) {
 
 // transact proposes t and waits for the outcome.
 func (v *View) transact(ctx context.Context, t store.Transaction) (int, editAnswer) {
-	writer, ok := v.config.Writer.(transactor)
-	if !ok {
-		return http.StatusForbidden, editAnswer{Error: "this node changes only one file at a time"}
-	}
-	return v.await(ctx, func(ctx context.Context, done func(store.Event, error)) error { return writer.Transact(ctx, t, done) })
+	return v.await(ctx, func(ctx context.Context, done func(store.Event, error)) error {
+		return v.writer.Transact(ctx, t, done)
+	})
 }
 
 // endSession ends the session of a client, whose files are deleted with it.
 func (v *View) endSession(ctx context.Context, path string) (int, editAnswer) {
 	if _, ok := leaseAt(v.history.Snapshot(), strings.TrimPrefix(path, keyspace.LeaseDir)); ok {
 		return v.await(ctx, func(ctx context.Context, done func(store.Event, error)) error {
-			return v.config.Writer.Propose(ctx, store.Mutation{Op: store.Del, Path: path, Guard: store.Clobber}, done)
+			return v.writer.Propose(ctx, store.Mutation{Op: store.Del, Path: path, Guard: store.Clobber}, done)
 		})
 	}
-	writer, ok := v.config.Writer.(sessionEnder)
 	id, isSession := strings.CutPrefix(path, store.SessionDir)
-	if rev, _ := v.history.Snapshot().Stat(path); !ok || !isSession || rev <= store.Missing {
+	if rev, _ := v.history.Snapshot().Stat(path); !isSession || rev <= store.Missing {
 		return http.StatusConflict, editAnswer{Error: "there is no such session"}
 	}
 	return v.await(ctx, func(_ context.Context, done func(store.Event, error)) error {
-		writer.EndSession(id, func(err error) { done(store.Event{Rev: v.history.Rev()}, err) })
+		v.writer.EndSession(id, func(err error) { done(store.Event{Rev: v.history.Rev()}, err) })
 		return nil
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/store"
 )
 

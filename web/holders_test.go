@@ -51,7 +51,8 @@ func TestLeasesAreShownAndEndedLikeSessions(t *testing.T) {
 	v := viewOf(t, Config{Node: tr})
 	lock := getJSON[holdings](t, v, "/_/held").All[0]
 	assert.Equal(t, []any{kindLock, first, true, second}, []any{lock.Kind, lock.Holder.ID, lock.Holder.Lease, lock.Line[0].ID})
-	v.config.Writer = tr
+	v = viewOf(t, Config{Node: tr, Writer: tr})
+	v = v.as(v.auth.Caller("127.0.0.1:1"))
 	v.endSession(t.Context(), keyspace.LeaseDir+first)
 	assert.Equal(t, second, getJSON[holdings](t, v, "/_/held").All[0].Holder.ID)
 }

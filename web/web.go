@@ -47,9 +47,10 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 
@@ -209,6 +210,7 @@ func (c Config) withDefaults() Config {
 type View struct {
 	config      Config // complete
 	auth        *authenticator
+	writer      checkedWriter // its caller is set in the copy for a client
 	signouts    *signouts
 	assets      *assets
 	pages       *template.Template
@@ -252,12 +254,13 @@ func New(c Config) (*View, error) {
 	v := &View{
 		config:      c,
 		work:        new(sync.WaitGroup),
+		writer:      checkedWriter{node: backend.Of(c.Writer, nil)},
 		auth:        newAuthenticator(c),
 		assets:      files,
 		pages:       pages,
 		history:     p,
 		frames:      newHub(p),
-		past:        past.Of(c.Node, c.Node.Store()),
+		past:        backend.Of(c.Node, nil).Past(),
 		pastAuthors: new(pastAuthors),
 		pastTurn:    make(chan struct{}, 1),
 		rates:       newRates(c),

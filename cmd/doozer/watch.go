@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
-	"github.com/ha/doozerd/internal/resume"
+	"github.com/ha/doozerd/internal/backend/resume"
 )
 
 var errWaitTimeout = errors.New("wait timeout")

@@ -47,14 +47,6 @@ type Config struct {
 	Verify func([]*x509.Certificate) error
 }
 
-// EarlierMemberOf returns the method of a node for [Config.EarlierMember], or nil if it has none.
-func EarlierMemberOf(node any) func() string {
-	if n, ok := node.(interface{ EarlierMember() string }); ok {
-		return n.EarlierMember
-	}
-	return nil
-}
-
 // An Authority knows the secrets of a node and the users of its cluster. Any goroutine may use it.
 type Authority struct {
 	config    Config

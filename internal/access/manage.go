@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/store"
 )
 
@@ -27,7 +28,7 @@ func (r *Rights) putUser(ctx context.Context, tree *store.Snapshot, u User, rev 
 		return nil, store.Mutation{}, ErrDenied
 	}
 	if err := u.Validate(); err != nil {
-		return nil, store.Mutation{}, refusal(err.Error())
+		return nil, store.Mutation{}, backend.ForbiddenError(err.Error())
 	}
 	envelope := r.envelope
 	if rev != store.Missing {
@@ -38,7 +39,7 @@ func (r *Rights) putUser(ctx context.Context, tree *store.Snapshot, u User, rev 
 	member := r.authority.earlierMember()
 	switch {
 	case member != "" && (u.IsAdmin() && !old.IsAdmin() || u.OldToken != "" && u.OldToken != old.OldToken):
-		return nil, store.Mutation{}, refusal("not granted: member " + member +
+		return nil, store.Mutation{}, backend.ForbiddenError("not granted: member " + member +
 			" runs a release before 1.4.0, which knows neither administrators nor old tokens: upgrade it first")
 	case rev == store.Missing && member != "": // it would leave the ID out of sessions and leases
 		u.ID = ""
@@ -74,7 +75,7 @@ func (r *Rights) PutRole(role Role, rev int64) (store.Mutation, error) {
 		return store.Mutation{}, ErrDenied
 	}
 	if err := role.Validate(); err != nil {
-		return store.Mutation{}, refusal(err.Error())
+		return store.Mutation{}, backend.ForbiddenError(err.Error())
 	}
 	body, err := json.Marshal(role)
 	return store.Mutation{Op: store.Set, Path: RolePath(role.Name), Guard: rev, Body: body}, err

@@ -4,23 +4,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
-// A refusal is a request that is not carried out. Servers send its text to the client.
-type refusal string
-
-func (e refusal) Error() string { return string(e) }
-
-// Forbidden marks the error for the servers.
-func (refusal) Forbidden() bool { return true }
-
 // ErrDenied reports that the caller lacks a right. It never depends on what the caller may not read, except that
 // the id of a session is in use, or that its own session has a file which it may not write.
-var ErrDenied error = refusal("permission denied")
+var ErrDenied error = backend.ForbiddenError("permission denied")
 
-var errOwnCommand error = refusal("not written: only doozer grant changes users, in " + ctl.AccessDir)
+var errOwnCommand error = backend.ForbiddenError("not written: only doozer grant changes users, in " + ctl.AccessDir)
 
 // Rights are what a caller may do at one moment. They are immutable.
 type Rights struct {

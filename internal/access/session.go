@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
@@ -20,16 +21,8 @@ import (
 const catchUpTimeout = 5 * time.Second
 
 // ErrBehind reports that this node cannot tell to whom a session belongs.
-var ErrBehind error = behindError{}
-
-type behindError struct{}
-
-func (behindError) Error() string {
-	return "not written: no majority of the voters answers, and this server does not know the session"
-}
-
-// Timeout marks the error for the servers.
-func (behindError) Timeout() bool { return true }
+var ErrBehind error = backend.TimeoutError(
+	"not written: no majority of the voters answers, and this server does not know the session")
 
 // CheckSession returns nil if the caller may renew and end a session, and bind files to it, or if id is "". The error is
 // [ErrDenied], store.ErrNoSession or [ErrBehind]. If this node does not have the session, it first catches up, because
@@ -135,62 +128,35 @@ func leaseFiles(tree *store.Snapshot, id int64) (files []string, ok bool) {
 	return files, ok
 }
 
-// A sessionNode takes the envelope of a client for changes of sessions, as peer.Node does. At other nodes, only
-// administrators can have sessions.
-type sessionNode interface {
-	OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error))
-	EndSessionAs(by *store.Envelope, id string, done func(error))
-	MarkSessionAs(by *store.Envelope, id string, done func(error))
-}
-
-// An Opener opens sessions.
-type Opener interface {
-	OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error))
-}
-
-// An Ender ends sessions.
-type Ender interface {
-	EndSession(id string, done func(error))
-}
-
-// A Marker marks sessions.
-type Marker interface {
-	MarkSession(id string, done func(error))
-}
-
 // OpenSession opens a session that belongs to the caller. It sets s.User and s.UserID.
-func (r *Rights) OpenSession(node Opener, id string, s ctl.Session, done func(rev int64, err error)) {
-	switch n, ok := node.(sessionNode); {
-	case ok && r.WritesAny():
-		s.User, s.UserID = r.User(), r.UserID()
-		n.OpenSessionAs(&r.envelope, id, s, done)
-	case r.IsAdmin():
-		node.OpenSession(id, s.TTL, s.Owner, s.Addr, done)
-	default:
+func (r *Rights) OpenSession(node backend.Node, id string, s ctl.Session, done func(rev int64, err error)) {
+	if !r.WritesAny() || !r.mayHaveSessionsAt(node) {
 		done(0, ErrDenied)
+		return
 	}
+	s.User, s.UserID = r.User(), r.UserID()
+	node.OpenSessionAs(&r.envelope, id, s, done)
 }
 
 // EndSession ends a session for which CheckSession has returned nil.
-func (r *Rights) EndSession(node Ender, id string, done func(error)) {
-	switch n, ok := node.(sessionNode); {
-	case ok:
-		n.EndSessionAs(&r.envelope, id, done)
-	case r.IsAdmin():
-		node.EndSession(id, done)
-	default:
+func (r *Rights) EndSession(node backend.Node, id string, done func(error)) {
+	if !r.mayHaveSessionsAt(node) {
 		done(ErrDenied)
+		return
 	}
+	node.EndSessionAs(&r.envelope, id, done)
 }
 
 // MarkSession marks a session for which CheckSession has returned nil.
-func (r *Rights) MarkSession(node Marker, id string, done func(error)) {
-	switch n, ok := node.(sessionNode); {
-	case ok:
-		n.MarkSessionAs(&r.envelope, id, done)
-	case r.IsAdmin():
-		node.MarkSession(id, done)
-	default:
+func (r *Rights) MarkSession(node backend.Node, id string, done func(error)) {
+	if !r.mayHaveSessionsAt(node) {
 		done(ErrDenied)
+		return
 	}
+	node.MarkSessionAs(&r.envelope, id, done)
+}
+
+// mayHaveSessionsAt refuses users at a node that ignores envelopes: their sessions would have no owner there.
+func (r *Rights) mayHaveSessionsAt(node backend.Node) bool {
+	return r.IsAdmin() || node.Has(backend.UserSessions)
 }

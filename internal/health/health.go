@@ -26,7 +26,3 @@ func (c Condition) String() string {
 	}
 	return "the server reports a fault"
 }
-
-// OfDesk returns the condition of the node behind the Desk of a server. Package peer replaces it when it is loaded. A
-// method of peer.Desk would become a part of the public API for good.
-var OfDesk = func(desk any) Condition { return Working }

@@ -41,14 +41,6 @@ type Reader struct {
 // New returns a Reader.
 func New(c Config) *Reader { return &Reader{config: c, limits: &limits{maxBytes: c.MaxBytes}} }
 
-// Of returns the Reader of a node or a desk that has one, and else one for the history in a store.
-func Of(node any, s *store.Store) *Reader {
-	if n, ok := node.(interface{ Past() *Reader }); ok {
-		return n.Past()
-	}
-	return New(Config{History: InStore(s, nil)})
-}
-
 // For returns the same Reader for the questions of a user: see MaxReadersOfUser.
 func (r *Reader) For(user string) *Reader { return &Reader{r.config, r.limits, user} }
 

@@ -115,7 +115,7 @@ func (t *Transport) receive(in *incoming, s *session, source io.Reader) error {
 	t.reportComparison(s)
 	t.handler.Hailed(s.other)
 	reader := &idleTimeoutReader{conn: in.conn, in: source, silence: t.config.Silence}
-	if h, ok := t.handler.(progressHandler); ok {
+	if h, ok := t.handler.(ProgressHandler); ok {
 		reader.arriving = func() { h.Arriving(s.other) }
 	}
 	frames := wire.NewReader(reader, wire.MaxFrame)

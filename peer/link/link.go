@@ -60,8 +60,8 @@ type Handler interface {
 	Unreachable(addr string, err error)
 }
 
-// A progressHandler is a Handler that must tell a slow link from a silent one.
-type progressHandler interface {
+// A ProgressHandler is a Handler that must tell a slow link from a silent one.
+type ProgressHandler interface {
 	// Arriving says that further bytes of a frame have arrived, and that its end has not. Each link calls it at most once in
 	// arrivingInterval.
 	Arriving(from Remote)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
@@ -144,14 +145,6 @@ func (c *Controller) keepVoterFiles(v *view) {
 	}
 }
 
-// A forbiddenError reports a write that a node refuses to propose for a client. The write does not happen.
-type forbiddenError string
-
-func (e forbiddenError) Error() string { return string(e) }
-
-// Forbidden marks the error for package server, which sends the text to the client.
-func (forbiddenError) Forbidden() bool { return true }
-
 // blocksSessions reports whether a file at path would take the place of a directory or file that sessions need.
 func blocksSessions(path string) bool {
 	for _, file := range []string{store.KeeperPath, store.SuspendedPath, ctl.TTLLimitPath} {
@@ -167,7 +160,7 @@ func blocksKeys(path string) bool {
 	return path == strings.TrimSuffix(keyspace.LeaseDir, "/") || strings.HasPrefix(path, keyspace.CompactedPath+"/")
 }
 
-// CheckClientWrite returns a forbiddenError if m changes a session or what recovery relies on, or would register a
+// CheckClientWrite returns a backend.ForbiddenError if m changes a session or what recovery relies on, or would register a
 // process that is no member in s. Only a process registers itself. A client might do it by restoring a copy of /ctl: the
 // process would count as a voter, never answer, and so take away the majority.
 //
@@ -175,19 +168,19 @@ func blocksKeys(path string) bool {
 // again. This does no harm: the member has lost its slot by then, and is removed as a silent observer.
 func CheckClientWrite(s *store.Snapshot, m store.Mutation) error {
 	if strings.HasPrefix(m.Path, store.SessionDir) || m.Path == store.SuspendedPath || m.Path == ctl.TTLLimitPath || m.Op == store.Set && blocksSessions(m.Path) {
-		return forbiddenError(fmt.Sprintf("not written: only members change %s: a client opens a session, and marks it to end it", m.Path))
+		return backend.ForbiddenError(fmt.Sprintf("not written: only members change %s: a client opens a session, and marks it to end it", m.Path))
 	}
 	if m.Path == store.LevelPath || m.Op == store.Set && strings.HasPrefix(m.Path, store.LevelPath+"/") {
-		return forbiddenError(fmt.Sprintf("not written: only members change %s: doozer upgrade raises the level", m.Path))
+		return backend.ForbiddenError(fmt.Sprintf("not written: only members change %s: doozer upgrade raises the level", m.Path))
 	}
 	if m.Op == store.Set && blocksKeys(m.Path) {
-		return forbiddenError(fmt.Sprintf("not written: a file at %s would block etcd's leases or compaction", m.Path))
+		return backend.ForbiddenError(fmt.Sprintf("not written: a file at %s would block etcd's leases or compaction", m.Path))
 	}
 	if ctl.IsOfRecovery(m.Path) {
-		return forbiddenError(fmt.Sprintf("not written: only members change %s, because recovery relies on it", m.Path))
+		return backend.ForbiddenError(fmt.Sprintf("not written: only members change %s, because recovery relies on it", m.Path))
 	}
 	if m.Op != store.Set || !strings.HasPrefix(m.Path, nodeDirs) || !addrGlob.Match(m.Path) || revOf(s, m.Path) != store.Missing {
 		return nil
 	}
-	return forbiddenError(fmt.Sprintf("not written: %s would register a process, which only the process itself does: leave /ctl out when you restore files", m.Path))
+	return backend.ForbiddenError(fmt.Sprintf("not written: %s would register a process, which only the process itself does: leave /ctl out when you restore files", m.Path))
 }

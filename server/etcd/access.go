@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 
@@ -31,7 +31,7 @@ const tokenPurpose = "doozerd etcd token"
 func newAuthority(c *Config) *access.Authority {
 	return access.New(access.Config{
 		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
-		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: resume.CatchUp(c.Node), EarlierMember: access.EarlierMemberOf(c.Node),
+		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: backend.CatchUp(c.Node), EarlierMember: c.Node.EarlierMember,
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/peer"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
@@ -48,23 +49,16 @@ func (s *service) grant(ctx context.Context, l keyspace.Lease) error {
 	}
 	for giveUp := time.Now().Add(liftTimeout); ; {
 		_, err := askLeader(ctx, s.config.Node.RenewLease, l.ID)
-		if !isForbidden(err) || time.Now().After(giveUp) {
+		if !backend.IsForbidden(err) || time.Now().After(giveUp) {
 			return err
 		}
 	}
 }
 
-// isForbidden reports whether the node has refused a request for a reason that its error explains.
-func isForbidden(err error) bool {
-	var refusal interface{ Forbidden() bool }
-	return errors.As(err, &refusal) && refusal.Forbidden()
-}
-
 // askLeader waits for an answer of the session leader. The error may be [keyspace.ErrNoLease].
 func askLeader[ID any](ctx context.Context, ask func(ID, func(time.Duration, error)), id ID) (time.Duration, error) {
 	left, err := await(ctx, func(done func(time.Duration, error)) { ask(id, done) })
-	var missing interface{ NoSession() bool }
-	if errors.As(err, &missing) && missing.NoSession() {
+	if backend.IsNoSession(err) {
 		return 0, keyspace.ErrNoLease
 	}
 	return left, err

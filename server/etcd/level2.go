@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/server/etcd/internal/level2"
@@ -31,7 +32,7 @@ func (s *service) raise(ctx context.Context) error {
 			done(nil, err)
 		}
 	})
-	if isForbidden(err) {
+	if backend.IsForbidden(err) {
 		return status.Error(codes.FailedPrecondition, "doozerd: the request needs level 3: "+err.Error())
 	}
 	return cmp.Or(err, errRaised)
@@ -155,7 +156,7 @@ func (s *service) renewAtLevel2(ctx context.Context, id int64) (time.Duration, e
 	if s.hasLevel3() {
 		return 0, errRaised
 	}
-	ttl, err := askLeader(ctx, s.config.Node.RenewSession, level2.SessionOf(id))
+	ttl, err := askLeader(ctx, s.config.Node.RenewSessions, []string{level2.SessionOf(id)})
 	if err != nil && !errors.Is(err, keyspace.ErrNoLease) {
 		return 0, err
 	}

@@ -12,12 +12,13 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"pgregory.net/rapid"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 	"github.com/ha/doozerd/store"
 )
 
-func serviceOf(node Node) *service { return newService(Config{Node: node, MaxValue: 1 << 20}) }
+func serviceOf(node backend.Node) *service { return newService(Config{Node: node, MaxValue: 1 << 20}) }
 
 func opPut(key, value string) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}

@@ -10,36 +10,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
-
-// Node is the node that a server serves. All methods are as in package peer.
-type Node interface {
-	ID() string
-	Store() *store.Store
-	Writable() bool
-	Barrier(ctx context.Context, done func(error)) error
-	Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error
-	ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.Txn, done func(*keyspace.Result, error)) error
-	RenewLease(id int64, done func(ttl time.Duration, err error))
-	LeaseTimeLeft(id int64, done func(left time.Duration, err error))
-
-	// Only for level 2.
-	RaiseLevel(ctx context.Context, done func(error)) error
-	Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error
-	OpenSession(id string, ttl time.Duration, owner, addr string, done func(rev int64, err error))
-	RenewSession(id string, done func(ttl time.Duration, err error))
-	EndSession(id string, done func(error))
-
-	// Request asks for a change of this node's files in /ctl. The request may be lost.
-	Request(m store.Mutation)
-
-	// Cluster returns the id of the cluster.
-	Cluster() string
-}
 
 var (
 	errNotOneFile = status.Errorf(codes.FailedPrecondition, "doozerd: somebody has put a directory at the place of a key or of %s", etcdfile.Dir)
@@ -135,8 +111,6 @@ func refusalOf(err error) error {
 
 // nodeError returns the error of a node as one of gRPC.
 func nodeError(err error) error {
-	var timeout interface{ Timeout() bool }
-	var quota interface{ NoSpace() bool }
 	switch {
 	case err == nil:
 		return nil
@@ -146,9 +120,9 @@ func nodeError(err error) error {
 		return rpctypes.ErrGRPCPermissionDenied
 	case refusalOf(err) != nil:
 		return refusalOf(err)
-	case errors.As(err, &timeout) && timeout.Timeout():
+	case backend.IsTimeout(err):
 		return rpctypes.ErrGRPCTimeout
-	case errors.As(err, &quota) && quota.NoSpace():
+	case backend.IsNoSpace(err):
 		return rpctypes.ErrGRPCNoSpace // clients compare the text, so the status has the limit and the remedy
 	}
 	return status.Error(codes.Unavailable, "doozerd: "+err.Error())

@@ -23,13 +23,15 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 )
 
 // Config configures a [Server].
 type Config struct {
-	Node   Node
+	// Node is the result of peer.Node.Backend.
+	Node   backend.Node
 	Logger *slog.Logger
 
 	// Addr is the address by which the cluster knows the node, and URL the one by which clients of etcd reach it.

@@ -9,9 +9,10 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/server/etcd/internal/level2"
 	"github.com/ha/doozerd/store"
 )
@@ -54,7 +55,7 @@ func newService(c Config) *service {
 		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()}, admission: newAdmission(&c),
 		snapshots: semaphore.NewWeighted(maxSnapshots),
 	}
-	s.resumes = resume.NewCheckerOf(s.revision, resume.CatchUp(c.Node))
+	s.resumes = resume.NewCheckerOf(s.revision, backend.CatchUp(c.Node))
 	return s
 }
 

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/store"
 )
 
@@ -102,10 +103,9 @@ func (s *service) change(ctx context.Context, decide usersChange) error {
 				}
 			})
 		}
-		var refused interface{ Forbidden() bool }
 		switch {
 		case errors.Is(err, store.ErrRevMismatch), errors.Is(err, store.ErrRevoked):
-		case errors.As(err, &refused):
+		case backend.IsForbidden(err):
 			return status.Error(codes.FailedPrecondition, "doozerd: "+err.Error())
 		default:
 			return nodeError(err)

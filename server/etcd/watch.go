@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/store"
 )
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
@@ -13,6 +14,8 @@ import (
 
 // A Node has a real store, and decides at once. Other nodes may have decided something that it has not applied yet.
 type Node struct {
+	backend.Unsupported
+
 	mu    sync.Mutex
 	store *store.Store
 
@@ -34,6 +37,9 @@ func NewLevel2Node() *Node {
 	n.Set("/first", "")
 	return n
 }
+
+// Has returns true.
+func (n *Node) Has(backend.Ability) bool { return true }
 
 // Store returns the store of the node.
 func (n *Node) Store() *store.Store { return n.store }
@@ -142,19 +148,23 @@ func (n *Node) Transact(_ context.Context, t store.Transaction, done func(store.
 	return nil
 }
 
-// OpenSession writes the file of a session.
-func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, done func(int64, error)) {
+// OpenSessionAs writes the file of a session.
+func (n *Node) OpenSessionAs(_ *store.Envelope, id string, s ctl.Session, done func(int64, error)) {
 	n.interfere()
-	s := ctl.Session{TTL: ttl, Owner: owner, Addr: addr, Since: time.Now()}
+	s.Since = time.Now()
 	e := n.Apply(store.Transaction{{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)}})
 	done(e.Rev, e.Err)
 }
 
-// RenewSession renews any session, as a voter does that does not know the end yet.
-func (n *Node) RenewSession(_ string, done func(time.Duration, error)) { done(9*time.Second, nil) }
+// RenewSessions renews any session, as a voter does that does not know the end yet.
+func (n *Node) RenewSessions(ids []string, done func(time.Duration, error)) {
+	for range ids {
+		done(9*time.Second, nil)
+	}
+}
 
-// EndSession removes the file of a session, and the files that are bound to it.
-func (n *Node) EndSession(id string, done func(error)) {
+// EndSessionAs removes the file of a session, and the files that are bound to it.
+func (n *Node) EndSessionAs(_ *store.Envelope, id string, done func(error)) {
 	n.interfere()
 	done(n.Apply(store.Transaction{{Op: store.Del, Path: store.SessionDir + id, Guard: store.Clobber}}).Err)
 }

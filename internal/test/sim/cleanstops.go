@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/ha/doozerd/internal/hooks"
 	format "github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer"
@@ -123,7 +122,7 @@ func (p *process) exit() {
 		return
 	}
 	p.w.trace("%s exits", p.id)
-	if stop, isLast := hooks.CleanStop(p.stepper); isLast {
+	if stop, isLast := p.stepper.Backend().CleanStop(); isLast {
 		p.w.trace("%v records a clean stop: %+v", p.host, stop)
 		p.disk.cleanStop = stop
 		p.drill.logOf(stop.Cluster).stoppedBy = p.id

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	format "github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
@@ -176,6 +177,8 @@ func (p *process) ReadChanges(line ctl.Ancestors, after, upTo int64, take func([
 	p.w.trace("a difference is read from a journal")
 	return format.ReadChanges(bytes.NewReader(p.disk.journal.encode(0)), line, after, upTo, take)
 }
+
+var _ backend.ReplayStorage = (*process)(nil)
 
 func (p *process) Progress() (read, size int64) { return 0, 0 }
 

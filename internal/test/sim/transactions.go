@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
@@ -86,9 +87,8 @@ func (t *transactor) add(n *node) {
 
 // answered checks that each number was acknowledged once, and that a refusal names a process that may be too old.
 func (t *transactor) answered(n *node, number int64, a answer) {
-	var forbidden interface{ Forbidden() bool }
 	switch {
-	case errors.As(a.err, &forbidden):
+	case backend.IsForbidden(a.err):
 		if !strings.Contains(a.err.Error(), "member") {
 			t.w.fail("a transaction was refused: %v", a.err)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
@@ -42,13 +43,8 @@ type journalWait struct {
 	done  func(isWanted bool)
 }
 
-// notStoredError says why a write is not on a quorum of the disks in time. Package server tells the text to the client.
-type notStoredError string
-
-func (e notStoredError) Error() string { return wire.DetailNotStored + string(e) }
-
-// Timeout returns true.
-func (notStoredError) Timeout() bool { return true }
+// notStored says why a write is not on a quorum of the disks in time.
+func notStored(reason string) error { return backend.TimeoutError(wire.DetailNotStored + reason) }
 
 // Sync is AwaitStored for a rev that a client names. The error is store.ErrTooLate if rev is from a former cluster: this
 // one may have continued without it.
@@ -133,7 +129,7 @@ func (t *Tracker) answerSyncs() {
 
 func (t *Tracker) endSyncs() {
 	for _, w := range t.syncs.waits {
-		w.done(notStoredError("the server has left its cluster"))
+		w.done(notStored("the server has left its cluster"))
 	}
 	for _, w := range t.syncs.journals {
 		w.done(false)
@@ -177,7 +173,7 @@ func (t *Tracker) endOverdueSyncs() {
 		if reason == "" {
 			reason = t.missingDisks()
 		}
-		w.done(notStoredError(reason))
+		w.done(notStored(reason))
 		return true
 	})
 }

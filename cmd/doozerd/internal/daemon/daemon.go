@@ -19,8 +19,8 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozerd/internal/discovery"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/resume"
 	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/peer"
@@ -231,9 +231,9 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 
 func (d *daemon) newServer(node *peer.Node, times *web.Latencies) (*server.Server, error) {
 	return server.New(server.Config{
-		Node:            node,
+		Node:            d.backendOf(node),
 		Times:           times,
-		Desk:            deskWithPast{peer.Desk{Node: node}, d.pastOf(node)},
+		Desk:            peer.Desk{Node: node},
 		Ready:           node.Ready,
 		Peers:           node,
 		Logger:          d.log,
@@ -255,7 +255,7 @@ func (d *daemon) newServer(node *peer.Node, times *web.Latencies) (*server.Serve
 
 func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latencies) (*web.View, error) {
 	c := web.Config{
-		Node:      nodeWithPast{node, d.pastOf(node)},
+		Node:      d.backendOf(node),
 		Request:   node.Request,
 		Members:   clusterStatus{node},
 		Server:    serverCounters{port, d.etcdPort.server},
@@ -263,7 +263,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		Latencies: times,
 		Process:   func() web.Process { return d.process(node) },
 		Ready:     readyCheck(node, d.writeCheck(node)),
-		CatchUp:   resume.CatchUp(node),
+		CatchUp:   backend.CatchUp(node.Backend()),
 		Live:      liveCheck(node, d.Fill),
 		Name:      d.Cluster,
 		ClusterID: node.Cluster,
@@ -287,7 +287,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		c.VerifyClient = d.tls.Verify
 	}
 	if d.WebEdit {
-		c.Writer = node
+		c.Writer = node.Backend()
 	}
 	return web.New(c)
 }

@@ -66,7 +66,7 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 		host = d.host()
 	}
 	s, err := etcd.New(etcd.Config{
-		Node:         node,
+		Node:         d.backendOf(node),
 		Logger:       d.log,
 		Addr:         d.addr,
 		URL:          scheme + net.JoinHostPort(host, boundPort(d.etcdPort.listener)),

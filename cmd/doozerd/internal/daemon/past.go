@@ -1,14 +1,15 @@
 package daemon
 
 import (
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/peer"
 )
 
-// pastOf returns the reader of the past of a node. The client port and the WebView share it, and so its limits.
-func (d *daemon) pastOf(node *peer.Node) withPast {
+// backendOf returns the node for the front ends. They share one reader of the past, and so its limits.
+func (d *daemon) backendOf(node *peer.Node) backend.Node {
 	if d.past == nil {
 		d.past = past.New(past.Config{
 			History:  past.InStore(node.Store(), node.EpochCluster),
@@ -19,20 +20,13 @@ func (d *daemon) pastOf(node *peer.Node) withPast {
 			MaxBytes: memory.Total(d.Memory).Past(),
 		})
 	}
-	return withPast{d.past}
+	return journalBackend{node.Backend(), d.past}
 }
 
-// withPast has the method that [past.Of] looks for.
-type withPast struct{ reader *past.Reader }
-
-func (w withPast) Past() *past.Reader { return w.reader }
-
-type deskWithPast struct {
-	peer.Desk
-	withPast
+// A journalBackend is a node whose past includes the journal of this host.
+type journalBackend struct {
+	backend.Node
+	reader *past.Reader
 }
 
-type nodeWithPast struct {
-	*peer.Node
-	withPast
-}
+func (b journalBackend) Past() *past.Reader { return b.reader }

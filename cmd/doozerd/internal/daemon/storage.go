@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/internal/recorder"
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/ctl/successor"
 	"github.com/ha/doozerd/internal/journal"
@@ -134,6 +135,8 @@ func (s *storage) noteProgress(read, size int64) {
 		s.log.Info("loading the journal", "file", string(s.Beside), "percent", 100*read/size, "bytes", read)
 	}
 }
+
+var _ backend.ReplayStorage = (*storage)(nil)
 
 func (s *storage) Progress() (read, size int64) { return s.read.Load(), s.size.Load() }
 

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 	"github.com/ha/doozerd/server/etcd"
@@ -91,7 +92,7 @@ func TestTimeOfLease(t *testing.T) {
 
 func TestSessionsOfOthersAreNoLeases(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, r *rig) {
-		r.node.OpenSession("NOTALEASE", 10e9, "", "", func(int64, error) {})
+		r.node.OpenSessionAs(nil, "NOTALEASE", ctl.Session{TTL: 10 * time.Second}, func(int64, error) {})
 		r.node.Apply(store.Transaction{{Op: store.Set, Path: etcdfile.Dir + "a", Guard: store.Clobber, Session: "NOTALEASE"}})
 		lease := r.lease()
 		all, err := r.client.Leases(t.Context())
@@ -100,7 +101,7 @@ func TestSessionsOfOthersAreNoLeases(t *testing.T) {
 		assert.Equal(t, lease, all.Leases[0].ID)
 		assert.Equal(t, int64(0), r.one("a").Lease)
 		r.put("a=1") // it is not bound to that session any more
-		r.node.EndSession("NOTALEASE", func(error) {})
+		r.node.EndSessionAs(nil, "NOTALEASE", func(error) {})
 		assert.Equal(t, "a=1", r.get("a"))
 	})
 }

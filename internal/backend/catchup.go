@@ -1,4 +1,4 @@
-package resume
+package backend
 
 import (
 	"context"
@@ -13,31 +13,19 @@ const pollInterval = 50 * time.Millisecond
 
 var errUnregistered = errors.New("the node is not registered")
 
-// Node is a member of a cluster. The methods are those of peer.Node.
-type Node interface {
-	ID() string
-	Store() *store.Store
-	Writable() bool
-	Barrier(ctx context.Context, done func(error)) error
-}
-
-// A requester is a node that can change its own files in /ctl through a voter.
-type requester interface{ Request(store.Mutation) }
-
 // CatchUp returns a function that returns nil when n has applied everything that was decided before its call.
 func CatchUp(n Node) func(context.Context) error {
 	return func(ctx context.Context) error {
-		r, ok := n.(requester)
-		if !ok || n.Writable() {
+		if n.Writable() || !n.Has(Requests) {
 			return barrier(ctx, n)
 		}
 		// An observer cannot propose a barrier, so it waits for a write of its own. The first change that it sees may
 		// stem from an earlier call. The second is guarded by the rev of the first, so it was proposed during this one.
 		path := "/ctl/node/" + n.ID() + "/hostname"
-		if err := rewrite(ctx, n.Store(), r, path); err != nil {
+		if err := rewrite(ctx, n, path); err != nil {
 			return err
 		}
-		return rewrite(ctx, n.Store(), r, path)
+		return rewrite(ctx, n, path)
 	}
 }
 
@@ -54,16 +42,19 @@ func barrier(ctx context.Context, n Node) error {
 	}
 }
 
-// rewrite sets a file to the value that it has, and returns when its rev has changed in s.
-func rewrite(ctx context.Context, s *store.Store, r requester, path string) error {
+// rewrite sets a file to the value that it has, and returns when its rev has changed here.
+func rewrite(ctx context.Context, n Node, path string) error {
+	s := n.Store()
 	body, rev, err := s.Snapshot().Get(path)
 	if err != nil || rev == store.Missing {
 		return errUnregistered
 	}
 	for now := rev; now == rev; now, _ = s.Snapshot().Stat(path) {
-		r.Request(store.Mutation{Op: store.Set, Path: path, Guard: rev, Body: body})
-		if err := pause(ctx, pollInterval); err != nil {
-			return err
+		n.Request(store.Mutation{Op: store.Set, Path: path, Guard: rev, Body: body})
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/store"
 )
@@ -101,7 +102,7 @@ func TestLaggingNodeRefusesOnlyWhatTheClusterLacks(t *testing.T) {
 				n := newLaggingNode(voter, 20)
 				n.decided[0] = set(hostname) // an earlier request, which proves nothing
 				n.cut(true)
-				c := NewChecker(n.store, CatchUp(n))
+				c := NewChecker(n.store, backend.CatchUp(backend.Of(n, nil)))
 				known, _ := start(c, 21)
 				unknown, _ := start(c, 50)
 				cancelled, cancel := start(c, 50)

@@ -56,7 +56,7 @@ type check struct {
 }
 
 // NewChecker returns a checker. If catchUp returns nil, s must have everything that was decided before the call: see
-// [CatchUp].
+// backend.CatchUp.
 func NewChecker(s *store.Store, catchUp func(context.Context) error) *Checker {
 	return NewCheckerOf(func() int64 { return s.Snapshot().Rev() }, catchUp)
 }
