@@ -45,11 +45,14 @@ func sent(e *Engine, kind Kind) []Message {
 	return found
 }
 
-// sentDuring lets time pass, and returns the messages of this kind that e sends.
-func sentDuring(e *Engine, from, to time.Duration, kind Kind) []Message {
+// sentDuring lets time pass, and returns the messages of this kind that e sends. Some voters answer heartbeats.
+func sentDuring(e *Engine, from, to time.Duration, kind Kind, answering ...string) []Message {
 	var found []Message
 	for now := from; now <= to; now += 10 * time.Millisecond {
 		e.Tick(now)
+		for _, id := range answering {
+			answerFrom(e, id)
+		}
 		found = append(found, sent(e, kind)...)
 	}
 	return found

@@ -191,7 +191,7 @@ func TestNoMessagesAfterEscape(t *testing.T) {
 	e.Step(Message{Kind: Status, From: "b", To: "a", Sent: 1, Applied: 1000})
 	e.Step(Message{Kind: TakeSnapshot, From: "b", To: "a", Applied: 1000})
 	assert.Equal(t, nil, e.Propose(1, []byte("x")))
-	sentDuring(e.Engine, 0, 5*delay, Prepare)
+	sentDuring(e.Engine, 0, 5*delay, Prepare, "c")
 	assert.T(t, e.ownerWatchOf("b").revocation != nil)
 	e.Escape()
 	ready := e.Ready()

@@ -31,10 +31,22 @@ func (e *Engine) checkOwners() {
 			e.continueRevocation(w)
 		}
 		mayStart := w.revocation == nil && e.now >= w.retryAt
-		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) && !e.isCongested(inst.voters) {
+		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) && e.hearsMajority(inst.voters) {
 			e.revoke(w, inst)
 		}
 	}
+}
+
+// hearsMajority reports whether a majority of the voters answers us. Without one, our revocation cannot succeed. Its
+// Prepare would only take instances away from owners that the other voters hear, and delay their revocations.
+func (e *Engine) hearsMajority(voters *voterSet) bool {
+	answering := 0
+	for _, v := range voters.ids {
+		if p := e.peer(v); p == nil || !e.timedOut(p) {
+			answering++
+		}
+	}
+	return answering >= voters.quorum()
 }
 
 // firstUndecided returns the first undecided instance of w's owner, or nil if the window has none. It restarts the

@@ -12,11 +12,11 @@ import (
 func TestPrepareIsResentToVotersThatDidNotAnswer(t *testing.T) {
 	e := newEngine(t, "a", "b", "c", "d", "e")
 	e.require(1) // owned by b
-	assert.Equal(t, 4, len(sentDuring(e, 0, delay+delay/2, Prepare)))
+	assert.Equal(t, 4, len(sentDuring(e, 0, 2*delay+delay/2, Prepare, "c", "d")))
 	r := e.ownerWatchOf("b").revocation
 	e.Step(Message{Kind: Promise, From: "c", To: "a", Owner: "b", Range: r.span(), Ballot: r.ballot})
 	var to []string
-	for _, m := range sentDuring(e, delay+delay/2, 2*delay+delay/2, Prepare) {
+	for _, m := range sentDuring(e, 2*delay+delay/2, 3*delay+delay/2, Prepare, "c", "d") {
 		assert.Equal(t, r.span(), m.Range)
 		to = append(to, m.To)
 	}
@@ -47,7 +47,9 @@ func TestRejectedRevocationBacksOff(t *testing.T) {
 	now := time.Duration(0)
 	for ballot := uint64(0); len(pauses) < 6; {
 		now += 10 * time.Millisecond
+		assert.T(t, now < time.Minute, pauses)
 		e.Tick(now)
+		answerFrom(e, "c")
 		for _, m := range sent(e, Prepare) {
 			if m.Owner == "b" && m.Ballot > ballot {
 				ballot = m.Ballot
@@ -63,7 +65,7 @@ func TestRejectedRevocationBacksOff(t *testing.T) {
 func TestPrepareAtLowerBallotDoesNotStopRevocation(t *testing.T) {
 	e := newEngine(t)
 	e.require(1)
-	sentDuring(e, 0, 2*delay, Prepare)
+	sentDuring(e, 0, 2*delay, Prepare, "c")
 	revocation := e.ownerWatchOf("b").revocation
 	assert.T(t, revocation != nil)
 	e.Step(Message{Kind: Prepare, From: "c", To: "a", Owner: "b", Range: one(1), Ballot: revocation.ballot - 1})
@@ -77,7 +79,7 @@ func TestRevocationEndsWhereVotersChange(t *testing.T) {
 	e.Applied(1, []string{"a", "aa", "b"}) // from 17 on, which b owns before and after the change
 	e.require(17)
 	spans := map[Range]bool{}
-	for _, m := range sentDuring(e, 0, 2*delay, Prepare) {
+	for _, m := range sentDuring(e, 0, 2*delay, Prepare, "c", "aa") {
 		if m.Owner == "b" {
 			spans[m.Range] = true
 		}
@@ -90,7 +92,7 @@ func TestRevocationEndsWhereVotersChange(t *testing.T) {
 func TestPromiseForEarlierRevocationIsIgnored(t *testing.T) {
 	e := newEngine(t)
 	assert.Equal(t, nil, e.Propose(1, nil))
-	prepares := sentDuring(e, delay, 3*delay, Prepare)
+	prepares := sentDuring(e, delay, 3*delay, Prepare, "b")
 	assert.T(t, len(prepares) > 0)
 	m := Message{Kind: Promise, From: "b", To: "a", Owner: prepares[0].Owner, Range: prepares[0].Range, Ballot: prepares[0].Ballot}
 	m.Range.Lo, m.Range.Hi = m.Range.Hi+2, m.Range.Hi+3
@@ -156,7 +158,7 @@ func TestSuggestingOwnerIsNotRevokedAhead(t *testing.T) {
 		if suggesting {
 			e.peer("c").suggestedAt = 1
 		}
-		prepared := slices.DeleteFunc(sentDuring(e, delay/2, 2*delay, Prepare), func(m Message) bool { return m.Owner != "c" })
+		prepared := slices.DeleteFunc(sentDuring(e, delay/2, 2*delay, Prepare, "b"), func(m Message) bool { return m.Owner != "c" })
 		assert.Equal(t, suggesting, prepared[0].Range.Hi <= 4, prepared[0])
 	}
 }
@@ -216,8 +218,18 @@ func TestVoterThatSaysNothingIsRevokedSoon(t *testing.T) {
 				e.Step(Message{Kind: Skip, From: "c", To: "a", Skip: Range{5, 6}})
 			}
 			e.Tick(now)
+			e.Step(Message{Kind: Status, From: "b", To: "a", Sent: e.now, Echo: e.now - row.trip})
 		}
 		took := now - began
 		assert.T(t, took >= row.revoked && took < row.revoked+5*time.Millisecond, row.what, took)
 	}
+}
+
+// A voter that reaches only one other voter would take instances away from the owners that this one hears.
+func TestVoterWithoutMajorityRevokesNobody(t *testing.T) {
+	e := newEngine(t, "a", "b", "c", "d", "e")
+	sentDuring(e, 0, 2*time.Second, Prepare, "b")
+	e.require(5)
+	assert.Equal(t, 0, len(sentDuring(e, 2*time.Second, 4*time.Second, Prepare, "b")))
+	assert.NotEqual(t, 0, len(sentDuring(e, 4*time.Second, 4*time.Second+delay, Prepare, "b", "c")))
 }

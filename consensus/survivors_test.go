@@ -107,10 +107,18 @@ func survive(t *testing.T, seed uint64) (saved int) {
 	ofA, okA := a.Votes(d.LastApplied())
 	ofD, okD := d.Votes(a.LastApplied())
 	assert.T(t, okA && okD)
-	a.Adopt(ofD)
-	d.Adopt(ofA)
+	votesFor := map[string][]Message{"a": ofD, "d": ofA}
+	newest := max(a.LastApplied(), d.LastApplied())
 	for _, id := range survivors {
 		before := engines[id].LastApplied()
+		engines[id].Adopt(votesFor[id])
+		for engines[id].LastApplied() < newest { // the votes of the other survivor may be beyond the window
+			for _, decision := range engines[id].Ready().Decisions {
+				logs[id][decision.Instance] = decision.Batch.String()
+				engines[id].Applied(decision.Instance, ids)
+			}
+			engines[id].Adopt(votesFor[id])
+		}
 		engines[id].Escape()
 		for _, decision := range engines[id].Ready().Decisions {
 			logs[id][decision.Instance] = decision.Batch.String()

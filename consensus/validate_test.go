@@ -47,7 +47,7 @@ func newRevokingEngine(t *testing.T) *Engine {
 	t.Helper()
 	e := newEngine(t)
 	e.require(1) // owned by b
-	assert.T(t, len(sentDuring(e, 0, 2*delay, Prepare)) > 0)
+	assert.T(t, len(sentDuring(e, 0, 2*delay, Prepare, "c")) > 0)
 	return e
 }
 
@@ -63,6 +63,7 @@ func TestRejectAtMaxBallotLeavesUsableBallots(t *testing.T) {
 	e := newRevokingEngine(t)
 	for now := 2 * delay; now < time.Minute; now += delay / 4 {
 		e.Tick(now)
+		answerFrom(e, "c")
 		for _, m := range sent(e, Prepare) {
 			assert.T(t, e.current().ownsBallot("a", m.Ballot), m)
 			e.Step(Message{Kind: Reject, From: "b", To: "a", Owner: m.Owner, Range: m.Range, Ballot: maxBallot})

@@ -15,7 +15,7 @@ func TestRevocationProposesTheVoteOfTheHighestBallot(t *testing.T) {
 		e := newEngine(t, "a", "b", "c", "d", "e")
 		e.Step(Message{Kind: Prepare, From: "c", To: "a", Owner: "b", Range: one(1), Ballot: revoked.Ballot})
 		e.require(1)
-		sentDuring(e, 0, 10*delay, Prepare)
+		sentDuring(e, 0, 10*delay, Prepare, "c", "d")
 		r := e.ownerWatchOf("b").revocation
 		assert.T(t, r.ballot > revoked.Ballot, r.ballot)
 		for k, from := range []string{"c", "d"} {

@@ -52,6 +52,7 @@ var mutations = []mutation{
 	drill("surge", "a rejected voter waits before it revokes again", in("consensus", "Engine.backOff", skip("w.retryAt = max(w.retryAt, e.now+jitter(e.cfg.Rand, w.pause))"))),
 	drill("deaf", "a voter counts as heard when it has heard us", in("consensus", "Engine.onStatus", replace("p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)", "$; p.lastAck = e.now"))),
 	one("an instance that blocks is revoked even if its owner is heard", in("consensus", "Engine.revocationDue", replace("stalled || overdue || early", "silent && ($)"))),
+	one("a voter without a majority revokes nobody", in("consensus", "Engine.checkOwners", always("e.hearsMajority(inst.voters)"))),
 	one("promises above a snapshot stay", in("consensus", "Engine.restart", never("kept.number == i"))),
 	one("a batch that a snapshot jumped over is not proposed again", in("consensus", "Engine.failCovered", replace("e.fail(s, ErrUnknown)", "e.proposer.toRepropose = append(e.proposer.toRepropose, s)"))),
 	drill("majority-lost", "an escape adopts what the survivor accepted", in("consensus", "acceptor.adopted", replace("a.batch", "Batch{}"))),
