@@ -10,13 +10,15 @@ ROUNDS    ?= 1000
 CHAOS     ?= 30m
 PATIENCE  ?= 45m
 JOBS      ?= 3
+COUNT     ?= 100
+LOAD      ?= 4
 VERSION   := $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' internal/version/version.go)
 COMMIT    ?= $(shell test -e .git && git describe --always --abbrev=12 --dirty=.dirty --exclude='*' 2>/dev/null)
 STAMP      = -X github.com/ha/doozerd/internal/version.stamped=$(COMMIT)
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 PAGES     := doc/doozer.1 doc/doozerd.1
 
-.PHONY: help build run quick test race sim mutation-test fuzz bench bench-node bench-cost screenshots figures chaos soak powercuts comebacks histories differential lint proto check dist clean deps
+.PHONY: help build run quick test test-slow stress race sim mutation-test fuzz bench screenshots figures chaos soak powercuts comebacks histories differential lint proto check dist clean deps
 
 help: ## list what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 15
@@ -30,42 +32,47 @@ run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 12
 
 # The tests of these run programs. go test does not know of which files those are made, so nothing comes from its cache (-count=1).
 # All other tests run again only if something has changed that they depend on. The longest come first.
-PROGRAMS = ./internal/test/e2e/... ./internal/test/compare/... ./cmd/doozer ./cmd/doozerd ./internal/packages ./internal/test/sim/mutate
+PROGRAMS = ./internal/test/e2e/... ./internal/test/compare/faultrun ./cmd/doozer ./cmd/doozerd
+
+# The tests of these build more than the two programs: earlier releases, packages for other systems, mutations, or etcd.
+BUILDERS  = ./internal/test/e2e/cluster/upgrade ./internal/packages ./internal/test/sim/mutate
+MIGRATION = ./internal/test/compare/migration
+
+# The packages $1, without the packages $2.
+without = $$($(GO) list $1 | grep -vxF "$$($(GO) list $2)")
+
+# lint has the checks of go vet, which go test would repeat for each package.
+TEST = $(GO) test -vet=off -timeout $(PATIENCE)
 
 quick: ## the tests for every day: only Go is needed, and about two minutes
 	@MAKE="$(MAKE)" .ci/side-by-side 2 quick-packages quick-programs
 
 .PHONY: quick-packages quick-programs
 quick-packages quick-programs: export TEST_GO_ONLY = 1
-quick-packages quick-programs: export GOWORK = off
 quick-packages: compile-quick # package peer mostly waits, so it starts first
-	@$(GO) test -p 3 -short -vet=off -timeout $(PATIENCE) ./peer $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
+	@$(TEST) -p 3 -short ./peer ./internal/test/compare/etcdclient $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
 		grep -vE '/(cmd/doozerd?|internal/packages|internal/test/sim/mutate|internal/test/e2e(/cluster.*)?)$$')
 
 quick-programs: compile-quick
-	@$(GO) test -p 1 -short -count=1 -vet=off -timeout $(PATIENCE) ./cmd/doozer ./cmd/doozerd
-	@$(GO) test -short -count=1 -vet=off -timeout $(PATIENCE) -run '^Test(Conformance|Smoke|Imports|Manual.*|PagesNamedByReleases)$$' ./internal/test/e2e
+	@$(TEST) -p 1 -short -count=1 ./cmd/doozer ./cmd/doozerd
+	@$(TEST) -short -count=1 -run '^Test(Conformance|Smoke|Imports.*|Manual.*|PagesNamedByReleases)$$' ./internal/test/e2e
 
-# Packages that start goroutines are tested with the race detector, all others without. Tests of whole programs take several
-# times as long with the detector, so only some tests of doozerd run with it; make race runs all.
-# lint has the checks of go vet, which go test would repeat for each package (-vet=off).
-CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/sys/logbuf ./cmd/internal/recorder ./peer/link ./server ./web
-
-# Most tests of package peer use no goroutines. The others are in these files.
-NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')
-
-# In these tests of doozerd, many clients work at once, or files are replaced while a node serves.
-RACED = HostileClients|Counter|OneWinner|EachWriteGetsItsOwnRev|NopThenGet|WalkThenWaitMissesNothing|Stopping|CertificateIsReplaced
+test: ## install what tests need, then run the linter and the tests of every feature, JOBS (3) stages at a time
+	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages lint proto-fresh AFTER=deps
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
-STAGES = test-programs test-packages test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential lint proto-fresh
+SLOW = test-builders test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds
 
-test: ## install what tests need, then run every check and test, JOBS (3) stages at a time
-	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(STAGES) AFTER=deps
+test-slow: ## the slow suites: upgrades, packages, mutations, the race detector, SEEDS (300) simulated clusters, a real etcd
+	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(SLOW) AFTER=deps
 	@echo "$(if $(ETCD_SUITES),The etcd suites $(ETCD_SUITES) have passed.,NOT RUN: the etcd suites, which are not in this repository. ETCD_SUITES=PROGRAM adds them.)"
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-concurrency test-nodes test-etcd-suites test-differential
-PLAIN = compile lint proto-fresh test-programs test-packages test-etcd-suites test-differential compile-quick quick-packages quick-programs
+stress: ## repeat the tests RUN (all) of the packages PKG, COUNT (100) times, beside LOAD (4) busy processes
+	@.ci/under-load $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
+
+.PHONY: compile compile-race compile-quick test-programs test-packages test-builders test-seeds test-concurrency test-nodes test-etcd-suites test-differential
+STAGES = lint proto-fresh test-programs test-packages test-builders test-seeds test-etcd-suites test-differential
+PLAIN  = compile $(STAGES) compile-quick quick-packages quick-programs stress
 RACING = compile-race test-concurrency test-nodes
 
 # One program runs all targets that inject faults.
@@ -73,15 +80,15 @@ FAULTS   = chaos soak powercuts comebacks outages histories
 FAULTRUN = $(GO) run ./internal/test/compare/faultrun
 
 # The comparisons with other servers are a module of their own. Its go.work names both modules.
-compile lint test-programs test-packages test-differential $(RACING) race figures $(FAULTS) differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
+$(filter-out proto-fresh test-etcd-suites,$(PLAIN)) $(RACING) race figures $(FAULTS) differential: export GOWORK = $(CURDIR)/internal/test/compare/go.work
 
-# As the programs are built, so that nothing is compiled twice.
+# As the programs are built, so that nothing is compiled twice. Without data for debuggers, compiling takes a tenth less.
 $(PLAIN): export CGO_ENABLED = 0
 $(RACING): export CGO_ENABLED = 1
-$(PLAIN) $(RACING): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+$(PLAIN) $(RACING): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 # Two go commands that run at the same time both compile what is not in the cache yet. So what stages share is compiled first.
-lint proto-fresh test-programs test-packages test-etcd-suites test-differential: compile $(AFTER)
+$(STAGES): compile $(AFTER)
 test-concurrency test-nodes: compile-race
 test-concurrency: compile
 
@@ -94,32 +101,44 @@ compile-race: $(AFTER) # it needs gcc
 compile-quick:
 	@$(GO) list -export ./cmd/... >/dev/null
 
-test-programs: # test-differential has the tests that need etcd
-	$(GO) test -p 3 -count=1 -vet=off -timeout $(PATIENCE) $$($(GO) list $(PROGRAMS) | grep -vxF "$$($(GO) list $(MIGRATION))")
+test-programs:
+	$(TEST) -p 3 -count=1 $(call without,$(PROGRAMS),$(BUILDERS))
 
-test-packages: export SIM_SEEDS = $(SEEDS)
-test-packages: # the detector replaces the system calls that the first tests are about
-	$(GO) test -vet=off -timeout $(PATIENCE) -run 'Descriptor|DirectWrite' ./client ./server
-	$(GO) test -p 2 -vet=off -timeout $(PATIENCE) $$($(GO) list work | grep -vxF "$$($(GO) list $(CONCURRENT) $(PROGRAMS))")
+test-packages:
+	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION))
+
+test-builders:
+	$(TEST) -p 3 -count=1 $(BUILDERS)
+
+test-seeds: # test-packages has the first 90
+	SIM_SEEDS=$(SEEDS) $(TEST) -run '^TestSeeds$$' ./internal/test/sim
+
+# These packages start goroutines. Tests of whole programs take several times as long with the race detector, so only some tests
+# of doozerd run with it; make race runs all.
+CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/sys/logbuf ./cmd/internal/recorder ./peer/link ./server ./web
+
+# Most tests of package peer use no goroutines. The others are in these files.
+NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')
+
+# In these tests of doozerd, many clients work at once, or files are replaced while a node serves.
+RACED = HostileClients|Counter|OneWinner|EachWriteGetsItsOwnRev|NopThenGet|WalkThenWaitMissesNothing|Stopping|CertificateIsReplaced
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).
 test-concurrency:
-	CGO_ENABLED=0 E2E_RACE=1 $(GO) test -count=1 -vet=off -timeout $(PATIENCE) -short -run '^Test($(RACED))$$' ./internal/test/e2e # only doozerd has the detector
-	$(GO) test -p 2 -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short $(CONCURRENT)
+	CGO_ENABLED=0 E2E_RACE=1 $(TEST) -count=1 -short -run '^Test($(RACED))$$' ./internal/test/e2e # only doozerd has the detector
+	$(TEST) -p 2 -cpu 1 -parallel 8 -race -short $(CONCURRENT)
 
 test-nodes: # with the detector, too. These tests mostly wait
-	$(GO) test -cpu 1 -parallel 8 -vet=off -timeout $(PATIENCE) -race -short -run '^($(NODES))$$' ./peer
-	$(GO) test -vet=off -timeout $(PATIENCE) -race -run Concurrent ./store # the detector finds nothing in the others
+	$(TEST) -cpu 1 -parallel 8 -race -short -run '^($(NODES))$$' ./peer
+	$(TEST) -race -run Concurrent ./store # the detector finds nothing in the others
 
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
 
-MIGRATION = ./internal/test/compare/migration
-
 test-differential: # what needs a real etcd. make differential sends more requests
 	@GO=$(GO) .ci/etcd bin/etcd etcd || exec .ci/missing $@ "etcd, which is built from its Go module"; \
 	export PATH="$(CURDIR)/bin/etcd:$$PATH"; $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000 && \
-	$(GO) test -count=1 -vet=off -timeout $(PATIENCE) $(MIGRATION)
+	$(TEST) -count=1 $(MIGRATION)
 
 race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work
@@ -138,13 +157,7 @@ fuzz: ## run every fuzz target for FUZZTIME (1m) each
 		done; \
 	done
 
-bench: bench-node figures bench-cost ## measure a node, then clusters beside etcd and NATS; BENCHOUT=doc/dev/performance.md keeps the results
-
-bench-node: ## measure only a node, as ratios; ONLY=walks selects parts
-	$(GO) run ./internal/test/e2e/bench -o $(BENCHOUT) -only "$(ONLY)"
-
-bench-cost: build ## count allocations, context switches and system calls for each write; needs an idle machine
-	$(GO) test -count=1 -run '^$$' -bench CostOfAWrite -benchtime 1x ./internal/test/e2e/cluster
+bench: figures ## the same as make figures
 
 screenshots: deps ## take the pictures of the WebView in doc/screenshots
 	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
@@ -152,19 +165,19 @@ screenshots: deps ## take the pictures of the WebView in doc/screenshots
 # These run in a network of their own, where Go cannot download the modules of the programs.
 figures $(FAULTS) differential: build
 
-# Figures say in a line which server is missing, and do the rest.
-figures: $(if $(BASELINE),baseline) ## measure only clusters, also beside etcd, NATS and BASELINE=COMMIT (30 minutes); ONLY=keys,outages selects parts
-	@for server in etcd nats; do GO=$(GO) .ci/$$server bin/$$server >/dev/null 2>&1 || true; done
-	@PATH="$(CURDIR)/bin/etcd:$(CURDIR)/bin/nats:$$PATH" $(GO) run ./internal/test/compare/figures -o $(BENCHOUT) -only "$(ONLY)" \
+# Without etcd, the figures say so in a line, and do the rest.
+figures: $(if $(BASELINE),baseline) ## measure clusters beside etcd and BASELINE=COMMIT; ONLY=keys,outages selects parts; BENCHOUT=doc/dev/performance.md keeps the results
+	@GO=$(GO) .ci/etcd bin/etcd >/dev/null 2>&1 || true
+	@PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/figures -o $(BENCHOUT) -only "$(ONLY)" \
 		$(if $(BASELINE),-baseline bin/baseline)
 
 # The servers that figures compare with.
-.PHONY: etcd nats baseline
+.PHONY: etcd baseline
 baseline:
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $(BASELINE) | tar -x -C "$$dir"; \
 	GOWORK=off CGO_ENABLED=0 $(GO) -C "$$dir" build -trimpath -o "$(CURDIR)/bin/baseline/" ./cmd/...
 
-etcd nats:
+etcd:
 	@GO=$(GO) .ci/$@ bin/$@
 
 chaos: ## mix faults and the actions of an operator at random clusters for CHAOS (30m); SEED=s repeats a run; OPTIONS=-h lists more
@@ -227,10 +240,10 @@ proto-fresh:
 	done
 
 .PHONY: upgrades
-upgrades: ## upgrade a cluster from every earlier release, and back; make test leaves out one of them
+upgrades: ## upgrade a cluster from every earlier release, and back; make test-slow leaves out one of them
 	$(GO) test -count=1 -timeout $(PATIENCE) -tags allreleases ./internal/test/e2e/cluster/upgrade
 
-check: test race mutation-test fuzz upgrades ## all that is worth running before a release
+check: test test-slow race mutation-test fuzz upgrades ## all that is worth running before a release
 
 dist: ## build release archives and Debian packages into dist/
 	@rm -rf dist; set -e; for p in $(PLATFORMS); do \

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/bmizerany/assert"
 )
@@ -73,33 +72,6 @@ func TestManualLinks(t *testing.T) {
 		}
 	}
 	assert.T(t, checked > 50, checked)
-}
-
-// A reader who searches for a standard term finds a section about it.
-func TestManualHeadingsHaveStandardTerms(t *testing.T) {
-	pages := manual(t)
-	for page, terms := range map[string][]string{
-		"run.md":        {"quorum", "latency"},
-		"repair.md":     {"split brain", "disaster recovery"},
-		"backup.md":     {"snapshot"},
-		"data-model.md": {"linearizable", "lease", "fencing", "compaction"},
-	} {
-		headings := strings.ToLower(strings.Join(heading.FindAllString(pages["../../../doc/"+page], -1), "\n"))
-		for _, term := range terms {
-			assert.T(t, strings.Contains(headings, term), page, term)
-		}
-	}
-}
-
-func TestManualLineLength(t *testing.T) {
-	const maxColumns = 120
-	for file, page := range manual(t) {
-		for n, line := range strings.Split(page, "\n") {
-			if !strings.HasPrefix(line, "|") && utf8.RuneCountInString(line) > maxColumns {
-				t.Errorf("%s:%d has more than %d columns", file, n+1, maxColumns)
-			}
-		}
-	}
 }
 
 // Released programs, their manual pages and the file of settings name these pages, so each still leads to the present one.

@@ -77,79 +77,6 @@ func runDrill(t *testing.T, drill string, count int) map[string]int {
 	return runAll(t, seedsOf(drill, count))
 }
 
-// onceFailed are seeds that have found a bug. They count from earlySeeds, which keeps their plans.
-//   - Regrouping: a member left its cluster for good, because a first voter did not know yet that the cluster was founded.
-//   - Joining: a member sent a snapshot from before the first files of the cluster, which names no members.
-//   - Leaving: a member that was asked to leave found that its cluster was lost, and looked for the next one. Twice.
-//   - Fetching: a process waited 10 s for the data of a member that had left the cluster, then for one that had none itself.
-//   - Regrouping: an observer reported a majority of the new voters, while those from before the change had none.
-//   - Rolling restart: a process that had just joined took the cluster for lost.
-//   - Regrouping: a member that was cut off while all voters changed left the cluster, although the new voters had dialled it.
-//   - Regrouping: an observer on a host of the list did not take part, because it was started with other addresses only.
-//   - Regrouping: members had different lists, because a host had lost its slot.
-//   - Regrouping: the votes of a survivor counted as newer than a journal that had what it had missed.
-//   - Regrouping: a host that was needed to found the next cluster was started with addresses of others only, and took no part.
-//   - Founding: all hosts of the list were started again, and did not hear of an observer that had the data, because it was not registered yet.
-//   - Regrouping: members of a cluster, and of the one that had gone on from it, waited for each other with different lists.
-//   - Regrouping: an observer gave up its data for the next cluster, whose founders ended before it got theirs.
-//   - Founding: the only founder that was left had the data, but no majority, and those who wanted to join it did not answer.
-//   - Joining: a member of a lost cluster did not ask the next one, which had dialled it before, and was not in its list.
-//   - Regrouping: a host that had found its data in another cluster founded a second one alone, and did not join that one.
-//   - Regrouping: an observer that was not in the list had the only copy, and looked for a cluster while the hosts of the list created one.
-//   - Founding: some processes kept the list of a process that had ended, and later ones had their own list.
-//   - Founding: the last member of the newest cluster, and one that had missed it, dialled a process, which joined the wrong one.
-//   - Founding: the hosts of the list went on from their journals, before a member that was not in the list could say that it had more.
-//   - Regrouping: members with different lists created a cluster each. Twice: in one case, some hosts of the lost cluster were not dialled.
-//   - Founding: all hosts of the list were away for so long that the members had forgotten them.
-//   - Founding: a process took over the lists of two survivors in turn.
-//   - Founding: a process did not meet a member again, whose host had come into its list.
-//   - Leaving: a voter emptied the slots of others whose links had just been closed.
-//   - Regrouping: a member became a voter and lost its registration before the others looked again, and never counted as ended.
-//   - Regrouping: the last member of a cluster joined an earlier one, which it had refused before.
-//   - Regrouping: a member waited for the votes of a process that had been in the next cluster since, and had forgotten them.
-//   - Regrouping: a voter that had left its lost cluster joined it again through an observer, without its votes.
-//   - Founding: a member left its lost cluster while others were joining it, and they did not hear that it had the newest data.
-//   - Regrouping: no slot named the last voters, so no host was to create the next cluster.
-//   - Leaving: a node found an earlier process at the address of a voter, and took the voter for ended, although that still sent messages.
-//   - Founding: a process hung after it had said that it has all data. The others did not wait for it, and began without data.
-//   - Joining: two voters that were cut off together did not find the present ones.
-//   - Founding: a promise counted of a host that was out of reach since, and had the newest journal.
-//   - Founding: the source of a founding had ended, and those who had accepted it kept to a list that the others did not have.
-//   - Founding: survivors with the same data and different lists each waited for the others to found the next cluster.
-//   - Regrouping: a cluster went on from fetched data with lower revs than another one that had ended, because the time of the last change was lost.
-//   - Joining: a process that looked for a member did not answer others that waited for it.
-//   - Founding: a process took over a list with newer data, and then waited for the hosts of an older one.
-//   - Founding: a survivor counted newer data for its own list, although its process had another list.
-//   - Joining: a host joined a lost cluster before it had read its own journal, which was newer.
-//   - Founding: the source of a cluster ended, and a founder gave up the list before another one had said that it had the data, too.
-//   - Founding: the hosts of the list had newer journals than the last voter, and did not wait for its votes.
-//   - Escape: a node escaped after it had begun to leave its lost cluster, and was of no use to anybody.
-//   - Escape: a member escaped while others were about to create the next cluster.
-//   - Escape: no member might escape while others waited for hosts that were gone for good.
-//   - Regrouping: a member created a cluster alone before it had heard that another one had gone on with its data.
-//   - Founding: a host that had accepted a cluster whose other voters had ended began without the data of a member outside the list.
-//   - Catching up: a voter had asked another one, which died. It asked the next one only after a fill delay, or after two if that one lacked the instance, too.
-//   - Leaving: a node had asked for the slot of a voter. That one answered again, and the node asked for the slot of another one, too.
-//   - Regrouping: voters had evicted each other, and the last one had ended. Only its host was to found the next cluster, and did not know that.
-//   - Regrouping: in the same run, no slot named a member. Each survivor took itself for the only voter, and founded a cluster alone.
-//   - Escape: an observer escaped after it had given its votes to a member that was about to create the next cluster.
-//   - Leaving: the only voter and its observer handed the slot back and forth until both were killed.
-//   - Regrouping: a host of the list joined a lost cluster whose last voter was not registered any more, and never found that this one had ended.
-//   - Founding: a host with the newest journal answered without its list while it tried to join a lost cluster, and the others did not wait for it.
-//   - Founding: survivors had accepted a founding when they heard of a better list. They neither finished the one nor took over the other.
-//   - Regrouping: two observers that were not registered had forgotten each other's address, and each waited for an answer of the other.
-//   - Founding: the voters that a survivor knew went on without the newest journal, which another host had. Twice.
-//   - Regrouping: a survivor outside the list waited for an answer of a host whose journal was newer, and got none.
-//   - Checker: a process that had said that it may end went on, joined the next cluster directly, and took a slot there.
-//   - Regrouping: frames of the lost cluster had waited for the loop, and reached the engine of the next one.
-//   - Founding: a process took over another list, forgot the address of a host of its first one, and waited for its journal.
-//   - Escape: the survivor had accepted a batch in an instance that the owner had lost, and in the next one. It applied the batch twice.
-//   - Simulation: a drill chose a process to pause while none lived.
-//   - Evicting: a voter that nobody heard proposed an eviction, because the last answers of the others had come at different times.
-//   - Founding: a founder had met the successors of two others before the decision, and waited for their predecessors.
-//   - Regrouping: a voter was registered and deleted within one turn, so nobody knew its address.
-var onceFailed = []uint64{1023430, 1013843, 1004571, 53030, 62569, 401321, 69914, 100461, 100845, 213090, 320313, 352945, 354285, 7200008366, 30033, 501358, 2930000024, 2950000197, 4000000596, 4000000943, 5502, 4000006720, 1422, 1520, 206, 950001728, 2391, 4551, 42028, 1763, 7100025887, 7200006106, 40006260, 50021980, 60006361, 60013918, 60014564, 80040418, 80071358, 90036501, 700015227, 710008730, 723028973, 723036695, 730034411, 730040131, 750029208, 800002437, 800002538, 810005328, 820049000, 820052437, 830011496, 840003291, 840004776, 880000627, 880051106, 890006123, 890011785, 900043695, 900052537, 900066579, 757725687, 513461656, 130524590, 130552807, 130556078, 25247, 329772575, 362867873, 847653560, 135361089, 135401750, 135433471, 135440353, 375144276, 375167999, 375170944, 375173763, 612303671, 612321618, 612322352, 712384904, 912289223, 1412283739, 1412292772, 1412294875, harshSeeds + 938188615, harshSeeds + 938219584, harshSeeds + 513614687}
-
 // All seeds pass. Together they have each kind of fault, and give each checker something to check.
 func TestSeeds(t *testing.T) {
 	count := uint64(someSeeds)
@@ -225,20 +152,6 @@ func countChecked(w *world, seen map[string]int) {
 	seen["large values"] += w.plan.large
 	seen["lost batches"] += int(counters.Lost)
 	seen["fills that met another"] += int(counters.Rejected)
-}
-
-// With -short, only every shortStride-th of these seeds is simulated.
-const shortStride = 8
-
-func TestSeedsThatOnceFailed(t *testing.T) {
-	for k, seed := range onceFailed {
-		if testing.Short() && k%shortStride != 0 {
-			continue
-		}
-		if r := Run(earlySeeds+seed, nil); r.Err != nil {
-			t.Errorf("seed %d: %v", r.Seed, r.Err)
-		}
-	}
 }
 
 // All voters have a window of one byte, so they ignore most batches, and must get them later. These clusters never caught

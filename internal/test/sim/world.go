@@ -119,7 +119,7 @@ func (w *world) simulate() (result Result) {
 	return result
 }
 
-// earlySeeds is the first seed of a series that keeps the plans with which the oldest saved seeds have found their bugs.
+// earlySeeds is the first seed of a series with the plans from before level 3.
 // Seed earlySeeds+n lacks the last topics of seed n, so its cluster mostly begins at level 1.
 const earlySeeds = 2 * harshSeeds
 

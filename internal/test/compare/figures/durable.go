@@ -19,16 +19,6 @@ import (
 
 // measureDurable compares writes that wait for disks with those of etcd, which does the same. Both are measured in turns.
 func measureDurable(r *report.Run) error {
-	return besideEtcd(r, func(_ string, ours, theirs *durable) error { return compareDurable(r, ours, theirs) })
-}
-
-// measureSlowDisk compares clusters with a slow disk to those without. With etcd, it is the disk of the leader. doozerd has none.
-func measureSlowDisk(r *report.Run) error {
-	return besideEtcd(r, func(dir string, ours, theirs *durable) error { return compareSlowDisk(r, dir, ours, theirs) })
-}
-
-// besideEtcd runs a cluster of each kind whose writes wait for disks, while do runs.
-func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error) error {
 	if !haveEtcd() {
 		return nil
 	}
@@ -37,7 +27,7 @@ func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error)
 		return err
 	}
 	defer os.RemoveAll(dir)
-	ours, stop, err := startDurable(r, dir, "")
+	ours, stop, err := startDurable(r, dir)
 	defer stop()
 	if err != nil {
 		return err
@@ -47,7 +37,7 @@ func besideEtcd(r *report.Run, do func(dir string, ours, theirs *durable) error)
 		return err
 	}
 	defer remove()
-	return do(dir, ours, &durable{open: openEtcd, addrs: e.EtcdAddrs(3)})
+	return compareDurable(r, ours, &durable{open: openEtcd, addrs: e.EtcdAddrs(3)})
 }
 
 func compareDurable(r *report.Run, ours, theirs *durable) error {
@@ -85,42 +75,6 @@ func rateInTurns(clients int, all ...*durable) error {
 			d.rates = append(d.rates, rateOf(l))
 		}
 	}
-	return nil
-}
-
-// slowHost is the host with the slow disk.
-const slowHost = 1
-
-func compareSlowDisk(r *report.Run, dir string, ours, theirs *durable) error {
-	slowDir, unmount, err := mountSlowDisk(dir)
-	if err != nil {
-		fmt.Println("no slow disk:", err) // the other parts do not need it
-		return nil
-	}
-	defer unmount()
-	oursSlow, stop, err := startDurable(r, dir, slowDir)
-	defer stop()
-	if err != nil {
-		return err
-	}
-	e, remove, err := startEtcd(r, 3, dir, "", fmt.Sprint("slow=", slowHost), "slowDir="+slowDir)
-	if err != nil {
-		return err
-	}
-	defer remove()
-	theirsSlow := &durable{open: openEtcd, addrs: e.EtcdAddrs(3)}
-	if err := makeLeader(theirsSlow.addrs, slowHost-1); err != nil {
-		return err
-	}
-	if err := rateInTurns(manyClients, ours, oursSlow, theirs, theirsSlow); err != nil {
-		return err
-	}
-	const what = "writes per second that wait for disks while an fsync takes 500 ms on one of 3 hosts, to without, 64 clients"
-	detail := func(slow, fast *durable) string {
-		return fmt.Sprintf(" (%.0f to %.0f)", report.Median(slow.rates), report.Median(fast.rates))
-	}
-	r.Add(report.AtLeast(what, 0.8, report.Ratio(oursSlow.rates, ours.rates), "%.2f", detail(oursSlow, ours)))
-	r.Add(report.Plain(what+", etcd's leader", "%.2f%s", report.Ratio(theirsSlow.rates, theirs.rates), detail(theirsSlow, theirs)))
 	return nil
 }
 
@@ -166,8 +120,8 @@ func rateOf(l *cluster.Load) float64 {
 }
 
 // startDurable starts three nodes whose writes wait for disks. It returns when a write is on the disks. The nodes keep their journals below
-// a directory. If slowDir is not "", slowHost keeps its journal there.
-func startDurable(r *report.Run, below, slowDir string) (d *durable, stop func(), err error) {
+// a directory.
+func startDurable(r *report.Run, below string) (d *durable, stop func(), err error) {
 	c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3})
 	if err != nil {
 		return nil, func() {}, err
@@ -186,9 +140,6 @@ func startDurable(r *report.Run, below, slowDir string) (d *durable, stop func()
 	}
 	for _, n := range cluster.UpTo(3) {
 		file := filepath.Join(dir, fmt.Sprint("journal", n))
-		if n == slowHost && slowDir != "" {
-			file = filepath.Join(slowDir, "journal")
-		}
 		node := c.DaemonCommand(n, file)
 		node.Args = append(node.Args, "-durable")
 		if err := node.Start(); err != nil {

@@ -17,6 +17,9 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
+// ttl is the default of sessions.
+const ttl = 10 * time.Second
+
 // A lockCommand runs a program while it has a lock.
 type lockCommand struct {
 	name    string

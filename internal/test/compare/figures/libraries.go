@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 	etcd "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
@@ -152,53 +150,4 @@ func openEtcd(_ context.Context, addr string) (connection, error) {
 		},
 		close: func() { c.Close() },
 	}, nil
-}
-
-func openNATS(ctx context.Context, addr string) (connection, error) {
-	conn, js, err := connectNATS(addr)
-	if err != nil {
-		return connection{}, err
-	}
-	bucket, err := js.KeyValue(ctx, natsBucket)
-	if err != nil {
-		conn.Close()
-		return connection{}, err
-	}
-	return connection{
-		set: func(ctx context.Context, key string, value []byte) error {
-			_, err := bucket.Put(ctx, key, value)
-			return err
-		},
-		get: func(ctx context.Context, key string) error {
-			_, err := bucket.Get(ctx, key)
-			return err
-		},
-		watch: func(ctx context.Context, event func()) error {
-			w, err := bucket.WatchAll(ctx, jetstream.UpdatesOnly())
-			if err != nil {
-				return err
-			}
-			for {
-				select {
-				case <-w.Updates():
-					event()
-				case <-ctx.Done():
-					return nil
-				}
-			}
-		},
-		close: conn.Close,
-	}, nil
-}
-
-func connectNATS(addr string) (*nats.Conn, jetstream.JetStream, error) {
-	conn, err := nats.Connect("nats://" + addr)
-	if err != nil {
-		return nil, nil, err
-	}
-	js, err := jetstream.New(conn)
-	if err != nil {
-		conn.Close()
-	}
-	return conn, js, err
 }

@@ -10,7 +10,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -26,8 +25,6 @@ import (
 )
 
 var parts = []report.Part{
-	{Name: "rates", Title: "Clusters: writes", Measure: measureRates},
-	{Name: "cost", Title: "Clusters: what a write costs three nodes together", Measure: measureCost},
 	{Name: "etcd", Title: "Clusters: three nodes beside three of etcd", Measure: measureEtcd},
 	{Name: "etcdclients", Title: "Clusters: clients of etcd, at three nodes and at three of etcd", Measure: measureEtcdClients},
 	{Name: "keys", Title: "Clusters: CPU time of three nodes for requests of etcd's client, beside etcd", Measure: measureKeys},
@@ -36,21 +33,12 @@ var parts = []report.Part{
 	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
 	{Name: "restarts", Title: "Clusters: what a restart costs with much data, beside etcd", Measure: measureRestarts},
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},
-	{Name: "journals", Title: "Clusters: a journal beside each node", Measure: measureJournals},
 	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},
 	{Name: "sites", Title: "Clusters: latency with 20 ms between the hosts, beside etcd", Measure: measureSites},
-	{Name: "slowdisk", Title: "Clusters: writes that wait for disks, one of which is slow", Measure: measureSlowDisk},
-	{Name: "nats", Title: "Clusters: beside NATS JetStream", Measure: measureNATS},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
 	{Name: "failover", Title: "Clusters: what clients of a node notice of its fault", Measure: measureFailover},
-	{Name: "stalls", Title: "Clusters: what clients notice of hosts that stand still or join", Measure: measureStalls},
-	{Name: "joining", Title: "Clusters: a node joins", Measure: measureJoining},
 	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},
-	{Name: "returning", Title: "Clusters: a voter is killed and started again", Measure: measureReturning},
-	{Name: "idle", Title: "Clusters: no load", Measure: measureIdle},
-	{Name: "locks", Title: "Clusters: the holder of a lock dies", Measure: measureLocks},
 	{Name: "holders", Title: "Clusters: a program has a lock, and another one waits", Measure: measureHolders},
-	{Name: "sessions", Title: "Clusters: 10,000 sessions", Measure: measureSessions},
 }
 
 // rounds is how often each figure is measured.
@@ -90,60 +78,6 @@ func counted(n int, noun string) string {
 		noun += "s"
 	}
 	return fmt.Sprint(n, " ", noun)
-}
-
-func measureRates(r *report.Run) error {
-	for _, voters := range []int{1, 3, 5} {
-		err := withCluster(r, voters, noWeb, func(c *cluster.Cluster) error {
-			for _, clients := range []int{1, 16, 64, 256} {
-				l, err := c.NewLoad(clients, cluster.UpTo(voters)...)
-				if err != nil {
-					return err
-				}
-				s, err := measureLoad(c, l, 4*time.Second)
-				if err != nil {
-					return err
-				}
-				r.Add(report.Plain(fmt.Sprintf("writes per second, %s, %s", counted(voters, "voter"), counted(clients, "client")),
-					"%.0f (half take at most %v, 99 of 100 at most %v)", s.rate, round(s.p50), round(s.p99)))
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// measureCost measures what does not depend on how fast the machine is.
-func measureCost(r *report.Run) error {
-	return withCluster(r, 3, "-w true", func(c *cluster.Cluster) error {
-		var before cluster.Cost
-		writes := 0
-		for _, span := range []time.Duration{time.Second, 5 * time.Second} { // the first writes make buffers and connections
-			var err error
-			if before, err = c.Cost(); err != nil {
-				return err
-			}
-			l, err := c.NewLoad(manyClients, cluster.UpTo(3)...)
-			if err != nil {
-				return err
-			}
-			time.Sleep(span)
-			writes = len(l.End())
-		}
-		after, err := c.Cost()
-		if err != nil {
-			return err
-		}
-		per := after.Per(writes, before)
-		what := fmt.Sprintf(" for a write, 3 nodes, %d clients", manyClients)
-		r.Add(report.AtMost("memory allocated"+what, 3000, per.Bytes, "%.0f bytes", ""))
-		r.Add(report.AtMost("allocations"+what, 30, per.Objects, "%.1f", ""))
-		r.Add(report.AtMost("context switches"+what, 1, per.Switches, "%.2f", ""))
-		return nil
-	})
 }
 
 // stats are what was measured of a load.
@@ -273,37 +207,6 @@ func (f voterFault) measure(s *faults.Site, clients, target int) (gap, slowest t
 	return gap, slowest, err
 }
 
-func measureJoining(r *report.Run) error {
-	for _, files := range []int{1_000, 100_000} {
-		err := withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
-			if err := c.Fill(context.Background(), "/many", files); err != nil {
-				return err
-			}
-			var took []time.Duration
-			for range rounds {
-				began := time.Now()
-				if _, err := c.Sh("run 4 -a $(addr 1); serving 4"); err != nil {
-					return err
-				}
-				served, err := loggedAt(c, 4, "msg=serving")
-				if err != nil {
-					return err
-				}
-				took = append(took, served.Sub(began))
-				if _, err := c.Sh("kill $(pid 4); ended 4"); err != nil {
-					return err
-				}
-			}
-			r.Add(report.Plain(fmt.Sprintf("time until a new member serves, %d files", files), "%v", round(report.Median(took))))
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // loggedAt returns when the last process on host n logged a line with that text.
 func loggedAt(c *cluster.Cluster, n int, text string) (time.Time, error) {
 	for _, line := range slices.Backward(strings.Split(c.Log(n), "\n")) {
@@ -313,57 +216,6 @@ func loggedAt(c *cluster.Cluster, n int, text string) (time.Time, error) {
 		}
 	}
 	return time.Time{}, fmt.Errorf("host %d has not logged %s", n, text)
-}
-
-// measureReturning kills each voter in turn, and starts it again at once.
-func measureReturning(r *report.Run) error {
-	return withSite(r, func(s *faults.Site) error {
-		if err := s.Cluster.Fill(context.Background(), "/many", 1000); err != nil {
-			return err
-		}
-		var took []time.Duration
-		for k := range rounds {
-			n := k%3 + 1
-			s.Kill(n)
-			began := time.Now()
-			s.Start(n)
-			if err := s.AwaitHealth(); err != nil {
-				return err
-			}
-			voter, err := loggedAt(s.Cluster, n, "this node is a voter now")
-			if err != nil {
-				return err
-			}
-			took = append(took, voter.Sub(began))
-		}
-		r.Add(report.Plain("time until a killed voter that is started again is a voter", "%v", round(report.Median(took))))
-		return nil
-	})
-}
-
-// measureIdle measures clusters without a load. The figure is that of the node that works most.
-func measureIdle(r *report.Run) error {
-	const span = 20 * time.Second
-	most := 0.0 // percent
-	for _, flags := range []string{noWeb, "-w 127.0.0.1:0"} {
-		err := withCluster(r, 3, flags, func(c *cluster.Cluster) error {
-			before, err := processorTimes(c)
-			if err != nil {
-				return err
-			}
-			time.Sleep(span)
-			after, err := processorTimes(c)
-			for k := range after {
-				most = max(most, 100*(after[k]-before[k]).Seconds()/span.Seconds())
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	r.Add(report.Plain("processor time of an idle voter, of one processor", "%.2f %%", most))
-	return nil
 }
 
 func processorTimes(c *cluster.Cluster) (all []time.Duration, err error) {

@@ -11,8 +11,8 @@ import (
 //
 // serve starts doozerd and waits until the nodes are voters; launchDoozerd does not wait. If $durable is set, they have journals.
 //
-// startEtcd starts etcd itself and waits until it serves; launchEtcd does not wait. It keeps its data below $data, or on the host
-// $slow below $slowDir. It calls fsync only if $fsync is set and empty.
+// startEtcd starts etcd itself and waits until it serves; launchEtcd does not wait. It keeps its data below $data. It
+// calls fsync only if $fsync is set and empty.
 const EtcdFunctions = `
 launchDoozerd() {
 	local n k list=
@@ -25,13 +25,12 @@ serve() {
 	voting "$@"
 }
 launchEtcd() {
-	local n below list=
+	local n list=
 	for n in $(seq "$founders"); do list=$list,$n=http://$net.$n:2380; done
 	for n; do
 		touch "$dir/log.$n"
 		stat -c %s "$dir/log.$n" >"$dir/from.$n"
-		[ "$n" = "${slow-}" ] && below=$slowDir || below=${data-$dir}
-		$(host $n) etcd --name $n --data-dir "$below/$n" ${fsync---unsafe-no-fsync} \
+		$(host $n) etcd --name $n --data-dir "${data-$dir}/$n" ${fsync---unsafe-no-fsync} \
 			--listen-client-urls http://$net.$n:2379 --advertise-client-urls http://$net.$n:2379 \
 			--listen-peer-urls http://$net.$n:2380 --initial-advertise-peer-urls http://$net.$n:2380 \
 			--initial-cluster "${list#,}" >>"$dir/log.$n" 2>&1 </dev/null &

@@ -72,8 +72,6 @@ func inputAndOutput(file string) (calls, written int64, err error) {
 type Runtime struct {
 	Goroutines int
 	Heap       int64 // bytes at which the next collection starts: the live heap after the last one, and a fixed share more
-	Allocated  int64 // bytes, since the start
-	Objects    int64 // that were allocated
 }
 
 // Runtime returns the figures of the node on host n, whose WebView must have the default port.
@@ -96,8 +94,6 @@ func (c *Cluster) Runtime(n int) (r Runtime, err error) {
 	r = Runtime{
 		Goroutines: int(said["go_goroutines"]),
 		Heap:       int64(said["go_memstats_next_gc_bytes"]),
-		Allocated:  int64(said["go_memstats_alloc_bytes_total"]),
-		Objects:    int64(said["go_memstats_mallocs_total"]),
 	}
 	if r.Goroutines == 0 || r.Heap == 0 {
 		return r, fmt.Errorf("goroutines and heap are not in the metrics of host %d: %s", n, answer.Status)
@@ -107,35 +103,3 @@ func (c *Cluster) Runtime(n int) (r Runtime, err error) {
 
 // webClient closes its connections, because they would count as descriptors of the node.
 var webClient = http.Client{Timeout: e2e.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
-
-// A Cost is what all running nodes together need.
-type Cost struct {
-	Bytes, Objects float64 // allocated
-	Switches       float64 // of context
-	Calls          float64 // system calls that read or write
-}
-
-// Cost returns what the running nodes have needed since their start. Their WebViews must have the default port.
-func (c *Cluster) Cost() (sum Cost, err error) {
-	for _, n := range c.Running() {
-		r, err := c.Runtime(n)
-		if err != nil {
-			return sum, err
-		}
-		u, err := c.Usage(n)
-		if err != nil {
-			return sum, err
-		}
-		sum.Bytes += float64(r.Allocated)
-		sum.Objects += float64(r.Objects)
-		sum.Switches += float64(u.Switches)
-		sum.Calls += float64(u.Calls)
-	}
-	return sum, nil
-}
-
-// Per returns the cost of each of n operations that were done since before.
-func (c Cost) Per(n int, before Cost) Cost {
-	each := func(after, before float64) float64 { return (after - before) / float64(n) }
-	return Cost{each(c.Bytes, before.Bytes), each(c.Objects, before.Objects), each(c.Switches, before.Switches), each(c.Calls, before.Calls)}
-}
