@@ -37,6 +37,7 @@ type peer struct {
 	recentTrips     [5]time.Duration // newest first
 	roundTrip       time.Duration    // how long an answer may take: see measure
 	heardMajorityAt time.Duration    // our clock when it last told us that a majority answers it; 0 if never
+	lostMajorityAt  time.Duration    // our clock when it first told us that none does; 0 if its newest Status says otherwise
 }
 
 // Peer is what an engine knows about another node.
@@ -196,9 +197,12 @@ func (e *Engine) onStatus(m *Message) {
 	p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)
 	if p.majorityTrip > 0 {
 		p.heardMajorityAt = e.now
+		p.lostMajorityAt = 0
 		if !e.Writable() {
 			e.majoritySeen = e.now
 		}
+	} else if p.lostMajorityAt == 0 {
+		p.lostMajorityAt = e.now
 	}
 	e.noteCatchUp(p)
 	defer e.heartbeatTogether()
@@ -285,6 +289,15 @@ func (e *Engine) Silence(id string) time.Duration {
 // may miss a majority that exists for some fill delays: until its upstream has answered, and while it switches from
 // an upstream that is silent or partitioned.
 func (e *Engine) MajoritySilence() time.Duration { return e.now - e.majoritySeen }
+
+// WithoutMajority returns for how long the heartbeats of the voter id have said that no majority answers it. It returns
+// 0 for ourselves and for nodes that are not voters.
+func (e *Engine) WithoutMajority(id string) time.Duration {
+	if p := e.peer(id); p != nil && p.lostMajorityAt > 0 {
+		return e.now - p.lostMajorityAt
+	}
+	return 0
+}
 
 // Suspect reports that the remote kernel closed the link to the voter id, so its process has probably ended. The
 // voter counts as silent from now on and its instances are revoked without a delay, until it echoes a Status sent

@@ -81,3 +81,58 @@ func TestEachSessionRequestIsAnswered(t *testing.T) {
 	assert.Equal(t, nil, n.Close())
 	answers.Wait()
 }
+
+// leaderOfFive returns a cluster whose session leader is A, with the session S.
+func leaderOfFive(t *testing.T) *rig {
+	r := founded(t, 5, 5)
+	r.cores["E"].Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
+	r.until("A is in charge", 5*time.Second, func() bool { return r.file("E", store.KeeperPath) == "A" })
+	return r
+}
+
+func (r *rig) renews(at, session string) {
+	r.t.Helper()
+	renewed := error(ErrNoMajority)
+	r.cores[at].Sessions().Renew(session, func(_ time.Duration, err error) { renewed = err })
+	r.until("the session is renewed at "+at, 2*time.Second, func() bool { return renewed == nil })
+}
+
+// B would be next, and still hears A.
+func TestSessionLeaderWithoutMajorityIsReplaced(t *testing.T) {
+	r := leaderOfFive(t)
+	r.apart["A C"], r.apart["A D"], r.apart["A E"] = true, true, true
+	r.until("B is in charge", 3*time.Second, func() bool { return r.file("E", store.KeeperPath) == "B" })
+	r.renews("E", "S")
+	clear(r.apart)
+}
+
+// The others accept what B proposes, so A could see its pulses. But B ends no session.
+func TestSessionLeaderThatHearsNoMajorityIsReplaced(t *testing.T) {
+	r := leaderOfFive(t)
+	r.apart["A B"] = true
+	r.until("B is in charge", 5*time.Second, func() bool { return r.file("E", store.KeeperPath) == "B" })
+	r.run(3 * time.Second)
+	r.loses = func(m *consensus.Message) bool { return m.To == "B" && m.From != "E" }
+	r.until("A is in charge", 7*time.Second, func() bool { return r.file("E", store.KeeperPath) == "A" })
+	r.loses = nil
+	clear(r.apart)
+}
+
+// The next voter in line is heard, but cannot write.
+func TestVoterWithoutMajorityIsNotWaitedForAsSessionLeader(t *testing.T) {
+	r := leaderOfFive(t)
+	r.apart["B D"], r.apart["B E"] = true, true
+	r.kill("A")
+	r.until("C is in charge", 3*time.Second, func() bool { return r.file("E", store.KeeperPath) == "C" })
+	clear(r.apart)
+}
+
+// A has a majority and stays in charge. The clients of D may know no other server.
+func TestRenewalIsRelayedToSessionLeader(t *testing.T) {
+	r := leaderOfFive(t)
+	r.apart["A D"], r.apart["A C"] = true, true
+	r.run(2 * time.Second)
+	r.renews("D", "S")
+	assert.Equal(t, "A", r.file("E", store.KeeperPath))
+	clear(r.apart)
+}

@@ -119,7 +119,7 @@ func newCore(config Config, cluster string) (*Core, error) {
 			if !c.disks.CanServe() {
 				return nil // no session may expire while no client can renew
 			}
-			return c.members.MajorityHeard()
+			return c.members.Eligible()
 		},
 		PulseOf: func(id string) int64 {
 			rev, _ := c.store.Snapshot().Stat(membership.AppliedPath(id))

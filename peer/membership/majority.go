@@ -44,6 +44,14 @@ func (c *Controller) MajorityHeard() (heard []string) {
 	return heard
 }
 
+// Eligible returns those of MajorityHeard that have a majority themselves. Only these can fill a role: a voter that is
+// merely heard may be unable to write.
+func (c *Controller) Eligible() []string {
+	return slices.DeleteFunc(c.MajorityHeard(), func(id string) bool {
+		return c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay
+	})
+}
+
 // HasLostQuorumByExit reports whether this node is a voter, another one has exited, and the rest that it hears are no quorum.
 func (c *Controller) HasLostQuorumByExit() bool {
 	if !c.isWritable() {

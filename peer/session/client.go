@@ -95,7 +95,7 @@ func (k *Keeper) askAgain() {
 		case k.now-r.sentAt < retryInterval:
 		case k.now-r.began >= renewPatience:
 			k.renewals.answer(number, 0, errNotRenewed)
-		default:
+		case !r.isRelayed:
 			k.ask(number, k.config.Clock())
 		}
 	}

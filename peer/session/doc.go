@@ -2,8 +2,8 @@
 // etcd's leases: see leases.go.
 //
 // A session is a file in [store.SessionDir]. The file [store.KeeperPath] names the voter that is in charge of all sessions.
-// Every member takes requests for renewal, and passes them on to that voter. When it falls silent, another voter writes its
-// own id into the file. A mistake costs a write, never a lock.
+// Every member takes requests for renewal, and passes them on to that voter. When it falls silent or loses its majority,
+// another voter writes its own id into the file. A mistake costs a write, never a lock.
 //
 // Two clients must never believe that they hold one lock. These rules make sure of that:
 //

@@ -20,8 +20,8 @@ type Config struct {
 	// Clock goes on while the process or the machine is stopped.
 	Clock func() time.Duration
 
-	// Voters returns the current voters that this node hears, itself included if it is one, or nil if it hears no majority.
-	// All members should return them in the same order.
+	// Voters returns the current voters that this node hears and that have a majority, itself included if it is one, or nil
+	// if it hears no majority. All members should return them in the same order.
 	Voters func() []string
 	// PulseOf returns the rev of the last pulse of a voter, which writes one every Pulse. It returns 0 if there is none.
 	PulseOf func(id string) int64
@@ -60,6 +60,8 @@ type Keeper struct {
 	renewals renewalQueue
 	requests []codec.Renewal // to be sent to the voter in charge
 	sendAt   time.Duration   // when
+	relays   int             // counts the notes to other voters than the one in charge
+	answers  []answer        // to be sent to other members
 	taking   bool            // this node has proposed to be in charge
 	last     keeperActivity
 	lag      keeperLag
@@ -109,8 +111,6 @@ type lessor struct {
 	contact    time.Duration // by Config.Clock
 	probing    bool          // a barrier is under way
 	waiting    []request     // for a contact
-
-	answers []answer // to be sent
 }
 
 // A request is a request to renew a session, which a member has passed on.
@@ -177,7 +177,11 @@ func (k *Keeper) Take(n *codec.Note) bool {
 	case codec.Renew:
 		at := k.config.Clock()
 		for _, r := range n.Renewals {
-			k.serve(request{n.From, r, at})
+			if k.inCharge() != nil {
+				k.serve(request{n.From, r, at})
+			} else {
+				k.relay(request{n.From, r, at})
+			}
 		}
 	case codec.Renewed:
 		for _, r := range n.Renewals {
@@ -215,7 +219,7 @@ func (k *Keeper) renew(c *lessor, r request) {
 		return
 	case e == nil || e.file.Marked || k.currentFiles().suspended:
 		if k.isCommitted(store.SessionDir + r.Session) {
-			k.reply(c, r, codec.Renewal{Ended: true})
+			k.reply(r, codec.Renewal{Ended: true})
 		}
 		return
 	}
@@ -228,7 +232,7 @@ func (k *Keeper) renew(c *lessor, r request) {
 		k.LiftLimit()
 		return
 	}
-	k.reply(c, r, codec.Renewal{Left: min(c.contact+ttl-r.at, ttl)})
+	k.reply(r, codec.Renewal{Left: min(c.contact+ttl-r.at, ttl)})
 }
 
 // isCommitted reports whether no power cut can take back the last change of a file.
@@ -302,13 +306,13 @@ func (k *Keeper) Pulsed(at time.Duration) {
 }
 
 // reply answers r.
-func (k *Keeper) reply(c *lessor, r request, a codec.Renewal) {
+func (k *Keeper) reply(r request, a codec.Renewal) {
 	a.Number = r.Number
 	if r.from == k.config.ID {
 		k.answered(a)
 		return
 	}
-	c.answers = append(c.answers, answer{r.from, a})
+	k.answers = append(k.answers, answer{r.from, a})
 }
 
 // Tick sets the time, by a clock that stands still while the process is stopped.

@@ -128,11 +128,11 @@ func (k *Keeper) answerLease(c *lessor, r request) {
 	switch t := k.timers(c).byID[r.Lease]; {
 	case !k.isCommitted(keyspace.LeasePath(r.Lease)):
 	case t == nil || t.isShort() && k.currentFiles().suspended:
-		k.reply(c, r, codec.Renewal{Ended: true})
+		k.reply(r, codec.Renewal{Ended: true})
 	case r.Peek:
-		k.reply(c, r, codec.Renewal{Left: max(min(t.end-k.now, seconds(t.TTL)), time.Millisecond)})
+		k.reply(r, codec.Renewal{Left: max(min(t.end-k.now, seconds(t.TTL)), time.Millisecond)})
 	case t.Marked:
-		k.reply(c, r, codec.Renewal{Ended: true})
+		k.reply(r, codec.Renewal{Ended: true})
 	case !t.ending:
 		k.renewLease(c, t, r)
 	}
@@ -149,7 +149,7 @@ func (k *Keeper) renewLease(c *lessor, t *leaseTimer, r request) {
 	case ctl.ConflictsWithLimit(seconds(t.TTL)) && k.IsLimited():
 		k.LiftLimit()
 	default:
-		k.reply(c, r, codec.Renewal{Left: seconds(t.TTL)})
+		k.reply(r, codec.Renewal{Left: seconds(t.TTL)})
 	}
 }
 

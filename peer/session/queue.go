@@ -8,12 +8,13 @@ import (
 
 // A renewal is a client's request that waits for an answer.
 type renewal struct {
-	session string
-	lease   int64                      // in place of a session
-	peek    bool                       // the lease is not to be renewed
-	done    func(time.Duration, error) // nil once it is answered
-	began   time.Duration
-	sentAt  time.Duration // to the voter in charge
+	session   string
+	lease     int64                      // in place of a session
+	peek      bool                       // the lease is not to be renewed
+	isRelayed bool                       // the request is that of another member
+	done      func(time.Duration, error) // nil once it is answered
+	began     time.Duration
+	sentAt    time.Duration // to the voter in charge
 }
 
 // A renewalQueue has the requests that wait, by their numbers. These count from 1. Most requests are answered in their order, and all within

@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 )
 
-// An answer is what the voter in charge says to another member.
+// An answer is for the request of another member.
 type answer struct {
 	to string
 	codec.Renewal
@@ -21,8 +21,8 @@ func (k *Keeper) Flush() {
 	if len(k.requests) > 0 && k.now >= k.sendAt {
 		k.sendRequests()
 	}
-	if c := k.lessor; c != nil && len(c.answers) > 0 {
-		k.sendAnswers(c)
+	if len(k.answers) > 0 {
+		k.sendAnswers()
 	}
 }
 
@@ -34,21 +34,24 @@ func (k *Keeper) sendRequests() {
 	if id, _ := k.keeper(); id != "" && id != k.config.ID {
 		k.sent = append(k.sent, k.requests...)
 		k.send(codec.Renew, id, len(k.requests))
+		if via := k.nextRelay(id); via != "" {
+			k.send(codec.Renew, via, len(k.requests))
+		}
 	}
 	k.requests = emptied(k.requests)
 }
 
-func (k *Keeper) sendAnswers(c *lessor) {
-	slices.SortStableFunc(c.answers, func(a, b answer) int { return strings.Compare(a.to, b.to) })
+func (k *Keeper) sendAnswers() {
+	slices.SortStableFunc(k.answers, func(a, b answer) int { return strings.Compare(a.to, b.to) })
 	first := 0 // of the answers to one member
-	for n, a := range c.answers {
+	for n, a := range k.answers {
 		k.sent = append(k.sent, a.Renewal)
-		if next := n + 1; next == len(c.answers) || c.answers[next].to != a.to {
+		if next := n + 1; next == len(k.answers) || k.answers[next].to != a.to {
 			k.send(codec.Renewed, a.to, next-first)
 			first = next
 		}
 	}
-	c.answers = emptied(c.answers)
+	k.answers = emptied(k.answers)
 }
 
 // send sends the last count renewals of k.sent.
