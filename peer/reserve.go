@@ -15,11 +15,10 @@ const (
 	reserveShare           = 32 // it is this part of the quota
 	minReserve, maxReserve = 512 << 10, 8 << 20
 	accountShare           = 4       // one account may take this part of it
-	maxReservedValue       = 4 << 10 // of a file that is bound to a session or a lease
+	maxReservedValue       = 4 << 10 // of a file that is not of a user or a role
 )
 
-// A reserve is room above the quota for what keeps services available: sessions, leases, their small files, and the
-// files of users and roles.
+// A reserve is room above the quota for small writes, so that the user who fills the store does not stop the others.
 //
 // It counts the files that this node has admitted since the data reached the quota, as long as they exist. So it does
 // not matter how many sessions a user had before, nor how far the data is above a quota that was lowered.
@@ -29,10 +28,20 @@ type reserve struct {
 	accounts map[account]*ledger
 }
 
-// An account is a user, or the administration. All clients without a token are one user.
+// A pool is a kind of files. Each has a reserve of its own, so that ordinary writes cannot prevent a failover.
+type pool uint8
+
+// The pools. A write of several kinds counts for the last of them.
+const (
+	accessPool   pool = iota // users and roles
+	sessionPool              // sessions, leases, and the files that are bound to them
+	ordinaryPool             // all other files
+)
+
+// An account is the part of one user in a pool. All clients without a token are one user, and so are all administrators.
 type account struct {
-	user             string
-	isAdministration bool // its share comes on top, so that no user can take it
+	pool pool
+	user string
 }
 
 // A ledger has the files of one account.
@@ -63,41 +72,43 @@ type claim struct {
 	files   map[string]cost // by path
 }
 
-func newClaim(by *store.Envelope) claim {
-	c := claim{files: map[string]cost{}}
-	if by != nil {
-		c.account.user = by.Author.User
+// add adds a file of a pool that gets a value, and so grows by some bytes.
+func (c *claim) add(tree *store.Snapshot, p pool, path string, value []byte, growth int64) {
+	if c.files == nil {
+		c.files = map[string]cost{}
 	}
-	return c
-}
-
-// add adds a file that gets a value, and so grows by some bytes.
-func (c claim) add(tree *store.Snapshot, path string, value []byte, growth int64) {
+	c.account.pool = max(c.account.pool, p)
 	_, before := tree.Stat(path)
 	entry := growth - int64(max(len(value)-before, 0))
 	c.files[path] = c.files[path].with(cost{max(entry, 0), int64(len(value))})
 }
 
+// chargedTo returns the complete claim of a client, whose envelope may be nil.
+func (c *claim) chargedTo(by *store.Envelope) claim {
+	if by != nil && c.account.pool != accessPool {
+		c.account.user = by.Author.User
+	}
+	return *c
+}
+
 // claimOfChanges returns the claim of changes that do not fit into the quota.
 func claimOfChanges(by *store.Envelope, tree *store.Snapshot, changes []store.Change) claim {
-	c, ofAccess := newClaim(by), 0
+	var c claim
 	for _, change := range changes {
 		growth := tree.Growth(change)
-		isBound := change.Session != "" || strings.HasPrefix(change.Path, store.SessionDir)
 		switch {
 		case growth == 0:
-			continue
 		case ctl.IsOfAccess(change.Path):
-			ofAccess++
-		case !isBound || len(change.Body) > maxReservedValue:
+			c.add(tree, accessPool, change.Path, change.Body, growth)
+		case len(change.Body) > maxReservedValue:
 			return claim{}
+		case change.Session != "" || strings.HasPrefix(change.Path, store.SessionDir):
+			c.add(tree, sessionPool, change.Path, change.Body, growth)
+		default:
+			c.add(tree, ordinaryPool, change.Path, change.Body, growth)
 		}
-		c.add(tree, change.Path, change.Body, growth)
 	}
-	if ofAccess == len(c.files) {
-		c.account = account{isAdministration: true}
-	}
-	return c
+	return c.chargedTo(by)
 }
 
 // claimOfKeys is claimOfChanges for a transaction of etcd's keys.
@@ -106,24 +117,26 @@ func claimOfKeys(by *store.Envelope, tree *store.Snapshot, t *keyspace.Txn) clai
 	if keys == nil {
 		return claim{}
 	}
-	c := newClaim(by)
+	var c claim
 	for op := range t.Ops() {
 		if op.Kind == keyspace.Nested {
 			continue
 		}
 		growth := keys.Growth(keyspace.Do(*op))
+		path, _ := etcdfile.Path(op.Key) // a key without one fails when it is applied
 		switch {
 		case growth == 0:
 		case op.Kind == keyspace.Grant:
-			c.add(tree, keyspace.LeasePath(op.Lease), op.Value, growth)
-		case op.Kind == keyspace.Put && op.Lease != 0 && len(op.Value) <= maxReservedValue:
-			path, _ := etcdfile.Path(op.Key) // a key without one fails when it is applied
-			c.add(tree, path, op.Value, growth)
-		default:
+			c.add(tree, sessionPool, keyspace.LeasePath(op.Lease), op.Value, growth)
+		case op.Kind != keyspace.Put || len(op.Value) > maxReservedValue:
 			return claim{}
+		case op.Lease != 0:
+			c.add(tree, sessionPool, path, op.Value, growth)
+		default:
+			c.add(tree, ordinaryPool, path, op.Value, growth)
 		}
 	}
-	return c
+	return c.chargedTo(by)
 }
 
 // review takes the quota and the size of the data. Well below the quota, the files in the reserve are ordinary data again.
@@ -184,7 +197,7 @@ func (r *reserve) endWrite(l *ledger, c claim) {
 }
 
 func (r *reserve) fits(c claim) bool {
-	var growth, own, ofUsers int64
+	var growth, own, ofPool int64
 	for _, claimed := range c.files {
 		growth += claimed.bytes()
 	}
@@ -192,12 +205,12 @@ func (r *reserve) fits(c claim) bool {
 		if a == c.account {
 			own = l.used
 		}
-		if !a.isAdministration {
-			ofUsers += l.used
+		if a.pool == c.account.pool {
+			ofPool += l.used
 		}
 	}
 	size := max(r.size, minReserve)
-	return own+growth <= size/accountShare && (c.account.isAdministration || ofUsers+growth <= size)
+	return own+growth <= size/accountShare && ofPool+growth <= size
 }
 
 // dropDeleted frees the room of files that do not exist any more.

@@ -47,7 +47,7 @@ func (s fullStore) fill(user string) int64 {
 	return s.Snapshot().Size() - before
 }
 
-func TestReserveTakesOnlySessionsSmallBoundFilesAndUsers(t *testing.T) {
+func TestReserveTakesOnlySmallFilesAndUsers(t *testing.T) {
 	for _, c := range []struct {
 		fits    bool
 		changes store.Transaction
@@ -56,8 +56,10 @@ func TestReserveTakesOnlySessionsSmallBoundFilesAndUsers(t *testing.T) {
 		{true, store.Transaction{{Op: store.Del, Path: "/lock.line/S"}, boundOf("/lock", maxReservedValue)}},
 		{true, store.Transaction{setOf(ctl.AccessDir+"/user/oncall", 10_000)}},
 		{false, store.Transaction{boundOf("/lock", maxReservedValue+1)}},
-		{false, store.Transaction{setOf("/plain", 0)}},
-		{false, store.Transaction{boundOf("/lock", 0), setOf("/plain", 0)}},
+		{true, store.Transaction{setOf("/plain", maxReservedValue)}},
+		{true, store.Transaction{boundOf("/lock", 0), setOf("/plain", 0)}},
+		{false, store.Transaction{setOf("/plain", maxReservedValue+1)}},
+		{false, store.Transaction{setOf("/small", 0), setOf("/plain", maxReservedValue+1)}},
 	} {
 		assert.Equal(t, c.fits, newFullStore().write("team", c.changes...), c.changes[0].Path)
 	}
@@ -89,4 +91,20 @@ func TestFilesThatGrowInStepsDoNotExceedTheReserve(t *testing.T) {
 		}
 	}
 	assert.T(t, s.Snapshot().Size()-before <= minReserve/accountShare, s.Snapshot().Size()-before)
+}
+
+// Teams that keep writing at the quota must lose neither their own failover nor that of others.
+func TestOrdinaryWritesLeaveTheReserveOfSessions(t *testing.T) {
+	s := newFullStore()
+	before := s.Snapshot().Size()
+	for user := range 2 * accountShare {
+		for i := 0; s.write(fmt.Sprint(user), setOf(fmt.Sprintf("/%d/%04d", user, i), 1000)); i++ {
+		}
+		if user == 0 {
+			assert.T(t, s.write("other", setOf("/other/flag", 5)))
+		}
+	}
+	taken := s.Snapshot().Size() - before
+	assert.T(t, taken > minReserve*9/10 && taken <= minReserve, taken)
+	assert.T(t, s.fill("0") > minReserve/accountShare*9/10)
 }
