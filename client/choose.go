@@ -108,11 +108,11 @@ func (ch *choice) start(try func() attempt) {
 }
 
 func (c *Client) lookUp(ctx context.Context, s endpoint) attempt {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.DialTimeout, errDialTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, lookupTimeout, errDialTimeout)
 	defer cancel()
 	a := attempt{endpoint: s, isLookup: true}
 	if err := c.servers.lookUp(ctx, s.name); err != nil {
-		a.err = &ConnError{Addr: s.name, Err: dialCause(ctx, err)}
+		a.err = &ConnError{Addr: s.name, Err: fmt.Errorf("the name cannot be looked up: %w", dialCause(ctx, err))}
 	}
 	return a
 }

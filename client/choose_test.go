@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -149,6 +150,25 @@ func TestEveryAddressOfANameIsAServer(t *testing.T) {
 		time.Sleep(time.Minute)
 		assert.Equal(t, nil, s.Context().Err())
 		assert.Equal(t, "b:1", cl.serverOf(c))
+	})
+}
+
+// The first name server is silent.
+func TestDialTimeoutDoesNotLimitALookup(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		cfg, takes := cl.config("store:1"), 5*time.Second
+		cfg.LookupHost = func(ctx context.Context, _ string) ([]string, error) {
+			select {
+			case <-time.After(takes):
+				return []string{"a"}, nil
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+		assert.Equal(t, "a:1", cl.serverOf(cl.connectWith(cfg)))
+		takes = time.Hour
+		_, err := client.DialConfig(t.Context(), cfg)
+		assert.T(t, strings.Contains(fmt.Sprint(err), "the name cannot be looked up"), err)
 	})
 }
 

@@ -67,7 +67,7 @@ func (c *Client) listMembers() {
 }
 
 func (c *Client) learn(members memberFiles) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.DialTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, lookupTimeout)
 	defer cancel()
 	c.servers.learn(ctx, shuffled(slices.Sorted(maps.Values(members)), c.random))
 }

@@ -17,6 +17,9 @@ const (
 	DefaultHeartbeat   = 5 * time.Second
 )
 
+// lookupTimeout limits the lookup of a name. DialTimeout does not, because a resolver waits 5 s for each silent name server.
+const lookupTimeout = 30 * time.Second
+
 // nextAddrDelay is how long the client waits for an answer from an address before it also tries the
 // next one. It is that of "Happy Eyeballs", RFC 8305. The first attempt goes on: its server may only
 // be slow. A connection alone proves nothing, because the system of a host accepts connections for a

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -90,7 +91,7 @@ func (s *attaching) tick(now time.Duration) {
 	s.overdue = now-s.since > attachTimeout
 	switch {
 	case !s.overdue:
-		if !s.again && s.allFailed() && now-s.since >= startedTogether {
+		if s.mayGiveUp() && now-s.since >= startedTogether {
 			s.err = s.failure()
 		}
 	case s.mayFound(): // it may have the only copy of the data
@@ -155,9 +156,21 @@ func (s *attaching) unreachable(addr string, err error) {
 	if delete(s.without, addr); errors.Is(err, link.ErrNobody) {
 		s.without[addr] = true
 	}
-	if !s.again && s.allFailed() && len(s.without) < len(s.addrs) {
+	if s.mayGiveUp() && len(s.without) < len(s.addrs) {
 		s.err = s.failure()
 	}
+}
+
+// mayGiveUp reports whether waiting for attachTimeout makes no sense.
+func (s *attaching) mayGiveUp() bool {
+	awaitsLookup := slices.ContainsFunc(s.addrs, func(addr string) bool { return lacksNameServer(s.failed[addr]) })
+	return !s.again && s.allFailed() && !awaitsLookup
+}
+
+// lacksNameServer reports whether err is a lookup without an answer. The host of that name may be running.
+func lacksNameServer(err error) bool {
+	failure, ok := errors.AsType[*net.DNSError](err)
+	return ok && !failure.IsNotFound
 }
 
 func (s *attaching) allFailed() bool {

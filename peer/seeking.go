@@ -36,14 +36,18 @@ type seeking struct {
 	base    base
 	baseFor string // the cluster for which base was found
 
-	reportAt  time.Duration
-	reminder  bootstrap.Reminder
-	refusals  bootstrap.Reminder
-	refusedBy map[string]*link.Refusal // of the last attempt to connect, by address
+	reportAt   time.Duration
+	reminder   bootstrap.Reminder
+	refusals   bootstrap.Reminder
+	refusedBy  map[string]*link.Refusal // of the last attempt to connect, by address
+	unresolved map[string]error         // likewise: why the name has no address
 }
 
 func newSeeking(e *environment, assembly *assembling) *seeking {
-	s := &seeking{withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now, refusedBy: map[string]*link.Refusal{}}
+	s := &seeking{
+		withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now,
+		refusedBy: map[string]*link.Refusal{}, unresolved: map[string]error{},
+	}
 	e.setClusterID(codec.Unfounded)
 	e.memberOf.Store(new(string))
 	e.epochs.stepAt = 0
@@ -260,6 +264,5 @@ func (s *seeking) link() {
 
 func (s *seeking) receive(from link.Remote, _ codec.Received) { s.router.markActive(from) }
 func (s *seeking) hailed(from link.Remote)                    { s.router.markActive(from) }
-func (s *seeking) met(addr string, _ link.Remote)             { delete(s.refusedBy, addr) }
 func (s *seeking) flush()                                     {}
 func (s *seeking) leave(done func())                          { done() } // the disks have all that was committed

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -69,7 +70,18 @@ func (s *seeking) shortage() (cause, remedy string) {
 	for _, r := range rivals {
 		causes = append(causes, describeRival(r))
 	}
-	add("no answer from ", slices.DeleteFunc(short.Silent, func(addr string) bool { return s.refusedBy[addr] != nil }))
+	var silent []string
+	awaitsLookup := false
+	for _, addr := range short.Silent {
+		switch err := s.unresolved[addr]; {
+		case err != nil:
+			causes = append(causes, membership.Printable(err.Error()))
+			awaitsLookup = awaitsLookup || lacksNameServer(err)
+		case s.refusedBy[addr] == nil:
+			silent = append(silent, addr)
+		}
+	}
+	add("no answer from ", silent)
 	add("an empty, damaged or other disk at ", short.Lost)
 	add("another cluster at ", short.Foreign)
 	switch {
@@ -81,6 +93,8 @@ func (s *seeking) shortage() (cause, remedy string) {
 		remedy = "to continue this cluster, start its other hosts with their disks. Or, " + joinAdvice
 	case len(short.Foreign) > 0:
 		remedy = joinAdvice
+	case awaitsLookup:
+		remedy = "check the name servers of this host"
 	case s.isDeleted():
 		remedy = "start the hosts that have their journals. If none has: " + s.deletedAdvice()
 	default:
@@ -89,7 +103,16 @@ func (s *seeking) shortage() (cause, remedy string) {
 	return strings.Join(causes, "; "), remedy
 }
 
+func (s *seeking) met(addr string, _ link.Remote) {
+	delete(s.refusedBy, addr)
+	delete(s.unresolved, addr)
+}
+
 func (s *seeking) unreachable(addr string, err error) {
+	delete(s.unresolved, addr)
+	if errors.As(err, new(*net.DNSError)) && slices.Contains(s.hosts, link.Peer{Addr: addr}) {
+		s.unresolved[addr] = err
+	}
 	r, isRefusal := errors.AsType[*link.Refusal](err)
 	if !isRefusal || errors.Is(r, link.ErrCluster) || errors.Is(r, link.ErrSelf) || errors.Is(r, link.ErrOther) {
 		delete(s.refusedBy, addr)

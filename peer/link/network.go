@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,53 +21,70 @@ import (
 const writeChunk = 64 << 10
 
 // dialTCP connects to addr over IPv4 or IPv6, whichever answers first.
-func (c *Config) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	return dialBy(ctx, new(net.Dialer), addr, c.DialTimeout)
-}
-
-// dialBy connects to addr. It waits for up to each for every IP address that the name resolves to.
-//
-// A dialer returns the error that came first, although the process may listen at another IP address that is out
-// of reach. So dialBy returns syscall.ECONNREFUSED only if all IP addresses refuse. It ignores those of a kind
-// that this host does not support.
-func dialBy(ctx context.Context, d *net.Dialer, addr string, each time.Duration) (net.Conn, error) {
-	all, err := resolve(ctx, d.Resolver, addr, each)
+func (t *Transport) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	all, err := t.names.resolve(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(all))*each) // the dialer divides it among the addresses
-	defer cancel()
-	conn, err := d.DialContext(ctx, "tcp", addr)
-	if !errors.Is(err, syscall.ECONNREFUSED) || len(all) == 1 {
-		return conn, err
+	return dialAny(ctx, &net.Dialer{Timeout: t.config.DialTimeout}, all)
+}
+
+// dialAny connects to one of some IP addresses. While one does not answer, it also dials the next.
+//
+// The process may listen at an IP address that is out of reach. So dialAny returns syscall.ECONNREFUSED only if all IP
+// addresses refuse. It ignores those of a kind that this host does not support.
+func dialAny(ctx context.Context, d *net.Dialer, all []string) (conn net.Conn, err error) {
+	type result struct {
+		addr string
+		conn net.Conn
+		err  error
 	}
-	for _, one := range all {
-		if conn, err := d.DialContext(ctx, "tcp", one); !errors.Is(err, syscall.ECONNREFUSED) && !isForeign(one, err) {
-			return conn, err
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan result)
+	var refused, foreign error
+	for pending := 0; pending > 0 || len(all) > 0; {
+		var next <-chan time.Time
+		if len(all) > 0 {
+			addr := all[0]
+			all = all[1:]
+			pending++
+			next = time.After(nextAddrDelay)
+			go func() {
+				conn, err := d.DialContext(ctx, "tcp", addr)
+				results <- result{addr, conn, err}
+			}()
+		}
+		select {
+		case <-next:
+		case r := <-results:
+			pending--
+			switch {
+			case r.err == nil && conn == nil:
+				conn = r.conn
+				all = nil
+				cancel()
+			case r.err == nil:
+				socket.Abort(r.conn)
+			case errors.Is(r.err, syscall.ECONNREFUSED):
+				refused = r.err
+			case isForeign(r.addr, r.err):
+				foreign = r.err
+			default:
+				err = r.err
+			}
 		}
 	}
-	return nil, err
+	if conn != nil {
+		return conn, nil
+	}
+	return nil, cmp.Or(err, refused, foreign)
 }
 
 // isForeign reports whether addr could not be dialled because this host has no IPv6.
 func isForeign(addr string, err error) bool {
 	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
-	return addr[0] == '[' && noRoute
-}
-
-// resolve returns the IP addresses of addr, each with its port.
-func resolve(ctx context.Context, r *net.Resolver, addr string, timeout time.Duration) (all []string, err error) {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil || host == "" { // an empty host means this host
-		return []string{addr}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	ips, err := r.LookupNetIP(ctx, "ip", host)
-	for _, ip := range ips {
-		all = append(all, net.JoinHostPort(ip.String(), port))
-	}
-	return all, err
+	return strings.HasPrefix(addr, "[") && noRoute
 }
 
 // probe makes the kernel close conn when the remote host is gone.
@@ -127,6 +146,9 @@ func (p *idleTimeoutReader) Read(b []byte) (int, error) {
 
 // explain wraps the common errors of the network in those of this package.
 func explain(err error) error {
+	if errors.Is(err, errLookup) { // its cause is about the name server, and says nothing of the host
+		return err
+	}
 	for _, e := range []struct{ is, named error }{
 		{syscall.ECONNREFUSED, ErrNobody},
 		{os.ErrDeadlineExceeded, ErrTimeout},

@@ -27,13 +27,13 @@ func TestErrNobodyRequiresAllAddressesToRefuse(t *testing.T) {
 		{syscall.ETIMEDOUT, false},
 		{syscall.ENETUNREACH, false},
 	} {
-		d := &net.Dialer{Resolver: namer(t), Control: func(_, addr string, _ syscall.RawConn) error {
+		d := &net.Dialer{Control: func(_, addr string, _ syscall.RawConn) error {
 			if strings.HasPrefix(addr, "127.0.0.9:") {
 				return test.second
 			}
 			return nil
 		}}
-		conn, err := dialBy(t.Context(), d, "two.test:"+port, DefaultDialTimeout)
+		conn, err := dialAny(t.Context(), d, []string{"127.0.0.1:" + port, "127.0.0.9:" + port})
 		assert.T(t, conn == nil && err != nil, err)
 		assert.Equal(t, test.nobody, errors.Is(explain(err), ErrNobody), err)
 	}
@@ -48,13 +48,13 @@ func TestAllAddressesOfNameAreTried(t *testing.T) {
 	assert.Equal(t, nil, err)
 	for _, silent := range []string{"127.0.0.1:", "127.0.0.9:"} {
 		synctest.Test(t, func(t *testing.T) {
-			d := &net.Dialer{Resolver: namer(t), ControlContext: func(ctx context.Context, _, addr string, _ syscall.RawConn) error {
+			d := &net.Dialer{ControlContext: func(ctx context.Context, _, addr string, _ syscall.RawConn) error {
 				if strings.HasPrefix(addr, silent) {
 					<-ctx.Done()
 				}
 				return ctx.Err()
 			}}
-			conn, err := dialBy(t.Context(), d, "two.test:"+port, DefaultDialTimeout)
+			conn, err := dialAny(t.Context(), d, []string{"127.0.0.1:" + port, "127.0.0.9:" + port})
 			assert.Equal(t, nil, err)
 			conn.Close()
 		})
@@ -72,50 +72,8 @@ func TestUnsupportedAddressesAreIgnored(t *testing.T) {
 		{"[2001:db8::1]:8046", syscall.EADDRNOTAVAIL, true},
 		{"[2001:db8::1]:8046", syscall.ETIMEDOUT, false},
 		{"192.0.2.1:8046", syscall.ENETUNREACH, false},
+		{"", syscall.EINVAL, false},
 	} {
 		assert.Equal(t, test.foreign, isForeign(test.addr, test.err), test)
 	}
-}
-
-// namer returns a resolver that knows each name as 127.0.0.1 and 127.0.0.9.
-func namer(t *testing.T) *net.Resolver {
-	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		ours, theirs := net.Pipe()
-		t.Cleanup(func() { ours.Close() })
-		go serveNames(ours)
-		return theirs, nil
-	}}
-}
-
-// serveNames answers queries of DNS over TCP (RFC 1035), each with its length in front.
-func serveNames(conn net.Conn) {
-	for question := make([]byte, 1024); ; {
-		n, err := conn.Read(question)
-		if err != nil {
-			return
-		}
-		if _, err := conn.Write(namesAnswer(question[2:n])); err != nil {
-			return
-		}
-	}
-}
-
-func namesAnswer(question []byte) []byte {
-	const head, typeA = 12, 1
-	end := head
-	for question[end] != 0 {
-		end += 1 + int(question[end])
-	}
-	answer := append([]byte{0, 0}, question[:end+5]...)
-	body := answer[2:]
-	body[2], body[3] = 0x81, 0x80            // an answer without an error
-	copy(body[6:head], make([]byte, head-6)) // with no records
-	if body[end+2] == typeA {
-		body[7] = 2
-		for _, last := range []byte{1, 9} {
-			answer = append(answer, 0xc0, head, 0, typeA, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, last)
-		}
-	}
-	answer[0], answer[1] = byte((len(answer)-2)>>8), byte(len(answer)-2)
-	return answer
 }

@@ -21,6 +21,9 @@ var (
 	errRenamed  = errors.New("the cluster has another id now")
 )
 
+// errMisled reports that an outdated name has led to the host of another wanted address.
+var errMisled = errors.New("the link has reached another host, and the name has a new address")
+
 // An outgoing keeps an address connected for as long as it is wanted. One goroutine dials and writes. While the
 // link is up, a second one waits for its end.
 type outgoing struct {
@@ -231,9 +234,12 @@ func (o *outgoing) write(conn net.Conn, s *session, w *watcher) error {
 	wr := writer{outgoing: o, conn: conn, session: s}
 	tick := time.NewTicker(o.t.config.Silence / heartbeatsPerSilence)
 	defer tick.Stop()
+	misled := o.watchName(conn, s.other, w.done)
 	for {
 		var err error
 		select {
+		case <-misled:
+			return wr.leave(errMisled)
 		case <-w.done:
 			return w.err
 		case <-o.ctx.Done():
@@ -251,6 +257,34 @@ func (o *outgoing) write(conn net.Conn, s *session, w *watcher) error {
 			return err
 		}
 	}
+}
+
+// watchName returns a channel that is closed when conn turns out to have reached the wrong host. Hosts may exchange their
+// IP addresses, and a link to the wrong one works, so nothing else would end it. The address that the other process states
+// is no proof: behind NAT or a tunnel, it differs for good. So the link stays while the name has its IP address.
+func (o *outgoing) watchName(conn net.Conn, other Remote, ended <-chan struct{}) <-chan struct{} {
+	if other.Addr == o.addr || !isName(o.addr) {
+		return nil
+	}
+	misled := make(chan struct{})
+	o.t.work.Go(func() {
+		for {
+			select {
+			case <-time.After(o.t.config.MaxBackoff):
+			case <-ended:
+				return
+			}
+			if !o.t.isWanted(other.Addr) {
+				continue
+			}
+			all, err := o.t.names.resolve(o.ctx, o.addr)
+			if err == nil && !slices.Contains(all, conn.RemoteAddr().String()) {
+				close(misled)
+				return
+			}
+		}
+	})
+	return misled
 }
 
 type writer struct {

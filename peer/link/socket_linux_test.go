@@ -17,7 +17,7 @@ func TestKeepAliveIsSet(t *testing.T) {
 	a, b := start(t, "A"), start(t, "B")
 	dialled := make(chan net.Conn, 1)
 	a.dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := a.config.dialTCP(ctx, addr)
+		conn, err := a.dialTCP(ctx, addr)
 		dialled <- conn
 		return conn, err
 	}

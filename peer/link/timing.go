@@ -13,6 +13,9 @@ import (
 //	DefaultSilence             10 s      an incoming link without a frame is closed
 //	DefaultMaxBackoff          1 s       the longest pause between two attempts; a restarted process is found after this
 //
+//	lookupPatience             0.25 s    an attempt waits for a name server, and then uses the last addresses, or fails
+//	lookupTimeout              30 s      for a lookup; a resolver waits 5 s for each silent name server
+//	nextAddrDelay              0.25 s    an IP address is dialled beside one that does not answer
 //	minBackoff                 20 ms     the first pause between two attempts
 //	arrivingInterval           20 ms     between two reports that a frame is arriving
 //	heartbeatsPerSilence       4         a link without frames carries a heartbeat every 2.5 s, so three of them may be late
@@ -25,6 +28,9 @@ const (
 	DefaultSilence          = 10 * time.Second
 	DefaultMaxBackoff       = time.Second
 
+	lookupPatience       = 250 * time.Millisecond
+	lookupTimeout        = 30 * time.Second
+	nextAddrDelay        = 250 * time.Millisecond
 	minBackoff           = 20 * time.Millisecond
 	arrivingInterval     = 20 * time.Millisecond
 	heartbeatsPerSilence = 4

@@ -18,6 +18,7 @@ type Transport struct {
 	config  Config // with defaults
 	handler Handler
 	dial    func(ctx context.Context, addr string) (net.Conn, error)
+	names   *nameCache
 
 	ctx        context.Context // ends when the transport is closed
 	cancel     context.CancelFunc
@@ -58,8 +59,11 @@ func New(c Config, h Handler) (*Transport, error) {
 		return nil, errors.New("link: a handler is required")
 	}
 	t := &Transport{config: c.withDefaults(), handler: h, incoming: make(map[inKey]*incoming)}
-	t.dial = t.config.dialTCP
+	t.dial = t.dialTCP
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.names = &nameCache{
+		lookUp: net.DefaultResolver.LookupNetIP, life: t.ctx, work: &t.work, limit: t.config.MaxLinks, names: map[string]*name{},
+	}
 	t.routes.Store(new(map[string]*outgoing))
 	return t, nil
 }
@@ -108,6 +112,9 @@ func (t *Transport) Want(peers []Peer) {
 		}
 	}
 }
+
+// isWanted reports whether this process keeps addr connected.
+func (t *Transport) isWanted(addr string) bool { return (*t.routes.Load())[addr] != nil }
 
 // byAddr returns the wanted ids by address.
 func (t *Transport) byAddr(peers []Peer) map[string][]string {

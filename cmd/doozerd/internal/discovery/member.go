@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -31,11 +32,18 @@ func (c Config) findMember(ctx context.Context, addrs []string) (addr string) {
 
 // clusterAt asks the node at addr for the name of its cluster.
 func (c Config) clusterAt(ctx context.Context, addr string) (name string, err error) {
+	// A slow name server must not make a member look absent, so the lookup comes before the timeout.
+	host, _, _ := net.SplitHostPort(addr) // the client completes or reports other addresses
+	ips, lookupErr := net.DefaultResolver.LookupHost(ctx, cmp.Or(host, addr))
+	member := client.Config{
+		Addrs:      []string{addr},
+		LookupHost: func(context.Context, string) ([]string, error) { return ips, lookupErr },
+	}
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	name, err = c.clusterBy(ctx, addr, c.TLS())
+	name, err = c.clusterBy(ctx, member, c.TLS())
 	if err != nil && c.Plain {
-		if plain, plainErr := c.clusterBy(ctx, addr, nil); plainErr == nil {
+		if plain, plainErr := c.clusterBy(ctx, member, nil); plainErr == nil {
 			return plain, nil
 		}
 	}
@@ -43,17 +51,17 @@ func (c Config) clusterAt(ctx context.Context, addr string) (name string, err er
 }
 
 // clusterBy is clusterAt with TLS, or without if config is nil.
-func (c Config) clusterBy(ctx context.Context, addr string, config *tls.Config) (name string, err error) {
+func (c Config) clusterBy(ctx context.Context, member client.Config, config *tls.Config) (name string, err error) {
+	member.TLS = config
 	for _, secret := range c.Secrets {
-		if name, err = c.clusterBySecret(ctx, addr, secret, config); !errors.Is(err, client.ErrPermission) {
+		if name, err = clusterBySecret(ctx, member, secret); !errors.Is(err, client.ErrPermission) {
 			break
 		}
 	}
 	return name, err
 }
 
-func (c Config) clusterBySecret(ctx context.Context, addr, secret string, tls *tls.Config) (name string, err error) {
-	config := client.Config{Addrs: []string{addr}, TLS: tls}
+func clusterBySecret(ctx context.Context, config client.Config, secret string) (name string, err error) {
 	if secret != "" {
 		config.Secret = &secret
 	}
