@@ -7,15 +7,8 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
-)
-
-// Limits of the reserve.
-const (
-	reserveShare           = 32 // it is this part of the quota
-	minReserve, maxReserve = 512 << 10, 8 << 20
-	accountShare           = 4       // one account may take this part of it
-	maxReservedValue       = 4 << 10 // of a file that is not of a user or a role
 )
 
 // A reserve is room above the quota for small writes, so that the user who fills the store does not stop the others.
@@ -24,7 +17,7 @@ const (
 // not matter how many sessions a user had before, nor how far the data is above a quota that was lowered.
 type reserve struct {
 	mu       sync.Mutex
-	size     int64 // 0 until the first review
+	quota    int64 // 0 until the first review
 	accounts map[account]*ledger
 }
 
@@ -100,7 +93,7 @@ func claimOfChanges(by *store.Envelope, tree *store.Snapshot, changes []store.Ch
 		case growth == 0:
 		case ctl.IsOfAccess(change.Path):
 			c.add(tree, accessPool, change.Path, change.Body, growth)
-		case len(change.Body) > maxReservedValue:
+		case len(change.Body) > memory.MaxReservedValue:
 			return claim{}
 		case change.Session != "" || strings.HasPrefix(change.Path, store.SessionDir):
 			c.add(tree, sessionPool, change.Path, change.Body, growth)
@@ -128,7 +121,7 @@ func claimOfKeys(by *store.Envelope, tree *store.Snapshot, t *keyspace.Txn) clai
 		case growth == 0:
 		case op.Kind == keyspace.Grant:
 			c.add(tree, sessionPool, keyspace.LeasePath(op.Lease), op.Value, growth)
-		case op.Kind != keyspace.Put || len(op.Value) > maxReservedValue:
+		case op.Kind != keyspace.Put || len(op.Value) > memory.MaxReservedValue:
 			return claim{}
 		case op.Lease != 0:
 			c.add(tree, sessionPool, path, op.Value, growth)
@@ -143,7 +136,7 @@ func claimOfKeys(by *store.Envelope, tree *store.Snapshot, t *keyspace.Txn) clai
 func (r *reserve) review(quota, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.size = min(max(quota/reserveShare, minReserve), maxReserve)
+	r.quota = quota
 	if size < quota-quota/lastWriteShare {
 		r.accounts = nil
 	}
@@ -209,8 +202,8 @@ func (r *reserve) fits(c claim) bool {
 			ofPool += l.used
 		}
 	}
-	size := max(r.size, minReserve)
-	return own+growth <= size/accountShare && ofPool+growth <= size
+	size := memory.Reserve(r.quota)
+	return own+growth <= size/memory.ReserveParts && ofPool+growth <= size
 }
 
 // dropDeleted frees the room of files that do not exist any more.

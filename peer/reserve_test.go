@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -53,20 +54,20 @@ func TestReserveTakesOnlySmallFilesAndUsers(t *testing.T) {
 		changes store.Transaction
 	}{
 		{true, store.Transaction{setOf(store.SessionDir+"id", 100)}},
-		{true, store.Transaction{{Op: store.Del, Path: "/lock.line/S"}, boundOf("/lock", maxReservedValue)}},
+		{true, store.Transaction{{Op: store.Del, Path: "/lock.line/S"}, boundOf("/lock", memory.MaxReservedValue)}},
 		{true, store.Transaction{setOf(ctl.AccessDir+"/user/oncall", 10_000)}},
-		{false, store.Transaction{boundOf("/lock", maxReservedValue+1)}},
-		{true, store.Transaction{setOf("/plain", maxReservedValue)}},
+		{false, store.Transaction{boundOf("/lock", memory.MaxReservedValue+1)}},
+		{true, store.Transaction{setOf("/plain", memory.MaxReservedValue)}},
 		{true, store.Transaction{boundOf("/lock", 0), setOf("/plain", 0)}},
-		{false, store.Transaction{setOf("/plain", maxReservedValue+1)}},
-		{false, store.Transaction{setOf("/small", 0), setOf("/plain", maxReservedValue+1)}},
+		{false, store.Transaction{setOf("/plain", memory.MaxReservedValue+1)}},
+		{false, store.Transaction{setOf("/small", 0), setOf("/plain", memory.MaxReservedValue+1)}},
 	} {
 		assert.Equal(t, c.fits, newFullStore().write("team", c.changes...), c.changes[0].Path)
 	}
 }
 
 func TestOneUserCannotTakeTheReserve(t *testing.T) {
-	s, share := newFullStore(), int64(minReserve/accountShare)
+	s, share := newFullStore(), memory.Reserve(0)/memory.ReserveParts
 	taken := s.fill("greedy")
 	assert.T(t, taken > share*9/10 && taken <= share, taken)
 	assert.T(t, s.write("other", boundOf("/other/master", 10)))
@@ -77,7 +78,7 @@ func TestOneUserCannotTakeTheReserve(t *testing.T) {
 	for i := range 10 {
 		taken += s.fill(fmt.Sprint("user", i))
 	}
-	assert.T(t, taken <= minReserve, taken)
+	assert.T(t, taken <= memory.Reserve(0), taken)
 	assert.T(t, !s.write("late", boundOf("/late", 2000)))
 	assert.T(t, s.write("", setOf(ctl.AccessDir+"/user/oncall", 2000)))
 }
@@ -85,19 +86,19 @@ func TestOneUserCannotTakeTheReserve(t *testing.T) {
 func TestFilesThatGrowInStepsDoNotExceedTheReserve(t *testing.T) {
 	s := newFullStore()
 	before := s.Snapshot().Size()
-	for size := 0; size <= maxReservedValue; size += 256 {
+	for size := 0; size <= memory.MaxReservedValue; size += 256 {
 		for i := range 200 {
 			s.write("team", boundOf(fmt.Sprint("/team/", i), size))
 		}
 	}
-	assert.T(t, s.Snapshot().Size()-before <= minReserve/accountShare, s.Snapshot().Size()-before)
+	assert.T(t, s.Snapshot().Size()-before <= memory.Reserve(0)/memory.ReserveParts, s.Snapshot().Size()-before)
 }
 
 // Teams that keep writing at the quota must lose neither their own failover nor that of others.
 func TestOrdinaryWritesLeaveTheReserveOfSessions(t *testing.T) {
 	s := newFullStore()
 	before := s.Snapshot().Size()
-	for user := range 2 * accountShare {
+	for user := range 2 * memory.ReserveParts {
 		for i := 0; s.write(fmt.Sprint(user), setOf(fmt.Sprintf("/%d/%04d", user, i), 1000)); i++ {
 		}
 		if user == 0 {
@@ -105,6 +106,6 @@ func TestOrdinaryWritesLeaveTheReserveOfSessions(t *testing.T) {
 		}
 	}
 	taken := s.Snapshot().Size() - before
-	assert.T(t, taken > minReserve*9/10 && taken <= minReserve, taken)
-	assert.T(t, s.fill("0") > minReserve/accountShare*9/10)
+	assert.T(t, taken > memory.Reserve(0)*9/10 && taken <= memory.Reserve(0), taken)
+	assert.T(t, s.fill("0") > memory.Reserve(0)/memory.ReserveParts*9/10)
 }

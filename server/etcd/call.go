@@ -97,10 +97,10 @@ func (s *service) admitCall(conn *clientConn) (release func(), err error) {
 	if conn.calls.TryAcquire(1) {
 		return func() { conn.calls.Release(1) }, nil
 	}
-	if reason := s.takeWatchRoom(conn.watches, 1, callOverhead); reason != "" {
+	if reason := s.takeWatchRoom(&conn.watches, 1, callOverhead); reason != "" {
 		return nil, status.Error(codes.ResourceExhausted, reason+". Calls beyond "+strconv.Itoa(maxCalls)+" count as watches")
 	}
-	return func() { s.releaseWatchRoom(conn.watches, 1, callOverhead) }, nil
+	return func() { s.releaseWatchRoom(&conn.watches, 1, callOverhead) }, nil
 }
 
 // connOf returns the connection of a call, or nil with JSON: the HTTP server limits those calls.

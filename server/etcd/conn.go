@@ -36,7 +36,7 @@ type clientConn struct {
 
 	receiving *semaphore.Weighted // for requests that arrive
 	calls     *semaphore.Weighted
-	watches   *semaphore.Weighted
+	watches   watchRoom
 	renewals  *semaphore.Weighted
 
 	client atomic.Pointer[client] // of the last call
@@ -57,7 +57,7 @@ type largeAnswer struct {
 func newClientConn(conn net.Conn, count *connCounters) *clientConn {
 	life, end := context.WithCancel(context.Background())
 	return &clientConn{Conn: conn, reader: bufio.NewReader(conn), count: count, life: life, end: end, calls: semaphore.NewWeighted(maxCalls),
-		receiving: semaphore.NewWeighted(maxReceiving), watches: semaphore.NewWeighted(maxWatches), renewals: semaphore.NewWeighted(maxRenewals)}
+		receiving: semaphore.NewWeighted(maxReceiving), renewals: semaphore.NewWeighted(maxRenewals)}
 }
 
 // tlsState returns the result of the TLS handshake, or nil without TLS.

@@ -272,10 +272,11 @@ func changesFrom(s *store.Store, now keyView, from int64) (changes iter.Seq[keys
 // followUntil shows isOver the events of some ranges from a revision on, until it returns true. It also returns nil if
 // events are lost or the client may not see them, so the caller must read the keys again.
 func (s *service) followUntil(ctx context.Context, from int64, isOver func(*mvccpb.Event) bool, ranges ...keyspace.Range) error {
-	if !s.watchMemory.Take(streamOverhead) {
-		return status.Error(codes.ResourceExhausted, s.tooManyWatches())
+	room := s.watchRoomOf(ctx)
+	if reason := s.takeWatchRoom(room, 1, streamOverhead); reason != "" {
+		return status.Error(codes.ResourceExhausted, reason)
 	}
-	defer s.watchMemory.Release(streamOverhead)
+	defer s.releaseWatchRoom(room, 1, streamOverhead)
 	if c := callOf(ctx); c != nil {
 		var release func()
 		ctx, release = c.client.While(ctx, c.rights, func(r *access.Rights) bool { return r.MayReadKeys(ranges[0].Key, ranges[0].End) })

@@ -11,17 +11,18 @@ const (
 	// maxWatches is how many watches one connection has. A stream without one counts as one, and so does a call beyond maxCalls.
 	maxWatches = 1 << 16
 
-	maxCalls      = 1024     // in progress on one connection that need no room among the watches
-	maxRenewals   = 256      // renewals of leases in progress on one connection
-	workers       = 128      // goroutines that are kept for calls: a new one takes time until its stack is large enough
-	maxHeader     = 16 << 10 // bytes of the header of a request
-	maxOperations = 128      // in each list of a transaction, as in etcd
-	maxNested     = 1024     // in a transaction, with all that are in it
-	maxUnread     = 64 << 20 // bytes of the answers that one connection has not read, unless one is larger
-	keyOverhead   = 64       // about what a key takes in an answer besides its name and its value, in bytes
-	maxChunk      = 1 << 20  // bytes of keys in a fragment of a watch or a part of RangeStream, unless one key has more
-	maxChunkKeys  = 2048     // in a part of RangeStream
-	maxSnapshots  = 1        // in progress
+	assuredWatches = 8        // of one connection, even if other clients have used up the memory of watches
+	maxCalls       = 1024     // in progress on one connection that need no room among the watches
+	maxRenewals    = 256      // renewals of leases in progress on one connection
+	workers        = 128      // goroutines that are kept for calls: a new one takes time until its stack is large enough
+	maxHeader      = 16 << 10 // bytes of the header of a request
+	maxOperations  = 128      // in each list of a transaction, as in etcd
+	maxNested      = 1024     // in a transaction, with all that are in it
+	maxUnread      = 64 << 20 // bytes of the answers that one connection has not read, unless one is larger
+	keyOverhead    = 64       // about what a key takes in an answer besides its name and its value, in bytes
+	maxChunk       = 1 << 20  // bytes of keys in a fragment of a watch or a part of RangeStream, unless one key has more
+	maxChunkKeys   = 2048     // in a part of RangeStream
+	maxSnapshots   = 1        // in progress
 
 	// maxStreams is the limit of HTTP/2, at which clients would wait without an error. The limits above come first.
 	maxStreams = maxWatches + 2*maxCalls

@@ -41,11 +41,13 @@ func (s *Server) routes(api http.Handler) http.Handler {
 		relay(w, r, r.Context().Value(httpConnKey{}).(httpConn).relay)
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next := http.Handler(mux)
-		if isGRPC(r) {
-			next = calls
+		conn := r.Context().Value(httpConnKey{}).(httpConn).clientConn
+		next := calls
+		if !isGRPC(r) {
+			next = mux
+			defer s.service.shareWatchRoom(r, &conn.watches)()
 		}
-		release, err := s.service.admitCall(r.Context().Value(httpConnKey{}).(httpConn).clientConn)
+		release, err := s.service.admitCall(conn)
 		switch {
 		case err == nil:
 			defer release()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"hash/fnv"
 	"iter"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sync/semaphore"
@@ -42,6 +43,7 @@ type service struct {
 	requests requestCounters
 
 	watchMemory memory.Budget
+	sharedRooms sync.Map // of the HTTP requests in progress, by id: see shareWatchRoom
 	admission   *admission
 	snapshots   *semaphore.Weighted // each keeps a version of the tree in memory
 }

@@ -14,13 +14,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozerd/internal/backend/resume"
-	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -33,7 +31,7 @@ type watchStream struct {
 	service *service
 	stream  pb.Watch_WatchServer
 	client  *client
-	open    *semaphore.Weighted // for the watches of the connection
+	open    *watchRoom // for the watches of the connection
 	feed    *feed
 	err     error // ends the stream
 
@@ -56,10 +54,7 @@ func (s *service) Watch(stream pb.Watch_WatchServer) error {
 	defer end(nil)
 	ws := &watchStream{
 		service: s, stream: stream, client: callOf(ctx).client,
-		open: semaphore.NewWeighted(maxWatches), watches: map[int64]*watch{}, lastID: -1,
-	}
-	if conn := connOf(ctx); conn != nil {
-		ws.open = conn.watches
+		open: s.watchRoomOf(ctx), watches: map[int64]*watch{}, lastID: -1,
 	}
 	if reason := s.takeWatchRoom(ws.open, 1, streamOverhead); reason != "" {
 		return status.Error(codes.ResourceExhausted, reason)
@@ -299,28 +294,6 @@ func (s *watchStream) add(w *watch) (reason string) {
 
 // placesOfNext returns how much one more watch counts. The first one has the place of its stream.
 func (s *watchStream) placesOfNext() int64 { return int64(min(len(s.watches), 1)) }
-
-// takeWatchRoom takes places among the watches of a connection, and memory of all watches. It returns why there is no
-// room, or "".
-func (s *service) takeWatchRoom(open *semaphore.Weighted, places, bytes int64) (reason string) {
-	if !open.TryAcquire(places) {
-		return "doozerd: too many watches on one connection"
-	}
-	if !s.watchMemory.Take(bytes) {
-		open.Release(places)
-		return s.tooManyWatches()
-	}
-	return ""
-}
-
-func (s *service) releaseWatchRoom(open *semaphore.Weighted, places, bytes int64) {
-	open.Release(places)
-	s.watchMemory.Release(bytes)
-}
-
-func (s *service) tooManyWatches() string {
-	return "doozerd: too many watches: those of all clients may take " + memory.Format(s.watchMemory.Limit) + " of memory"
-}
 
 func (s *watchStream) remove(w *watch) {
 	s.feed.remove(w)

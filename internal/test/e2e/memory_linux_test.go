@@ -259,7 +259,7 @@ func TestMemoryCap(t *testing.T) {
 
 	// The cluster is full, and says so everywhere.
 	assert.Equal(t, nil, clients[2].Nop(ctx))
-	assert.T(t, strings.Contains(call(t, dial(t, c.nodes[2].Addr), "SET path=/more rev=0"), "the quota is 24 MiB: delete files"))
+	assert.T(t, strings.Contains(call(t, dial(t, c.nodes[2].Addr), "SET path=/more rev=0 value="+strings.Repeat("x", 5000)), "the quota is 24 MiB: delete files"))
 	flood(t, 1, func(int, int) error { // the reserve ends, too
 		_, err := first.OpenSession(ctx, client.SessionConfig{})
 		return err
@@ -299,7 +299,7 @@ func TestMemoryCap(t *testing.T) {
 	for i := range c.nodes {
 		cl := c.dial(i)
 		awaitStatus(t, cl, "all data", func(s *membership.Status) bool { return s.Writable && s.Quota == 1<<20 && s.Size > smallQuota*9/10 })
-		assert.T(t, errors.Is(set(cl, "/more", nil), client.ErrNoSpace))
+		assert.T(t, errors.Is(set(cl, "/more", largeValue[:5000]), client.ErrNoSpace))
 		assert.Equal(t, nil, cl.Del(ctx, "/after", client.Clobber))
 	}
 }

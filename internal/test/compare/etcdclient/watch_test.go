@@ -1,16 +1,21 @@
 package etcdclient
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/server/etcd"
 	"github.com/ha/doozerd/store"
 )
 
@@ -266,4 +271,35 @@ func TestWatchAtARevisionThatOnlyThisMemberLacks(t *testing.T) {
 		r.put("a=later")
 		assert.Equal(t, "put a=later", r.next(watch))
 	})
+}
+
+// One client has used up the memory of all watches.
+func TestEachConnectionHasAssuredWatches(t *testing.T) {
+	const assured = 8
+	r := newRig(t, func(c *etcd.Config) { c.Memory = 16 << 20 })
+	count := func(conn *grpc.ClientConn) (watches int) {
+		stream, err := pb.NewWatchClient(conn).Watch(r.ctx)
+		r.must(err)
+		for ; ; watches++ {
+			r.must(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: new(pb.WatchCreateRequest)}}))
+			if r.receive(stream).Canceled {
+				return watches
+			}
+		}
+	}
+	assert.T(t, count(r.client.ActiveConnection()) > assured)
+	other, err := grpc.NewClient(r.addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	r.must(err)
+	defer other.Close()
+	assert.Equal(t, assured, count(other))
+
+	creates := strings.Repeat(`{"create_request":{"key":"YQ=="}}`, assured+1)
+	response, err := http.Post("http://"+r.addr+"/v3/watch", "application/json", strings.NewReader(creates))
+	r.must(err)
+	defer response.Body.Close()
+	lines := bufio.NewScanner(response.Body)
+	for k := range assured + 1 {
+		assert.T(t, lines.Scan(), lines.Err())
+		assert.Equal(t, k == assured, strings.Contains(lines.Text(), "too many watches"), lines.Text())
+	}
 }
