@@ -39,6 +39,7 @@ type Core struct {
 	disks    *disks.Tracker
 
 	proposals proposals
+	readIndex readIndex
 	level     level
 	pulse     pulse
 	lag       lagMeter
@@ -105,10 +106,15 @@ func (c *Core) Tick(now time.Duration) {
 	if c.engine == nil {
 		return
 	}
+	heldWrites := c.waitsForMajority()
 	c.act(c.regroup.Tick())
 	if c.isFenced() {
 		return
 	}
+	if !heldWrites && c.waitsForMajority() {
+		c.withdrawWrites()
+	}
+	c.reproposeReads()
 	c.engine.Tick(c.now)
 	c.endOverdue()
 	c.level.tick()
@@ -168,6 +174,10 @@ func (c *Core) take(n codec.Note, m recovery.Message) bool {
 		c.onVotes(&n)
 	case codec.Journals, codec.Confirm, codec.Confirmed:
 		c.disks.Take(&n)
+	case codec.Barrier:
+		c.onBarrier(n.From, n.Confirmation.Round)
+	case codec.Passed:
+		c.onPassed(n.Confirmation)
 	case codec.EpochOf:
 		return n.Epoch != nil // the node has handled it
 	default:
@@ -205,6 +215,7 @@ func (c *Core) Lost(id string) {
 func (c *Core) Ready() Output {
 	for c.takesPart() && (c.advance() || c.disks.SendRound() || c.commit()) {
 	}
+	c.advanceReads()
 	c.members.SendForward()
 	c.sessions.Flush()
 	c.level.dropTooOld(&c.out)

@@ -40,6 +40,7 @@ func (e *environment) releaseUnread() {
 // tickHeld answers the proposals that have waited for too long, and ends the node if it has waited for too long.
 func (e *environment) tickHeld() {
 	e.releaseUnread()
+	e.dropHeldOrphans()
 	if len(e.interim.proposals) > 0 && e.now >= e.interim.until {
 		e.answerHeld(ErrNoMajority)
 	}

@@ -57,7 +57,7 @@ func (c *Config) links() int {
 	case c.withoutLimit:
 		return store.LevelTransaction
 	}
-	return linksOfRelease14
+	return linksOfRelease15
 }
 
 // Supports says that process id has proved in a handshake which level it supports.

@@ -1,7 +1,9 @@
 package peer
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -33,4 +35,47 @@ func TestWriteOfAClientThatHasLeftDoesNotFollowThePartition(t *testing.T) {
 	r.run(time.Second)
 	assert.T(t, errors.Is(*orphan, ErrOutcomeUnknown), *orphan)
 	assert.Equal(t, []any{nil, "1", ""}, []any{*patient, r.file("B", "/patient"), r.file("B", "/orphan")})
+}
+
+// A node that is cut off from its clients, too, does not see them leave.
+func TestIsolatedNodeWithdrawsWritesOfClientsThatSeemToWait(t *testing.T) {
+	r := newRig(t)
+	r.timeout = time.Minute
+	r.tune = func(c *Config) { c.Attach, c.Engine.Window = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, 1024 }
+	r.settle(3, 3)
+	a := r.cores["A"]
+	r.cut["A"] = true
+	results := make([]error, 8) // more than a voter sends at a time
+	for i := range results {
+		results[i] = errPending
+		done := func(_ store.Event, err error) { results[i] = err }
+		a.propose(proposal{mutation: setting("/master", "old").Append(nil), held: weight{count: 1}, done: done})
+		r.turn()
+	}
+	assert.Equal(t, nil, r.set("B", "/master", "new"))
+	r.until("A holds writes", 3*time.Second, a.waitsForMajority)
+	r.cut["A"] = false
+	r.until("all answers", 3*time.Second, func() bool { return !slices.Contains(results, errPending) })
+	r.run(time.Second)
+	assert.Equal(t, "new", r.file("B", "/master"))
+	assert.Equal(t, false, slices.Contains(results, nil))
+}
+
+func TestHeldWriteOfAClientThatHasLeftIsNeverProposed(t *testing.T) {
+	r := founded(t, 3, 3)
+	s := &running{environment: &environment{queue: newQueue(1 << 20)}, core: r.cores["A"]}
+	results := map[string]error{}
+	left, leave := context.WithCancel(t.Context())
+	for path, ctx := range map[string]context.Context{"/orphan": left, "/patient": t.Context()} {
+		done := func(_ store.Event, err error) { results[path] = err }
+		assert.Equal(t, nil, s.queue.put(ctx, proposal{mutation: setting(path, "1").Append(nil), done: done}))
+	}
+	for _, p := range s.queue.take() {
+		s.hold(p)
+	}
+	leave()
+	s.takeHeld()
+	r.run(time.Second)
+	assert.Equal(t, map[string]error{"/orphan": ErrNoMajority, "/patient": nil}, results)
+	assert.Equal(t, []string{"", "1"}, []string{r.file("B", "/orphan"), r.file("B", "/patient")})
 }

@@ -54,6 +54,7 @@ type proposal struct {
 	waits    bool   // the answer waits until a majority of the disks has the change
 	round    uint64 // of the confirmation that the answer waits for; 0 if none is chosen: see package disks
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
+	viaVoter bool   // a barrier that an observer passes through its voter
 	renews   bool   // a barrier for the renewal of sessions
 	growth   int64  // what the change adds to the size of the store; 0 if that is unknown
 	held     weight // what it occupies in the queue; 0 for proposals of the node itself
@@ -138,6 +139,10 @@ func (c *Core) propose(p proposal) {
 		c.out.answered.add(p.answer(store.Event{}, ErrNoMajority))
 		return
 	}
+	if p.viaVoter && !c.engine.Writable() {
+		c.awaitReadIndex(p)
+		return
+	}
 	reliesOnDisks := p.waits || p.mutation != nil && c.disks.Commits()
 	p.confirms = true
 	if !reliesOnDisks && c.disks.NeedsConfirmation() {
@@ -214,7 +219,8 @@ func (c *Core) endOverdue() {
 	c.abandonUpTo(tag, errOverdue)
 }
 
-// withdraw takes back the proposals up to tag that no other voter has seen. The caller must abandon the others.
+// withdraw takes back the proposals up to tag that no other voter has seen. The others may get no answer before
+// they are abandoned.
 func (c *Core) withdraw(tag uint64) {
 	for _, t := range c.engine.Withdraw(tag) {
 		c.answer(t, store.Event{}, ErrNoMajority)
@@ -224,6 +230,7 @@ func (c *Core) withdraw(tag uint64) {
 // Abandon answers all proposals under way with ErrOutcomeUnknown.
 func (c *Core) Abandon() {
 	c.disks.EndWaits()
+	c.endReads()
 	c.level.endWaiting(ErrNoMajority)
 	c.sessions.Abandon(ErrOutcomeUnknown)
 	c.abandonUpTo(c.proposals.lastTag, ErrOutcomeUnknown)

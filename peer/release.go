@@ -1,7 +1,10 @@
 package peer
 
-// linksOfRelease14 is the version of links that says that a process runs release 1.4.0 or later.
-const linksOfRelease14 = 5
+// These versions of links say that a process runs at least release 1.4.0 or 1.5.0.
+const (
+	linksOfRelease14 = 5
+	linksOfRelease15 = 6
+)
 
 // EarlierMember names a member that runs a release before 1.4.0, or returns "". A member that this node has never
 // reached does not count.

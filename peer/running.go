@@ -554,6 +554,7 @@ func (s *running) flush() {
 
 // takeHeld does what this node was asked for while it had no cluster.
 func (s *running) takeHeld() {
+	s.dropHeldOrphans()
 	proposals, onLeft := s.interim.proposals, s.interim.onLeft
 	s.interim = interim{}
 	for _, p := range proposals {

@@ -38,6 +38,7 @@ import (
 //	statusInterval         0.25 s      the published status is renewed
 //	quorumSilence          4 fill delays  a voter that misses its quorum sends clients to other nodes
 //	observerQuorumSilence  8 fill delays  so does an observer, which may only be switching to another voter
+//	readIndexRetry         2 fill delays  an observer asks again for a barrier
 //	maxLag                 2 s         so does a node that has lacked a decision for so long
 //	DefaultPulse           1 s         the applied file is written
 //	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
@@ -71,6 +72,7 @@ const (
 
 	quorumSilence         = 4 // in fill delays
 	observerQuorumSilence = 8
+	readIndexRetry        = 2
 	maxLag                = 2 * time.Second
 
 	statusInterval   = 250 * time.Millisecond

@@ -39,6 +39,8 @@ const (
 	PeerNote_CONFIRM   PeerNote_Kind = 10
 	PeerNote_CONFIRMED PeerNote_Kind = 11
 	PeerNote_EPOCH     PeerNote_Kind = 12
+	PeerNote_BARRIER   PeerNote_Kind = 13
+	PeerNote_PASSED    PeerNote_Kind = 14
 )
 
 // Enum value maps for PeerNote_Kind.
@@ -56,6 +58,8 @@ var (
 		10: "CONFIRM",
 		11: "CONFIRMED",
 		12: "EPOCH",
+		13: "BARRIER",
+		14: "PASSED",
 	}
 	PeerNote_Kind_value = map[string]int32{
 		"FORWARD":   1,
@@ -70,6 +74,8 @@ var (
 		"CONFIRM":   10,
 		"CONFIRMED": 11,
 		"EPOCH":     12,
+		"BARRIER":   13,
+		"PASSED":    14,
 	}
 )
 
@@ -199,7 +205,7 @@ type PeerNote struct {
 	Reports    []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                          // JOURNALS
 	Sync       *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                               // JOURNALS: somebody waits for the disks
 	SyncRev    *uint64                `protobuf:"varint,14,opt,name=sync_rev,json=syncRev" json:"sync_rev,omitempty"`          // JOURNALS: for revs up to this one
-	Round      *uint64                `protobuf:"varint,15,opt,name=round" json:"round,omitempty"`                             // CONFIRM, CONFIRMED
+	Round      *uint64                `protobuf:"varint,15,opt,name=round" json:"round,omitempty"`                             // CONFIRM, CONFIRMED, BARRIER, PASSED
 	Marked     *bool                  `protobuf:"varint,16,opt,name=marked" json:"marked,omitempty"`                           // CONFIRMED: the disk of the sender has a mark of its host
 	Durable    *bool                  `protobuf:"varint,17,opt,name=durable" json:"durable,omitempty"`                         // CONFIRMED: the sender runs with -durable
 	HasJournal *bool                  `protobuf:"varint,18,opt,name=has_journal,json=hasJournal" json:"has_journal,omitempty"` // CONFIRMED: and with a journal
@@ -207,7 +213,7 @@ type PeerNote struct {
 	Host      *string    `protobuf:"bytes,19,opt,name=host" json:"host,omitempty"`            // address of a disk
 	Disk      *string    `protobuf:"bytes,20,opt,name=disk" json:"disk,omitempty"`            // its identity
 	Stored    *uint64    `protobuf:"varint,21,opt,name=stored" json:"stored,omitempty"`       // it has everything of this epoch up to this rev
-	Committed *uint64    `protobuf:"varint,22,opt,name=committed" json:"committed,omitempty"` // a quorum of the disks has
+	Committed *uint64    `protobuf:"varint,22,opt,name=committed" json:"committed,omitempty"` // a quorum of the disks has. PASSED: the rev of the sender after the barrier
 	Epoch     *PeerEpoch `protobuf:"bytes,23,opt,name=epoch" json:"epoch,omitempty"`          // EPOCH
 	// FETCH, PART: see package flow. Releases before 1.4.0 send neither. A PART with an attempt may lack its part: then it
 	// only counts the parts that were sent, of the snapshot at instance.
@@ -1736,7 +1742,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xd7\a\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xf0\a\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1765,7 +1771,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05epoch\x18\x17 \x01(\v2\x16.doozer.peer.PeerEpochR\x05epoch\x12\x18\n" +
 	"\aattempt\x18\x18 \x01(\x04R\aattempt\x12\x14\n" +
 	"\x05parts\x18\x19 \x01(\x04R\x05parts\x12\x14\n" +
-	"\x05after\x18\x1a \x01(\x04R\x05after\"\x9a\x01\n" +
+	"\x05after\x18\x1a \x01(\x04R\x05after\"\xb3\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +
@@ -1780,7 +1786,10 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\aCONFIRM\x10\n" +
 	"\x12\r\n" +
 	"\tCONFIRMED\x10\v\x12\t\n" +
-	"\x05EPOCH\x10\f\"\x93\x01\n" +
+	"\x05EPOCH\x10\f\x12\v\n" +
+	"\aBARRIER\x10\r\x12\n" +
+	"\n" +
+	"\x06PASSED\x10\x0e\"\x93\x01\n" +
 	"\vPeerRenewal\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +

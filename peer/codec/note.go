@@ -30,7 +30,7 @@ type Note struct {
 	Sync     bool            // Journals: somebody waits for the disks
 	SyncRev  int64           // Journals: for revs up to this one
 
-	Confirmation Confirmation // Confirm, Confirmed
+	Confirmation Confirmation // Confirm, Confirmed. Barrier has only the round, and Passed also the committed rev
 	Epoch        *EpochState  // EpochOf
 }
 
@@ -78,13 +78,17 @@ const (
 	Confirmed
 	// EpochOf tells the state of a host in a view change. It may go to another cluster.
 	EpochOf
+	// Barrier asks a voter to pass a barrier for an observer.
+	Barrier
+	// Passed answers Barrier. A voter that cannot pass the barrier does not answer.
+	Passed
 
 	noteKinds
 )
 
 var noteNames = [noteKinds]string{
 	"?", "Forward", "Report", "FetchPart", "PartOf", "Assembling", "Renew", "Renewed", "VotesOf", "Journals", "Confirm", "Confirmed",
-	"EpochOf",
+	"EpochOf", "Barrier", "Passed",
 }
 
 // String returns the name of the kind, or "?" if there is no such kind.

@@ -47,6 +47,8 @@ var wireNoteKinds = [noteKinds]wire.PeerNote_Kind{
 	Confirm:    wire.PeerNote_CONFIRM,
 	Confirmed:  wire.PeerNote_CONFIRMED,
 	EpochOf:    wire.PeerNote_EPOCH,
+	Barrier:    wire.PeerNote_BARRIER,
+	Passed:     wire.PeerNote_PASSED,
 }
 
 var wireAssembleKinds = [assembleKinds]wire.PeerAssemble_Kind{

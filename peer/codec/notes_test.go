@@ -71,6 +71,8 @@ func aNoteOfEach() []Note {
 		Note{Kind: PartOf, Sequence: flow.Sequence{Attempt: 7}, Part: &Part{
 			Snapshot: consensus.Founding(testLink.From), Rev: 77, Offset: 2, DifferenceSize: 9, Difference: []byte("piece"),
 		}},
+		Note{Kind: Barrier, Confirmation: Confirmation{Round: 7}},
+		Note{Kind: Passed, Confirmation: Confirmation{Round: 7, Committed: 9}},
 	)
 	for k := range notes {
 		notes[k].From, notes[k].To = testLink.From, testLink.To

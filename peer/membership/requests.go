@@ -71,16 +71,16 @@ func (c *Controller) SendForward() {
 	if len(c.forward) == 0 {
 		return
 	}
-	if to := c.proxyVoter(); to != "" {
+	if to := c.ProxyVoter(); to != "" {
 		c.send(codec.Note{Kind: codec.Forward, To: to, Mutations: c.forward})
 	}
 	c.forward = nil
 }
 
-// proxyVoter returns the voter that is to propose for this node. An observer uses the voter that it follows. A
+// ProxyVoter returns the voter that is to propose for this node. An observer uses the voter that it follows. A
 // former voter that still votes on some instances, or is about to leave, follows nobody; it uses the voter that
 // it heard last.
-func (c *Controller) proxyVoter() string {
+func (c *Controller) ProxyVoter() string {
 	if id := c.engine.Upstream(); id != "" {
 		return id
 	}
