@@ -36,6 +36,19 @@ func (c *Cluster) SetDistance(roundTrip time.Duration) {
 	w.between = between
 }
 
+// SetLag delays the packets that host n gets from other hosts, but not those of its clients. 0 ends that. The cluster
+// needs [Options.Lines].
+func (c *Cluster) SetLag(n int, delay time.Duration) {
+	w := c.emulator
+	var lag *direction
+	if delay > 0 {
+		lag = w.newDirection(math.Inf(1), delay)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lags[byte(n)] = lag
+}
+
 // Received returns the bytes of all packets that have reached the host.
 func (l *Line) Received() int64 { return l.in.bytes.Load() }
 

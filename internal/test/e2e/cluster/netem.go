@@ -39,6 +39,7 @@ type emulator struct {
 	ends     map[[4]byte]*os.File // by the address of a host; this machine has one, too
 	impaired map[[4]byte]bool     // hosts of which what they send is lost or late
 	lines    map[byte]*Line       // by the last byte of the address of a host
+	lags     map[byte]*direction  // for packets from other hosts, by the same byte
 	between  *direction           // for packets from one host to another, or nil
 	closed   chan struct{}
 	work     sync.WaitGroup
@@ -59,6 +60,7 @@ const thisMachine = 254
 // newEmulator makes the hosts of c.
 func newEmulator(c *Cluster) (*emulator, error) {
 	w := &emulator{dir: c.dir, ends: map[[4]byte]*os.File{}, impaired: map[[4]byte]bool{}, lines: map[byte]*Line{}, closed: make(chan struct{})}
+	w.lags = map[byte]*direction{}
 	var k int
 	if _, err := fmt.Sscanf(c.net, "10.77.%d", &k); err != nil {
 		return nil, err
@@ -145,9 +147,11 @@ func (w *emulator) forward(from [4]byte, end *os.File) {
 		}
 		w.mu.Lock()
 		rough, fromLine, toLine := w.impaired[from], w.lines[from[3]], w.lines[packet[destination+3]]
-		between := w.between
+		between, lag := w.between, w.lags[packet[destination+3]]
 		w.mu.Unlock()
 		switch {
+		case lag != nil && from[3] != thisMachine:
+			lag.send(packet, to)
 		case between != nil && from[3] != thisMachine && packet[destination+3] != thisMachine:
 			between.send(packet, to)
 		case fromLine != nil:

@@ -43,6 +43,7 @@ func DrawChaos(seed uint64) Chaos {
 		c.Flags = []string{"-timeout", "8"} // so that some faults outlast it
 	}
 	c.TTL = []time.Duration{10 * time.Second, 20 * time.Second}[r.IntN(2)] // the default shortens the suspension after a jump
+	c.Delays = r.IntN(2) == 0
 	return c
 }
 
@@ -67,6 +68,8 @@ func (c Chaos) String() string {
 func (c Chaos) Run(bins e2e.Binaries, seed uint64) (Summary, error) {
 	model, election := &Model{Bytes: c.Megabytes * 1e6, Files: c.Files}, &Election{TTL: c.TTL}
 	sc := Scenario{Spec: c.Spec, Workloads: []Workload{model.Start, Counters, Watches, Render, election.Start, Expiry}}
+	sc.Workloads = append(sc.Workloads, Scripts)
+	sc.Delays = c.Delays || slices.ContainsFunc(c.Only, func(only string) bool { return strings.Contains(only, "delayed") })
 	quota := int64(model.Bytes+300*model.Files)*3/2 + 4<<20 // from 80 % on, the cluster is not healthy
 	sc.Spares = 2
 	sc.Flags = slices.Concat(c.Flags, []string{"-quota", fmt.Sprint(quota), "-hist", "5000"})
@@ -107,6 +110,7 @@ func chaosFaults(m *Model, e *Election, action Fault) (all []Fault) {
 	}
 	silently := func(f Fault) Fault { return CutOff(All).And(f).Named(f.Name + " without closing a connection") }
 	all = append(all,
+		Delayed(One).Then(CheckClients, Wait(5*time.Second)).And(action),
 		amid(m.action("an import", m.importFiles), Killed(One)),
 		amid(m.action("a restore", m.restore), Killed(One)),
 		InTurn("all hosts are restarted in turn", Restarted, nil),

@@ -161,6 +161,20 @@ func Partitioned(t Target) Fault { return blocked(t, "is partitioned", "cut", tr
 func Deaf(t Target) Fault { return blocked(t, "is deaf to its peers", "deaf", true) }
 func Mute(t Target) Fault { return blocked(t, "is mute to its peers", "mute", true) }
 
+// Delayed hosts get what the other members send 0.15 s late, as after a lost packet. They still count as working.
+func Delayed(t Target) Fault {
+	lag := func(delay time.Duration) Step {
+		return t.step(func(s *Site, hosts ...int) error {
+			for _, n := range hosts {
+				s.Cluster.SetLag(n, delay)
+			}
+			return nil
+		})
+	}
+	hasLines := func(s *Site) bool { return s.Cluster.Lines }
+	return Fault{Name: t.name + " is delayed", Inject: lag(150 * time.Millisecond), Heal: lag(0), Needs: hasLines}
+}
+
 // blocked returns a fault of the network, by a function of doc/firedrill.sh.
 func blocked(t Target, what, function string, onlyPeers bool) Fault {
 	block := func(s *Site, hosts ...int) error {

@@ -51,6 +51,7 @@ type Spec struct {
 	Links     bool          // every second host gets a symbolic link to its journal
 	Rate      float64       // of the link of host 2, in bits per second; 0: no limit
 	Latency   time.Duration // the round trip of that link
+	Delays    bool          // hosts can be [Delayed]. All packets then pass this process, which costs CPU time
 	MayExit   bool          // a node that exits by itself is started again; otherwise that is a failure
 	Patience  time.Duration // for all that must happen; 0: e2e.Patience
 
@@ -102,7 +103,8 @@ func NewSite(bins e2e.Binaries, spec Spec) (_ *Site, err error) {
 	s := &Site{Spec: spec, Bins: bins, Rand: rand.New(rand.NewPCG(0, 0)), members: cluster.UpTo(spec.Size), counts: map[string]int{}}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.harm.reset()
-	o := cluster.Options{Hosts: spec.Size + spec.Spares, Founders: spec.Size, Lines: spec.Rate > 0 && cluster.HaveHosts()}
+	o := cluster.Options{Hosts: spec.Size + spec.Spares, Founders: spec.Size}
+	o.Lines = (spec.Rate > 0 || spec.Delays) && cluster.HaveHosts()
 	if spec.Secrets {
 		o.Secret, s.Token = adminSecret, adminSecret
 	}
@@ -137,7 +139,7 @@ func (s *Site) prepare() (err error) {
 	if s.timeline, err = os.Create(filepath.Join(s.Dir, "timeline")); err != nil {
 		return err
 	}
-	if s.Cluster.Lines {
+	if s.Cluster.Lines && s.Rate > 0 {
 		s.line = s.Cluster.SetLine(slowHost, s.Rate, s.Latency)
 	}
 	if s.TLS {
