@@ -18,6 +18,7 @@ type choice struct {
 	except   endpoint // is not tried
 	refuser  endpoint // has refused a request, so any other one that answers is better
 	takesAny bool     // a server that answers is good enough
+	barrier  bool     // a server wins only if it has passed a barrier
 
 	c        *Client
 	running  sync.WaitGroup
@@ -25,6 +26,9 @@ type choice struct {
 	pending  int             // attempts without a result
 	begun    map[string]bool // addresses that were dialled
 	lookedUp map[string]bool // names whose lookup has begun
+
+	barrierBy time.Time // no server is awaited for longer; zero until one has answered
+	inBarrier int       // attempts that wait for their barrier
 
 	fallback *attempt // the best of those that have answered and have not won
 	failures []error
@@ -40,6 +44,8 @@ type attempt struct {
 	rev       int64
 	condition health.Condition // may be known despite an error
 	took      time.Duration
+	barrier   *call // not answered yet; nil if there is none
+	isSecond  bool  // it is the second result for this server, that of the barrier
 	err       error
 }
 
@@ -65,13 +71,26 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 				enough = time.After(nextAddrDelay + 2*ch.fallback.took)
 			}
 		case <-enough:
-			return ch.settle()
+			if ch.inBarrier == 0 {
+				return ch.settle()
+			}
+			enough = nil
 		case a := <-ch.results:
 			ch.pending--
+			if a.err == nil && a.barrier != nil {
+				ch.startBarrier(ctx, a)
+				continue
+			}
+			if a.isSecond {
+				ch.inBarrier--
+			}
 			if ch.decides(a) {
 				return a, a.err
 			}
 			ch.keep(a)
+			if a.cn != nil && errors.Is(a.cn.barrierErr, errBarrierTimeout) {
+				return ch.settle()
+			}
 			next.Reset(0)
 		}
 	}
@@ -95,7 +114,7 @@ func (ch *choice) beginNext(ctx context.Context) bool {
 		default:
 			ch.begun[s.addr] = true
 			list.tried(s)
-			ch.start(func() attempt { return ch.c.dial(ctx, s) })
+			ch.start(func() attempt { return ch.c.dial(ctx, s, ch.barrier) })
 			return true
 		}
 	}
@@ -105,6 +124,20 @@ func (ch *choice) beginNext(ctx context.Context) bool {
 func (ch *choice) start(try func() attempt) {
 	ch.pending++
 	ch.running.Go(func() { ch.results <- try() })
+}
+
+// startBarrier goes on with an attempt whose server has answered the rest of the handshake.
+func (ch *choice) startBarrier(ctx context.Context, a attempt) {
+	if ch.barrierBy.IsZero() {
+		ch.barrierBy = time.Now().Add(ch.c.cfg.BarrierTimeout)
+	}
+	deadline := ch.barrierBy
+	ch.inBarrier++
+	ch.start(func() attempt {
+		result := awaitBarrier(ctx, a, deadline)
+		result.isSecond = true
+		return result
+	})
 }
 
 func (c *Client) lookUp(ctx context.Context, s endpoint) attempt {
@@ -126,6 +159,8 @@ func (ch *choice) decides(a attempt) bool {
 		return false
 	case a.err != nil:
 		return errors.Is(a.err, ErrPermission) && works && !a.endpoint.isLearned
+	case othersMayPass(a.cn.barrierErr):
+		return false
 	}
 	return (works || ch.takesAny) && a.endpoint.addr != ch.refuser.addr
 }
@@ -141,12 +176,17 @@ func (ch *choice) keep(a attempt) {
 	case a.isLookup:
 	case ch.fallback == nil:
 		ch.fallback = &a
-	case ch.fallback.endpoint.addr == ch.refuser.addr:
+	case ch.fallback.endpoint.addr == ch.refuser.addr, ch.worksBetter(a):
 		ch.fallback.cn.close(errReplaced)
 		ch.fallback = &a
 	default:
 		a.cn.close(errReplaced)
 	}
+}
+
+// worksBetter reports whether the server of a works, although it has not passed the barrier, and the fallback does not.
+func (ch *choice) worksBetter(a attempt) bool {
+	return a.condition == health.Working && ch.fallback.condition != health.Working && a.endpoint.addr != ch.refuser.addr
 }
 
 var errNoOtherServer = errors.New("there is no other server")
@@ -185,6 +225,7 @@ func (ch *choice) end(cancel context.CancelFunc) {
 // journal has no quorum yet.
 func (c *Client) connectToBest(ctx context.Context, ch *choice) (*conn, error) {
 	ch.takesAny = c.cfg.Uncommitted
+	ch.barrier = c.needsBarrier.Load()
 	a, err := c.choose(ctx, ch)
 	if err != nil {
 		return nil, err
@@ -192,5 +233,8 @@ func (c *Client) connectToBest(ctx context.Context, ch *choice) (*conn, error) {
 	c.joinCluster(a.id, a.rev)
 	a.cn.hang.c = c
 	a.cn.sameCluster.Store(true)
+	if ch.barrier {
+		c.adoptBarrier(a.cn)
+	}
 	return a.cn, nil
 }

@@ -45,6 +45,9 @@ type Client struct {
 	anyCluster     bool        // see StartOver
 	clusterID      string
 
+	needsBarrier atomic.Bool           // no server has answered the program yet: see Config.BarrierTimeout
+	barrierErr   atomic.Pointer[error] // see BarrierErr
+
 	continuity       atomic.Pointer[continuity] // nil until a server has named its cluster
 	outlastsRestarts bool                       // see Config.RetryFor
 
@@ -85,6 +88,7 @@ func DialConfig(ctx context.Context, cfg Config) (*Client, error) {
 func newClient(cfg Config) *Client {
 	c := &Client{cfg: cfg, servers: newServerList(cfg), now: boottime.Now, spares: map[string]*spare{}, sessions: map[renewalGroup][]*Session{}}
 	c.troubles.tell, c.outage.report = cfg.OnTrouble, &c.troubles
+	c.needsBarrier.Store(cfg.BarrierTimeout > 0)
 	c.renewalPhase = sync.OnceValue(c.random)
 	ctx, stop := context.WithCancelCause(context.Background())
 	c.ctx, c.stop = ctx, func() { stop(ErrClosed) }

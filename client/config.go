@@ -36,6 +36,12 @@ type Config struct {
 	// neither block nor use the client.
 	OnTrouble func(cause error)
 
+	// BarrierTimeout, if positive, makes the first read see every write that was acknowledged before the client was
+	// made, and so all later reads. It is for programs that run once, after another one has written. The server passes
+	// a barrier while the client connects, which costs one round trip among the voters. If no server has passed it in
+	// this time, the client uses one that has answered: see [Client.BarrierErr].
+	BarrierTimeout time.Duration
+
 	// Uncommitted is for journals. Reads and watches then show changes that no disk quorum has yet, so a
 	// recovery may take them back. It has no effect with the token of a user.
 	Uncommitted bool
@@ -104,6 +110,7 @@ func (c Config) validateTimes() error {
 		d    time.Duration
 	}{
 		{"DialTimeout", c.DialTimeout},
+		{"BarrierTimeout", c.BarrierTimeout},
 		{"RetryFor", c.RetryFor},
 		{"MinBackoff", c.MinBackoff},
 		{"MaxBackoff", c.MaxBackoff},

@@ -50,6 +50,8 @@ type conn struct {
 	reported atomic.Int32           // the condition of the server
 	search   atomic.Pointer[search] // for a better server; nil if none is in progress
 
+	barrierErr error // why the server has not passed the barrier of the handshake; set before sameCluster
+
 	lacksWatch atomic.Bool // the server does not know WATCH
 
 	watching *call // the WATCH that has got the last event, or nil. Only the reader uses it
@@ -64,6 +66,7 @@ type conn struct {
 	queue   []*call       // not yet taken by the writer
 	queued  chan struct{} // wakes the writer
 	writing bool          // the writer is writing frames that it has taken
+	wrote   bool          // a write was queued, so the end of the process resets the connection
 
 	// The end of a connection: draining, when it accepts no further call; drained, when none is
 	// active any more; broken, when err says why.
@@ -177,6 +180,10 @@ func (cn *conn) enqueue(calls []*call) error {
 		if !cl.abandoned {
 			cn.active++
 		}
+		if cl.isWrite && !cn.wrote {
+			cn.wrote = true
+			socket.ResetOnClose(cn.nc, true) // the process may be killed before the answer comes
+		}
 	}
 	if isAlone && cn.writeAtOnce(calls[0]) {
 		return nil
@@ -279,10 +286,22 @@ func (cn *conn) fail(err error) {
 	cn.err = cn.connError(err)
 	calls := cn.calls
 	cn.calls, cn.queue = nil, nil
+	wrote, hasOpenWrites := cn.wrote, false
+	for _, cl := range calls {
+		hasOpenWrites = hasOpenWrites || (cl.isWrite && cl.sent)
+	}
 	cn.mu.Unlock()
 
 	close(cn.broken)
-	_ = cn.nc.Close()
+	if hasOpenWrites {
+		// After a normal close, the system would deliver them when the network is back, and they could replace newer values.
+		socket.Abort(cn.nc)
+	} else {
+		if wrote {
+			socket.ResetOnClose(cn.nc, false)
+		}
+		_ = cn.nc.Close()
+	}
 	for _, cl := range calls {
 		if !cl.abandoned {
 			cl.complete(nil, cn.err)

@@ -14,11 +14,15 @@ import (
 )
 
 // dial makes a connection that is ready for requests: the server has accepted the secrets, belongs
-// to the client's cluster, and has applied everything that the client has seen.
-func (c *Client) dial(ctx context.Context, s endpoint) attempt {
+// to the client's cluster, and has applied everything that the client has seen. The answer to a barrier
+// may still be open.
+func (c *Client) dial(ctx context.Context, s endpoint, withBarrier bool) attempt {
 	a, begun := attempt{endpoint: s}, time.Now()
 	a.cn, a.err = c.connect(ctx, s, func(ctx context.Context, cn *conn) (err error) {
-		a.id, a.rev, err = c.handshake(ctx, cn)
+		if withBarrier {
+			a.barrier = newCall(cn)
+		}
+		a.id, a.rev, err = c.handshake(ctx, cn, a.barrier)
 		a.condition = cn.condition()
 		return err
 	})
@@ -114,8 +118,8 @@ func (cn *conn) handshakeError(ctx context.Context, err error) error {
 // handshake sends the secrets, checks that the server belongs to the client's cluster, and waits
 // until it has applied what the client has seen. The server may escape to a new cluster during the
 // wait, so the client asks for the cluster again.
-func (c *Client) handshake(ctx context.Context, cn *conn) (id string, rev int64, err error) {
-	id, rev, err = c.sendHandshake(ctx, cn)
+func (c *Client) handshake(ctx context.Context, cn *conn, barrier *call) (id string, rev int64, err error) {
+	id, rev, err = c.sendHandshake(ctx, cn, barrier)
 	for err == nil {
 		seen, ours := c.requiredRev(id, rev)
 		switch {
@@ -134,7 +138,7 @@ func (c *Client) handshake(ctx context.Context, cn *conn) (id string, rev int64,
 
 // greet is the handshake of a connection on which the client reads nothing: the server may be behind. It returns its rev.
 func (c *Client) greet(ctx context.Context, cn *conn) (rev int64, err error) {
-	id, rev, err := c.sendHandshake(ctx, cn)
+	id, rev, err := c.sendHandshake(ctx, cn, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -144,8 +148,9 @@ func (c *Client) greet(ctx context.Context, cn *conn) (rev int64, err error) {
 	return rev, nil
 }
 
-// sendHandshake sends the secrets and asks for the rev and the cluster, in one round trip.
-func (c *Client) sendHandshake(ctx context.Context, cn *conn) (id string, rev int64, err error) {
+// sendHandshake sends the secrets and asks for the rev and the cluster, in one round trip. It also
+// sends the barrier, unless that is nil.
+func (c *Client) sendHandshake(ctx context.Context, cn *conn, barrier *call) (id string, rev int64, err error) {
 	c.mu.Lock()
 	secrets := c.secrets
 	c.mu.Unlock()
@@ -163,6 +168,9 @@ func (c *Client) sendHandshake(ctx context.Context, cn *conn) (id string, rev in
 	}
 	last := len(calls) - 2
 	calls[last].asksCondition = true
+	if barrier != nil {
+		calls, requests = append(calls, barrier), append(requests, barrierRequest())
+	}
 	sent := time.Now()
 	if err := cn.send(calls, requests); err != nil {
 		return "", 0, err

@@ -58,7 +58,8 @@
 //
 // After ErrUnknownOutcome, the write may have been applied, may never be, or may be applied a
 // little later by a server that still holds it. Read the file, and write again with its rev as the
-// guard. A body that names its writer lets a program recognize its own write.
+// guard. A body that names its writer lets a program recognize its own write. The client resets a
+// connection with open writes, so the system does not deliver them after the program has given up.
 //
 // # Observers
 //

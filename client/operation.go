@@ -112,6 +112,7 @@ func (c *Client) send(ctx context.Context, r *wire.Request) (*call, error) {
 func (c *Client) result(op *operation, resp *wire.Response) (*wire.Response, error) {
 	if cn := op.call.cn; !cn.served.Load() {
 		cn.served.Store(true)
+		c.needsBarrier.Store(false)
 	}
 	err := responseError(resp)
 	if err == nil {

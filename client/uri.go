@@ -94,6 +94,7 @@ func lookup(ctx context.Context, name, bootURI string, base Config) ([]string, e
 	if err != nil {
 		return nil, err
 	}
+	base.BarrierTimeout = 0 // it is for the cluster
 	c, err := dialURI(ctx, boot, base)
 	if err != nil {
 		return nil, fmt.Errorf("DzNS: %w", err)

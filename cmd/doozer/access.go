@@ -31,12 +31,31 @@ func environmentSecrets(environ []string) (secrets []string) {
 	return secrets
 }
 
-// dialWithSecret connects to the cluster with the secret in the URI, or else with the first one of the environment that the server accepts. The
-// environment may have those of another cluster, so it then tries without any.
+// secretOfReplacedURI returns the secret in DOOZER_URI if that has all addresses of u, the URI of -a.
+func (c *call) secretOfReplacedURI(u client.URI) []string {
+	replaced := c.exportedURI()
+	isOther := func(addr string) bool {
+		return !slices.ContainsFunc(replaced.Addrs, func(known string) bool { return strings.EqualFold(known, addr) })
+	}
+	usesDzNS := u.Name != "" && c.bootURI != "" // which may name any host
+	if replaced.Secret == nil || usesDzNS || slices.ContainsFunc(u.Addrs, isOther) {
+		return nil
+	}
+	return []string{*replaced.Secret}
+}
+
+// exportedURI returns DOOZER_URI, or the zero value if that is missing or invalid.
+func (c *call) exportedURI() client.URI {
+	u, _ := client.ParseURI(asURI(shell.Getenv(c.environ, uriVariable)))
+	return u
+}
+
+// dialWithSecret connects to the cluster with the secret in the URI, or else with the first one of the environment that
+// the server accepts. The environment may have those of another cluster, so it then tries without any.
 func (c *call) dialWithSecret(ctx context.Context, config client.Config) (*client.Client, error) {
 	bare := c.uri
 	if u, err := client.ParseURI(bare); err == nil && u.Secret == nil {
-		for _, secret := range environmentSecrets(c.environ) {
+		for _, secret := range append(c.secretOfReplacedURI(u), environmentSecrets(c.environ)...) {
 			c.uri = bare + "&sk=" + url.QueryEscape(secret)
 			cl, err := c.dialHost(ctx, config)
 			if !errors.Is(err, client.ErrPermission) {
@@ -57,7 +76,14 @@ func (c *call) explainAccess(err error) error {
 	case uriErr != nil || known.Why != "" || known.Advice != "":
 	case strings.HasPrefix(denialOf(err), "user "): // a certificate has named it
 	case errors.Is(err, client.ErrPermission) && u.Secret == nil && c.refusedSecret != "":
-		return console.Advise(err, "The server has refused what is in "+strings.Join(secretVariables, " or ")+": "+c.refusedSecret+".")
+		variables := secretVariables
+		if c.secretOfReplacedURI(u) != nil {
+			variables = []string{uriVariable}
+		}
+		return console.Advise(err, "The server has refused what is in "+strings.Join(variables, " or ")+": "+c.refusedSecret+".")
+	case errors.Is(err, client.ErrPermission) && u.Secret == nil && c.exportedURI().Secret != nil:
+		return console.Advise(err, "No secret was sent, because -a names a server that is not in "+uriVariable+
+			". To send one: -a '"+strings.Join(u.Addrs, ",")+"&sk=SECRET'")
 	case errors.Is(err, client.ErrPermission) && u.Secret == nil:
 		return console.Advise(err, "No secret was sent. To send one: export "+uriVariable+"='"+strings.Join(u.Addrs, ",")+"&sk=SECRET'")
 	case errors.Is(err, syscall.ECONNREFUSED) && c.uri == defaultURI: // perhaps the shell has cut off the URI

@@ -47,7 +47,8 @@ than those of the cluster: run backup there, and name a host of the cluster with
 host would empty the last backup when no server answers.`,
 		example: `$ doozer -a db1:8046 backup /var/backups/doozer
 12 files with 3410 bytes, as of rev 1207.`,
-		options: []string{"r"},
+		options: []string{"r", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.transfer().Backup(ctx, c.fileArgument(0)) },
 	}
 }
@@ -67,7 +68,8 @@ with -, they go to standard output, also as JSON.
 would have no owner who frees it.`,
 		example: `$ doozer export / copy
 $ doozer export -json / copy.json`,
-		options: []string{"r", "json"},
+		options: []string{"r", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run: func(ctx context.Context, c *call) error {
 			if target := c.fileArgument(1); !c.json && c.Terminal.Stderr && strings.HasSuffix(target, ".json") && !isThere(target) {
 				err := fmt.Errorf("%s would become a directory, with a slash at its end as its name", target)
@@ -85,8 +87,9 @@ func importCommand() command {
 		summary: "copy local files, or the output of export, to a directory",
 		help: `Copies all files in and below the local directory SOURCE to the directory PATH. A link to a
 file counts as that file. What is left out is printed on standard error: links to directories,
-and what is no regular file. SOURCE may also be a file, or - for standard input, and may be
-compressed with gzip. It is the output of export -json, or has one of these formats:
+what is no regular file, and the data of version control, such as .git. SOURCE may also be a
+file, or - for standard input, and may be compressed with gzip. It is the output of
+export -json, or has one of these formats:
 
   dotenv       lines NAME=VALUE, as in a file .env
   json, yaml   an object or a mapping
@@ -129,6 +132,7 @@ $ doozer import /env/web .env
 $ doozer import -format ini /config/db my.cnf
 $ ETCDCTL_USER=root:PASSWORD doozer import /etcd/kv https://old1.example:2379`,
 		options: []string{"n", "partial", "format", "document", "delete"},
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.importFiles(ctx) },
 	}
 }
@@ -185,6 +189,7 @@ With -etcd, PATH is a prefix of etcd keys. To take back a mistake, undo is simpl
 set /config/app.conf
 $ doozer restore backup /config`,
 		options: []string{"r", "n", "delete", "partial", "etcd"},
+		barrier: requireBarrier,
 		run: func(ctx context.Context, c *call) error {
 			if c.etcd {
 				keys := transfer.Restore{Transfer: c.transfer(), File: c.args[0], DeleteOthers: c.deleteOthers}
@@ -226,6 +231,7 @@ then resumes where it was. status shows how far the journals of a server are beh
 SIGTERM stores what has arrived, and ends the command with status 0.`,
 		example: `$ doozer journal -maxage 90d /var/lib/doozer/journal`,
 		options: []string{"maxage", "maxsize"},
+		barrier: skipBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.journal(ctx) },
 	}
 }

@@ -25,6 +25,7 @@ cluster accepts writes, and the server has applied everything that was decided b
 rev stays the same.`,
 		example: `$ doozer nop && echo the cluster takes writes
 the cluster takes writes`,
+		barrier: skipBarrier,
 		run: func(ctx context.Context, c *call) error {
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return cl.Nop(ctx) })
 		},
@@ -35,10 +36,11 @@ func revCommand() command {
 	return command{
 		name:    "rev",
 		summary: "print the current rev",
-		help:    `Prints the newest rev that the server has applied. Each change of a file has a higher rev.`,
+		help:    `Prints the newest rev of the cluster. Each change of a file has a higher rev.`,
 		example: `$ doozer rev
 10`,
-		options: []string{"json"},
+		options: []string{"json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.printCurrentRev) },
 	}
 }
@@ -60,6 +62,7 @@ directory /ctl/node/ID describes that server.`,
 		example: `$ doozer get /ctl/node/$(doozer self)/addr
 127.0.0.1:8046`,
 		options: []string{"json"},
+		barrier: skipBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.self) },
 	}
 }
@@ -88,6 +91,7 @@ First make sure that doozerd is stopped on the missing hosts. If a quorum of the
 still runs there, the result is split brain: two clusters with different data. A voter that reaches
 a quorum refuses the command, and so does an observer that reaches any voter.`,
 		example: `$ doozer -a 'doozer:?ca=10.0.0.3:8046' escape $(doozer -a 'doozer:?ca=10.0.0.3:8046' self)`,
+		barrier: skipBarrier,
 		run: func(ctx context.Context, c *call) error {
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return cl.Escape(ctx, c.args[0]) })
 		},
@@ -127,7 +131,8 @@ With -json, each session is an object, which is easier to read for a script.`,
 		example: `$ doozer sessions
 ID                          SINCE                 TTL  ADDR            OWNER              FILES
 ZQ4CJ3MGKW5TNDEBGKYMUJ24OX  2026-03-01T02:00:00Z  10s  10.0.0.7:40112  web on h1, pid 47  /web/1`,
-		options: []string{"json"},
+		options: []string{"json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.printSessions) },
 	}
 }
@@ -145,6 +150,7 @@ SESSION is an id from the output of sessions, or the path of a file that the ses
 Do not delete the file of a lock instead: another host could get the lock at once, while
 the owner still works.`,
 		example: `$ doozer unlock /lock/nightly`,
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.unlock) },
 	}
 }

@@ -22,6 +22,7 @@ type command struct {
 	appendHelp func(io.Writer) // writes more help, which depends on other commands
 	example    string          // a transcript, for help
 	options    []string        // the options that it uses, besides commonOptions
+	barrier    barrierRule
 	run        func(context.Context, *call) error
 }
 

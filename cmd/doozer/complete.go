@@ -75,6 +75,7 @@ func completeCommand() command {
 		summary: "print what may follow on a command line",
 		help:    "Prints what the last word of LINE, a beginning of a command line, may become.",
 		example: "$ doozer __complete 'doozer se'",
+		barrier: skipBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.complete(ctx) },
 	}
 }

@@ -49,18 +49,11 @@ func (c *call) withEvents(ctx context.Context, f func(cl *client.Client, from in
 	return f(cl, from)
 }
 
-// barrierPatience limits how long wait and watch ask the whole cluster for its rev. Without a majority, that of the server has to do.
-const barrierPatience = time.Second
-
-// firstWanted returns the rev of -r, or that of the next change. This server may be behind the one that has acknowledged the last write, so it
-// first applies what the cluster has agreed on. Otherwise a change that is over would be taken for the next one.
+// firstWanted returns the rev of -r, or that of the next change.
 func (c *call) firstWanted(ctx context.Context, cl *client.Client) (int64, error) {
 	if c.rev != client.Now {
 		return c.rev, nil
 	}
-	limited, cancel := context.WithTimeout(ctx, barrierPatience)
-	defer cancel()
-	_, _ = cl.LatestFile(limited, "/ctl/name")
 	rev, err := cl.Rev(ctx)
 	return rev + 1, err
 }
@@ -102,6 +95,9 @@ func (c *call) dialAnd(ctx context.Context, f func(context.Context, *client.Clie
 		}
 		defer c.warnIfOld(ctx, cl)()
 		defer c.explainWait(ctx, cl)()
+		if err := c.awaitBarrier(ctx, cl); err != nil {
+			return err
+		}
 		return f(ctx, cl)
 	})
 	if err != nil && cl != nil {
@@ -117,6 +113,7 @@ func (e dialError) Unwrap() error { return e.error }
 
 func (c *call) dial(ctx context.Context) (*client.Client, error) {
 	config, err := c.dialConfig, error(nil)
+	config.BarrierTimeout = c.barrierTimeout()
 	if config.TLS, err = c.tls.config(); err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ func (c *call) needsCertificate(ctx context.Context) bool {
 	}
 	anonymous, options := *c, *c.options
 	anonymous.options = &options
+	anonymous.barrier = skipBarrier
 	options.tls.on, options.tls.cert, options.tls.key = true, "", ""
 	cl, err := anonymous.dialLimited(ctx)
 	if err == nil {

@@ -421,6 +421,7 @@ func releaseCommand() command {
 		help: `Waits until no process is left of the job that was started in the process group GROUP, at the
 time SINCE of the system's clock or later. Then it ends SESSION.`,
 		example: "$ doozer __release ZQ4CJ3MGKW5TNDEBGKYMUJ24OX 4711 123456",
+		barrier: skipBarrier,
 		run: func(ctx context.Context, c *call) error {
 			if err := leased.AwaitEnd(c.args[1], c.args[2], job.ReleasePatience); err != nil {
 				return err // the session ends by itself

@@ -58,7 +58,8 @@ With -etcd, GLOB is a prefix of etcd keys, and the lines have keys instead of pa
 2026-12-21 02:40:13  4711  /config/port  5
     -8080
     +8081`,
-		options: []string{"journal", "since", "until", "diff", "who", "json", "etcd"},
+		options: []string{"journal", "since", "until", "diff", "who", "json", "etcd", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.log(ctx) },
 	}
 }

@@ -50,6 +50,7 @@ type call struct {
 	*options
 	command string   // its name
 	args    []string // the right number for the command
+	barrier barrierRule
 	run     func(context.Context, *call) error
 
 	dialConfig client.Config // of the connection, without addresses, secret and TLS
@@ -105,9 +106,10 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	case !cmd.takes(len(args)):
 		return nil, wrongArguments(cmd, o, args)
 	}
-	return &call{env: e, options: o, command: cmd.name, args: args, run: func(ctx context.Context, c *call) error {
+	run := func(ctx context.Context, c *call) error {
 		return console.WithPath(cmd.subject(args), c.explainAccess(cmd.run(ctx, c)))
-	}}, nil
+	}
+	return &call{env: e, options: o, command: cmd.name, args: args, barrier: cmd.barrierFor(o), run: run}, nil
 }
 
 // isRecursive reports whether the words behind ls can only ask for all that is below a directory: -r has no REV behind it.

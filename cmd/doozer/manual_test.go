@@ -58,6 +58,8 @@ func (cmd command) synopsisWithOptions() string {
 func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
 	doc.States("-reload", manual.Time(render.CommandLimit), manual.Time(shell.Patience))
+	doc.States("barrier", manual.Time(barrierPatience), manual.Time(latestPatience))
+	doc.States("del -r", manual.Number(maxHeldNamed))
 	doc.States("retry", "render", manual.Time(render.RetryInterval))
 	doc.States("health", manual.Time(job.DefaultInterval), manual.Time(job.MinCheckTimeout), manual.Number(job.MaxFailures))
 }

@@ -76,6 +76,7 @@ func changeMember(ctx context.Context, c *call) error {
 	case slices.Contains(hosts, ""):
 		return errors.New("a HOST is empty")
 	case action == "list" && len(hosts) == 0:
+		c.barrier = skipBarrier
 		return c.withClient(ctx, c.status)
 	case action == "add" && len(hosts) == 1:
 		ch.Add = hosts[0]

@@ -36,6 +36,7 @@ type options struct {
 	uri, bootURI string
 	rev          int64
 	latest       bool
+	stale        bool
 	waitTimeout  time.Duration // 0: none
 	noWait       bool
 	keep         time.Duration
@@ -104,7 +105,8 @@ func (o *options) flags() *flag.FlagSet {
 	define(f, &o.uri, "a", "the `URI` of the cluster; overrides "+uriVariable, o.uri, parseURI)
 	define(f, &o.bootURI, "b", "the `URI` of the DzNS, which finds a cluster by its name; overrides "+bootVariable, o.bootURI, parseURI)
 	define(f, &o.rev, "r", "read the state at this `REV`, or wait or watch from it on; -1: now", strconv.FormatInt(o.rev, 10), parseRev)
-	f.BoolVar(&o.latest, "latest", o.latest, "get: a linearizable read, which needs a quorum")
+	f.BoolVar(&o.latest, "latest", o.latest, "get: fail without a quorum, instead of printing what may be old")
+	f.BoolVar(&o.stale, "stale", o.stale, "read what the server has, without asking a quorum")
 	define(f, &o.waitTimeout, "t", "how long to wait: a `TIME` like 5 (seconds) or 1m30s; 0s: no limit", o.waitTimeout.String(), duration.Parse)
 	define(f, &o.ttl, "ttl", "how long a dead holder keeps its file: a `TIME` from 3s to 60s", o.ttl.String(), duration.Parse)
 	define(f, &o.keep, "keep", "lock: keep it for this `TIME` at least; in cron, less than the period", o.keep.String(), duration.Parse)

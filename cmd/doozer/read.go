@@ -24,16 +24,20 @@ it prints nothing and the exit status is 0. Use stat to tell a missing file from
 one. On a terminal, doozer ends the last line, says if there is no such file, and shows control
 characters as text, such as \u001b.
 
-A server answers from what it has, which may be a moment old. If it cannot reach a quorum of the
-voters, a line on standard error says since when. With -latest, the server first asks the
-others, so the read is linearizable: it sees every write that was acknowledged before. Without a
-quorum, -latest fails.`,
+Like all commands, get sees every write that was acknowledged before it began, because the
+server first asks a quorum of the voters. If no server can do so within a second, one answers
+from what it has, and a line on standard error says that this may be old. With -latest, get fails
+instead. With -stale, the server asks nobody.`,
 		example: `$ doozer get /message
 hello, world`,
-		options: []string{"r", "latest", "json"},
+		options: []string{"r", "latest", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run: func(ctx context.Context, c *call) error {
 			if c.latest && c.rev != client.Now {
 				return errors.New("-latest reads the newest rev: leave out -r")
+			}
+			if c.latest && c.stale {
+				return errors.New("-latest asks a quorum, and -stale does not: give only one of them")
 			}
 			return c.withClient(ctx, c.get)
 		},
@@ -79,7 +83,8 @@ file was changed.`,
 9 13
 $ doozer stat /ctl
 d 4`,
-		options: []string{"r", "json"},
+		options: []string{"r", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.stat) },
 	}
 }
@@ -109,7 +114,8 @@ with a slash. find also lists what is below them, and show prints the files.`,
 		example: `$ doozer ls /config
 app.conf
 db/`,
-		options: []string{"r", "json"},
+		options: []string{"r", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.ls) },
 	}
 }
@@ -158,7 +164,8 @@ one line. If the content has several lines, they follow, indented. / means all f
 /config/motd
     Welcome.
     The backup runs at 2:00.`,
-		options: []string{"r", "json"},
+		options: []string{"r", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.showAll) },
 	}
 }

@@ -51,7 +51,8 @@ With -collect 5s, FILE is replaced at most every 5 seconds, however many service
 $ doozer render -template hosts.tmpl -reload 'nginx -s reload' /web /etc/nginx/hosts.conf
 $ doozer render -check 'nginx -t -c "$DOOZER_FILE"' -reload 'nginx -s reload' \
     /web/nginx.conf /etc/nginx/nginx.conf`,
-		options: []string{"template", "check", "reload", "once", "collect", "empty"},
+		options: []string{"template", "check", "reload", "once", "collect", "empty", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.render(ctx) },
 	}
 }

@@ -47,6 +47,7 @@ quota on, an administrator also sees the largest directories.`,
 *  4ANWTLXGE3OCDTQP  10.0.0.1:8046   voter     0     87   0       -           -         1.5.0
    6L4BQO6GQLAMWEGO  10.0.0.2:8046   voter     1     85   0       0.31ms      12ms ago  1.5.0`,
 		options: []string{"json"},
+		barrier: skipBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.status) },
 	}
 }
@@ -231,9 +232,6 @@ const (
 	latestPatience = 3 * time.Second
 )
 
-// presentReaders are the commands that print what their server has now, which may be old.
-var presentReaders = []string{"export", "find", "get", "ls", "render", "rev", "show", "stat", "wait", "watch"}
-
 // An isolation says that a server has no contact with a majority of the voters.
 type isolation struct {
 	addr  string        // of the server
@@ -277,28 +275,6 @@ func isolationOf(ctx context.Context, cl *client.Client) *isolation {
 		i.since = silences[majority-1]
 	}
 	return i
-}
-
-// warnIfOld asks for the status of the server if the command prints what that has now. The returned function prints a line if the server
-// has no majority. Both requests are on their way at the same time, so this takes no further round trip.
-func (c *call) warnIfOld(ctx context.Context, cl *client.Client) (finish func()) {
-	if !slices.Contains(presentReaders, c.command) || c.rev != client.Now || c.latest {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	found := make(chan *isolation, 1)
-	go func() { found <- isolationOf(ctx, cl) }()
-	return func() {
-		defer cancel()
-		select {
-		case i := <-found:
-			if i != nil {
-				c.Warn("this may be old: %v", i)
-				c.outage.skip()
-			}
-		case <-time.After(agePatience):
-		}
-	}
 }
 
 // answerPatience is after what time without an answer doozer says why there is none. A test replaces it.

@@ -51,6 +51,7 @@ Continue? [y/N] y
 1 file put back as of rev 4710.
 $ doozer undo -etcd /apisix/routes/ 02:40`,
 		options: []string{"r", "since", "n", "journal", "etcd"},
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.undo(ctx) },
 	}
 }

@@ -34,6 +34,7 @@ token.
 An existing user keeps its token and its other paths.`,
 		example: "$ doozer grant billing -write /billing -read /shared\nbilling-6JXN4QWZLK3T7RBHVD2MYCPA5E",
 		options: []string{"read", "write", "admin", "cert", "new-token", "keep-old", "json"},
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.grant) },
 	}
 }
@@ -52,6 +53,7 @@ revoke has returned. A session or lease with a file that USER may not write any 
 its ttl, with all its files. The other files of a deleted user stay.`,
 		example: "$ doozer revoke billing",
 		options: []string{"read", "write", "admin"},
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.revoke) },
 	}
 }
@@ -64,7 +66,8 @@ func usersCommand() command {
 and write. Roles are those of etcd: "etcdctl role get" shows them. The command needs the
 administrator's secret, or the token of an administrator.`,
 		example: "$ doozer users\nbilling  token  write /billing, read /shared",
-		options: []string{"json"},
+		options: []string{"json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.users) },
 	}
 }

@@ -39,7 +39,8 @@ long as that takes to return.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
-		options: []string{"r", "resume", "t", "json"},
+		options: []string{"r", "resume", "t", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.wait(ctx) },
 	}
 }
@@ -96,7 +97,8 @@ With -exec, the last case is no error: doozer runs CMD for each file that matche
 exists, and then for each change.`,
 		example: `$ doozer watch '/ctl/cal/*'
 $ doozer watch -state -exec 'echo "$DOOZER_PATH: $(cat)"' '/config/**'`,
-		options: []string{"r", "resume", "state", "exec", "json"},
+		options: []string{"r", "resume", "state", "exec", "json", "stale"},
+		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.watch(ctx) },
 	}
 }

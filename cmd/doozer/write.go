@@ -71,7 +71,8 @@ its new rev. If the file has changed since REV, nothing is written and the exit 
 1. REV 0 means that the file must not exist. With REV -1, it is set in any case.
 
 In a script, use FILE rather than a pipe: if the program before the pipe fails, standard
-input is empty, and doozer writes an empty file.
+input is empty, and doozer writes an empty file. It then prints a warning, unless REV is
+exactly the rev of the file, or is -1 and no content is lost.
 
 With -sync, doozer exits when a quorum has the change on disk: no power cut takes it back.
 Each host needs doozerd -journal FILE. If the disks take longer than
@@ -144,6 +145,7 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 				return err
 			}
 		}
+		mayBeMistake := len(body) == 0 && file == input.Stdio && c.command == "set" && !meansToEmpty(ctx, cl, path, guard)
 		rev, err := cl.Set(ctx, path, guard, body)
 		if err != nil {
 			err = explainMismatch(path, guard, err)
@@ -152,11 +154,22 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 			}
 			return err
 		}
-		if len(body) == 0 && file == input.Stdio && c.Terminal.Stderr {
+		if mayBeMistake {
+			c.Warn("standard input was empty, so %s is empty now. If %s was meant as the text: %s. To take the change back: %s undo %s",
+				path, c.args[1], c.putLine(c.args[1]), c.Name, shell.Quote(path))
+		} else if len(body) == 0 && file == input.Stdio && c.Terminal.Stderr {
 			fmt.Fprintf(c.Stderr, "Standard input was empty, so %s is empty now.\n", path)
 		}
 		return errors.Join(c.printRev(rev), c.syncDisks(ctx, cl, rev))
 	})
+}
+
+// meansToEmpty reports whether a set without a body is no mistake: the guard is exactly the rev of the file, so it was
+// read and is no value. The guard -1 is usual for a file that is always empty.
+func meansToEmpty(ctx context.Context, cl *client.Client, path string, guard int64) bool {
+	rev, length, err := cl.Stat(ctx, path, client.Now)
+	staysEmpty := guard == client.Clobber && length == 0
+	return err == nil && (rev == guard || staysEmpty)
 }
 
 // checkReached returns an error if the cluster has not reached a rev. Nobody can have read that, so a text was meant, and the file must not
@@ -194,6 +207,7 @@ changes the file at the same moment, nothing is written and the exit status is 1
 
 Do not touch the file of a lock: that kills the program of its holder.`,
 		example: `$ doozer touch /config/app.conf`,
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.touch) },
 	}
 }
@@ -248,6 +262,10 @@ func deleteAllCommand() command {
 		help: `Deletes all files in and below the directory PATH that exist when the command starts.
 It is no error if there are none. If the command fails, repeat it to delete the rest.
 
+Files of sessions and keys with leases stay, and standard error names them: locks, their
+queues, and registered services. Without its file, a lock would have two holders. unlock
+ends a session.
+
 With -n, it only prints what it would delete. It never deletes /ctl, which belongs to
 the servers. On a terminal, it asks before it deletes more than 10 files. Then it says on standard
 error how to get them back. By default, undo finds them for 30 days if the servers keep journals,
@@ -256,6 +274,7 @@ and otherwise for the next 2000 changes.`,
 del /config/app.conf
 $ doozer del -r /config`,
 		options: []string{"n"},
+		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.deleteAll) },
 	}
 }
@@ -264,11 +283,10 @@ func (c *call) deleteAll(ctx context.Context, cl *client.Client) error {
 	if paths.IsCtl(c.args[0]) {
 		return paths.ErrCtl
 	}
-	rev, err := cl.Rev(ctx)
-	if err != nil {
-		return err
+	found, _, err := cl.Stat(ctx, c.args[0], client.Now)
+	if err == nil && found == client.Missing {
+		_, err = cl.GetdirAt(ctx, c.args[0], 0, client.Now) // it tells a missing path from one below a file
 	}
-	tree, err := readTree(ctx, cl, rev, c.args[0])
 	if errors.Is(err, client.ErrNoEnt) {
 		c.tellMissing()
 		return nil
@@ -276,13 +294,13 @@ func (c *call) deleteAll(ctx context.Context, cl *client.Client) error {
 	if err != nil {
 		return err
 	}
-	var files []string
-	tree.all(func(e *entry) bool {
-		if e.rev > client.Missing && !paths.IsCtl(e.path) {
-			files = append(files, e.path)
-		}
-		return true
-	})
+	files, held, rev, err := filesToDelete(ctx, cl, c.args[0])
+	if err != nil {
+		return err
+	}
+	if len(held) > 0 {
+		c.Warn("%s", describeHeld(held))
+	}
 	if len(files) > maxUnasked && !c.dryRun {
 		if err := c.confirmDelete(ctx, files); err != nil {
 			return err
@@ -293,6 +311,34 @@ func (c *call) deleteAll(ctx context.Context, cl *client.Client) error {
 		c.tellUndo(ctx, cl, rev)
 	}
 	return err
+}
+
+// filesToDelete returns the files at and below a path as of one rev. Those of sessions and leases are in held.
+func filesToDelete(ctx context.Context, cl *client.Client, path string) (files, held []string, rev int64, err error) {
+	glob, has, _ := paths.Subtree(path)
+	for ev, err := range cl.WatchState(ctx, glob) { // unlike Walk, it tells the sessions
+		switch {
+		case err != nil, ev.IsStateEnd():
+			return files, held, ev.Rev, err
+		case !has(ev.Path):
+		case ev.Session != "" || ev.Key.HasLease():
+			held = append(held, ev.Path)
+		default:
+			files = append(files, ev.Path)
+		}
+	}
+	return nil, nil, 0, ctx.Err()
+}
+
+// maxHeldNamed is how many of the files that it leaves del -r names.
+const maxHeldNamed = 20
+
+func describeHeld(held []string) string {
+	names := strings.Join(held[:min(len(held), maxHeldNamed)], " ")
+	if more := len(held) - maxHeldNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return "locks and other files of sessions or leases are not deleted: " + names
 }
 
 // tellMissing says on a terminal that there is nothing to delete, which is no error.

@@ -7,6 +7,7 @@
 //	TCP, Underlying          get at the connection below TLS
 //	DetectDeadPeer           end a connection when the machine at the other end is gone
 //	Past, Abort              end reads and writes, or the connection, without waiting
+//	ResetOnClose             keep the system from sending after the connection was closed
 //	ClosedByServer           recognize the errors of a connection that the server has closed
 //
 // Build tags choose between two files where systems differ: one named after the system that has the calls, and one *_other.go that
@@ -60,5 +61,17 @@ func DetectDeadPeer(conn net.Conn, probes net.KeepAliveConfig, ackTimeout time.D
 	if tcp := TCP(conn); tcp != nil {
 		_ = tcp.SetKeepAliveConfig(probes)
 		limitUnacknowledged(tcp, ackTimeout)
+	}
+}
+
+// ResetOnClose says whether closing conn, also by the end of the process, resets it. The system then discards what the
+// other side has not received. Otherwise it keeps sending that for minutes. It reports no failure, like DetectDeadPeer.
+func ResetOnClose(conn net.Conn, on bool) {
+	linger := -1
+	if on {
+		linger = 0
+	}
+	if tcp := TCP(conn); tcp != nil {
+		_ = tcp.SetLinger(linger)
 	}
 }

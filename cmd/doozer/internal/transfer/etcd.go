@@ -259,7 +259,7 @@ func (im *etcdImporter) write(ctx context.Context, cl *client.Client, p plan) er
 
 func (im *etcdImporter) writeKeys(ctx context.Context, w *keyWriter, p plan) error {
 	// Clients of the source wait for revisions above its own. One that reads at those must be told to read again.
-	if _, err := w.send(ctx, keyspace.Do(keyspace.Op{Kind: keyspace.Advance, Revision: im.revision})); err != nil {
+	if _, err := w.send(ctx, keyspace.Do(advancePast(im.revision))); err != nil {
 		return err
 	}
 	if err := w.compact(ctx); err != nil {

@@ -95,13 +95,24 @@ func recordLevel(ctx context.Context, cl *client.Client) bool {
 	return err == nil && rev == client.Missing && statusOf(ctx, cl).Level >= store.LevelKeys && cl.RaiseLevel(ctx) == nil
 }
 
+// revisionMargin is how many revisions a source may make after it was copied, as when its leases expire. It is the
+// distance of a leap after a recovery.
+const revisionMargin = store.LeapSize
+
+// advancePast raises the revision past all that clients may have seen at a source that was copied at this one. Otherwise
+// a watcher that is ahead of the copy would resume at a revision with another meaning, and miss changes.
+func advancePast(revision int64) keyspace.Op {
+	return keyspace.Op{Kind: keyspace.Advance, Revision: min(revision, keyspace.MaxRevision-revisionMargin) + revisionMargin}
+}
+
 // changeWithKeys is change for a plan that may have keys. It writes them after the other files.
 func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan) error {
 	if !p.keys.hasKeys {
 		return t.change(ctx, cl, p)
 	}
 	revision := revisionOf(ctx, cl)
-	isAhead := revision > 0 && revision < p.keys.revision
+	lacksMargin := p.keys.isForeign && revision-p.keys.revision < revisionMargin/2 // a repeated copy finds most of it
+	isAhead := revision > 0 && (revision < p.keys.revision || lacksMargin)
 	if len(p.keys.attrs) == 0 && !isAhead {
 		return t.change(ctx, cl, p)
 	}
@@ -110,15 +121,17 @@ func (t Transfer) changeWithKeys(ctx context.Context, cl *client.Client, p plan)
 	if status.Level < store.LevelKeys { // a restore must not end the way back to the former release
 		return t.changeWithoutAttrs(ctx, cl, p, "the cluster is not at level 3: see doozer upgrade")
 	}
-	// Clients of the source wait for revisions above its own.
+	// This cluster lacks the history of the source. A reader with one of its revisions must be told to read again.
+	lacksHistory := p.keys.isForeign || revision < p.keys.revision
 	advance := keyspace.Op{Kind: keyspace.Advance, Revision: min(p.keys.revision, keyspace.MaxRevision)}
+	if lacksHistory {
+		advance = advancePast(p.keys.revision)
+	}
 	if _, err := w.send(ctx, keyspace.Do(advance)); errors.Is(err, client.ErrPermission) {
 		return t.changeWithoutAttrs(ctx, cl, p, "only an administrator restores them")
 	} else if err != nil {
 		return err
 	}
-	// This cluster lacks the history of the source. A reader with one of its revisions must be told to read again.
-	lacksHistory := p.keys.isForeign || revision < p.keys.revision
 	if lacksHistory {
 		if err := w.compact(ctx); err != nil {
 			return err

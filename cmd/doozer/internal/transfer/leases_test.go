@@ -103,15 +103,17 @@ func TestImportKeepsTheLeaseOfAKey(t *testing.T) {
 func TestUnchangedKeysRaiseTheRevision(t *testing.T) {
 	r := newLeaseRig(t)
 	r.importKey(1000)
-	r.importKey(2000)
-	assert.Equal(t, int64(2000), r.keys().Revision())
+	r.importKey(2 * revisionMargin)
+	assert.Equal(t, int64(3*revisionMargin), r.keys().Revision())
+	r.importKey(2*revisionMargin + 10) // the margin covers it, so watchers go on
+	assert.Equal(t, int64(3*revisionMargin), r.keys().Revision())
 
 	r.backup()
 	other := newLeaseRig(t)
 	other.put("k", "v", 0)
 	other.file = r.file
 	other.restore()
-	assert.Equal(t, int64(2000), other.keys().Revision())
+	assert.Equal(t, int64(4*revisionMargin), other.keys().Revision())
 }
 
 // The doozer of release 1.2.0 copies the session of a file into backups and journals, and knows no attributes.
@@ -136,7 +138,7 @@ func TestImportOfOnlyLeasedKeysRaisesTheRevision(t *testing.T) {
 	assert.Equal(t, nil, errors.Join(os.WriteFile(r.file, []byte(text), 0o600), r.Import(t.Context(), "/plain", r.file)))
 	assert.T(t, r.keys().Revision() < 1000)
 	assert.Equal(t, nil, r.Import(t.Context(), "/etcd/kv", r.file))
-	assert.Equal(t, int64(1000), r.keys().Revision())
+	assert.Equal(t, int64(1000+revisionMargin), r.keys().Revision())
 	assert.Equal(t, 0, len(withLeases(r.keys())))
 }
 
@@ -151,16 +153,19 @@ func TestRevisionsOfTheSourceAreCompacted(t *testing.T) {
 	r.importKey(5000)
 	isCompacted(r, 4000)
 	isCompacted(r, 5000)
+	isCompacted(r, 5010) // the source has gone on after the copy
+	own := r.keys().Revision()
 
 	r.backup()
 	other := newLeaseRig(t) // its own revisions are higher
-	other.do(keyspace.Op{Kind: keyspace.Advance, Revision: 9000})
+	other.do(keyspace.Op{Kind: keyspace.Advance, Revision: own + 9000})
 	other.file = r.file
 	other.restore()
-	isCompacted(other, 5001)
+	isCompacted(other, own)
+	isCompacted(other, own+20_000)
 
 	r.put("k", "changed", 0) // a cluster keeps its own history
 	r.restore()
-	_, err := r.keys().At(5001, keyspace.Everything())
+	_, err := r.keys().At(own, keyspace.Everything())
 	assert.Equal(t, nil, err)
 }

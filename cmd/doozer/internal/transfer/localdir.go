@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -144,8 +145,14 @@ func (t Transfer) readDirectory(local, dir string) (files []sourceFile, err erro
 // links lead through it.
 const versionLink = "..data"
 
+// versionControl has the names under which systems of version control keep their data. In a submodule, .git is a file.
+var versionControl = []string{".git", ".hg", ".svn", ".bzr", ".jj", ".pijul", "_darcs"}
+
 // whyNoFile says why a local file or directory cannot be imported, "" if it can.
 func whyNoFile(root fs.FS, name string, entry fs.DirEntry) (string, error) {
+	if name != "." && slices.Contains(versionControl, entry.Name()) {
+		return "it belongs to version control, and may hold passwords", nil
+	}
 	if entry.IsDir() {
 		if !strings.HasPrefix(entry.Name(), "..") {
 			return "", nil

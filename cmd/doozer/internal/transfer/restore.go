@@ -104,7 +104,7 @@ func (r Restore) restore(ctx context.Context, cl *client.Client, s *archive.Stat
 	if r.DryRun {
 		return r.print(p.plan)
 	}
-	p.keys.isForeign = len(p.keys.attrs) > 0 && s.Cluster != "" && !isOwnPast(ctx, cl, s)
+	p.keys.isForeign = p.keys.hasKeys && s.Cluster != "" && !isOwnPast(ctx, cl, s)
 	if err := r.Console.Confirm(ctx, p.losses(), "nothing was restored"); err != nil {
 		return err
 	}
