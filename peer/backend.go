@@ -1,10 +1,13 @@
 package peer
 
 import (
+	"context"
+
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/store"
 )
 
 // Backend returns the node as the front ends of this module use it. Other programs must not call the methods of the
@@ -31,6 +34,10 @@ func (b nodeBackend) Has(backend.Ability) bool    { return true }
 func (b nodeBackend) Durable() bool               { return b.config.Durable }
 func (b nodeBackend) Condition() health.Condition { return health.Condition(b.condition.Load()) }
 func (b nodeBackend) Past() *past.Reader          { return b.past }
+
+func (b nodeBackend) ReadBarrier(ctx context.Context, done func(error)) error {
+	return b.queue.put(ctx, proposal{viaVoter: true, done: func(_ store.Event, err error) { done(err) }})
+}
 
 // Backend is [Node.Backend] for the simulation of this module.
 func (s *Stepper) Backend() backend.Stepper { return stepperBackend{s} }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend"
@@ -21,6 +20,7 @@ func newAuthority(c *Config, node backend.Node) *access.Authority {
 	return access.New(access.Config{
 		Store: node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
 		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: backend.CatchUp(node), EarlierMember: node.EarlierMember,
+		TryBarrier: backend.TryBarrier(node),
 	})
 }
 
@@ -58,7 +58,7 @@ func grantAccess(c *conn, r *request) error {
 	granted := authority.Anonymous() > access.None || r.rights.User() != ""
 	why := ""
 	if len(r.value) > 0 {
-		shown := c.credentialOf(string(r.value))
+		shown := authority.ByNewSecret(c.ctx, string(r.value))
 		why = shown.WhyNoToken()
 		if granted = !shown.IsZero(); granted {
 			c.setCaller(c.caller.Load().With(shown))
@@ -72,22 +72,6 @@ func grantAccess(c *conn, r *request) error {
 		c.respond(denial(r.tag, why))
 	}
 	return nil
-}
-
-// newTokenTimeout limits how long a node catches up before it refuses a token.
-const newTokenTimeout = time.Second
-
-// credentialOf checks a secret or a token. Another member may have issued the token just now, and a refusal is final for the
-// client, so a voter catches up first. An observer does not: that would let anybody cause writes.
-func (c *conn) credentialOf(text string) access.Credential {
-	shown := c.srv.authority.BySecret(text)
-	if shown.WhyNoToken() == "" || !c.node.Writable() {
-		return shown
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, newTokenTimeout)
-	defer cancel()
-	_ = backend.CatchUp(c.node)(ctx) // without a quorum, the users of this node count
-	return c.srv.authority.BySecret(text)
 }
 
 // denial refuses a request. The reason is in the value, because clients compare the detail. Only users get one.
@@ -132,6 +116,17 @@ func (r *request) action() string {
 func readAccess(_ *conn, r *request) responseError  { return denyUnless(r.rights.ReadsAny()) }
 func writeAccess(_ *conn, r *request) responseError { return denyUnless(r.rights.WritesAny()) }
 func adminAccess(_ *conn, r *request) responseError { return denyUnless(r.rights.IsAdmin()) }
+
+// latestAccess is readAccess for LATEST, with which a command begins. The first right of a user may be so new that this
+// node lacks it.
+func latestAccess(c *conn, r *request) responseError {
+	if !r.rights.ReadsAny() && c.caller.Load().ClaimsUser() {
+		c.flush()
+		_ = backend.TryBarrier(c.node)(c.ctx) // without a quorum, the rights at this node count
+		r.rights = c.rights()
+	}
+	return readAccess(c, r)
+}
 
 // statusAccess also lets everybody ask a node that has no secret. If that refuses clients, its status says why, and no
 // administrator can prove anything to it.

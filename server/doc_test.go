@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/test/manual"
 )
 
@@ -62,7 +63,7 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#limits")
 	doc.States("-max-conns", manual.Number(DefaultMaxConns))
 	doc.States("-max-waits", manual.Number(DefaultMaxWaits), manual.MiB(maxPendingPaths))
-	doc.States("unknown token", manual.Time(newTokenTimeout))
+	doc.States("unknown token", manual.Time(backend.BarrierPatience))
 	doc.States("pending writes", manual.Number(DefaultMaxWrites))
 	doc.States("-max-unread", manual.MiB(pauseUnread), manual.MiB(DefaultMaxUnread))
 	doc.States("quarter", manual.MiB(DefaultMaxUnread/heldShare))

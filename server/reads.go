@@ -40,7 +40,7 @@ func (c *conn) read(r *request, now, later read) error {
 // readLatest answers like a GET as soon as this node has applied everything that was decided before the request.
 func readLatest(c *conn, r *request) error {
 	late := request{tag: r.tag, path: r.path, wantsTime: r.wantsTime}
-	return c.passBarrier(r.tag, func(err error) {
+	return c.passBarrier(r.tag, c.node.ReadBarrier, func(err error) {
 		switch {
 		case err == nil:
 			c.finishWrite(c.respondFrom(getFile, c.node.Store().Snapshot(), &late))

@@ -103,7 +103,7 @@ const lastVerb = wire.Request_ACCESS
 
 // handlers has a row for each verb of the protocol.
 var handlers = [lastVerb + 1]handler{
-	wire.Request_LATEST: {[]precondition{readAccess, writable, givenPath, absolutePath, mayLook}, readLatest},
+	wire.Request_LATEST: {[]precondition{latestAccess, givenPath, absolutePath, mayLook}, readLatest},
 	wire.Request_GET:    {[]precondition{readAccess, givenPath, absolutePath, mayLook}, readBy(getFile)},
 	wire.Request_SET:    {[]precondition{writeAccess, writable, givenPath, givenRev, validPath, validValue, validSession, maySet}, setFile},
 	wire.Request_DEL:    {[]precondition{writeAccess, writable, givenPath, givenRev, validPath, mayDelete}, deleteFile},

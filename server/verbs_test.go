@@ -146,7 +146,7 @@ func TestPreconditionsAreCheckedInOrder(t *testing.T) {
 		SELF:   {{&wire.Response{Tag: ptr[int32](1), Value: []byte(fakeID)}, nil}},
 		ACCESS: {{permission, nil}},
 		WATCH:  {access, givePath, mendGlob, askLate, askNow},
-		LATEST: {access, voter, giveName, mendPath, {&wire.Response{Tag: ptr[int32](1), Rev: ptr[int64](107), Value: []byte("late")}, nil}},
+		LATEST: {access, giveName, mendPath, voter, {&wire.Response{Tag: ptr[int32](1), Rev: ptr[int64](107), Value: []byte("late")}, nil}},
 		77:     {{fails(wire.Response_UNKNOWN_VERB), nil}},
 	} {
 		rig := newRig(t, func(c *Config) { c.RWSecret, c.ROSecret, c.MaxValue = "rw", "ro", 10 })

@@ -66,7 +66,7 @@ func (c *conn) answerWrite(t tag, toResponse func(tag, store.Event) response) fu
 
 func barrier(c *conn, r *request) error {
 	t := r.tag
-	return c.passBarrier(t, func(err error) {
+	return c.passBarrier(t, c.node.Barrier, func(err error) {
 		if err != nil {
 			c.failWrite(t, err)
 		} else {
@@ -76,10 +76,10 @@ func barrier(c *conn, r *request) error {
 }
 
 // passBarrier calls done when this node has applied everything that was decided before.
-func (c *conn) passBarrier(t tag, done func(error)) error {
+func (c *conn) passBarrier(t tag, barrier func(context.Context, func(error)) error, done func(error)) error {
 	return c.submit(t, func() error {
 		begin := time.Now()
-		return c.node.Barrier(c.ctx, func(err error) {
+		return barrier(c.ctx, func(err error) {
 			c.config().Times.Passed(begin, err)
 			done(err)
 		})

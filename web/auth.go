@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/backend"
 )
 
 // maxSignin limits the size of a sign-in form, in bytes.
@@ -27,15 +28,16 @@ func newAuthenticator(c Config) *authenticator {
 	authority := access.New(access.Config{
 		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
 		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: c.CatchUp, Verify: c.VerifyClient,
+		TryBarrier: backend.TryBarrier(backend.Of(c.Node, nil)),
 	})
 	return &authenticator{Authority: authority, hosts: c.Hosts, fullName: c.FullName, isRevoked: func(session) bool { return false }}
 }
 
 // check returns the credential for a secret or a token. It reports a wrong one with the address that sent it.
-func (g *authenticator) check(secret, from string) access.Credential {
-	c := g.BySecret(secret)
+func (g *authenticator) check(r *http.Request, secret string) access.Credential {
+	c := g.ByNewSecret(r.Context(), secret)
 	if c.IsZero() && g.HasSecrets() {
-		g.Refused(from)
+		g.Refused(r.RemoteAddr)
 	}
 	return c
 }
@@ -45,10 +47,10 @@ func (g *authenticator) check(secret, from string) access.Credential {
 func (g *authenticator) callerOf(r *http.Request) *access.Caller {
 	shown := []access.Credential{g.ByCertificate(r.TLS), g.sessionOf(r).credential}
 	if _, password, ok := r.BasicAuth(); ok {
-		shown = append(shown, g.check(password, r.RemoteAddr))
+		shown = append(shown, g.check(r, password))
 	}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		shown = append(shown, g.check(token, r.RemoteAddr))
+		shown = append(shown, g.check(r, token))
 	}
 	return g.Caller(r.RemoteAddr, shown...)
 }
@@ -57,7 +59,11 @@ func (g *authenticator) callerOf(r *http.Request) *access.Caller {
 // page, a script the status 401. It passes on the others, with their caller.
 func (v *View) requireRead(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch caller := v.auth.callerOf(r); {
+		caller := v.auth.callerOf(r)
+		if caller.ClaimsUser() && !caller.Rights().ReadsAny() {
+			_ = v.tryBarrier(r.Context()) // the first right of the user may be so new that this node lacks it
+		}
+		switch {
 		case caller.Rights().ReadsAny():
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, caller)))
 		case isPage(r):
@@ -110,7 +116,7 @@ func (v *View) showSigninForm(w http.ResponseWriter, r *http.Request, f signinFo
 func (v *View) signin(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxSignin)
 	f := signinForm{Next: r.PostFormValue("next"), Write: r.PostFormValue("write") != ""}
-	shown := v.auth.BySecret(r.PostFormValue("secret"))
+	shown := v.auth.ByNewSecret(r.Context(), r.PostFormValue("secret"))
 	if shown.IsZero() {
 		v.auth.Refused(r.RemoteAddr)
 	}

@@ -30,7 +30,7 @@ const (
 //
 //	set, del  a file
 //	copy      Source to Path: a file, or a directory with all that is in it
-//	deltree   a directory with all that is in it
+//	deltree   a directory with all that is in it. Like copy, it leaves out the files of sessions and leases
 //	undo      put a file or a directory back as it was at the time Since, or at the rev From
 //	end       the session of a client, whose file is at Path
 type editRequest struct {
@@ -49,6 +49,7 @@ type editRequest struct {
 type editAnswer struct {
 	Rev   int64  `json:"rev,omitempty"`
 	Error string `json:"error,omitempty"`
+	Left  string `json:"left,omitempty"` // names the files of sessions and leases that the edit has left alone
 }
 
 // edit changes files. [http.CrossOriginProtection] has refused requests from
@@ -82,6 +83,11 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	body := http.MaxBytesReader(w, r.Body, maxBody)
 	if err := json.NewDecoder(body).Decode(&e); err != nil {
 		return fail(http.StatusBadRequest, "the body is malformed: "+err.Error())
+	}
+	if plans := e.Op != "set" && e.Op != "del"; plans {
+		if err := v.catchUpToPlan(r.Context()); err != nil {
+			return fail(http.StatusServiceUnavailable, "this node cannot reach a quorum: "+err.Error())
+		}
 	}
 	switch e.Op {
 	case "copy", "deltree":

@@ -241,3 +241,27 @@ func TestEditDirectories(t *testing.T) {
 	status, a := postEdit(t, v, `{"op":"deltree","path":"/many","rev":9999}`)
 	assert.Equal(t, []any{409, "/many has more than 256 files: use doozer"}, []any{status, a.Error})
 }
+
+// Without its file, a lock had two holders.
+func TestEditOfADirectoryLeavesLocks(t *testing.T) {
+	tr := newTree(t, 1000, "/env/setting", "1", store.SessionDir+"S", "")
+	for _, path := range []string{"/env/master", "/env/master.line/S"} {
+		e := tr.store.Apply(store.Mutation{Op: store.Set, Path: path, Session: "S"}.Append(nil))
+		assert.Equal(t, nil, e.Err)
+	}
+	v := viewOf(t, Config{Node: tr, Writer: tr})
+	const held = "/env/master /env/master.line/S"
+	for _, body := range []string{`{"op":"copy","source":"/env","path":"/copy"}`, `{"op":"deltree","path":"/env","rev":1}`} {
+		status, a := postEdit(t, v, body)
+		assert.Equal(t, []any{200, "", held}, []any{status, a.Error, a.Left})
+	}
+	status, a := postEdit(t, v, `{"op":"deltree","path":"/env","rev":99}`)
+	assert.T(t, status == 409 && strings.HasSuffix(a.Error, held), a)
+	var files []string
+	for e := range tr.store.Snapshot().All(store.MustParseGlob("/**")) {
+		if !store.IsInCtl(e.Path) {
+			files = append(files, e.Path)
+		}
+	}
+	assert.Equal(t, "/copy/setting "+held, strings.Join(files, " "))
+}

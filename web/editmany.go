@@ -13,36 +13,55 @@ import (
 
 // transaction returns the changes of an edit that concerns a file or a directory with all that is in it. It copies Source to Path, where
 // nothing must be, or deletes Path, unless a file there is newer than Guard.
-func (e *editRequest) transaction(snap *store.Snapshot) (t store.Transaction, err error) {
+//
+// held has the files of sessions and leases in a directory, which it leaves out. A deleted lock would have two holders,
+// and the copy of a lock would never be released.
+func (e *editRequest) transaction(snap *store.Snapshot) (t store.Transaction, held []string, err error) {
 	source := e.Path
 	if e.Op == "copy" {
 		source = e.Source
 		if err := store.CheckPath(e.Path); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if rev, _ := snap.Stat(e.Path); rev != store.Missing {
-			return nil, fmt.Errorf("%s exists already", e.Path)
+			return nil, nil, fmt.Errorf("%s exists already", e.Path)
 		}
 	}
 	if err := store.CheckPath(source); err != nil || source == "/" {
-		return nil, errors.Join(err, errors.New("name a file or directory"))
+		return nil, nil, errors.Join(err, errors.New("name a file or directory"))
 	}
 	for f := range filesOf(snap, source) {
 		switch {
+		case f.Path != source && (f.Session != "" || f.Key.HasLease()):
+			held = append(held, f.Path)
 		case len(t) == store.MaxChanges:
-			return nil, fmt.Errorf("%s has more than %d files: use doozer", source, store.MaxChanges)
+			return nil, nil, fmt.Errorf("%s has more than %d files: use doozer", source, store.MaxChanges)
 		case e.Op == "copy":
 			t = append(t, store.Change{Op: store.Set, Path: e.Path + strings.TrimPrefix(f.Path, source), Body: f.Body})
 		case f.Rev > e.Guard:
-			return nil, fmt.Errorf("%s has changed since", f.Path)
+			return nil, nil, fmt.Errorf("%s has changed since", f.Path)
 		default:
 			t = append(t, store.Change{Op: store.Del, Path: f.Path, Guard: f.Rev, Exact: true})
 		}
 	}
-	if len(t) == 0 {
-		return nil, fmt.Errorf("there is no %s", source)
+	if len(t) == 0 && len(held) > 0 {
+		return nil, nil, fmt.Errorf("%s has only locks and other files of sessions or leases: %s", source, nameSome(held))
 	}
-	return t, t.Validate()
+	if len(t) == 0 {
+		return nil, nil, fmt.Errorf("there is no %s", source)
+	}
+	return t, held, t.Validate()
+}
+
+// maxNamed is how many of the files that it leaves out an edit names.
+const maxNamed = 20
+
+func nameSome(paths []string) string {
+	names := strings.Join(paths[:min(len(paths), maxNamed)], " ")
+	if more := len(paths) - maxNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return names
 }
 
 // filesOf yields the file at a path, or all files below it.
@@ -64,11 +83,15 @@ func filesOf(snap *store.Snapshot, p string) func(func(store.Event) bool) {
 
 // editMany proposes the changes of [editRequest.transaction].
 func (v *View) editMany(ctx context.Context, e *editRequest) (int, editAnswer) {
-	t, err := e.transaction(v.history.Snapshot())
+	t, held, err := e.transaction(v.history.Snapshot())
 	if err != nil {
 		return http.StatusConflict, editAnswer{Error: err.Error()}
 	}
-	return v.transact(ctx, t)
+	status, a := v.transact(ctx, t)
+	if a.Error == "" {
+		a.Left = nameSome(held)
+	}
+	return status, a
 }
 
 // transact proposes t and waits for the outcome.

@@ -61,7 +61,7 @@ func etagOf(rev int64) string { return fmt.Sprintf(`"%d"`, rev) }
 // getFile responds with the body of a file, or with the entries of a directory.
 func (v *View) getFile(w http.ResponseWriter, r *http.Request) {
 	p, ok := filePath(w, r)
-	if !ok || !v.mayLook(w, p) {
+	if !ok {
 		return
 	}
 	args := r.URL.Query()
@@ -70,6 +70,10 @@ func (v *View) getFile(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if args.Has("latest") && !v.catchUp(w, r) {
+		return
+	}
+	v = v.as(v.caller) // with the rights after the barrier
+	if !v.mayLook(w, p) {
 		return
 	}
 	snap, err := v.snapshotAt(args.Get("rev"), p)
@@ -116,9 +120,7 @@ func directoryAt(snap *store.Snapshot, dir, after string) directory {
 
 // catchUp waits until this node has every write that was acknowledged before. If it cannot, it responds and returns false.
 func (v *View) catchUp(w http.ResponseWriter, r *http.Request) bool {
-	ctx, cancel := context.WithTimeout(r.Context(), editTimeout)
-	defer cancel()
-	err := v.config.CatchUp(ctx)
+	err := v.catchUpToPlan(r.Context())
 	if err != nil {
 		http.Error(w, "this node cannot reach a quorum: "+err.Error(), http.StatusServiceUnavailable)
 	}
@@ -128,6 +130,9 @@ func (v *View) catchUp(w http.ResponseWriter, r *http.Request) bool {
 // writeFile sets or deletes a file. [http.CrossOriginProtection] has refused requests from pages of other sites.
 func (v *View) writeFile(w http.ResponseWriter, r *http.Request) {
 	p, ok := filePath(w, r)
+	if ok && v.caller.ClaimsUser() && !v.rights.MayWrite(p) && v.tryBarrier(r.Context()) == nil {
+		v = v.as(v.caller) // the right may be new
+	}
 	if !ok || !v.mayWriteFile(w, r, p) {
 		return
 	}

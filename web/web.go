@@ -222,6 +222,7 @@ type View struct {
 	rates       *rates
 	quorum      *quorumMonitor
 	resumes     *resume.Checker
+	tryBarrier  func(context.Context) error
 	streams     chan struct{} // has an element for each open stream
 	handler     http.Handler
 
@@ -266,6 +267,7 @@ func New(c Config) (*View, error) {
 		rates:       newRates(c),
 		quorum:      newQuorumMonitor(c.Members),
 		resumes:     resume.NewChecker(c.Node.Store(), c.CatchUp),
+		tryBarrier:  backend.TryBarrier(backend.Of(c.Node, nil)),
 		streams:     make(chan struct{}, c.MaxStreams),
 
 		signouts:   newSignouts(p, c.Request),
@@ -307,29 +309,29 @@ func (v *View) routes() http.Handler {
 	named.HandleFunc("POST /_/signout", v.signout)
 
 	read := http.NewServeMux()
-	read.Handle("GET /_/list", v.serve((*View).list))
-	read.Handle("GET /_/file", v.serve((*View).file))
-	read.Handle("GET /_/raw", v.serve((*View).raw))
-	read.Handle("GET /_/history", v.serve((*View).fileHistory))
-	read.Handle("GET /_/authors", v.serve((*View).authors))
-	read.Handle("GET /_/find", v.serve((*View).find))
-	read.Handle("GET /_/event", v.serve((*View).eventAt))
-	read.Handle("GET /_/recent", v.serve((*View).recent))
-	read.Handle("GET /_/changes", v.serve((*View).changesSince))
+	read.Handle("GET /_/list", v.presentOrAt((*View).list))
+	read.Handle("GET /_/file", v.presentOrAt((*View).file))
+	read.Handle("GET /_/raw", v.presentOrAt((*View).raw))
+	read.Handle("GET /_/history", v.present((*View).fileHistory))
+	read.Handle("GET /_/authors", v.presentOrAt((*View).authors))
+	read.Handle("GET /_/find", v.presentOrAt((*View).find))
+	read.Handle("GET /_/event", v.presentOrAt((*View).eventAt))
+	read.Handle("GET /_/recent", v.presentOrAt((*View).recent))
+	read.Handle("GET /_/changes", v.present((*View).changesSince))
 	read.Handle("GET /_/stream", v.serve((*View).stream))
 	read.Handle("GET /_/status", v.serve((*View).status))
 	read.Handle("GET /_/cluster", v.serve((*View).clusterPage))
-	read.Handle("GET /_/locks", v.serve((*View).locksPage))
-	read.Handle("GET /_/held", v.serve((*View).held))
-	read.Handle("GET /_/undo", v.serve((*View).previewUndo))
-	read.Handle("GET /_/files/{path...}", v.serve((*View).getFile))
+	read.Handle("GET /_/locks", v.present((*View).locksPage))
+	read.Handle("GET /_/held", v.present((*View).held))
+	read.Handle("GET /_/undo", v.present((*View).previewUndo))
+	read.Handle("GET /_/files/{path...}", v.presentOrAt((*View).getFile))
 	read.Handle("PUT /_/files/{path...}", v.serve((*View).writeFile))
 	read.Handle("DELETE /_/files/{path...}", v.serve((*View).writeFile))
 	read.HandleFunc("GET /_/", http.NotFound)
 	read.Handle("POST /_/edit", v.serve((*View).edit))
-	read.Handle("GET /events", v.serve((*View).events))
+	read.Handle("GET /events", v.presentOrAt((*View).events))
 	read.Handle("GET /metrics", v.serve(wholeNode(v.metrics())))
-	read.Handle("GET /{path...}", v.serve((*View).treePage))
+	read.Handle("GET /{path...}", v.presentOrAt((*View).treePage))
 	if v.config.Profile {
 		profiles := http.NewServeMux()
 		profile(profiles)

@@ -40,6 +40,9 @@ type Config struct {
 	// CatchUp returns nil when Store has everything that was decided before the call.
 	CatchUp func(context.Context) error
 
+	// TryBarrier is CatchUp with a short time limit, and without a write. It may be nil.
+	TryBarrier func(context.Context) error
+
 	// EarlierMember names a member that runs a release before 1.4.0, or returns "".
 	EarlierMember func() string
 
@@ -137,10 +140,20 @@ func (a *Authority) BySecret(text string) (found Credential) {
 	return found
 }
 
-// ByPassword is BySecret for clients that also name a user. It accepts the password of that user, too. Only one password is
+// ByNewSecret is BySecret, but catches up before it refuses a token. Another member may have issued the token just now,
+// and a refusal is final for the client. Without a quorum, the users of this node count.
+func (a *Authority) ByNewSecret(ctx context.Context, text string) Credential {
+	found := a.BySecret(text)
+	if found.WhyNoToken() == "" || a.config.TryBarrier == nil || a.config.TryBarrier(ctx) != nil {
+		return found
+	}
+	return a.BySecret(text)
+}
+
+// ByPassword is ByNewSecret for clients that also name a user. It accepts the password of that user, too. Only one password is
 // checked at a time, so that wrong ones cannot take all CPUs.
 func (a *Authority) ByPassword(ctx context.Context, name, password string) Credential {
-	found := a.BySecret(password)
+	found := a.ByNewSecret(ctx, password)
 	if !found.IsZero() || CheckName(name) != nil {
 		return found
 	}

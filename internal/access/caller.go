@@ -39,6 +39,9 @@ func (c *Caller) With(shown Credential) *Caller {
 	return c.authority.Caller(c.addr, Credential{level: c.level, user: c.user, proof: c.proof}, shown)
 }
 
+// ClaimsUser reports whether c has shown a token or a certificate, whether or not its user exists at this node.
+func (c *Caller) ClaimsUser() bool { return c.user != "" }
+
 // Rights returns what c may do according to the newest tree. The result is the same pointer while that does not change.
 func (c *Caller) Rights() *Rights {
 	level, last := max(c.level, c.authority.Anonymous()), c.last.Load()

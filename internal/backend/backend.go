@@ -76,6 +76,10 @@ type Writer interface {
 	// Barrier calls done when the node has applied everything that was decided before the call.
 	Barrier(ctx context.Context, done func(error)) error
 
+	// ReadBarrier is Barrier for reads. It also works at an observer, which passes the barrier through its voter. If
+	// that runs a release before 1.5.0, the error is a [ReadOnlyError].
+	ReadBarrier(ctx context.Context, done func(error)) error
+
 	// Request asks for a change of /ctl that members may make, also at an observer. The request may be lost.
 	Request(m store.Mutation)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/store"
 )
 
@@ -17,9 +18,12 @@ var errUnregistered = errors.New("the node is not registered")
 func CatchUp(n Node) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if n.Writable() || !n.Has(Requests) {
-			return barrier(ctx, n)
+			return await(ctx, n.Barrier)
 		}
-		// An observer cannot propose a barrier, so it waits for a write of its own. The first change that it sees may
+		if err := await(ctx, n.ReadBarrier); !IsReadOnly(err) {
+			return err
+		}
+		// Behind a voter of an earlier release, an observer waits for a write of its own. The first change that it sees may
 		// stem from an earlier call. The second is guarded by the rev of the first, so it was proposed during this one.
 		path := "/ctl/node/" + n.ID() + "/hostname"
 		if err := rewrite(ctx, n, path); err != nil {
@@ -29,9 +33,36 @@ func CatchUp(n Node) func(context.Context) error {
 	}
 }
 
-func barrier(ctx context.Context, n Node) error {
+// BarrierPatience limits how long [TryBarrier] waits for a quorum.
+const BarrierPatience = time.Second
+
+var errNoQuorum = errors.New("this node has no contact with a quorum")
+
+// TryBarrier is [CatchUp] for a request that is answered in any case. It fails soon, and at once if the node knows that
+// it has no quorum. It never writes, so a client without rights may cause it. A node that cannot pass barriers at all
+// returns nil, and answers as earlier releases do.
+func TryBarrier(n Node) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if n.Condition() == health.NoQuorum {
+			return errNoQuorum
+		}
+		ctx, cancel := context.WithTimeout(ctx, BarrierPatience)
+		defer cancel()
+		switch err := await(ctx, n.ReadBarrier); {
+		case err == nil, IsReadOnly(err):
+			return nil
+		case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):
+			return TimeoutError("no quorum has answered in time")
+		default:
+			return err
+		}
+	}
+}
+
+// await waits for a barrier.
+func await(ctx context.Context, barrier func(context.Context, func(error)) error) error {
 	passed := make(chan error, 1)
-	if err := n.Barrier(ctx, func(err error) { passed <- err }); err != nil {
+	if err := barrier(ctx, func(err error) { passed <- err }); err != nil {
 		return err
 	}
 	select {

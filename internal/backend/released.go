@@ -117,6 +117,14 @@ type rest struct{ Node }
 func (a *adapter) Has(ability Ability) bool { return a.abilities&ability == ability }
 func (a *adapter) Past() *past.Reader       { return a.past }
 
+// ReadBarrier uses the released method where that is enough, because the value may have replaced it.
+func (a *adapter) ReadBarrier(ctx context.Context, done func(error)) error {
+	if a.Writable() {
+		return a.Barrier(ctx, done)
+	}
+	return a.rest.ReadBarrier(ctx, done)
+}
+
 // Of returns node if that is a [Node], and otherwise adapts it. desk is the desk of a server, or nil.
 //
 // A value that embeds peer.Node may replace some of its methods. So the adapter calls each released method on the

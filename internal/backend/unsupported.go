@@ -43,6 +43,10 @@ func (Unsupported) ProposeKeys(context.Context, *store.Envelope, *keyspace.Txn, 
 func (Unsupported) Barrier(context.Context, func(error)) error { return errors.ErrUnsupported }
 func (Unsupported) Request(store.Mutation)                     {}
 
+func (Unsupported) ReadBarrier(context.Context, func(error)) error {
+	return ReadOnlyError("this node cannot pass a barrier")
+}
+
 func (Unsupported) OpenSessionAs(_ *store.Envelope, _ string, _ ctl.Session, done func(int64, error)) {
 	done(0, errors.ErrUnsupported)
 }

@@ -32,6 +32,7 @@ func newAuthority(c *Config) *access.Authority {
 	return access.New(access.Config{
 		Store: c.Node.Store(), RWSecret: c.RWSecret, ROSecret: c.ROSecret, OldRWSecrets: c.OldRWSecrets, OldROSecrets: c.OldROSecrets,
 		Withheld: c.Withheld, WrongSecret: c.WrongSecret, CatchUp: backend.CatchUp(c.Node), EarlierMember: c.Node.EarlierMember,
+		TryBarrier: backend.TryBarrier(c.Node),
 	})
 }
 
@@ -41,7 +42,12 @@ func (s *service) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (
 		return nil, rpctypes.ErrGRPCAuthNotEnabled
 	}
 	if rev, _ := s.store.Snapshot().Stat(access.UserPath(r.Name)); rev == store.Missing && s.auth.BySecret(r.Password).IsZero() && s.config.HasQuorum() {
-		_ = s.barrier(ctx) // the user may have been added at another member just now; otherwise the password is refused below
+		// The user may have been added at another member just now. Otherwise the password is refused below.
+		if s.config.Node.Writable() {
+			_ = s.barrier(ctx)
+		} else {
+			_ = backend.TryBarrier(s.config.Node)(ctx)
+		}
 	}
 	shown := s.auth.ByPassword(ctx, r.Name, r.Password)
 	if shown.IsZero() {

@@ -192,10 +192,11 @@ export function askToConfirm({title, path, cluster, details, label, onConfirm}) 
 }
 
 // change sends an edit, and returns why it failed, or null.
-export async function change(request) {
+export async function change(request, onLeft) {
   try {
     const answer = await fetch(urlOf("/_/edit"), {method: "POST", headers: {"Content-Type": "application/json"}, body: JSON.stringify(request)});
-    const {error} = await answer.json();
+    const {error, left} = await answer.json();
+    if (left) onLeft(left);
     if (!error) return null;
     return error === "rev mismatch" ? "Somebody else has changed the file since. Nothing was written." : sentence(error);
   } catch {
@@ -225,8 +226,9 @@ export const newFile = (dir, onPath) => askPath("New file", stemOf(dir), onPath)
 // copy asks for a path, and copies a file or a directory to it.
 export function copy(source, onCopied) {
   askPath("Copy " + source, source + "-copy", async (path) => {
-    const failed = await change({op: "copy", source, path});
-    note(failed ?? "Copied.");
+    let done = "Copied.";
+    const failed = await change({op: "copy", source, path}, (left) => done = "Copied, except for files of sessions and leases: " + left);
+    note(failed ?? done);
     if (!failed) onCopied(path);
   });
 }
@@ -239,11 +241,12 @@ export async function deleteTree(path, rev, cluster, onDeleted) {
   const names = files.slice(0, 10).map(({n}) => el("li", {}, n));
   const details = [
     el("p", {}, (more ? "More than " : "") + count(files.length, "file", "files") + (files.length > names.length ? ", the first are:" : ":")), el("ul", {class: "path"}, ...names),
-    el("p", {class: "quiet"}, "If one of them changes before, nothing is deleted."),
+    el("p", {class: "quiet"}, "If one of them changes before, nothing is deleted. Locks and other files of sessions and leases stay."),
   ];
   askToConfirm({title: "Delete this directory?", path, cluster, details, label: "Delete", onConfirm: async () => {
-    const failed = await change({op: "deltree", path, rev});
-    note(failed ?? "Deleted.");
+    let done = "Deleted.";
+    const failed = await change({op: "deltree", path, rev}, (left) => done = "Deleted. Locks and other files of sessions and leases stay: " + left);
+    note(failed ?? done);
     if (!failed) onDeleted();
   }});
 }
