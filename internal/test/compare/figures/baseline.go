@@ -10,7 +10,12 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-var baseline = flag.String("baseline", "", "directory with doozerd and doozer of another commit, for the part baseline")
+var baseline = flag.String("baseline", "", "directory with doozerd and doozer of another commit, for the parts baseline and commands")
+
+func baselinePrograms() (e2e.Binaries, error) {
+	dir, err := filepath.Abs(*baseline)
+	return e2e.Binaries{Doozerd: filepath.Join(dir, "doozerd"), Doozer: filepath.Join(dir, "doozer")}, err
+}
 
 // measureBaseline shows what a change costs native clients.
 func measureBaseline(r *report.Run) error {
@@ -18,11 +23,11 @@ func measureBaseline(r *report.Run) error {
 		fmt.Println("no other commit to compare with: make figures BASELINE=COMMIT builds one")
 		return nil
 	}
-	dir, err := filepath.Abs(*baseline)
+	bins, err := baselinePrograms()
 	if err != nil {
 		return err
 	}
-	old := &report.Run{Bins: e2e.Binaries{Doozerd: filepath.Join(dir, "doozerd"), Doozer: filepath.Join(dir, "doozer")}}
+	old := &report.Run{Bins: bins}
 	return withCluster(r, 3, noWeb, func(ours *cluster.Cluster) error {
 		return withCluster(old, 3, noWeb, func(theirs *cluster.Cluster) error {
 			for _, load := range []struct {
@@ -37,7 +42,7 @@ func measureBaseline(r *report.Run) error {
 				r.Add(results.rates(load.name + "s, 64 clients").AtLeast(0.9))
 				r.Add(results.cpu("CPU time of a " + load.name).Figure())
 			}
-			return compareGets(r, timeOfGet(r.Bins, ours), timeOfGet(old.Bins, theirs))
+			return nil
 		})
 	})
 }

@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
-	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
@@ -81,28 +79,4 @@ func timeOfFailover(bins e2e.Binaries, f faults.Fault, storage faults.Storage) (
 	}
 	_, err = events.ReadString('\n')
 	return time.Since(began), err
-}
-
-// timeOfGet measures a doozer get that knows three nodes, in milliseconds.
-func timeOfGet(bins e2e.Binaries, c *cluster.Cluster) func() (float64, error) {
-	const runs = 20
-	return func() (float64, error) {
-		began := time.Now()
-		for range runs {
-			get := exec.Command(bins.Doozer, "-a", strings.Join(c.Addrs(3), ","), "get", "/ctl/name")
-			get.Env = e2e.Environ()
-			if err := get.Run(); err != nil {
-				return 0, err
-			}
-		}
-		return milliseconds(time.Since(began)) / runs, nil
-	}
-}
-
-func compareGets(r *report.Run, ours, theirs func() (float64, error)) error {
-	times, err := report.Interleave(10*rounds, ours, theirs)
-	if err == nil {
-		r.Add(report.Comparison{What: "time of doozer get", Unit: "ms", Ours: times[0], Theirs: times[1]}.AtMost(1.1))
-	}
-	return err
 }

@@ -33,6 +33,7 @@ var parts = []report.Part{
 	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
 	{Name: "restarts", Title: "Clusters: what a restart costs with much data, beside etcd", Measure: measureRestarts},
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},
+	{Name: "commands", Title: "Clusters: time of doozer get, at three durable nodes", Measure: measureCommands},
 	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},
 	{Name: "sites", Title: "Clusters: latency with 20 ms between the hosts, beside etcd", Measure: measureSites},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
