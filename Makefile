@@ -84,6 +84,7 @@ $(filter-out proto-fresh test-etcd-suites,$(PLAIN)) $(RACING) race figures $(FAU
 
 # As the programs are built, so that nothing is compiled twice. Without data for debuggers, compiling takes a tenth less.
 $(PLAIN): export CGO_ENABLED = 0
+$(PLAIN) $(RACING) race: export PATH := $(PATH):$(CURDIR)/bin/prometheus
 $(RACING): export CGO_ENABLED = 1
 $(PLAIN) $(RACING): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
@@ -253,6 +254,7 @@ dist: ## build release archives and Debian packages into dist/
 
 deps: ## install what the tests run beside Go
 	@.ci/install || .ci/missing deps "programs that it could not install"
+	@.ci/prometheus bin/prometheus || .ci/missing deps "prometheus and promtool"
 	@.ci/axe bin/axe || .ci/missing deps "axe-core from the npm registry"
 
 clean: ## remove what was built

@@ -88,6 +88,7 @@ func (s *attaching) tick(now time.Duration) {
 	if s.router.changed {
 		s.dial(s.addrs, s.others()...)
 	}
+	s.report()
 	s.overdue = now-s.since > attachTimeout
 	switch {
 	case !s.overdue:
@@ -100,6 +101,16 @@ func (s *attaching) tick(now time.Duration) {
 	default:
 		s.err = fmt.Errorf("%w at %s: the nodes there have not joined a cluster themselves", ErrNoMember, strings.Join(s.addrs, ", "))
 	}
+}
+
+// report says in the status why a node that has never joined finds no member.
+func (s *attaching) report() {
+	if s.hasJoined() || len(s.without) == 0 {
+		return
+	}
+	step := fmt.Sprintf("no host in -a has a cluster. To create one, give all hosts the same list, with each one's own address. "+
+		"This node is %s, which its list lacks: see -l", membership.Printable(s.config.Addr))
+	s.lastStatus.Store(s.statusWithout("this node has found no member to attach to", step))
 }
 
 // others returns the processes at other addresses that have sent something. A member may wait for an answer from here before it leaves a lost

@@ -31,6 +31,7 @@ func commands() []command {
 	return []command{
 		addCommand(),
 		backupCommand(),
+		certCommand(),
 		completionCommand(),
 		delCommand(),
 		deleteAllCommand(),

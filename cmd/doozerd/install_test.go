@@ -53,6 +53,7 @@ func TestServiceWaitsForDisks(t *testing.T) {
 }
 
 // The examples for the service, for containers and for Kubernetes are valid options, and -l is spelled as in the list.
+// The settings of the service are the same on all hosts.
 func TestInstallationExamples(t *testing.T) {
 	const settings = `DOOZERD_OPTIONS="([^"]*)"`
 	for _, v := range []struct{ file, options string }{
@@ -71,6 +72,7 @@ func TestInstallationExamples(t *testing.T) {
 		assert.Equal(t, nil, o.Validate())
 		assert.Equal(t, v.options != settings, o.Durable, v.file) // the service has DOOZERD_DISK
 		assert.Equal(t, 3, len(o.Attach), v.file)
-		assert.T(t, slices.Contains(o.Attach, o.Name), v.file)
+		assert.Equal(t, v.options != settings, o.hasName, v.file)
+		assert.Equal(t, o.hasName, slices.Contains(o.Attach, o.Name), v.file)
 	}
 }

@@ -44,6 +44,9 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 		_, err := fmt.Fprintln(stdout, "doozerd", version.Full())
 		return err
 	}
+	if !o.hasName {
+		o.FindOwnAddress()
+	}
 	if err := o.Validate(); err != nil {
 		return err
 	}
@@ -117,8 +120,7 @@ func exitStatus(stderr io.Writer, err error) int {
 	}
 	fmt.Fprintln(stderr, "doozerd:", err)
 	if errors.Is(err, errUsage) {
-		printUsage(stderr)
-		fmt.Fprintln(stderr, "\ndoozerd:", err) // again, because the usage fills a screen
+		fmt.Fprintln(stderr, "Run doozerd -h for the options.")
 		return statusUsage
 	}
 	return statusFailed

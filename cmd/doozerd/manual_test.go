@@ -26,7 +26,7 @@ func TestManualPage(t *testing.T) {
 		t.Fatal("not the expected usage:", usage.String())
 	}
 	manual.Holds(t, "doozerd.1", "options", ".EX\n"+manual.Roff(options)+".EE\n\n"+manual.Roff(remarks))
-	manual.Holds(t, "doozerd.1", "environment", manual.Roff(environment))
+	manual.Holds(t, "doozerd.1", "environment", ".EX\n"+manual.Roff(environment)+".EE\n")
 	manual.Holds(t, "doozerd.1", "examples", ".EX\n"+manual.Roff(examples)+".EE\n")
 }
 

@@ -18,7 +18,7 @@ var (
 	errUsage = errors.New("bad usage")
 )
 
-// A usageError is an invalid command line. The usage is printed after it.
+// A usageError is an invalid command line.
 type usageError struct{ error }
 
 func (usageError) Is(target error) bool { return target == errUsage }
@@ -28,6 +28,7 @@ type options struct {
 	daemon.Config
 
 	help, version       bool
+	hasName             bool // -l was given
 	logLevel, logFormat string
 }
 
@@ -47,6 +48,7 @@ func parse(args []string, getenv func(string) string) (*options, error) {
 	case f.NArg() > 0:
 		return nil, usageError{fmt.Errorf("arguments left over: %s", strings.Join(f.Args(), " "))}
 	}
+	f.Visit(func(given *flag.Flag) { o.hasName = o.hasName || given.Name == "l" })
 	return o, nil
 }
 
@@ -54,9 +56,9 @@ func parse(args []string, getenv func(string) string) (*options, error) {
 func (o *options) flags() *flag.FlagSet {
 	f := flag.NewFlagSet("doozerd", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&o.Name, "l", o.Name, "listen on `ADDR` (host:port), by which the other hosts reach the node")
+	f.StringVar(&o.Name, "l", o.Name, "listen on `ADDR`, by which the other hosts reach the node, unless a list in -a names it")
 	f.StringVar(&o.Listen, "listen", "", "listen on `ADDR` instead, such as 0.0.0.0:8046; other hosts still use -l")
-	f.Var((*repeated)(&o.Attach), "a", "attach to the member at `ADDR`, or repeat it to list all hosts of the cluster")
+	f.Var((*repeated)(&o.Attach), "a", "attach to the member at `ADDR`, or list all hosts of the cluster: db1,db2,db3")
 	f.StringVar(&o.Boot, "b", o.Boot, "find the cluster by the DzNS at this doozer `URI`, if no member of -a answers")
 	f.StringVar(&o.Cluster, "c", o.Cluster, "the `NAME` of the cluster, the same at all members")
 	f.StringVar(&o.Recover, "recover", "", "after all members have exited, recover from the journal or backup `FILE`")

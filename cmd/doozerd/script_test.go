@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 // and CERT and KEY are the files of a client.
 var scriptCommands = map[string]func(*testscript.TestScript, []string){
 	// Doozerd with these options ends with status N and the line "doozerd: TEXT…". After it comes at most one more line,
-	// or for status 2 the usage.
+	// which for status 2 names the help.
 	"mistake N TEXT [option]...": mistakeCommand,
 
 	// Run doozerd in the background until it logs "serving". It sets $NAME_addr, $NAME_web and $NAME_id, and prints the
@@ -104,7 +104,7 @@ func mistakeCommand(ts *testscript.TestScript, args []string) {
 	if !strings.HasPrefix(line, "doozerd: "+args[1]) {
 		ts.Fatalf("it said %q", line)
 	}
-	if args[0] == "2" != strings.HasPrefix(rest, "Usage: doozerd [OPTIONS]\n") || args[0] == "1" && strings.Count(rest, "\n") > 1 {
+	if (args[0] == "2") != strings.Contains(rest, "doozerd -h") || strings.Count(rest, "\n") > 1 {
 		ts.Fatalf("then it said %q", rest)
 	}
 }

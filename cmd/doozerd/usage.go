@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 // usageColumn is the column at which the description of a flag begins.
@@ -38,6 +39,9 @@ func isBoolFlag(f *flag.Flag) bool {
 }
 
 const usageEnd = `
+An ADDR is HOST:PORT. In -l and -a, the port defaults to ` + wire.DefaultPort + `. Without -l, a node finds itself in
+a list of several hosts, by its name or by an address of its interfaces.
+
 -w defaults to the host of -l and port ` + daemon.DefaultWebPort + ` (with -listen, to the host of that). If this
 default port is in use, there is no WebView. An address that is given with -w must be free.
 
@@ -50,8 +54,9 @@ Environment:
 While you change a secret, set its variable to NEW` + daemon.OrOther + `OLD: both are accepted.
 
 Examples:
-  doozerd -l 127.0.0.1:8046 -w 127.0.0.1:8000
-  doozerd -l A:8046 -a A:8046 -a B:8046 -a C:8046 -journal FILE -durable   (one of three hosts)
+  doozerd -w 127.0.0.1:8080                         (one node)
+  doozerd -w :8080 -a db1,db2,db3                   (the same on each of three hosts)
+  doozerd -a db1,db2,db3 -journal FILE -durable     (and the data survives a power cut)
 
 Jobs of an operator. Restart one host at a time, and wait until doozer status exits with 0:
   Survive a power cut  Start doozerd with -journal FILE -durable on each host. Without -durable, the
@@ -61,7 +66,7 @@ Jobs of an operator. Restart one host at a time, and wait until doozer status ex
   Upgrade              Restart doozerd with the new program: see upgrade.md
   Add a secret         Restart with DOOZER_RWSECRET=NEW` + daemon.OrNone + `. Give it to the clients, as in
                        DOOZER_URI='HOST:PORT&sk=NEW'. Then restart with DOOZER_RWSECRET=NEW
-  Introduce TLS        Make certificates as in run.md, and restart with -tlscert, -tlskey, -tlsca and
+  Introduce TLS        Make certificates with doozer cert. Restart with -tlscert, -tlskey, -tlsca and
                        -tlsplain. When all clients use TLS, restart without -tlsplain
   Collect metrics      Let Prometheus read http://HOST:` + daemon.DefaultWebPort + `/metrics. With TLS and DOOZER_ROSECRET:
                          {job_name: doozerd, static_configs: [{targets: ['HOST:` + daemon.DefaultWebPort + `']}], scheme: https,

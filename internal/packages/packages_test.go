@@ -238,6 +238,14 @@ func checkUnits(t *testing.T, d debian) {
 	for _, unit := range names {
 		run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=30", d.path(units+"/"+unit)) // 3.0 of 10
 	}
+
+	// A node is ready only with a quorum, which other hosts of a rolling restart rely on. The boot must not wait for that.
+	run(t, "systemctl", "--root="+string(d), "enable", "doozerd.service")
+	dump := run(t, "env", "SYSTEMD_LOG_LEVEL=debug", "systemd-analyze", "verify", "--man=no", "--root="+string(d), "multi-user.target")
+	run(t, "systemctl", "--root="+string(d), "disable", "doozerd.service")
+	assert.T(t, strings.Contains(dump, "Wants: doozerd.service"), "the target does not start the service")
+	assert.T(t, !strings.Contains(dump, "After: doozerd.service"), "the target waits for the service")
+	assert.T(t, strings.Contains(run(t, "cat", d.path(units+"/doozerd.service")), "\nType=notify\n"))
 }
 
 // The service must not create a cluster of its own because its addresses are missing.
@@ -252,6 +260,9 @@ func checkStart(t *testing.T, d debian) {
 		{"-a A:8046", false},
 		{"-listen A:8046 -a A:8046", false},
 		{"-l A:8046 -a A:8046", true},
+		{"-a A,B,C", true},
+		{"-a=A -w false --a B", true},
+		{"-web-name A,B -a A", false},
 		{"--l=A:8046 -w false --a=A:8046", true},
 		{"-l A:8046 -b doozer:?ca=B", true},
 	} {

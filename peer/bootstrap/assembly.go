@@ -144,6 +144,7 @@ type candidate struct {
 	addr            string
 	id              string    // of the process there; "" if none is known
 	listMatch       listMatch // of that process
+	list            string    // its list, if that is another one
 	presence        presence
 	since           time.Duration  // when that began; for a process, also when its cluster or the list has changed last
 	awaitingPromise time.Duration  // since when this process needs a promise from there; 0 if it does not
@@ -336,8 +337,10 @@ func (a *Assembly) Refused(addr string) {
 
 // Failed says that this process could not talk to anybody at addr. cause may be nil.
 func (a *Assembly) Failed(addr string, cause error) {
-	if l := a.at(addr); l != nil && addr != a.config.Addr && l.presence != silent {
-		l.nobody(silent, a.now)
+	if l := a.at(addr); l != nil && addr != a.config.Addr {
+		if l.presence != silent {
+			l.nobody(silent, a.now)
+		}
 		l.cause = cause
 	}
 	a.setOutsider(addr, "")
@@ -511,6 +514,7 @@ func (a *Assembly) takeListed(l *candidate, m recovery.Message) {
 		delete(a.mismatches, m.From)
 	default:
 		l.listMatch = otherList
+		l.list = m.List
 		a.listMismatch(m)
 		return
 	}

@@ -33,9 +33,12 @@ func (a *Assembly) knowsLastVoters() bool {
 	})
 }
 
-// Remedy tells the operator how to end the wait for hosts or disks. It is "" if none is missing. show
-// formats addresses, which may come from other processes.
+// Remedy tells the operator how to end the wait. It is "" if no host or disk is missing, and no mistake is known.
+// show formats addresses, which may come from other processes.
 func (a *Assembly) Remedy(show func(string) string) string {
+	if mistake := a.mistake(show); mistake != "" {
+		return mistake
+	}
 	missing := a.Missing()
 	if len(missing) == 0 && len(a.missingDisks) > 0 {
 		return fmt.Sprintf("most disks of the former cluster must show their data: start %s with their disks. If they are lost, see doozer help salvage",

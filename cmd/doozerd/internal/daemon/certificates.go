@@ -143,7 +143,7 @@ func (d *daemon) checkIntroduction() error {
 		if net.ParseIP(d.host()) != nil {
 			name = "IP:" + d.host()
 		}
-		return fmt.Errorf("-tlscert %s: other members would refuse it: %w. Sign one with subjectAltName=%s, as TLS in run.md shows", d.TLSCert, err, name)
+		return fmt.Errorf("-tlscert %s: other members would refuse it: %w. Sign one with subjectAltName=%s, as doozer cert does", d.TLSCert, err, name)
 	}
 	return nil
 }

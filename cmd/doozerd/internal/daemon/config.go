@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"net/netip"
 	"os"
 	"time"
 
@@ -23,6 +24,9 @@ type Config struct {
 	// machine if Listen is set.
 	Name   string // -l
 	Listen string
+
+	alias       netip.Addr // see withAlias
+	isNotInList bool       // FindOwnAddress has searched several hosts in vain
 
 	// Where to find the cluster, and how its members treat each other. Timeout must be much longer than Fill, which
 	// package peer checks.

@@ -38,7 +38,7 @@ type daemon struct {
 	manager serviceManager
 
 	id   string
-	past *past.Reader // see pastOf
+	past *past.Reader // see backendOf
 	addr string       // of the client port, for other hosts
 	tls  tlsConfigs
 
@@ -430,7 +430,7 @@ func (d *daemon) logServing() {
 	d.noticesOnce.Do(d.logNotices)
 	d.logOpenPages(url)
 	if d.Recover == "" {
-		d.log.Info("all data is in memory: to keep it after a power cut of all hosts, start doozerd with -journal FILE on each")
+		d.log.Info("all data is in memory: to keep it after a power cut of all hosts, start doozerd with -journal FILE -durable on each")
 	}
 	d.log.Info("serving",
 		"addr", d.addr, "web", url, "id", d.id, "cluster", d.Cluster, "version", version.Version, "try", d.example())

@@ -44,6 +44,7 @@ func (o *Config) listenClients(k *tls.Config) (net.Listener, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
+	l = o.withAlias(l)
 	host, port, _ := net.SplitHostPort(o.Name) // validated
 	if strings.Trim(port, "0") == "" {
 		port = boundPort(l)
@@ -102,7 +103,10 @@ func (o *Config) listenWeb() (net.Listener, error) {
 	if err != nil && !asked && errors.Is(err, syscall.EADDRINUSE) {
 		return nil, nil
 	}
-	return l, err
+	if err != nil || asked {
+		return l, err
+	}
+	return o.withAlias(l), nil
 }
 
 // WebAddr returns the address of the WebView, empty if there is none, and whether -w gives it.

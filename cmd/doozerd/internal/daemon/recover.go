@@ -27,9 +27,21 @@ func (o *Config) checkRecover() error {
 	case o.Recover == "" || len(o.Attach) == 0 && o.Boot == "":
 		return nil
 	case !o.listsItself():
-		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: they create the cluster together, from the newest of their journals. Here: -a %s", o.journalOption(), o.Name, strings.Join(append([]string{o.Name}, o.Attach...), " -a "))
+		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: "+
+			"they create the cluster together, from the newest of their journals. %s", o.journalOption(), o.Name, o.listAdvice())
 	}
 	return nil
+}
+
+// listAdvice says how this host gets into the list of -a. It must not put a host into the list twice.
+func (o *Config) listAdvice() string {
+	if entry := o.otherSpelling(thisMachine()); entry != "" {
+		return "The list spells this host differently: give -l " + entry
+	}
+	if o.isNotInList {
+		return fmt.Sprintf("Not exactly one entry has the name %s or an address of this host: give its entry with -l", hostname())
+	}
+	return "Here: -a " + strings.Join(append([]string{o.Name}, o.Attach...), " -a ")
 }
 
 // journalOption returns the option by which the operator has named the journal.

@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// Validate checks the options as far as that is possible without the machine or the network.
+// Validate checks the options as far as that is possible without listening or connecting.
 // Each error is one line that says what to give instead.
 func (o *Config) Validate() error {
 	for _, check := range []func() error{
@@ -30,6 +30,9 @@ func (o *Config) Validate() error {
 func (o *Config) checkListen() error {
 	if o.Name == "" {
 		return errors.New("-l: a listen address is required, such as " + defaultListen)
+	}
+	if !strings.Contains(o.Name, ":") || strings.HasSuffix(o.Name, "]") {
+		o.Name = withDefaultPort(o.Name)
 	}
 	host, _, err := splitAddr("-l", o.Name, defaultListen)
 	if err != nil {
@@ -70,11 +73,16 @@ func (o *Config) checkAttach() error {
 		if err := (client.Config{Addrs: []string{a}}).Validate(); err != nil {
 			return fmt.Errorf("-a %s: give host:port, such as %s", a, defaultListen)
 		}
-		if _, _, err := net.SplitHostPort(a); err != nil {
-			o.Attach[k] = net.JoinHostPort(strings.Trim(a, "[]"), wire.DefaultPort)
-		}
+		o.Attach[k] = withDefaultPort(a)
 	}
 	return nil
+}
+
+func withDefaultPort(addr string) string {
+	if _, _, err := net.SplitHostPort(addr); err != nil {
+		return net.JoinHostPort(strings.Trim(addr, "[]"), wire.DefaultPort)
+	}
+	return addr
 }
 
 func (o *Config) checkBoot() error {

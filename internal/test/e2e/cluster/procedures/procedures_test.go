@@ -87,13 +87,32 @@ func TestProcedures(t *testing.T) {
 	for _, script := range scripts {
 		t.Run(strings.TrimSuffix(filepath.Base(script), ".sh"), func(t *testing.T) {
 			t.Parallel()
-			run(t, script)
+			run(t, "testdata/site.bash", script)
 		})
 	}
 }
 
+func TestSameCommandOnEveryHost(t *testing.T) {
+	need.Root(t)
+	need.Namespaces(t, "--net", "--mount", "--uts", "--pid", "--fork", "--mount-proc")
+	need.Programs(t, "ip", "nsenter", "openssl", "curl", "etcdctl", "prometheus", "promtool")
+	for _, count := range []string{"3", "7"} {
+		for _, spelling := range []string{"names", "addresses", "debian"} {
+			for _, kind := range []string{"plain", "production"} {
+				if count == "3" && spelling == "debian" && kind == "production" {
+					kind = "scraped"
+				}
+				t.Run(count+" "+spelling+" "+kind, func(t *testing.T) {
+					t.Parallel()
+					run(t, "testdata/hosts.bash", count, spelling, kind)
+				})
+			}
+		}
+	}
+}
+
 // run runs a script in namespaces of its own. All its processes end with it.
-func run(t *testing.T, script string) {
+func run(t *testing.T, script string, args ...string) {
 	dir := t.TempDir()
 	for name, commands := range blocks(t) {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), []byte(commands), 0o600))
@@ -101,7 +120,8 @@ func run(t *testing.T, script string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*e2e.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child",
-		"bash", "testdata/site.bash", dir, script)
+		"bash", script, dir)
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Env = append(e2e.Environ(), "PATH="+filepath.Dir(bins.Doozerd)+":"+os.Getenv("PATH"), fmt.Sprint("patience=", e2e.Patience.Seconds()))
 	cmd.WaitDelay = 30 * time.Second
 	out, err := cmd.CombinedOutput()

@@ -1,11 +1,13 @@
 # Another authority, and with it new certificates.
-mv ca.pem old-ca.pem
-typed create-certificates.1 's/ ca.pem/ new-ca.pem/' 2>/dev/null
-cat new-ca.pem old-ca.pem >both.pem && mv both.pem ca.pem
+typed create-certificates.1 's/ certs / new /' >/dev/null 2>&1
+trust() { for dir in certs certs/db*; do cp "$1" both.tmp && mv both.tmp "$dir/ca.pem"; done; }
+cat new/ca.pem certs/ca.pem >both.pem
+trust both.pem
 kill -HUP "${pids[@]}"
-certify
+for n in $list; do cp new/db$n.example/{cert,key}.pem certs/db$n.example; done
 kill -HUP "${pids[@]}"
-cp new-ca.pem ca.pem
+trust new/ca.pem
+cp new/ca-key.pem certs
 tolerant
 typed tls.1 >/dev/null
 
@@ -14,5 +16,5 @@ edit='s/-durable/& -tlsplain/' rolling
 unset DOOZER_TLSCA
 edit='s/-tlscert.*//' rolling
 edit='s/-durable/& -tlsplain/' rolling
-export DOOZER_TLSCA=ca.pem
+export DOOZER_TLSCA=certs/ca.pem
 rolling

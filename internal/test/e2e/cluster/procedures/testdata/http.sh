@@ -1,3 +1,5 @@
+edit='s/-durable/& -web-edit/' rolling
+ln -s certs/ca.pem .
 typed monitor.1
 for target in $(grep -o 'db[0-9].example:8000' monitor.2); do
 	curl -fsS --cacert ca.pem -u "prometheus:$DOOZER_ROSECRET" "https://$target/metrics" | grep '^doozerd_tolerated_failures 1'

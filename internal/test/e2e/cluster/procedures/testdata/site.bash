@@ -27,18 +27,19 @@ on() {
 	exec unshare --mount bash -ec "mount --bind disk$1 /var/lib/doozer; $2"
 }
 
-# serve N COMMAND starts the node of a host. All hosts share one network, so none may listen on all its addresses.
+# serve N COMMAND starts the node of a host. All hosts share one network, so each must be told which one it is:
+# TestSameCommandOnEveryHost has hosts of their own.
 serve() {
-	on "$1" "exec ${2/-listen 0.0.0.0/-listen db$1.example}" >>"db$1.log" 2>&1 &
+	on "$1" "cd certs/db$1.example; exec ${2/doozerd/doozerd -l db$1.example}" >>"db$1.log" 2>&1 &
 	pids[$1]=$!
 }
 
-# start N... starts nodes with the command that the manual has for db1.
+# start N... starts nodes with the command of the manual.
 start() {
-	local n
+	local n hosts
+	hosts=$(printf ',db%s.example' $list)
 	for n; do
-		serve "$n" "$(sed -E "s/(-l|-tlscert|-tlskey) db1/\1 db$n/g
-			s/( -a [^ ]+)+/$(printf ' -a db%s.example:8046' $list)/; $edit" start-the-nodes.2)"
+		serve "$n" "$(sed -E "s/ -a [^ ]+/ -a ${hosts#,}/; $edit" start-the-nodes.2)"
 	done
 }
 
@@ -63,7 +64,7 @@ eventually() {
 }
 
 ask() { doozer -timeout "$patience" -a "db$1.example" "${@:2}"; }
-page() { curl -sS --cacert ca.pem -H "Authorization: Bearer $DOOZER_ROSECRET" "https://db$1.example:8000$2"; }
+page() { curl -sS --cacert certs/ca.pem -H "Authorization: Bearer $DOOZER_ROSECRET" "https://db$1.example:8000$2"; }
 fails() { ! "$@"; }
 
 # prints PATTERN COMMAND... succeeds if the output matches, whatever the exit status is.
@@ -94,11 +95,7 @@ rolling() {
 	done
 }
 
-certify() { for n in 1 2 3 4 5 6; do sign "db$n" "DNS:db$n.example"; done 2>/dev/null; }
-
-typed create-certificates.1 2>/dev/null
-typed create-certificates.2 2>/dev/null
-certify
+typed create-certificates.1 's/$/ db4.example db5.example db6.example/' >/dev/null 2>&1
 typed create-secrets.1
 typed start-the-nodes.1
 typed connect.1 '/export/!d'

@@ -1,7 +1,7 @@
 # db1 comes back without its list and its journal, while the others do not answer.
 stop 1
 kill -STOP "${pids[@]}"
-serve 1 'doozerd -l db1.example:8046 -tlscert db1.pem -tlskey db1-key.pem -tlsca ca.pem'
+serve 1 'doozerd -tlscert cert.pem -tlskey key.pem -tlsca ca.pem'
 eventually ask 1 nop
 kill -CONT "${pids[2]}" "${pids[3]}"
 eventually prints 'a second cluster runs on db1.example' ask 2 status

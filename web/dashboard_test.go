@@ -1,0 +1,85 @@
+package web
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+var (
+	dashboardQuery = regexp.MustCompile(`"expr": (".*")`)
+	sampleLine     = regexp.MustCompile(`(?m)^(\w+)(?:\{(.*)\})? (\S+)$`)
+)
+
+// A node gets a new id at each start. If Prometheus restarts, too, it does not mark the series with the former id as
+// stale, and so has both for five minutes.
+func TestQueriesAndAlertsSurviveARestart(t *testing.T) {
+	need.Programs(t, "promtool")
+	disks := fixedStatus{Tolerates: new(1), Disks: []Disk{{Host: "a:8046", Stored: 7}}, Journals: []Journal{{Name: "a:/journal"}}}
+	metrics := get(viewOf(t, Config{Node: newTree(t, 10), Name: "n", Members: disks}), "/metrics").Body.String() + allMetrics(t)
+
+	type object = map[string]any
+	inputs := []object{{"series": `up{job="doozerd",instance="a"}`, "values": "1 1 1 0 0 0 1 1"}}
+	seen := map[string]bool{}
+	add := func(name, labels, values string) {
+		series := name + `{job="doozerd",instance="a",` + labels + "}"
+		if !seen[series] {
+			seen[series] = true
+			inputs = append(inputs, object{"series": series, "values": values})
+		}
+	}
+	for _, sample := range sampleLine.FindAllStringSubmatch(metrics, -1) {
+		name, labels, value := sample[1], sample[2], " "+sample[3]
+		if !strings.Contains(labels, `id="`) {
+			add(name, labels, strings.Repeat(value, 8)[1:])
+			continue
+		}
+		add(name, labels, strings.Repeat(value, 3)[1:])
+		add(name, strings.Replace(labels, `id="`, `id="NEW`, 1), "_ _ _ _ _ _"+value+value)
+	}
+
+	var queries []object
+	variables := strings.NewReplacer("$cluster", "n", "$__rate_interval", "2m")
+	for _, match := range dashboardQuery.FindAllStringSubmatch(readDoc(t, "grafana.json"), -1) {
+		var query string
+		assert.Equal(t, nil, json.Unmarshal([]byte(match[1]), &query))
+		queries = append(queries, object{
+			"expr": fmt.Sprintf("count(%s) > bool 0", variables.Replace(query)), "eval_time": "7m",
+			"exp_samples": []object{{"labels": "{}", "value": 1}},
+		})
+	}
+	assert.T(t, len(queries) > 30, len(queries))
+
+	// promtool evaluates all rules at each minute up to the last test, and fails at any error.
+	down := object{
+		"exp_labels": object{"job": "doozerd", "instance": "a", "severity": "page"},
+		"exp_annotations": object{
+			"summary":     "a does not answer",
+			"description": "Start it before another host fails: writes need a quorum of the voters. See repair.md.",
+		},
+	}
+	alerts := []object{
+		{"alertname": "DoozerdDown", "eval_time": "5m", "exp_alerts": []object{down}},
+		{"alertname": "DoozerdDown", "eval_time": "7m"},
+	}
+	rules, err := filepath.Abs("../doc/prometheus-rules.yml")
+	assert.Equal(t, nil, err)
+	test, err := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{
+		{"interval": "1m", "input_series": inputs, "promql_expr_test": queries, "alert_rule_test": alerts},
+	}})
+	assert.Equal(t, nil, err)
+	file := filepath.Join(t.TempDir(), "test.yml") // JSON is YAML
+	assert.Equal(t, nil, os.WriteFile(file, test, 0o600))
+	if out, err := exec.Command("promtool", "test", "rules", file).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
