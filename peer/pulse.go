@@ -30,6 +30,9 @@ func (c *Core) sendPulse() {
 	if c.pulse.underway || !c.Writable() || isBacklogFull(c.store) {
 		return
 	}
+	if !c.Majority() { // the others may still decide the pulse, and would then leave the sessions to this node
+		return
+	}
 	now := c.store.Snapshot()
 	path := membership.AppliedPath(c.config.ID)
 	rev, _ := now.Stat(path)

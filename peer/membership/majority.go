@@ -48,6 +48,9 @@ func (c *Controller) MajorityHeard() (heard []string) {
 // merely heard may be unable to write.
 func (c *Controller) Eligible() []string {
 	return slices.DeleteFunc(c.MajorityHeard(), func(id string) bool {
+		if id == c.config.ID { // it withdraws before it misses the others, or it would take a role from one that can fill it
+			return c.engine.MajoritySilence() >= idleSilence*c.config.FillDelay
+		}
 		return c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay
 	})
 }
