@@ -1,13 +1,13 @@
 package peer
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -18,24 +18,42 @@ import (
 type catchUp struct {
 	host *environment // does the work that takes long; nil if the core takes and sends only snapshots
 
-	base       base
-	isMismatch bool // the next fetch takes a snapshot
+	base    base
+	purpose purpose
+	outcome *outcome // of a fetch that has installed nothing; it ends the stage
 
 	fetched   journal.Fetched // for the journal
 	fetchedAt time.Duration
+}
+
+// A purpose says what a host that joins does with the data of a member. See dispute.go.
+type purpose uint8
+
+const (
+	toContinue purpose = iota // the base is its own data
+	toProbe                   // it installs nothing
+	toReplace                 // the base is the data of other members, and this one completes their quorum
+)
+
+// An outcome has the tree of a probe, or says how the data of a member differs from the base.
+type outcome struct {
+	tree     *store.Builder
+	mismatch error
 }
 
 // A base is the data that a host has before it joins.
 type base struct {
 	tree  *store.Replay // or nil
 	after int64         // the rev up to which the cluster has the same changes
+
+	hasTail bool // the tree has later changes, so it cannot be continued. It can still be compared with a snapshot
 }
 
 // wantsAfter returns the rev after which this node would take changes in place of a snapshot, or 0.
 func (r *fetcher) wantsAfter() int64 {
 	c := r.core
 	switch k := &r.catchUp; {
-	case k.host == nil || k.isMismatch:
+	case k.host == nil || k.base.hasTail:
 		return 0
 	case c.engine == nil:
 		return k.base.after
@@ -45,12 +63,39 @@ func (r *fetcher) wantsAfter() int64 {
 	return 0
 }
 
-// similarTree returns the tree that has most of the values of the next snapshot.
-func (r *fetcher) similarTree() *store.Snapshot {
-	if tree := r.catchUp.base.tree; tree != nil {
-		return tree.Snapshot()
+// A reference is the tree that a node has when a snapshot begins to arrive. It has most values of that snapshot.
+type reference struct {
+	tree    *store.Snapshot
+	common  int64 // the rev up to which the snapshot has the same changes, or 0
+	hasTail bool  // see base
+}
+
+// referenceFor returns what this node can compare with the snapshot of a rev.
+func (r *fetcher) referenceFor(rev int64) reference {
+	own := reference{tree: r.core.store.Snapshot(), common: r.wantsAfter()}
+	if b := r.catchUp.base; b.tree != nil {
+		own = reference{b.tree.Snapshot(), b.after, b.hasTail}
 	}
-	return r.core.store.Snapshot()
+	own.hasTail = own.hasTail || own.common > rev
+	own.common = min(own.common, rev)
+	return own
+}
+
+// compare returns an error if a file of a snapshot has not changed since the common rev, and the reference lacks it or has
+// another value. A snapshot comes without a digest, but it must not overwrite intact data either.
+func (own reference) compare(files []codec.File) error {
+	for _, file := range files {
+		if file.Rev > own.common || store.IsPulse(file.Path) {
+			continue
+		}
+		body, rev, _ := own.tree.Get(file.Path)
+		isChangedByTail := own.hasTail && (rev == store.Missing || rev > own.common)
+		isSame := rev == file.Rev && bytes.Equal(body, file.Body)
+		if !isSame && !isChangedByTail {
+			return fmt.Errorf("the file of rev %d differs", file.Rev)
+		}
+	}
+	return nil
 }
 
 func (e *environment) replayOf(s *store.Store) *store.Replay {
@@ -81,8 +126,10 @@ func isSameTransfer(a, b *codec.Part) bool {
 
 func (r *fetcher) beginReplay(f *fetching) {
 	k := &r.catchUp
-	tree := k.base.tree
-	if k.base = (base{}); tree == nil {
+	var tree *store.Replay
+	if k.base.tree != nil {
+		tree = k.base.tree.Fork() // the base may be compared with another member, too
+	} else {
 		tree = k.host.replayOf(r.core.store)
 	}
 	f.replay.start(k.host, func() func() {
@@ -119,28 +166,54 @@ func replayDifference(tree *store.Replay, content []byte, rev int64) (*store.Bui
 	return b, d, err
 }
 
-// replayed installs the result of a replay. If that is wrong, the node fetches a snapshot.
+// replayed installs the result of a replay, unless that is wrong.
 func (r *fetcher) replayed(f *fetching, b *store.Builder, d *journal.Difference, err error) {
-	r.fetching = nil
 	switch {
 	case err != nil:
-		r.core.log.Error(mismatchText+": it fetches a snapshot", "from", f.from, "after", f.after, "rev", f.head.Rev, "cause", err)
-		r.catchUp.isMismatch = true
-		r.catchUp.host.mismatches.Add(1)
-		r.fetchFrom(f.from, fetchTries)
+		r.noteMismatch(err)
 	case b != nil:
-		r.core.install(f, b, journal.Fetched{After: d.After, Rev: f.head.Rev, Events: d.Events})
+		r.finish(f, b, journal.Fetched{After: d.After, Rev: f.head.Rev, Events: d.Events})
+	default:
+		r.fetching = nil
 	}
+}
+
+// noteMismatch ends a fetch whose data differs from the base. It does not say which of the two is wrong.
+func (r *fetcher) noteMismatch(cause error) {
+	id := r.fetching.from
+	r.core.log.Warn(differenceText, "id", id, "addr", r.catchUp.host.router.addrs[id], "cause", cause)
+	r.fetching = nil
+	r.catchUp.outcome = &outcome{mismatch: cause}
+}
+
+// finish ends a fetch whose data agrees with the base.
+func (r *fetcher) finish(f *fetching, b *store.Builder, fetched journal.Fetched) {
+	r.fetching = nil
+	if r.catchUp.purpose == toProbe {
+		r.catchUp.outcome = &outcome{tree: b}
+		return
+	}
+	r.core.install(f, b, fetched)
 }
 
 // isReplaying reports whether the whole difference has arrived.
 func (r *fetcher) isReplaying() bool { return r.fetching != nil && r.fetching.replay.done != nil }
 
 // noteFetched keeps for the journal what has been installed.
-func (r *fetcher) noteFetched(f journal.Fetched) {
+func (r *fetcher) noteFetched(f journal.Fetched, isSnapshot bool) {
 	k := &r.catchUp
-	f.IsMismatch = k.isMismatch || k.fetched.IsMismatch
-	k.base, k.isMismatch, k.fetched, k.fetchedAt = base{}, false, f, r.core.now
+	isReplaced := k.purpose == toReplace
+	if k.host != nil && (isSnapshot || isReplaced) {
+		k.host.snapshots++
+	}
+	if isReplaced {
+		k.host.noteReplaced()
+	}
+	f.IsMismatch = isReplaced || k.fetched.IsMismatch
+	k.fetched = f
+	k.fetchedAt = r.core.now
+	k.base = base{}
+	k.purpose = toContinue
 }
 
 // forgetFetched frees the changes when the journal of this host has them, or has had time enough.
@@ -160,25 +233,9 @@ func (n *Node) Fetched() (fetched journal.Fetched) {
 	done := make(chan struct{})
 	n.withCore(func(c *Core) {
 		fetched = c.fetcher.catchUp.fetched
+		fetched.Snapshots = n.snapshots
 		close(done)
 	}, func() { close(done) })
 	<-done
 	return fetched
-}
-
-// Mismatches returns how often the data of this node has had another digest than that of its cluster.
-func (e *environment) Mismatches() int64 { return e.mismatches.Load() }
-
-const mismatchText = "the data of this host was corrupt, and differed from that of the cluster"
-
-// addMismatch reports corruption until the process exits.
-func (e *environment) addMismatch(s *membership.Status) {
-	if e.mismatches.Load() == 0 {
-		return
-	}
-	steps := []membership.Step{
-		{Text: "the node has replaced its data by a snapshot: check the disk and the memory of this host"},
-		{Text: fmt.Sprintf("keep %s.corrupt-REV for a bug report, and restart doozerd here to clear this problem", e.config.Journal)},
-	}
-	s.Add(membership.Problem{Text: mismatchText, Steps: steps})
 }

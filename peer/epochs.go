@@ -26,6 +26,8 @@ type epochs struct {
 
 	ownStored int64 // the last rev that the journal in this process has reported for a disk that counts; or 0
 
+	differing map[string]string // the addresses of the members that had other data than this host, by id
+
 	joins             int           // attempts since this node was last a member
 	otherClusterUntil time.Duration // until then, a member of another cluster counts as near
 }
@@ -47,7 +49,7 @@ var (
 func (d *driver) stepEpochs() {
 	v := &d.epochs
 	isBusy := v.disk.isBusy()
-	if _, seeks := d.stage.(*seeking); !seeks && !isBusy && v.isHeld {
+	if !isBusy && v.isHeld && !d.needsJournal() {
 		d.releaseStorage()
 	}
 	for d.now >= v.stepAt && d.err == nil {
@@ -63,6 +65,15 @@ func (d *driver) stepEpochs() {
 		}
 		d.sendEpochState()
 	}
+}
+
+// needsJournal reports whether the loaded journal must stay as it is. A join may fail, and a load may take minutes.
+func (d *driver) needsJournal() bool {
+	if r, ok := d.stage.(*running); ok {
+		return r.core.engine == nil
+	}
+	_, seeks := d.stage.(*seeking)
+	return seeks
 }
 
 // releaseStorage lets the journal continue, after the work that is under way.

@@ -46,6 +46,7 @@ type fetching struct {
 
 	head       *codec.Part // first part of the snapshot; nil until it has arrived
 	builder    *store.Builder
+	own        reference
 	changes    int   // of the history, so far
 	keyChanges int   // likewise, of keys
 	keyBytes   int64 // their size
@@ -75,8 +76,10 @@ func (r *fetcher) fetchFrom(id string, tries int) bool {
 // that. The engine asks the voters in turn, so it will come to that one.
 func (r *fetcher) takeAdvice(id string) {
 	c := r.core
-	sourceHasLog := id != r.lastSource && c.now < r.keptUntil
-	if sourceHasLog && slices.Contains(c.engine.Voters(), r.lastSource) && c.engine.Silence(r.lastSource) < fetchKeepAlive {
+	sourceHasLog := id != r.lastSource && c.now < r.keptUntil && slices.Contains(c.engine.Voters(), r.lastSource)
+	// A source that is merely heard may be cut off from the others, and then has nothing to send.
+	isCurrent := max(c.engine.Silence(r.lastSource), c.engine.WithoutMajority(r.lastSource)) < fetchKeepAlive
+	if sourceHasLog && isCurrent {
 		return
 	}
 	r.fetchFrom(r.nearestSource(id), fetchTries)
@@ -282,10 +285,15 @@ func (r *fetcher) takePart(p *codec.Part) bool {
 		f.head, f.builder, f.after, f.difference = p, store.NewBuilder(p.Rev), 0, nil
 		f.changes, f.keyChanges, f.keyBytes = 0, 0, 0
 		f.builder.Deleted(p.Deleted)
-		f.builder.Reuse(r.similarTree())
+		f.own = r.referenceFor(p.Rev)
+		f.builder.Reuse(f.own.tree)
 	}
 	if f.head == nil || !isSameTransfer(p, f.head) || p.Offset != f.offset() {
 		return false // repeated or late
+	}
+	if err := f.own.compare(p.Content); err != nil {
+		r.noteMismatch(err)
+		return false
 	}
 	if err := f.add(p); err != nil {
 		c.log.Error("a member sent an invalid snapshot", "from", f.from, "err", err)
@@ -300,8 +308,7 @@ func (r *fetcher) takePart(p *codec.Part) bool {
 	if f.offset() < f.head.Length() || wantsMore {
 		return true
 	}
-	r.fetching = nil
-	c.install(f, f.builder, journal.Fetched{After: f.head.Rev, Rev: f.head.Rev})
+	r.finish(f, f.builder, journal.Fetched{After: f.head.Rev, Rev: f.head.Rev})
 	return true
 }
 
@@ -370,10 +377,8 @@ func (c *Core) install(f *fetching, b *store.Builder, fetched journal.Fetched) {
 
 func (c *Core) installAt(head *codec.Part, b *store.Builder, fetched journal.Fetched) error {
 	before, wasVoter, install := uint64(0), false, c.store.CatchUp
-	if c.engine == nil || c.fetcher.catchUp.isMismatch {
-		install = c.store.Install // the store may have the data of a former cluster, or wrong data
-	}
 	if c.engine == nil {
+		install = c.store.Install // the store may have the data of a former cluster, or wrong data
 		if err := c.begin(head.Snapshot); err != nil {
 			return err
 		}
@@ -393,7 +398,8 @@ func (c *Core) installAt(head *codec.Part, b *store.Builder, fetched journal.Fet
 			panic("peer: broken: the engine went on from a snapshot, and the store did not: " + err.Error())
 		}
 	}
-	if c.fetcher.noteFetched(fetched); head.DifferenceSize > 0 {
+	c.fetcher.noteFetched(fetched, head.DifferenceSize == 0)
+	if head.DifferenceSize > 0 {
 		c.log.Info("took the missed changes", "after", fetched.After, "rev", head.Rev, "changes", len(fetched.Events), "bytes", head.DifferenceSize)
 	} else {
 		c.log.Info("took a snapshot", "instance", head.Snapshot.Instance, "before", before, "rev", head.Rev, "files", head.Files)

@@ -57,8 +57,9 @@ func (n *Node) NoteJournal(r *wire.JournalReport) {
 
 // NoteOwnJournal is NoteJournal for the journal that this process keeps. It does not wait until the loop has taken the report.
 func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
-	report := reportOf(r)
+	report, advice := reportOf(r), r.Advice
 	n.passEvent(func(s stage) {
+		n.journalAdvice = advice
 		if s, ok := s.(*running); ok && s.core.Joined() {
 			s.noteOwnJournal(report)
 		}

@@ -110,16 +110,16 @@ func foundAlone(e *environment) (stage, error) {
 // joinCluster begins to run as an observer, which fetches a snapshot from a member. If that fails, the stage that
 // rediscover returns is next.
 func joinCluster(e *environment, member link.Remote, rediscover func() stage) (stage, error) {
-	return joinFrom(e, member, base{}, rediscover)
+	return joinFrom(e, member, catchUp{}, rediscover)
 }
 
 // joinFrom is joinCluster for a host that has some of the data.
-func joinFrom(e *environment, member link.Remote, own base, rediscover func() stage) (stage, error) {
+func joinFrom(e *environment, member link.Remote, own catchUp, rediscover func() stage) (stage, error) {
 	core, err := joinCore(e.config, member.Cluster, member.ID)
 	if err != nil {
 		return nil, err
 	}
-	core.fetcher.catchUp.base = own
+	core.fetcher.catchUp = own
 	e.router.setAddr(member)
 	return newRunning(e, core, rediscover), nil
 }
@@ -155,10 +155,16 @@ func (s *running) next() (stage, error) {
 	if s.core.regroup.Phase().MayLeave() {
 		return s.leaveLostCluster()
 	}
-	if s.err != nil || !s.cannotJoin {
+	hasOutcome := s.core.fetcher.catchUp.outcome != nil
+	if s.err != nil || !(s.cannotJoin || hasOutcome) {
 		return nil, s.err
 	}
-	s.warnNoData()
+	if s.core.engine != nil { // all hosts compare their data when they join the next epoch
+		return s.leaveEpoch(), nil
+	}
+	if !hasOutcome {
+		s.warnNoData()
+	}
 	s.setClusterID(codec.Unfounded)
 	return s.rediscover(), nil
 }
@@ -233,7 +239,10 @@ func (s *running) status() *membership.Status {
 	addSuspension(status, s.store.Snapshot())
 	s.addOtherClusters(status)
 	s.addRivals(status)
-	s.addMismatch(status)
+	s.addMismatches(status)
+	if s.journalAdvice != "" {
+		status.Advice = append(status.Advice, s.journalAdvice)
+	}
 	s.quota.review(status, s.store.Snapshot().Size())
 	adviseOfVoters(status)
 	return status
@@ -539,8 +548,8 @@ func (s *running) flush() {
 		s.lastStatus.Store(s.status())
 		if !s.hasJoined() {
 			close(s.joined)
-			s.rediscover = nil // it may keep the data of a journal
 		}
+		s.rediscover = nil // it may keep the data of a journal
 		s.former, s.survivingData, s.hailers, s.dialled = nil, nil, nil, nil
 		s.conditionAt = 0
 		s.reviewCondition()

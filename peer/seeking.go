@@ -35,6 +35,7 @@ type seeking struct {
 
 	base    base
 	baseFor string // the cluster for which base was found
+	dispute dispute
 
 	reportAt   time.Duration
 	reminder   bootstrap.Reminder
@@ -48,14 +49,20 @@ func newSeeking(e *environment, assembly *assembling) *seeking {
 		withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now,
 		refusedBy: map[string]*link.Refusal{}, unresolved: map[string]error{},
 	}
-	e.setClusterID(codec.Unfounded)
-	e.memberOf.Store(new(string))
-	e.epochs.stepAt = 0
 	if e.surroundings.Storage == nil {
 		s.journal = &HeldJournal{}
 	}
-	s.link()
+	s.enterStage()
 	return s
+}
+
+// enterStage is called at the beginning, and after each join that has failed.
+func (s *seeking) enterStage() {
+	s.setClusterID(codec.Unfounded)
+	s.memberOf.Store(new(string))
+	s.epochs.stepAt = 0
+	s.shown = 0
+	s.link()
 }
 
 // hasDiskIdentity reports whether this host may have been part of a durable cluster. If the mark cannot be read, the
@@ -98,6 +105,9 @@ func (s *seeking) take(step epoch.Step) (stage, error) {
 	default:
 		if s.needsReading() && s.epochs.disk.done == nil {
 			s.hold(0)
+		}
+		if s.epochs.disk.done == nil {
+			return s.consultOutvoters()
 		}
 	}
 	return nil, nil
@@ -200,13 +210,29 @@ func (s *seeking) join(via *epoch.Host) (stage, error) {
 	if s.baseFor != via.Cluster && !s.findBase(via.EpochData) {
 		return nil, nil
 	}
-	e, assembly := s.environment, s.assembly
-	e.epochs.joins++
-	next, err := joinFrom(e, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, s.base, func() stage { return newSeeking(e, assembly) })
-	if err == nil {
-		next.(*running).seedTimeout = min(seedTimeout, time.Duration(e.epochs.joins)*disks.ConfirmSilence)
+	return s.fetchFrom(via, catchUp{base: s.base}, s.noteDifferent)
+}
+
+// fetchFrom returns the stage that joins a member. If that installs nothing, this stage is resumed, and then gets the
+// outcome if there is one.
+func (s *seeking) fetchFrom(via *epoch.Host, own catchUp, then func(*epoch.Host, *outcome)) (stage, error) {
+	var joiner *running
+	member := new(*via) // the machine keeps changing via
+	next, err := joinFrom(s.environment, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, own, func() stage {
+		if o := joiner.core.fetcher.catchUp.outcome; o != nil {
+			then(member, o)
+		}
+		s.since = s.now
+		s.enterStage()
+		return s
+	})
+	if err != nil {
+		return nil, err
 	}
-	return next, err
+	s.epochs.joins++
+	joiner = next.(*running)
+	joiner.seedTimeout = min(seedTimeout, time.Duration(s.epochs.joins)*disks.ConfirmSilence)
+	return joiner, nil
 }
 
 // errRulesChanged makes programs start another node. This one has data that must not be part of an assembly.

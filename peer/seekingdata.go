@@ -49,7 +49,8 @@ func (s *seeking) loadMemory(number int64) error {
 func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 	s.base, s.baseFor = base{}, member.Cluster
 	if s.former != nil {
-		if s.base = s.baseInMemory(member); s.base.tree != nil {
+		s.base = s.baseInMemory(member)
+		if s.base.tree != nil && !s.base.hasTail {
 			return true
 		}
 	}
@@ -59,31 +60,38 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 		return true
 	}
 	s.epochs.disk.start(s.environment, func() func() {
-		tree, err := storage.Replay(after)
+		tree, cause := storage.Replay(after)
+		if cause != nil {
+			tree, _ = storage.Replay(j.Rev) // without it, nothing is compared
+		}
 		return func() {
-			if s.epochs.stepAt = 0; err == nil {
-				s.base = base{tree, after}
-			} else {
-				s.log.Info("this host needs a snapshot, because its journal cannot be continued", "after", after, "cause", err)
+			s.epochs.stepAt = 0
+			if tree != nil {
+				s.base = base{tree: tree, after: after, hasTail: cause != nil}
+			}
+			if cause != nil {
+				s.log.Info("this host needs a snapshot, because its journal cannot be continued", "after", after, "cause", cause)
 			}
 		}
 	})
 	return false
 }
 
-// baseInMemory returns the applied tree if the member has all of its changes. Otherwise it returns the committed one.
+// baseInMemory returns the applied tree if the member has all of its changes. Otherwise it returns the committed one, or
+// the applied one with its tail.
 func (s *seeking) baseInMemory(member codec.EpochData) base {
 	after := commonPrefix(s.former.epochData(), member)
 	switch view := s.store.Committed(); {
 	case after == 0:
+		return base{}
 	case after >= s.former.disks.LastChange():
-		return base{s.replayOf(s.store), after}
+		return base{tree: s.replayOf(s.store), after: after}
 	case isOfLine(view.Snapshot(), member):
 		rev := view.Snapshot().Rev()
 		adopted, _ := lineOf(member).InEpochOf(rev)
-		return base{s.replayOf(view), min(rev, adopted.Rev)} // only pulses are committed before a quorum has them
+		return base{tree: s.replayOf(view), after: min(rev, adopted.Rev)} // only pulses are committed before a quorum has them
 	}
-	return base{}
+	return base{tree: s.replayOf(s.store), after: after, hasTail: true}
 }
 
 // isOfLine reports whether a tree has the record of the member's cluster, and is of an epoch that has led to the member's.

@@ -46,6 +46,9 @@ func (s *seeking) shortage() (cause, remedy string) {
 			return "", fmt.Sprintf("wait until this host has loaded its journal: %d %% of %.1f MB", 100*read/size, float64(size)/1e6)
 		}
 	}
+	if cause, remedy := s.describeDispute(); cause != "" {
+		return cause, remedy
+	}
 	short := s.epochs.machine.Shortage()
 	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
 		if len(short.Busy) > 0 {
@@ -131,6 +134,8 @@ func describeRival(r epoch.Rival) string {
 	switch r.Conflict {
 	case epoch.Fork:
 		return host + " has another history of this cluster, as from a copied disk or a backup"
+	case epoch.Mismatch:
+		return host + " has other data at the same rev"
 	case epoch.Successor:
 		return host + " has a cluster that was started from a backup, a salvage or an escape"
 	}

@@ -253,3 +253,16 @@ func TestNoSecondSnapshotWhileTheSourceKeepsItsLog(t *testing.T) {
 		assert.Equal(t, c.fetches, f.fetching != nil, c.name)
 	}
 }
+
+// E still hears the source of its snapshot, but that one learns no decisions any more.
+func TestSourceWithoutMajorityIsNotWaitedFor(t *testing.T) {
+	r := founded(t, 4, 5)
+	r.join("E", "10.0.0.5:1", "A")
+	r.until("E votes", 10*time.Second, r.areVoters("A", "B", "C", "D", "E"))
+	r.apart["A B"], r.apart["A C"], r.apart["A D"] = true, true, true
+	r.run(2 * fetchKeepAlive)
+	f := &r.cores["E"].fetcher
+	f.takeAdvice("B")
+	assert.T(t, f.fetching != nil)
+	clear(r.apart)
+}

@@ -79,7 +79,11 @@ func (s *Stepper) Leave(done func()) { s.stage.leave(done) }
 func (s *Stepper) NoteOwnJournal(r codec.JournalReport) { s.stage.(*running).noteOwnJournal(r) }
 
 // Fetched is [Node.Fetched]. The node must have joined.
-func (s *Stepper) Fetched() journal.Fetched { return s.Core().fetcher.catchUp.fetched }
+func (s *Stepper) Fetched() journal.Fetched {
+	fetched := s.Core().fetcher.catchUp.fetched
+	fetched.Snapshots = s.snapshots
+	return fetched
+}
 
 // Escape is [Node.Escape].
 func (s *Stepper) Escape() error { return s.stage.escape() }

@@ -31,6 +31,7 @@ import (
 //	                                     six times within 6.3 s)
 //	collectTimeout         30 s          a member that has not read the missed changes from its journal sends a snapshot
 //	rereadInterval         3 s           a host without a cluster reads a disk again that does not count
+//	disputeInterval        5 s         members that differ from this host, and from each other, are compared again
 //	attachTimeout          30 s          a node that attaches gives up if no member has a cluster
 //
 // A member:
@@ -68,6 +69,7 @@ const (
 	seedTimeout      = 10 * time.Second
 	collectTimeout   = 30 * time.Second
 	attachTimeout    = 30 * time.Second
+	disputeInterval  = 5 * time.Second
 	rereadInterval   = 3 * time.Second
 
 	quorumSilence         = 4 // in fill delays

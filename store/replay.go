@@ -64,6 +64,21 @@ func (r *Replay) Snapshot() *Snapshot {
 	return &tree
 }
 
+// Fork returns a replay that continues from the same tree and history, and leaves r as it is.
+func (r *Replay) Fork() *Replay {
+	tree := r.Snapshot()
+	fork := *r
+	fork.tree = *tree
+	fork.older.Changes = slices.Clone(r.older.Changes)
+	fork.recent = slices.Clone(r.recent)
+	fork.keyChanges = slices.Clone(r.keyChanges)
+	if k := tree.keys; k != nil {
+		fork.tree.keys = &keyState{k.Counters, k.byKey, k.byLease, k.log.fork(k.Counters)}
+	}
+	fork.nextRun()
+	return &fork
+}
+
 // Apply applies a Set or a Del, and keeps its body. An error wraps ErrBadSnapshot: the event cannot have followed the
 // others. All further calls then return it, too.
 func (r *Replay) Apply(e Event) error {

@@ -62,8 +62,15 @@ func TestReplayRepeatsAnotherStore(t *testing.T) {
 			tree, old := source.Snapshot(), replica.Snapshot()
 			before, replay := allOf(old), replica.Replay(history, math.MaxInt)
 			events, _, err := source.Events(everything, old.Rev()+1, tree.Rev(), math.MaxInt)
-			for _, e := range events {
-				err = errors.Join(err, replay.Apply(e))
+			fork := replay
+			for k, e := range events {
+				if k == 0 || !events[k-1].More { // a fork must leave the original as it is
+					fork = replay.Fork()
+				}
+				err = errors.Join(err, fork.Apply(e), replay.Apply(e))
+			}
+			if seed%2 == 0 {
+				replay = fork
 			}
 			b, finishErr := replay.Finish(tree.Rev(), tree.Pulses())
 			assert.Equal(t, nil, errors.Join(err, finishErr), seed)

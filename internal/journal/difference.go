@@ -26,7 +26,10 @@ type Fetched struct {
 	After, Rev int64         // the events are all changes between these revs
 	Events     []store.Event // read only
 
-	// IsMismatch says that the data of this host had another digest than the cluster's. Its segment must not be continued.
+	// Snapshots counts the snapshots that this process has installed. No segment from before the last one has led to its tree.
+	Snapshots int
+
+	// IsMismatch says that a quorum of the disks had other data than this host, and has replaced it.
 	IsMismatch bool
 }
 

@@ -61,7 +61,7 @@ type Record struct {
 	// written. It is 0 if that is unknown, as in files of earlier releases.
 	Unsynced int64
 
-	// Scope is in the Header of a backup that has only a part of its cluster. It is an access.Scope as JSON.
+	// Scope is in the Header of a file that has only a part of its cluster. It is an access.Scope as JSON.
 	Scope string
 }
 

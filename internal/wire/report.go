@@ -17,6 +17,9 @@ type JournalReport struct {
 	Disk    string        // identity of the disk, or ""
 	Took    time.Duration // of the last fsync
 
+	// Advice is for the operator. It is not sent: only the node in the same process gets it.
+	Advice string
+
 	// ReadOnly is set by the server, and is not sent: the journal has no write access, so its disk does not count.
 	ReadOnly bool
 }

@@ -64,7 +64,10 @@ type durableNode struct {
 	t        *testing.T
 	file     string
 	reported atomic.Int64 // for a disk that counts
+	advice   atomic.Pointer[string]
 	stop     func()
+
+	hasNotLoaded bool // its journal, when it starts
 
 	mu      sync.Mutex
 	id      string
@@ -91,13 +94,17 @@ func (n *durableNode) start() {
 		defer n.mu.Unlock()
 		n.log = append(n.log, text)
 	}
-	alone := func(context.Context) (Source, error) { return nil, syscall.ECONNREFUSED }
-	go func() {
-		ended <- Run(ctx, Config{File: n.file, Name: "J", Open: FromNode(n, alone), Log: log, Durable: true})
-	}()
+	loaded, err := examine(n.file, nil)
+	assert.Equal(n.t, nil, err)
+	if n.hasNotLoaded {
+		loaded = nil
+	}
+	c := Config{File: n.file, Name: "J", Open: FromNode(n, nil), Log: log, Durable: true, Loaded: func() *Found { return loaded }}
+	go func() { ended <- Run(ctx, c) }()
 	n.stop = sync.OnceFunc(func() {
 		cancel()
 		assert.Equal(n.t, nil, <-ended)
+		n.fetched = journal.Fetched{}
 	})
 }
 
@@ -116,6 +123,10 @@ func (n *durableNode) mark(least int64) diskmark.Mark {
 func (n *durableNode) join(h history, changes int, fetched journal.Fetched) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	fetched.Snapshots = n.fetched.Snapshots
+	if fetched.Events == nil {
+		fetched.Snapshots++
+	}
 	n.id, n.cluster, n.fetched = h.cluster, h.cluster, fetched
 	assert.Equal(n.t, nil, n.store.Install(h.copy(changes)))
 	n.mark(epochOf(h.rev()) * store.LeapSize)
@@ -168,6 +179,7 @@ func (n *durableNode) Fetched() journal.Fetched {
 }
 
 func (n *durableNode) NoteOwnJournal(r *wire.JournalReport) {
+	n.advice.Store(&r.Advice)
 	if r.Disk != "" {
 		assert.Equal(n.t, fmt.Sprint("E", epochOf(r.Stored)), r.Cluster)
 		n.reported.Store(r.Stored)
@@ -279,6 +291,27 @@ func TestJournalWithAnotherDigestIsSetAside(t *testing.T) {
 		})
 		n.expect(fmt.Sprint(corruptInfix, first.rev()))
 	})
+}
+
+// The snapshot comes with all changes that the journal lacks. But nobody has compared what the journal had before.
+func TestJournalIsNotContinuedAfterASnapshot(t *testing.T) {
+	withAndWithoutRestart(t, func(t *testing.T, between func(*durableNode, func())) {
+		first := newHistory()
+		n := startDurable(t, first)
+		between(n, func() { n.join(first.next(1), longHistory, journal.Fetched{}) })
+		n.expect(fmt.Sprint(".", first.rev()))
+	})
+}
+
+// Another process has written it since the node has started.
+func TestJournalIsNotContinuedUnlessTheNodeHasLoadedIt(t *testing.T) {
+	n := startDurable(t, newHistory())
+	n.stop()
+	end := n.rev()
+	n.hasNotLoaded = true
+	n.start()
+	n.set("/later", "")
+	n.expect(fmt.Sprint(".", end))
 }
 
 func TestDamagedSegmentIsReplacedFromMemory(t *testing.T) {

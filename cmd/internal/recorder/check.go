@@ -27,7 +27,7 @@ type damage struct {
 
 // checkIfDue begins a check.
 func (f *follower) checkIfDue(ctx context.Context, jobs *sync.WaitGroup, now time.Time) {
-	if f.near == nil || f.phase != recording || f.isDamaged || now.Sub(f.checked) < CheckInterval {
+	if f.near == nil || f.phase != recording || f.isSuspect || now.Sub(f.checked) < CheckInterval {
 		return
 	}
 	f.checked = now
@@ -55,7 +55,7 @@ func (p *part) check(ctx context.Context) error {
 // noteDamage makes a new part begin, unless that has happened during the check.
 func (f *follower) noteDamage(d damage) {
 	if d.part == f.part {
-		f.isDamaged, f.buildAfter = true, time.Time{}
+		f.isSuspect, f.buildAfter = true, time.Time{}
 		f.warnf("%s: %v: the journal begins again from memory. Check the disk", f.File, d.cause)
 	}
 }

@@ -26,6 +26,9 @@ func (f *follower) adoptedEnd(found *Found) (end journal.Place, err error) {
 	if found == nil || !found.IsWhole() || found.End.Cluster != f.cluster.Cluster && !found.IsContinued() {
 		return end, nil
 	}
+	if !f.mayContinue(found.Header.Scope) {
+		return end, nil
+	}
 	end = found.End
 	if !f.mayGoOn(end) && f.spansEpochs(end) && f.isOfThisLine(found) {
 		end, err = f.endOfAdopted(f.File)

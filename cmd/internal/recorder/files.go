@@ -1,7 +1,6 @@
 package recorder
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/internal/journal/segments"
@@ -14,17 +13,14 @@ const (
 	changesSuffix = ".changes"
 )
 
-// Files that are no part of the journal have one of these between its name and their last rev. They are kept as long as
-// old parts.
+// Files that are no part of the journal have one of these between its name and their last rev.
 const (
-	droppedInfix = ".dropped-" // a tail that no epoch has adopted
-	corruptInfix = ".corrupt-" // a part whose data had another digest than the cluster's
+	droppedInfix = ".dropped-" // a tail that no epoch has adopted. It is kept as long as old parts
+	corruptInfix = ".corrupt-" // a part that a quorum has outvoted. It is never deleted: it may be the only good copy
 )
 
-// isSetAside reports whether name is such a file of a journal.
-func isSetAside(journal, name string) bool {
-	return slices.ContainsFunc([]string{droppedInfix, corruptInfix}, func(infix string) bool {
-		rev, found := strings.CutPrefix(name, journal+infix)
-		return found && segments.IsOldSuffix("."+rev)
-	})
+// isDropped reports whether name is a tail of a journal.
+func isDropped(journal, name string) bool {
+	rev, found := strings.CutPrefix(name, journal+droppedInfix)
+	return found && segments.IsOldSuffix("."+rev)
 }

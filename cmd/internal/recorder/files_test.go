@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -78,7 +79,7 @@ func clean(t *testing.T, c Config, now time.Time) (left, log []string) {
 	r := &recorder{Config: c.withDefaults()}
 	for range 2 { // the second time has nothing new to say
 		var jobs sync.WaitGroup
-		r.removeOld(t.Context(), &jobs, now)
+		r.removeOld(t.Context(), &jobs, math.MaxInt64, now)
 		jobs.Wait()
 	}
 	entries, err := os.ReadDir(filepath.Dir(c.File))
@@ -103,6 +104,17 @@ func TestOldPartsAreDeleted(t *testing.T) {
 		"deleted FILE.5: its last change was more than 9h1m0s ago",
 		fmt.Sprintf("deleted FILE.70: the journal was larger than %d bytes", 3*size),
 	}, log)
+}
+
+// It may be the only good copy.
+func TestCorruptSegmentIsNeverDeleted(t *testing.T) {
+	file, now := journalIn(t), time.Now()
+	writeSegment(t, file, now, 20)
+	for _, infix := range []string{droppedInfix, corruptInfix} {
+		writeSegment(t, file+infix+"7", now.Add(-2*DefaultMaxAge), 7)
+	}
+	left, _ := clean(t, Config{File: file, MaxSize: 1}, now)
+	assert.Equal(t, []string{"", ".corrupt-7"}, left)
 }
 
 // Operators give backups names with dates.

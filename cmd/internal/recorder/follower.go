@@ -76,7 +76,8 @@ type follower struct {
 	reported   int64     // see mayHaveReported; 0 once there is a current part
 	isBuilding bool      // a new part is being made
 	buildAfter time.Time // no new part is begun before
-	isDamaged  bool      // the current part is: see check
+	isSuspect  bool      // the current part is damaged or was not compared, so a new one is due
+	room       int64     // see measureRoom; 0 if it is unknown
 	successor  *newPart  // takes the place of part as soon as it can; or nil
 	resumedAt  int64     // the rev of a part that goes on, until the log says so
 	cleaned    time.Time
@@ -100,9 +101,13 @@ func (f *follower) open(ctx context.Context) error {
 	if f.goOn() {
 		return nil
 	}
-	found, err := examine(f.File, f.Loaded())
+	loaded := f.Loaded()
+	found, err := examine(f.File, loaded)
 	if err != nil {
 		return err
+	}
+	if found != nil && found == loaded && f.cluster.Snapshots == 0 { // without a snapshot, the node has built its tree from it
+		f.compared = comparison{file: found.Info}
 	}
 	f.reported = f.mayHaveReported(found)
 	end, err := f.adoptedEnd(found)
@@ -128,7 +133,7 @@ func (f *follower) goOn() bool {
 	if p == nil {
 		return false
 	}
-	if !f.mayGoOn(p.end) || !p.isInPlace() || p.goOn() != nil {
+	if !f.mayGoOn(p.end) || !f.mayContinue(p.scope) || !p.isInPlace() || p.goOn() != nil {
 		p.close()
 		return false
 	}
@@ -142,18 +147,19 @@ func (f *follower) goOn() bool {
 // continueWith makes p, which the disk has, the part to which the changes are written.
 func (f *follower) continueWith(p *part) {
 	f.phase, f.part, f.seen, f.index, f.resumedAt = recording, p, p.rev, p.logIndex, p.rev
+	f.isSuspect = !f.isCompared()
 	f.durable.Store(p.rev)
 	f.noteWorks()
 }
 
 func (f *follower) header() journal.Record {
-	return journal.Record{Cluster: f.cluster.Cluster, Name: f.cluster.Name, Time: time.Now()}
+	return journal.Record{Cluster: f.cluster.Cluster, Name: f.cluster.Name, Scope: f.cluster.Scope, Time: time.Now()}
 }
 
 // mayGoOn reports whether the next changes of the cluster can follow a place.
 func (f *follower) mayGoOn(end journal.Place) bool {
 	isAdopted := end.Cluster == f.cluster.Cluster || f.spansEpochs(end) && f.cluster.line().Includes(end.Cluster, end.Change)
-	return isAdopted && !f.missed && !f.cluster.IsMismatch
+	return isAdopted && !f.missed
 }
 
 // replace decides under which name a part is kept that cannot be continued, and logs the reason.
@@ -166,6 +172,10 @@ func (f *follower) replace(found *Found) {
 	case f.cluster.IsMismatch:
 		f.former = fmt.Sprintf("%s%s%d", f.File, corruptInfix, end.Rev)
 		f.warnf("%s differs from the data of the cluster: the journal begins again, and the file is kept as %s", f.File, f.former)
+	case ours && found.Header.Scope != f.cluster.Scope:
+		f.logf("%s was written with other rights: the journal begins again", f.File)
+	case ours && !f.missed:
+		f.logf("%s was not compared with the data of the cluster: the journal begins again", f.File)
 	case ours:
 		f.warnf("the servers' history does not reach back to rev %d: the journal begins again, without the changes since", end.Rev)
 	case f.isOfThisLine(found): // the next epoch: dropTails removes what it has not adopted
@@ -202,6 +212,11 @@ func (f *follower) run(ctx context.Context) error {
 	})
 	jobs.Go(func() { f.reportStored(recording) })
 	jobs.Go(func() { f.awaitSyncs(recording) })
+	jobs.Go(func() {
+		if err := f.watchScope(recording); err != nil {
+			stop(err)
+		}
+	})
 	watchErr := f.watch(recording)
 	stop(watchErr)
 	jobs.Wait()
@@ -209,6 +224,8 @@ func (f *follower) run(ctx context.Context) error {
 	switch {
 	case storeErr != nil:
 		return storeErr
+	case errors.Is(context.Cause(recording), errRescoped):
+		return ignoreEnd(ctx, errRescoped)
 	case errors.Is(watchErr, client.ErrTooLate), errors.Is(watchErr, store.ErrTooLate):
 		f.missed = true
 		if f.phase != collecting {

@@ -77,6 +77,7 @@ func (f *Found) reopen(name string, at journal.Place) (*part, error) {
 		return nil, err
 	}
 	p := &part{name: name, file: file, out: localfile.NewAppender(file), stateSize: f.StateSize, version: f.Version, committed: f.Committed}
+	p.scope = f.Header.Scope
 	if onlyZerosFollow := at.Offset == f.Size && f.Damage == nil && f.IsContinued(); onlyZerosFollow {
 		p.continueAt(at)
 		p.reserved = f.Info.Size()

@@ -53,12 +53,24 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if d.Quorum.Commits() && originRev/store.LeapSize < d.Rev/store.LeapSize {
 		origin = nil // the epoch has not written it yet, so it does not say what was adopted
 	}
+	if d.Scope, err = s.Scope(ctx); err != nil {
+		return d, err
+	}
 	again, _, err := s.Get(ctx, wire.ClusterPath, client.Now)
 	if err == nil && string(again) != string(id) { // a survivor has escaped meanwhile
 		err = errChanging
 	}
 	d.Cluster, d.Name, d.Origin = string(id), string(name), ctl.ParseOrigin(origin)
 	return d, err
+}
+
+// Scope is "" at a server before release 1.4.0, which does not tell it.
+func (s clientSource) Scope(ctx context.Context) (string, error) {
+	scope, _, err := s.Get(ctx, wire.ScopePath, client.Now)
+	if errors.Is(err, client.ErrBadPath) || string(scope) == "null" {
+		return "", nil
+	}
+	return string(scope), err
 }
 
 // Changes lets the server collect events.

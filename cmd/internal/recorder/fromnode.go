@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math"
 	"runtime"
 	"slices"
 	"sync"
@@ -38,7 +39,7 @@ type Node interface {
 
 // FromNode returns a function for [Config.Open]: the source is a node in this process. The node never waits for a recorder. Its loop adds
 // events to a backlog, and when that is full, the recorder reads them from history later. A node that was restarted has no history of the time
-// before. Then others opens another member, which may have it.
+// before. Unless the cluster is durable, others then opens another member, which may have it.
 func FromNode(n Node, others func(context.Context) (Source, error)) func(context.Context) (Source, error) {
 	return func(context.Context) (Source, error) {
 		return &nodeSource{node: n, others: others, arrived: make(chan struct{}, 1)}, nil
@@ -49,7 +50,8 @@ type nodeSource struct {
 	node       Node
 	others     func(context.Context) (Source, error)
 	cluster    string                  // as Describe has found it
-	isMismatch bool                    // likewise
+	snapshots  int                     // likewise
+	maxHistory atomic.Int64            // bytes of each history in a state; 0 if the volume is no limit
 	arrived    chan struct{}           // has an element if there may be events to take
 	open       atomic.Pointer[backlog] // the last one that has followed history; nil before the first
 }
@@ -66,10 +68,14 @@ func (s *nodeSource) Describe(context.Context) (d Description, err error) {
 	name, _, _ := tree.Get(namePath)
 	quorum, _, _ := tree.Get(ctl.QuorumPath)
 	d = Description{Cluster: cluster, Name: string(name), Origin: ctl.ParseOrigin(origin), Quorum: ctl.ParseQuorum(string(quorum)), Rev: tree.Rev()}
-	d.IsMismatch = s.node.Fetched().IsMismatch
-	s.isMismatch = d.IsMismatch
+	fetched := s.node.Fetched()
+	d.Snapshots = fetched.Snapshots
+	d.IsMismatch = fetched.IsMismatch
+	s.snapshots = fetched.Snapshots
 	return d, nil
 }
+
+func (s *nodeSource) Scope(context.Context) (string, error) { return "", nil }
 
 func (s *nodeSource) Rev(context.Context) (int64, error) {
 	return s.node.Applied().Snapshot().Rev(), nil
@@ -105,14 +111,15 @@ func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
 			}
 			next += len(part)
 		}
-		if yieldKeyHistory(ctx, held, yield) {
+		if yieldKeyHistory(ctx, held, s.historyLimit(), yield) {
 			yield(store.Event{Rev: rev, Body: history}, nil)
 		}
 	}
 }
 
-// yieldKeyHistory reports whether to continue. If the hold is revoked, history is shorter, and the files still count.
-func yieldKeyHistory(ctx context.Context, held *store.Hold, yield func(store.Event, error) bool) bool {
+// yieldKeyHistory reports whether to continue. At the limit, or if the hold is revoked, history is shorter, and the
+// files still count.
+func yieldKeyHistory(ctx context.Context, held *store.Hold, limit int64, yield func(store.Event, error) bool) bool {
 	for offset := 0; ; runtime.Gosched() {
 		tree, err := held.Snapshot()
 		if err != nil || !tree.HasLevel3() {
@@ -122,7 +129,9 @@ func yieldKeyHistory(ctx context.Context, held *store.Hold, yield func(store.Eve
 		if err := ctx.Err(); !yield(e, err) || err != nil {
 			return false
 		}
-		if offset = next; offset == 0 {
+		offset = next
+		limit -= int64(len(e.Body))
+		if offset == 0 || limit <= 0 {
 			return true
 		}
 	}
@@ -131,8 +140,11 @@ func yieldKeyHistory(ctx context.Context, held *store.Hold, yield func(store.Eve
 // history returns the encoded changes that led to rev.
 func (s *nodeSource) history(rev int64) []byte {
 	applied := s.node.Applied()
-	return journal.EncodeUndoLog(applied.UndoLog(rev, store.MaxUndoChanges, int(min(store.MaxUndoBytes, applied.HistoryBytes()/4))))
+	limit := min(store.MaxUndoBytes, applied.HistoryBytes()/4, s.historyLimit())
+	return journal.EncodeUndoLog(applied.UndoLog(rev, store.MaxUndoChanges, int(limit)))
 }
+
+func (s *nodeSource) historyLimit() int64 { return cmp.Or(s.maxHistory.Load(), math.MaxInt64) }
 
 // errOutpaced means that the node had no memory to keep a state until it was written.
 var errOutpaced = errors.New("clients change the files faster than the disk stores them")
@@ -169,7 +181,7 @@ func (s *nodeSource) Changes(ctx context.Context, rev int64, _ bool) iter.Seq2[[
 		}
 		for rev <= now.Rev() {
 			events, next, err := s.events(rev, now.Rev())
-			if errors.Is(err, store.ErrTooLate) {
+			if errors.Is(err, store.ErrTooLate) && !s.isDurable() {
 				if next, err = s.askOthers(ctx, rev, now.Rev(), yield); next == 0 && err == nil {
 					return
 				}
@@ -197,13 +209,13 @@ func (s *nodeSource) isDurable() bool {
 	return ctl.ParseQuorum(string(record)).Commits()
 }
 
-// hasChanged reports whether the node of a durable cluster has left its epoch, or has found its data to be wrong.
+// hasChanged reports whether the node of a durable cluster has left its epoch, or has installed a snapshot.
 func (s *nodeSource) hasChanged() bool {
 	if !s.isDurable() {
 		return false
 	}
 	cluster, _ := s.node.Tree()
-	return cluster != s.cluster || s.node.Fetched().IsMismatch && !s.isMismatch
+	return cluster != s.cluster || s.node.Fetched().Snapshots != s.snapshots
 }
 
 // events returns some events from one rev up to another, and the rev behind them. A durable cluster needs no log indexes,

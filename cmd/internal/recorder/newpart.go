@@ -117,7 +117,7 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	f.part.close()
 	f.removeTemporary()
 	f.part, f.phase, f.dirty, f.buildAfter = n.part, recording, false, time.Time{}
-	f.isDamaged, f.checked = false, time.Now()
+	f.isSuspect, f.checked = false, time.Now()
 	f.missed, f.pause, f.failure = false, minPause, "" // it works
 	if err := f.storeName(); err != nil {
 		return err
@@ -172,7 +172,12 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 		return err
 	}
 	n.name, n.isNew = f.File, false
+	info, _ := n.file.Stat() // without it, the part counts as not compared
+	f.compared = comparison{info, f.cluster.Snapshots}
 	f.logf("%s begins with rev %d%s", f.File, n.stateRev, former)
+	if n.scope != "" {
+		f.warnf("%s lacks the users, so no recovery from it has them: use the administrator's secret", f.File)
+	}
 	return nil
 }
 

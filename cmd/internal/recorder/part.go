@@ -24,6 +24,7 @@ type part struct {
 	rev       int64           // of the last record
 	logIndex  uint64          // of the last record; 0 if it is unknown
 	end       journal.Place   // behind the last record that does not end within a transaction
+	scope     string          // of the header
 	version   int             // of the format
 	committed int64           // the highest Committed that this process has written
 
@@ -56,6 +57,7 @@ func createPart(name string, header journal.Record) (*part, error) {
 		return nil, err
 	}
 	p := &part{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
+	p.scope = header.Scope
 	if p.w, err = journal.NewWriter(p.out, header); err != nil {
 		p.close()
 		return nil, err
@@ -118,11 +120,6 @@ func (p *part) endState(end journal.Record) error {
 	err := p.write(end)
 	p.stateSize = p.w.Size()
 	return err
-}
-
-// hasGrown reports whether the part has enough changes to begin another one.
-func (p *part) hasGrown(minChanges int64) bool {
-	return p.w.Size()-p.stateSize > max(minChanges, 2*p.stateSize)
 }
 
 // copyFrom copies the changes that another part has from a mark up to a size. It returns the mark behind them.

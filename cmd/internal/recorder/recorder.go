@@ -75,7 +75,7 @@ type Config struct {
 	Marked <-chan struct{}
 
 	// Loaded returns what the node in this process has found in the current part, or nil. It saves reading that again. It
-	// may be nil.
+	// may be nil. The journal of a durable host continues no other file that it finds.
 	Loaded func() *Found
 
 	File string                                // the current part
@@ -86,7 +86,7 @@ type Config struct {
 
 	MaxAge     time.Duration // old parts are deleted this long after their last change
 	MaxSize    int64         // the oldest parts are deleted if all together are larger
-	MinChanges int64         // a part ends when it has more changes than this, and than twice its state
+	MinChanges int64         // a part ends when it has more changes than this, and than twice its state; earlier on a small volume
 }
 
 // maxName is how many bytes of the name of a journal the servers take.
@@ -118,6 +118,8 @@ type recorder struct {
 	pause   time.Duration // after the next failure
 	failure string        // the last one that was logged
 
+	compared comparison
+
 	highest int64     // rev that this run has stored
 	checked time.Time // when the current part was last read
 
@@ -128,6 +130,8 @@ type recorder struct {
 
 	durable atomic.Int64           // everything up to this rev is in the current part, and on the disk; 0 if that is unknown
 	problem atomic.Pointer[string] // why the disk stores nothing, or nil. The servers show it
+
+	advice atomic.Pointer[string] // that the volume is too small, or nil
 
 	kept atomic.Pointer[string] // the file with the data of another cluster that this one has not taken over, or nil
 
@@ -170,7 +174,8 @@ func Run(ctx context.Context, c Config) error {
 			return nil
 		case ctx.Err() != nil || isFinal(err):
 			return err
-		case errors.Is(err, errMissed), errors.Is(err, errLeap), errors.Is(err, errMarked), errors.Is(err, errChanging): // the next attempt says what that means
+		case errors.Is(err, errMissed), errors.Is(err, errLeap), errors.Is(err, errMarked), errors.Is(err, errChanging),
+			errors.Is(err, errRescoped): // the next attempt says what that means
 			if r.pause == minPause { // in a durable cluster, clients wait
 				r.pause += minPause / 2
 				continue
@@ -231,6 +236,9 @@ func (r *recorder) report(ended bool) *wire.JournalReport {
 	report := &wire.JournalReport{Name: r.Name, Stored: stored, Ended: ended}
 	if p := r.problem.Load(); p != nil {
 		report.Problem = *p
+	}
+	if advice := r.advice.Load(); advice != nil {
+		report.Advice = *advice
 	}
 	if kept := r.kept.Load(); kept != nil {
 		if _, err := os.Stat(*kept); err == nil { // nobody has moved it away

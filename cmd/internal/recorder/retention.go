@@ -30,7 +30,7 @@ type oldFile struct {
 
 // removeOld deletes old segments that are too old, or with which the journal is too large. A job does that, because
 // each is read first and no sync must wait for it.
-func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, now time.Time) {
+func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, maxSize int64, now time.Time) {
 	old, current, err := r.listOld()
 	if err != nil {
 		r.logFailure(err)
@@ -39,7 +39,7 @@ func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, now time
 	if r.retention.mu.TryLock() { // otherwise, the former job still runs
 		jobs.Go(func() {
 			defer r.retention.mu.Unlock()
-			r.applyLimits(ctx, old, current.Size(), now)
+			r.applyLimits(ctx, old, current.Size(), maxSize, now)
 		})
 	}
 }
@@ -74,7 +74,7 @@ func (r *recorder) withFilesAside(old []oldFile) ([]oldFile, error) {
 	dir := filepath.Dir(r.File)
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if !isSetAside(filepath.Base(r.File), e.Name()) {
+		if !isDropped(filepath.Base(r.File), e.Name()) {
 			continue
 		}
 		if info, err := e.Info(); err == nil {
@@ -90,7 +90,7 @@ func (r *recorder) withFilesAside(old []oldFile) ([]oldFile, error) {
 
 // remove deletes an old file, unless it only has the name of a segment.
 func (r *recorder) remove(ctx context.Context, name string) error {
-	if !isSetAside(filepath.Base(r.File), filepath.Base(name)) {
+	if !isDropped(filepath.Base(r.File), filepath.Base(name)) {
 		if err := segments.Check(ctx, name); err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (r *recorder) makeRoom(cause error) bool {
 }
 
 // applyLimits deletes old files, the oldest first. total is the size of the current segment.
-func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total int64, now time.Time) {
+func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total, maxSize int64, now time.Time) {
 	spared := map[string]fs.FileInfo{}
 	for _, f := range old {
 		if before := r.retention.spared[f.name]; before != nil && before.ModTime().Equal(f.ModTime()) {
@@ -128,7 +128,7 @@ func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total int64, 
 	}
 	r.retention.spared = spared
 	for _, f := range old {
-		reason := r.reasonToDelete(now.Sub(f.ModTime()), total)
+		reason := r.reasonToDelete(now.Sub(f.ModTime()), total, maxSize)
 		if reason == "" || spared[f.name] != nil {
 			continue
 		}
@@ -149,12 +149,14 @@ func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total int64, 
 }
 
 // reasonToDelete says which limit an old segment exceeds, or returns "".
-func (r *recorder) reasonToDelete(age time.Duration, total int64) string {
+func (r *recorder) reasonToDelete(age time.Duration, total, maxSize int64) string {
 	switch {
 	case age > r.MaxAge:
 		return fmt.Sprintf("its last change was more than %v ago", r.MaxAge)
 	case total > r.MaxSize:
 		return fmt.Sprintf("the journal was larger than %d bytes", r.MaxSize)
+	case total > maxSize:
+		return "the disk is almost full"
 	}
 	return ""
 }

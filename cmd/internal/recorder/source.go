@@ -16,6 +16,9 @@ type Source interface {
 	// Describe says which cluster it is now.
 	Describe(ctx context.Context) (Description, error)
 
+	// Scope returns the part of the cluster that the source shows now: see [journal.Record].
+	Scope(ctx context.Context) (string, error)
+
 	// Rev returns the newest rev.
 	Rev(ctx context.Context) (int64, error)
 
@@ -43,7 +46,11 @@ type Description struct {
 	Quorum        ctl.Quorum    // of a durable cluster
 	Rev           int64         // the cluster is at this rev, or later
 
-	IsMismatch bool // see [journal.Fetched]
+	Scope string // see [journal.Record]
+
+	// See [journal.Fetched].
+	Snapshots  int
+	IsMismatch bool
 }
 
 // line returns the cluster and its ancestors.

@@ -54,6 +54,9 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 		case <-ctx.Done():
 			return f.withDisk(patient, f.storeLast)
 		}
+		if err == nil && f.isPartDue() { // a small volume may be full before the next tick
+			err = f.withDisk(patient, tend)
+		}
 	}
 }
 
@@ -191,6 +194,17 @@ func (f *follower) warnIfSlow() (done func()) {
 // errMoved means that the changes go to a file that nobody will find.
 var errMoved = errors.New("somebody has moved or deleted the journal")
 
+// isPartDue reports whether a new part is to begin now.
+func (f *follower) isPartDue() bool {
+	if f.isBuilding || time.Now().Before(f.buildAfter) {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.part
+	return f.phase == collecting || f.isSuspect || p.w.Size()-p.stateSize > maxChanges(p.stateSize, f.MinChanges, f.room)
+}
+
 // tend does what is to be done from time to time.
 func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark.Mark) error {
 	now := time.Now()
@@ -198,13 +212,14 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 		f.durable.Store(0)
 		return fmt.Errorf("%s: %w", f.File, errMoved)
 	}
+	f.measureRoom()
+	begin := f.isPartDue()
 	f.mu.Lock()
 	p, seen, idle := f.part, f.seen, !f.dirty
 	if idle && seen > p.rev && now.Sub(f.positioned) > positionInterval {
 		f.positioned = now
 		f.markDirty() // store writes the position
 	}
-	begin := !f.isBuilding && now.After(f.buildAfter) && (f.phase == collecting || f.isDamaged || p.hasGrown(f.MinChanges))
 	mark := p.w.Mark()
 	f.mu.Unlock()
 	if idle {
@@ -219,7 +234,7 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 	}
 	if f.phase == recording && now.Sub(f.cleaned) > cleanInterval {
 		f.cleaned = now
-		f.removeOld(ctx, jobs, now)
+		f.removeOld(ctx, jobs, f.sizeWithRoomLeft(), now)
 	}
 	f.checkIfDue(ctx, jobs, now)
 	return f.trySwitch(disk)

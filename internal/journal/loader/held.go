@@ -69,17 +69,12 @@ func (h *Held) open(path string, log *slog.Logger) error {
 	return nil
 }
 
-// Take returns the tree of the journal up to a rev. The journal is loaded again if it has later changes, or if its tree was
-// taken before.
+// Take returns the tree of the journal up to a rev. The journal is loaded again only if it has later changes.
 func (h *Held) Take(rev int64) (*store.Replay, error) {
-	tree := h.Loaded.Tree
-	h.Loaded.Tree = nil
-	if tree != nil && h.Loaded.End.Change <= rev {
-		return tree, nil
+	if h.Loaded.End.Change <= rev {
+		return h.Loaded.Tree.Fork(), nil
 	}
-	if tree != nil {
-		h.config.Tree.Similar = tree.Snapshot()
-	}
+	h.config.Tree.Similar = h.Loaded.Tree.Snapshot()
 	again, err := h.load(rev, h.config)
 	if err != nil {
 		return nil, err

@@ -102,6 +102,9 @@ func (j *Journal) warn(path string, log *slog.Logger) {
 	case j.Unread != nil:
 		log.Warn(tornEnd, "file", path, "rev", j.State.Rev, "cause", j.Unread)
 	}
+	if j.State != nil && j.State.Header.Scope != "" {
+		log.Warn("the journal to recover from lacks the users, because it was written without the administrator's secret", "file", path)
+	}
 }
 
 // holdDisk holds the disk if it is that of this host, and returns its mark. The disk of a single host follows it to a new

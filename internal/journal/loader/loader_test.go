@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/store"
 )
 
 // A crash can leave only old segments. The newest is found however the path of the journal is spelled.
@@ -92,4 +93,26 @@ func TestReloadKeepsTheLock(t *testing.T) {
 	cancel()
 	_, err = diskmark.Lock(ended, file, false)
 	assert.T(t, errors.Is(err, context.Canceled), err)
+}
+
+// Each attempt to join changes the tree that it takes.
+func TestHeldJournalIsLoadedOnce(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	f, err := os.Create(file)
+	assert.Equal(t, nil, err)
+	defer f.Close()
+	w, err := journal.NewWriter(f, journal.Record{Cluster: "CLUSTER"})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, errors.Join(w.Write(journal.Record{Kind: journal.StateEnd, Rev: 5}), w.Flush()))
+	reads := 0
+	h, err := Hold(file, Config{Tree: new(journal.LoadConfig), Progress: func(_, _ int64) { reads++ }}, slog.New(slog.DiscardHandler))
+	assert.Equal(t, nil, err)
+	defer h.Close()
+	reads = 0
+	for range 2 {
+		tree, err := h.Take(5)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, tree.Apply(store.Event{Rev: 6, Op: store.Set, Path: "/missed"}))
+	}
+	assert.Equal(t, 0, reads)
 }

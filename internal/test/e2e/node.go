@@ -236,10 +236,13 @@ func (n *Node) complaints() error {
 // Mismatch is what a node logs if its digest differs from that of its cluster. It repairs itself, which would hide a bug.
 const Mismatch = "the data of this host was corrupt"
 
+// Difference is what a node logs before it knows which of two hosts is wrong.
+const Difference = "the data of this host differs"
+
 // Complaints returns an error for each panic and data race in a log.
 func Complaints(log string) error {
 	var errs []error
-	for _, sign := range []string{"panic:", "fatal error:", "DATA RACE", "[running]:", Mismatch} {
+	for _, sign := range []string{"panic:", "fatal error:", "DATA RACE", "[running]:", Mismatch, Difference} {
 		if at := strings.Index(log, sign); at >= 0 {
 			errs = append(errs, fmt.Errorf("%q in the log:\n%s", sign, log[at:]))
 		}

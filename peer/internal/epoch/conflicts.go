@@ -25,6 +25,10 @@ const (
 
 	// Successor: a backup, a salvage or an escape has made its data, and the disks of this cluster are or may be intact.
 	Successor
+
+	// Mismatch: the same revs have led to other data there. One of the two hosts is wrong. If it is the other one, the
+	// hosts that agree begin the next epoch without it.
+	Mismatch
 )
 
 // A Rival is a host that is ignored.
@@ -43,6 +47,37 @@ func (m *Machine) Rivals() (rivals []Rival) {
 		}
 	}
 	return rivals
+}
+
+// NoteMismatch says that this host has not joined a member, because their data differs. The member is ignored until this
+// host is in an epoch that works.
+func (m *Machine) NoteMismatch(member *Host) {
+	if len(m.mismatches) < MaxHosts {
+		m.mismatches[member.ID] = Of(member.Rev)
+	}
+	m.local.Role = Seeker // the member has answered, so the next one may be asked at once
+}
+
+// ForgetMismatches says that this host has given up its data.
+func (m *Machine) ForgetMismatches() { clear(m.mismatches) }
+
+// Outvoters returns the members whose data differs from that of this host, if they have a quorum of the disks. They may
+// still differ from each other.
+func (m *Machine) Outvoters() []*Host {
+	members := only(m.others, func(h *Host) bool {
+		return h.conflict == Mismatch && h.Open && Of(h.Rev) == m.self.Promised
+	})
+	if !AreQuorum(members) {
+		return nil
+	}
+	return members
+}
+
+// AreQuorum reports whether some members of one epoch have a quorum of its disks.
+func AreQuorum(members []*Host) bool {
+	return len(members) > 0 && members[0].record.HasQuorum(func(d ctl.Disk) bool {
+		return slices.ContainsFunc(members, func(h *Host) bool { return h.Disk == d.ID })
+	})
 }
 
 // findConflicts decides which hosts are ignored, and which disks count.
@@ -66,7 +101,10 @@ func (m *Machine) findConflicts() {
 
 func (m *Machine) conflictWith(h *Host) Conflict {
 	s := m.self
+	compared, differs := m.mismatches[h.ID]
 	switch {
+	case differs && Of(h.Rev) <= compared: // a host that joins a later epoch compares its data again
+		return Mismatch
 	case !s.record.Continues() || h.Cluster == "" || !h.isRelated(s):
 	case h.isForkOf(s):
 		return Fork

@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
 )
 
 // inEpoch gives h the data of an epoch that has begun after a rev of the first one.
@@ -118,4 +119,30 @@ func TestEmptyHostStaysInTheAssemblyAfterASalvage(t *testing.T) {
 	empty.did = Wait
 	run(salvaged, empty, former)
 	assert.Equal(t, []any{Assembler, Wait}, []any{empty.Role, empty.did})
+}
+
+// C has begun an epoch from a wrong journal, which is the longest one.
+func TestHostsThatAgreeBeginAnEpochWithoutTheOneThatDiffers(t *testing.T) {
+	a, b, c := seeker("A", 5, "ABC"), seeker("B", 5, "ABC"), member("C", First(1))
+	c.Works = false
+	wrong := &Host{ID: "C", EpochState: codec.EpochState{EpochData: c.Data}}
+	a.NoteMismatch(wrong)
+	assert.Equal(t, "", run(a, c))
+	assert.Equal(t, []any{Seeker, 0}, []any{a.Role, len(a.Outvoters())})
+
+	b.NoteMismatch(wrong)
+	assert.Equal(t, "A", run(a, b, c))
+	assert.Equal(t, []any{Join, Join, a.Data.Rev}, []any{b.did, c.did, c.Data.Rev})
+}
+
+func TestOnlyAQuorumOfTheDisksOutvotesAHost(t *testing.T) {
+	a, b, c := seeker("A", 5, "ABC"), member("B", 5), member("C", 5)
+	for k, other := range []*host{b, c} {
+		a.NoteMismatch(&Host{ID: other.self.ID})
+		run(append([]*host{a}, []*host{b, c}[:k+1]...)...)
+		assert.Equal(t, []any{Seeker, 2 * k}, []any{a.Role, len(a.Outvoters())})
+	}
+	c.Disk = "new"
+	run(a, b, c)
+	assert.Equal(t, 0, len(a.Outvoters()))
 }

@@ -94,6 +94,8 @@ type Machine struct {
 	self   *Host
 	others []*Host // by id
 
+	mismatches map[string]int64 // the epochs in which processes have had other data than this one, by id
+
 	startedAt time.Duration // when this node first had the data of a durable cluster
 	ballots   int           // since the cluster has last worked
 	worksAt   time.Duration // when it last worked, or this node was no member of it
@@ -106,7 +108,9 @@ type Machine struct {
 }
 
 // New returns the machine of the process id at addr.
-func New(id, addr string) *Machine { return &Machine{self: &Host{ID: id, Addr: addr}} }
+func New(id, addr string) *Machine {
+	return &Machine{self: &Host{ID: id, Addr: addr}, mismatches: map[string]int64{}}
+}
 
 // Tick takes the time and the state of the node, and returns the next step.
 func (m *Machine) Tick(now time.Duration, l Local) Step {
@@ -134,6 +138,7 @@ func (m *Machine) observe(l Local) {
 	}
 	if l.Works {
 		m.ballots = 0
+		clear(m.mismatches) // an ignored host may have promised a higher epoch, and could never join this one
 	}
 	if !s.record.Continues() {
 		m.startedAt = m.now

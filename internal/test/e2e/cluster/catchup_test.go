@@ -63,8 +63,33 @@ func TestDivergenceIsReportedAndRepaired(t *testing.T) {
 		eventually grep -q precious $dir/journal3
 		crash 3; up 3; tolerant
 		logs 3 'took the missed changes'`)
-	assert.Equal(t, 1, strings.Count(c.Log(3), e2e.Mismatch+", and differed from that of the cluster: it fetches"), c.Logs())
+	assert.Equal(t, 1, strings.Count(c.Log(3), e2e.Mismatch+", and differed from that of the cluster: it has fetched"), c.Logs())
+	assert.Equal(t, 2, strings.Count(c.Log(3), "loaded the journal"), c.Logs()) // once for each start, however many joins fail
 	assert.NotEqual(t, nil, c.Complaints())
+}
+
+// The wrong host has the longest journal. Alone with one intact host it decides nothing, and with both it loses.
+func TestOneHostNeverOutvotesTwo(t *testing.T) {
+	t.Parallel()
+	c, err := New(bins, Options{Hosts: 3, Flags: testFlags})
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	file := c.sh(t, durableWords+`
+		up 1 2 3; tolerant
+		ask 3 put /a precious >/dev/null
+		for n in 1 2 3; do eventually grep -q precious $dir/journal$n; done
+		crash 1; ask 3 put /later 1 >/dev/null; crash 2 3; echo -n $dir/journal3`)
+	replaceValue(t, file[strings.LastIndexByte(file, '\n')+1:], "precious", "previous")
+	c.sh(t, durableWords+`
+		up 1 3
+		logs 1 "the data of $(addr 1) differs from that of $(addr 3), and no quorum"
+		grep -q precious $dir/journal1
+		up 2; serving 1 2 3
+		for n in 1 2 3; do [ $(ask $n get /a) = precious ]; [ $(ask $n get /later) = 1 ]; done
+		eventually says 1 "the data of $(addr 3) has differed"
+		eventually says 3 '`+e2e.Mismatch+`'
+		eventually grep -qs previous $dir/journal3.corrupt-*`)
+	assert.T(t, !strings.Contains(c.Log(1)+c.Log(2), e2e.Mismatch), c.Logs())
 }
 
 func replaceValue(t *testing.T, file, from, to string) {

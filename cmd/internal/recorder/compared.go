@@ -1,0 +1,53 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"time"
+)
+
+// A file with the id of the cluster may still have other data: it may have been written with the reading secret, or by a
+// host with bad memory. So a node continues only the file from which its tree was built, or which was written from its tree.
+
+// A comparison names the file that leads to the tree of the node in this process, until that installs another snapshot.
+type comparison struct {
+	file      fs.FileInfo // nil if there is none
+	snapshots int         // see [journal.Fetched]
+}
+
+// isCompared reports whether the current part leads to the tree of the node. A client has no tree to compare.
+func (f *follower) isCompared() bool {
+	if f.near == nil {
+		return true
+	}
+	info, err := os.Stat(f.File)
+	return err == nil && os.SameFile(f.compared.file, info) && f.compared.snapshots == f.cluster.Snapshots
+}
+
+// mayContinue reports whether changes may be appended to a current part with this scope. Without a disk quorum, one that
+// was not compared gets the missed changes for the sake of its history, and a new part replaces it at once.
+func (f *follower) mayContinue(scope string) bool {
+	isDurable := f.Durable || f.cluster.Quorum.Commits()
+	return scope == f.cluster.Scope && (f.isCompared() || !isDurable)
+}
+
+// errRescoped means that the header of the part no longer says what it has.
+var errRescoped = errors.New("the journal may read another part of the cluster now")
+
+// watchScope returns errRescoped when the scope changes. That of the reading secret does with the first user.
+func (f *follower) watchScope(ctx context.Context) error {
+	for f.near == nil {
+		select {
+		case <-time.After(tendInterval):
+		case <-ctx.Done():
+			return nil
+		}
+		scope, err := f.source.Scope(ctx)
+		if err == nil && scope != f.cluster.Scope { // the watch reports other errors
+			return errRescoped
+		}
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package recorder
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/memory"
+)
+
+// The current part is never deleted. So it must end while the volume has room for the state of the next one.
+
+const (
+	historyShare = 16 // each history in a state takes at most this part of the room
+
+	// A volume is too small if it has less room than so many states, and some bytes for what grows in steps.
+	statesPerVolume = 4
+	spareRoom       = 4 * reserveSize
+)
+
+// freeSpace returns how many bytes this process may still write to the volume of a directory. Tests replace it.
+var freeSpace = availableBytes
+
+// maxChanges returns after how many bytes of changes a part ends. room is 0 if it is unknown.
+func maxChanges(state, minChanges, room int64) int64 {
+	if room == 0 {
+		return max(minChanges, 2*state)
+	}
+	limit := max(min(minChanges, room/partShare), 2*state)
+	// If each change adds data, the two parts need twice the state and twice the changes. A third share is for the changes
+	// that come meanwhile. Without spare room, an attempt would only take the space of the current part.
+	if spare := room - 2*state; spare > state/4 {
+		limit = min(limit, spare/3)
+	}
+	return limit
+}
+
+// sizeWithRoomLeft returns up to which size the journal leaves room to complete the current part, and to begin the next.
+func (f *follower) sizeWithRoomLeft() int64 {
+	if f.room == 0 {
+		return math.MaxInt64
+	}
+	state := f.part.stateSize
+	return f.room - state - 2*maxChanges(state, f.MinChanges, f.room)
+}
+
+// measureRoom finds how many bytes the journal can have on its volume. Old parts count, because they can be deleted.
+func (f *follower) measureRoom() {
+	room, err := freeSpace(filepath.Dir(f.File))
+	if err != nil {
+		f.room = 0
+		return
+	}
+	state := f.part.stateSize
+	isAmple := room > f.MaxSize+partShare*max(f.MinChanges, state)
+	if !isAmple {
+		parts, _ := segments.List(f.File) // without a list, only the free space counts
+		for _, name := range parts {
+			if info, err := os.Stat(name); err == nil {
+				room += info.Size()
+			}
+		}
+	}
+	f.room = max(room, 1)
+	if f.near != nil {
+		f.near.maxHistory.Store(max(room/historyShare, 1))
+	}
+	f.adviseOfRoom(statesPerVolume*state + spareRoom)
+}
+
+func (f *follower) adviseOfRoom(needed int64) {
+	if f.room >= needed {
+		f.advice.Store(nil)
+		return
+	}
+	advice := fmt.Sprintf("the volume of %s is too small for the data: it has room for %s, and the journal needs %s",
+		f.File, memory.Format(f.room), memory.Format(needed))
+	if f.advice.Swap(&advice) == nil {
+		f.warnf("%s", advice)
+	}
+}

@@ -1,0 +1,63 @@
+package recorder
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// smallVolume gives the directory of each journal a size. A sync fails while its files are larger.
+func smallVolume(t *testing.T, size int64) {
+	free := func(dir string) (int64, error) {
+		entries, err := os.ReadDir(dir)
+		left := size
+		for _, e := range entries {
+			if info, err := e.Info(); err == nil {
+				left -= info.Size()
+			}
+		}
+		return left, err
+	}
+	freeSpace = free
+	t.Cleanup(func() { freeSpace = availableBytes })
+	t.Cleanup(replaceDisk(func(f *os.File) error {
+		if left, err := free(filepath.Dir(f.Name())); err == nil && left < 0 {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+}
+
+func TestSegmentEndsWhileASnapshotFits(t *testing.T) {
+	const size, value = 16 << 20, 100 << 10
+	smallVolume(t, size)
+	n := startDurable(t, newHistory())
+	for k := range 2 * size / value {
+		n.set("/report", strings.Repeat(fmt.Sprint(k%10), value))
+		n.await()
+	}
+	assert.Equal(t, "", *n.advice.Load())
+}
+
+func TestVolumeThatIsTooSmallForTheDataIsReported(t *testing.T) {
+	smallVolume(t, 8<<20)
+	h := newHistory()
+	h.set("/large", strings.Repeat("x", 2<<20))
+	n := startDurable(t, h)
+	waitFor(t, func() bool { return strings.Contains(*n.advice.Load(), "is too small for the data") })
+}
+
+// Even if all changes add data, the part and the next one must fit together.
+func TestPartLeavesRoomForTheNextOne(t *testing.T) {
+	const room = 600 << 20
+	for state := int64(1); state < room*2/5; state = state*9/8 + 1 {
+		changes := maxChanges(state, DefaultMinChanges, room)
+		assert.T(t, changes > state/16 && 2*(state+changes) < room, state, changes)
+	}
+	assert.Equal(t, int64(DefaultMinChanges), maxChanges(1, DefaultMinChanges, 0))
+}

@@ -1,0 +1,135 @@
+package peer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// If the data of a host differs from that of the member that it joins, one of the two is wrong. The host then ignores
+// that member. So it joins another one, or begins the next epoch with the hosts that ignore the member, too. It gives up
+// its data only for a quorum of the disks that agree with each other. Until then it stays out, and keeps its journal.
+
+// A dispute finds out whether the members that differ from this host agree with each other. Their digests are of
+// different revs. So the host fetches a snapshot from one of them, and lets it catch up with each of the others.
+type dispute struct {
+	candidate *store.Store  // has that snapshot; nil before it has arrived
+	agreeing  []*epoch.Host // with the candidate; the first one has sent it
+	asked     []string      // the ids of the members that were asked in this round
+	round     int           // selects the member that sends the candidate
+	beginsAt  time.Duration // the round
+}
+
+// noteDifferent makes this host ignore a member that has other data.
+func (s *seeking) noteDifferent(member *epoch.Host, _ *outcome) {
+	v := &s.epochs
+	v.machine.NoteMismatch(member)
+	if v.differing == nil || len(v.differing) >= membership.MaxMembers {
+		v.differing = map[string]string{}
+	}
+	v.differing[member.ID] = member.Addr
+}
+
+// consultOutvoters returns the stage that takes the next step of a dispute, or nil.
+func (s *seeking) consultOutvoters() (stage, error) {
+	d, members := &s.dispute, s.epochs.machine.Outvoters()
+	if len(members) == 0 || s.now < d.beginsAt {
+		return nil, nil
+	}
+	via, own := members[d.round%len(members)], catchUp{purpose: toProbe}
+	if len(d.asked) > 0 {
+		next := slices.IndexFunc(members, func(h *epoch.Host) bool { return !slices.Contains(d.asked, h.ID) })
+		if next < 0 || d.candidate == nil || members[next].Cluster != d.agreeing[0].Cluster {
+			*d = dispute{round: d.round + 1, beginsAt: s.now + disputeInterval}
+			return nil, nil
+		}
+		via = members[next]
+		rev := d.candidate.Snapshot().Rev()
+		if via.Rev < rev { // it could not be compared yet
+			return nil, nil
+		}
+		own.base = base{tree: s.replayOf(d.candidate), after: rev}
+	}
+	if epoch.AreQuorum(append(slices.Clone(d.agreeing), via)) {
+		own.purpose = toReplace
+	}
+	d.asked = append(d.asked, via.ID)
+	return s.fetchFrom(via, own, s.noteProbe)
+}
+
+// noteProbe counts a member that has sent the candidate, or agrees with it.
+func (s *seeking) noteProbe(member *epoch.Host, o *outcome) {
+	d := &s.dispute
+	if o.mismatch != nil {
+		return
+	}
+	if d.candidate == nil {
+		candidate := s.config.newStore()
+		if err := candidate.Install(o.tree); err != nil {
+			s.log.Error("a member sent an invalid snapshot", "from", member.ID, "err", err)
+			return
+		}
+		d.candidate = candidate
+	}
+	d.agreeing = append(d.agreeing, member)
+}
+
+const (
+	mismatchText   = "the data of this host was corrupt, and differed from that of the cluster"
+	differenceText = "the data of this host differs from that of a member: it is compared with the others"
+)
+
+// noteReplaced is called when the data of a quorum has replaced that of this host.
+func (e *environment) noteReplaced() {
+	e.log.Error(mismatchText + ": it has fetched a snapshot on which a quorum of the disks agrees")
+	e.mismatches.Add(1)
+	e.epochs.machine.ForgetMismatches()
+	e.epochs.differing = nil
+}
+
+// Mismatches returns how often the data of this node has had another digest than that of its cluster.
+func (e *environment) Mismatches() int64 { return e.mismatches.Load() }
+
+// addMismatches reports each process that has had wrong data until it exits.
+func (s *running) addMismatches(status *membership.Status) {
+	if s.mismatches.Load() > 0 {
+		status.Add(membership.Problem{Text: mismatchText, Steps: []membership.Step{
+			{Text: "the node has replaced its data by a snapshot: check the disk and the memory of this host"},
+			{Text: fmt.Sprintf("keep %s.corrupt-REV for a bug report, and restart doozerd here to clear this problem", s.config.Journal)},
+		}})
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.epochs.differing)) {
+		if !membership.IsRegistered(s.store.Snapshot(), id) {
+			continue
+		}
+		host := membership.Printable(s.epochs.differing[id])
+		status.Add(membership.Problem{Text: "the data of " + host + " has differed from that of this host", Steps: []membership.Step{
+			{Text: "check the disk and the memory of " + host + ", and restart doozerd there: it then compares its data with a quorum"},
+		}})
+	}
+}
+
+// describeDispute says why this host stays out, or returns "" if its data differs from nobody's.
+func (s *seeking) describeDispute() (cause, remedy string) {
+	var hosts []string
+	for _, r := range s.epochs.machine.Rivals() {
+		if r.Conflict == epoch.Mismatch {
+			hosts = append(hosts, r.Addr)
+		}
+	}
+	if len(hosts) == 0 {
+		return "", ""
+	}
+	slices.Sort(hosts)
+	cause = fmt.Sprintf("the data of %s differs from that of %s, and no quorum of the disks agrees on either",
+		s.config.Addr, membership.Printable(strings.Join(hosts, ", ")))
+	remedy = "start the other hosts, which decide that. If there are none: stop all hosts, compare their journals with " +
+		"'doozer inspect', run 'doozer salvage' on the right one, move the others away, and start the hosts again"
+	return cause, remedy
+}
