@@ -24,6 +24,7 @@ var drills = map[string]func(*world){
 	"list-split":    (*world).splitHostList,
 	"handover":      (*world).handOver,
 	"calm":          func(*world) {},
+	"partial":       func(*world) {}, // it has stages of its own
 
 	"suggest-lost":       (*world).loseSuggests,
 	"overruled":          (*world).overrule,

@@ -57,6 +57,7 @@ type process struct {
 	jobs       []func() // that wait for the disk
 	isHeld     bool     // the recorder stores nothing
 	held       *segment // what Hold has read
+	snapshots  int      // that the node had installed when the segment began
 	isSyncing  bool
 	syncing    *segment // what the disk has after that sync
 	reportedAt time.Duration
@@ -96,8 +97,8 @@ func (p *process) doJob() {
 }
 
 func (p *process) afterTurn() {
-	if p.stepper.Mismatches() > 0 {
-		p.w.fail("%s has other data than its cluster", p.id)
+	if p.stepper.Mismatches() > 0 && p.host != p.w.wrongHost {
+		p.w.fail("%s has given up its data as corrupt", p.id)
 	}
 	if p.isCopy() {
 		p.drill.observeCopy(p)

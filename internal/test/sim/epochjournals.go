@@ -62,8 +62,10 @@ func (p *process) record() {
 		j.committed = committed
 	}
 	p.isSyncing, p.syncing = true, j
+	snapshots := p.stepper.Fetched().Snapshots
 	p.onDisk(func() {
 		if p.isSyncing = false; !p.isHeld && epochOf(applied) >= epochOf(p.disk.mark.Least) {
+			p.snapshots = snapshots
 			p.publish(j)
 			p.report(stored, cluster)
 		}
@@ -72,7 +74,13 @@ func (p *process) record() {
 
 func (p *process) hasRecordedAll() bool {
 	j := p.disk.journal
-	return p.disk.isIntact() && j.cluster == p.core.Cluster() && j.tree.Rev() >= p.lastChange()
+	return p.mayContinue() && j.cluster == p.core.Cluster() && j.tree.Rev() >= p.lastChange()
+}
+
+// mayContinue reports whether the segment is intact, and has led to the tree if the node of a durable cluster writes it.
+func (p *process) mayContinue() bool {
+	mustBeCompared := p.w.plan.durable && !p.isRecordedOutside
+	return p.disk.isIntact() && (!mustBeCompared || p.snapshots == p.stepper.Fetched().Snapshots)
 }
 
 // lastChange returns the newest rev that the node has applied, pulses apart.
@@ -87,7 +95,7 @@ func (p *process) lastChange() int64 {
 // now and then.
 func (p *process) nextSegment() *segment {
 	applied, tree, cluster := p.stepper.Store(), p.tree(), p.core.Cluster()
-	if j := p.disk.journal; p.disk.isIntact() && p.drill.r.IntN(100) > 0 && (j.cluster == cluster || p.spansEpochs(j)) {
+	if j := p.disk.journal; p.mayContinue() && p.drill.r.IntN(100) > 0 && (j.cluster == cluster || p.spansEpochs(j)) {
 		line := lineOf(cluster, tree)
 		if !line.Includes(j.cluster, j.lastChange()) {
 			if end := p.summarize(j, line).End; end.Rev > 0 {
@@ -135,6 +143,7 @@ func (p *process) publish(j *segment) {
 	if j.first != j.cluster {
 		p.w.traced["a segment has several epochs"]++
 	}
+	p.hasWrongValue(j.tree)
 	k.journal = j
 }
 

@@ -43,6 +43,14 @@ var journaledDrills = map[string]func(*epochs) []func(){
 		return []func(){d.found, d.suffer, d.endFaults, d.resumeWithAll, d.loseQuorum, d.salvage, d.checkRun}
 	},
 	"clean-stop": func(d *epochs) []func() { return []func(){d.found, d.stopCleanly, d.checkRun} },
+	"partial-durable": func(d *epochs) []func() {
+		return []func(){d.found, d.startLoad, d.resumeWithAll, d.w.cutPartially, d.resumeWithAll, d.checkRun}
+	},
+	"wrong-value": func(d *epochs) []func() {
+		return []func(){
+			d.found, d.plantWrongValue, d.sufferWithWrongValue, d.resumeWithoutWrongHost, d.resumeWithAll, d.repairWrongHost, d.checkRun,
+		}
+	},
 }
 
 func (p *plan) becomeJournaled(drill string, r *rand.Rand) {
@@ -139,6 +147,9 @@ func (d *epochs) equip(n *node, c *peer.Config, s *peer.Surroundings) {
 	h.process, n.process = p, p
 	s.NewID = d.newID
 	p.isRecordedOutside = d.r.IntN(8) == 0 && c.Durable // a daemon records a clean stop only for its own journal
+	if d.w.plan.drill == "wrong-value" {                // doozer journal has no tree to compare
+		p.isRecordedOutside = false
+	}
 	if p.hasDisk = !slices.Contains(d.guests, h); p.hasDisk {
 		c.Durable, c.Hosts, c.Journal = c.Durable && !h.withoutFlag, n.attach, "journal"
 		s.Storage, s.Go, s.ReadJournal = p, p.onDisk, p.readForAssembly
@@ -166,10 +177,7 @@ func (d *epochs) await(goal string, missing func() string) {
 	}
 }
 
-func (d *epochs) runFor(length time.Duration) {
-	d.w.after(length, func() {})
-	d.w.run(d.w.now+length, d.w.failed)
-}
+func (d *epochs) runFor(length time.Duration) { d.w.runFor(length) }
 
 func (d *epochs) found() {
 	for range d.w.plan.voters {
@@ -308,7 +316,7 @@ func (d *epochs) awaitService(goal string) {
 		if d.wroteAt <= since {
 			return "no write succeeds"
 		}
-		return unless(d.lockedAt > since || d.wasSuspended, "nobody gets the lock")
+		return unless(d.lockedAt > since || d.wasSuspended || d.w.plan.lockers == 0, "nobody gets the lock")
 	})
 }
 

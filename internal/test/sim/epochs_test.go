@@ -9,7 +9,8 @@ import (
 
 // The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
 func TestEpochs(t *testing.T) {
-	happened := runDrill(t, "epochs", 40)
+	const withClone = 641 // that fault is rare
+	happened := runAll(t, append(seedsOf("epochs", 40), withClone))
 	for _, what := range []string{
 		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
 		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
@@ -64,4 +65,14 @@ func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
 // Two new hosts have the same disk, of which the list knows nothing yet. No list could name both.
 func TestClonesOfAnUnlistedDiskGetListed(t *testing.T) {
 	assert.Equal(t, nil, Run(904011373, nil).Err)
+}
+
+func TestWrongValueNeverSpreads(t *testing.T) {
+	assert.T(t, runDrill(t, "wrong-value", 4)["a mismatch"] > 0)
+}
+
+func TestConnectedMajorityServesInPartialPartitions(t *testing.T) {
+	for _, drill := range []string{"partial", "partial-durable"} {
+		assert.T(t, runDrill(t, drill, 2)["%s does not reach %s"] > 0, drill)
+	}
 }

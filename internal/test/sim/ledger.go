@@ -255,7 +255,7 @@ func (g *ledger) checkTree(p *process, l *epochLog, tree *store.Snapshot) {
 			sum += sumOf(&e)
 		}
 	}
-	if sum != want.sum {
+	if sum != want.sum && !p.hasWrongValue(tree) {
 		g.w.fail("%s has other files at rev %d than the events of %s have made", p.id, tree.Rev(), l.cluster)
 	}
 }

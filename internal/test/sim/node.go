@@ -112,7 +112,7 @@ func (w *world) config(id, addr string, attach []string) peer.Config {
 // logger returns a logger that writes into the trace, or into the digest.
 func (w *world) logger(id string) *slog.Logger {
 	if w.out == nil && w.digest == nil {
-		return slog.New(slog.DiscardHandler)
+		return slog.New(mismatchDetector{slog.DiscardHandler, w})
 	}
 	strip := func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
@@ -120,7 +120,7 @@ func (w *world) logger(id string) *slog.Logger {
 		}
 		return a
 	}
-	return slog.New(slog.NewTextHandler(traceWriter{w, id}, &slog.HandlerOptions{ReplaceAttr: strip}))
+	return slog.New(mismatchDetector{slog.NewTextHandler(traceWriter{w, id}, &slog.HandlerOptions{ReplaceAttr: strip}), w})
 }
 
 type traceWriter struct {

@@ -68,6 +68,7 @@ type world struct {
 	disks            *disks // or nil
 	synced           *synced
 	epochs           *epochs
+	wrongHost        *host // see wrongvalues.go; or nil
 }
 
 // Result is the outcome of a run.
@@ -110,6 +111,9 @@ func (w *world) simulate() (result Result) {
 	stages := []func(){w.startCluster, w.startLoad, underLoad, w.awaitRecovery, w.check.checkRun}
 	if w.plan.isJournaled {
 		stages = w.epochStages()
+	}
+	if w.plan.drill == "partial" {
+		stages = w.partialStages()
 	}
 	for _, stage := range stages {
 		if !w.failed() {
@@ -165,6 +169,8 @@ func newWorld(seed uint64, out io.Writer) *world {
 		w.plan.planFullWindow(source(fullWindowTopic))
 		w.plan.planCleanStop(source(cleanStopTopic))
 		w.plan.planSalvage(source(salvageTopic))
+		w.plan.planPartial(source(partialTopic))
+		w.plan.planWrongValue(source(wrongValueTopic))
 	}
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)

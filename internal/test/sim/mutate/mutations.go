@@ -227,7 +227,17 @@ var mutations = []mutation{
 	catchUp("the digest covers values", in("internal/journal", "Digest", skip("_, _ = sum.Write(e.Body)"))),
 	catchUp("the digest covers sessions", in("internal/journal", "Digest", replace("e.Session", `""`))),
 	catchUp("the digest covers the attributes of keys", in("internal/journal", "Digest", replace("e.Key.Append(head)", "head"))),
-	catchUp("a journal with another digest is not continued", in("cmd/internal/recorder", "follower.mayGoOn", never("f.cluster.IsMismatch"))),
+	catchUp("a journal is not continued after a snapshot", in("cmd/internal/recorder", "follower.isCompared", always("f.compared.snapshots == f.cluster.Snapshots"))),
+	catchUp("only the journal that was loaded is continued", in("cmd/internal/recorder", "follower.open", always("found == loaded"))),
+	catchUp("a segment has one scope", in("cmd/internal/recorder", "follower.mayContinue", always("scope == f.cluster.Scope"))),
+	catchUp("a corrupt segment is never deleted", in("cmd/internal/recorder", "isDropped", replace("journal+droppedInfix", "journal+corruptInfix"))),
+	catchUp("a snapshot is compared with the own tree", in("peer", "reference.compare", never("!isSame && !isChangedByTail"))),
+	wrongValue("a host that differs is ignored", in("peer/internal/epoch", "Machine.conflictWith", never("differs && Of(h.Rev) <= compared"))),
+	wrongValue("only a quorum outvotes a host", in("peer/internal/epoch", "AreQuorum", replace("h.Disk == d.ID", "true || $"))),
+	wrongValue("a host counts its snapshots", in("peer", "fetcher.noteFetched", skip("k.host.snapshots++"))),
+	partial("a voter without a majority has no role", in("peer/membership", "Controller.Eligible", never("c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay"))),
+	partial("a voter without a majority writes no pulse", in("peer", "Core.sendPulse", never("!c.Majority()"))),
+	partial("a renewal is relayed", in("peer/session", "Keeper.sendRequests", never(`via != ""`))),
 	catchUp("an epoch counts only if all before it is intact", in("internal/journal", "Reader.next", never("sum != binary.BigEndian.Uint32(head[4:])"))),
 	catchUp("an epoch that a host has missed gets its record", in("cmd/internal/recorder", "follower.epochBegunBy", replace("epoch.Cluster", "($)[:0] + f.cluster.Cluster"))),
 	catchUp("what was not known to be synced is written again", in("cmd/internal/recorder", "Found.reopen", replace("f.Synced", "at.Offset"))),
@@ -254,6 +264,12 @@ func epochs(rule string, c change) mutation { return drill("epochs", "epochs: "+
 
 // catchUp is one for a rule by which a host continues its own journal.
 func catchUp(rule string, c change) mutation { return drill("epochs", "catch-up: "+rule, c) }
+
+// wrongValue is one for a rule by which hosts find out whose data is wrong.
+func wrongValue(rule string, c change) mutation { return drill("wrong-value", "wrong value: "+rule, c) }
+
+// partial is one for a rule of partial partitions.
+func partial(rule string, c change) mutation { return drill("partial", "partial partition: "+rule, c) }
 
 // cleanStop is one for a rule of clean shutdowns.
 func cleanStop(rule string, c change) mutation { return drill("clean-stop", "clean stop: "+rule, c) }

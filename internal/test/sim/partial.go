@@ -1,0 +1,183 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/store"
+)
+
+// In the drills "partial" and "partial-durable", any links are cut, also in one direction, except those within one
+// majority of the voters. Each voter of that majority has a client that knows no other server. Its writes must succeed,
+// and its session must stay. A session that nobody renews must expire.
+
+const (
+	partialTopic  = 7701 // of the random source
+	partialShare  = 24   // one seed in partialShare is such a drill
+	partialRounds = 2    // each with another majority and other cuts
+	partialPath   = "/partial"
+	partialTTL    = ctl.DefaultTTL
+
+	leastPartition = 15 * time.Second // longer than a session lives without a renewal
+	expiresWithin  = 30 * time.Second // the first new leader may be replaced, and each one waits 1.2 ttl
+	longestGap     = 8 * time.Second  // between two writes or two renewals that succeed
+)
+
+func (p *plan) planPartial(r *rand.Rand) {
+	if r.IntN(partialShare) > 0 || p.isJournaled || p.drill == "full-window" {
+		return
+	}
+	isDurable := r.IntN(3) == 0
+	p.becomeJournaled("partial-durable", r)
+	p.voters, p.level3, p.observers, p.etcdKeys = pick(r, 3, 5, 5, 7), true, 0, false
+	p.faults, p.loss, p.duplication, p.tail = 0, 0, 0, 0
+	p.pulse, p.timeout, p.faultTime = time.Second, 5*time.Minute, 5*time.Minute
+	p.slots, p.lockers = p.voters, 0
+	if !isDurable {
+		p.drill, p.isJournaled, p.durable = "partial", false, false
+	}
+}
+
+// partialStages are the stages of the drill without disks.
+func (w *world) partialStages() []func() {
+	startLoad := func() {
+		w.loadEnd = w.now + w.plan.faultTime
+		w.startLoad()
+	}
+	return []func(){w.startCluster, startLoad, w.cutPartially, w.awaitRecovery, w.check.checkRun}
+}
+
+func (w *world) cutPartially() {
+	for round := 0; round < partialRounds && !w.failed(); round++ {
+		w.partialRound(round)
+	}
+	w.loadEnd = w.now
+}
+
+// A loyalClient uses one server only.
+type loyalClient struct {
+	server             *node
+	session            string
+	wroteAt, renewedAt time.Duration // when the last successful request was sent
+}
+
+func (w *world) partialRound(round int) {
+	r := w.syncRand
+	nodes := w.alive()
+	r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	majority := nodes[:len(nodes)/2+1]
+	w.runUntil(resumeWithin, "the cluster is not complete", func() bool { return len(votersOf(w.alive())) == len(nodes) })
+	abandoned := fmt.Sprint("abandoned", round)
+	w.openSession(majority[0], abandoned)
+	var clients []*loyalClient
+	for _, n := range majority {
+		c := &loyalClient{server: n, session: fmt.Sprint("kept", round, n.id)}
+		w.openSession(n, c.session)
+		clients = append(clients, c)
+	}
+	for _, c := range clients {
+		c.wroteAt, c.renewedAt = w.now, w.now
+	}
+
+	density := pick(r, 0.3, 0.6, 0.8)
+	for _, from := range nodes {
+		for _, to := range nodes {
+			isInside := slices.Contains(majority, from) && slices.Contains(majority, to)
+			if from.id < to.id && !isInside && chance(r, density) {
+				w.cutBetween(from, to, r.IntN(4))
+			}
+		}
+	}
+	w.trace("%v are fully connected", idsOf(majority))
+	for begin := w.now; !w.failed(); w.runFor(between(r, time.Second/2, time.Second)) {
+		for _, c := range clients {
+			c.work(w)
+		}
+		hasExpired := !hasSession(majority[0], abandoned)
+		if hasExpired && w.now-begin >= leastPartition {
+			break
+		}
+		if w.now-begin > expiresWithin {
+			w.fail("session %s does not expire", abandoned)
+		}
+	}
+	w.network.mendAll()
+	w.runFor(between(r, 0, 3*time.Second))
+}
+
+// cutBetween cuts a link in one direction, in the other one, or in both.
+func (w *world) cutBetween(a, b *node, way int) {
+	if way != 0 {
+		w.trace("%s does not reach %s", a.id, b.id)
+		w.network.cut([]string{a.id}, []string{b.id}, true)
+	}
+	if way != 1 {
+		w.trace("%s does not reach %s", b.id, a.id)
+		w.network.cut([]string{b.id}, []string{a.id}, true)
+	}
+}
+
+func hasSession(n *node, id string) bool {
+	rev, _ := n.tree().Stat(store.SessionDir + id)
+	return rev != store.Missing
+}
+
+// openSession may have to wait for a suspension, after a power cut at the founding.
+func (w *world) openSession(n *node, id string) {
+	isOpening := false
+	w.runUntil(resumeWithin+2*ctl.MaxTTL, "no session begins", func() bool {
+		if !isOpening && n.writable() {
+			isOpening = true
+			n.turn(func() {
+				n.core.Sessions().Open(id, ctl.Session{TTL: partialTTL}, func(int64, error) { isOpening = false })
+			})
+		}
+		return hasSession(n, id)
+	})
+}
+
+// work checks the client, and sends its next write and its next renewal.
+func (c *loyalClient) work(w *world) {
+	n, sent := c.server, w.now
+	switch {
+	case !hasSession(n, c.session):
+		w.fail("session %s has ended, although it was renewed at %s", c.session, n.id)
+	case sent-c.wroteAt > longestGap:
+		w.fail("no write succeeds at %s, which is part of a connected majority", n.id)
+	case sent-c.renewedAt > longestGap:
+		w.fail("no renewal succeeds at %s, which is part of a connected majority", n.id)
+	}
+	n.turn(func() {
+		if !n.joined() {
+			return
+		}
+		write := store.Mutation{Op: store.Set, Path: partialPath, Guard: store.Clobber}
+		n.stepper.Propose(write.Append(nil), func(_ store.Event, err error) {
+			if err == nil {
+				c.wroteAt = max(c.wroteAt, sent)
+			}
+		})
+		n.core.Sessions().Renew(c.session, func(_ time.Duration, err error) {
+			if err == nil {
+				c.renewedAt = max(c.renewedAt, sent)
+			}
+		})
+	})
+}
+
+func (w *world) runFor(length time.Duration) {
+	w.after(length, func() {})
+	w.run(w.now+length, w.failed)
+}
+
+// runUntil runs until isDone returns true, and fails if that takes longer than limit.
+func (w *world) runUntil(limit time.Duration, failure string, isDone func() bool) {
+	for end := w.now + limit; !w.failed() && !isDone(); w.runFor(lookEvery) {
+		if w.now > end {
+			w.fail("%s", failure)
+		}
+	}
+}
