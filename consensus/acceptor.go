@@ -36,7 +36,7 @@ func (a *acceptor) conflicts(ballot uint64, batch *Batch) bool {
 // onSuggest handles the owner's proposal at ballot 0. It needs no Prepare, because there is no lower ballot.
 func (e *Engine) onSuggest(m *Message) {
 	e.learnSkip(m.From, m.Skip)
-	e.noteLateness(m)
+	e.keep(m)
 	inst := e.window.at(m.Range.Lo)
 	if inst == nil {
 		e.answerApplied(m)

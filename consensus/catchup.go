@@ -56,7 +56,7 @@ func (e *Engine) requestAfter(i uint64) time.Duration {
 func (e *Engine) requestFrom(i uint64) string {
 	inst := e.window.at(i)
 	if e.catchUp.tries == 0 && inst != nil {
-		if p := e.peer(inst.owner()); p != nil && !e.isQuiet(p) {
+		if p := e.peer(inst.owner()); p != nil && e.answersSoon(p) {
 			return p.id
 		}
 	}
@@ -67,19 +67,23 @@ func (e *Engine) requestFrom(i uint64) string {
 }
 
 // nextPeer returns the k-th of the other voters, modulo their number, or the next one after it that is not silent.
-// If all are silent, it returns the k-th. It returns "" if there are no others.
+// If all are silent, it returns the k-th. It returns "" if there are no others, or if a Pull would only wait behind our
+// own batches.
 func (e *Engine) nextPeer(k int) string {
 	n := len(e.peers)
 	for j := range n {
-		if p := e.peers[(k+j)%n]; !e.isQuiet(p) {
+		if p := e.peers[(k+j)%n]; e.answersSoon(p) {
 			return p.id
 		}
 	}
-	if n == 0 {
+	if n == 0 || !e.batchesHaveArrived() {
 		return ""
 	}
 	return e.peers[k%n].id
 }
+
+// answersSoon reports whether p is a good source. If we keep a batch of p, that may have come over a slow link.
+func (e *Engine) answersSoon(p *peer) bool { return !e.isQuiet(p) && len(p.kept) == 0 }
 
 // One in observerPullInterval pulls goes to an observer, if one has the instance.
 const observerPullInterval = 4

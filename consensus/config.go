@@ -20,6 +20,7 @@ const (
 	MaxMessageSize = 1 << 20  // of the batches in a Log or the votes in a Promise (see Batch.size), unless there is only one
 	MaxReplies     = 256      // messages in reply to one
 	MaxReplySize   = 16 << 20 // of the contents of these messages, unless it is a single batch
+	MaxKept        = 8        // large batches of one voter that another one keeps after they have lost their instances
 	MaxWaiting     = 1 << 16  // proposals and barriers that are in no batch yet
 )
 
@@ -67,6 +68,10 @@ type Config struct {
 	// ones are ignored, and pulled later, but each voter has room for one batch. An engine limits its own batches to half
 	// of an equal share of this size. By default only Window bounds them.
 	WindowBytes int
+
+	// KnowsNames reports whether another engine understands Message.ByName and Message.Kept. Engines before release
+	// 1.5.0 do not. By default no engine does, and each message has the mutations of its batch.
+	KnowsNames func(id string) bool
 }
 
 // Errors of a Config, a Snapshot or a proposal.

@@ -31,6 +31,7 @@ type Engine struct {
 	highestSuggested uint64 // highest instance known to have a batch suggested: see noteSuggested
 	suggestRate      suggestRate
 	roundTrip        time.Duration // to the nearest majority; 0 if unknown
+	answerTime       time.Duration // how long that may take at most; 0 if unknown: see measureAnswerTime
 	slow             bool          // roundTrip is far longer than that of others: see measureSlowness
 
 	// The other voters. peers and owners have one element for each voter of voterSets, except that peers leaves us out.
@@ -148,6 +149,7 @@ func (e *Engine) Tick(now time.Duration) {
 	if e.hibernating() {
 		e.heartbeat.lastHibernating = e.now
 	}
+	e.measureAnswerTime()
 	e.suggestRate.roll(e.now, e.timeout())
 	e.sendHeartbeats()
 	e.resendSuggestions()
@@ -227,7 +229,9 @@ func (e *Engine) Step(m Message) {
 		if p := e.peer(m.From); p != nil {
 			p.heardAt = e.now
 		}
-		protocol[m.Kind].handle(e, &e.incoming)
+		if !m.ByName || e.restore(&e.incoming) {
+			protocol[m.Kind].handle(e, &e.incoming)
+		}
 	} else {
 		e.drop()
 	}
@@ -238,6 +242,7 @@ func (e *Engine) drop() { e.counters.Dropped++ }
 
 func (e *Engine) send(m Message) {
 	must(m.To != e.id, "a message is addressed to its sender")
+	e.shorten(&m)
 	if e.isInTransit(&m) {
 		return
 	}

@@ -32,7 +32,9 @@ type peer struct {
 
 	pulledAt        time.Duration    // when we sent it a Pull; 0 if it has sent its log since
 	arrivingUntil   time.Duration    // see Arriving
-	lateUntil       time.Duration    // see isLate
+	copiesUntil     time.Duration    // see awaitsCopy
+	kept            []keptBatch      // its batches that we keep, oldest first
+	keeps           []uint64         // our batches that it keeps, from its newest Status
 	inTransit       []transit        // oldest first
 	recentTrips     [5]time.Duration // newest first
 	roundTrip       time.Duration    // how long an answer may take: see measure
@@ -178,6 +180,9 @@ func (e *Engine) sendStatus(to string, answer bool) {
 	} else if o := e.observer(to); o != nil {
 		m.Echo, m.Held = o.statusSent, e.now-o.statusAt
 	}
+	if p := e.peer(to); p != nil {
+		m.Kept = p.keptForStatus(e.now)
+	}
 	e.send(m)
 }
 
@@ -195,6 +200,7 @@ func (e *Engine) onStatus(m *Message) {
 		return
 	}
 	p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)
+	p.keeps = m.Kept
 	if p.majorityTrip > 0 {
 		p.heardMajorityAt = e.now
 		p.lostMajorityAt = 0

@@ -55,6 +55,9 @@ func (e *Engine) decide(inst *instance, batch Batch) {
 	inst.learner.decided, inst.learner.batch = true, batch
 	if !batch.Noop() {
 		e.noteSuggested(inst.number)
+		if p := e.peer(batch.Proposer); p != nil {
+			p.release(&batch)
+		}
 	}
 	if inst.suggested != nil {
 		e.suggestionDecided(inst)

@@ -119,6 +119,15 @@ func (l *log) from(i uint64, limit int) ([]Batch, bool) {
 	return batches, true
 }
 
+// has reports whether the log has batch at instance i.
+func (l *log) has(i uint64, batch *Batch) bool {
+	if i < l.first || i >= l.first+uint64(l.count) {
+		return false
+	}
+	p := l.at(i)
+	return batchID{p.proposer, p.seq} == batch.id()
+}
+
 // fitting returns how many batches from instance i on fit in one message, at most limit. It is at least one,
 // however large that batch is.
 func (l *log) fitting(i uint64, limit int) int {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -130,6 +131,7 @@ type Message struct {
 	Range   Range
 	Ballot  uint64  // 0 is the owner's
 	Batch   Batch   // Suggest, Accept, Decided
+	ByName  bool    // Batch is without its mutations, because the receiver has them: see Config.KnowsNames
 	Skip    Range   // Skip, Suggest, Accepted: the sender's own instances in it are no-ops
 	Votes   []Vote  // Promise
 	Batches []Batch // Log
@@ -141,6 +143,7 @@ type Message struct {
 	Answer  bool          // Status: this is the reply to one, and must not be replied to
 
 	RoundTrip time.Duration // Status: the sender's usual round trip to the nearest majority; 0 if unknown or if no majority answers
+	Kept      []uint64      // Status: the Seq of each large batch of the receiver that the sender keeps
 }
 
 // String formats m on one line, for traces and scenarios.
@@ -163,6 +166,9 @@ func (m Message) String() string {
 		s += fmt.Sprintf(" from %d %v", m.Range.Lo, m.Batches)
 	case TakeSnapshot, Status:
 		s += fmt.Sprintf(" applied %d", m.Applied)
+	}
+	if m.ByName {
+		s = strings.Replace(s, "barrier", "by name", 1) // a batch without mutations looks like a barrier
 	}
 	if !m.Skip.empty() {
 		s += fmt.Sprintf(" skip %v", m.Skip)

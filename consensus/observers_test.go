@@ -178,5 +178,6 @@ func TestObserverTimeoutDependsOnUpstreamOnly(t *testing.T) {
 		}
 	}
 	observer.peer(observer.Upstream()).measure(delay)
+	observer.Tick(delay + 1)
 	assert.Equal(t, 4*delay, observer.timeout())
 }

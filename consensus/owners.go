@@ -26,9 +26,13 @@ func (e *Engine) ownerWatchOf(owner string) *ownerWatch {
 
 // checkOwners continues the revocations in progress and starts new ones that are due.
 func (e *Engine) checkOwners() {
+	isCongested := !e.batchesHaveArrived() && !e.hearsMajority(e.current())
 	for _, w := range e.owners {
 		if w.revocation != nil {
 			e.continueRevocation(w)
+		}
+		if isCongested {
+			w.since = e.now // the owner may not know yet that we wait
 		}
 		mayStart := w.revocation == nil && e.now >= w.retryAt
 		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) && e.hearsMajority(inst.voters) {
@@ -40,13 +44,7 @@ func (e *Engine) checkOwners() {
 // hearsMajority reports whether a majority of the voters answers us. Without one, our revocation cannot succeed. Its
 // Prepare would only take instances away from owners that the other voters hear, and delay their revocations.
 func (e *Engine) hearsMajority(voters *voterSet) bool {
-	answering := 0
-	for _, v := range voters.ids {
-		if p := e.peer(v); p == nil || !e.timedOut(p) {
-			answering++
-		}
-	}
-	return answering >= voters.quorum()
+	return e.isMajority(voters, func(p *peer) bool { return !e.timedOut(p) })
 }
 
 // firstUndecided returns the first undecided instance of w's owner, or nil if the window has none. It restarts the
@@ -73,11 +71,14 @@ func (e *Engine) firstUndecided(w *ownerWatch) *instance {
 //     the instances and died. Then neither the owner nor we, if they are ours, can decide them at ballot 0.
 //   - The owner is silent, and others suggest at instances close to inst. One voter revokes the owner's instances
 //     then, before anyone has to wait for them.
+//
+// An owner that is slow counts as silent here: see isLate.
 func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 	if inst.voters.self < 0 {
 		return false
 	}
-	timeout, silent := e.ownerTimeout(w.peer)
+	timeout := e.timeout()
+	silent := w.peer != nil && e.isLate(w.peer)
 	waited := time.Duration(0)
 	if inst.number <= e.requiredUpTo {
 		waited = e.now - w.since
@@ -85,12 +86,12 @@ func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 			waited += timeout // the closed link proves what the timeout would
 		}
 	}
-	if e.isLate(w.peer) && waited < lateGrace {
+	if e.awaitsCopy(w.peer) && waited < copyGrace {
 		return false
 	}
 	quiet, stall := time.Duration(0), timeout // how long nothing has come while we wait, and how long is too long
 	if w.peer != nil {
-		quiet, stall = min(waited, e.now-w.peer.heardAt), e.stallTime(w.peer)
+		quiet, stall = min(waited, e.now-w.peer.heardAt), e.stallTime()
 	}
 	near := silent && e.highestSuggested > 0 && inst.number <= e.highestSuggested+e.revokeAhead(w.peer) && !e.isSuggesting(w.peer)
 	if waited < timeout && quiet < stall && !near {
@@ -117,7 +118,7 @@ func (e *Engine) untilRevocation() time.Duration {
 		if w.peer == nil || w.revocation != nil || !blocks {
 			continue
 		}
-		if due := max(w.since+e.stallTime(w.peer), w.retryAt); due > e.now {
+		if due := max(w.since+e.stallTime(), w.retryAt); due > e.now {
 			until = min(until, due-e.now)
 		}
 	}
@@ -159,7 +160,7 @@ func (e *Engine) revocationOrder(inst *instance) int {
 		if v == e.id {
 			break
 		}
-		if p := e.peer(v); p != nil && !e.timedOut(p) {
+		if p := e.peer(v); p != nil && !e.isLate(p) {
 			order++
 		}
 	}

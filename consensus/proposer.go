@@ -32,6 +32,7 @@ type suggestion struct {
 	tags     []uint64 // of batch.Mutations
 	barriers []uint64
 	resend   backoff
+	lead     uint64 // how far above highestSuggested it is proposed again; 0 until it has lost an instance
 }
 
 func (s *suggestion) lastTag() uint64 { return slices.Max(slices.Concat(s.tags, s.barriers)) }
@@ -82,7 +83,7 @@ func (e *Engine) suggestPending() {
 		if !e.hasShareFor(p.nextSize(e.cfg.BatchBytes)) {
 			break
 		}
-		if len(p.toRepropose) > 0 && e.isCongested(e.current()) {
+		if len(p.toRepropose) > 0 && !e.batchesHaveArrived() {
 			break
 		}
 		inst := e.nextOwnInstance()
@@ -118,8 +119,8 @@ func (e *Engine) nextOwnInstance() *instance {
 			next = max(next, p.applied+1)
 		}
 	}
-	if lost := e.proposer.toRepropose; len(lost) > 0 && lost[0].batch.bytes() >= largeMessage {
-		next = max(next, e.farInstance())
+	if lost := e.proposer.toRepropose; len(lost) > 0 {
+		next = max(next, min(e.highestSuggested+lost[0].lead, e.window.end()-e.window.size/4))
 	}
 	for inst := range e.window.owned(Range{next, e.window.end()}, e.id) {
 		if !inst.learner.decided && inst.acceptor.promised == 0 {
@@ -216,6 +217,9 @@ func (e *Engine) suggestionDecided(inst *instance) {
 		e.fail(s, ErrUnknown)
 		return
 	}
+	// The others do not wait long for a slow voter. So each attempt is twice as far ahead, until one arrives before
+	// they need its instance.
+	s.lead = min(max(2*s.lead, e.skipAheadFor(e.timeout())), e.window.size)
 	p.toRepropose = append(p.toRepropose, s)
 }
 
@@ -228,7 +232,7 @@ func (e *Engine) resendSuggestions() {
 		}
 		inst := e.window.at(s.instance)
 		for k, v := range inst.voters.ids {
-			if v != e.id && !inst.learner.hasAccepted(k, 0) {
+			if v != e.id && inst.learner.accepted[k] == 0 {
 				e.counters.Resends++
 				e.sendSuggestion(v, s)
 			}

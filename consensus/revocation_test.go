@@ -12,11 +12,11 @@ import (
 func TestPrepareIsResentToVotersThatDidNotAnswer(t *testing.T) {
 	e := newEngine(t, "a", "b", "c", "d", "e")
 	e.require(1) // owned by b
-	assert.Equal(t, 4, len(sentDuring(e, 0, 2*delay+delay/2, Prepare, "c", "d")))
+	assert.Equal(t, 4, len(sentDuring(e, 0, 2*delay, Prepare, "c", "d")))
 	r := e.ownerWatchOf("b").revocation
 	e.Step(Message{Kind: Promise, From: "c", To: "a", Owner: "b", Range: r.span(), Ballot: r.ballot})
 	var to []string
-	for _, m := range sentDuring(e, 2*delay+delay/2, 3*delay+delay/2, Prepare, "c", "d") {
+	for _, m := range sentDuring(e, 2*delay, 3*delay, Prepare, "c", "d") {
 		assert.Equal(t, r.span(), m.Range)
 		to = append(to, m.To)
 	}
@@ -232,4 +232,20 @@ func TestVoterWithoutMajorityRevokesNobody(t *testing.T) {
 	e.require(5)
 	assert.Equal(t, 0, len(sentDuring(e, 2*time.Second, 4*time.Second, Prepare, "b")))
 	assert.NotEqual(t, 0, len(sentDuring(e, 4*time.Second, 4*time.Second+delay, Prepare, "b", "c")))
+}
+
+// A full queue makes the round trip to a voter seconds long. It still answers, but the others do not wait for it.
+func TestSlowOwnerIsRevokedAfterTheTimeoutOfTheMajority(t *testing.T) {
+	e := newEngine(t)
+	began := 3 * time.Second
+	for now := time.Duration(0); now < began+delay+delay/4; now += 10 * time.Millisecond {
+		e.Tick(now)
+		answerFrom(e, "b")
+		e.Step(Message{Kind: Status, From: "c", To: "a", Sent: e.now, Echo: max(e.now-time.Second, 0)})
+		if now == began {
+			e.require(2) // owned by c, and a is the next voter after it
+		}
+	}
+	assert.T(t, !e.timedOut(e.peer("c")))
+	assert.T(t, e.ownerWatchOf("c").revocation != nil)
 }

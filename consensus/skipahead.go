@@ -39,21 +39,17 @@ const (
 // skipAhead returns how many instances above highestSuggested we skip, so that the other voters do not have to wait
 // for us. It depends on what we do:
 //   - An idle voter skips ahead so that nobody waits if it becomes slow or dies. That takes a while to detect.
-//   - A slow voter that writes skips ahead so that the others do not wait until it learns how far they are.
 //   - A fast voter that writes does not skip ahead. Its next batch would have to wait until the others have skipped
 //     up to it.
-//
-// A slow and idle voter skips further ahead than a fast and idle one. Otherwise the next batch of the fast one
-// would have to wait for it.
+//   - A slow voter skips further ahead than an idle one, also while it writes. Otherwise the next batch of the idle
+//     one would have to wait for it.
 func (e *Engine) skipAhead() uint64 {
-	n := uint64(len(e.current().ids))
 	switch {
-	case e.idle() && e.slow:
-		return min(2*e.idleSkipAhead()+2*n, e.maxSkipAhead())
+	case e.slow:
+		n := uint64(len(e.current().ids))
+		return min(2*e.idleSkipAhead()+4*n, e.maxSkipAhead())
 	case e.idle():
 		return e.idleSkipAhead()
-	case e.slow:
-		return e.skipAheadFor(e.roundTrip)
 	}
 	return 0
 }

@@ -99,8 +99,8 @@ func (h *busyHost) writeLarge(t *testing.T) {
 	}
 }
 
-// The others revoke the instance of a large batch while it is on its way. Copies of it must not keep the link full, or it loses each
-// further instance, too.
+// The others revoke the instance of a large batch while it is on its way. These engines know no names, as among members
+// of an earlier release. Copies of the batch must not keep the link full, or it loses each further instance, too.
 func TestLargeWriteAtAVoterBehindASlowLink(t *testing.T) {
 	for _, size := range []int{3, 5, 7} {
 		for _, pause := range []time.Duration{80, 150, 1000} {

@@ -1,9 +1,12 @@
 package consensus
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// All times of this package depend on F, the FillDelay, and on T, the timeout of a voter: see timeoutFor. T is F unless
-// round trips are long.
+// All times of this package depend on F, the FillDelay, and on T, the timeout. T is F unless the round trip to the
+// nearest majority is long.
 //
 //	event                                                  happens after
 //	heartbeat                                              F/4; F/3 if quiescent; F if hibernating
@@ -13,11 +16,11 @@ import "time"
 //	we repeat a Suggest, Prepare or Accept                 T, then pauses that double up to maxBackoff
 //	we revoke an instance that we wait for:
 //	  nothing at all comes from its owner                  0.4 F or two round trips, and as much for each voter before us
-//	  its owner is silent                                  T, and T/2 more for each voter whose turn is before ours
+//	  its owner is silent or slow                          T, and T/2 more for each voter whose turn is before ours
 //	  the link to its owner was closed                     0, and the same for each voter before us
 //	  its owner answers                                    revokeEvenIfAlive*T, and the same for each voter before us
 //	  we are its owner                                     revokeEvenIfAlive*T/2, and the same for each voter before us
-//	  a large batch of its owner has just come too late    lateGrace at least
+//	  its owner must send a late batch again               copyGrace at least
 //	we revoke again, after another voter's Prepare         T/2 to 3T/2 at random
 //	we revoke again, after a Reject                        a random pause around T/2, which doubles up to maxBackoff
 //	an observer leaves a silent upstream                   revokeEvenIfAlive*T, at most maxUpstreamTimeout*F
@@ -25,7 +28,7 @@ import "time"
 //
 // They fit together as follows:
 //
-//   - Two heartbeat intervals and a round trip are shorter than T. So a live voter does not time out.
+//   - Two heartbeat intervals and a round trip are shorter than T. So no voter of the nearest majority is late.
 //   - T/2 is at least a round trip. So the answer to a pull arrives before T, and a lost message alone does not cause a
 //     revocation.
 //   - An observer sends a heartbeat at least every F. So its upstream forgets it only after observerTimeout lost ones.
@@ -75,59 +78,70 @@ func (e *Engine) heartbeatInterval() time.Duration {
 	return e.cfg.FillDelay / 4
 }
 
-// timeoutFor returns how long p may be silent before we act without it. That is FillDelay, or twice the round trip
-// where that is longer, so that live voters are not revoked over a WAN. The last heartbeat that p has echoed may be
-// as old as a round trip and two heartbeat intervals.
-func (e *Engine) timeoutFor(p *peer) time.Duration {
-	return max(e.cfg.FillDelay, 2*p.roundTrip, p.roundTrip+3*e.cfg.FillDelay/4)
+// timeoutAt returns the timeout for a round trip. That is FillDelay, or twice the round trip where that is longer, so
+// that live voters are not revoked over a WAN. The last heartbeat that a voter has echoed may be as old as a round
+// trip and two heartbeat intervals.
+func (e *Engine) timeoutAt(roundTrip time.Duration) time.Duration {
+	return max(e.cfg.FillDelay, 2*roundTrip, roundTrip+3*e.cfg.FillDelay/4)
 }
 
-// stallTime returns how long we wait for an instance of p while p says nothing at all. A voter answers each batch within a round trip, so
-// one that lives is rarely silent for that long while somebody writes.
-func (e *Engine) stallTime(p *peer) time.Duration {
-	if p.srtt == 0 {
-		return e.timeoutFor(p)
+// timeoutFor returns how long p may be silent before we take it for unreachable.
+func (e *Engine) timeoutFor(p *peer) time.Duration { return e.timeoutAt(p.roundTrip) }
+
+// timeout returns how long we wait for another voter. The nearest majority sets it, because we can go on without the
+// other voters. The round trip of a slow voter may be seconds.
+func (e *Engine) timeout() time.Duration { return e.timeoutAt(e.answerTime) }
+
+// stallTime returns how long we wait for an instance of a voter that says nothing at all. A voter answers each batch
+// within a round trip, so one that lives is rarely silent for that long while somebody writes.
+func (e *Engine) stallTime() time.Duration {
+	if e.answerTime == 0 {
+		return e.timeout()
 	}
-	return min(max(e.cfg.FillDelay*stallPercent/100, 2*p.roundTrip), e.timeoutFor(p))
+	return max(e.cfg.FillDelay*stallPercent/100, 2*e.answerTime)
 }
 
-// isQuiet reports whether p is silent, or says nothing at all just now.
+// measureAnswerTime finds out how long the answers of the nearest majority may take. If no majority answers, all voters
+// that do answer count. An observer uses its upstream, because its round trips to the others are out of date.
+func (e *Engine) measureAnswerTime() {
+	e.answerTime = 0
+	if p := e.peer(e.upstream); p != nil && e.isObserver() {
+		e.answerTime = p.roundTrip
+		return
+	}
+	for _, voters := range e.voterSets {
+		trips := make([]time.Duration, 0, MaxVoters)
+		for _, v := range voters.ids {
+			if p := e.peer(v); p != nil && p.srtt > 0 && !e.timedOut(p) {
+				trips = append(trips, p.roundTrip)
+			}
+		}
+		slices.Sort(trips)
+		if others := min(voters.quorum()-1, len(trips)); others > 0 {
+			e.answerTime = max(e.answerTime, trips[others-1])
+		}
+	}
+}
+
+// isQuiet reports whether p is late, or says nothing at all just now.
 func (e *Engine) isQuiet(p *peer) bool {
-	return e.timedOut(p) || e.now-p.heardAt >= e.stallTime(p)
+	return e.isLate(p) || e.now-p.heardAt >= e.stallTime()
 }
 
-// timeout returns the longest timeout of the voters that are not silent. An observer uses that of its upstream,
-// because its round trips to the others are out of date.
-func (e *Engine) timeout() time.Duration {
-	if e.isObserver() {
-		if p := e.peer(e.upstream); p != nil {
-			return e.timeoutFor(p)
-		}
-	}
-	d := e.cfg.FillDelay
-	for _, p := range e.peers {
-		if !e.timedOut(p) {
-			d = max(d, e.timeoutFor(p))
-		}
-	}
-	return d
-}
+// timedOut reports whether p has been silent for longer than its own answers usually take.
+func (e *Engine) timedOut(p *peer) bool { return e.isSilentFor(p, e.timeoutFor(p)) }
 
-// timedOut reports whether p has been silent for longer than an answer should take. While we hibernated, p had to
+// isLate reports whether p has been silent for longer than the answers of a majority take. A distant voter is always
+// late.
+func (e *Engine) isLate(p *peer) bool { return e.isSilentFor(p, e.timeout()) }
+
+// isSilentFor reports whether p has echoed no heartbeat that is younger than the timeout. While we hibernated, p had to
 // answer only now and then. So it gets a full timeout after that, unless it has been silent for hibernationGrace
 // fill delays more.
-func (e *Engine) timedOut(p *peer) bool {
-	timeout, silence := e.timeoutFor(p), e.now-p.lastAck
-	return p.linkClosed() || silence >= timeout && e.now-e.heartbeat.lastHibernating >= timeout || silence >= timeout+hibernationGrace*e.cfg.FillDelay
-}
-
-// ownerTimeout returns how long we wait for an owner, and whether it is silent. The owner is nil if we are the
-// owner.
-func (e *Engine) ownerTimeout(owner *peer) (timeout time.Duration, silent bool) {
-	if owner == nil {
-		return e.timeout(), false
-	}
-	return e.timeoutFor(owner), e.timedOut(owner)
+func (e *Engine) isSilentFor(p *peer, timeout time.Duration) bool {
+	silence := e.now - p.lastAck
+	awake := e.now - e.heartbeat.lastHibernating
+	return p.linkClosed() || min(silence, awake) >= timeout || silence >= timeout+hibernationGrace*e.cfg.FillDelay
 }
 
 // upstreamTimeout returns how long p may be silent, or have no majority, as our upstream.

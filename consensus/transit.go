@@ -13,20 +13,17 @@ const (
 
 	// arrivalGap is how many fill delays may pass between two parts of a message. TCP needs that long to repeat a lost packet.
 	arrivalGap = 5
-
-	// lateGrace is how long we wait for an instance of a voter whose large batch has come too late. Its next attempt must be able to win.
-	lateGrace = 2 * time.Second
 )
 
 // A transit is a large message that may still be on its way.
 type transit struct {
-	kind     Kind
+	batch    batchID // the largest one in the message
 	instance uint64
-	ballot   uint64
 	sentAt   time.Duration
 }
 
-// isInTransit reports whether m repeats a large message that may still be on its way to a voter. If not, it notes that m is sent now.
+// isInTransit reports whether m is large, and repeats a batch that may still be on its way to a voter. If not, it notes
+// that m is sent now.
 func (e *Engine) isInTransit(m *Message) bool {
 	if m.bytes() < largeMessage {
 		return false
@@ -35,56 +32,61 @@ func (e *Engine) isInTransit(m *Message) bool {
 	if p == nil {
 		return false
 	}
-	p.inTransit = slices.DeleteFunc(p.inTransit, func(t transit) bool { return t.sentAt < p.lastAck })
+	batch := m.largestBatch().id()
+	p.inTransit = slices.DeleteFunc(p.inTransit, p.hasEchoed)
 	for _, t := range p.inTransit {
-		if t.kind == m.Kind && t.instance == m.Range.Lo && t.ballot == m.Ballot {
+		isNewAttempt := m.Kind == Suggest && m.Range.Lo != t.instance // an earlier release needs the batch again
+		if t.batch == batch && !isNewAttempt {
 			return true
 		}
 	}
 	if len(p.inTransit) == maxInTransit {
 		p.inTransit = slices.Delete(p.inTransit, 0, 1)
 	}
-	p.inTransit = append(p.inTransit, transit{m.Kind, m.Range.Lo, m.Ballot, e.now})
+	p.inTransit = append(p.inTransit, transit{batch, m.Range.Lo, e.now})
 	return false
 }
 
-// isBlocked reports whether our heartbeats to p wait behind a large message, as far as we can tell.
-func (e *Engine) isBlocked(p *peer) bool {
-	return p != nil && len(p.inTransit) > 0 && p.inTransit[len(p.inTransit)-1].sentAt >= p.lastAck && e.timedOut(p)
+// hasEchoed reports whether p has echoed a Status that we sent after t.
+func (p *peer) hasEchoed(t transit) bool { return t.sentAt < p.lastAck }
+
+// awaits reports whether a message with this batch may be on its way to p.
+func (p *peer) awaits(batch batchID) bool {
+	return slices.ContainsFunc(p.inTransit, func(t transit) bool { return t.batch == batch && !p.hasEchoed(t) })
 }
 
-// isCongested reports whether large messages of ours keep us from reaching a majority of the voters. A Prepare would wait behind them, and
-// then take instances away from owners that have never been silent. A batch that has lost its instance would lose the next one, too.
-func (e *Engine) isCongested(voters *voterSet) bool {
-	blocked := 0
-	for _, v := range voters.ids {
-		if e.isBlocked(e.peer(v)) {
-			blocked++
+// batchesHaveArrived reports whether our large batches have reached a majority of the voters. Until then, a Suggest
+// would wait behind them and lose its instance.
+func (e *Engine) batchesHaveArrived() bool {
+	return e.isMajority(e.current(), func(p *peer) bool {
+		return !slices.ContainsFunc(p.inTransit, func(t transit) bool { return t.batch.proposer == e.id && !p.hasEchoed(t) })
+	})
+}
+
+// Uploading reports whether our heartbeats to a majority wait behind large batches of ours, while a voter tells us
+// that it has a majority. The others then seem silent although they are not gone.
+func (e *Engine) Uploading() bool {
+	return !e.batchesHaveArrived() && slices.ContainsFunc(e.peers, func(p *peer) bool {
+		return p.heardMajorityAt > 0 && e.now-p.heardMajorityAt < absence*e.cfg.FillDelay
+	})
+}
+
+// largestBatch returns the batch in m that has the most bytes.
+func (m *Message) largestBatch() *Batch {
+	largest, size := &m.Batch, m.Batch.bytes()
+	compare := func(b *Batch) {
+		if n := b.bytes(); n > size {
+			largest, size = b, n
 		}
 	}
-	return len(voters.ids)-blocked < voters.quorum()
-}
-
-// farInstance returns where a large batch is proposed again. It is near the end of the window, so that the batch arrives before the other
-// voters need its instance. The rest of the window still has an instance of each voter.
-func (e *Engine) farInstance() uint64 {
-	return e.window.end() - min(e.window.size, max(e.window.size/16, MaxVoters))
-}
-
-// noteLateness records whether a Suggest with a large batch has come after the decision of its instance.
-func (e *Engine) noteLateness(m *Message) {
-	p := e.peer(m.From)
-	if p == nil || m.bytes() < largeMessage {
-		return
+	for k := range m.Votes {
+		compare(&m.Votes[k].Batch)
 	}
-	p.lateUntil = 0
-	if inst := e.window.at(m.Range.Lo); m.Range.Lo <= e.window.applied || inst != nil && inst.learner.decided {
-		p.lateUntil = e.now + maxRoundTrip
+	for k := range m.Batches {
+		compare(&m.Batches[k])
 	}
+	return largest
 }
-
-// isLate reports whether p is probably sending a large batch again, because that has come too late. p may be nil.
-func (e *Engine) isLate(p *peer) bool { return p != nil && e.now < p.lateUntil && !p.linkClosed() }
 
 // bytes returns the size of all mutations in m.
 func (m *Message) bytes() int {
@@ -107,8 +109,10 @@ func (e *Engine) Arriving(id string) {
 }
 
 // awaitsAnswer reports whether the answer to a Pull may be arriving. It comes before the echo of any later Status.
+// A voter that is not known to be ahead of us may be sending its own batch over a slow link instead.
 func (e *Engine) awaitsAnswer() bool {
 	return slices.ContainsFunc(e.peers, func(p *peer) bool {
-		return e.now < p.arrivingUntil && p.pulledAt > 0 && p.lastAck <= p.pulledAt && !p.linkClosed()
+		isAsked := p.pulledAt > 0 && p.lastAck <= p.pulledAt && !p.linkClosed()
+		return isAsked && e.now < p.arrivingUntil && p.applied > e.decidedUpTo
 	})
 }

@@ -92,7 +92,8 @@ func hasValidApplied(_ *Engine, m *Message) bool { return m.Applied <= MaxInstan
 
 // isValidStatus reports whether the times can be true. Echo is a time that we have sent, so it is not later than now.
 func isValidStatus(e *Engine, m *Message) bool {
-	return min(m.Sent, m.Echo, m.Held, m.RoundTrip) >= 0 && m.Echo <= e.now && hasValidApplied(e, m)
+	hasValidTimes := min(m.Sent, m.Echo, m.Held, m.RoundTrip) >= 0 && m.Echo <= e.now
+	return hasValidTimes && len(m.Kept) <= MaxKept && hasValidApplied(e, m)
 }
 
 // hasValidVotes reports whether the votes in a Promise are for instances in its Range, at ballots up to its own.

@@ -138,3 +138,14 @@ func (e *Engine) SkipWindow() {
 	e.require(next - 1)
 	e.broadcastSkip(e.skipTo(next))
 }
+
+// isMajority reports whether we and the other voters that meet a condition are a majority.
+func (e *Engine) isMajority(voters *voterSet, meets func(*peer) bool) bool {
+	n := 0
+	for _, v := range voters.ids {
+		if p := e.peer(v); p == nil || meets(p) {
+			n++
+		}
+	}
+	return n >= voters.quorum()
+}

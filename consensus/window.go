@@ -106,8 +106,14 @@ func (e *Engine) admit(inst *instance, batch *Batch) bool {
 // batch that a quorum ignores must wait for a timeout, and so must all after it. We use half of our part: a voter that is a moment
 // behind still holds the batches that we have just applied.
 func (e *Engine) hasShareFor(size int) bool {
-	own, others := e.window.bytesOf[e.id], len(e.Voters())-1
-	return own == 0 || e.cfg.WindowBytes == 0 || 2*(own+size)*others <= e.cfg.WindowBytes
+	own := e.window.bytesOf[e.id]
+	return own == 0 || e.fitsShare(own+size)
+}
+
+// fitsShare reports whether one voter may have so many bytes undecided.
+func (e *Engine) fitsShare(bytes int) bool {
+	others := len(e.Voters()) - 1
+	return e.cfg.WindowBytes == 0 || 2*bytes*others <= e.cfg.WindowBytes
 }
 
 // clip returns the part of r that is in the window.

@@ -158,6 +158,7 @@ func (c *Core) begin(start consensus.Snapshot) (err error) {
 	if tuning.Rand == nil {
 		tuning.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
+	tuning.KnowsNames = func(id string) bool { return c.level.supported[id] >= linksOfRelease15 }
 	c.engine, err = consensus.New(tuning, start)
 	c.members.Begin(c.engine)
 	return err

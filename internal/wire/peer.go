@@ -49,6 +49,9 @@ const (
 	// MaxPeerBatches is how many batches of a log a message may hold.
 	MaxPeerBatches = 1024
 
+	// MaxPeerKept is how many kept batches a message may name.
+	MaxPeerKept = 8
+
 	// MaxPeerMutations is how many mutations a batch or a note may hold.
 	MaxPeerMutations = 4096
 
@@ -172,6 +175,7 @@ var (
 		6:  {name: "batch", times: 1, bytes: MaxPeerFrame, parts: peerBatchParts},
 		9:  {name: "votes", times: MaxPeerVotes, bytes: MaxPeerFrame, parts: peerVoteParts},
 		10: {name: "batches", times: MaxPeerBatches, bytes: MaxPeerFrame, parts: peerBatchParts},
+		17: {name: "kept", times: 1, bytes: 8 * MaxPeerKept},
 	}
 	peerVoteParts  = []part{3: {name: "batch", times: 1, bytes: MaxPeerFrame, parts: peerBatchParts}}
 	peerBatchParts = []part{3: {name: "mutations", times: MaxPeerMutations, bytes: MaxPeerFrame}}

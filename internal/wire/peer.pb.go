@@ -50,6 +50,7 @@ const (
 	PeerMessage_LOG           PeerMessage_Kind = 10
 	PeerMessage_TAKE_SNAPSHOT PeerMessage_Kind = 11
 	PeerMessage_STATUS        PeerMessage_Kind = 12
+	PeerMessage_BY_NAME       PeerMessage_Kind = 13 // the kind is in named_kind, and batch has no mutations
 )
 
 // Enum value maps for PeerMessage_Kind.
@@ -68,6 +69,7 @@ var (
 		10: "LOG",
 		11: "TAKE_SNAPSHOT",
 		12: "STATUS",
+		13: "BY_NAME",
 	}
 	PeerMessage_Kind_value = map[string]int32{
 		"NONE":          0,
@@ -83,6 +85,7 @@ var (
 		"LOG":           10,
 		"TAKE_SNAPSHOT": 11,
 		"STATUS":        12,
+		"BY_NAME":       13,
 	}
 )
 
@@ -225,11 +228,15 @@ type PeerMessage struct {
 	Batches  []*PeerBatch `protobuf:"bytes,10,rep,name=batches,proto3" json:"batches,omitempty"` // the no-op too, as an empty one
 	Applied  uint64       `protobuf:"varint,11,opt,name=applied,proto3" json:"applied,omitempty"`
 	// Nanoseconds, of the sender's clock, of the receiver's, and between two.
-	Sent          uint64 `protobuf:"varint,12,opt,name=sent,proto3" json:"sent,omitempty"`
-	Echo          uint64 `protobuf:"varint,13,opt,name=echo,proto3" json:"echo,omitempty"`
-	Held          uint64 `protobuf:"varint,14,opt,name=held,proto3" json:"held,omitempty"`
-	Answer        bool   `protobuf:"varint,15,opt,name=answer,proto3" json:"answer,omitempty"`
-	RoundTrip     uint64 `protobuf:"varint,16,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"` // nanoseconds, of the sender's nearest majority
+	Sent      uint64 `protobuf:"varint,12,opt,name=sent,proto3" json:"sent,omitempty"`
+	Echo      uint64 `protobuf:"varint,13,opt,name=echo,proto3" json:"echo,omitempty"`
+	Held      uint64 `protobuf:"varint,14,opt,name=held,proto3" json:"held,omitempty"`
+	Answer    bool   `protobuf:"varint,15,opt,name=answer,proto3" json:"answer,omitempty"`
+	RoundTrip uint64 `protobuf:"varint,16,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"` // nanoseconds, of the sender's nearest majority
+	// The seq of each batch of the receiver that the sender keeps: eight bytes,
+	// the most significant first.
+	Kept          []byte           `protobuf:"bytes,17,opt,name=kept,proto3" json:"kept,omitempty"`
+	NamedKind     PeerMessage_Kind `protobuf:"varint,18,opt,name=named_kind,json=namedKind,proto3,enum=doozer.peer.PeerMessage_Kind" json:"named_kind,omitempty"` // of a BY_NAME: SUGGEST, ACCEPT or DECIDED
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,6 +383,20 @@ func (x *PeerMessage) GetRoundTrip() uint64 {
 	return 0
 }
 
+func (x *PeerMessage) GetKept() []byte {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *PeerMessage) GetNamedKind() PeerMessage_Kind {
+	if x != nil {
+		return x.NamedKind
+	}
+	return PeerMessage_NONE
+}
+
 // PeerBatch is what one instance decides.
 type PeerBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -511,7 +532,7 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x03(\v2\x18.doozer.peer.PeerMessageR\bmessages\x12+\n" +
 	"\x05notes\x18\x06 \x03(\v2\x15.doozer.peer.PeerNoteR\x05notes\x12\x1d\n" +
 	"\n" +
-	"level_from\x18\a \x01(\x04R\tlevelFrom\"\x8b\x05\n" +
+	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xea\x05\n" +
 	"\vPeerMessage\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\x04kind\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x04R\x05owner\x12\x0e\n" +
@@ -530,7 +551,10 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\x04held\x18\x0e \x01(\x04R\x04held\x12\x16\n" +
 	"\x06answer\x18\x0f \x01(\bR\x06answer\x12\x1d\n" +
 	"\n" +
-	"round_trip\x18\x10 \x01(\x04R\troundTrip\"\xa6\x01\n" +
+	"round_trip\x18\x10 \x01(\x04R\troundTrip\x12\x12\n" +
+	"\x04kept\x18\x11 \x01(\fR\x04kept\x12<\n" +
+	"\n" +
+	"named_kind\x18\x12 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\tnamedKind\"\xb3\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aSUGGEST\x10\x01\x12\b\n" +
@@ -548,7 +572,8 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\x12\x11\n" +
 	"\rTAKE_SNAPSHOT\x10\v\x12\n" +
 	"\n" +
-	"\x06STATUS\x10\f\"W\n" +
+	"\x06STATUS\x10\f\x12\v\n" +
+	"\aBY_NAME\x10\r\"W\n" +
 	"\tPeerBatch\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1c\n" +
@@ -587,12 +612,13 @@ var file_internal_wire_peer_proto_depIdxs = []int32{
 	3, // 3: doozer.peer.PeerMessage.batch:type_name -> doozer.peer.PeerBatch
 	4, // 4: doozer.peer.PeerMessage.votes:type_name -> doozer.peer.PeerVote
 	3, // 5: doozer.peer.PeerMessage.batches:type_name -> doozer.peer.PeerBatch
-	3, // 6: doozer.peer.PeerVote.batch:type_name -> doozer.peer.PeerBatch
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	0, // 6: doozer.peer.PeerMessage.named_kind:type_name -> doozer.peer.PeerMessage.Kind
+	3, // 7: doozer.peer.PeerVote.batch:type_name -> doozer.peer.PeerBatch
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_peer_proto_init() }

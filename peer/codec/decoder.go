@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
@@ -83,7 +84,7 @@ func (d *Decoder) Decode(body []byte, link Link) error {
 
 // take decodes one message. ids are those of its frame.
 func (r *Received) take(w *wire.PeerMessage, ids []string) {
-	if kindOf(w.Kind) == 0 {
+	if kindOf(w) == 0 {
 		r.Unknown++
 		return
 	}
@@ -112,13 +113,14 @@ func (d *messageDecoder) id(place uint64) string {
 
 func (d *messageDecoder) message(w *wire.PeerMessage) consensus.Message {
 	return consensus.Message{
-		Kind:    kindOf(w.GetKind()),
+		Kind:    kindOf(w),
 		From:    d.ids[fromID],
 		To:      d.ids[toID],
 		Owner:   d.id(w.GetOwner()),
 		Range:   spanned(w.GetLo(), w.GetSpan()),
 		Ballot:  w.GetBallot(),
 		Batch:   d.batch(w.Batch),
+		ByName:  w.GetKind() == wire.PeerMessage_BY_NAME,
 		Skip:    spanned(w.GetSkipLo(), w.GetSkipSpan()),
 		Votes:   d.votes(w.Votes),
 		Batches: d.batches(w.Batches),
@@ -129,7 +131,17 @@ func (d *messageDecoder) message(w *wire.PeerMessage) consensus.Message {
 		Answer:  w.GetAnswer(),
 
 		RoundTrip: time.Duration(w.GetRoundTrip()),
+		Kept:      seqs(w.GetKept()),
 	}
+}
+
+// seqs decodes the numbers of batches.
+func seqs(b []byte) (numbers []uint64) {
+	const size = 8
+	for ; len(b) >= size; b = b[size:] {
+		numbers = append(numbers, binary.BigEndian.Uint64(b))
+	}
+	return numbers
 }
 
 // spanned is the inverse of span. 0 as lo means the empty range.

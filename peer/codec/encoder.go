@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -126,6 +127,10 @@ func (e *Encoder) idIndex(id string) uint64 {
 func (e *Encoder) message(m *consensus.Message) *wire.PeerMessage {
 	w := e.messages.next()
 	w.Kind = wireKinds[m.Kind]
+	if m.ByName { // a kind of its own, because a reader that skipped a flag would take the batch for a barrier
+		w.NamedKind = w.Kind
+		w.Kind = wire.PeerMessage_BY_NAME
+	}
 	w.Owner = e.idIndex(m.Owner)
 	w.Lo, w.Span = span(m.Range)
 	w.Ballot = m.Ballot
@@ -147,6 +152,9 @@ func (e *Encoder) message(m *consensus.Message) *wire.PeerMessage {
 	w.Held = uint64(m.Held)
 	w.RoundTrip = uint64(m.RoundTrip)
 	w.Answer = m.Answer
+	for _, seq := range m.Kept {
+		w.Kept = binary.BigEndian.AppendUint64(w.Kept, seq)
+	}
 	return w
 }
 
@@ -186,7 +194,7 @@ type cost struct {
 // mutations. They assume that every id is named for the first time.
 const (
 	frameBytes    = wire.PeerOverhead + 3*idBytesMax
-	messageBytes  = 16*fieldBytes + idBytesMax
+	messageBytes  = 18*fieldBytes + idBytesMax
 	batchBytes    = 6*fieldBytes + idBytesMax
 	mutationBytes = 6
 	fieldBytes    = 12 // a tag and a number of 64 bits
@@ -205,7 +213,7 @@ func (c cost) fits() bool {
 }
 
 func costOf(m *consensus.Message) cost {
-	c := cost{messages: 1, parts: 1, bytes: messageBytes}
+	c := cost{messages: 1, parts: 1, bytes: messageBytes + len(m.Kept)*fieldBytes}
 	c.tooLong = len(m.Owner) > wire.MaxPeerID ||
 		len(m.Votes) > wire.MaxPeerVotes || len(m.Batches) > wire.MaxPeerBatches
 	c.addBatch(&m.Batch)

@@ -73,9 +73,13 @@ var wireKinds = [...]wire.PeerMessage_Kind{
 	consensus.Status:       wire.PeerMessage_STATUS,
 }
 
-// kindOf returns the kind for a number in a frame, or 0.
-func kindOf(w wire.PeerMessage_Kind) consensus.Kind {
-	return consensus.Kind(indexOf(wireKinds[:], w))
+// kindOf returns the kind of a message in a frame, or 0.
+func kindOf(w *wire.PeerMessage) consensus.Kind {
+	kind := w.GetKind()
+	if kind == wire.PeerMessage_BY_NAME {
+		kind = w.GetNamedKind()
+	}
+	return consensus.Kind(indexOf(wireKinds[:], kind))
 }
 
 // check returns an error that wraps ErrImpossible if m is malformed. Only the engine can tell whether m follows
@@ -93,6 +97,8 @@ func check(m *consensus.Message) error {
 		{m.Batch.WellFormed(), "batch"},
 		{votesOK(m.Votes), "votes"},
 		{batchesOK(m.Batches), "batches"},
+		{len(m.Kept) <= wire.MaxPeerKept, "kept batches"},
+		{!m.ByName || isName(&m.Batch), "name"},
 	} {
 		if !rule.ok {
 			return fmt.Errorf("%w: its %s", ErrImpossible, rule.name)
@@ -100,6 +106,8 @@ func check(m *consensus.Message) error {
 	}
 	return nil
 }
+
+func isName(b *consensus.Batch) bool { return !b.Noop() && len(b.Mutations) == 0 }
 
 func rangeOK(r consensus.Range) bool {
 	return r == consensus.Range{} || 0 < r.Lo && r.Lo < r.Hi && r.Hi <= consensus.MaxInstance

@@ -92,14 +92,33 @@ func TestAllMessageKindsAreEncoded(t *testing.T) {
 	for k := range messages {
 		kind := consensus.Kind(k + 1)
 		assert.Equal(t, kind, messages[k].Kind)
-		assert.Equal(t, kind, kindOf(wireKinds[kind]))
+		assert.Equal(t, kind, kindOf(&wire.PeerMessage{Kind: wireKinds[kind]}))
 		assert.Equal(t, strings.ReplaceAll(wireKinds[kind].String(), "_", ""), strings.ToUpper(kind.String()))
 	}
 	assert.Equal(t, "?", consensus.Kind(len(messages)+1).String())
-	assert.Equal(t, len(messages)+1, len(wire.PeerMessage_Kind_name))
+	assert.Equal(t, len(messages)+2, len(wire.PeerMessage_Kind_name)) // NONE and BY_NAME
 	r, err := Decode(encode(t, testLink, messages...), testLink)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, Received{Messages: messages}, r)
+}
+
+// A reader of an earlier release must drop a message by name, and not take its batch for a barrier.
+func TestMessageByNameHasAKindOfItsOwn(t *testing.T) {
+	all := oneOfEach()
+	suggest, status := all[consensus.Suggest-1], all[consensus.Status-1]
+	suggest.ByName = true
+	_, _, err := mustEncoder(t, testLink).Append(nil, []consensus.Message{suggest})
+	assert.T(t, errors.Is(err, ErrImpossible), err)
+	suggest.Batch.Mutations = nil
+	status.Kept = make([]uint64, consensus.MaxKept)
+	status.Kept[1] = math.MaxUint64
+	body := encode(t, testLink, suggest, status)
+	r, err := Decode(body, testLink)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []consensus.Message{suggest, status}, r.Messages)
+	frame, err := wire.DecodePeerFrame(body)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, wire.PeerMessage_BY_NAME, frame.Messages[0].Kind)
 }
 
 // This test fails for every change of the encoding. Run it with -rewrite to accept a change, but first make

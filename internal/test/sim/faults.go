@@ -254,6 +254,7 @@ func without(ids []string, id string) []string {
 
 // endFaults ends all random faults.
 func (w *world) endFaults() {
+	w.endSlowLinks()
 	if w.plan.drill != "" {
 		return
 	}

@@ -89,7 +89,7 @@ func (n *node) post(f *frame, alone bool) {
 	}
 	n.w.digest.addFrame(n.w.now, f)
 	f.own, f.theirs = f.route.own, f.route.theirs
-	n.w.network.carry(n.id, f.to.id, n.slow+f.to.slow, f.arrive)
+	n.passSlowLinks(f, func() { n.w.network.carry(n.id, f.to.id, n.slow+f.to.slow, f.arrive) })
 	if !n.w.network.clean && chance(n.w.frames.rand, n.w.plan.damaged) {
 		n.w.damageCopy(f)
 	}

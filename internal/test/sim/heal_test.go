@@ -22,7 +22,7 @@ func steadyWorld(voters int) *world {
 	w := emptyWorld(rand.New(rand.NewPCG(1, 1)), nil)
 	w.nodesRand, w.linksRand = w.rand, w.rand
 	w.plan = plan{
-		voters: voters, slots: voters, window: consensus.DefaultWindow, retain: 4096, inFlight: 8, fillDelay: consensus.DefaultFillDelay,
+		voters: voters, slots: voters, window: consensus.DefaultWindow, retain: consensus.DefaultRetain, inFlight: 8, fillDelay: consensus.DefaultFillDelay,
 		history: 100, pulse: time.Hour, timeout: peer.DefaultTimeout, writeTimeout: peer.DefaultWriteTimeout,
 	}
 	w.network.clean, w.network.fixed = true, time.Millisecond/2

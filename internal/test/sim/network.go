@@ -26,6 +26,7 @@ type linkState struct {
 	cut                bool
 	cutAt              time.Duration // the last time
 	kept               []func()      // deliver what was sent since the link was cut
+	stream             stream        // if one end is behind a slow link
 }
 
 func (n *network) link(from, to string) *linkState {

@@ -66,6 +66,7 @@ type node struct {
 
 	// Faults.
 	slow          time.Duration // added to the delay of each message, in both directions
+	slowLink      *slowLink     // or nil
 	localTime     time.Duration // its own clock, which never goes back
 	localTimeRead time.Duration // the simulated time when it last read its clock
 	clockRate     float64
@@ -149,6 +150,7 @@ func (w *world) start(id, addr string, attach []string, secret int, f *codec.Fou
 	}
 	w.nodes = append(w.nodes, n)
 	w.byID[id], w.at[addr] = n, n
+	w.maySlowDown(n)
 	n.onTimer = n.tick
 	n.wake(between(w.rand, 0, tickEvery))
 	n.links = &links{n: n, routes: map[string]*route{}}

@@ -54,6 +54,8 @@ type plan struct {
 	tail        float64 // share of the messages that take far longer than the others
 	damaged     float64 // share of the frames of which another copy arrives damaged, or at the wrong node
 	closesLinks bool    // when a process ends, its host closes its links
+	slowHosts   float64 // share of the processes that are behind a slow link
+	slowLink    slowLink
 
 	// What happens, and how often.
 	faults            int
@@ -189,6 +191,7 @@ func (p *plan) kind() string { return strings.TrimSpace(p.latency + " " + p.dril
 
 // label returns the kind, and "mixed" if the level may rise in a cluster with several releases, "locks" if clients take a
 // lock, "keys" if they write keys of etcd,
+// "slow-links" if some hosts are behind them,
 // "founding" if the first members know nothing but a host list, "grown" if the cluster began with one host, and "level-1" if
 // it began at that level.
 func (p *plan) label() string {
@@ -201,6 +204,9 @@ func (p *plan) label() string {
 	}
 	if p.etcdKeys {
 		label += " keys"
+	}
+	if p.slowHosts > 0 {
+		label += " slow-links"
 	}
 	if p.assembles {
 		label += " founding"

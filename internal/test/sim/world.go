@@ -172,6 +172,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 		w.plan.planPartial(source(partialTopic))
 		w.plan.planWrongValue(source(wrongValueTopic))
 	}
+	w.plan.planSlowLinks(source(slowLinksTopic))
 	w.haveDisks()
 	w.trace("plan %+v", w.plan)
 	return w

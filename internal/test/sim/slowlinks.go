@@ -1,0 +1,159 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/ha/doozerd/consensus"
+	peerlink "github.com/ha/doozerd/peer/link"
+)
+
+// A host may be behind a slow link, which all its connections share. They behave as TCP does: each keeps the order of
+// its frames, repeats lost packets, and keeps the queue before the link full while it has something to send.
+
+const (
+	slowLinksTopic = 118 // of the random source
+	slowLinksShare = 6   // one in slowLinksShare of the seeds with random faults has slow links
+
+	packetBytes    = 8 << 10 // what a connection sends at once
+	frameOverhead  = 100     // bytes of a frame without its mutations
+	retransmission = 200 * time.Millisecond
+	megabit        = 1e6 / 8 // in bytes
+)
+
+// A slowLink connects a host to all others. Each direction has the rate.
+type slowLink struct {
+	rate  float64       // bytes per second; 0 means no limit
+	queue time.Duration // how long a packet waits in a full queue
+	delay time.Duration // in each direction
+	loss  float64       // share of the packets
+
+	upFreeAt, downFreeAt time.Duration // when each direction has sent all packets in its queue
+}
+
+// A stream is a connection over a slow link.
+type stream struct {
+	frames      []*queuedFrame
+	lastArrival time.Duration
+}
+
+type queuedFrame struct {
+	rest     int    // bytes
+	arriving func() // a part of the frame has passed the link
+	passed   func() // all of it has
+}
+
+// planSlowLinks puts some hosts behind slow links for as long as there are faults, and lets clients write large values.
+func (p *plan) planSlowLinks(r *rand.Rand) {
+	if r.IntN(slowLinksShare) > 0 || p.drill != "" || p.windowBytes > 0 {
+		return
+	}
+	p.large, p.retainBytes = 40<<10, pick(r, 400<<10, 0)
+	p.slowHosts = pick(r, 0.3, 0.3, 1)
+	p.slowLink = slowLink{
+		rate:  pick(r, 5.0, 20) * megabit,
+		queue: pick(r, 0, 20*time.Millisecond, 300*time.Millisecond),
+		loss:  pick(r, 0, 0.01),
+	}
+}
+
+// maySlowDown puts a new process behind a slow link if the plan says so.
+func (w *world) maySlowDown(n *node) {
+	if !w.network.clean && chance(w.linksRand, w.plan.slowHosts) {
+		n.slowLink = new(w.plan.slowLink)
+	}
+}
+
+// endSlowLinks makes all links fast.
+func (w *world) endSlowLinks() {
+	if w.plan.slowHosts == 0 {
+		return
+	}
+	w.lastFault = w.now
+	for _, n := range w.nodes {
+		if n.slowLink != nil {
+			*n.slowLink = slowLink{}
+		}
+	}
+}
+
+// passSlowLinks calls passed when f has passed the slow links of its sender and its receiver.
+func (n *node) passSlowLinks(f *frame, passed func()) {
+	if n.slowLink == nil && f.to.slowLink == nil {
+		passed()
+		return
+	}
+	s := &n.w.network.link(n.id, f.to.id).stream
+	s.frames = append(s.frames, &queuedFrame{rest: f.size(), arriving: f.arriving, passed: passed})
+	if len(s.frames) == 1 {
+		n.sendPacket(s, f.to)
+	}
+}
+
+// sendPacket sends the next packet of s, and plans the one after it for when the queues have room.
+func (n *node) sendPacket(s *stream, to *node) {
+	w, f := n.w, s.frames[0]
+	size := min(f.rest, packetBytes/2+w.linksRand.IntN(packetBytes)) // connections do not get equal shares
+	f.rest -= size
+	sentAt, nextAt, delay := w.now, w.now, time.Duration(0)
+	pass := func(l *slowLink, freeAt *time.Duration) {
+		if l.rate > 0 {
+			*freeAt = max(*freeAt, w.now) + time.Duration(float64(size)/l.rate*float64(time.Second))
+			sentAt = max(sentAt, *freeAt)
+			nextAt = max(nextAt, *freeAt-l.queue)
+		}
+		delay += l.delay
+		if chance(w.linksRand, l.loss) {
+			delay += retransmission
+		}
+	}
+	if l := n.slowLink; l != nil {
+		pass(l, &l.upFreeAt)
+	}
+	if l := to.slowLink; l != nil {
+		pass(l, &l.downFreeAt)
+	}
+	s.lastArrival = max(s.lastArrival, sentAt+delay)
+	if f.rest > 0 {
+		w.after(s.lastArrival-w.now, f.arriving)
+	} else {
+		w.after(s.lastArrival-w.now, f.passed)
+	}
+	w.after(nextAt-w.now, func() {
+		if f.rest == 0 {
+			s.frames = s.frames[1:]
+		}
+		if len(s.frames) > 0 {
+			n.sendPacket(s, to)
+		}
+	})
+}
+
+// size returns about how many bytes f has.
+func (f *frame) size() int {
+	if f.note != nil {
+		return len(f.body)
+	}
+	size := frameOverhead + bytesOf(f.message.Batch)
+	for _, v := range f.message.Votes {
+		size += bytesOf(v.Batch)
+	}
+	for _, b := range f.message.Batches {
+		size += bytesOf(b)
+	}
+	return size
+}
+
+func bytesOf(b consensus.Batch) (n int) {
+	for _, m := range b.Mutations {
+		n += len(m)
+	}
+	return n
+}
+
+// arriving tells the receiver that a part of f has arrived, as package link does.
+func (f *frame) arriving() {
+	if !f.to.dead && !f.route.n.w.network.disconnected(f.route.n.id, f.to.id) {
+		f.to.links.events.(interface{ Arriving(peerlink.Remote) }).Arriving(f.from())
+	}
+}
