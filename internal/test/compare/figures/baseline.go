@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-var baseline = flag.String("baseline", "", "directory with doozerd and doozer of another commit, for the parts baseline and commands")
+var baseline = flag.String("baseline", "", "directory with doozerd and doozer of another commit, for the parts that compare with one")
 
 func baselinePrograms() (e2e.Binaries, error) {
 	dir, err := filepath.Abs(*baseline)

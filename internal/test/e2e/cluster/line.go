@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"math"
+	"math/rand/v2"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -9,7 +11,18 @@ import (
 )
 
 // A Line connects a host to all others. It has a rate in each direction, and drops what its buffer cannot take.
-type Line struct{ in, out *direction }
+type Line struct {
+	in, out      *direction
+	isAmongHosts bool // the packets of this machine do not pass it
+}
+
+// A SlowLink describes a line.
+type SlowLink struct {
+	Rate      float64 // bits per second; 0 means no limit
+	RoundTrip time.Duration
+	Queue     time.Duration // the longest wait of a packet before it is sent; 0 means 100 ms
+	Loss      float64       // share of the packets
+}
 
 const (
 	lineBuffer  = 100 * time.Millisecond // the longest wait of a packet before it is sent
@@ -24,6 +37,24 @@ func (c *Cluster) SetLine(n int, rate float64, roundTrip time.Duration) *Line {
 	defer w.mu.Unlock()
 	w.lines[byte(n)] = l
 	return l
+}
+
+// SetSlowLink puts host n behind a line to the other hosts. The clients of this machine are beside each host. The zero
+// SlowLink removes the line. The cluster needs [Options.Lines].
+func (c *Cluster) SetSlowLink(n int, link SlowLink) {
+	w := c.emulator
+	newDirection := func() *direction {
+		d := w.newDirection(cmp.Or(link.Rate, math.Inf(1)), link.RoundTrip/2)
+		d.queue, d.loss = cmp.Or(link.Queue, lineBuffer), link.Loss
+		return d
+	}
+	var l *Line
+	if link != (SlowLink{}) {
+		l = &Line{in: newDirection(), out: newDirection(), isAmongHosts: true}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lines[byte(n)] = l
 }
 
 // SetDistance delays the packets between any two hosts, but not those of this machine: its clients are beside each host.
@@ -59,6 +90,8 @@ func (l *Line) Sent() int64 { return l.out.bytes.Load() }
 type direction struct {
 	rate    float64
 	delay   time.Duration
+	queue   time.Duration
+	loss    float64
 	packets chan delayedPacket
 	bytes   atomic.Int64
 
@@ -73,7 +106,7 @@ type delayedPacket struct {
 }
 
 func (w *emulator) newDirection(rate float64, delay time.Duration) *direction {
-	d := &direction{rate: rate, delay: delay, packets: make(chan delayedPacket, linePackets)}
+	d := &direction{rate: rate, delay: delay, queue: lineBuffer, packets: make(chan delayedPacket, linePackets)}
 	w.work.Go(func() {
 		for {
 			select {
@@ -94,7 +127,7 @@ func (d *direction) send(data []byte, to *os.File) {
 	defer d.mu.Unlock()
 	now := time.Now()
 	wait := max(d.freeAt.Sub(now), 0)
-	if wait > lineBuffer || len(d.packets) == linePackets {
+	if wait > d.queue || len(d.packets) == linePackets || rand.Float64() < d.loss {
 		return
 	}
 	d.freeAt = now.Add(wait + time.Duration(float64(8*len(data))/d.rate*float64(time.Second)))

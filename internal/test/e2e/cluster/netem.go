@@ -149,14 +149,16 @@ func (w *emulator) forward(from [4]byte, end *os.File) {
 		rough, fromLine, toLine := w.impaired[from], w.lines[from[3]], w.lines[packet[destination+3]]
 		between, lag := w.between, w.lags[packet[destination+3]]
 		w.mu.Unlock()
+		isAmongHosts := from[3] != thisMachine && packet[destination+3] != thisMachine
+		passes := func(l *Line) bool { return l != nil && (isAmongHosts || !l.isAmongHosts) }
 		switch {
 		case lag != nil && from[3] != thisMachine:
 			lag.send(packet, to)
-		case between != nil && from[3] != thisMachine && packet[destination+3] != thisMachine:
+		case between != nil && isAmongHosts:
 			between.send(packet, to)
-		case fromLine != nil:
+		case passes(fromLine):
 			fromLine.out.send(packet, to)
-		case toLine != nil:
+		case passes(toLine):
 			toLine.in.send(packet, to)
 		case !rough:
 			_, _ = to.Write(packet)

@@ -42,6 +42,12 @@ func (f Figure) EachAtMost(goal float64, unit string, results []float64) Figure 
 	return f
 }
 
+// MedianAtMost gives f a goal that the median of the results must meet.
+func (f Figure) MedianAtMost(goal float64, unit string, results []float64) Figure {
+	f.Goal, f.Met = "≤ "+withUnit(goal, unit), Median(results) <= goal
+	return f
+}
+
 // Spread returns the median of some results, and their range.
 func Spread(results []float64, unit string) string {
 	return fmt.Sprintf("%s (%s to %s)", withUnit(Median(results), unit), twoDigits(slices.Min(results)), twoDigits(slices.Max(results)))
