@@ -111,7 +111,7 @@ func (c *Core) Tick(now time.Duration) {
 	if c.isFenced() {
 		return
 	}
-	if !heldWrites && c.waitsForMajority() {
+	if !heldWrites && c.waitsForMajority() && !c.engine.Uploading() { // a large write on a slow link must get its turn
 		c.withdrawWrites()
 	}
 	c.reproposeReads()

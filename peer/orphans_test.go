@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,4 +79,24 @@ func TestHeldWriteOfAClientThatHasLeftIsNeverProposed(t *testing.T) {
 	r.run(time.Second)
 	assert.Equal(t, map[string]error{"/orphan": ErrNoMajority, "/patient": nil}, results)
 	assert.Equal(t, []string{"", "1"}, []string{r.file("B", "/orphan"), r.file("B", "/patient")})
+}
+
+// The heartbeats of a node wait behind its large write, so it misses its quorum. But it still hears the other voters.
+func TestLargeWriteOnASlowLinkIsNotWithdrawn(t *testing.T) {
+	r := newRig(t)
+	r.timeout = time.Minute
+	r.tune = func(c *Config) { c.Attach, c.Engine.Window = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, 1024 }
+	r.settle(3, 3)
+	a, sentAt := r.cores["A"], r.now+3*time.Second
+	block := func() { r.delays = map[string]time.Duration{"A B": sentAt - r.now, "A C": sentAt - r.now} }
+	block()
+	result := errPending
+	large := setting("/large", strings.Repeat("x", 64<<10)).Append(nil)
+	a.propose(proposal{mutation: large, held: weight{count: 1}, done: func(_ store.Event, err error) { result = err }})
+	r.run(sentAt-r.now-rigTurn, block)
+	assert.T(t, a.waitsForMajority())
+	r.delays = nil
+	r.until("an answer", time.Second, func() bool { return result != errPending })
+	assert.Equal(t, nil, result)
+	assert.Equal(t, uint64(1), a.Counters().Lost)
 }

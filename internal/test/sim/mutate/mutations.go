@@ -66,6 +66,7 @@ var mutations = []mutation{
 	drill("slow-links", "a voter fetches no snapshot during its upload", in("peer/membership", "Controller.findCurrentMembers", never("c.engine.Uploading()"))),
 	drill("slow-links", "the time of an upload does not count as waiting", in("consensus", "Engine.checkOwners", skip("w.since = e.now"))),
 	drill("slow-links", "an earlier release has time to send a late batch again", in("consensus", "Engine.revocationDue", never("e.awaitsCopy(w.peer)"))),
+	drill("slow-links", "a voter does not withdraw the write that it uploads", in("peer", "Core.Tick", always("!c.engine.Uploading()"))),
 	one("promises above a snapshot stay", in("consensus", "Engine.restart", never("kept.number == i"))),
 	one("a batch that a snapshot jumped over is not proposed again", in("consensus", "Engine.failCovered", replace("e.fail(s, ErrUnknown)", "e.proposer.toRepropose = append(e.proposer.toRepropose, s)"))),
 	drill("majority-lost", "an escape adopts what the survivor accepted", in("consensus", "acceptor.adopted", replace("a.batch", "Batch{}"))),
