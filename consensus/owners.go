@@ -118,8 +118,10 @@ func (e *Engine) untilRevocation() time.Duration {
 		if w.peer == nil || w.revocation != nil || !blocks {
 			continue
 		}
-		if due := max(w.since+e.stallTime(), w.retryAt); due > e.now {
-			until = min(until, due-e.now)
+		for _, wait := range []time.Duration{e.stallTime(), e.timeout()} {
+			if due := max(w.since+wait, w.retryAt); due > e.now {
+				until = min(until, due-e.now)
+			}
 		}
 	}
 	return until

@@ -41,14 +41,14 @@ var slowClusters = []slowCluster{
 	{"far, idle", 5, 1, far, 0, 0, 50 * msec, 0},
 	{"far, writes", 5, 1, far, 10, 0, 50 * msec, 400 * msec},
 	{"far, writes, loss", 5, 1, lossy, 10, 0, 150 * msec, 2 * time.Second},
-	{"two far, write", 5, 2, far, 10, 0, 150 * msec, time.Second},
+	{"two far, write", 5, 2, far, 10, 0, 250 * msec, time.Second}, // one timeout and one round trip
 	{"very far, writes", 3, 1, slowLink{delay: 400 * msec}, 10, 0, 150 * msec, 4 * time.Second},
 	{"thin, idle", 5, 1, thin, 0, megabyte, 150 * msec, 150 * msec},
 	{"full queue, idle", 5, 1, bloated, 0, megabyte, 150 * msec, 150 * msec},
 	{"thin, writes, 3 hosts", 3, 1, thin, megabyte, 0, 150 * msec, 2400 * msec},
 	{"thin, writes", 5, 1, thin, megabyte, 0, 150 * msec, 4800 * msec},
 	{"full queue, writes", 5, 1, bloated, megabyte, 0, 150 * msec, 4800 * msec},
-	{"two thin, write", 5, 2, thin, megabyte, 0, 150 * msec, 4800 * msec},
+	{"two thin, write", 5, 2, thin, megabyte, 0, 150 * msec, 9600 * msec}, // each must also get the other batch
 	{"all thin, 3 hosts", 3, 3, thin, 0, megabyte, 0, 2400 * msec},
 	{"all thin", 5, 5, thin, 0, megabyte, 0, 4800 * msec},
 }
