@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/etcdsource"
+	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
@@ -64,14 +65,30 @@ TARGET, which must be new or empty. import copies them back.
 With -json, all files go into one local file TARGET, which is replaced. Without TARGET, or
 with -, they go to standard output, also as JSON.
 
+-format writes only names and values, for other programs, to TARGET or to standard output:
+
+  json     one nested object of strings
+  dotenv   lines NAME=VALUE, which sh and import read alike. No value runs as a command
+
+import reads both back. If the format cannot hold a name or a value, the error names the file.
+
 /ctl, which belongs to the servers, is left out, and so are the files of sessions: a copied lock
 would have no owner who frees it.`,
 		example: `$ doozer export / copy
-$ doozer export -json / copy.json`,
-		options: []string{"r", "json", "stale"},
+$ doozer export -json / copy.json
+$ doozer export -format dotenv /env/web
+DB_HOST=db1
+GREETING='good morning'`,
+		options: []string{"r", "json", "format", "stale"},
 		barrier: warnWithoutBarrier,
 		run: func(ctx context.Context, c *call) error {
-			if target := c.fileArgument(1); !c.json && c.Terminal.Stderr && strings.HasSuffix(target, ".json") && !isThere(target) {
+			switch {
+			case c.format != "" && c.json:
+				return errors.New("give -json for a copy with revs, or -format json for only names and values")
+			case c.format != "" && !foreign.CanWrite(c.format):
+				return fmt.Errorf("export cannot write %s: give -format json or -format dotenv", c.format)
+			}
+			if target := c.fileArgument(1); !c.json && c.format == "" && c.Terminal.Stderr && strings.HasSuffix(target, ".json") && !isThere(target) {
 				err := fmt.Errorf("%s would become a directory, with a slash at its end as its name", target)
 				return console.Advise(err, "For one file: "+shell.Line([]string{c.Name, "export", "-json", c.args[0], target}))
 			}
@@ -114,8 +131,11 @@ nothing is written, or with -partial only the others. On a terminal, it asks. No
 either if the quota has no room for all files, or the user may not write one of them.
 
 Files that already have the right content are not written again, so after a failure just repeat
-the command. Files that are only in the store stay. /ctl, which belongs to the servers, is left
-out. Up to 256 files, of 1 MiB together, appear in one atomic step.
+the command. /ctl, which belongs to the servers, is left out. Up to 256 changes, of 1 MiB
+together, happen in one atomic step. undo takes an import back.
+
+Files that are only in the store stay. With -delete they are deleted, so that PATH equals SOURCE.
+-delete leaves the files of sessions and leases, and refuses an empty SOURCE.
 
 SOURCE may be the URL of a running etcd if PATH is /etcd/kv. Then import copies all keys of one
 revision, all leases with their ids and the time that they have left, and all users and roles, but
@@ -124,14 +144,15 @@ ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY. It refuses to copy a protected etc
 that anybody may read. At the end it compares both, and fails if keys differ. -delete also deletes
 the keys that only the cluster has.
 
-With -n, it only prints what it would write.`,
+With -n, it only prints what it would change. With -n -diff, it also prints the values.`,
 		example: `$ doozer import / copy
 $ doozer import -n /config copy/config
 set /config/app.conf
 $ doozer import /env/web .env
+$ doozer import -delete /config checkout/config
 $ doozer import -format ini /config/db my.cnf
 $ ETCDCTL_USER=root:PASSWORD doozer import /etcd/kv https://old1.example:2379`,
-		options: []string{"n", "partial", "format", "document", "delete"},
+		options: []string{"n", "partial", "format", "document", "delete", "diff"},
 		barrier: requireBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.importFiles(ctx) },
 	}
@@ -143,19 +164,24 @@ const importMemory = 400 << 20
 func (c *call) importFiles(ctx context.Context) error {
 	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), importMemory))
 	dir := c.args[0]
+	if c.diff && !c.dryRun {
+		return errors.New("import takes -diff only together with -n")
+	}
 	if source := c.fileArgument(1); etcdsource.IsURL(source) {
 		return c.importEtcd(ctx, source)
 	}
-	if c.deleteOthers {
-		return errors.New("import takes -delete only for a running etcd: restore has it for backups")
+	t := c.transfer()
+	t.Mirror = c.deleteOthers
+	if c.diff {
+		t.Diff = indentDiff
 	}
 	if paths.IsCtl(dir) || store.CheckPath(dir) == nil {
-		return c.transfer().Import(ctx, dir, c.fileArgument(1))
+		return t.Import(ctx, dir, c.fileArgument(1))
 	}
 	err := &client.Error{Code: client.BadPath}
 	file := strings.TrimPrefix(dir, "@") // as other programs have it
 	if meant := path.Join("/", path.Base(file)); len(c.args) == 1 && isThere(file) && store.CheckPath(meant) == nil {
-		return console.Advise(err, fmt.Sprintf("To copy %s to the cluster: %s", shell.Quote(file), c.transfer().ImportLine(ctx, meant, file)))
+		return console.Advise(err, fmt.Sprintf("To copy %s to the cluster: %s", shell.Quote(file), t.ImportLine(ctx, meant, file)))
 	}
 	return err
 }

@@ -19,6 +19,8 @@ func (c *call) importEtcd(ctx context.Context, url string) (err error) {
 		return fmt.Errorf("a running etcd can only be copied to %s, where its clients find their keys", dir)
 	case c.format != "" || c.document != 0:
 		return errors.New("-format and -document are for files, not for a running etcd")
+	case c.diff:
+		return errors.New("-diff is for files, not for a running etcd")
 	}
 	variable := func(name string) string { return shell.Getenv(c.environ, "ETCDCTL_"+name) }
 	source := etcdsource.Config{URL: url, User: variable("USER"), Password: variable("PASSWORD")}

@@ -27,6 +27,8 @@ below that directory, as of one rev. Line ends at the end of a body are left out
   {{get "/web/port" "80"}}       the same with a default for a missing file
   {{range files "/web/hosts"}}   the files of a directory or a GLOB, in order, until {{end}}:
                                  {{.Path}}, {{.Name}}, {{.Body}}, {{.Rev}}
+                                 The queues of locks are left out, unless you name one
+  {{env "HOME"}}                 a variable of doozer's environment; empty if it is not set
   {{.Body | default "none"}}     a default for an empty text, or for null
   {{split ":" .Body}}            a list of the parts; {{join "," LIST}} makes a text again
   {{(parseJSON .Body).port}}     a field of JSON; it is an error if that is missing

@@ -51,7 +51,7 @@ func (c Config) Validate() error {
 	case u.User != nil:
 		return errors.New("other users of this host can see a password in the URL: set ETCDCTL_USER=NAME:PASSWORD instead")
 	case c.User != "" && c.Password == "":
-		return errors.New("the user of etcd has no password: set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD")
+		return errors.New("the user of etcd has no password: set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD. " + withoutPassword)
 	}
 	return nil
 }
@@ -62,6 +62,7 @@ type Source struct {
 	http   http.Client
 
 	wantsCertificate atomic.Bool
+	hasAnswered      atomic.Bool // by HTTP, so the URL is right
 
 	mu    sync.Mutex
 	token string // "" if etcd needs none
@@ -152,6 +153,7 @@ func (s *Source) post(ctx context.Context, method, token string, request object,
 		return 0, s.failure(cmp.Or(errors.Unwrap(err), err)) // without the method and the URL
 	}
 	defer resp.Body.Close()
+	s.hasAnswered.Store(true)
 	text, err := io.ReadAll(io.LimitReader(resp.Body, MaxAnswer+1))
 	switch {
 	case err != nil:
@@ -187,28 +189,49 @@ type Error struct {
 
 func (e *Error) Error() string { return "etcd at " + e.URL + ": " + e.Text }
 
-// advice says what helps, by a part of the text of an error.
+// Ways out that several errors share.
+const (
+	withoutPassword = "If root has no password, add a user that has one, and give that in ETCDCTL_USER: " +
+		"etcdctl user add importer; etcdctl user grant-role importer root"
+	onlyGRPC = "this port serves only gRPC, as with --listen-client-http-urls: give the URL of that option."
+)
+
+// advice says what helps, by a part of the text of an error. The first row that matches counts.
 var advice = [][2]string{
-	{"user name is empty", "Set ETCDCTL_USER=root:PASSWORD."},
+	{"user name is empty", "Set ETCDCTL_USER=root:PASSWORD. " + withoutPassword},
+	{"no password user", "The JSON interface of etcd signs in only by a password, and this user has none. " + withoutPassword},
 	{"authentication failed", "Check the user and the password in ETCDCTL_USER."},
 	{"permission denied", "ETCDCTL_USER must name a user with the role root."},
+	// etcd has accepted this client. Its JSON interface then dials its own gRPC port, with the certificate of the server.
+	{"connection error: desc", "The JSON interface of etcd cannot connect to etcd itself. With --client-cert-auth, the " +
+		"certificate of --cert-file needs the usage clientAuth. Restart one member with such a certificate, or give it one in " +
+		"--client-cert-file and --client-key-file."},
 	{"unknown authority", "Set ETCDCTL_CACERT to the file of its authority."},
 	{"remote error: tls", "Set ETCDCTL_CERT and ETCDCTL_KEY to a client certificate that etcd accepts."},
-	{"CommonName", "With authentication, the JSON interface of etcd takes only a client certificate without a common name."},
+	{"CommonName", "With authentication, the JSON interface of etcd takes only a client certificate without a common name " +
+		"(openssl req -subj /O=importer), and signs in by a password. " + withoutPassword},
 	{"HTTP response to HTTPS client", "This etcd has no TLS: write http:// in its URL."},
+	{`malformed HTTP response "\x00\x00`, "It seems that " + onlyGRPC},
 	{"404 Not Found", "It needs etcd 3.4 or later, with --enable-grpc-gateway."},
 	{"has been compacted", "Pause the compaction of etcd, and repeat the command."},
 }
 
 func (s *Source) failure(cause error) error {
-	e := &Error{URL: s.config.URL, Text: cause.Error()}
-	if strings.HasPrefix(s.config.URL, "http://") && (says(cause, "EOF") || says(cause, "connection reset")) {
-		e.Advice = "If this etcd uses TLS, write https:// in its URL. Otherwise repeat the command when it works."
-	}
+	return &Error{URL: s.config.URL, Text: cause.Error(), Advice: s.adviceFor(cause)}
+}
+
+func (s *Source) adviceFor(cause error) string {
 	for _, row := range advice {
 		if says(cause, row[0]) {
-			e.Advice = row[1]
+			return row[1]
 		}
 	}
-	return e
+	isClosed := says(cause, "EOF") || says(cause, "connection reset") || says(cause, "server closed idle connection")
+	switch {
+	case !isClosed || s.hasAnswered.Load():
+		return ""
+	case strings.HasPrefix(s.config.URL, "http://"):
+		return "If this etcd uses TLS, write https:// in its URL. Otherwise repeat the command when it works."
+	}
+	return "If etcd runs, " + onlyGRPC
 }

@@ -61,12 +61,20 @@ func TestBadPagesAreErrors(t *testing.T) {
 	}
 }
 
-func TestWrongSchemeIsNamed(t *testing.T) {
+func TestAdviceNamesTheCause(t *testing.T) {
 	for _, tt := range []struct{ url, cause, want string }{
 		{"http://a:1", "EOF", "write https://"},
 		{"http://a:1", "read: connection reset by peer", "write https://"},
 		{"https://a:1", "http: server gave HTTP response to HTTPS client", "write http://"},
-		{"https://a:1", "EOF", ""},
+		{"https://a:1", "connect: connection refused", ""},
+
+		// These are the texts of etcd 3.7.
+		{"https://a:1", "EOF", "--listen-client-http-urls"},
+		{"http://a:1", `transport connection broken: malformed HTTP response "\x00\x00\x06\x04"`, "--listen-client-http-urls"},
+		{"https://a:1", `connection error: desc = "error reading server preface: remote error: tls: bad certificate"`, "clientAuth"},
+		{"https://a:1", "remote error: tls: certificate required", "ETCDCTL_CERT"},
+		{"https://a:1", "auth: authentication failed, password was given for no password user", "etcdctl user add"},
+		{"https://a:1", "400 Bad Request: CommonName of client sending a request against gateway", "etcdctl user add"},
 	} {
 		s := &Source{config: Config{URL: tt.url}}
 		failure, _ := errors.AsType[*Error](s.failure(errors.New(tt.cause)))

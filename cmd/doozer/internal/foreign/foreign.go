@@ -1,5 +1,5 @@
 // Package foreign finds files in the formats of other programs: .env, JSON, YAML, TOML, INI, Java properties, and what
-// etcdctl and consul print. The value of each key becomes a file, as it is written.
+// etcdctl and consul print. The value of each key becomes a file, as it is written. It also writes JSON and .env.
 //
 // It must not run a command, read the environment or open a file: the result depends only on the text. Where programs
 // disagree about a text, it warns or refuses, and names the line.

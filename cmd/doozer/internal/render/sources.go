@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"sort"
@@ -75,6 +76,7 @@ func (r *Renderer) parseTemplate(ctx context.Context) (*template.Template, error
 	}
 	t, err := template.New(path.Base(r.Template)).Option("missingkey=error").Funcs(valueFunctions).Funcs(template.FuncMap{
 		"get":       get,
+		"env":       os.Getenv,
 		"sh":        shell.Quote,
 		"files":     files,
 		"parseJSON": func(text string) (any, error) { return r.sources.parseJSON(text) },
@@ -153,7 +155,8 @@ func (s sources) get(path string, fallback []any) (string, error) {
 	return "", fmt.Errorf("no %s among the files that match", path)
 }
 
-// files returns the sources that match a glob, or are below a directory.
+// files returns the sources that match a glob, or are below a directory. It leaves out the queues of locks, unless
+// arg names one: a standby is not a server.
 func (s sources) files(arg string) ([]source, error) {
 	arg = absolute(arg)
 	if len(arg) > 1 {
@@ -177,13 +180,21 @@ func (s sources) files(arg string) ([]source, error) {
 		}
 		has = glob.Match
 	}
+	namesQueue := strings.Contains(arg+"/", queueSuffix+"/")
 	var found []source
 	for _, ev := range candidates {
-		if has(ev.Path) {
+		if has(ev.Path) && (namesQueue || !isInQueue(ev)) {
 			found = append(found, sourceOf(ev))
 		}
 	}
 	return found, nil
+}
+
+// queueSuffix follows the path of a lock in that of its queue.
+const queueSuffix = ".line"
+
+func isInQueue(ev client.Event) bool {
+	return ev.Session != "" && strings.HasSuffix(path.Dir(ev.Path), queueSuffix)
 }
 
 // in returns the sources that are entries of a directory.

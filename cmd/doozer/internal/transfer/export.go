@@ -6,18 +6,20 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/archive"
+	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/rights"
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
-// Export copies the directory dir to a new local directory target, or as JSON to one file or standard output.
+// Export copies the directory dir to a new local directory target, or to one file or standard output: in the Format, or
+// as a copy in JSON.
 func (t Transfer) Export(ctx context.Context, dir, target string, asJSON bool) error {
 	if paths.IsCtl(dir) {
 		return paths.ErrCtl
 	}
-	toFiles := target != input.Stdio && !asJSON
+	toFiles := target != input.Stdio && !asJSON && t.Format == ""
 	if toFiles {
 		var err error
 		if target, err = newDirectory(target); err != nil {
@@ -36,7 +38,7 @@ func (t Transfer) Export(ctx context.Context, dir, target string, asJSON bool) e
 	if toFiles {
 		return t.writeDirectory(target, copied)
 	}
-	lines, err := copied.Encode()
+	lines, err := t.encode(copied)
 	switch {
 	case err != nil:
 		return err
@@ -44,10 +46,21 @@ func (t Transfer) Export(ctx context.Context, dir, target string, asJSON bool) e
 		return t.Console.Show(t.Console.Stdout, lines)
 	}
 	r := localfile.Replacement{Mode: 0o666, Write: localfile.WriteBytes(lines)}
-	if t.Rev == client.Now {
+	if t.Rev == client.Now && t.Format == "" {
 		r.Keep = func(old string) error { return t.keepFormerCopy(copied, old) }
 	}
 	return r.Replace(target)
+}
+
+func (t Transfer) encode(copied archive.Copy) ([]byte, error) {
+	if t.Format == "" {
+		return copied.Encode()
+	}
+	files := make([]foreign.File, len(copied.Files))
+	for i, ev := range copied.Files {
+		files[i] = foreign.File{Path: ev.Path, Body: ev.Body}
+	}
+	return foreign.Write(t.Format, copied.Dir, files)
 }
 
 // read reads a directory of the store with all that is below it, as of one rev.

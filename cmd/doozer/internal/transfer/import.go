@@ -51,6 +51,7 @@ type importer struct {
 	unfit       console.Problems // files that the store cannot have
 	moreUnfit   int              // beyond maxUnfit
 	revision    int64            // see foreign.Result
+	mirror      *mirror          // nil unless Mirror is set
 }
 
 // body reads the content of a file.
@@ -86,6 +87,8 @@ func (t Transfer) Import(ctx context.Context, dir, source string) error {
 		switch {
 		case err != nil:
 			return err
+		case t.DryRun && t.Diff != nil:
+			return t.printWithValues(ctx, cl, p.plan)
 		case t.DryRun:
 			return t.print(p.plan)
 		}
@@ -109,11 +112,24 @@ func (im *importer) readSource(ctx context.Context) (files []sourceFile, err err
 	if err != nil {
 		return nil, err
 	}
-	files = im.withoutUnfit(slices.DeleteFunc(files, func(f sourceFile) bool { return paths.IsCtl(f.path) }))
+	files = slices.DeleteFunc(files, func(f sourceFile) bool { return paths.IsCtl(f.path) })
+	if im.Mirror {
+		im.mirror, err = im.newMirror(files)
+		if err != nil {
+			return nil, err
+		}
+	}
+	files = im.withoutUnfit(files)
 	if i := slices.IndexFunc(files, isHiddenFromEtcd); i >= 0 {
 		im.Console.Warn("clients of etcd will not find %s: each of their keys is one file directly in %s", files[i].path, etcdfile.Dir)
 	}
-	return files, im.settleUnfit(ctx)
+	if err := im.settleUnfit(ctx); err != nil {
+		return nil, err
+	}
+	if im.Mirror && len(files) == 0 {
+		return nil, errors.New("nothing was changed: all files are left out, so -delete would delete all")
+	}
+	return files, nil
 }
 
 // withoutUnfit refuses the files whose paths are not valid, or in the way of each other.
@@ -231,6 +247,9 @@ func (t Transfer) importLine(dir, source string, partial bool) string {
 	if t.DryRun {
 		words = append(words, "-n")
 	}
+	if t.Mirror {
+		words = append(words, "-delete")
+	}
 	if partial {
 		words = append(words, "-partial")
 	}
@@ -284,6 +303,13 @@ func (im *importer) tryLargest(ctx context.Context, cl *client.Client, trial sou
 // plan returns a plan to set the files whose content differs from the store's. It finds what would stop that halfway.
 // It reuses the memory of files.
 func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceFile) (p importPlan, err error) {
+	if im.mirror != nil {
+		if err := im.mirror.read(ctx, cl, im.dir); err != nil {
+			return p, err
+		}
+		p.del = im.mirror.del
+		files = slices.DeleteFunc(files, im.leavesToSession)
+	}
 	stored, err := im.compare(ctx, cl, files)
 	if err != nil {
 		return p, err
@@ -320,7 +346,12 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 			}
 		}
 	}
-	newDirs, err := sizeOfNewDirs(ctx, cl, inDirectoryOrder(changed), func(i int, err error) error { return im.blame(changed[i], err) })
+	newDirs, err := sizeOfNewDirs(ctx, cl, inDirectoryOrder(changed), func(i int, err error) error {
+		if im.mirror.clears(changed[i].path, err) {
+			return nil
+		}
+		return im.blame(changed[i], err)
+	})
 	if err != nil {
 		return p, err
 	}
@@ -328,6 +359,15 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 		return p, err
 	}
 	return p, p.check(ctx, cl, status, newDirs)
+}
+
+// leavesToSession reports whether a session or a lease has the path of a file, and then warns.
+func (im *importer) leavesToSession(f sourceFile) bool {
+	isBound := im.mirror.bound[f.path]
+	if isBound {
+		im.Console.Warn("%s is left as it is: it belongs to a session or a lease", f.path)
+	}
+	return isBound
 }
 
 // unchanged is in the place of a length if the store has the file already.
@@ -354,6 +394,9 @@ func (im *importer) compare(ctx context.Context, cl *client.Client, files []sour
 		files[i].size = int32(len(want))
 		body, rev, err := cl.Get(ctx, files[i].path, client.Now)
 		switch {
+		case im.mirror.clears(files[i].path, err):
+			stored[i] = undo.Absent
+			return nil
 		case rev == client.Missing:
 			stored[i] = undo.Absent
 		case bytes.Equal(body, want):

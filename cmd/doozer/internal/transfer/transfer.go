@@ -36,6 +36,12 @@ type Transfer struct {
 	Format   foreign.Format                                                           // of the source of an import; "": detect it
 	Document int                                                                      // of a source with several, from 1 on; 0: none is chosen
 	asks     bool                                                                     // ask whether to do that
+
+	// Mirror makes an import of local data also delete what its source lacks.
+	Mirror bool
+
+	// Diff makes a dry run of an import print values. It returns whole lines. It may be nil.
+	Diff func(before, after []byte) string
 }
 
 // Delete deletes files, whatever they are by now. In a dry run, it prints them instead.
@@ -90,6 +96,9 @@ func (t Transfer) count(p plan, err error) error {
 		files := "files"
 		if n == 1 {
 			files = "file"
+		}
+		if len(p.del) > 0 && len(p.set) > 0 {
+			done += fmt.Sprintf(", %d written", len(p.set))
 		}
 		fmt.Fprintf(t.Console.Stderr, "%d %s %s.\n", n, files, done)
 	}

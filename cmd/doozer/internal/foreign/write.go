@@ -1,0 +1,149 @@
+package foreign
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/input"
+	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+)
+
+// CanWrite reports whether [Write] has a format.
+func CanWrite(format Format) bool { return format == JSON || format == Dotenv }
+
+// Write returns a text for the files below dir, which are in directory order. Reading it into dir gives the same files.
+// The error names the files that the format cannot hold.
+func Write(format Format, dir string, files []File) ([]byte, error) {
+	var w writer = &dotenvWriter{}
+	if format == JSON {
+		w = &jsonWriter{root: map[string]any{}}
+	}
+	var unfit console.Problems
+	for _, f := range files {
+		names, isText := namesOf(dir, f.Path)
+		switch {
+		case !isText:
+			unfit.Add(f.Path, "it is no key of etcd that is text")
+		case !utf8.Valid(f.Body):
+			unfit.Add(f.Path, "its value is not UTF-8")
+		default:
+			unfit.Add(f.Path, w.add(names, string(f.Body)))
+		}
+	}
+	if err := unfit.Err(fmt.Sprintf("nothing was exported, because %s cannot hold these files; export -json can", format)); err != nil {
+		return nil, err
+	}
+	text := w.text()
+	if limit := parserOf(format).maxSize; len(text) > limit {
+		return nil, fmt.Errorf("nothing was exported: import reads at most %d MiB of %s; export -json has no limit", limit>>20, format)
+	}
+	return text, nil
+}
+
+// namesOf is the inverse of [reader.addFile]: it returns the names that lead from dir to a file.
+func namesOf(dir, path string) (names []string, isText bool) {
+	if dir+"/" == etcdfile.Dir {
+		key, isKey := etcdfile.KeyOf(path)
+		return []string{string(key)}, isKey && utf8.Valid(key)
+	}
+	name, _ := paths.Below(dir, path)
+	return strings.Split(name, "/"), true
+}
+
+type writer interface {
+	// add returns why the format cannot hold a file, or "".
+	add(names []string, value string) string
+	text() []byte
+}
+
+type jsonWriter struct{ root map[string]any }
+
+func (w *jsonWriter) add(names []string, value string) string {
+	const longestEscape = len(`\u0000`)
+	switch {
+	case len(names) > maxDepth:
+		return fmt.Sprintf("it is nested more than %d deep", maxDepth)
+	case len(value)*longestEscape > input.MaxJSONValue && lenAsJSON(value) > input.MaxJSONValue:
+		return fmt.Sprintf("its value takes more than %d MiB", input.MaxJSONValue>>20)
+	}
+	object := w.root
+	for _, name := range names[:len(names)-1] {
+		inner, exists := object[name].(map[string]any)
+		if !exists {
+			inner = map[string]any{}
+			object[name] = inner
+		}
+		object = inner
+	}
+	object[names[len(names)-1]] = value
+	return ""
+}
+
+func lenAsJSON(value string) int {
+	var b bytes.Buffer
+	writeString(&b, value)
+	return b.Len()
+}
+
+func (w *jsonWriter) text() []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	_ = e.Encode(w.root) // cannot fail for strings
+	return b.Bytes()
+}
+
+type dotenvWriter struct{ lines bytes.Buffer }
+
+func (w *dotenvWriter) add(names []string, value string) string {
+	name := names[0]
+	switch {
+	case len(names) > 1:
+		return "it is in a subdirectory"
+	case !startsAssignment(name+"=") || span(name, isNameByte) < len(name):
+		return "its name is no variable of sh"
+	case strings.Contains(value, "\x00"):
+		return "its value has a zero byte"
+	case strings.Contains(value, "\r"):
+		return "its value has a carriage return, which readers take for a part of a line end"
+	case isEvaluated(name, value):
+		return "a shell would evaluate the value of this variable"
+	}
+	if span(value, needsNoQuotes) < len(value) { // without them, docker run --env-file reads the line alike, too
+		value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+	}
+	w.lines.WriteString(name + "=" + value + "\n")
+	return ""
+}
+
+func (w *dotenvWriter) text() []byte { return w.lines.Bytes() }
+
+func needsNoQuotes(c byte) bool { return isKeyByte(c) || strings.IndexByte("/:@%+,", c) >= 0 }
+
+// Variables whose values a shell evaluates, whatever their quotes were.
+var (
+	// An expression may name another variable, or have a command in an index, as in a[$(command)].
+	arithmeticVariables = []string{
+		"BASHPID", "COLUMNS", "EGID", "EUID", "GID", "HISTCMD", "HISTSIZE", "JOBMAX", "LINENO", "LINES", "MAILCHECK", "OPTIND",
+		"PPID", "RANDOM", "SAVEHIST", "SECONDS", "SHLVL", "SRANDOM", "TMOUT", "UID",
+	}
+	expandedVariables = []string{"BASH_ENV", "ENV", "MAILPATH", "PS0", "PS1", "PS2", "PS3", "PS4"}
+)
+
+// isEvaluated reports whether assigning a value to a variable can make sh, bash or ksh run a command from that value.
+func isEvaluated(name, value string) bool {
+	switch {
+	case slices.Contains(arithmeticVariables, name):
+		return strings.Trim(value, "0123456789") != ""
+	case slices.Contains(expandedVariables, name):
+		return strings.ContainsAny(value, "$`\\")
+	}
+	return name == "PROMPT_COMMAND"
+}
