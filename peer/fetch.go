@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/peer/codec"
@@ -76,10 +77,19 @@ func (r *fetcher) fetchFrom(id string, tries int) bool {
 // that. The engine asks the voters in turn, so it will come to that one.
 func (r *fetcher) takeAdvice(id string) {
 	c := r.core
-	sourceHasLog := id != r.lastSource && c.now < r.keptUntil && slices.Contains(c.engine.Voters(), r.lastSource)
-	// A source that is merely heard may be cut off from the others, and then has nothing to send.
-	isCurrent := max(c.engine.Silence(r.lastSource), c.engine.WithoutMajority(r.lastSource)) < fetchKeepAlive
-	if sourceHasLog && isCurrent {
+	var source, adviser consensus.Peer
+	for p := range c.engine.Peers() {
+		switch p.ID {
+		case id:
+			adviser = p
+		case r.lastSource:
+			source = p
+		}
+	}
+	sourceHasLog := source.Voter && source.Silence < fetchKeepAlive && c.now < r.keptUntil
+	// A source that is merely heard may be cut off from the others, or may wait for this node in turn.
+	isStuck := source.Applied <= c.engine.LastApplied() && source.Applied < adviser.Applied
+	if sourceHasLog && !isStuck {
 		return
 	}
 	r.fetchFrom(r.nearestSource(id), fetchTries)

@@ -254,15 +254,16 @@ func TestNoSecondSnapshotWhileTheSourceKeepsItsLog(t *testing.T) {
 	}
 }
 
-// E still hears the source of its snapshot, but that one learns no decisions any more.
-func TestSourceWithoutMajorityIsNotWaitedFor(t *testing.T) {
+// E still hears the source of its snapshot, but that one has fallen behind, too.
+func TestSourceThatIsBehindIsNotWaitedFor(t *testing.T) {
 	r := founded(t, 4, 5)
 	r.join("E", "10.0.0.5:1", "A")
 	r.until("E votes", 10*time.Second, r.areVoters("A", "B", "C", "D", "E"))
-	r.apart["A B"], r.apart["A C"], r.apart["A D"] = true, true, true
-	r.run(2 * fetchKeepAlive)
+	r.run(time.Second)
+	r.loses = func(m *consensus.Message) bool { return (m.To == "A" || m.To == "E") && m.Kind != consensus.Status }
+	r.run(3 * time.Second)
 	f := &r.cores["E"].fetcher
 	f.takeAdvice("B")
 	assert.T(t, f.fetching != nil)
-	clear(r.apart)
+	r.loses = nil
 }
