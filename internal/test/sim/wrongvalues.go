@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	format "github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/store"
 )
 
@@ -100,7 +101,9 @@ func (d *epochs) resumeWithoutWrongHost() {
 func (d *epochs) repairWrongHost() {
 	d.killAll()
 	d.resumeWithAll()
-	if h := d.w.wrongHost; bodyOf(h.disk.journal.tree, plantedPath) != rightValue {
+	h := d.w.wrongHost
+	stored := h.process.load(h.disk.journal, format.Latest, nil).Tree.Snapshot()
+	if bodyOf(stored, plantedPath) != rightValue {
 		d.w.fail("%v has joined with the wrong value on its disk", h)
 	}
 }
