@@ -259,7 +259,7 @@ func TestMemoryCap(t *testing.T) {
 
 	// The cluster is full, and says so everywhere.
 	assert.Equal(t, nil, clients[2].Nop(ctx))
-	assert.T(t, strings.Contains(call(t, dial(t, c.nodes[2].Addr), "SET path=/more rev=0 value="+strings.Repeat("x", 5000)), "the quota is 24 MiB: delete files"))
+	assert.T(t, strings.Contains(call(t, dial(t, c.nodes[2].Addr), "SET path=/more rev=0 value=%s", strings.Repeat("x", 5000)), "the quota is 24 MiB: delete files"))
 	flood(t, 1, func(int, int) error { // the reserve ends, too
 		_, err := first.OpenSession(ctx, client.SessionConfig{})
 		return err
