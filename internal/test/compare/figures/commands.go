@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,18 +95,21 @@ func timeOfGet(bins e2e.Binaries, c *cluster.Cluster, options ...string) func() 
 	return timeOfCommand(bins.Doozer, append(options, "-a", strings.Join(c.Addrs(3), ","), "get", "/ctl/name")...)
 }
 
-// timeOfCommand measures the mean time of a command, in milliseconds.
+// timeOfCommand measures the median time of a command, in milliseconds.
 func timeOfCommand(program string, args ...string) func() (float64, error) {
 	const runs = 20
 	return func() (float64, error) {
-		began := time.Now()
+		var times []time.Duration
 		for range runs {
+			began := time.Now()
 			cmd := exec.Command(program, args...)
 			cmd.Env = append(e2e.Environ(), "no_proxy=*", "NO_PROXY=*")
 			if err := cmd.Run(); err != nil {
 				return 0, err
 			}
+			times = append(times, time.Since(began))
 		}
-		return milliseconds(time.Since(began)) / runs, nil
+		slices.Sort(times)
+		return milliseconds(times[runs/2]), nil
 	}
 }
