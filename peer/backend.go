@@ -7,6 +7,7 @@ import (
 	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -36,7 +37,7 @@ func (b nodeBackend) Condition() health.Condition { return health.Condition(b.co
 func (b nodeBackend) Past() *past.Reader          { return b.past }
 
 func (b nodeBackend) ReadBarrier(ctx context.Context, done func(error)) error {
-	return b.queue.put(ctx, proposal{viaVoter: true, done: func(_ store.Event, err error) { done(err) }})
+	return b.queue.put(ctx, core.Proposal{ViaVoter: true, Done: func(_ store.Event, err error) { done(err) }})
 }
 
 // Backend is [Node.Backend] for the simulation of this module.

@@ -174,7 +174,7 @@ func TestFirstHostSaysWhichAddressItNeeds(t *testing.T) {
 func TestGreetingOfOtherClusterNamesAddress(t *testing.T) {
 	r := founded(t, 1, 1)
 	c := r.cores["A"]
-	s := &running{environment: newEnvironment(c.config), core: c}
+	s := &running{environment: newEnvironment(r.configs["A"]), core: c}
 	greet := func(cluster string, isMember bool) (logged bool) {
 		s.logGreeting(recovery.Classify(&codec.Note{Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.2:1", List: "10.0.0.1:1", Journal: &codec.Journal{Cluster: cluster, Memory: isMember}}}))
 		return strings.Contains(r.logs["A"].String(), `option="-a 10.0.0.2:1"`)
@@ -188,7 +188,7 @@ func TestGreetingOfOtherClusterNamesAddress(t *testing.T) {
 func TestEscapedNodeNamesNoAddress(t *testing.T) {
 	r := founded(t, 1, 1)
 	c := r.cores["A"]
-	s := &running{environment: newEnvironment(c.config), core: c}
+	s := &running{environment: newEnvironment(r.configs["A"]), core: c}
 	dialled := &link.Refusal{Err: link.ErrCluster, Other: link.Remote{Addr: "10.0.0.2:1"}, Member: link.Member, Proven: true}
 	s.refused(dialled)
 	assert.T(t, strings.Contains(r.logs["A"].String(), "expects this host"))

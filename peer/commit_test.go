@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/store"
@@ -35,7 +36,7 @@ func committing(t *testing.T) *rig {
 
 func (r *rig) giveDisk(id, disk string) {
 	c := r.cores[id]
-	c.noteMark(diskmark.Mark{Host: c.config.Addr, ID: disk})
+	c.NoteMark(diskmark.Mark{Host: c.Config().Addr, ID: disk})
 }
 
 // store runs the cluster while the disks of some members, by their letters, store everything.
@@ -43,9 +44,9 @@ func (r *rig) store(ids string, d time.Duration) {
 	for end := r.now + d; r.now < end; r.run(100 * time.Millisecond) {
 		for id := range strings.SplitSeq(ids, "") {
 			c := r.cores[id]
-			own, _ := c.disks.Mark()
+			own, _ := c.Disks().Mark()
 			c.NoteJournal(codec.JournalReport{
-				Name: id, Stored: r.rev(id), Host: c.config.Addr, Hosts: ctl.JoinHosts(c.config.Hosts), Cluster: c.cluster, Disk: own.ID,
+				Name: id, Stored: r.rev(id), Host: c.Config().Addr, Hosts: ctl.JoinHosts(c.Config().Hosts), Cluster: c.Cluster(), Disk: own.ID,
 			})
 		}
 	}
@@ -53,7 +54,7 @@ func (r *rig) store(ids string, d time.Duration) {
 
 // lists describes the record that A has applied.
 func (r *rig) lists() string {
-	q := r.cores["A"].disks.Record()
+	q := r.cores["A"].Disks().Record()
 	text := string(q.Mode) + " "
 	for _, d := range slices.Concat(q.Current, []ctl.Disk{{ID: ">"}}, q.Next) {
 		text += d.ID
@@ -72,7 +73,7 @@ func setX(guard int64) []byte {
 	return store.Mutation{Op: store.Set, Path: "/x", Guard: guard, Body: []byte("1")}.Append(nil)
 }
 
-func (r *rig) seen(at string) string { return bodyOf(r.cores[at].store.Committed().Snapshot(), "/x") }
+func (r *rig) seen(at string) string { return bodyOf(r.cores[at].Store().Committed().Snapshot(), "/x") }
 
 func TestNothingIsAnsweredOrSeenBeforeAQuorumOfDisksHasIt(t *testing.T) {
 	r := committing(t)
@@ -93,7 +94,7 @@ func TestRenewalNeedsTheDiskHostsButNoFsync(t *testing.T) {
 	r.run(2 * time.Second)
 	assert.Equal(t, nil, r.renew("A", "S"))
 
-	r.cores["B"].noteMark(diskmark.Mark{Host: "10.0.0.2:1", ID: "b", Least: epoch.First(1)})
+	r.cores["B"].NoteMark(diskmark.Mark{Host: "10.0.0.2:1", ID: "b", Least: epoch.First(1)})
 	r.giveDisk("C", "new")
 	r.run(2 * time.Second)
 	assert.NotEqual(t, nil, r.renew("A", "S"))
@@ -102,11 +103,11 @@ func TestRenewalNeedsTheDiskHostsButNoFsync(t *testing.T) {
 func TestEpochServesNothingUntilItsBeginningIsStored(t *testing.T) {
 	r := committing(t)
 	old := r.cores["A"]
-	old.members.Request(store.Mutation{Op: store.Del, Path: slotPath(2), Guard: r.rev("A")}) // each disk gets a slot again
+	old.Members().Request(store.Mutation{Op: store.Del, Path: slotPath(2), Guard: r.rev("A")}) // each disk gets a slot again
 	old.Sessions().Open("S", ctl.Session{TTL: ctl.DefaultTTL}, func(int64, error) {})
 	r.begin(setX(0))
 	r.store("ABC", time.Second)
-	tree := old.store.Snapshot()
+	tree := old.Store().Snapshot()
 	b := store.NewBuilder(tree.Rev())
 	for e := range tree.Files(0) {
 		assert.Equal(t, nil, b.Add(e))
@@ -115,7 +116,7 @@ func TestEpochServesNothingUntilItsBeginningIsStored(t *testing.T) {
 
 	r = newRig(t)
 	r.tune = func(c *Config) { c.Clock = func() time.Duration { return r.now } }
-	c, err := continueCore(r.config("A", "10.0.0.1:1").withDefaults(), "NEXT", b, &HeldJournal{Cluster: old.cluster, Rev: tree.Rev()})
+	c, err := continueCore(r.config("A", "10.0.0.1:1").withDefaults(), "NEXT", b, &HeldJournal{Cluster: old.Cluster(), Rev: tree.Rev()})
 	r.add("A", "10.0.0.1:1", c, err)
 	joiner, err := joinCore(r.config("B", "10.0.0.2:1"), "NEXT", "A")
 	r.add("B", "10.0.0.2:1", joiner, err)
@@ -127,8 +128,8 @@ func TestEpochServesNothingUntilItsBeginningIsStored(t *testing.T) {
 
 	r.store("AB", time.Second)
 	assert.Equal(t, nil, r.renew("A", "S"))
-	assert.Equal(t, revOf(tree, "/x"), revOf(joiner.store.Committed().Snapshot(), "/x"))
-	assert.Equal(t, []any{old.cluster, 3}, []any{joiner.Identity(), c.members.Slots()})
+	assert.Equal(t, revOf(tree, "/x"), revOf(joiner.Store().Committed().Snapshot(), "/x"))
+	assert.Equal(t, []any{old.Cluster(), 3}, []any{joiner.Identity(), c.Members().Slots()})
 }
 
 func TestNewDiskReplacesTheOldOneByAChangeOfTheList(t *testing.T) {
@@ -162,7 +163,7 @@ func TestStoredListCountsUntilAllHostsHaveAnother(t *testing.T) {
 	r.giveDisk("D", "d")
 	for _, id := range []string{"D", "C", "B", "A"} {
 		assert.Equal(t, "on ab>", r.lists())
-		r.reconfigure(id, func(c *Config) { c.Hosts = strings.Fields(threeHosts + " 10.0.0.4:1") })
+		r.reconfigure(id, func(c *core.Config) { c.Hosts = strings.Fields(threeHosts + " 10.0.0.4:1") })
 		r.store("ABCD", disks.ShareInterval)
 	}
 	assert.Equal(t, "on abcd>", r.lists())
@@ -174,7 +175,7 @@ func TestDiskMayMoveButACopyDoesNotCount(t *testing.T) {
 	r.giveDisk("D", "c")
 	write := r.begin(setX(0))
 	r.store("AD", 2*time.Second)
-	assert.Equal(t, []any{errPending, "c"}, []any{*write, r.cores["D"].disks.CopiedDisk()})
+	assert.Equal(t, []any{errPending, "c"}, []any{*write, r.cores["D"].Disks().CopiedDisk()})
 	r.kill("C")
 	r.store("AD", 2*disks.ConfirmSilence)
 	assert.Equal(t, []any{nil, "10.0.0.1:1 10.0.0.2:1 10.0.0.4:1\n"}, []any{*write, r.file("A", ctl.DisksPath)})
@@ -197,7 +198,7 @@ func TestModeEndsOnlyAfterTheDisksKnowIt(t *testing.T) {
 	r := committing(t)
 	for _, id := range slices.Sorted(maps.Keys(r.cores)) {
 		assert.Equal(t, "on abc>", r.lists())
-		r.reconfigure(id, func(c *Config) { c.Durable = false })
+		r.reconfigure(id, func(c *core.Config) { c.Durable = false })
 		r.run(2 * time.Second)
 	}
 	write := r.begin(setX(0))
@@ -212,7 +213,7 @@ func TestEscapeDeletesTheRecord(t *testing.T) {
 	r := committing(t)
 	r.shrinkToA()
 	r.run(disks.ConfirmSilence + time.Second)
-	assert.Equal(t, nil, r.cores["A"].mayEscape())
+	assert.Equal(t, nil, r.cores["A"].MayEscape())
 	r.cores["A"].Escape("NEXT")
 	assert.Equal(t, []any{nil, "NEXT"}, []any{r.set("A", "/x", "1"), r.cores["A"].Identity()})
 	assert.Equal(t, "1", r.seen("A"))
@@ -224,10 +225,10 @@ func TestDurableIsTurnedOnHostByHost(t *testing.T) {
 		c.NoteDiskMark(0, false)
 	}
 	for k, want := range []error{nil, nil, errPending} {
-		r.reconfigure("ABC"[k:k+1], func(c *Config) { c.Durable, c.Journal, c.Hosts = true, "journal", strings.Fields(threeHosts) })
+		r.reconfigure("ABC"[k:k+1], func(c *core.Config) { c.Durable, c.Journal, c.Hosts = true, "journal", strings.Fields(threeHosts) })
 		r.run(2 * disks.ConfirmInterval)
 		result := errPending
-		r.cores["A"].propose(proposal{mutation: setX(store.Clobber), waits: true, done: func(_ store.Event, err error) { result = err }})
+		r.cores["A"].ProposeWith(core.Proposal{Mutation: setX(store.Clobber), Waits: true, Done: func(_ store.Event, err error) { result = err }})
 		r.run(time.Second)
 		assert.Equal(t, want, result, k)
 	}
@@ -284,7 +285,7 @@ func TestMemberWithTheListOfAnotherClusterIsAProblem(t *testing.T) {
 		r := committing(t)
 		r.observe("D", "10.0.0.4:1", "A")
 		r.giveDisk("D", "d")
-		r.reconfigure("D", func(c *Config) { c.Hosts = strings.Fields(hosts) })
+		r.reconfigure("D", func(c *core.Config) { c.Hosts = strings.Fields(hosts) })
 		r.store("ABCD", 2*disks.ShareInterval)
 		for _, at := range []string{"B", "D"} {
 			assert.Equal(t, want, r.cores[at].Status().Trouble, hosts, at)

@@ -6,13 +6,15 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/health"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
 func (r *rig) hasCondition(id string, want health.Condition) func() bool {
-	return func() bool { return r.cores[id].condition() == want }
+	return func() bool { return r.cores[id].Condition() == want }
 }
 
 func TestConditionFollowsTheQuorum(t *testing.T) {
@@ -21,7 +23,7 @@ func TestConditionFollowsTheQuorum(t *testing.T) {
 	work := func(ids ...string) func() {
 		return func() {
 			for _, id := range ids {
-				assert.Equal(t, health.Working, r.cores[id].condition(), id, r.now)
+				assert.Equal(t, health.Working, r.cores[id].Condition(), id, r.now)
 			}
 		}
 	}
@@ -29,7 +31,7 @@ func TestConditionFollowsTheQuorum(t *testing.T) {
 	r.run(5*time.Second, work("A", "B", "C", "D"))
 	r.cut["A"] = true
 	r.run(1500*time.Millisecond, work("B", "C"))
-	assert.Equal(t, health.NoQuorum, r.cores["A"].condition())
+	assert.Equal(t, health.NoQuorum, r.cores["A"].Condition())
 	r.cut["D"] = true
 	r.until("the observer has no quorum", time.Second, r.hasCondition("D", health.NoQuorum))
 	clear(r.cut)
@@ -39,15 +41,17 @@ func TestConditionFollowsTheQuorum(t *testing.T) {
 
 func TestOnlyVoterWorks(t *testing.T) {
 	r := founded(t, 1, 1)
-	r.run(5*time.Second, func() { assert.Equal(t, health.Working, r.cores["A"].condition()) })
+	r.run(5*time.Second, func() { assert.Equal(t, health.Working, r.cores["A"].Condition()) })
 }
 
 func TestNodeThatLacksADecisionLags(t *testing.T) {
 	r := founded(t, 3, 3)
 	c := r.cores["A"]
-	c.lag = lagMeter{instance: c.engine.LastApplied() + 1_000_000, at: c.now}
-	r.run(maxLag/2, func() { assert.Equal(t, health.Working, c.condition()) })
-	r.until("it lags", maxLag, r.hasCondition("A", health.Lagging))
+	r.loses = func(m *consensus.Message) bool { return m.To == "A" && m.Kind != consensus.Status }
+	assert.Equal(t, nil, r.set("B", "/missed", ""))
+	r.run(core.MaxLag/2, func() { assert.Equal(t, health.Working, c.Condition()) })
+	r.until("it lags", core.MaxLag, r.hasCondition("A", health.Lagging))
+	r.loses = nil
 }
 
 // Another program may give its server a desk with more methods.

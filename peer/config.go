@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozerd/internal/version"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
@@ -235,10 +236,27 @@ func (c Config) withDefaults() Config {
 
 func (c *Config) shares() memory.Total { return memory.Total(c.Memory) }
 
-// undoBytes limits the history that accompanies a tree.
-func (c *Config) undoBytes() int { return int(memory.AtMost(c.shares().Log(), store.MaxUndoBytes)) }
-
 func (c *Config) newStore() *store.Store {
 	m := c.shares()
 	return store.NewLimited(c.History, store.Limits{HistoryBytes: m.History(), KeyHistoryBytes: memory.AtMost(m.History(), MaxKeyHistory), HeldBytes: m.Snapshots(), TreeBytes: m.Quota()})
+}
+
+// forCore returns the configuration of a core. The error is that of Validate.
+func (c Config) forCore() (core.Config, error) {
+	if err := c.Validate(); err != nil {
+		return core.Config{}, err
+	}
+	c = c.withDefaults()
+	if c.store == nil {
+		c.store = c.newStore()
+	}
+	return core.Config{
+		ID: c.ID, Addr: c.Addr, Cluster: c.Cluster, Hostname: c.Hostname, Version: c.Version,
+		NS: c.NS, Attach: c.Attach, Hosts: c.Hosts, Advice: c.Advice, Asks: c.Asks,
+		Journal: c.Journal, Durable: c.Durable, Memory: c.shares(), Quota: c.Quota,
+		Pulse: c.Pulse, FillDelay: c.FillDelay, Timeout: c.Timeout, WriteTimeout: c.WriteTimeout,
+		Engine: c.Engine, Clock: c.Clock, Time: c.Time, Logger: c.Logger,
+		KeepLevel: c.KeepLevel, RecordLevel: c.RecordLevel, FirstRelease: c.FirstRelease, WithoutLimit: c.withoutLimit,
+		Store: c.store, Entering: c.entering,
+	}, nil
 }

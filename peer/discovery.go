@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/recovery"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
@@ -138,7 +139,7 @@ func (s *attaching) met(addr string, other link.Remote) {
 	if s.former != nil {
 		other.Addr = addr
 		s.router.setAddr(other)
-		s.router.note(s.former.regroup.Offer(other.ID))
+		s.router.note(s.former.Regroup().Offer(other.ID))
 	}
 }
 
@@ -235,7 +236,7 @@ func assemble(e *environment, addrs []string) (stage, error) {
 		return nil, err
 	}
 	if e.former != nil { // the assembly may be over before their links are open again
-		for _, p := range e.former.regroup.AnsweringHosts() {
+		for _, p := range e.former.Regroup().AnsweringHosts() {
 			if !slices.Contains(addrs, p.Addr) {
 				a.Met(p.Addr, p.ID, "")
 			}
@@ -288,8 +289,8 @@ func (s *assembling) releaseData() {
 // discardData frees the data that this host has offered. The next stage keeps this one, in order to resume it, and then the
 // data is read again.
 func (s *assembling) discardData() {
-	s.recovery.discard()
-	s.memory.discard()
+	core.Discard(s.recovery)
+	core.Discard(s.memory)
 	s.votes = nil
 }
 
@@ -326,7 +327,7 @@ func (s *assembling) tick(now time.Duration) {
 		with := s.router.unregistered()
 		hosts := slices.Concat(addrs, s.hosts)
 		if s.former != nil {
-			hosts = append(hosts, s.former.regroup.OtherHosts()...)
+			hosts = append(hosts, s.former.Regroup().OtherHosts()...)
 		}
 		if s.dialled != nil && !slices.Equal(addrs, s.dialled) { // the processes at new addresses say who they are only when a link is opened
 			s.dial(s.dialled)
@@ -380,7 +381,8 @@ func (s *assembling) readJournal() {
 	select {
 	case done := <-s.read:
 		if r := done.Recovery; r != nil && r.Journal.Memory {
-			if s.former.tail = r.tail; s.surroundings.ReadJournal != nil {
+			s.former.KeepTail(r)
+			if s.surroundings.ReadJournal != nil {
 				s.memory, s.read = r, s.surroundings.ReadJournal()
 				return
 			}
@@ -414,7 +416,7 @@ func (s *assembling) takeJournal(done JournalResult) {
 			j.Least, j.Counts = d.Least(), true
 		}
 		if !j.Memory && !j.Backup && !s.config.Durable { // a durable voter serves only with a quorum of the disks
-			s.assembly.SetSuccessors(done.Recovery.members.Successors(s.config.Addr))
+			s.assembly.SetSuccessors(core.SuccessorsOf(done.Recovery, s.config.Addr))
 		}
 		s.assembly.SetJournal(j)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/job"
 	"github.com/ha/doozerd/store"
 )
 
@@ -22,7 +23,7 @@ const markInterval = time.Second
 
 // marking is the state of a member that marks its disk.
 type marking struct {
-	read, update     job
+	read, update     job.Job
 	readAt, updateAt time.Duration
 	log              bootstrap.Reminder
 }
@@ -31,7 +32,7 @@ type marking struct {
 // storing a large snapshot delays no confirmation.
 func (s *running) readMark() {
 	m := &s.marking
-	if m.read.isBusy() || s.hasReadMark() || s.now < m.readAt {
+	if m.read.IsBusy() || s.hasReadMark() || s.now < m.readAt {
 		return
 	}
 	marks := s.marks()
@@ -40,11 +41,11 @@ func (s *running) readMark() {
 		return
 	}
 	m.readAt = s.now + disks.ReviewInterval
-	m.read.start(s.environment, func() func() {
+	m.read.Start(host{s.environment}, func() func() {
 		mark, err := marks.ReadMark()
 		return func() {
 			if err == nil && !s.hasReadMark() { // markDisk logs the error
-				s.core.noteMark(mark)
+				s.core.NoteMark(mark)
 			}
 		}
 	})
@@ -53,13 +54,13 @@ func (s *running) readMark() {
 // markDisk looks at the mark from time to time, on another goroutine.
 func (s *running) markDisk() {
 	c, m := s.core, &s.marking
-	if m.update.isBusy() || s.now < m.updateAt || !c.Joined() || s.marks() == nil {
+	if m.update.IsBusy() || s.now < m.updateAt || !c.Joined() || s.marks() == nil {
 		return
 	}
-	switch first := epoch.First(epoch.Of(c.store.Snapshot().Rev())); {
-	case c.disks.Commits(): // a new disk has a new identity, so it needs no barrier
+	switch first := epoch.First(epoch.Of(c.Store().Snapshot().Rev())); {
+	case c.Disks().Commits(): // a new disk has a new identity, so it needs no barrier
 		s.beginMarking(first, true)
-	case s.isMember && !c.lacksQuorum():
+	case s.isMember && !c.LacksQuorum():
 		s.beginMarking(first, false)
 	}
 }
@@ -67,22 +68,22 @@ func (s *running) markDisk() {
 func (s *running) beginMarking(least int64, mayBeNew bool) {
 	c, m, marks := s.core, &s.marking, s.marks()
 	m.updateAt = s.now + markInterval
-	if c.disks.NeedsFirstList() || c.disks.Commits() && !c.disks.HasOwnReport() { // the journal is being created
+	if c.Disks().NeedsFirstList() || c.Disks().Commits() && !c.Disks().HasOwnReport() { // the journal is being created
 		m.updateAt = s.now + disks.ReviewInterval/2
 	}
 	want := markChange{Mark: diskmark.Mark{Host: s.config.Addr, Hosts: ctl.JoinHosts(s.config.Hosts), Least: least}, mayBeNew: mayBeNew}
 	if s.needsIdentity() {
-		want.ID, want.copied = s.surroundings.NewID(), c.disks.CopiedDisk()
+		want.ID, want.copied = s.surroundings.NewID(), c.Disks().CopiedDisk()
 	}
-	m.update.start(s.environment, func() func() {
+	m.update.Start(host{s.environment}, func() func() {
 		mark, err := marks.UpdateMark(want.apply)
 		return func() { s.marked(mark, want.needsBarrier, err) }
 	})
 }
 
 func (s *running) needsIdentity() bool {
-	isDurable := s.config.Durable || s.core.disks.Commits()
-	return isDurable && s.surroundings.Storage != nil && s.core.hasLevel3()
+	isDurable := s.config.Durable || s.core.Disks().Commits()
+	return isDurable && s.surroundings.Storage != nil && s.core.HasLevel3()
 }
 
 func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
@@ -92,22 +93,18 @@ func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
 		}
 		return
 	}
-	s.core.noteMark(mark)
+	s.core.NoteMark(mark)
 	if needsBarrier {
 		s.core.Propose(nil, func(_ store.Event, err error) {
-			if err == nil && s.marking.update.done == nil {
-				s.beginMarking(s.core.store.Snapshot().Rev(), true)
+			if err == nil && !s.marking.update.IsPending() {
+				s.beginMarking(s.core.Store().Snapshot().Rev(), true)
 			}
 		})
 	}
 }
 
-func (c *Core) noteMark(m diskmark.Mark) {
-	c.disks.NoteMark(disks.Mark{ID: m.ID, Least: m.Least, IsMarked: m.Host == c.config.Addr})
-}
-
 func (s *running) hasReadMark() bool {
-	_, isRead := s.core.disks.Mark()
+	_, isRead := s.core.Disks().Mark()
 	return isRead
 }
 

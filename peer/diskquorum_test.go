@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
@@ -75,26 +76,26 @@ func TestLastVoterOfDurableClusterAnswersNothing(t *testing.T) {
 	r.observe("D", "10.0.0.2:1", "A")
 	r.cores["D"].NoteDiskMark(0, true)
 	assert.Equal(t, nil, r.barrier("A"))
-	assert.T(t, !r.cores["A"].disks.LacksQuorum())
+	assert.T(t, !r.cores["A"].Disks().LacksQuorum())
 }
 
 func TestWhichHostsConfirm(t *testing.T) {
-	marked := func(_ *rig, c *Core) { c.NoteDiskMark(0, true) }
-	empty := func(_ *rig, c *Core) { c.NoteDiskMark(0, false) }
-	unread := func(*rig, *Core) {}
-	promised := func(_ *rig, c *Core) { c.NoteDiskMark(store.LeapSize, true) }
-	older := func(_ *rig, c *Core) { c.config.withoutLimit = true }
+	marked := func(_ *rig, c *core.Core) { c.NoteDiskMark(0, true) }
+	empty := func(_ *rig, c *core.Core) { c.NoteDiskMark(0, false) }
+	unread := func(*rig, *core.Core) {}
+	promised := func(_ *rig, c *core.Core) { c.NoteDiskMark(store.LeapSize, true) }
+	older := func(_ *rig, c *core.Core) { c.Config().WithoutLimit = true }
 	for name, c := range map[string]struct {
-		hosts map[string]func(*rig, *Core) // that join A, by address
+		hosts map[string]func(*rig, *core.Core) // that join A, by address
 		want  error
 	}{
-		"a marked disk":                {map[string]func(*rig, *Core){"10.0.0.2:1": marked}, nil},
-		"a host outside the list":      {map[string]func(*rig, *Core){"10.0.0.4:1": marked}, ErrNoMajority},
-		"an empty disk":                {map[string]func(*rig, *Core){"10.0.0.2:1": empty}, ErrNoMajority},
-		"a disk that was not read yet": {map[string]func(*rig, *Core){"10.0.0.2:1": unread}, ErrNoMajority},
-		"a promise of a later epoch":   {map[string]func(*rig, *Core){"10.0.0.2:1": promised, "10.0.0.3:1": empty}, ErrNoMajority},
-		"all hosts, with empty disks":  {map[string]func(*rig, *Core){"10.0.0.2:1": empty, "10.0.0.3:1": empty}, nil},
-		"an earlier release":           {map[string]func(*rig, *Core){"10.0.0.2:1": older}, nil},
+		"a marked disk":                {map[string]func(*rig, *core.Core){"10.0.0.2:1": marked}, nil},
+		"a host outside the list":      {map[string]func(*rig, *core.Core){"10.0.0.4:1": marked}, ErrNoMajority},
+		"an empty disk":                {map[string]func(*rig, *core.Core){"10.0.0.2:1": empty}, ErrNoMajority},
+		"a disk that was not read yet": {map[string]func(*rig, *core.Core){"10.0.0.2:1": unread}, ErrNoMajority},
+		"a promise of a later epoch":   {map[string]func(*rig, *core.Core){"10.0.0.2:1": promised, "10.0.0.3:1": empty}, ErrNoMajority},
+		"all hosts, with empty disks":  {map[string]func(*rig, *core.Core){"10.0.0.2:1": empty, "10.0.0.3:1": empty}, nil},
+		"an earlier release":           {map[string]func(*rig, *core.Core){"10.0.0.2:1": older}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := durable(t)

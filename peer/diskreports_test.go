@@ -32,7 +32,7 @@ func allWaiting(t *testing.T) *rig {
 // receivers lets the journal of a node report a rev, and returns the members that get the report.
 func (r *rig) receivers(id string, stored int64) string {
 	c := r.cores[id]
-	c.NoteJournal(codec.JournalReport{Name: "journal of " + id, Stored: stored, Host: c.config.Addr, Hosts: threeHosts, Cluster: c.Cluster()})
+	c.NoteJournal(codec.JournalReport{Name: "journal of " + id, Stored: stored, Host: c.Config().Addr, Hosts: threeHosts, Cluster: c.Cluster()})
 	out := c.Ready()
 	r.send(id, out)
 	var to []string

@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
@@ -22,7 +23,7 @@ func (r *rig) storing(hosts string, ids ...string) func() {
 	return func() {
 		for _, id := range ids {
 			c := r.cores[id]
-			c.NoteJournal(codec.JournalReport{Name: "journal of " + id, Stored: c.Store().Snapshot().Rev(), Host: c.config.Addr, Hosts: hosts, Cluster: c.Cluster()})
+			c.NoteJournal(codec.JournalReport{Name: "journal of " + id, Stored: c.Store().Snapshot().Rev(), Host: c.Config().Addr, Hosts: hosts, Cluster: c.Cluster()})
 		}
 	}
 }
@@ -65,10 +66,10 @@ func TestSyncNeedsMajorityOfDisks(t *testing.T) {
 func TestOwnDiskHasTimeToReport(t *testing.T) {
 	r := founded(t, 1, 1)
 	a := r.cores["A"]
-	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.config.Addr+"\n"))
+	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.Config().Addr+"\n"))
 	assert.Equal(t, 0, len(a.Status().Trouble))
 	r.run(disks.HearJournals + disks.ShareInterval)
-	assert.Equal(t, []string{"writes are in memory only, because most disks do not keep up: " + a.config.Addr}, a.Status().Trouble)
+	assert.Equal(t, []string{"writes are in memory only, because most disks do not keep up: " + a.Config().Addr}, a.Status().Trouble)
 }
 
 // All writes end with an error then, so it is a problem before somebody writes.
@@ -76,7 +77,7 @@ func TestDurableWithoutJournalsIsAProblem(t *testing.T) {
 	r := founded(t, 3, 3)
 	a := r.cores["A"]
 	assert.Equal(t, 0, len(a.Status().Trouble))
-	r.reconfigure("A", func(c *Config) { c.Durable = true })
+	r.reconfigure("A", func(c *core.Config) { c.Durable = true })
 	for _, c := range r.cores {
 		c.NoteDiskMark(0, true)
 	}
@@ -105,7 +106,7 @@ func TestSyncOfAnotherCluster(t *testing.T) {
 	waits := r.sync("A", r.rev("A"))
 	r.run(time.Second, func() {
 		for _, id := range []string{"B", "C"} {
-			r.cores[id].NoteJournal(codec.JournalReport{Name: id, Stored: 5 * store.LeapSize, Host: r.cores[id].config.Addr, Hosts: threeHosts, Cluster: "OTHER"})
+			r.cores[id].NoteJournal(codec.JournalReport{Name: id, Stored: 5 * store.LeapSize, Host: r.cores[id].Config().Addr, Hosts: threeHosts, Cluster: "OTHER"})
 		}
 	})
 	assert.Equal(t, errPending, *waits)
@@ -144,9 +145,9 @@ func TestSyncNeedsBothLists(t *testing.T) {
 	assert.Equal(t, nil, r.set("A", ctl.DisksPath, threeHosts+"\n10.0.0.1:1 10.0.0.4:1 10.0.0.5:1\n"))
 	last := r.rev("A")
 	r.run(6*time.Second, r.storing("", "A", "B", "C")) // the members tell each other every 5 seconds
-	assert.T(t, r.cores["A"].disks.Stored() < last)
+	assert.T(t, r.cores["A"].Disks().Stored() < last)
 	r.run(6*time.Second, r.storing("", "A", "B", "C", "D"))
-	assert.T(t, r.cores["A"].disks.Stored() >= last)
+	assert.T(t, r.cores["A"].Disks().Stored() >= last)
 }
 
 // The journals learn at every member that somebody waits, and are told at once.
@@ -180,7 +181,7 @@ func TestReportsOfJournalsReachThoseWhoWait(t *testing.T) {
 	first := r.sync("A", rev)
 	r.run(disks.ReviewInterval, r.storing(threeHosts, "A", "B"))
 	assert.Equal(t, nil, *first)
-	assert.T(t, r.cores["C"].disks.Stored() < rev)
+	assert.T(t, r.cores["C"].Disks().Stored() < rev)
 	second := r.sync("C", rev)
 	r.run(disks.ReviewInterval)
 	assert.Equal(t, nil, *second)
@@ -190,7 +191,7 @@ func TestReportsOfJournalsReachThoseWhoWait(t *testing.T) {
 // links of a new cluster are made again. Without them, the first write waited for the turn of another voter, twice.
 func TestFirstVoterWritesFirstListAtOnce(t *testing.T) {
 	r := founded(t, 3, 3)
-	r.reconfigure("A", func(c *Config) { c.Durable = true })
+	r.reconfigure("A", func(c *core.Config) { c.Durable = true })
 	r.cut["A"] = true
 	r.run(100 * time.Millisecond)
 	r.cut["A"] = false
@@ -202,14 +203,14 @@ func TestFirstVoterWritesFirstListAtOnce(t *testing.T) {
 func TestReaderCannotDisplaceTheReportsOfDisks(t *testing.T) {
 	r := founded(t, 1, 1)
 	a := r.cores["A"]
-	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.config.Addr+"\n"))
-	r.storing(a.config.Addr, "A")()
+	assert.Equal(t, nil, r.set("A", ctl.DisksPath, a.Config().Addr+"\n"))
+	r.storing(a.Config().Addr, "A")()
 	stored := r.rev("A")
 	r.run(time.Second)
-	a.disks.NoteReadOnlyJournal(codec.JournalReport{Name: "journal of A", Ended: true})
+	a.Disks().NoteReadOnlyJournal(codec.JournalReport{Name: "journal of A", Ended: true})
 	for k := range 2 * MaxJournals {
-		a.disks.NoteReadOnlyJournal(codec.JournalReport{Name: fmt.Sprint(k), Stored: 1 << 20, Host: a.config.Addr, Cluster: a.Cluster()})
+		a.Disks().NoteReadOnlyJournal(codec.JournalReport{Name: fmt.Sprint(k), Stored: 1 << 20, Host: a.Config().Addr, Cluster: a.Cluster()})
 	}
-	assert.Equal(t, stored, a.disks.Stored())
+	assert.Equal(t, stored, a.Disks().Stored())
 	assert.Equal(t, 0, len(a.Status().Trouble))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
@@ -27,7 +28,7 @@ type dispute struct {
 }
 
 // noteDifferent makes this host ignore a member that has other data.
-func (s *seeking) noteDifferent(member *epoch.Host, _ *outcome) {
+func (s *seeking) noteDifferent(member *epoch.Host, _ *transfer.Outcome) {
 	v := &s.epochs
 	v.machine.NoteMismatch(member)
 	if v.differing == nil || len(v.differing) >= membership.MaxMembers {
@@ -42,7 +43,7 @@ func (s *seeking) consultOutvoters() (stage, error) {
 	if len(members) == 0 || s.now < d.beginsAt {
 		return nil, nil
 	}
-	via, own := members[d.round%len(members)], catchUp{purpose: toProbe}
+	via, own := members[d.round%len(members)], transfer.Plan{Purpose: transfer.ToProbe}
 	if len(d.asked) > 0 {
 		next := slices.IndexFunc(members, func(h *epoch.Host) bool { return !slices.Contains(d.asked, h.ID) })
 		if next < 0 || d.candidate == nil || members[next].Cluster != d.agreeing[0].Cluster {
@@ -54,24 +55,24 @@ func (s *seeking) consultOutvoters() (stage, error) {
 		if via.Rev < rev { // it could not be compared yet
 			return nil, nil
 		}
-		own.base = base{tree: s.replayOf(d.candidate), after: rev}
+		own.Base = transfer.Base{Tree: s.replayOf(d.candidate), After: rev}
 	}
 	if epoch.AreQuorum(append(slices.Clone(d.agreeing), via)) {
-		own.purpose = toReplace
+		own.Purpose = transfer.ToReplace
 	}
 	d.asked = append(d.asked, via.ID)
 	return s.fetchFrom(via, own, s.noteProbe)
 }
 
 // noteProbe counts a member that has sent the candidate, or agrees with it.
-func (s *seeking) noteProbe(member *epoch.Host, o *outcome) {
+func (s *seeking) noteProbe(member *epoch.Host, o *transfer.Outcome) {
 	d := &s.dispute
-	if o.mismatch != nil {
+	if o.Mismatch != nil {
 		return
 	}
 	if d.candidate == nil {
 		candidate := s.config.newStore()
-		if err := candidate.Install(o.tree); err != nil {
+		if err := candidate.Install(o.Tree); err != nil {
 			s.log.Error("a member sent an invalid snapshot", "from", member.ID, "err", err)
 			return
 		}
@@ -80,10 +81,7 @@ func (s *seeking) noteProbe(member *epoch.Host, o *outcome) {
 	d.agreeing = append(d.agreeing, member)
 }
 
-const (
-	mismatchText   = "the data of this host was corrupt, and differed from that of the cluster"
-	differenceText = "the data of this host differs from that of a member: it is compared with the others"
-)
+const mismatchText = "the data of this host was corrupt, and differed from that of the cluster"
 
 // noteReplaced is called when the data of a quorum has replaced that of this host.
 func (e *environment) noteReplaced() {

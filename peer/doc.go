@@ -4,11 +4,12 @@
 // Only the goroutine of that loop changes consensus and the store. It takes proposals from a bounded queue, and puts all
 // that are in the queue into one batch. Readers do not wait for the loop: they read immutable snapshots of the store.
 //
-// What the loop does is in [Core], which reads no clock and starts no goroutine. So tests and the simulation run the same
-// code without a loop.
+// This package has the node and its stages. What a member does is in package core, which reads no clock and starts no
+// goroutine. So tests and the simulation run the same code without a loop.
 //
 // The packages below this one are
 //
+//   - peer/internal/core, transfer and quota, which are the member, its snapshots and its room for writes,
 //   - peer/membership, which decides who is a member and who votes,
 //   - peer/bootstrap, which founds a cluster,
 //   - peer/session, which renews and ends the sessions of clients,

@@ -5,10 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/job"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -21,8 +22,8 @@ type epochs struct {
 	stepAt   time.Duration     // when to ask the machine again
 	contacts map[string]string // ids of the processes that were met, by address
 
-	disk   job  // a call of Hold, Load or Release
-	isHeld bool // Hold was called, and Release was not
+	disk   job.Job // a call of Hold, Load or Release
+	isHeld bool    // Hold was called, and Release was not
 
 	ownStored int64 // the last rev that the journal in this process has reported for a disk that counts; or 0
 
@@ -48,7 +49,7 @@ var (
 // stepEpochs lets the stage take the next step of the view change, and tells the other hosts.
 func (d *driver) stepEpochs() {
 	v := &d.epochs
-	isBusy := v.disk.isBusy()
+	isBusy := v.disk.IsBusy()
 	if !isBusy && v.isHeld && !d.needsJournal() {
 		d.releaseStorage()
 	}
@@ -70,7 +71,7 @@ func (d *driver) stepEpochs() {
 // needsJournal reports whether the loaded journal must stay as it is. A join may fail, and a load may take minutes.
 func (d *driver) needsJournal() bool {
 	if r, ok := d.stage.(*running); ok {
-		return r.core.engine == nil
+		return !r.core.HasData()
 	}
 	_, seeks := d.stage.(*seeking)
 	return seeks
@@ -78,15 +79,8 @@ func (d *driver) needsJournal() bool {
 
 // releaseStorage lets the journal continue, after the work that is under way.
 func (e *environment) releaseStorage() {
-	before := e.epochs.disk.done
 	e.epochs.isHeld = false
-	e.epochs.disk.start(e, func() func() {
-		if before != nil {
-			<-before
-		}
-		e.surroundings.Storage.Release()
-		return func() {}
-	})
+	e.epochs.disk.StartAfter(host{e}, e.surroundings.Storage.Release)
 }
 
 func (e *environment) sendEpochState() {
@@ -141,7 +135,7 @@ func (e *environment) leastEpoch() int64 {
 	if e.former == nil {
 		return 0
 	}
-	return epoch.Of(e.former.disks.Applied()) + 1
+	return epoch.Of(e.former.Disks().Applied()) + 1
 }
 
 func (s *running) local() epoch.Local {
@@ -149,35 +143,22 @@ func (s *running) local() epoch.Local {
 	if !c.Joined() {
 		return epoch.Local{Role: epoch.Joiner, Hosts: s.config.Attach}
 	}
-	l := epoch.Local{Role: epoch.Member, Data: c.epochData(), Hosts: s.config.Attach}
-	own, _ := c.disks.Mark()
+	l := epoch.Local{Role: epoch.Member, Data: c.EpochData(), Hosts: s.config.Attach}
+	own, _ := c.Disks().Mark()
 	l.Disk, l.Least = own.ID, epoch.Of(own.Least)
-	if c.isFenced() {
+	if c.IsFenced() {
 		l.Least = max(l.Least, epoch.Of(l.Data.Rev)+1)
 	}
-	hasVoters := !c.lacksQuorum() && !c.isFenced() && !c.members.DoubtsMajority()
+	hasVoters := !c.LacksQuorum() && !c.IsFenced() && !c.Members().DoubtsMajority()
 	// A restarted host cannot vote in this epoch, so only the next one ends the outage.
-	needsRestartedHost := c.disks.Commits() && c.members.HasLostQuorumByExit()
-	if l.IsLost = needsRestartedHost || !hasVoters && c.regroup.IsLost(); l.IsLost || !hasVoters {
+	needsRestartedHost := c.Disks().Commits() && c.Members().HasLostQuorumByExit()
+	if l.IsLost = needsRestartedHost || !hasVoters && c.Regroup().IsLost(); l.IsLost || !hasVoters {
 		return l
 	}
-	hasSeenDecision := s.isMember || membership.IsRegistered(c.store.Snapshot(), c.config.ID)
+	hasSeenDecision := s.isMember || membership.IsRegistered(c.Store().Snapshot(), c.Config().ID)
 	l.Open = c.Writable()
-	l.Works = !c.disks.Commits() || hasSeenDecision && c.disks.IsConfirmedLately()
+	l.Works = !c.Disks().Commits() || hasSeenDecision && c.Disks().IsConfirmedLately()
 	return l
-}
-
-// origin is the content of /ctl/origin in a cluster. It changes only with the id.
-type origin struct{ cluster, text string }
-
-func (c *Core) epochData() codec.EpochData {
-	tree := c.store.Snapshot()
-	if c.origin.cluster != c.cluster {
-		body, _, _ := tree.Get(ctl.OriginPath)
-		c.origin = origin{c.cluster, ctl.ValidOrigin(body)}
-	}
-	record, _ := c.disks.RecordFile()
-	return codec.EpochData{Cluster: c.cluster, Rev: tree.Rev(), Origin: c.origin.text, Quorum: record, Committed: c.disks.CommittedChange()}
 }
 
 func (s *running) take(step epoch.Step) (stage, error) {
@@ -189,12 +170,10 @@ func (s *running) take(step epoch.Step) (stage, error) {
 
 // leaveEpoch makes this node vote and confirm no more. The store stays readable.
 func (s *running) leaveEpoch() stage {
-	if c := s.core; c.engine != nil {
-		s.log.Warn("leaving the epoch for the next one", "cluster", c.cluster, "rev", c.disks.Applied(), "committed", c.disks.Committed())
-		c.regroup.Retire()
-		c.failRequests()
-		c.source.forgetAll()
-		s.queue.release(c.Ready().answered)
+	if c := s.core; c.HasData() {
+		s.log.Warn("leaving the epoch for the next one", "cluster", c.Cluster(), "rev", c.Disks().Applied(), "committed", c.Disks().Committed())
+		c.Retire()
+		s.queue.release(c.Ready().Answered)
 		s.former, s.survivingData = c, nil
 	}
 	if s.onLeft != nil {
@@ -205,7 +184,7 @@ func (s *running) leaveEpoch() stage {
 
 // hidesCluster reports whether the links must not name the cluster. Members of different epochs refuse each other.
 func (s *running) hidesCluster() bool {
-	return s.core.seesOtherCluster() || s.epochs.machine.Asks() && s.now < s.epochs.otherClusterUntil
+	return s.core.SeesOtherCluster() || s.epochs.machine.Asks() && s.now < s.epochs.otherClusterUntil
 }
 
 func (s *running) metOtherCluster() { s.epochs.otherClusterUntil = s.now + disks.ConfirmSilence }
@@ -215,7 +194,7 @@ func (s *assembling) local() epoch.Local {
 	if r := s.recovery; r != nil {
 		l.Data = codec.EpochData{Cluster: r.Journal.Cluster, Rev: r.Journal.Rev, Origin: r.Journal.Origin}
 		if s.surroundings.Storage != nil {
-			l.Data.Quorum = r.quorum
+			l.Data.Quorum = core.QuorumOf(r)
 		}
 	}
 	return l
@@ -239,20 +218,20 @@ func (s *assembling) take(step epoch.Step) (stage, error) {
 func (s *running) isCommitted() bool {
 	c := s.core
 	isRegistered := membership.IsRegistered(s.store.Committed().Snapshot(), s.config.ID)
-	awaitsSlot := !c.Writable() && c.disks.MayVote() && len(c.engine.Voters()) < c.members.Slots()
-	return c.disks.Committed() > 0 && (isRegistered && !awaitsSlot || s.now-s.joinedAt > registrationWait)
+	awaitsSlot := !c.Writable() && c.Disks().MayVote() && len(c.Engine().Voters()) < c.Members().Slots()
+	return c.Disks().Committed() > 0 && (isRegistered && !awaitsSlot || s.now-s.joinedAt > registrationWait)
 }
 
 // linkOpened repeats the requests that a link to or from a process has lost. All links reopen when an epoch begins, and
 // clients wait meanwhile.
 func (s *running) linkOpened(id string) {
 	c := s.core
-	c.fetcher.fetchAgain(id)
-	if s.epochs.joins == 0 && !c.disks.Commits() {
+	c.Fetcher().FetchAgain(id)
+	if s.epochs.joins == 0 && !c.Disks().Commits() {
 		return
 	}
-	if c.takesPart() {
-		c.members.ForwardAgain()
-		c.disks.NextRound()
+	if c.TakesPart() {
+		c.Members().ForwardAgain()
+		c.Disks().NextRound()
 	}
 }

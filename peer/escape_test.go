@@ -1,9 +1,7 @@
 package peer
 
 import (
-	"bytes"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -61,15 +60,15 @@ func TestMembersAgreeOnVotersAfterEscape(t *testing.T) {
 	r.run(time.Second)
 	c := r.cores["C"]
 	c.Escape("SECOND")
-	r.until("the escape is over", 5*time.Second, func() bool { return r.areVoters("C")() && !c.members.Escaping() })
+	r.until("the escape is over", 5*time.Second, func() bool { return r.areVoters("C")() && !c.Members().Escaping() })
 	r.join("Y", "10.0.0.9:1", "C")
-	r.until("Y has its first snapshot", 5*time.Second, func() bool { return r.cores["Y"].engine != nil })
+	r.until("Y has its first snapshot", 5*time.Second, func() bool { return r.cores["Y"].Engine() != nil })
 	for _, m := range []store.Mutation{setting(nodePath("E", addrFile), "10.0.0.5:1"), setting(slotPath(0), "E")} { // in one batch
 		c.Propose(m.Append(nil), func(_ store.Event, err error) { assert.Equal(t, nil, err) })
 	}
 	r.run(time.Second)
-	assert.Equal(t, []string{"C", "E"}, c.engine.Voters())
-	assert.Equal(t, []string{"C", "E"}, r.cores["Y"].engine.Voters())
+	assert.Equal(t, []string{"C", "E"}, c.Engine().Voters())
+	assert.Equal(t, []string{"C", "E"}, r.cores["Y"].Engine().Voters())
 }
 
 // A write of the applied file that waited for a majority may have happened after all. Then the next one fails,
@@ -82,8 +81,7 @@ func TestDelayedPulseIsNotBlamedOnOthers(t *testing.T) {
 	for k, end := range append(ends, ends...) {
 		r := founded(t, 3, 3)
 		r.run(3 * time.Second)
-		var log bytes.Buffer
-		r.cores["C"].log = slog.New(slog.NewTextHandler(&log, nil))
+		log := r.logs["C"]
 		r.cut["A"], r.cut["B"] = true, true
 		r.run(time.Duration(9+6*(k/2)) * time.Second) // longer than the write timeout, and longer than twice that
 		end(r)
@@ -100,10 +98,10 @@ func TestMemberJoinsAfterEscapeOfOnlyVoter(t *testing.T) {
 	r := founded(t, 3, 3)
 	a := r.cores["A"]
 	r.demote("A", "B", "C")
-	r.until("the slots name A alone", time.Second, func() bool { return slices.Equal(votersIn(a.store.Snapshot()), []string{"A"}) })
+	r.until("the slots name A alone", time.Second, func() bool { return slices.Equal(votersIn(a.Store().Snapshot()), []string{"A"}) })
 	r.kill("B", "C")
 	a.Escape("escaped")
-	r.until("A has escaped", time.Second, func() bool { return !a.members.Escaping() })
+	r.until("A has escaped", time.Second, func() bool { return !a.Members().Escaping() })
 	assert.Equal(t, nil, r.set("A", slotPath(1), "B")) // by mistake, before B is unregistered
 	r.join("D", "10.0.0.4:1", "A")
 	r.until("D is a voter", 20*time.Second, r.areVoters("A", "D"))
@@ -132,7 +130,7 @@ func settingF(body string, guard int64) store.Mutation {
 }
 
 // awaitEvent waits at c for an event of path, and records the result.
-func awaitEvent(t *testing.T, c *Core, path string, rev int64, ended *[]error) {
+func awaitEvent(t *testing.T, c *core.Core, path string, rev int64, ended *[]error) {
 	t.Helper()
 	_, err := c.Store().Wait(store.MustParseGlob(path), rev, func(_ store.Event, err error) { *ended = append(*ended, err) })
 	if err != nil {
@@ -235,5 +233,5 @@ func TestEscapeIsRefusedWithoutFreeRevs(t *testing.T) {
 	err := (&running{environment: new(environment), core: c}).escape()
 	assert.T(t, errors.Is(err, store.ErrNoLeap), err)
 	assert.Equal(t, "CLUSTER", c.Cluster())
-	assert.Equal(t, false, c.engine.Escaping())
+	assert.Equal(t, false, c.Engine().Escaping())
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/store"
 )
 
@@ -37,14 +39,14 @@ func TestLogReachesBackToASnapshotThatIsFetched(t *testing.T) {
 	notes := a.Ready().Notes
 	next := notes[len(notes)-1].Part.Snapshot.Instance + 1
 	answerToPull := func() consensus.Kind {
-		a.engine.Step(consensus.Message{Kind: consensus.Pull, From: "X", To: "A", Range: consensus.Range{Lo: next, Hi: next + 1}})
-		return a.engine.Ready().Messages[0].Kind
+		a.Engine().Step(consensus.Message{Kind: consensus.Pull, From: "X", To: "A", Range: consensus.Range{Lo: next, Hi: next + 1}})
+		return a.Engine().Ready().Messages[0].Kind
 	}
 	for range 50 {
 		assert.Equal(t, nil, r.set("A", "/f", "x"))
 	}
 	assert.Equal(t, consensus.Log, answerToPull())
-	r.run(snapshotKept + time.Second)
+	r.run(transfer.SnapshotKept + time.Second)
 	assert.Equal(t, consensus.TakeSnapshot, answerToPull())
 }
 
@@ -78,7 +80,7 @@ func TestSnapshotNamesCurrentVoters(t *testing.T) {
 	before := fetched()
 	assert.Equal(t, nil, r.set("A", "/ctl/cal/1", ""))
 	now := fetched()
-	assert.T(t, lastEra(now) > lastEra(before))
+	assert.T(t, now.Eras[len(now.Eras)-1].From > before.Eras[len(before.Eras)-1].From)
 }
 
 // A founder may miss decisions that are in no log any more before the first file is written. Other processes
@@ -98,11 +100,11 @@ func TestFoundersFetchSnapshotsFromEachOther(t *testing.T) {
 	assert.Equal(t, nil, err)
 	_, err = e.AppendNote(nil, &parts[0])
 	assert.Equal(t, nil, err)
-	b.fetcher.fetchFrom("A", 1)
+	b.Fetcher().FetchFrom("A", 1)
 	parts[0].Part.Snapshot.Instance = 5 // as if the sender had applied the skipped instances
 	parts[0].Part.Snapshot.Eras[0].From = 1
 	b.Take(parts[0])
-	assert.Equal(t, uint64(5), b.engine.LastApplied())
+	assert.Equal(t, uint64(5), b.Engine().LastApplied())
 	assert.T(t, !b.Joined())
 }
 
@@ -119,14 +121,15 @@ func TestLatePartOfAnotherSnapshotIsIgnored(t *testing.T) {
 	old := part(codec.Fetch{})
 	late := part(codec.Fetch{Instance: old.Part.Snapshot.Instance, Offset: len(old.Part.Content)})
 	assert.Equal(t, nil, r.set("A", "/f2", "new"))
-	c, err := Join(r.config("B", "10.0.0.2:1"), "CLUSTER", "A")
+	c, err := joinCore(r.config("B", "10.0.0.2:1"), "CLUSTER", "A")
 	assert.Equal(t, nil, err)
 	c.Tick(1)
 	c.Take(part(codec.Fetch{Above: old.Part.Snapshot.Instance}))
-	before := c.fetcher.fetching.builder.Len()
-	assert.Equal(t, late.Part.Offset, before)
+	asked := c.Ready().Notes
+	assert.Equal(t, late.Part.Offset, asked[len(asked)-1].Fetch.Offset)
 	c.Take(late)
-	assert.Equal(t, before, c.fetcher.fetching.builder.Len())
+	assert.Equal(t, 0, len(c.Ready().Notes)) // after progress, it would ask for the next part
+	assert.T(t, !c.HasData())
 }
 
 // A client can wait for the event that led to the first snapshot, even if nothing can be decided any more.
@@ -141,8 +144,8 @@ func TestJoinedNodeHasEventOfItsFirstRev(t *testing.T) {
 		r.run(time.Second)
 		r.write("A", last)
 		want := r.cores["A"].Store().Last()
-		want.Time = time.Time{}                                                // of the other node
-		want.LogIndex = firstLogIndex(r.cores["A"].engine.LastApplied()+1) - 1 // a snapshot has all that its instance decides
+		want.Time = time.Time{}                                                       // of the other node
+		want.LogIndex = core.FirstLogIndex(r.cores["A"].Engine().LastApplied()+1) - 1 // a snapshot has all that its instance decides
 		r.kill("B")
 		r.join("C", "10.0.0.3:1", "A")
 		r.until("C has joined", 5*time.Second, r.cores["C"].Joined)
@@ -166,7 +169,7 @@ func TestLoneVoterKeepsNoLog(t *testing.T) {
 // The member that was sending a snapshot ends. The node asks another one at once.
 func TestFetchContinuesFromAnotherMember(t *testing.T) {
 	r := founded(t, 2, 2)
-	c, err := Join(r.config("C", "10.0.0.3:1"), "CLUSTER", "A", "B")
+	c, err := joinCore(r.config("C", "10.0.0.3:1"), "CLUSTER", "A", "B")
 	assert.Equal(t, nil, err)
 	for k, from := range []string{"A", "B"} {
 		c.Tick(time.Duration(k + 1))
@@ -187,7 +190,7 @@ func TestFetchLeavesMemberThatDoesNotAnswer(t *testing.T) {
 		assert.Equal(t, nil, r.set("A", fmt.Sprint("/f", k), strings.Repeat("x", 1<<16)))
 	}
 	delete(r.cut, "C")
-	r.cores["C"].fetcher.fetchFrom("ENDED", fetchTries)
+	r.cores["C"].Fetcher().FetchFrom("ENDED", transfer.FetchTries)
 	r.until("C has all", 2*time.Second, func() bool { return r.file("C", "/f79") != "" })
 }
 
@@ -196,12 +199,12 @@ func TestRestartedProcessDoesNotFollowItsPredecessor(t *testing.T) {
 	ids := []string{"A", "B", "C"}
 	for k, ended := range ids {
 		r := founded(t, 3, 3)
-		addr := r.cores[ended].config.Addr
+		addr := r.cores[ended].Config().Addr
 		r.kill(ended)
 		r.join("N", addr, ids[(k+1)%len(ids)])
 		n := r.cores["N"]
-		r.until("N follows a voter", time.Second, func() bool { return n.engine != nil && n.engine.Upstream() != "" })
-		assert.NotEqual(t, ended, n.engine.Upstream())
+		r.until("N follows a voter", time.Second, func() bool { return n.Engine() != nil && n.Engine().Upstream() != "" })
+		assert.NotEqual(t, ended, n.Engine().Upstream())
 	}
 }
 

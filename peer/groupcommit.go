@@ -1,6 +1,8 @@
 package peer
 
-import "time"
+import (
+	"time"
+)
 
 const (
 	// GroupDelay is how long a write that waits for the disks may first wait for other such writes.

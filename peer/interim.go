@@ -4,20 +4,21 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
 // An interim has what clients and operators have asked of a node that has no majority, or has left a lost cluster. The node does it
 // as soon as the majority is back, or it is a member of the next cluster.
 type interim struct {
-	proposals []proposal
+	proposals []core.Proposal
 	until     time.Duration // then the proposals fail
 	onLeft    func()        // the node was asked to stop
 	stopBy    time.Duration // then it stops, even if it is the last one that has the data
 }
 
 // hold keeps a proposal. No other node has seen it, so it cannot happen twice, and certainly does not happen if it fails.
-func (e *environment) hold(p proposal) {
+func (e *environment) hold(p core.Proposal) {
 	if len(e.interim.proposals) == 0 {
 		e.interim.until = e.now + e.config.WriteTimeout
 	}
@@ -53,7 +54,7 @@ func (e *environment) tickHeld() {
 
 func (e *environment) answerHeld(err error) {
 	for _, p := range e.interim.proposals {
-		e.queue.release(p.answer(store.Event{}, err))
+		e.queue.release(p.Answer(store.Event{}, err))
 	}
 	e.interim.proposals = nil
 }
@@ -61,4 +62,15 @@ func (e *environment) answerHeld(err error) {
 // holdStop keeps a request to stop until the node is a member of the next cluster, which then has the data, too.
 func (e *environment) holdStop(done func()) {
 	e.interim.onLeft, e.interim.stopBy = done, e.now+lastCopyKept
+}
+
+// dropHeldOrphans gives up the orphans that the node has held for lack of a quorum.
+func (e *environment) dropHeldOrphans() {
+	e.interim.proposals = slices.DeleteFunc(e.interim.proposals, func(p core.Proposal) bool {
+		if !p.IsOrphan() {
+			return false
+		}
+		e.queue.release(p.Answer(store.Event{}, ErrNoMajority))
+		return true
+	})
 }

@@ -1,8 +1,10 @@
 package peer
 
 import (
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
@@ -29,9 +31,9 @@ func (n *Node) NoteStored(journal string, rev int64) {
 // Tree returns the newest tree, and the id of the cluster to which it belongs. The id is "" while the node is no member of a cluster.
 func (n *Node) Tree() (cluster string, tree *store.Snapshot) {
 	done := make(chan struct{})
-	n.withCore(func(c *Core) {
-		if !c.isFenced() {
-			cluster, tree = c.cluster, c.store.Snapshot()
+	n.withCore(func(c *core.Core) {
+		if !c.IsFenced() {
+			cluster, tree = c.Cluster(), c.Store().Snapshot()
 		}
 		close(done)
 	}, func() { close(done) })
@@ -45,10 +47,10 @@ func (e *environment) LastCommitted() int64 { return e.lastCommitted.Load() }
 // NoteJournal is NoteStored for a journal that reports more.
 func (n *Node) NoteJournal(r *wire.JournalReport) {
 	report, isReadOnly := reportOf(r), r.ReadOnly
-	n.withCore(func(c *Core) {
+	n.withCore(func(c *core.Core) {
 		if isReadOnly {
-			c.warnOfFormer(&report)
-			c.disks.NoteReadOnlyJournal(report)
+			c.WarnOfFormer(&report)
+			c.Disks().NoteReadOnlyJournal(report)
 		} else {
 			c.NoteJournal(report)
 		}
@@ -67,8 +69,8 @@ func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
 }
 
 func (s *running) noteOwnJournal(r codec.JournalReport) {
-	s.core.warnOfFormer(&r)
-	s.core.disks.NoteOwnJournal(r)
+	s.core.WarnOfFormer(&r)
+	s.core.Disks().NoteOwnJournal(r)
 	if r.Disk != "" {
 		s.epochs.ownStored = r.Stored
 	}
@@ -81,14 +83,19 @@ func reportOf(r *wire.JournalReport) codec.JournalReport {
 	}
 }
 
-// NoteJournal takes the report of a journal that follows this node. The members that wait for disks get it at once.
-func (c *Core) NoteJournal(r codec.JournalReport) {
-	c.warnOfFormer(&r)
-	c.disks.NoteJournal(r)
+// Fetched says how the node has last caught up. It is for the journal in this process.
+func (n *Node) Fetched() (fetched journal.Fetched) {
+	done := make(chan struct{})
+	n.withCore(func(c *core.Core) {
+		fetched = n.fetchedBy(c)
+		close(done)
+	}, func() { close(done) })
+	<-done
+	return fetched
 }
 
-func (c *Core) warnOfFormer(r *codec.JournalReport) {
-	if c.disks.NamesNewFormer(r) {
-		c.log.Warn("a journal has data of another cluster, which this one lacks: if it is missing, run 'doozer restore' with that file", "journal", r.Name, "file", r.Former)
-	}
+func (e *environment) fetchedBy(c *core.Core) journal.Fetched {
+	fetched := c.Fetcher().Fetched()
+	fetched.Snapshots = e.snapshots
+	return fetched
 }

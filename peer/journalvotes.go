@@ -1,35 +1,16 @@
 package peer
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/recovery"
 )
 
 // The last members of a lost cluster may have missed writes that a journal has, and their votes may have acknowledged writes that no journal
 // has. So the process with the newest journal adds what these votes decide after it. The log index in the journal says where that begins. In a
 // journal of an earlier release, which has none, it follows from the rev: see logTail.
-
-// missingAfter returns the mutations that a journal lacks.
-func (t *logTail) missingAfter(rev int64, logIndex uint64) [][]byte {
-	return t.after(cmp.Or(logIndex, t.indexOf(rev)))
-}
-
-// answerJournal sends a part of the mutations that a journal lacks.
-func (c *Core) answerJournal(n *codec.Note) {
-	missing := c.tail.missingAfter(n.Votes.Rev, n.Votes.LogIndex)
-	answer := &codec.Votes{Cluster: c.cluster, Rev: n.Votes.Rev, Offset: min(n.Votes.Offset, len(missing)), Total: len(missing)}
-	bytes := 0
-	for _, m := range missing[answer.Offset:] {
-		if bytes += len(m); len(answer.Mutations) == recovery.MaxVotesInPart || bytes > codec.MaxPartBytes && len(answer.Mutations) > 0 {
-			break
-		}
-		answer.Mutations = append(answer.Mutations, m)
-	}
-	c.note(codec.Note{Kind: codec.VotesOf, To: n.From, Votes: answer})
-}
 
 // missingVotes are the mutations that are to be added to the journal of this host.
 type missingVotes struct {
@@ -63,13 +44,13 @@ func (s *assembling) addVotes() {
 	case v.added != nil:
 		s.takeAdded()
 	case from == s.config.ID:
-		v.mutations, v.complete = s.former.tail.missingAfter(r.Journal.Rev, r.Journal.LogIndex), true
+		v.mutations, v.complete = s.former.MissingAfter(r.Journal.Rev, r.Journal.LogIndex), true
 	case !v.complete && s.now >= v.askAt:
 		s.askForVotes()
 	}
 	if v.complete && v.added == nil {
 		now, data := s.config.Time(), *r // the loop may discard r meanwhile
-		v.added = s.prepare(func() (*Recovery, error) { return data.withVotes(v.mutations, now) })
+		v.added = s.prepare(func() (*Recovery, error) { return core.WithVotes(&data, v.mutations, now) })
 	}
 }
 

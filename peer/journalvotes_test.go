@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/link"
 )
 
@@ -63,7 +64,7 @@ func assembleTwo(t *testing.T, a, b *assembler) *codec.Founding {
 }
 
 // newAssembler starts a process whose host has a journal, which may be nil. former is the core of a member of a lost cluster, or nil.
-func newAssembler(t *testing.T, r *rig, id, addr string, addrs []string, journal *Recovery, former *Core) *assembler {
+func newAssembler(t *testing.T, r *rig, id, addr string, addrs []string, journal *Recovery, former *core.Core) *assembler {
 	t.Helper()
 	a := &assembler{id: id, addr: addr}
 	c := r.config(id, addr).withDefaults()
@@ -77,7 +78,7 @@ func newAssembler(t *testing.T, r *rig, id, addr string, addrs []string, journal
 	}
 	e.connect(a)
 	if former != nil {
-		e.former, e.survivingData = former, former.survivingData()
+		e.former, e.survivingData = former, former.SurvivingData()
 	}
 	next, err := assemble(e, addrs)
 	assert.Equal(t, nil, err)
@@ -86,10 +87,10 @@ func newAssembler(t *testing.T, r *rig, id, addr string, addrs []string, journal
 }
 
 // suggestTo returns a function for overhear, by which a core that is cut off still votes for what the others propose.
-func suggestTo(c *Core) func(string, Output) {
-	return func(_ string, o Output) {
+func suggestTo(c *core.Core) func(string, core.Output) {
+	return func(_ string, o core.Output) {
 		for _, m := range o.Messages {
-			if m.To == c.config.ID && m.Kind == consensus.Suggest {
+			if m.To == c.Config().ID && m.Kind == consensus.Suggest {
 				c.Step(m)
 			}
 		}
@@ -126,7 +127,7 @@ func TestJournalAndVotesTogether(t *testing.T) {
 		if row.withLogIndex {
 			j.LogIndex = last.LogIndex
 		}
-		journal, err := NewRecovery(j, DefaultCluster, journalTime, eachFile(a.Store().Snapshot()))
+		journal, err := core.NewRecovery(j, DefaultCluster, journalTime, core.EachFile(a.Store().Snapshot()))
 		assert.Equal(t, nil, err)
 		r.overhear = suggestTo(c)
 		for k := range writes {
@@ -147,7 +148,7 @@ func TestJournalAndVotesTogether(t *testing.T) {
 		if f.Source == "C" {
 			source = survivor
 		}
-		next, err := Recover(r.config(f.Source, source.addr), *f, source.recovery, "")
+		next, err := recoverCore(r.config(f.Source, source.addr), *f, source.recovery, "")
 		assert.Equal(t, nil, err, row.what)
 		assert.Equal(t, "new", bodyOf(next.Store().Snapshot(), "/twice"), row.what)
 		for k := range writes {
@@ -155,26 +156,6 @@ func TestJournalAndVotesTogether(t *testing.T) {
 			assert.Equal(t, row.hasLastWrites, bodyOf(next.Store().Snapshot(), fmt.Sprint("/voted/", k)) == "x", row.what)
 		}
 		r.kill("C")
-	}
-}
-
-// A journal of an earlier release has no log indexes. If the survivor has a vote for each instance, it counts the revs.
-func TestVotesAfterOldJournal(t *testing.T) {
-	for _, row := range []struct {
-		missed  bool // the survivor has no vote for an instance before the last one
-		rev     int64
-		missing string
-	}{{false, 11, "[b c d]"}, {false, 13, "[c d]"}, {false, 14, "[d]"}, {false, 20, "[]"}, {true, 13, "[c d]"}, {true, 15, "[]"}} {
-		tail := logTail{votedUpTo: 7}
-		if row.missed {
-			tail.votedUpTo = 5
-		}
-		for k, m := range "abcd" { // b is a transaction of two changes, which c follows in the same instance
-			tail.entries = append(tail.entries, tailEntry{
-				mutation: []byte(string(m)), instance: []uint64{4, 5, 5, 7}[k], logIndex: []uint64{400, 500, 501, 700}[k], rev: []int64{11, 13, 14, 15}[k],
-			})
-		}
-		assert.Equal(t, row.missing, fmt.Sprintf("%s", tail.missingAfter(row.rev, 0)), row)
 	}
 }
 
@@ -189,12 +170,12 @@ func TestSurvivingDataIsPreparedAgain(t *testing.T) {
 	r.overhear = nil
 	r.kill("A", "B")
 	fence(c)
-	prepare := c.survivingData()
+	prepare := c.SurvivingData()
 	first, err := prepare()
 	assert.Equal(t, nil, err)
 	again, err := prepare()
 	assert.Equal(t, nil, err)
-	assert.T(t, first.Journal.Rev > c.store.Snapshot().Rev())
+	assert.T(t, first.Journal.Rev > c.Store().Snapshot().Rev())
 	assert.Equal(t, first.Journal, again.Journal)
 }
 

@@ -9,8 +9,9 @@ import (
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
-	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/quota"
 	"github.com/ha/doozerd/store"
 )
 
@@ -18,28 +19,21 @@ import (
 // Propose, but done also gets the error of a transaction that has failed. by may be nil. It is for the servers in this
 // module.
 func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.Txn, done func(*keyspace.Result, error)) error {
-	p := proposal{mutation: t.Append(by.Append(nil)), done: func(e store.Event, err error) {
+	p := core.Proposal{Mutation: t.Append(by.Append(nil)), Done: func(e store.Event, err error) {
 		if err != nil {
 			done(nil, err)
 			return
 		}
 		done(e.KeyResult())
 	}}
-	if err := awaitBacklog(ctx, n.store); err != nil {
+	if err := quota.AwaitBacklog(ctx, n.store, SyncTimeout); err != nil {
 		return err
 	}
-	growth := int64(len(p.mutation))
-	if keys := n.store.Snapshot().Keys(); keys != nil {
-		growth = keys.Growth(t)
-	}
-	room, err := n.quota.reserveBytes(n.store, growth, nil)
-	if err != nil {
-		room, err = n.quota.spare.take(n.store, claimOfKeys(by, n.store.Snapshot(), t), err)
-	}
+	room, err := n.quota.ReserveKeys(by, n.store, t, len(p.Mutation))
 	if err != nil {
 		return err
 	}
-	p.waits = n.mustWait(store.Change{Op: store.Set, Path: etcdfile.Dir})
+	p.Waits = n.mustWait(store.Change{Op: store.Set, Path: etcdfile.Dir})
 	return n.enqueue(ctx, p, room)
 }
 
@@ -73,14 +67,3 @@ func (n *Node) checkKeyGuards(ctx context.Context, changes []store.Change) error
 // MaxKeyHistory limits the history of etcd's keys, in bytes, however much memory there is. A recovery reads, sends and
 // stores all of it before it serves.
 const MaxKeyHistory = 128 << 20
-
-// checkRoomForKeys returns why the keys of level 2 cannot be converted, or nil.
-func (c *Core) checkRoomForKeys() error {
-	tree, quota := c.store.Snapshot(), c.config.Quota
-	rev, keys := tree.Stat(strings.TrimSuffix(etcdfile.Dir, "/"))
-	size := tree.Size() + int64(keys)*keyspace.Overhead
-	if rev != store.Dir || quota == 0 || size <= quota {
-		return nil
-	}
-	return backend.ForbiddenError(fmt.Sprintf("level 3 needs %s for this data, and the quota is %s: %s, or %s", memory.Format(size), memory.Format(quota), deleteData, raiseQuota))
-}

@@ -36,11 +36,11 @@ func TestRaiseNeedsRoomForTheKeys(t *testing.T) {
 	r := upgraded(t, 2, 2)
 	assert.Equal(t, nil, r.set("A", "/etcd/kv/k", ""))
 	c := r.cores["A"]
-	c.config.Quota = c.Store().Snapshot().Size()
+	c.Config().Quota = c.Store().Snapshot().Size()
 	var refused error
 	c.RaiseLevel(func(err error) { refused = err })
 	assert.T(t, strings.Contains(fmt.Sprint(refused), "-quota"), refused)
 	assert.Equal(t, nil, r.write("A", store.Mutation{Op: store.Del, Path: "/etcd/kv/k", Guard: store.Clobber}))
 	c.RaiseLevel(func(error) {})
-	r.until("level 3", 5*time.Second, c.hasLevel3)
+	r.until("level 3", 5*time.Second, c.HasLevel3)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -54,14 +55,14 @@ func TestOnlyVoterStaysIfItHadOthers(t *testing.T) {
 	assert.T(t, !a.Left() && !a.LeaveOverdue(), "it has the only copy of the data")
 	r.join("C", "10.0.0.2:1", "A")
 	r.until("A may go", leaveLimit, a.Left)
-	assert.Equal(t, []string{"C"}, r.cores["C"].engine.Voters())
+	assert.Equal(t, []string{"C"}, r.cores["C"].Engine().Voters())
 }
 
 // The process may be stopped next, before it has all data.
 func TestOnlyVoterStaysIfProcessHasBegunToJoin(t *testing.T) {
 	r := founded(t, 1, 1)
 	a := r.cores["A"]
-	a.source.onFetch(&codec.Note{Kind: codec.FetchPart, From: "B", To: "A"})
+	a.Take(codec.Note{Kind: codec.FetchPart, From: "B", To: "A"})
 	a.Leave()
 	r.run(2 * leaveLimit)
 	assert.T(t, !a.Left() && !a.LeaveOverdue())
@@ -72,7 +73,7 @@ func TestLeavingObserverGetsNoSlot(t *testing.T) {
 	r := founded(t, 1, 1)
 	r.observe("B", "10.0.0.2:1", "A")
 	r.run(time.Second)
-	r.overhear = func(_ string, o Output) {
+	r.overhear = func(_ string, o core.Output) {
 		for k := range o.Notes {
 			if o.Notes[k].Kind == codec.Forward {
 				o.Notes[k].To = "nobody"
@@ -96,11 +97,11 @@ func TestLastVoterWithJournalDoesNotStay(t *testing.T) {
 	r.leave("A", leaveLimit)
 	r.leave("B", leaveLimit)
 	c := r.cores["C"]
-	c.disks.NoteOwnJournal(codec.JournalReport{Name: "journal of C"})
+	c.Disks().NoteOwnJournal(codec.JournalReport{Name: "journal of C"})
 	c.Leave()
 	r.run(leaveLimit+time.Second, r.storing(threeHosts, "C"))
 	assert.T(t, c.LeaveOverdue())
-	c.disks.NoteOwnJournal(codec.JournalReport{Name: "journal of C", Problem: "the disk is full"})
+	c.Disks().NoteOwnJournal(codec.JournalReport{Name: "journal of C", Problem: "the disk is full"})
 	assert.T(t, !c.LeaveOverdue())
 }
 
@@ -108,7 +109,7 @@ func TestLastVoterWithJournalDoesNotStay(t *testing.T) {
 func TestIsolatedLeavingVoterStays(t *testing.T) {
 	r := founded(t, 4, 4)
 	r.cores["A"].Leave()
-	r.until("A is no voter", 5*time.Second, func() bool { return !slices.Contains(r.cores["B"].engine.Voters(), "A") })
+	r.until("A is no voter", 5*time.Second, func() bool { return !slices.Contains(r.cores["B"].Engine().Voters(), "A") })
 	r.cut["A"] = true
 	for _, id := range []string{"B", "C", "D"} {
 		r.cores["A"].Lost(id) // the kernel closes the links of a process that is cut off
@@ -130,7 +131,7 @@ func TestLeavingVoterKeepsSlotsOfVotersThatConnectAgain(t *testing.T) {
 		return r.file("A", "/ctl/leaving") == "A"
 	})
 	r.until("A may go", leaveLimit, func() bool {
-		assert.T(t, len(r.cores["B"].engine.Voters()) >= 4, "only A gives up its slot")
+		assert.T(t, len(r.cores["B"].Engine().Voters()) >= 4, "only A gives up its slot")
 		return a.Left()
 	})
 }
@@ -139,16 +140,16 @@ func TestLeavingVoterKeepsSlotsOfVotersThatConnectAgain(t *testing.T) {
 func (r *rig) demote(by string, ids ...string) {
 	c := r.cores[by]
 	for _, id := range ids {
-		slot := slotOf(c.store.Snapshot(), id)
+		slot := slotOf(c.Store().Snapshot(), id)
 		c.Propose(store.Mutation{Op: store.Set, Path: slot.Path, Guard: slot.Rev}.Append(nil), func(store.Event, error) {})
 	}
 }
 
 // B may depend on A to learn what was decided while both were voters.
 func TestLeavingVoterStaysForFormerVoters(t *testing.T) {
-	for name, demoted := range map[string]func(a *Core) bool{
-		"the window has instances that both vote on": func(a *Core) bool { return slices.Equal(a.engine.Voters(), []string{"C"}) },
-		"these have left the window":                 func(a *Core) bool { return len(a.engine.Snapshot().Eras) == 1 && !a.engine.Writable() },
+	for name, demoted := range map[string]func(a *core.Core) bool{
+		"the window has instances that both vote on": func(a *core.Core) bool { return slices.Equal(a.Engine().Voters(), []string{"C"}) },
+		"these have left the window":                 func(a *core.Core) bool { return len(a.Engine().Snapshot().Eras) == 1 && !a.Engine().Writable() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := founded(t, 3, 3)
@@ -160,10 +161,10 @@ func TestLeavingVoterStaysForFormerVoters(t *testing.T) {
 			a.Leave()
 			r.run(3 * time.Second)
 			assert.T(t, !a.Left())
-			assert.Equal(t, []string{"A", "B", "C"}, b.engine.Voters())
+			assert.Equal(t, []string{"A", "B", "C"}, b.Engine().Voters())
 			r.cut["B"] = false
 			r.until("A has left", 5*time.Second, a.Left)
-			assert.Equal(t, []string{"C"}, b.engine.Voters())
+			assert.Equal(t, []string{"C"}, b.Engine().Voters())
 		})
 	}
 }
@@ -184,7 +185,7 @@ func TestLeavingVoterStaysUntilItsSlotIsFree(t *testing.T) {
 	b := r.cores["B"]
 	b.Leave()
 	giving := false
-	r.overhear = func(from string, o Output) {
+	r.overhear = func(from string, o core.Output) {
 		giving = giving || from == "B" && slices.ContainsFunc(asks(o), func(m store.Mutation) bool { return m.Path == slotPath(1) })
 	}
 	r.until("B gives its slot back", 10*time.Second, func() bool { return giving })
@@ -219,10 +220,10 @@ func TestNodeWithPendingRegistrationStays(t *testing.T) {
 	r.kill("C")
 	r.join("X", "10.0.0.3:1", "A")
 	a, x := r.cores["A"], r.cores["X"]
-	r.until("X is registered", 5*time.Second, func() bool { return isRegistered(a.store.Snapshot(), "X") })
+	r.until("X is registered", 5*time.Second, func() bool { return isRegistered(a.Store().Snapshot(), "X") })
 	r.cut["X"] = true
-	r.until("the others have made it a voter", 5*time.Second, func() bool { return slices.Contains(votersIn(a.store.Snapshot()), "X") })
-	assert.T(t, !isRegistered(x.store.Snapshot(), "X"))
+	r.until("the others have made it a voter", 5*time.Second, func() bool { return slices.Contains(votersIn(a.Store().Snapshot()), "X") })
+	assert.T(t, !isRegistered(x.Store().Snapshot(), "X"))
 	position := x.Position()
 	known := max(position.Instance, position.Eras[len(position.Eras)-1].From-1)
 	for _, id := range []string{"A", "B"} { // a majority has applied everything that X knows
@@ -233,7 +234,7 @@ func TestNodeWithPendingRegistrationStays(t *testing.T) {
 	assert.T(t, !x.Left())
 	r.cut["X"] = false
 	r.until("X has left", 5*time.Second, x.Left)
-	assert.Equal(t, []string{"A", "B"}, votersIn(r.cores["A"].store.Snapshot()))
+	assert.Equal(t, []string{"A", "B"}, votersIn(r.cores["A"].Store().Snapshot()))
 }
 
 // A process that is stopped right after its start does not know whether its registration was decided. It
@@ -243,7 +244,7 @@ func TestNodeWithLostRegistrationLeavesSoon(t *testing.T) {
 	r.join("D", "10.0.0.4:1", "A")
 	d := r.cores["D"]
 	asked := false
-	r.overhear = func(from string, o Output) { asked = asked || from == "D" && len(asks(o)) > 0 }
+	r.overhear = func(from string, o core.Output) { asked = asked || from == "D" && len(asks(o)) > 0 }
 	r.until("D asks to be registered", 5*time.Second, func() bool { return asked })
 	r.cut["D"] = true
 	r.run(100 * time.Millisecond)
@@ -260,7 +261,7 @@ func TestObserverLeavesWhenItsVoterIsDead(t *testing.T) {
 	r := observed(t, 3, time.Minute)
 	r.run(5 * time.Second)
 	d := r.cores["D"]
-	r.kill(d.engine.Upstream())
+	r.kill(d.Engine().Upstream())
 	d.Leave()
 	r.until("D has left", 2*time.Second, d.Left)
 	assert.T(t, !isRegistered(r.cores[r.voters()[0]].Store().Snapshot(), "D"))
@@ -288,7 +289,7 @@ func (r *rig) restart(id, next string, took time.Duration) {
 	r.until(id+" may go", leaveLimit, func() bool { return c.Left() || c.LeaveOverdue() })
 	r.kill(id)
 	r.run(took)
-	r.join(next, c.config.Addr, r.order[0])
+	r.join(next, c.Config().Addr, r.order[0])
 }
 
 // An operator restarts each host as soon as the last one has stopped.
@@ -327,7 +328,7 @@ func TestRestartOfAllHostsKeepsData(t *testing.T) {
 				if c := r.cores[id]; c != nil && (c.Left() || c.LeaveOverdue()) {
 					next := string(rune('P' + k))
 					r.kill(id)
-					r.join(next, c.config.Addr, r.order[0])
+					r.join(next, c.Config().Addr, r.order[0])
 					all = append(all, next)
 				}
 			}
@@ -380,7 +381,7 @@ func TestLeavingVotersHandOverInTurn(t *testing.T) {
 		r.cores[id].Leave()
 	}
 	r.run(leaveLimit)
-	assert.Equal(t, []string{"I"}, r.cores["I"].engine.Voters())
+	assert.Equal(t, []string{"I"}, r.cores["I"].Engine().Voters())
 	assert.Equal(t, nil, r.set("I", "/x", "1"))
 }
 
@@ -395,12 +396,12 @@ func TestLeavingVoterIgnoresVoterThatNeverAnswered(t *testing.T) {
 	r := founded(t, 3, 3)
 	r.join("D", "10.0.0.3:1", "A")
 	a, b := r.cores["A"], r.cores["B"]
-	r.until("D is registered", 5*time.Second, func() bool { return isRegistered(a.store.Snapshot(), "D") })
+	r.until("D is registered", 5*time.Second, func() bool { return isRegistered(a.Store().Snapshot(), "D") })
 	r.cut["D"], r.cut["C"] = true, true
 	b.Leave()
 	assert.Equal(t, nil, r.set("A", slotPath(2), "D"))
 	r.run(500 * time.Millisecond) // a silent voter does not count as missing yet
-	assert.Equal(t, []string{"A", "B", "D"}, a.engine.Voters())
+	assert.Equal(t, []string{"A", "B", "D"}, a.Engine().Voters())
 	r.until("B may go", leaveLimit+time.Second, func() bool { return b.Left() || b.LeaveOverdue() })
 	r.kill("B")
 	assert.Equal(t, nil, r.set("A", "/x", "1"))
@@ -413,14 +414,14 @@ func TestVoterWaitsForSlowSuccessor(t *testing.T) {
 	a := r.cores["A"]
 	r.cores["C"].Leave()
 	assert.Equal(t, nil, r.set("A", slotPath(2), ""))
-	r.until("A and B vote", time.Second, func() bool { return len(a.engine.Voters()) == 2 })
+	r.until("A and B vote", time.Second, func() bool { return len(a.Engine().Voters()) == 2 })
 	r.cut["B"] = true
 	a.Leave()
 	r.run(3 * time.Second)
 	assert.T(t, !a.Left() && !a.LeaveOverdue())
 	delete(r.cut, "B")
 	r.until("A may go", 5*time.Second, a.Left)
-	assert.T(t, !slices.Contains(r.cores["B"].engine.Voters(), "A"))
+	assert.T(t, !slices.Contains(r.cores["B"].Engine().Voters(), "A"))
 }
 
 // Any other member that stops may miss later decisions, so it must not record a clean stop.
@@ -428,10 +429,10 @@ func TestOnlyTheLastVoterDecidesAlone(t *testing.T) {
 	r := founded(t, 3, 3)
 	last := r.cores["C"]
 	for _, id := range []string{"A", "B"} {
-		assert.T(t, !last.decidesAlone())
+		assert.T(t, !last.DecidesAlone())
 		leaving := r.cores[id]
 		r.leave(id, leaveLimit)
-		assert.T(t, !leaving.decidesAlone())
+		assert.T(t, !leaving.DecidesAlone())
 	}
-	r.until("C decides alone", leaveLimit, last.decidesAlone)
+	r.until("C decides alone", leaveLimit, last.DecidesAlone)
 }

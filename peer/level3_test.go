@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -19,7 +20,7 @@ import (
 func (r *rig) grant(at string) (err error) {
 	answered := false
 	m := store.Mutation{Op: store.Set, Path: ctl.AccessDir + "/user/a", Guard: store.Clobber}
-	r.cores[at].propose(proposal{mutation: m.Append(nil), needsLevel3: true, done: func(_ store.Event, failure error) { answered, err = true, failure }})
+	r.cores[at].ProposeWith(core.Proposal{Mutation: m.Append(nil), NeedsLevel3: true, Done: func(_ store.Event, failure error) { answered, err = true, failure }})
 	r.until("an answer to a grant", 20*time.Second, func() bool { return answered })
 	return err
 }
@@ -31,7 +32,7 @@ func TestEarlierReleasePreventsUsers(t *testing.T) {
 	r.until("C is a voter", 10*time.Second, r.areVoters("A", "B", "C"))
 	err := r.grant("A")
 	assert.T(t, err != nil && strings.Contains(err.Error(), "member C at 10.0.0.3:1 runs a release before 1.3.0"), err)
-	assert.Equal(t, false, r.cores["A"].hasLevel3())
+	assert.Equal(t, false, r.cores["A"].HasLevel3())
 }
 
 func TestFirstUserRaisesLevelForGood(t *testing.T) {
@@ -53,7 +54,7 @@ func TestNewClusterStartsAtLevel3(t *testing.T) {
 	r.found(3, 3)
 	r.run(2*time.Second, func() {
 		for id, c := range r.cores {
-			assert.T(t, !c.Joined() || c.hasLevel3(), id)
+			assert.T(t, !c.Joined() || c.HasLevel3(), id)
 		}
 	})
 	assert.Equal(t, 3, len(r.voters()))
@@ -71,7 +72,7 @@ func TestLoneNodeRecordsLevelForSecondMember(t *testing.T) {
 	assert.Equal(t, store.LevelKeys, r.cores["A"].Status().Level)
 	assert.Equal(t, "", r.file("A", store.LevelPath))
 	r.observe("B", "10.0.0.2:1", "A")
-	r.until("B has the level", time.Second, r.cores["B"].hasLevel3)
+	r.until("B has the level", time.Second, r.cores["B"].HasLevel3)
 }
 
 func TestRaiseIsNeverSentToEarlierRelease(t *testing.T) {
@@ -81,16 +82,6 @@ func TestRaiseIsNeverSentToEarlierRelease(t *testing.T) {
 	batch := consensus.Batch{Proposer: "A", Seq: 1, Mutations: [][]byte{store.RaiseLevel().Append(nil)}}
 	_, _, err = e.Append(nil, []consensus.Message{{Kind: consensus.Suggest, From: "A", To: "B", Owner: "A", Range: consensus.Range{Lo: 1, Hi: 2}, Batch: batch}})
 	assert.T(t, errors.Is(err, codec.ErrPermit), err)
-}
-
-// The votes of a lost cluster may decide the raise, and a transaction that its proposer has acknowledged.
-func TestTransactionAfterUnappliedRaise(t *testing.T) {
-	c := upgraded(t, 1, 1).cores["A"]
-	raise, txn := store.RaiseLevel().Append(nil), store.Transaction{{Op: store.Set, Path: "/a"}}.Append(nil)
-	assert.Equal(t, [][]byte{raise, nil, txn}, c.mutationsOf([]consensus.Decision{
-		{Instance: 100, Batch: consensus.Batch{Mutations: [][]byte{raise, txn}}},
-		{Instance: 101, Batch: consensus.Batch{Mutations: [][]byte{txn}}},
-	}))
 }
 
 // A plain node reports level 3 before its tree has the file that says so.

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -58,7 +58,7 @@ func TestTransactionBelowLevelFails(t *testing.T) {
 	r := upgraded(t, 3, 3)
 	result := store.Event{}
 	change := store.Transaction{{Op: store.Set, Path: "/a", Guard: store.Clobber}}
-	r.cores["A"].submit(proposal{mutation: change.Append(nil), done: func(e store.Event, _ error) { result = e }})
+	r.cores["A"].Submit(core.Proposal{Mutation: change.Append(nil), Done: func(e store.Event, _ error) { result = e }})
 	r.until("an answer", 2*time.Second, func() bool { return result.Rev > 0 })
 	assert.Equal(t, store.ErrBadMutation, result.Err)
 	r.run(time.Second)
@@ -67,10 +67,10 @@ func TestTransactionBelowLevelFails(t *testing.T) {
 
 // A transaction waits for a member that this node has not reached yet.
 func TestTransactionWaitsForUnreachedMember(t *testing.T) {
-	r := upgraded(t, 3, 3)
-	r.cut["C"] = true
-	r.run(time.Second)
-	delete(r.cores["A"].level.supported, "C")
+	r := newRig(t)
+	r.keepsLevel, r.cut["C"] = true, true
+	r.found(3, 3)
+	r.until("A and B vote", 5*time.Second, func() bool { return len(r.voters()) == 2 })
 	answered := false
 	change := store.Transaction{{Op: store.Set, Path: "/a", Guard: store.Clobber}}
 	r.cores["A"].Propose(change.Append(nil), func(_ store.Event, err error) { answered = err == nil })
@@ -78,17 +78,6 @@ func TestTransactionWaitsForUnreachedMember(t *testing.T) {
 	assert.Equal(t, false, answered)
 	delete(r.cut, "C")
 	r.until("the transaction is answered", 2*time.Second, func() bool { return answered })
-}
-
-// A node that runs for years meets many processes. It must not forget which members support transactions.
-func TestManyProcessesConnect(t *testing.T) {
-	r := upgraded(t, 2, 2)
-	a := r.cores["A"]
-	for k := range 3 * maxSupported {
-		a.Supports(fmt.Sprint("X", k), store.LevelTransaction)
-	}
-	assert.T(t, len(a.level.supported) <= maxSupported)
-	assert.T(t, a.level.supported["B"] >= store.LevelTransaction)
 }
 
 func TestLoneVoterRaisesLevel(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
 )
@@ -24,13 +25,13 @@ func limited(t *testing.T) *rig {
 	return r
 }
 
-func apply(c *Core, path, body string) {
-	c.store.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber, Body: []byte(body)}.Append(nil))
+func apply(c *core.Core, path, body string) {
+	c.Store().Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber, Body: []byte(body)}.Append(nil))
 }
 
 // vote makes c propose a change that others may have accepted.
-func vote(c *Core, path, body string) {
-	c.submit(proposal{mutation: setting(path, body).Append(nil), done: func(store.Event, error) {}})
+func vote(c *core.Core, path, body string) {
+	c.Submit(core.Proposal{Mutation: setting(path, body).Append(nil), Done: func(store.Event, error) {}})
 	c.Ready()
 }
 
@@ -38,24 +39,23 @@ func vote(c *Core, path, body string) {
 func TestSuspensionAfterRegrouping(t *testing.T) {
 	for _, row := range []struct {
 		what, want string
-		change     func(r *rig, c *Core) // after the others have ended
+		change     func(r *rig, c *core.Core) // after the others have ended
 	}{
-		{"the limit proves that all sessions were short", ctl.AfterShortSessions, func(*rig, *Core) {}},
-		{"the last contact with a majority is old", ctl.AfterRecovery, func(r *rig, _ *Core) { r.now += freshContact }},
-		{"the node was never in contact with a majority", ctl.AfterRecovery, func(_ *rig, c *Core) { c.pulse.contact = 0 }},
-		{"the limit was lifted", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, ctl.TTLLimitPath, "1m0s CLUSTER") }},
-		{"the limit is that of another cluster", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, ctl.TTLLimitPath, "10s OTHER") }},
-		{"a session is long", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 11s\n") }},
-		{"a session is short", ctl.AfterShortSessions, func(_ *rig, c *Core) { apply(c, store.SessionDir+"S", "ttl 10s\n") }},
-		{"a member does not support the limit", ctl.AfterRecovery, func(_ *rig, c *Core) { c.level.supported["A"] = linksWithLimit - 1 }},
-		{"such a process may have become a member", ctl.AfterRecovery, func(_ *rig, c *Core) { vote(c, nodePath("X", addrFile), "10.0.0.9:1") }},
-		{"a process that supports it may have become a member", ctl.AfterShortSessions, func(_ *rig, c *Core) {
-			c.Supports("X", linksWithLimit)
+		{"the limit proves that all sessions were short", ctl.AfterShortSessions, func(*rig, *core.Core) {}},
+		{"the last contact with a majority is old", ctl.AfterRecovery, func(r *rig, _ *core.Core) { r.now += core.FreshContact }},
+		{"the limit was lifted", ctl.AfterRecovery, func(_ *rig, c *core.Core) { apply(c, ctl.TTLLimitPath, "1m0s CLUSTER") }},
+		{"the limit is that of another cluster", ctl.AfterRecovery, func(_ *rig, c *core.Core) { apply(c, ctl.TTLLimitPath, "10s OTHER") }},
+		{"a session is long", ctl.AfterRecovery, func(_ *rig, c *core.Core) { apply(c, store.SessionDir+"S", "ttl 11s\n") }},
+		{"a session is short", ctl.AfterShortSessions, func(_ *rig, c *core.Core) { apply(c, store.SessionDir+"S", "ttl 10s\n") }},
+		{"a member does not support the limit", ctl.AfterRecovery, func(_ *rig, c *core.Core) { c.Supports("A", core.LinksWithLimit-1) }},
+		{"such a process may have become a member", ctl.AfterRecovery, func(_ *rig, c *core.Core) { vote(c, nodePath("X", addrFile), "10.0.0.9:1") }},
+		{"a process that supports it may have become a member", ctl.AfterShortSessions, func(_ *rig, c *core.Core) {
+			c.Supports("X", core.LinksWithLimit)
 			vote(c, nodePath("X", addrFile), "10.0.0.9:1")
 		}},
-		{"a slot may have another voter", ctl.AfterRecovery, func(_ *rig, c *Core) { vote(c, "/ctl/cal/0", "X") }},
-		{"sessions are still suspended after an escape", ctl.AfterRecovery, func(_ *rig, c *Core) { apply(c, store.SuspendedPath, ctl.AfterEscape) }},
-		{"sessions are still suspended for a short time", ctl.AfterShortSessions, func(_ *rig, c *Core) {
+		{"a slot may have another voter", ctl.AfterRecovery, func(_ *rig, c *core.Core) { vote(c, "/ctl/cal/0", "X") }},
+		{"sessions are still suspended after an escape", ctl.AfterRecovery, func(_ *rig, c *core.Core) { apply(c, store.SuspendedPath, ctl.AfterEscape) }},
+		{"sessions are still suspended for a short time", ctl.AfterShortSessions, func(_ *rig, c *core.Core) {
 			apply(c, store.SuspendedPath, ctl.AfterShortSessions)
 		}},
 	} {
@@ -64,10 +64,10 @@ func TestSuspensionAfterRegrouping(t *testing.T) {
 		r.kill("A", "B")
 		row.change(r, c)
 		fence(c)
-		recovery, err := c.survivingData()()
+		recovery, err := c.SurvivingData()()
 		assert.Equal(t, nil, err)
 		f := codec.Founding{Cluster: "NEXT", Voters: []codec.Voter{{ID: "C", Addr: "10.0.0.3:1"}}, Slots: 3, Source: "C", Journal: &recovery.Journal}
-		next, err := Recover(r.config("C", "10.0.0.3:1"), f, recovery, "")
+		next, err := recoverCore(r.config("C", "10.0.0.3:1"), f, recovery, "")
 		assert.Equal(t, nil, err)
 		assert.Equal(t, row.want, bodyOf(next.Store().Snapshot(), store.SuspendedPath), row.what)
 		assert.Equal(t, store.Missing, revOf(next.Store().Snapshot(), ctl.TTLLimitPath), row.what)
@@ -99,7 +99,7 @@ func TestEarlierReleaseTakesPartInRegrouping(t *testing.T) {
 	r := limited(t)
 	r.kill("A", "B")
 	c := r.cores["C"]
-	c.Supports("X", linksWithLimit-1)
+	c.Supports("X", core.LinksWithLimit-1)
 	c.Take(codec.Note{Kind: codec.Assembling, From: "X", To: "C", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1"}})
 	answers := 0
 	for _, n := range c.Ready().Notes {

@@ -120,7 +120,7 @@ func (h *linkHandler) ReceiveMessage(from link.Remote, cluster string, levelFrom
 func (h *linkHandler) Met(addr string, found link.Remote) {
 	h.pass(func(s stage) {
 		h.setVersion(found)
-		h.quota.met(found)
+		h.quota.Met(found)
 		h.noteMet(addr, found.ID)
 		s.met(addr, found)
 	})
@@ -128,7 +128,7 @@ func (h *linkHandler) Met(addr string, found link.Remote) {
 func (h *linkHandler) Hailed(from link.Remote) {
 	h.pass(func(s stage) {
 		h.setVersion(from)
-		h.quota.met(from)
+		h.quota.Met(from)
 		h.noteHail(from)
 		s.hailed(from)
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/internal/transfer"
 )
 
 // The manual says for how long nodes that start wait for others.
@@ -12,7 +13,7 @@ func TestManualTimes(t *testing.T) {
 	doc := manual.Section(t, "reference.md#limits")
 	doc.States("bootstrap", manual.Time(bootstrap.DefaultPatience))
 	doc.States("attaching", manual.Time(attachTimeout))
-	doc.States("snapshot transfer", manual.Time(fetchPatience))
+	doc.States("snapshot transfer", manual.Time(transfer.FetchPatience))
 	doc.States("durable write", manual.Time(SyncTimeout))
 	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(SyncTimeout))
 	doc.States("session requests", manual.Number(maxSessionRequests))

@@ -12,6 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/store"
 )
 
@@ -23,7 +25,7 @@ func TestFirstVotersFoundACluster(t *testing.T) {
 		for _, id := range r.order {
 			assert.Equal(t, "true", r.file("A", nodePath(id, writableFile)))
 			assert.Equal(t, "host", r.file("A", nodePath(id, hostnameFile)))
-			assert.Equal(t, r.cores[id].config.Addr, r.file("A", nsPath("local", id)))
+			assert.Equal(t, r.cores[id].Config().Addr, r.file("A", nsPath("local", id)))
 			assert.NotEqual(t, "", r.file("A", appliedPath(id)))
 		}
 		assert.Equal(t, store.Missing, revOf(r.cores["A"].Store().Snapshot(), "/ctl/err"))
@@ -71,7 +73,7 @@ func TestObserverTakesFreeSlot(t *testing.T) {
 // evicted returns a function that reports whether id holds no slot at A.
 func (r *rig) evicted(id string) func() bool {
 	return func() bool {
-		return slotOf(r.cores["A"].store.Snapshot(), id).Path == ""
+		return slotOf(r.cores["A"].Store().Snapshot(), id).Path == ""
 	}
 }
 
@@ -100,7 +102,7 @@ func TestIsolatedNodeFindsCurrentMembers(t *testing.T) {
 func TestNodeWhoseVotersHaveEndedLooksForOthersAtOnce(t *testing.T) {
 	r := founded(t, 1, 1)
 	r.observe("B", "10.0.0.2:1", "A")
-	r.run(2 * snapshotFresh)
+	r.run(2 * transfer.SnapshotFresh)
 	for id, addr := range map[string]string{"C": "10.0.0.3:1", "D": "10.0.0.1:1"} { // D is at the address of A
 		r.join(id, addr, "A")
 		r.until(id+" has joined", time.Second, func() bool { return r.cores[id].Joined() })
@@ -109,7 +111,7 @@ func TestNodeWhoseVotersHaveEndedLooksForOthersAtOnce(t *testing.T) {
 	r.leave("A", time.Second)
 	clear(r.cut)
 	r.until("both look for others", time.Second, func() bool {
-		return r.cores["C"].members.Isolated() && r.cores["D"].members.Isolated()
+		return r.cores["C"].Members().Isolated() && r.cores["D"].Members().Isolated()
 	})
 	assert.Equal(t, nil, r.set("B", "/x", "1"))
 	for _, id := range []string{"C", "D"} {
@@ -182,7 +184,7 @@ func TestVotersRestoreTheirOwnSlots(t *testing.T) {
 	write(store.Mutation{Op: store.Del, Path: nodePath("A", addrFile)})
 	write(store.Mutation{Op: store.Del, Path: nodePath("B", addrFile)})
 	r.until("C has lost its slot", time.Second, func() bool { return r.file("B", slotPath(0)) == "" })
-	r.until("all are back", 5*time.Second, func() bool { return len(votersIn(r.cores["C"].store.Snapshot())) == 3 && r.cores["C"].Writable() })
+	r.until("all are back", 5*time.Second, func() bool { return len(votersIn(r.cores["C"].Store().Snapshot())) == 3 && r.cores["C"].Writable() })
 	for k, id := range []string{"C", "B", "A"} {
 		assert.Equal(t, id, r.file("B", slotPath(k)))
 	}
@@ -196,25 +198,24 @@ func TestRequestsAreGuarded(t *testing.T) {
 	r.run(time.Second)
 	r.cut["C"] = true
 	registration, slots, deletions := nodePath("C", addrFile), 0, 0
+	r.overhear = func(from string, o core.Output) {
+		slots += guarded(t, r.cores[from], o, calDir)
+		deletions += guarded(t, r.cores[from], o, registration)
+	}
 	r.until("D is a voter, and C is unregistered", 10*time.Second, func() bool {
-		for _, id := range []string{"A", "B"} {
-			slots += guarded(t, r.cores[id], calDir)
-			deletions += guarded(t, r.cores[id], registration)
-		}
 		a := r.cores["A"]
-		return slices.Equal(a.engine.Voters(), []string{"A", "B", "D"}) && revOf(a.Store().Snapshot(), registration) == store.Missing
+		return slices.Equal(a.Engine().Voters(), []string{"A", "B", "D"}) && revOf(a.Store().Snapshot(), registration) == store.Missing
 	})
 	assert.T(t, slots > 0 && deletions > 0, slots, deletions)
 }
 
-// guarded returns the number of requests of c below a path, and checks their guards.
-func guarded(t *testing.T, c *Core, under string) (n int) {
+// guarded returns the number of requests below a path in an output of c, and checks their guards.
+func guarded(t *testing.T, c *core.Core, o core.Output, under string) (n int) {
 	t.Helper()
-	for _, p := range c.proposals.waiting {
-		m, err := store.DecodeMutation(p.mutation)
-		if err == nil && strings.HasPrefix(m.Path, under) {
+	for _, m := range asks(o) {
+		if strings.HasPrefix(m.Path, under) {
 			n++
-			assert.T(t, m.Guard >= store.Missing && m.Guard <= revOf(c.store.Snapshot(), m.Path), m)
+			assert.T(t, m.Guard >= store.Missing && m.Guard <= revOf(c.Store().Snapshot(), m.Path), m)
 		}
 	}
 	return n
@@ -239,7 +240,7 @@ func TestObserverClaimsOneSlotAtATime(t *testing.T) {
 		r.cores["A"].Propose(setting(slotPath(k), "").Append(nil), func(store.Event, error) {})
 	}
 	asked := map[string]bool{}
-	r.overhear = func(from string, o Output) {
+	r.overhear = func(from string, o core.Output) {
 		for _, m := range asks(o) {
 			if from == "E" && strings.HasPrefix(m.Path, calDir) {
 				asked[m.Path] = true
@@ -249,8 +250,8 @@ func TestObserverClaimsOneSlotAtATime(t *testing.T) {
 	r.until("E asks", 5*time.Second, func() bool { return len(asked) > 0 })
 	r.mail = nil // the messages are lost
 	assert.Equal(t, nil, r.set("A", nodePath("D", addrFile), "10.0.0.4:1"))
-	r.until("E knows of D", 200*time.Millisecond, func() bool { return isRegistered(e.store.Snapshot(), "D") })
-	r.run(e.config.FillDelay) // it runs the reconcilers twice, and is the second of two observers
+	r.until("E knows of D", 200*time.Millisecond, func() bool { return isRegistered(e.Store().Snapshot(), "D") })
+	r.run(e.Config().FillDelay) // it runs the reconcilers twice, and is the second of two observers
 	assert.Equal(t, 1, len(asked))
 }
 
@@ -372,14 +373,14 @@ func TestVoterWithoutMajorityEvictsNobody(t *testing.T) {
 	r := founded(t, 3, 3)
 	r.cut["C"] = true
 	c := r.cores["C"]
-	r.overhear = func(from string, o Output) {
+	r.overhear = func(from string, o core.Output) {
 		for _, m := range asks(o) {
 			if from == "C" {
 				assert.Equal(t, appliedPath("C"), m.Path)
 			}
 		}
 	}
-	for r.run(rigTimeout); c.engine.Silence("A") < rigTimeout+time.Second; r.turn() {
+	for r.run(rigTimeout); c.Engine().Silence("A") < rigTimeout+time.Second; r.turn() {
 		c.Take(codec.Note{Kind: codec.Report, From: "B", To: "C", Silent: []string{"A"}}) // B is heard but does not hear C
 	}
 }
@@ -391,7 +392,7 @@ func TestVoterThatLostItsMajorityAMomentAgoEvictsNobody(t *testing.T) {
 	r.apart["A C"] = true
 	r.run(rigTimeout / 4)
 	r.cut["C"] = true
-	r.overhear = func(from string, o Output) {
+	r.overhear = func(from string, o core.Output) {
 		for _, m := range asks(o) {
 			if from == "C" {
 				assert.Equal(t, appliedPath("C"), m.Path)
@@ -460,9 +461,9 @@ func TestDemotedVoterCountsAsHeard(t *testing.T) {
 	r.cut["B"] = true // so that the change takes a while
 	assert.Equal(t, nil, r.set("A", slotPath(2), ""))
 	a := r.cores["A"]
-	assert.Equal(t, []string{"A", "B"}, a.engine.Voters())
+	assert.Equal(t, []string{"A", "B"}, a.Engine().Voters())
 	heard := false
-	r.overhear = func(from string, o Output) {
+	r.overhear = func(from string, o core.Output) {
 		for _, n := range o.Notes {
 			heard = heard || from == "A" && n.Kind == codec.Report && slices.Contains(n.Heard, "C")
 		}
@@ -490,7 +491,7 @@ func TestNewVoterReportsNobodyAsSilent(t *testing.T) {
 	assert.Equal(t, nil, r.write("A", store.Mutation{Op: store.Set, Path: slotPath(3), Guard: store.Missing}))
 	r.until("D is a voter", 5*time.Second, r.cores["D"].Writable)
 	for _, id := range []string{"A", "B", "C"} {
-		assert.T(t, r.cores["D"].engine.Silence(id) < rigTimeout, id)
+		assert.T(t, r.cores["D"].Engine().Silence(id) < rigTimeout, id)
 	}
 }
 
@@ -538,5 +539,5 @@ func TestFormerProcessIsNoSuccessor(t *testing.T) {
 		r.cores[id].Met(addr, "C")
 	}
 	r.run(rigTimeout / 2)
-	assert.T(t, slices.Contains(r.cores["A"].engine.Voters(), "E"))
+	assert.T(t, slices.Contains(r.cores["A"].Engine().Voters(), "E"))
 }

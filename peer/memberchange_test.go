@@ -39,7 +39,7 @@ func TestReplaceMember(t *testing.T) {
 			r.join("D", "10.0.0.4:1", "A")
 			assert.Equal(t, nil, r.changeMembers(v.at, "10.0.0.4:1", "10.0.0.3:1"))
 			assert.Equal(t, nil, r.changeMembers("A", "10.0.0.4:1", "10.0.0.3:1"))
-			assert.Equal(t, 3, r.cores["A"].members.Slots())
+			assert.Equal(t, 3, r.cores["A"].Members().Slots())
 			assert.Equal(t, 1, *r.cores["A"].Status().Tolerates)
 			r.kill("B")
 			assert.Equal(t, 0, *r.cores["A"].Status().Tolerates)

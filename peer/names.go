@@ -3,6 +3,8 @@ package peer
 import (
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/quota"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -63,4 +65,26 @@ var (
 	NewAssembly   = bootstrap.NewAssembly
 	NewEncoder    = codec.NewEncoder
 	NewID         = codec.NewID
+)
+
+type (
+	// A Recovery is the data of a former cluster, read from a journal. A new cluster can go on with it: see [NewRecovery].
+	Recovery = core.Recovery
+
+	// A Disk is that of the journal of this host. The journal stores nothing until Release.
+	Disk = core.Disk
+
+	// A DiskQuorum is how a member sees the disks of a durable cluster.
+	DiskQuorum = core.DiskQuorum
+
+	// A QuorumDisk is a listed disk, or another one that reports.
+	QuorumDisk = core.QuorumDisk
+)
+
+const (
+	// MaxExemptBytes is how much the files of each glob in [Config.QuotaExempt] may take while the quota is exceeded.
+	MaxExemptBytes = quota.MaxExemptBytes
+
+	// MaxUncommittedBytes limits the memory of the changes that wait for a disk quorum.
+	MaxUncommittedBytes = quota.MaxUncommittedBytes
 )

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/quota"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -121,7 +123,7 @@ func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Ev
 	}
 	e := access.EnvelopeOf(ctx)
 	encoded := m.Append(e.Append(make([]byte, 0, e.Size()+mutationOverhead+len(m.Path)+len(m.Body))))
-	p := proposal{mutation: encoded, done: done, needsLevel3: m.Op == store.Set && ctl.IsOfAccess(m.Path)}
+	p := core.Proposal{Mutation: encoded, Done: done, NeedsLevel3: m.Op == store.Set && ctl.IsOfAccess(m.Path)}
 	return n.write(ctx, p, store.Change{Op: m.Op, Path: m.Path, Guard: m.Guard, Body: m.Body, Session: m.Session})
 }
 
@@ -131,36 +133,36 @@ const mutationOverhead = 12
 // Transact proposes a transaction. It works like Propose. If a member is too old for transactions, done gets an error with a
 // method Forbidden that names this member, and nothing happens.
 func (n *Node) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
-	return n.write(ctx, proposal{mutation: t.Append(access.EnvelopeOf(ctx).Append(nil)), done: done}, t...)
+	return n.write(ctx, core.Proposal{Mutation: t.Append(access.EnvelopeOf(ctx).Append(nil)), Done: done}, t...)
 }
 
 // write queues a client's mutation, which makes these changes, if the quota allows it.
-func (n *Node) write(ctx context.Context, p proposal, changes ...store.Change) error {
-	if err := awaitBacklog(ctx, n.store); err != nil {
+func (n *Node) write(ctx context.Context, p core.Proposal, changes ...store.Change) error {
+	if err := quota.AwaitBacklog(ctx, n.store, SyncTimeout); err != nil {
 		return err
 	}
 	if err := n.checkKeyGuards(ctx, changes); err != nil {
 		return err
 	}
-	room, err := n.quota.reserveFor(access.EnvelopeOf(ctx), n.store, changes...)
+	room, err := n.quota.Reserve(access.EnvelopeOf(ctx), n.store, changes...)
 	if err != nil {
 		return err
 	}
-	p.waits = n.mustWait(changes...)
+	p.Waits = n.mustWait(changes...)
 	return n.enqueue(ctx, p, room)
 }
 
 // enqueue queues p, and releases its room when it is answered.
-func (n *Node) enqueue(ctx context.Context, p proposal, room reservation) (err error) {
-	p.growth = room.bytes
-	if done := p.done; room.bytes > 0 {
-		p.done = func(e store.Event, err error) {
-			room.release()
+func (n *Node) enqueue(ctx context.Context, p core.Proposal, room quota.Reservation) (err error) {
+	p.Growth = room.Bytes()
+	if done := p.Done; room.Bytes() > 0 {
+		p.Done = func(e store.Event, err error) {
+			room.Release()
 			done(e, err)
 		}
 	}
 	if err = n.queue.put(ctx, p); err != nil {
-		room.release()
+		room.Release()
 	}
 	return err
 }
@@ -168,7 +170,7 @@ func (n *Node) enqueue(ctx context.Context, p proposal, room reservation) (err e
 // Barrier calls done when everything that was decided anywhere before the call has been applied here. It changes
 // nothing. Otherwise it works like Propose.
 func (n *Node) Barrier(ctx context.Context, done func(error)) error {
-	return n.queue.put(ctx, proposal{done: func(_ store.Event, err error) { done(err) }})
+	return n.queue.put(ctx, core.Proposal{Done: func(_ store.Event, err error) { done(err) }})
 }
 
 // Request asks for a change of /ctl that members may make, also if this node is an observer. The guard of m must fail once
@@ -282,9 +284,9 @@ func (n *Node) takeProposals() int {
 		n.group.taken(n.now)
 	}
 	for _, p := range taken {
-		if done := p.done; p.waits {
+		if done := p.Done; p.Waits {
 			n.group.begun()
-			p.done = func(e store.Event, err error) {
+			p.Done = func(e store.Event, err error) {
 				n.group.answered(n.now)
 				done(e, err)
 			}
@@ -352,7 +354,7 @@ func (n *Node) end() {
 	}
 	n.takeSessionRequests(failClosed)
 	for _, p := range n.queue.take() {
-		n.queue.release(p.answer(store.Event{}, ErrClosed))
+		n.queue.release(p.Answer(store.Event{}, ErrClosed))
 	}
 }
 
@@ -392,3 +394,6 @@ func (d Desk) Escape(id string) error {
 	}
 	return d.Node.Escape()
 }
+
+// Quota returns the lowest quota of all voters, in bytes, or 0 if none has one. See [Config.Quota].
+func (n *Node) Quota() int64 { return n.quota.Limit() }

@@ -18,13 +18,13 @@ func (n *Node) OpenSession(id string, ttl time.Duration, owner, addr string, don
 // OpenSessionAs is OpenSession with the envelope of a client.
 func (n *Node) OpenSessionAs(by *store.Envelope, id string, s ctl.Session, done func(rev int64, err error)) {
 	s.Since = time.Now()
-	room, err := n.quota.reserveFor(by, n.store, store.Change{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)})
+	room, err := n.quota.Reserve(by, n.store, store.Change{Op: store.Set, Path: store.SessionDir + id, Body: s.Append(nil)})
 	if err != nil {
 		done(0, err)
 		return
 	}
 	opened := func(rev int64, err error) {
-		room.release()
+		room.Release()
 		done(rev, err)
 	}
 	n.withSessions(func(k *session.Keeper) { k.OpenAs(by, id, s, opened) }, func(err error) { opened(0, err) })

@@ -20,7 +20,7 @@ const excessShare = 4
 
 // checkRoom ends the node if it is an observer that the data has outgrown.
 func (s *running) checkRoom(status *membership.Status) {
-	if s.isMember && status.Majority && !s.core.members.Decides() {
+	if s.isMember && status.Majority && !s.core.Members().Decides() {
 		s.refuseAbove(status.Size, status.Size, status.Quota)
 	}
 }
@@ -33,7 +33,7 @@ type fetchedSize struct {
 
 // checkRoomForPart is checkRoom during the first fetch. The whole data might not fit into the memory of the process.
 func (s *running) checkRoomForPart(from link.Remote, p *codec.Part) {
-	if p == nil || s.core.engine != nil || len(p.Content) == 0 {
+	if p == nil || s.core.HasData() || len(p.Content) == 0 {
 		return
 	}
 	if p.Offset == 0 {
@@ -65,18 +65,4 @@ func (s *running) refuseAbove(stored, size, ofOthers int64) {
 	s.err = fmt.Errorf("this observer has room for %s of data, but the cluster has %s: it needs at least %s of usable memory now, "+
 		"and %s for the cluster's quota of %s. Give it more memory, or a higher -quota if it has enough",
 		memory.Format(c.Quota), data, needed(stored), needed(ofOthers), memory.Format(ofOthers))
-}
-
-// adviseOfObservers names the observers that the data is about to outgrow.
-func (q *quota) adviseOfObservers(s *membership.Status, limit, size int64) {
-	for _, m := range s.Members {
-		room := q.others[m.ID]
-		if m.Self {
-			room = q.own
-		}
-		if !m.Voter && room > 0 && room < limit && size >= room/100*quotaWarning {
-			s.Advice = append(s.Advice, fmt.Sprintf("observer %s has room for only %s of data, and %s are stored: give it more memory",
-				membership.Printable(m.Addr), memory.Format(room), memory.Format(size)))
-		}
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -21,7 +22,7 @@ func TestWriteOfAClientThatHasLeftDoesNotFollowThePartition(t *testing.T) {
 	a := r.cores["A"]
 	write := func(path string, gone chan struct{}) *error {
 		result := new(errPending)
-		a.propose(proposal{mutation: setting(path, "1").Append(nil), held: weight{count: 1}, gone: gone, done: func(_ store.Event, err error) { *result = err }})
+		a.ProposeWith(core.Proposal{Mutation: setting(path, "1").Append(nil), Held: core.Weight{Count: 1}, Gone: gone, Done: func(_ store.Event, err error) { *result = err }})
 		r.turn()
 		return result
 	}
@@ -30,7 +31,7 @@ func TestWriteOfAClientThatHasLeftDoesNotFollowThePartition(t *testing.T) {
 	orphan, patient := write("/orphan", gone), write("/patient", nil)
 	close(gone)
 	assert.Equal(t, nil, r.set("B", "/x", "1"))
-	r.run(quorumSilence*DefaultFillDelay, a.withdrawOrphans) // after a longer time, a snapshot may cover both writes
+	r.run(core.QuorumSilence*DefaultFillDelay, a.WithdrawOrphans) // after a longer time, a snapshot may cover both writes
 	r.cut["A"] = false
 	r.until("an answer", 2*time.Second, func() bool { return *patient != errPending })
 	r.run(time.Second)
@@ -50,11 +51,11 @@ func TestIsolatedNodeWithdrawsWritesOfClientsThatSeemToWait(t *testing.T) {
 	for i := range results {
 		results[i] = errPending
 		done := func(_ store.Event, err error) { results[i] = err }
-		a.propose(proposal{mutation: setting("/master", "old").Append(nil), held: weight{count: 1}, done: done})
+		a.ProposeWith(core.Proposal{Mutation: setting("/master", "old").Append(nil), Held: core.Weight{Count: 1}, Done: done})
 		r.turn()
 	}
 	assert.Equal(t, nil, r.set("B", "/master", "new"))
-	r.until("A holds writes", 3*time.Second, a.waitsForMajority)
+	r.until("A holds writes", 3*time.Second, a.WaitsForMajority)
 	r.cut["A"] = false
 	r.until("all answers", 3*time.Second, func() bool { return !slices.Contains(results, errPending) })
 	r.run(time.Second)
@@ -69,7 +70,7 @@ func TestHeldWriteOfAClientThatHasLeftIsNeverProposed(t *testing.T) {
 	left, leave := context.WithCancel(t.Context())
 	for path, ctx := range map[string]context.Context{"/orphan": left, "/patient": t.Context()} {
 		done := func(_ store.Event, err error) { results[path] = err }
-		assert.Equal(t, nil, s.queue.put(ctx, proposal{mutation: setting(path, "1").Append(nil), done: done}))
+		assert.Equal(t, nil, s.queue.put(ctx, core.Proposal{Mutation: setting(path, "1").Append(nil), Done: done}))
 	}
 	for _, p := range s.queue.take() {
 		s.hold(p)
@@ -92,9 +93,9 @@ func TestLargeWriteOnASlowLinkIsNotWithdrawn(t *testing.T) {
 	block()
 	result := errPending
 	large := setting("/large", strings.Repeat("x", 64<<10)).Append(nil)
-	a.propose(proposal{mutation: large, held: weight{count: 1}, done: func(_ store.Event, err error) { result = err }})
+	a.ProposeWith(core.Proposal{Mutation: large, Held: core.Weight{Count: 1}, Done: func(_ store.Event, err error) { result = err }})
 	r.run(sentAt-r.now-rigTurn, block)
-	assert.T(t, a.waitsForMajority())
+	assert.T(t, a.WaitsForMajority())
 	r.delays = nil
 	r.until("an answer", time.Second, func() bool { return result != errPending })
 	assert.Equal(t, nil, result)

@@ -51,7 +51,7 @@ func (s *running) expects(addr string) bool {
 
 // absentHosts returns the hosts of the list that have no member, while a slot is free. They may have another cluster.
 func (s *running) absentHosts(dialled []link.Peer) (absent []link.Peer) {
-	if c := s.core; !c.Writable() || c.members.Slots() <= len(c.members.SlotHosts()) {
+	if c := s.core; !c.Writable() || c.Members().Slots() <= len(c.Members().SlotHosts()) {
 		return nil
 	}
 	for _, addr := range s.config.Attach {

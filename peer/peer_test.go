@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -47,9 +48,9 @@ func start(t *testing.T, c Config) *Node {
 	return n
 }
 
-func testCore(t *testing.T) *Core {
+func testCore(t *testing.T) *core.Core {
 	t.Helper()
-	c, err := Found(testConfig(), codec.Founding{Cluster: "CLUSTER", Voters: []codec.Voter{{ID: testID, Addr: "10.0.0.1:8046"}}, Slots: 1})
+	c, err := foundCore(testConfig(), codec.Founding{Cluster: "CLUSTER", Voters: []codec.Voter{{ID: testID, Addr: "10.0.0.1:8046"}}, Slots: 1})
 	assert.Equal(t, nil, err)
 	return c
 }
@@ -211,9 +212,9 @@ func TestBarrierFollowsEarlierProposals(t *testing.T) {
 
 func TestBarrierConsumesNoRev(t *testing.T) {
 	c := testCore(t)
-	c.propose(proposal{done: func(store.Event, error) {}})
+	c.ProposeWith(core.Proposal{Done: func(store.Event, error) {}})
 	c.Ready()
-	assert.Equal(t, int64(8), c.store.Snapshot().Rev())
+	assert.Equal(t, int64(8), c.Store().Snapshot().Rev())
 }
 
 func TestOneOfSeveralEqualProposalsWins(t *testing.T) {
@@ -275,33 +276,12 @@ func TestPulseContinuesAfterClientWrite(t *testing.T) {
 	}
 }
 
-func TestPulseLosesToFasterWrite(t *testing.T) {
-	c := testCore(t)
-	c.propose(proposal{mutation: setting(appliedPath(testID), "mine").Append(nil), done: func(store.Event, error) {}})
-	c.sendPulse()
-	c.Ready()
-	assert.Equal(t, "mine", bodyOf(c.store.Snapshot(), appliedPath(testID)))
-	assert.Equal(t, store.ErrRevMismatch.Error(), bodyOf(c.store.Snapshot(), "/ctl/err"))
-
-	c.sendPulse()
-	c.Ready()
-	assert.Equal(t, "10", bodyOf(c.store.Snapshot(), appliedPath(testID)))
-}
-
-func TestOnePulseAtATime(t *testing.T) {
-	c := testCore(t)
-	c.sendPulse()
-	c.sendPulse()
-	c.Ready()
-	assert.Equal(t, int64(9), c.store.Snapshot().Rev())
-}
-
 func TestAbandonedProposalsHaveUnknownOutcome(t *testing.T) {
 	c := testCore(t)
 	var got []error
 	done := func(_ store.Event, err error) { got = append(got, err) }
-	c.propose(proposal{mutation: setting("/x", "1").Append(nil), done: done})
-	c.propose(proposal{done: done})
+	c.ProposeWith(core.Proposal{Mutation: setting("/x", "1").Append(nil), Done: done})
+	c.ProposeWith(core.Proposal{Done: done})
 	c.Abandon()
 	assert.Equal(t, []error{ErrOutcomeUnknown, ErrOutcomeUnknown}, got)
 }
@@ -354,15 +334,15 @@ func TestCloseAnswersAllProposals(t *testing.T) {
 
 func TestProposalRefusedByConsensusIsAnswered(t *testing.T) {
 	c := testCore(t)
-	p := proposal{done: func(store.Event, error) {}, held: weight{count: 1, bytes: 2}}
+	p := core.Proposal{Done: func(store.Event, error) {}, Held: core.Weight{Count: 1, Bytes: 2}}
 	for range consensus.MaxWaiting {
-		c.propose(p)
+		c.ProposeWith(p)
 	}
 	var got error
-	p.done = func(_ store.Event, err error) { got = err }
-	c.propose(p)
+	p.Done = func(_ store.Event, err error) { got = err }
+	c.ProposeWith(p)
 	assert.Equal(t, consensus.ErrBusy, got)
-	assert.Equal(t, weight{consensus.MaxWaiting + 1, 2 * (consensus.MaxWaiting + 1)}, c.Ready().answered)
+	assert.Equal(t, core.Weight{consensus.MaxWaiting + 1, 2 * (consensus.MaxWaiting + 1)}, c.Ready().Answered)
 }
 
 func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {
@@ -378,7 +358,7 @@ func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := newQueue(MaxProposalBytes)
-				p := proposal{mutation: make([]byte, c.size)}
+				p := core.Proposal{Mutation: make([]byte, c.size)}
 				for range c.count {
 					assert.Equal(t, nil, q.put(t.Context(), p))
 				}
@@ -390,7 +370,7 @@ func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {
 				go func() { put <- q.put(t.Context(), p) }()
 				synctest.Wait()
 				assert.Equal(t, 0, len(put))
-				q.release(q.take()[0].held)
+				q.release(q.take()[0].Held)
 				assert.Equal(t, nil, <-put)
 			})
 		})
@@ -400,14 +380,14 @@ func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {
 func TestCloseUnblocksWaitingProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(MaxProposalBytes)
-		p := proposal{mutation: make([]byte, MaxProposalBytes)}
+		p := core.Proposal{Mutation: make([]byte, MaxProposalBytes)}
 		assert.Equal(t, nil, q.put(t.Context(), p))
 		put := make(chan error, 1)
 		go func() { put <- q.put(t.Context(), p) }()
 		synctest.Wait()
 
 		q.close()
-		q.release(q.take()[0].held)
+		q.release(q.take()[0].Held)
 		assert.Equal(t, ErrClosed, <-put)
 	})
 }
@@ -416,12 +396,12 @@ func TestQueueKeepsOrder(t *testing.T) {
 	q := newQueue(MaxProposalBytes)
 	for round := range 3 {
 		for i := range 5 {
-			assert.Equal(t, nil, q.put(t.Context(), proposal{mutation: []byte{byte(round), byte(i)}}))
+			assert.Equal(t, nil, q.put(t.Context(), core.Proposal{Mutation: []byte{byte(round), byte(i)}}))
 		}
 		taken := q.take()
 		assert.Equal(t, 5, len(taken))
 		for i, p := range taken {
-			assert.Equal(t, []byte{byte(round), byte(i)}, p.mutation)
+			assert.Equal(t, []byte{byte(round), byte(i)}, p.Mutation)
 		}
 	}
 	assert.Equal(t, 0, len(q.take()))
@@ -465,7 +445,7 @@ func TestFoundingAloneIsLogged(t *testing.T) {
 	var log bytes.Buffer
 	config := r.config("A", "10.0.0.1:1")
 	config.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	_, err := Found(config, codec.Founding{Cluster: "CLUSTER", Voters: []codec.Voter{{ID: "A", Addr: "10.0.0.1:1"}}})
+	_, err := foundCore(config, codec.Founding{Cluster: "CLUSTER", Voters: []codec.Voter{{ID: "A", Addr: "10.0.0.1:1"}}})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, strings.Count(log.String(), `msg="cluster founded" cluster=CLUSTER voters=[A]`), log.String())
 }
@@ -495,19 +475,4 @@ func TestWriteWithoutMajorityTimesOut(t *testing.T) {
 	delete(r.cut, "B")
 	r.run(2 * time.Second)
 	assert.Equal(t, nil, r.set("A", "/z", "1"))
-}
-
-// This holds however many turns the loop takes before a proposal is overdue.
-func TestNumberOfMarksIsLimited(t *testing.T) {
-	const timeout = time.Hour
-	p := newProposals(timeout / marksKept)
-	last := uint64(0)
-	for now := time.Second; now < 3*timeout; now += 100 * time.Millisecond {
-		p.lastTag++
-		p.tick(now)
-		last = max(last, p.overdue(now-timeout))
-		assert.T(t, len(p.marks) <= marksKept+2, len(p.marks))
-	}
-	behind := time.Duration(p.lastTag-last) * 100 * time.Millisecond
-	assert.T(t, behind >= timeout && behind <= timeout+2*timeout/marksKept, behind)
 }

@@ -1,54 +1,13 @@
 package peer
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/peer/link"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
-
-// This file keeps a cluster with users closed when all its nodes are started without their secrets, as from another
-// shell after a power cut. The tree records what has needed a secret. Only a node that has the secret lowers that record.
-
-// asked returns what the node has a secret for, and for what of that it requires one.
-func asked(a *link.Asks) (has, requires access.Protection) {
-	hasOne := func(secrets []string) bool {
-		return slices.ContainsFunc(secrets, func(s string) bool { return s != "" })
-	}
-	has = access.Protection{Reading: hasOne(a.Read), Writing: hasOne(a.Write)}
-	requires.Writing = has.Writing && !slices.Contains(a.Write, "")
-	requires.Reading = has.Reading && !slices.Contains(a.Read, "") && requires.Writing
-	return has, requires
-}
-
-// recordProtection stores what this node requires, once there are users. It does so only once, or nodes would overwrite
-// each other while an operator changes their secrets in turn.
-func (c *Core) recordProtection() {
-	if c.config.Asks == nil {
-		return
-	}
-	tree := c.store.Snapshot()
-	if access.CountUsers(tree) == 0 {
-		c.protectionRecorded = false
-		return
-	}
-	if c.protectionRecorded || !c.Writable() {
-		return
-	}
-	has, wanted := asked(c.config.Asks)
-	recorded, rev := access.RecordedProtection(tree)
-	if !has.Reading {
-		wanted.Reading = recorded.Reading
-	}
-	if !has.Writing || rev != store.Missing && wanted.String() == recorded.String() {
-		c.protectionRecorded = true
-		return
-	}
-	c.members.Request(store.Mutation{Op: store.Set, Path: access.ProtectionPath, Guard: rev, Body: []byte(wanted.String())})
-}
 
 // A tokenSearch says whether one of a number of users had a token. It spares each request the search.
 type tokenSearch struct {
@@ -67,7 +26,7 @@ func (e *environment) missingSecrets() access.Protection {
 	if users == 0 {
 		return access.Protection{}
 	}
-	has, _ := asked(e.config.Asks)
+	has, _ := core.SecretsAsked(e.config.Asks)
 	needed, rev := access.RecordedProtection(tree)
 	if rev == store.Missing && !has.Writing {
 		search := e.tokens.Load()

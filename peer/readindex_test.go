@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -19,7 +20,7 @@ type barrierRead struct {
 
 func (r *rig) readAtObserver() *barrierRead {
 	read := &barrierRead{err: errPending}
-	r.cores["O"].propose(proposal{viaVoter: true, done: func(_ store.Event, err error) {
+	r.cores["O"].ProposeWith(core.Proposal{ViaVoter: true, Done: func(_ store.Event, err error) {
 		*read = barrierRead{err, r.file("O", "/x")}
 	}})
 	return read
@@ -52,7 +53,7 @@ func TestObserverWaitsForTheRevOfItsVoter(t *testing.T) {
 
 func TestObserverDoesNotReadFromAVoterThatLags(t *testing.T) {
 	r := withObserver(t)
-	voter := r.cores["O"].members.ProxyVoter()
+	voter := r.cores["O"].Members().ProxyVoter()
 	writer := map[string]string{"A": "B", "B": "C", "C": "A"}[voter]
 	r.loses = func(m *consensus.Message) bool { return m.To == voter && m.From != "O" }
 	assert.Equal(t, nil, r.set(writer, "/x", "1"))
@@ -93,7 +94,7 @@ func TestBarrierOfAnObserverFailsWithoutAQuorum(t *testing.T) {
 func TestVoterOfAnEarlierReleaseIsNotAskedForABarrier(t *testing.T) {
 	r := withObserver(t)
 	observer := r.cores["O"]
-	observer.Supports(observer.members.ProxyVoter(), linksOfRelease14)
+	observer.Supports(observer.Members().ProxyVoter(), core.LinksOfRelease14)
 	read := r.readAtObserver()
 	out := observer.Ready()
 	assert.Equal(t, []any{ErrReadOnly, 0}, []any{read.err, len(out.Notes)})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
@@ -22,7 +23,7 @@ var journalTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 // recoveryOf returns what a process reads from a journal with these files, at rev 500 of the cluster FORMER.
 func recoveryOf(now time.Time, files ...store.Event) (*Recovery, error) {
 	slices.SortFunc(files, func(a, b store.Event) int { return store.ComparePaths(a.Path, b.Path) })
-	return NewRecovery(codec.Journal{Cluster: "FORMER", Rev: 500, Time: journalTime.UnixMilli()}, DefaultCluster, now, func(yield func(store.Event, error) bool) {
+	return core.NewRecovery(codec.Journal{Cluster: "FORMER", Rev: 500, Time: journalTime.UnixMilli()}, DefaultCluster, now, func(yield func(store.Event, error) bool) {
 		for _, e := range files {
 			if !yield(e, nil) {
 				return
@@ -44,7 +45,7 @@ func recovered(t *testing.T, files ...store.Event) *rig {
 		f.Voters = append(f.Voters, codec.Voter{ID: id, Addr: fmt.Sprintf("10.0.0.%d:1", k+1)})
 	}
 	for _, v := range f.Voters {
-		c, err := Recover(r.config(v.ID, v.Addr), f, recovery, "")
+		c, err := recoverCore(r.config(v.ID, v.Addr), f, recovery, "")
 		r.add(v.ID, v.Addr, c, err)
 	}
 	r.until("founded", 5*time.Second, func() bool { return len(r.voters()) == 3 })
@@ -89,25 +90,6 @@ func TestRecoverLeavesOutFormerMembers(t *testing.T) {
 	assert.Equal(t, "S", tree.SessionOf("/lock"))
 }
 
-// Another cluster may have gone on from the same journal, and ended before any journal had a word of it.
-func TestLaterRecoveryHasHigherRevs(t *testing.T) {
-	first := func(now time.Time, files ...store.Event) int64 {
-		r, err := recoveryOf(now, files...)
-		assert.Equal(t, nil, err)
-		s := store.New(10)
-		assert.Equal(t, nil, s.Install(r.tree))
-		return s.Snapshot().Rev()
-	}
-	assert.Equal(t, int64(store.LeapSize), first(journalTime.Add(-time.Hour))) // the clock is wrong
-	assert.Equal(t, int64(9*store.LeapSize), first(journalTime.Add(2*time.Second)))
-	assert.Equal(t, int64(13*store.LeapSize), first(journalTime.Add(3*time.Second)))
-	assert.Equal(t, int64(maxLeaps*store.LeapSize), first(journalTime.AddDate(10, 0, 0)))
-
-	old := file("/a", "") // a member that has fetched the data knows only this time
-	old.Changed = journalTime.Add(-time.Second).UnixMilli()
-	assert.Equal(t, int64(13*store.LeapSize), first(journalTime.Add(2*time.Second), old))
-}
-
 func TestJournalOfAnotherNameIsRefused(t *testing.T) {
 	_, err := recoveryOf(journalTime, file("/ctl/name", "other"))
 	assert.T(t, errors.Is(err, ErrOtherName), err)
@@ -117,14 +99,14 @@ func TestJournalOfAnotherNameIsRefused(t *testing.T) {
 func TestFirstSnapshotComesFromTheSource(t *testing.T) {
 	r := newRig(t)
 	f := codec.Founding{Cluster: "CLUSTER", Voters: []codec.Voter{{ID: "A", Addr: "10.0.0.1:1"}, {ID: "B", Addr: "10.0.0.2:1"}}, Slots: 2, Source: "A", Journal: &codec.Journal{}}
-	b, err := Recover(r.config("B", "10.0.0.2:1"), f, nil, "X")
+	b, err := recoverCore(r.config("B", "10.0.0.2:1"), f, nil, "X")
 	assert.Equal(t, nil, err)
 	for k, from := range []string{"A", "X"} {
 		b.Tick(time.Duration(k + 1))
 		notes := b.Ready().Notes
 		assert.Equal(t, 1, len(notes))
 		assert.Equal(t, from, notes[0].To)
-		b.fetcher.loseSeed(from)
+		b.Fetcher().LoseSeed(from)
 	}
 }
 
@@ -146,9 +128,9 @@ func TestRecoveryAfterClientOverwroteTheName(t *testing.T) {
 	s.Apply(setting("/ctl/name", "mine").Append(nil))
 	s.Apply(setting("/ctl/ns/local/A", "a:1").Append(nil))
 	j := codec.Journal{Cluster: "K", Rev: s.Snapshot().Rev()}
-	_, err := NewRecovery(j, "local", time.Now(), eachFile(s.Snapshot()))
+	_, err := core.NewRecovery(j, "local", time.Now(), core.EachFile(s.Snapshot()))
 	assert.Equal(t, nil, err)
-	_, err = NewRecovery(j, "other", time.Now(), eachFile(s.Snapshot()))
+	_, err = core.NewRecovery(j, "other", time.Now(), core.EachFile(s.Snapshot()))
 	assert.T(t, errors.Is(err, ErrOtherName), err)
 }
 

@@ -11,19 +11,19 @@ import (
 
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/internal/recovery"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
 
 // fence lets a voter lose its links, and another survivor ask for its votes.
-func fence(c *Core) {
-	for _, id := range c.engine.Voters() {
-		if id != c.config.ID {
+func fence(c *core.Core) {
+	for _, id := range c.Engine().Voters() {
+		if id != c.Config().ID {
 			c.Lost(id)
 		}
 	}
-	c.Take(codec.Note{Kind: codec.VotesOf, From: "SURVIVOR", To: c.config.ID, Votes: &codec.Votes{Cluster: c.cluster}})
+	c.Take(codec.Note{Kind: codec.VotesOf, From: "SURVIVOR", To: c.Config().ID, Votes: &codec.Votes{Cluster: c.Cluster()}})
 }
 
 // Nobody else is at the address of the node itself, so no contact says that the last process there has ended.
@@ -32,7 +32,7 @@ func TestSuccessorSeesThatClusterIsLost(t *testing.T) {
 	r.kill("A")
 	r.join("C", "10.0.0.1:1", "B")
 	r.until("C has the data", 5*time.Second, func() bool { return r.cores["C"].Joined() })
-	assert.T(t, r.cores["C"].regroup.IsLost())
+	assert.T(t, r.cores["C"].Regroup().IsLost())
 }
 
 // The only voter is restarted, and joins an observer. It began to serve clients a moment before it missed the majority, and answered READONLY.
@@ -43,11 +43,11 @@ func TestSuccessorOfTheOnlyVoterServesWhenItKeepsWrites(t *testing.T) {
 	r.join("C", "10.0.0.1:1", "B")
 	c := r.cores["C"]
 	r.until("C has the data", 5*time.Second, c.Joined)
-	s := &running{environment: &environment{config: c.config, store: c.store}, core: c}
+	s := &running{environment: &environment{config: r.configs["C"], store: c.Store()}, core: c}
 	assert.T(t, !s.isCurrent())
 	s.now += 2 * registrationWait
 	r.until("C serves clients", 5*time.Second, s.isCurrent)
-	assert.T(t, c.waitsForMajority())
+	assert.T(t, c.WaitsForMajority())
 }
 
 // Before a process joins, it greets the members like one that has left a lost cluster.
@@ -56,7 +56,7 @@ func TestVoterThatHasJoinedHasNotLeft(t *testing.T) {
 	r.cores["A"].Take(codec.Note{Kind: codec.Assembling, From: "C", To: "A", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.3:1"}})
 	r.join("C", "10.0.0.3:1", "A")
 	r.until("C is a voter", 5*time.Second, r.areVoters("A", "B", "C"))
-	assert.T(t, r.cores["A"].regroup.Lives("C"))
+	assert.T(t, r.cores["A"].Regroup().Lives("C"))
 }
 
 // The voters from before a change still decide for a while. One that has ended is no longer registered then.
@@ -66,32 +66,37 @@ func TestFormerVoterCountsAsEnded(t *testing.T) {
 	r.join("D", "10.0.0.3:1", "A")
 	r.until("C is no member", 10*time.Second, func() bool { return !isRegistered(r.cores["A"].Store().Snapshot(), "C") })
 	r.kill("B")
-	r.until("A needs C or B", 5*time.Second, r.cores["A"].regroup.IsLost)
+	r.until("A needs C or B", 5*time.Second, r.cores["A"].Regroup().IsLost)
 }
 
 // addBriefVoter lets a give a slot to a process X at addr, and delete its registration in the next turn.
-func (r *rig) addBriefVoter(a *Core, addr string) {
+func (r *rig) addBriefVoter(a *core.Core, addr string) {
 	r.t.Helper()
-	submit := func(m store.Mutation) { a.submit(proposal{mutation: m.Append(nil), done: func(store.Event, error) {}}) }
+	submit := func(m store.Mutation) {
+		a.Submit(core.Proposal{Mutation: m.Append(nil), Done: func(store.Event, error) {}})
+	}
 	submit(setting(nodePath("X", addrFile), addr))
 	submit(setting(slotPath(3), "X"))
 	r.turn()
 	submit(store.Mutation{Op: store.Del, Path: nodePath("X", addrFile), Guard: store.Clobber})
-	config := recovery.Config{ID: a.config.ID, Addr: a.config.Addr, CheckEvery: time.Minute}
-	a.regroup = recovery.New(config, coreView{a}) // or the regular check might find the address by chance
-	a.regroup.Tick()
-	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.engine.Voters(), "X") })
-	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.store.Snapshot(), "X") })
+	r.until("X is a voter", time.Second, func() bool { return slices.Contains(a.Engine().Voters(), "X") })
+	r.until("X is not registered", time.Second, func() bool { return !isRegistered(a.Store().Snapshot(), "X") })
 }
 
 // A process gets a slot, and loses its registration in the next turn. It is a voter for the instances in between. Without its address, the
 // others could never find that it has ended.
 func TestAddressOfBriefVoterIsKnown(t *testing.T) {
 	const addr = "10.0.0.9:1"
-	r := founded(t, 3, 3)
+	r := newRig(t)
+	r.tune = func(c *Config) {
+		if c.ID == "A" { // or its regular check might find the address by chance
+			c.FillDelay, c.Timeout = time.Minute, time.Hour
+		}
+	}
+	r.settle(3, 3)
 	a := r.cores["A"]
 	r.addBriefVoter(a, addr)
-	assert.Equal(t, addr, a.regroup.AddrOf("X"))
+	assert.Equal(t, addr, a.Regroup().AddrOf("X"))
 }
 
 // In one turn, a late founder applies the first files of the cluster, the registration of a voter, and its deletion.
@@ -104,9 +109,9 @@ func TestLateFounderKnowsAddressOfBriefVoter(t *testing.T) {
 	r.until("founded", 5*time.Second, a.Joined)
 	r.addBriefVoter(a, addr)
 	r.cut["C"] = false
-	r.until("C has caught up", time.Second, func() bool { return c.store.Snapshot().Rev() >= a.store.Snapshot().Rev() })
+	r.until("C has caught up", time.Second, func() bool { return c.Store().Snapshot().Rev() >= a.Store().Snapshot().Rev() })
 	assert.T(t, !c.Joined(), "C must catch up in one turn")
-	assert.Equal(t, addr, c.regroup.AddrOf("X"))
+	assert.Equal(t, addr, c.Regroup().AddrOf("X"))
 }
 
 // A member that has joined lately may not know where the former voters were. It stops when a survivor that has stopped asks for its votes.
@@ -114,11 +119,11 @@ func TestMembersStopTogether(t *testing.T) {
 	r := founded(t, 3, 3)
 	ask := codec.Note{Kind: codec.VotesOf, From: "A", To: "B", Votes: &codec.Votes{Cluster: r.cores["B"].Cluster()}}
 	r.cores["B"].Take(ask)
-	assert.T(t, !r.cores["B"].isFenced()) // it has a majority
+	assert.T(t, !r.cores["B"].IsFenced()) // it has a majority
 	r.kill("A", "C")
-	r.until("B is alone", 5*time.Second, r.cores["B"].lacksQuorum)
+	r.until("B is alone", 5*time.Second, r.cores["B"].LacksQuorum)
 	r.cores["B"].Take(ask)
-	assert.T(t, r.cores["B"].isFenced())
+	assert.T(t, r.cores["B"].IsFenced())
 }
 
 // A node has all that was decided only if no majority can do without it.
@@ -126,7 +131,7 @@ func TestSurvivorOfTwoIsComplete(t *testing.T) {
 	for n, complete := range map[int]bool{2: true, 3: false, 5: false} {
 		a := founded(t, n, n).cores["A"]
 		fence(a)
-		assert.Equal(t, complete, a.regroup.Complete(), n)
+		assert.Equal(t, complete, a.Regroup().Complete(), n)
 	}
 }
 
@@ -139,7 +144,7 @@ func TestSurvivorThatKnowsOldVotersIsNotComplete(t *testing.T) {
 		a.Propose(setting(path, "").Append(nil), func(store.Event, error) {})
 		a.Ready()
 		fence(a)
-		data, err := a.survivingData()()
+		data, err := a.SurvivingData()()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, complete, data.Journal.Complete, path)
 	}
@@ -153,11 +158,11 @@ func TestVoterStaysUntilOthersHaveData(t *testing.T) {
 			Kind: codec.AssembleMember, Addr: "10.0.0.2:1", Cluster: a.Cluster(), Journal: &codec.Journal{Cluster: a.Cluster(), Rev: rev},
 		}})
 	}
-	rev := a.store.Snapshot().Rev()
+	rev := a.Store().Snapshot().Rev()
 	answer(rev - 1)
-	assert.T(t, !a.regroup.OthersStay())
+	assert.T(t, !a.Regroup().OthersStay())
 	answer(rev)
-	assert.T(t, a.regroup.OthersStay())
+	assert.T(t, a.Regroup().OthersStay())
 }
 
 type noLinks struct{}
@@ -296,8 +301,8 @@ func TestLastVotersFoundNextClusterWithoutSlots(t *testing.T) {
 	r := founded(t, 2, 2)
 	r.demote("A", "A", "B")
 	a := r.cores["A"]
-	r.until("no slot names a voter", time.Second, func() bool { return len(a.members.SlotHosts()) == 0 })
-	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, a.regroup.Founders())
+	r.until("no slot names a voter", time.Second, func() bool { return len(a.Members().SlotHosts()) == 0 })
+	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1"}, a.Regroup().Founders())
 }
 
 // Voters may evict each other, so that the last one is not registered. If it has ended, the next process on its host cannot know where it was.
@@ -306,12 +311,12 @@ func TestMembersFoundNextClusterWithoutRegisteredVoter(t *testing.T) {
 	r := founded(t, 2, 2)
 	r.observe("C", observer, "A")
 	a := r.cores["A"]
-	r.until("C is registered", time.Second, func() bool { return len(a.members.Hosts()) == 3 })
+	r.until("C is registered", time.Second, func() bool { return len(a.Members().Hosts()) == 3 })
 	for _, id := range []string{"A", "B"} {
 		a.Propose(store.Mutation{Op: store.Del, Path: "/ctl/node/" + id + "/addr", Guard: store.Clobber}.Append(nil), func(store.Event, error) {})
 	}
-	r.until("no voter is registered", time.Second, func() bool { return len(a.members.Hosts()) == 1 })
-	assert.Equal(t, []string{observer}, a.regroup.Founders())
+	r.until("no voter is registered", time.Second, func() bool { return len(a.Members().Hosts()) == 1 })
+	assert.Equal(t, []string{observer}, a.Regroup().Founders())
 }
 
 // Otherwise the others would wait for this member, and this member for another cluster.
@@ -330,13 +335,13 @@ func TestObserverFoundsClusterWithFormerMembers(t *testing.T) {
 		{"10.0.0.1:1 " + addr, c.Cluster(), true},
 	} {
 		c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "C", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", List: row.list, Left: row.left}})
-		assert.Equal(t, row.founds, slices.Contains(c.regroup.Founders(), addr), row)
+		assert.Equal(t, row.founds, slices.Contains(c.Regroup().Founders(), addr), row)
 	}
 	r.run(time.Second) // with a majority
-	assert.T(t, !slices.Contains(c.regroup.Founders(), addr))
+	assert.T(t, !slices.Contains(c.Regroup().Founders(), addr))
 	later := codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", List: "10.0.0.1:1 " + addr, Left: "LATER", Journal: &codec.Journal{Cluster: "LATER", Origin: c.Cluster() + " 5\n", Memory: true}}
 	c.Take(codec.Note{Kind: codec.Assembling, From: "A", To: "C", Assemble: &later}) // it has gone on with the data of this cluster
-	assert.T(t, slices.Contains(c.regroup.Founders(), addr))
+	assert.T(t, slices.Contains(c.Regroup().Founders(), addr))
 }
 
 // Its host was one of two that had just founded the next cluster, when its process was killed. The other founder needs this host, and there is
@@ -377,7 +382,7 @@ func TestMemberThatHasDialledBeforeMayBeTheLastVoter(t *testing.T) {
 	e.noteHail(link.Remote{ID: "LAST", Addr: last, Cluster: r.cores["A"].Cluster()})
 	s, err := joinCluster(e, link.Remote{ID: "A", Addr: "10.0.0.1:1", Cluster: r.cores["A"].Cluster()}, nil)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, []string{last}, s.(*running).core.regroup.SilentHosts())
+	assert.Equal(t, []string{last}, s.(*running).core.Regroup().SilentHosts())
 }
 
 // Until it is registered, it does not serve clients. But it may soon be the last one that has the data.
@@ -387,7 +392,7 @@ func TestNodeIsMemberAsSoonAsItHasTheData(t *testing.T) {
 	e := newEnvironment(r.config("C", "10.0.0.3:1").withDefaults())
 	e.connect(noLinks{})
 	s := &running{environment: e, core: r.cores["C"]}
-	s.tick(r.cores["C"].raw)
+	s.tick(r.cores["C"].Clock())
 	assert.T(t, !s.isMember)
 	assert.Equal(t, s.core.Cluster(), *e.memberOf.Load())
 }
@@ -397,7 +402,7 @@ func TestNodeIsMemberAsSoonAsItHasTheData(t *testing.T) {
 func TestProcessThatJoinsAnswersMember(t *testing.T) {
 	r := founded(t, 1, 1)
 	cluster := r.cores["A"].Cluster()
-	c, err := Join(r.config("B", "10.0.0.2:1"), cluster, "A")
+	c, err := joinCore(r.config("B", "10.0.0.2:1"), cluster, "A")
 	assert.Equal(t, nil, err)
 	for greeter, answers := range map[string]bool{cluster: true, "OTHER": false} {
 		greet := codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1", NoMajority: true, Journal: &codec.Journal{Cluster: greeter, Memory: true}}
@@ -415,7 +420,7 @@ func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
 	e.connect(noLinks{})
 	s := &running{environment: e, core: r.cores["A"]}
 	r.kill("B")
-	r.until("A has no quorum", 5*time.Second, s.core.lacksQuorum)
+	r.until("A has no quorum", 5*time.Second, s.core.LacksQuorum)
 	late.Cluster = s.core.Cluster()
 	s.met(late.Addr, late)
 	s.router.now += 2 * activeFor

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/store"
 )
 
@@ -21,7 +22,7 @@ import (
 type rig struct {
 	t     *testing.T
 	now   time.Duration
-	cores map[string]*Core
+	cores map[string]*core.Core
 	at    map[string]string // id of the process, by address
 	order []string          // ids, in the order in which the processes were started
 	cut   map[string]bool   // processes that neither send nor receive
@@ -31,14 +32,15 @@ type rig struct {
 	keepsLevel bool          // clusters are founded like upgraded ones
 	timeout    time.Duration // eviction timeout of the processes to be started
 	tune       func(*Config) // changes the configuration of the processes to be started; may be nil
+	configs    map[string]Config
 	logs       map[string]*bytes.Buffer
 
-	overhear   func(from string, o Output)   // called with all output; may be nil
-	divert     func(n *codec.Note) bool      // may change a note, or take it out of the mail; may be nil
-	loses      func(*consensus.Message) bool // may be nil
-	delays     map[string]time.Duration      // of what one process sends to another, as "A B"
-	met        map[string]string             // addresses at which a core has met a process, with both ids
-	lacksTimes bool                          // data may have come from a process of the first release, without the times of files
+	overhear   func(from string, o core.Output) // called with all output; may be nil
+	divert     func(n *codec.Note) bool         // may change a note, or take it out of the mail; may be nil
+	loses      func(*consensus.Message) bool    // may be nil
+	delays     map[string]time.Duration         // of what one process sends to another, as "A B"
+	met        map[string]string                // addresses at which a core has met a process, with both ids
+	lacksTimes bool                             // data may have come from a process of the first release, without the times of files
 }
 
 const (
@@ -49,8 +51,8 @@ const (
 // newRig returns a rig without processes. At the end of the test, check must pass.
 func newRig(t *testing.T) *rig {
 	r := &rig{
-		t: t, cores: map[string]*Core{}, at: map[string]string{}, cut: map[string]bool{}, apart: map[string]bool{}, timeout: rigTimeout,
-		met: map[string]string{}, logs: map[string]*bytes.Buffer{},
+		t: t, cores: map[string]*core.Core{}, at: map[string]string{}, cut: map[string]bool{}, apart: map[string]bool{}, timeout: rigTimeout,
+		met: map[string]string{}, configs: map[string]Config{}, logs: map[string]*bytes.Buffer{},
 	}
 	t.Cleanup(func() {
 		if !t.Failed() {
@@ -95,6 +97,7 @@ func (r *rig) config(id, addr string) Config {
 	if r.tune != nil {
 		r.tune(&c)
 	}
+	r.configs[id] = c.withDefaults()
 	return c
 }
 
@@ -105,14 +108,14 @@ func (r *rig) found(n, slots int) {
 		f.Voters = append(f.Voters, codec.Voter{ID: string(rune('A' + k)), Addr: fmt.Sprintf("10.0.0.%d:1", k+1)})
 	}
 	for _, v := range f.Voters {
-		c, err := Found(r.config(v.ID, v.Addr), f)
+		c, err := foundCore(r.config(v.ID, v.Addr), f)
 		r.add(v.ID, v.Addr, c, err)
 	}
 }
 
 // join starts a process that joins through another one.
 func (r *rig) join(id, addr, via string) {
-	c, err := Join(r.config(id, addr), r.cores[via].Cluster(), via)
+	c, err := joinCore(r.config(id, addr), r.cores[via].Cluster(), via)
 	r.add(id, addr, c, err)
 }
 
@@ -123,7 +126,7 @@ func (r *rig) observe(id, addr, via string) {
 	r.until(id+" is registered", 5*time.Second, func() bool { return isRegistered(r.cores[via].Store().Snapshot(), id) })
 }
 
-func (r *rig) add(id, addr string, c *Core, err error) {
+func (r *rig) add(id, addr string, c *core.Core, err error) {
 	r.t.Helper()
 	assert.Equal(r.t, nil, err)
 	r.cores[id], r.at[addr] = c, id
@@ -131,10 +134,11 @@ func (r *rig) add(id, addr string, c *Core, err error) {
 }
 
 // reconfigure changes the flags of a process, as a restart does that nobody notices.
-func (r *rig) reconfigure(id string, change func(*Config)) {
+func (r *rig) reconfigure(id string, change func(*core.Config)) {
 	c := r.cores[id]
-	change(&c.config)
-	c.disks.Config = diskConfig(&c.config)
+	config := c.Config()
+	change(config)
+	c.Disks().Hosts, c.Disks().Durable, c.Disks().HasJournal = config.Hosts, config.Durable, config.Journal != ""
 }
 
 // kill ends processes, one after the other. The kernel of their hosts closes their links.
@@ -165,15 +169,15 @@ func (r *rig) turn() {
 }
 
 // meet tells c which processes are at the addresses of the members that it knows, as its links would.
-func (r *rig) meet(c *Core) {
-	if r.cut[c.config.ID] || !c.Joined() {
+func (r *rig) meet(c *core.Core) {
+	if r.cut[c.Config().ID] || !c.Joined() {
 		return
 	}
-	for member, addr := range membersOf(c.store.Snapshot()) {
+	for member, addr := range membersOf(c.Store().Snapshot()) {
 		id, ok := r.at[addr]
-		met := c.config.ID + " " + addr
+		met := c.Config().ID + " " + addr
 		switch {
-		case !ok || r.cut[id] || id == c.config.ID: // a node does not dial itself
+		case !ok || r.cut[id] || id == c.Config().ID: // a node does not dial itself
 		case r.cores[id] == nil:
 			r.met[met] = ""
 			c.Refused(addr)
@@ -184,23 +188,23 @@ func (r *rig) meet(c *Core) {
 	}
 }
 
-func (r *rig) send(from string, o Output) {
+func (r *rig) send(from string, o core.Output) {
 	if r.overhear != nil {
 		r.overhear(from, o)
 	}
 	for _, m := range o.Messages {
 		if r.loses == nil || !r.loses(&m) {
-			r.post(from, m.To, func(c *Core) { c.Step(m) })
+			r.post(from, m.To, func(c *core.Core) { c.Step(m) })
 		}
 	}
 	for _, n := range o.Notes {
 		if r.divert == nil || !r.divert(&n) {
-			r.post(from, n.To, func(c *Core) { c.Take(n) })
+			r.post(from, n.To, func(c *core.Core) { c.Take(n) })
 		}
 	}
 }
 
-func (r *rig) post(from, to string, deliver func(*Core)) {
+func (r *rig) post(from, to string, deliver func(*core.Core)) {
 	sender := r.cores[from]
 	cluster, level := sender.Cluster(), sender.LevelFrom()
 	due := r.now + r.delays[from+" "+to]
@@ -214,7 +218,7 @@ func (r *rig) post(from, to string, deliver func(*Core)) {
 		if c == nil || r.cut[from] || r.cut[to] || r.apart[from+" "+to] || r.apart[to+" "+from] || c.Cluster() != cluster {
 			return
 		}
-		c.Supports(from, sender.config.links())
+		c.Supports(from, sender.Config().LinkVersion())
 		if c.LearnLevel(level) {
 			deliver(c)
 		}
@@ -292,7 +296,7 @@ func (r *rig) areVoters(ids ...string) func() bool {
 			return false
 		}
 		for _, id := range ids {
-			if !slices.Equal(r.cores[id].engine.Voters(), ids) {
+			if !slices.Equal(r.cores[id].Engine().Voters(), ids) {
 				return false
 			}
 		}
@@ -304,7 +308,7 @@ func (r *rig) areVoters(ids ...string) func() bool {
 // content.
 func (r *rig) check() {
 	r.t.Helper()
-	var first *Core
+	var first *core.Core
 	equal := func() bool {
 		first = nil
 		for _, id := range r.order {
@@ -332,7 +336,7 @@ func (r *rig) check() {
 }
 
 // times returns when the files of a node were changed, in directory order.
-func times(c *Core) (changed []int64) {
+func times(c *core.Core) (changed []int64) {
 	for e := range c.Store().Snapshot().Files(0) {
 		changed = append(changed, e.Changed)
 	}
@@ -408,7 +412,7 @@ func votersIn(s *store.Snapshot) (ids []string) {
 }
 
 // asks returns the changes that a node proposes or forwards with this output.
-func asks(o Output) (mutations []store.Mutation) {
+func asks(o core.Output) (mutations []store.Mutation) {
 	var encoded [][]byte
 	for _, m := range o.Messages {
 		if m.Kind == consensus.Suggest {

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/link"
 )
 
@@ -117,7 +119,7 @@ func (r *router) send(messages []consensus.Message) {
 // flush sends the messages in b, in as many frames as they need.
 func (r *router) flush(b *outbox) {
 	b.encoder.SetLevelFrom(r.levelFrom)
-	b.encoder.SetUnwrap(r.versions[b.id] < linksWithLevel3)
+	b.encoder.SetUnwrap(r.versions[b.id] < core.LinksWithLevel3)
 	rest := b.messages
 	if r.sendMessages != nil {
 		r.sendMessages(link.Peer{ID: b.id, Addr: r.addrs[b.id]}, r.outboxesOf, r.levelFrom, rest)
@@ -132,19 +134,7 @@ func (r *router) flush(b *outbox) {
 		}
 		rest = rest[taken:]
 	}
-	b.messages = emptied(b.messages)
-}
-
-// maxSpare is the largest capacity of a slice that is kept for the next turn, in elements.
-const maxSpare = 1024
-
-// emptied returns s without its elements, to be reused. It drops a slice that only a burst has needed.
-func emptied[T any](s []T) []T {
-	if cap(s) > maxSpare {
-		return nil
-	}
-	clear(s)
-	return s[:0]
+	b.messages = memory.Emptied(b.messages)
 }
 
 func (r *router) deliver(to string, body []byte) {
@@ -190,7 +180,7 @@ func (r *router) note(n codec.Note) {
 	if mayLeaveCluster || r.outboxesOf == codec.Unfounded {
 		e, _ = codec.NewEncoder(codec.Link{Cluster: codec.Unfounded, From: r.id, To: n.To}) // the ids are those of the outbox
 	}
-	e.SetUnwrap(r.versions[n.To] < linksWithLevel3)
+	e.SetUnwrap(r.versions[n.To] < core.LinksWithLevel3)
 	body, err := e.AppendNote(r.body[:0], &n)
 	if err != nil {
 		r.log.Error("a note cannot be sent", "to", n.To, "err", err)

@@ -6,9 +6,12 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/recovery"
+	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
@@ -19,26 +22,10 @@ import (
 // Nothing was ever written in it.
 var ErrUnfounded = errors.New("most of the processes that were creating the cluster have ended: start this one again")
 
-// Errors of [Node.Escape].
-var (
-	// ErrMajority: the cluster has a majority, so there is no reason to escape.
-	ErrMajority = errors.New("a majority of the voters answers")
-
-	// ErrHearsVoter: this node is an observer and hears a voter, which may have a majority.
-	ErrHearsVoter = errors.New("this observer still hears a voter: let that one escape, or stop it first")
-
-	// ErrFormerVoter: this node became a voter by a change that is not complete, and hears a voter from before the
-	// change, which may know decisions that this node does not. The error that wraps ErrFormerVoter names that voter.
-	ErrFormerVoter = errors.New("this node became a voter by a change that is not complete: let a voter from before the change escape")
-
-	// errRegroups: another member has given up the lost cluster, and creates the next one with this host and others.
-	errRegroups = errors.New("the hosts are about to go on by themselves: wait for that")
-)
-
 // running is the stage of a member, and of a node that fetches its first snapshot.
 type running struct {
 	*environment
-	core        *Core
+	core        *core.Core
 	statusAt    time.Duration // when to publish the next status
 	conditionAt time.Duration // when the condition is reviewed next
 	onLeft      func()        // called when the other members no longer need this node
@@ -110,32 +97,32 @@ func foundAlone(e *environment) (stage, error) {
 // joinCluster begins to run as an observer, which fetches a snapshot from a member. If that fails, the stage that
 // rediscover returns is next.
 func joinCluster(e *environment, member link.Remote, rediscover func() stage) (stage, error) {
-	return joinFrom(e, member, catchUp{}, rediscover)
+	return joinFrom(e, member, transfer.Plan{}, rediscover)
 }
 
 // joinFrom is joinCluster for a host that has some of the data.
-func joinFrom(e *environment, member link.Remote, own catchUp, rediscover func() stage) (stage, error) {
+func joinFrom(e *environment, member link.Remote, own transfer.Plan, rediscover func() stage) (stage, error) {
 	core, err := joinCore(e.config, member.Cluster, member.ID)
 	if err != nil {
 		return nil, err
 	}
-	core.fetcher.catchUp = own
+	core.Fetcher().SetPlan(own)
 	e.router.setAddr(member)
 	return newRunning(e, core, rediscover), nil
 }
 
-func newRunning(e *environment, c *Core, rediscover func() stage) *running {
+func newRunning(e *environment, c *core.Core, rediscover func() stage) *running {
 	now := e.now
 	s := &running{environment: e, core: c, rediscover: rediscover, endedAddrs: map[string]bool{}, partAt: now, seedTimeout: seedTimeout}
 	e.setClusterID(c.Cluster())
-	c.disks.HasStorage = e.surroundings.Storage != nil
-	c.fetcher.catchUp.host = e
+	c.Disks().HasStorage = e.surroundings.Storage != nil
+	c.SetHost(host{e})
 	for id := range e.linkVersions {
 		s.tellLevel(id)
 	}
 	for _, from := range e.hailers {
 		if from.Cluster == c.Cluster() {
-			c.regroup.Hailed(from.Addr, from.ID, from.Cluster)
+			c.Regroup().Hailed(from.Addr, from.ID, from.Cluster)
 		}
 	}
 	for addr, id := range e.dialled {
@@ -152,14 +139,14 @@ func newRunning(e *environment, c *Core, rediscover func() stage) *running {
 func (s *running) tellLevel(id string) { s.core.Supports(id, int(s.linkVersions[id])) }
 
 func (s *running) next() (stage, error) {
-	if s.core.regroup.Phase().MayLeave() {
+	if s.core.Regroup().Phase().MayLeave() {
 		return s.leaveLostCluster()
 	}
-	hasOutcome := s.core.fetcher.catchUp.outcome != nil
+	hasOutcome := s.core.Fetcher().Outcome() != nil
 	if s.err != nil || !(s.cannotJoin || hasOutcome) {
 		return nil, s.err
 	}
-	if s.core.engine != nil { // all hosts compare their data when they join the next epoch
+	if s.core.HasData() { // all hosts compare their data when they join the next epoch
 		return s.leaveEpoch(), nil
 	}
 	if !hasOutcome {
@@ -171,8 +158,8 @@ func (s *running) next() (stage, error) {
 
 // leaveLostCluster continues without a cluster, and with the data of the lost one.
 func (s *running) leaveLostCluster() (stage, error) {
-	hosts, others := s.core.regroup.Founders(), s.core.regroup.OtherHosts() // survivingData makes this node the only voter
-	s.former, s.survivingData = s.core, s.core.survivingData()
+	hosts, others := s.core.Regroup().Founders(), s.core.Regroup().OtherHosts() // survivingData makes this node the only voter
+	s.former, s.survivingData = s.core, s.core.SurvivingData()
 	s.setClusterID(codec.Unfounded)
 	s.memberOf.Store(new(string))
 	if s.onLeft != nil {
@@ -182,14 +169,14 @@ func (s *running) leaveLostCluster() (stage, error) {
 		return newAttaching(s.environment, others, true), nil
 	}
 	next, err := assemble(s.environment, hosts)
-	if successor := s.core.regroup.Successor(); err == nil && successor.ID != "" { // it need not be on one of the hosts, and another cluster would be a second one
+	if successor := s.core.Regroup().Successor(); err == nil && successor.ID != "" { // it need not be on one of the hosts, and another cluster would be a second one
 		return joinCluster(s.environment, link.Remote{ID: successor.ID, Addr: successor.Addr, Cluster: successor.Cluster}, next.(*assembling).resume)
 	}
 	return next, err
 }
 
 func (s *running) tick(now time.Duration) {
-	if s.former == nil && !s.core.lacksQuorum() && len(s.interim.proposals) > 0 { // the majority is back
+	if s.former == nil && !s.core.LacksQuorum() && len(s.interim.proposals) > 0 { // the majority is back
 		s.takeHeld()
 	}
 	s.tickHeld()
@@ -202,33 +189,33 @@ func (s *running) tick(now time.Duration) {
 			s.memberOf.Store(&memberOf)
 		}
 	}
-	if regroups := s.core.regroup.Searches() || s.epochs.machine.Asks(); regroups != s.regroups {
+	if regroups := s.core.Regroup().Searches() || s.epochs.machine.Asks(); regroups != s.regroups {
 		s.regroups, s.linkAt = regroups, now
 	}
-	if s.linkedChanges != s.core.linkChanges() || s.router.changed || now >= s.linkAt {
+	if s.linkedChanges != s.core.LinkChanges() || s.router.changed || now >= s.linkAt {
 		s.link()
 	}
-	if now >= s.statusAt || s.awaitedDisks && !s.core.disks.AwaitsFirstRecord() {
-		s.statusAt, s.awaitedDisks = now+statusInterval, s.core.disks.AwaitsFirstRecord()
+	if now >= s.statusAt || s.awaitedDisks && !s.core.Disks().AwaitsFirstRecord() {
+		s.statusAt, s.awaitedDisks = now+statusInterval, s.core.Disks().AwaitsFirstRecord()
 		s.lastStatus.Store(s.status())
 		s.checkRoom(s.lastStatus.Load())
 	}
 	s.reviewCondition()
 	s.readMark()
 	s.markDisk()
-	if s.core.fetcher.isReplaying() {
+	if s.core.Fetcher().IsReplaying() {
 		s.partAt = now
 	}
-	s.cannotJoin = s.core.engine == nil && (len(s.core.fetcher.seeds) == 0 || now-s.partAt > s.seedTimeout)
+	s.cannotJoin = !s.core.HasData() && (len(s.core.Fetcher().Seeds()) == 0 || now-s.partAt > s.seedTimeout)
 }
 
 // warnNoData logs once that the member that this node has dialled sends no snapshot.
 func (s *running) warnNoData() {
-	if len(s.core.fetcher.seeds) == 0 || s.warnedNoData {
+	if len(s.core.Fetcher().Seeds()) == 0 || s.warnedNoData {
 		return
 	}
 	s.warnedNoData = true
-	s.log.Warn("a member that was asked for the data sends none: can it reach this node at its -l?", "addr", s.config.Addr, "members", s.core.fetcher.seeds)
+	s.log.Warn("a member that was asked for the data sends none: can it reach this node at its -l?", "addr", s.config.Addr, "members", s.core.Fetcher().Seeds())
 }
 
 func (s *running) nextTick() time.Duration { return s.core.NextTick() }
@@ -243,17 +230,17 @@ func (s *running) status() *membership.Status {
 	if s.journalAdvice != "" {
 		status.Advice = append(status.Advice, s.journalAdvice)
 	}
-	s.quota.review(status, s.store.Snapshot().Size())
+	s.quota.Review(status, s.store.Snapshot().Size())
 	adviseOfVoters(status)
 	return status
 }
 
-func (s *running) propose(p proposal) {
-	if s.former != nil || s.core.waitsForMajority() {
+func (s *running) propose(p core.Proposal) {
+	if s.former != nil || s.core.WaitsForMajority() {
 		s.hold(p)
 		return
 	}
-	s.core.propose(p)
+	s.core.ProposeWith(p)
 }
 
 func (s *running) unreachable(addr string, err error) {
@@ -264,12 +251,12 @@ func (s *running) unreachable(addr string, err error) {
 	}
 	if r := new(link.Refusal); errors.As(err, &r) {
 		if errors.Is(r, link.ErrCluster) && r.Proven {
-			s.core.regroup.MetElsewhere(addr, r.Other.ID)
+			s.core.Regroup().MetElsewhere(addr, r.Other.ID)
 			s.noteOtherCluster(addr)
 			s.metOtherCluster()
 		}
 		if !r.Proven || errors.Is(r, link.ErrVersion) || errors.Is(r, link.ErrCluster) {
-			s.core.members.RefusedBy(addr, link.Remedy(r))
+			s.core.Members().RefusedBy(addr, link.Remedy(r))
 		}
 		s.logRefused(addr, r)
 	}
@@ -277,7 +264,7 @@ func (s *running) unreachable(addr string, err error) {
 
 // checkFounder records whether process id, which is at addr, is the founder that was there.
 func (s *running) checkFounder(addr, id string) {
-	if f := s.core.members.Founding(); f != nil && slices.Contains(f.Voters, codec.Voter{ID: id, Addr: addr}) {
+	if f := s.core.Members().Founding(); f != nil && slices.Contains(f.Voters, codec.Voter{ID: id, Addr: addr}) {
 		delete(s.endedAddrs, addr) // this node may have met its predecessor first
 		return
 	}
@@ -288,7 +275,7 @@ func (s *running) checkFounder(addr, id string) {
 // Without a majority of the founders nothing can be decided, so this node ends, too. Otherwise the restarted founders
 // would wait for this node, and this node for their predecessors.
 func (s *running) founderEnded(addr string) {
-	f := s.core.members.Founding()
+	f := s.core.Members().Founding()
 	if f == nil || f.Source != "" { // with data, the founders that are left regroup
 		return
 	}
@@ -306,7 +293,7 @@ func (s *running) founderEnded(addr string) {
 
 func (s *running) lost(id string) {
 	s.core.Lost(id)
-	s.core.fetcher.loseSeed(id)
+	s.core.Fetcher().LoseSeed(id)
 }
 
 func (s *running) met(addr string, other link.Remote) {
@@ -318,13 +305,13 @@ func (s *running) met(addr string, other link.Remote) {
 		s.checkFounder(addr, other.ID)
 	} else {
 		s.founderEnded(addr)
-		s.core.regroup.MetElsewhere(addr, other.ID)
+		s.core.Regroup().MetElsewhere(addr, other.ID)
 		s.metOtherCluster()
 	}
-	if ours || s.core.seesOtherCluster() {
+	if ours || s.core.SeesOtherCluster() {
 		s.router.markActive(link.Remote{ID: other.ID, Addr: addr})
 		s.core.Met(addr, other.ID)
-		s.core.regroup.MetMember(addr, other.Cluster)
+		s.core.Regroup().MetMember(addr, other.Cluster)
 	}
 }
 
@@ -335,7 +322,7 @@ func (s *running) hailed(from link.Remote) {
 	if s.epochs.machine.Asks() { // it may be a member of the next epoch, at an address that this node does not know
 		s.router.markActive(from)
 	}
-	s.core.regroup.Hailed(from.Addr, from.ID, from.Cluster)
+	s.core.Regroup().Hailed(from.Addr, from.ID, from.Cluster)
 }
 
 func (s *running) refused(r *link.Refusal) {
@@ -356,7 +343,7 @@ func (s *running) logGreeting(m recovery.Message) {
 
 // logExpectedBy logs from time to time that the member of another cluster at addr expects this host.
 func (s *running) logExpectedBy(addr string) {
-	if s.mayBeSecondCluster() && s.refusedLog.Due(s.core.raw, "another cluster") {
+	if s.mayBeSecondCluster() && s.refusedLog.Due(s.core.Clock(), "another cluster") {
 		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+addr)
 	}
 }
@@ -364,7 +351,7 @@ func (s *running) logExpectedBy(addr string) {
 // mayBeSecondCluster reports whether this node has created an empty cluster without a look at other hosts. A cluster with an origin has the
 // data of a former one, whose members may still dial this node: it must not be given up for that.
 func (s *running) mayBeSecondCluster() bool {
-	origin, _ := s.core.store.Snapshot().Stat(ctl.OriginPath)
+	origin, _ := s.core.Store().Snapshot().Stat(ctl.OriginPath)
 	return len(s.config.Attach) == 0 && origin == store.Missing
 }
 
@@ -372,7 +359,7 @@ func (s *running) mayBeSecondCluster() bool {
 // another secret, for example. Then this node may be the last one that has the data.
 func (s *running) logRefused(addr string, r *link.Refusal) {
 	newcomer := r.Member == link.NoMember && !r.Proven || errors.Is(r, link.ErrVersion)
-	if remedy := link.Remedy(r); s.core.Joined() && newcomer && s.refusedLog.Due(s.core.raw, remedy) {
+	if remedy := link.Remedy(r); s.core.Joined() && newcomer && s.refusedLog.Due(s.core.Clock(), remedy) {
 		s.log.Warn("a process that looks for its cluster and this member refuse each other: it cannot join, and does not take over the data when this node stops",
 			"addr", addr, "cause", r, "remedy", remedy)
 	}
@@ -380,20 +367,20 @@ func (s *running) logRefused(addr string, r *link.Refusal) {
 
 // loseSeedsAt records that process id is at an address, or that none is if id is "". So no process that was there before sends a snapshot.
 func (s *running) loseSeedsAt(addr, id string) {
-	for _, seed := range slices.Clone(s.core.fetcher.seeds) {
+	for _, seed := range slices.Clone(s.core.Fetcher().Seeds()) {
 		if seed != id && s.router.addrs[seed] == addr {
-			s.core.fetcher.loseSeed(seed)
+			s.core.Fetcher().LoseSeed(seed)
 		}
 	}
 }
 
 // arriving says that a frame from a process is arriving.
 func (s *running) arriving(from link.Remote) {
-	if s.core.engine != nil {
-		s.core.engine.Arriving(from.ID)
+	if s.core.HasData() {
+		s.core.Engine().Arriving(from.ID)
 	}
-	if s.core.fetcher.arriving(from.ID) {
-		s.partAt = s.core.raw
+	if s.core.Fetcher().Arriving(from.ID) {
+		s.partAt = s.core.Clock()
 	}
 }
 
@@ -403,13 +390,13 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 		return
 	}
 	s.router.markActive(from)
-	s.core.fetcher.arrived(from.ID)
+	s.core.Fetcher().Arrived(from.ID)
 	for _, m := range r.Messages {
 		s.core.Step(m)
 	}
 	for _, note := range r.Notes {
 		if note.Part != nil || note.Kind == codec.PartOf && note.Fetch.After > 0 {
-			s.partAt = s.core.raw
+			s.partAt = s.core.Clock()
 			s.checkRoomForPart(from, note.Part)
 		}
 		m := recovery.Classify(&note)
@@ -418,11 +405,11 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 			if cluster := m.GreetsFrom(); cluster != "" && cluster != s.core.Cluster() {
 				s.noteOtherCluster(m.Addr)
 			}
-			if m.Left == s.core.Cluster() || m.Assembles() && s.core.raw-s.partAt > lateNotes {
-				s.core.fetcher.loseSeed(from.ID) // it has left the cluster
+			if m.Left == s.core.Cluster() || m.Assembles() && s.core.Clock()-s.partAt > lateNotes {
+				s.core.Fetcher().LoseSeed(from.ID) // it has left the cluster
 			}
 		}
-		if !s.core.take(note, m) {
+		if !s.core.TakeClassified(note, m) {
 			s.frameStats.impossible.Add(1)
 		}
 	}
@@ -430,12 +417,12 @@ func (s *running) receive(from link.Remote, r codec.Received) {
 
 func (s *running) request(m store.Mutation) {
 	if s.core.Joined() {
-		s.core.members.Request(m)
+		s.core.Members().Request(m)
 	}
 }
 
 func (s *running) sessions() *session.Keeper {
-	if !s.core.Joined() || s.core.isFenced() {
+	if !s.core.Joined() || s.core.IsFenced() {
 		return nil
 	}
 	return s.core.Sessions()
@@ -451,7 +438,7 @@ func (s *running) leave(done func()) {
 }
 
 func (s *running) escape() error {
-	if err := s.core.mayEscape(); err != nil {
+	if err := s.core.MayEscape(); err != nil {
 		return err
 	}
 	id := s.surroundings.NewID()
@@ -467,18 +454,18 @@ func (s *running) escape() error {
 // link connects to the processes that this node needs: a voter to all members, an observer to the voters, and both to
 // processes that have sent something and are no members yet.
 func (s *running) link() {
-	s.linkedChanges, s.linkAt = s.core.linkChanges(), s.core.raw+relinkInterval
+	s.linkedChanges, s.linkAt = s.core.LinkChanges(), s.core.Clock()+relinkInterval
 	var with []link.Peer
-	for _, p := range s.core.regroup.ToDial() {
+	for _, p := range s.core.Regroup().ToDial() {
 		with = append(with, link.Peer{ID: p.ID, Addr: p.Addr})
 	}
 	with = append(with, s.router.unregistered()...)
-	if s.core.engine == nil {
-		for _, id := range s.core.fetcher.seeds {
+	if !s.core.HasData() {
+		for _, id := range s.core.Fetcher().Seeds() {
 			with = append(with, link.Peer{ID: id, Addr: s.router.addrs[id]})
 		}
 	}
-	if s.core.members.Isolated() {
+	if s.core.Members().Isolated() {
 		for _, addr := range s.config.Attach {
 			if addr != s.config.Addr {
 				with = append(with, link.Peer{Addr: addr})
@@ -488,7 +475,7 @@ func (s *running) link() {
 	if s.epochs.machine.Asks() {
 		with = append(with, s.epochHosts()...)
 	}
-	for _, d := range s.core.disks.Record().All() { // a host that starts there learns of this cluster
+	for _, d := range s.core.Disks().Record().All() { // a host that starts there learns of this cluster
 		with = append(with, link.Peer{Addr: d.Addr})
 	}
 	for _, m := range s.core.Associates() {
@@ -511,30 +498,30 @@ func (s *running) isCurrent() bool {
 		s.joinedAt = max(s.now, 1)
 	}
 	c := s.core
-	if c.disks.Commits() {
+	if c.Disks().Commits() {
 		return s.isCommitted()
 	}
-	if c.members.Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.lacksQuorum() {
+	if c.Members().Founding() == nil && membership.IsRegistered(s.store.Snapshot(), s.config.ID) || c.LacksQuorum() {
 		return true
 	}
-	return s.now-s.joinedAt > registrationWait && (!c.regroup.Enabled() || !c.regroup.IsLost())
+	return s.now-s.joinedAt > registrationWait && (!c.Regroup().Enabled() || !c.Regroup().IsLost())
 }
 
 func (s *running) flush() {
 	o := s.core.Ready()
-	s.lastCommitted.Store(s.core.disks.CommittedChange())
+	s.lastCommitted.Store(s.core.Disks().CommittedChange())
 	s.router.levelFrom = s.core.LevelFrom()
-	if least := s.core.level.minLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linksWithLevel3 {
+	if least := s.core.MinLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == core.LinksWithLevel3 {
 		s.minLinkVersion.Store(uint32(least))
 	}
 	s.router.send(o.Messages)
 	for _, note := range o.Notes {
 		s.router.note(note)
 	}
-	s.core.sessions.Sent()
-	s.queue.release(o.answered)
-	if s.former == nil && !s.core.isFenced() { // between two clusters, this node keeps writes for the next one
-		s.canWrite.Store(s.core.Writable() || s.core.waitsForMajority())
+	s.core.Sessions().Sent()
+	s.queue.release(o.Answered)
+	if s.former == nil && !s.core.IsFenced() { // between two clusters, this node keeps writes for the next one
+		s.canWrite.Store(s.core.Writable() || s.core.WaitsForMajority())
 	}
 	if !s.isMember && s.core.Joined() && !isClosed(s.hasData) {
 		close(s.hasData)
@@ -567,7 +554,7 @@ func (s *running) takeHeld() {
 	proposals, onLeft := s.interim.proposals, s.interim.onLeft
 	s.interim = interim{}
 	for _, p := range proposals {
-		s.core.propose(p)
+		s.core.ProposeWith(p)
 	}
 	if onLeft != nil {
 		s.leave(onLeft)
@@ -577,5 +564,19 @@ func (s *running) takeHeld() {
 func (s *running) abandon() {
 	s.answerHeld(ErrNoMajority)
 	s.core.Abandon()
-	s.queue.release(s.core.Ready().answered)
+	s.queue.release(s.core.Ready().Answered)
+}
+
+// reviewCondition publishes the condition of the node.
+func (s *running) reviewCondition() {
+	if s.now < s.conditionAt {
+		return
+	}
+	s.conditionAt = s.now + s.config.FillDelay/2
+	s.core.WithdrawOrphans()
+	condition := s.core.Condition()
+	if !s.isMember { // clients still read the data of the former cluster
+		condition = health.NoQuorum
+	}
+	s.condition.Store(int32(condition))
 }

@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/ctl/successor"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -33,7 +32,7 @@ type seeking struct {
 	tree   *store.Builder // loaded for the epoch treeOf; or nil
 	treeOf int64
 
-	base    base
+	base    transfer.Base
 	baseFor string // the cluster for which base was found
 	dispute dispute
 
@@ -77,14 +76,14 @@ func (e *environment) hasDiskIdentity() bool {
 
 func (s *seeking) local() epoch.Local {
 	l := epoch.Local{Role: epoch.Seeker, Least: max(s.leastEpoch(), s.stored), Stored: s.stored, Shown: s.shown, Hosts: s.config.Attach}
-	l.Busy = s.journal == nil || s.epochs.disk.done != nil
+	l.Busy = s.journal == nil || s.epochs.disk.IsPending()
 	if j := s.journal; j != nil {
 		l.Data = codec.EpochData{Cluster: j.Cluster, Rev: j.Rev, Origin: j.Origin, Quorum: j.Quorum, Committed: j.Committed}
 		l.Disk, l.Damaged = j.disk(), j.Damage != nil
 		l.Moved = j.Mark.Host != s.config.Addr || j.Mark.Hosts != ctl.JoinHosts(s.config.Hosts)
 	}
 	if l.Disk == "" && s.former != nil { // it cannot be the source, but it knows which cluster to look for
-		l.Data = s.former.epochData()
+		l.Data = s.former.EpochData()
 	}
 	return l
 }
@@ -103,10 +102,10 @@ func (s *seeking) take(step epoch.Step) (stage, error) {
 	case epoch.Assemble:
 		return s.fallBack()
 	default:
-		if s.needsReading() && s.epochs.disk.done == nil {
+		if s.needsReading() && !s.epochs.disk.IsPending() {
 			s.hold(0)
 		}
-		if s.epochs.disk.done == nil {
+		if !s.epochs.disk.IsPending() {
 			return s.consultOutvoters()
 		}
 	}
@@ -128,7 +127,7 @@ func (s *seeking) hold(promise int64) {
 		return
 	}
 	s.epochs.isHeld = true
-	s.epochs.disk.start(s.environment, func() func() {
+	s.epochs.disk.Start(host{s.environment}, func() func() {
 		j, err := s.surroundings.Storage.Hold(epoch.First(promise))
 		return func() { s.held(j, promise, err) }
 	})
@@ -175,7 +174,7 @@ func (s *seeking) begin(number int64) (stage, error) {
 
 func (s *seeking) load(number int64) {
 	similar := s.store.Snapshot()
-	s.epochs.disk.start(s.environment, func() func() {
+	s.epochs.disk.Start(host{s.environment}, func() func() {
 		tree, err := s.surroundings.Storage.Load(epoch.First(number), similar)
 		if err != nil {
 			return func() { s.diskFailed(err) }
@@ -184,42 +183,20 @@ func (s *seeking) load(number int64) {
 	})
 }
 
-// continueCore returns the core of the only voter of a new epoch. Only the files about members change.
-func continueCore(config Config, cluster string, tree *store.Builder, from *HeldJournal) (*Core, error) {
-	f := codec.Founding{Cluster: cluster, Voters: []codec.Voter{{ID: config.ID, Addr: config.Addr}}, Slots: 1}
-	c, err := newFounder(config, f)
-	if err != nil {
-		return nil, err
-	}
-	c.level.from = 1
-	c.store.SetLogIndex(0)
-	if err := c.installTree(tree, c.store.Install); err != nil {
-		return nil, err
-	}
-	changes := successor.NextEpoch.Changes(successor.Former{Cluster: from.Cluster, Rev: from.Rev, Origin: from.Origin})
-	c.store.SetTime(config.Time())
-	c.store.SetChanged(config.Time())
-	vacate := membership.Vacate(c.store.Snapshot(), config.Cluster, len(c.disks.Record().Current)) // so no former voter with a disk lacks a slot
-	for _, m := range slices.Concat(changes, vacate) {
-		c.store.Apply(m.Append(nil))
-	}
-	return c, c.found(f)
-}
-
 func (s *seeking) join(via *epoch.Host) (stage, error) {
 	if s.baseFor != via.Cluster && !s.findBase(via.EpochData) {
 		return nil, nil
 	}
-	return s.fetchFrom(via, catchUp{base: s.base}, s.noteDifferent)
+	return s.fetchFrom(via, transfer.Plan{Base: s.base}, s.noteDifferent)
 }
 
 // fetchFrom returns the stage that joins a member. If that installs nothing, this stage is resumed, and then gets the
 // outcome if there is one.
-func (s *seeking) fetchFrom(via *epoch.Host, own catchUp, then func(*epoch.Host, *outcome)) (stage, error) {
+func (s *seeking) fetchFrom(via *epoch.Host, own transfer.Plan, then func(*epoch.Host, *transfer.Outcome)) (stage, error) {
 	var joiner *running
 	member := new(*via) // the machine keeps changing via
 	next, err := joinFrom(s.environment, link.Remote{ID: via.ID, Addr: via.Addr, Cluster: via.Cluster}, own, func() stage {
-		if o := joiner.core.fetcher.catchUp.outcome; o != nil {
+		if o := joiner.core.Fetcher().Outcome(); o != nil {
 			then(member, o)
 		}
 		s.since = s.now

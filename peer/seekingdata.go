@@ -6,6 +6,7 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/store"
 )
 
@@ -16,14 +17,14 @@ import (
 // journal.
 func (s *seeking) showsMemory() bool {
 	c, stored := s.former, s.epochs.ownStored
-	return c != nil && c.disks.Commits() && 0 < stored && stored <= c.disks.Applied()
+	return c != nil && c.Disks().Commits() && 0 < stored && stored <= c.Disks().Applied()
 }
 
 // promiseFromMemory is hold without the journal.
 func (s *seeking) promiseFromMemory(promise int64) {
-	d := s.former.epochData()
+	d := s.former.EpochData()
 	j := HeldJournal{Cluster: d.Cluster, Rev: d.Rev, Origin: d.Origin, Quorum: d.Quorum, Committed: d.Committed}
-	s.epochs.disk.start(s.environment, func() func() {
+	s.epochs.disk.Start(host{s.environment}, func() func() {
 		_, err := s.surroundings.Storage.UpdateMark(func(m diskmark.Mark) diskmark.Mark {
 			if j.Mark = m; m.ID != "" {
 				m.Least = max(m.Least, epoch.First(promise))
@@ -47,10 +48,10 @@ func (s *seeking) loadMemory(number int64) error {
 // findBase looks for the newest data of this host that a member's data continues. It returns false if the disk must be
 // read for that.
 func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
-	s.base, s.baseFor = base{}, member.Cluster
+	s.base, s.baseFor = transfer.Base{}, member.Cluster
 	if s.former != nil {
 		s.base = s.baseInMemory(member)
-		if s.base.tree != nil && !s.base.hasTail {
+		if s.base.Tree != nil && !s.base.HasTail {
 			return true
 		}
 	}
@@ -59,7 +60,7 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 	if after == 0 || storage == nil || !s.epochs.isHeld || j.Damage != nil {
 		return true
 	}
-	s.epochs.disk.start(s.environment, func() func() {
+	s.epochs.disk.Start(host{s.environment}, func() func() {
 		tree, cause := storage.Replay(after)
 		if cause != nil {
 			tree, _ = storage.Replay(j.Rev) // without it, nothing is compared
@@ -67,7 +68,7 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 		return func() {
 			s.epochs.stepAt = 0
 			if tree != nil {
-				s.base = base{tree: tree, after: after, hasTail: cause != nil}
+				s.base = transfer.Base{Tree: tree, After: after, HasTail: cause != nil}
 			}
 			if cause != nil {
 				s.log.Info("this host needs a snapshot, because its journal cannot be continued", "after", after, "cause", cause)
@@ -79,32 +80,32 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 
 // baseInMemory returns the applied tree if the member has all of its changes. Otherwise it returns the committed one, or
 // the applied one with its tail.
-func (s *seeking) baseInMemory(member codec.EpochData) base {
-	after := commonPrefix(s.former.epochData(), member)
+func (s *seeking) baseInMemory(member codec.EpochData) transfer.Base {
+	after := commonPrefix(s.former.EpochData(), member)
 	switch view := s.store.Committed(); {
 	case after == 0:
-		return base{}
-	case after >= s.former.disks.LastChange():
-		return base{tree: s.replayOf(s.store), after: after}
+		return transfer.Base{}
+	case after >= s.former.Disks().LastChange():
+		return transfer.Base{Tree: s.replayOf(s.store), After: after}
 	case isOfLine(view.Snapshot(), member):
 		rev := view.Snapshot().Rev()
-		adopted, _ := lineOf(member).InEpochOf(rev)
-		return base{tree: s.replayOf(view), after: min(rev, adopted.Rev)} // only pulses are committed before a quorum has them
+		adopted, _ := transfer.LineOf(member).InEpochOf(rev)
+		return transfer.Base{Tree: s.replayOf(view), After: min(rev, adopted.Rev)} // only pulses are committed before a quorum has them
 	}
-	return base{tree: s.replayOf(s.store), after: after, hasTail: true}
+	return transfer.Base{Tree: s.replayOf(s.store), After: after, HasTail: true}
 }
 
 // isOfLine reports whether a tree has the record of the member's cluster, and is of an epoch that has led to the member's.
 func isOfLine(tree *store.Snapshot, member codec.EpochData) bool {
 	record, _ := disks.RecordOf(tree)
-	adopted, _ := lineOf(member).InEpochOf(tree.Rev())
+	adopted, _ := transfer.LineOf(member).InEpochOf(tree.Rev())
 	return isSameRecord(record, ctl.ParseQuorum(member.Quorum)) && adopted.Cluster != ""
 }
 
 // commonPrefix returns up to which rev a member has the same changes as some data, or 0.
 func commonPrefix(own, member codec.EpochData) int64 {
 	record := ctl.ParseQuorum(member.Quorum)
-	rev := ctl.ParseOrigin([]byte(own.Origin)).With(own.Cluster, own.Rev).CommonPrefix(lineOf(member))
+	rev := ctl.ParseOrigin([]byte(own.Origin)).With(own.Cluster, own.Rev).CommonPrefix(transfer.LineOf(member))
 	if !isSameRecord(ctl.ParseQuorum(own.Quorum), record) || rev < record.Since {
 		return 0
 	}
@@ -114,4 +115,8 @@ func commonPrefix(own, member codec.EpochData) int64 {
 // isSameRecord reports whether no forced recovery lies between two records. That would have given all files new revs.
 func isSameRecord(a, b ctl.Quorum) bool {
 	return b.Commits() && a.Identity == b.Identity && a.Since == b.Since
+}
+
+func (e *environment) replayOf(s *store.Store) *store.Replay {
+	return transfer.ReplayOf(s, e.config.shares())
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/store"
 )
@@ -16,18 +15,18 @@ import (
 var recordOfFirst = ctl.Quorum{Mode: ctl.QuorumOn, Identity: "FIRST", Since: 1, Current: []ctl.Disk{{ID: "D", Addr: "A:1"}}}.String()
 
 // afterLeaving returns a seeker that has applied rev 5, and has seen rev 3 committed.
-func afterLeaving() *seeking {
+func afterLeaving(t *testing.T) *seeking {
 	e := newEnvironment(Config{ID: "A", Addr: "A:1"}.withDefaults())
-	c := &Core{store: e.store, cluster: "FIRST", config: e.config}
+	c, err := joinCore(e.config, "FIRST")
+	assert.Equal(t, nil, err)
 	e.store.DeferCommits(true)
 	e.store.Apply(store.RaiseLevel().Append(nil))
 	for _, path := range []string{ctl.QuorumPath, "/committed", "/adopted", "/last"} {
 		e.store.Apply(store.Mutation{Op: store.Set, Path: path, Body: []byte(recordOfFirst)}.Append(nil))
 	}
 	e.store.Commit(3)
-	c.disks = disks.New(diskConfig(&c.config), diskView{c}, nil)
-	c.disks.ReadRecord(e.store.Snapshot())
-	c.disks.NoteInstalled(5)
+	c.Disks().ReadRecord(e.store.Snapshot())
+	c.Disks().NoteInstalled(5)
 	e.former = c
 	return &seeking{withoutCluster: withoutCluster{e}}
 }
@@ -35,15 +34,15 @@ func afterLeaving() *seeking {
 // See ZOOKEEPER-2845.
 func TestTreeInMemoryIsContinuedOnlyIfAllOfItIsAdopted(t *testing.T) {
 	for adopted, want := range map[int64]int64{3: 3, 4: 3, 5: 5, 9: 5} {
-		b := afterLeaving().baseInMemory(codec.EpochData{Cluster: "NEXT", Rev: epoch.First(1), Origin: fmt.Sprintln("FIRST", adopted), Quorum: recordOfFirst})
-		assert.Equal(t, []int64{want, want}, []int64{b.after, b.tree.Snapshot().Rev()}, adopted)
+		b := afterLeaving(t).baseInMemory(codec.EpochData{Cluster: "NEXT", Rev: epoch.First(1), Origin: fmt.Sprintln("FIRST", adopted), Quorum: recordOfFirst})
+		assert.Equal(t, []int64{want, want}, []int64{b.After, b.Tree.Snapshot().Rev()}, adopted)
 	}
 }
 
 // A host that has joined with an older snapshot may have reported more than it has applied.
 func TestMemoryStandsOnlyForAJournalThatHasNoMore(t *testing.T) {
 	for stored, want := range map[int64]bool{0: false, 4: true, 5: true, 6: false} {
-		s := afterLeaving()
+		s := afterLeaving(t)
 		s.epochs.ownStored = stored
 		assert.Equal(t, want, s.showsMemory(), stored)
 	}

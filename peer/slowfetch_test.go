@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/flow"
+	"github.com/ha/doozerd/peer/internal/transfer"
 )
 
 // A slowLine carries the parts for one process, in their order, as a link does.
@@ -48,7 +49,7 @@ func (l *slowLine) take(n *codec.Note) bool {
 	}
 	size := 0
 	if n.Part != nil {
-		size = partSize(n.Part)
+		size = transfer.PartSize(n.Part)
 	}
 	begin := max(l.freeAt, l.r.now)
 	l.freeAt = begin + time.Duration(size)*time.Second/time.Duration(l.rate)
@@ -63,11 +64,11 @@ func (l *slowLine) deliver() bool {
 	for len(l.queue) > 0 && l.queue[0].begin <= l.r.now {
 		n := l.queue[0]
 		if n.end > l.r.now {
-			c.fetcher.arriving(n.From)
+			c.Fetcher().Arriving(n.From)
 			break
 		}
 		l.queue = l.queue[1:]
-		c.fetcher.arrived(n.From)
+		c.Fetcher().Arrived(n.From)
 		c.Take(n.Note)
 	}
 	return c.Joined()
@@ -133,7 +134,7 @@ func TestFetchOutlastsAnOutage(t *testing.T) {
 	l, from := r.slowLine("B", 10, 50*time.Millisecond), r.now+2*time.Second
 	l.drops = func(*codec.Note) bool { return r.now > from && r.now < from+8*time.Second }
 	r.join("B", "10.0.0.2:1", "A")
-	r.cores["B"].fetcher.fetchFrom("A", isolatedTries)
+	r.cores["B"].Fetcher().FetchFrom("A", transfer.IsolatedTries)
 	r.until("B has joined", 15*time.Second, l.deliver)
 	assert.T(t, l.sent < total*101/100, l.sent)
 }
@@ -143,9 +144,9 @@ func TestFetchGivesUpASourceWithoutProgress(t *testing.T) {
 	r.observe("C", "10.0.0.3:1", "A")
 	l := r.slowLine("B", 100, 0)
 	l.drops = func(n *codec.Note) bool { return n.From == "A" && n.Part != nil && n.Part.Offset > 0 }
-	b, err := Join(r.config("B", "10.0.0.2:1"), "CLUSTER", "A", "C")
+	b, err := joinCore(r.config("B", "10.0.0.2:1"), "CLUSTER", "A", "C")
 	r.add("B", "10.0.0.2:1", b, err)
-	r.until("B has joined", fetchPatience+2*time.Second, l.deliver)
+	r.until("B has joined", transfer.FetchPatience+2*time.Second, l.deliver)
 }
 
 func TestFetchFromAndToAReleaseWithoutWindows(t *testing.T) {
@@ -173,11 +174,11 @@ func TestMoreReceiversThanSnapshots(t *testing.T) {
 		}
 		return all
 	}
-	for k := range maxSnapshots + 2 {
+	for k := range transfer.MaxSnapshots + 2 {
 		id := fmt.Sprint("N", k)
 		lines = append(lines, r.slowLine(id, 8, 0))
 		r.join(id, fmt.Sprintf("10.0.1.%d:1", k), "A")
-		r.run(snapshotFresh*3/2, func() { deliver() })
+		r.run(transfer.SnapshotFresh*3/2, func() { deliver() })
 	}
 	r.until("all have joined", 11*time.Second, deliver)
 	for _, l := range lines {
@@ -206,9 +207,9 @@ func TestNoPartsForANodeThatHasEverything(t *testing.T) {
 		return false
 	}
 	b := r.cores["B"]
-	r.until("B has all", time.Second, func() bool { return b.engine.LastApplied() == r.cores["A"].engine.LastApplied() })
-	b.fetcher.fetchFrom("A", isolatedTries)
-	r.until("the fetch has ended", 5*rigTurn, func() bool { return b.fetcher.fetching == nil })
+	r.until("B has all", time.Second, func() bool { return b.Engine().LastApplied() == r.cores["A"].Engine().LastApplied() })
+	b.Fetcher().FetchFrom("A", transfer.IsolatedTries)
+	r.until("the fetch has ended", 5*rigTurn, func() bool { return b.Fetcher().Source() == "" })
 }
 
 func TestLaggingVoterFetchesFromTheNearerMember(t *testing.T) {
@@ -226,8 +227,8 @@ func TestLaggingVoterFetchesFromTheNearerMember(t *testing.T) {
 			return false
 		}
 		delete(r.cut, "C")
-		r.cores["C"].engine.Step(consensus.Message{Kind: consensus.Status, From: near, To: "C", Applied: r.cores[near].engine.LastApplied()})
-		r.cores["C"].engine.Step(consensus.Message{Kind: consensus.TakeSnapshot, From: far, To: "C", Applied: r.cores[far].engine.LastApplied()})
+		r.cores["C"].Engine().Step(consensus.Message{Kind: consensus.Status, From: near, To: "C", Applied: r.cores[near].Engine().LastApplied()})
+		r.cores["C"].Engine().Step(consensus.Message{Kind: consensus.TakeSnapshot, From: far, To: "C", Applied: r.cores[far].Engine().LastApplied()})
 		r.until("C has all", 2*time.Second, func() bool { return r.file("C", "/f19") != "" })
 	}
 }
@@ -241,16 +242,16 @@ func TestNoSecondSnapshotWhileTheSourceKeepsItsLog(t *testing.T) {
 	}{
 		{"the source has the log", "B", func(*rig) {}, false},
 		{"the source lacks it", "A", func(*rig) {}, true},
-		{"the source has crashed", "B", func(r *rig) { r.kill("A"); r.run(2 * fetchKeepAlive) }, true},
-		{"the source has dropped it", "B", func(r *rig) { r.run(snapshotKept) }, true},
+		{"the source has crashed", "B", func(r *rig) { r.kill("A"); r.run(2 * transfer.FetchKeepAlive) }, true},
+		{"the source has dropped it", "B", func(r *rig) { r.run(transfer.SnapshotKept) }, true},
 	} {
 		r := founded(t, 2, 3)
 		r.join("C", "10.0.0.3:1", "A")
 		r.until("C votes", 10*time.Second, func() bool { return r.cores["C"].Writable() })
 		c.then(r)
-		f := &r.cores["C"].fetcher
-		f.takeAdvice(c.adviser)
-		assert.Equal(t, c.fetches, f.fetching != nil, c.name)
+		f := r.cores["C"].Fetcher()
+		f.TakeAdvice(c.adviser)
+		assert.Equal(t, c.fetches, f.Source() != "", c.name)
 	}
 }
 
@@ -262,8 +263,8 @@ func TestSourceThatIsBehindIsNotWaitedFor(t *testing.T) {
 	r.run(time.Second)
 	r.loses = func(m *consensus.Message) bool { return (m.To == "A" || m.To == "E") && m.Kind != consensus.Status }
 	r.run(3 * time.Second)
-	f := &r.cores["E"].fetcher
-	f.takeAdvice("B")
-	assert.T(t, f.fetching != nil)
+	f := r.cores["E"].Fetcher()
+	f.TakeAdvice("B")
+	assert.T(t, f.Source() != "")
 	r.loses = nil
 }

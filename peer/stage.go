@@ -10,7 +10,9 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/quota"
 	"github.com/ha/doozerd/peer/internal/recovery"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
@@ -38,7 +40,7 @@ type stage interface {
 	lost(id string)
 
 	// Requests to the node.
-	propose(p proposal)
+	propose(p core.Proposal)
 	request(m store.Mutation)
 	sessions() *session.Keeper // nil before the node has joined
 	status() *membership.Status
@@ -88,7 +90,7 @@ type environment struct {
 	log          *slog.Logger
 	store        *store.Store
 	queue        *queue
-	quota        *quota
+	quota        *quota.Limiter
 
 	frameStats  frameStats
 	clientRules clientRules
@@ -109,7 +111,7 @@ type environment struct {
 	wake   func() // makes the loop take a turn soon; any goroutine may call it
 
 	// After this node has left a lost cluster, until it is a member of the next one.
-	former        *Core                     // tells the other survivors how it has voted
+	former        *core.Core                // tells the other survivors how it has voted
 	survivingData func() (*Recovery, error) // prepares the data that it has in memory
 	interim       interim
 
@@ -141,7 +143,7 @@ func newEnvironment(c Config) *environment {
 		log:     c.Logger,
 		store:   c.newStore(),
 		queue:   newQueue(memory.AtMost(c.shares().Proposals(), MaxProposalBytes)),
-		quota:   newQuota(&c),
+		quota:   quota.New(c.Quota, c.QuotaExempt),
 		joined:  make(chan struct{}),
 		hasData: make(chan struct{}),
 		epochs:  epochs{machine: epoch.New(c.ID, c.Addr), contacts: map[string]string{}},
@@ -204,7 +206,7 @@ func (e *environment) connect(links Links) {
 
 // setVersion records which version of links a process speaks. It tells which level the process supports.
 func (e *environment) setVersion(p link.Remote) {
-	if len(e.linkVersions) >= maxSupported {
+	if len(e.linkVersions) >= core.MaxSupported {
 		maps.DeleteFunc(e.linkVersions, func(id string, _ uint32) bool { return e.router.addrs[id] == "" })
 	}
 	e.linkVersions[p.ID] = p.Version
@@ -291,12 +293,12 @@ func (withoutCluster) hailed(link.Remote)        {}
 func (withoutCluster) refused(*link.Refusal)     {}
 func (withoutCluster) lost(string)               {}
 
-func (w withoutCluster) propose(p proposal) {
+func (w withoutCluster) propose(p core.Proposal) {
 	if w.former != nil {
 		w.hold(p)
 		return
 	}
-	w.queue.release(p.answer(store.Event{}, ErrReadOnly))
+	w.queue.release(p.Answer(store.Event{}, ErrReadOnly))
 }
 func (withoutCluster) request(store.Mutation)       {}
 func (withoutCluster) sessions() *session.Keeper    { return nil }

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -51,14 +52,14 @@ func TestObserverReportsLostMajority(t *testing.T) {
 		assert.Equal(t, []string{"no majority: the voters that this observer hears have none, so nothing can be written"}, s.Trouble)
 		assert.T(t, r.memberOf("D", "A").Known)
 		assert.T(t, !r.memberOf("D", "B").Known && !r.memberOf("D", "C").Known)
-		assert.Equal(t, ErrHearsVoter, d.mayEscape())
+		assert.Equal(t, ErrHearsVoter, d.MayEscape())
 	})
 	r.kill("A")
 	r.run(2 * leastSilence)
 	assert.Equal(t, []string{"no voter is heard: nothing can be written, and this status may be out of date"}, d.Status().Trouble)
 	assert.Equal(t, []string{}, d.Status().Advice) // the steps of the problem are all that helps
 	assert.T(t, strings.Contains(r.logs["D"].String(), `"for the next step"="doozer -a 'doozer:?ca=10.0.0.14:1' status"`), r.logs["D"])
-	assert.T(t, !d.members.HearsVoter())
+	assert.T(t, !d.Members().HearsVoter())
 }
 
 // An observer that has just joined, or has lost its voter, waits for a heartbeat of another one.
@@ -73,7 +74,7 @@ func TestObserverThatSwitchesVotersReportsNoLossAtOnce(t *testing.T) {
 		hears := func() { assert.T(t, !d.Joined() || d.Majority(), "D hears no majority") }
 		r.run(5*time.Second, hears)
 		for range 2 {
-			lose(r, d.engine.Upstream())
+			lose(r, d.Engine().Upstream())
 			r.run(2*time.Second, hears)
 		}
 	}
@@ -102,7 +103,7 @@ func TestObserverOfDemotedVoterReportsNoLossAtOnce(t *testing.T) {
 	r := observed(t, 3, rigTimeout)
 	r.run(5 * time.Second)
 	d := r.cores["D"]
-	up := d.engine.Upstream()
+	up := d.Engine().Upstream()
 	by := map[string]string{"A": "B", "B": "C", "C": "A"}[up]
 	assert.Equal(t, nil, r.write(by, deleting(slotPath(int(up[0]-'A')))))
 	r.run(5*time.Second, func() { assert.T(t, d.Majority()) })
@@ -164,10 +165,10 @@ func TestNobodyReportsLiveObserver(t *testing.T) {
 	}
 	r.run(20*time.Second, quiet)
 	for range 4 {
-		r.cores["D"].engine.Suspect(r.cores["D"].engine.Upstream()) // it switches to another voter
+		r.cores["D"].Engine().Suspect(r.cores["D"].Engine().Upstream()) // it switches to another voter
 		r.run(3*time.Second, quiet)
 	}
-	r.cut[r.cores["D"].engine.Upstream()] = true
+	r.cut[r.cores["D"].Engine().Upstream()] = true
 	r.run(10*time.Second, quiet)
 	clear(r.cut)
 	r.run(10*time.Second, quiet)
@@ -211,7 +212,7 @@ func TestStatusSaysThatHostIsRefused(t *testing.T) {
 	r.cut["C"] = true
 	r.run(leastSilence + time.Second)
 	a := r.cores["A"]
-	e := newEnvironment(a.config)
+	e := newEnvironment(r.configs["A"])
 	e.connect(noLinks{})
 	step := func() string { return a.Status().Problems[0].Steps[0].Text }
 	usual := "start doozerd on " + addr + ", or repair its network if it runs"
@@ -280,7 +281,7 @@ func TestProblemsArePrintable(t *testing.T) {
 		"x&sk=secret":         "",
 		"-rf":                 "",
 	} {
-		assert.Equal(t, nil, a.store.Apply(setting(nodePath("A", addrFile), addr).Append(nil)).Err)
+		assert.Equal(t, nil, a.Store().Apply(setting(nodePath("A", addrFile), addr).Append(nil)).Err)
 		assert.Equal(t, command, a.Status().Problems[0].Steps[1].Command)
 	}
 }
@@ -344,17 +345,17 @@ func TestStatusSaysWhatHelpsAgainstLostMajority(t *testing.T) {
 // There can be nine voters. A slot beyond the ninth has no effect, and neither has one that names no member.
 func TestStatusReportsUnusedSlots(t *testing.T) {
 	c := testCore(t)
-	put := func(path, body string) { assert.Equal(t, nil, c.store.Apply(setting(path, body).Append(nil)).Err) }
+	put := func(path, body string) { assert.Equal(t, nil, c.Store().Apply(setting(path, body).Append(nil)).Err) }
 	for k := range 12 {
 		put(nodePath(fmt.Sprint("X", k), addrFile), "10.0.1.1:1")
 	}
 	for k, id := range []string{"X0", "nobody", "X1", "X2", "X3", "", "X4", "X0", "X5", "X6", "X7", "X8", "X9", "X3", "X10"} {
 		put(fmt.Sprintf("/ctl/cal/%02d", k), id)
 	}
-	gone := c.store.Apply(deleting(slotPath(0)).Append(nil))
+	gone := c.Store().Apply(deleting(slotPath(0)).Append(nil))
 	assert.Equal(t, nil, gone.Err)
-	c.members.Applied(gone)
-	c.members.Refresh()
+	c.Members().Applied(gone)
+	c.Members().Refresh()
 	assert.Equal(t, []string{
 		"slots without a voter: 1",
 		`slot /ctl/cal/01 names "nobody", which is no member: empty or delete it`,
@@ -372,19 +373,19 @@ func TestMajorityLostDuringVoterChange(t *testing.T) {
 	r.kill("A")
 	r.join("D", "10.0.0.1:1", "B")
 	c, d := r.cores["C"], r.cores["D"]
-	r.until("the change has begun", 10*time.Second, func() bool { return slices.Contains(c.engine.Voters(), "D") })
+	r.until("the change has begun", 10*time.Second, func() bool { return slices.Contains(c.Engine().Voters(), "D") })
 	assert.T(t, slices.Contains(c.Status().Trouble, "the voters are changing: do not stop another one before that is done"), c.Status().Trouble)
 	r.cut["B"] = true // everything that it has sent is lost
 	r.kill("B")
 	r.until("D is a voter", 10*time.Second, d.Writable)
 	r.run(2 * leastSilence)
-	for _, core := range []*Core{c, d} {
+	for _, core := range []*core.Core{c, d} {
 		s := core.Status()
 		assert.T(t, !s.Majority)
 		assert.T(t, slices.Contains(s.Trouble, "no majority: 2 of the 3 voters from before the last change are not heard, and the change cannot be completed without them, so nothing can be written: "+
 			"if they are gone for good, let C at 10.0.0.3:1 escape, which was a voter before the change"), s.Trouble)
 	}
-	err := d.mayEscape()
+	err := d.MayEscape()
 	assert.T(t, errors.Is(err, ErrFormerVoter), err)
 	assert.T(t, strings.Contains(err.Error(), "C at 10.0.0.3:1"), err)
 	c.Escape("ANOTHER")
@@ -410,23 +411,25 @@ func TestFormerVoterEscapesBeforeNewOne(t *testing.T) {
 	r.kill("B")
 	r.run(2 * leastSilence)
 	assert.T(t, !a.Writable() && d.Writable())
-	err := d.mayEscape()
+	err := d.MayEscape()
 	assert.T(t, errors.Is(err, ErrFormerVoter) && strings.Contains(err.Error(), "A at 10.0.0.1:1"), err)
-	for _, core := range []*Core{a, d} {
+	for _, core := range []*core.Core{a, d} {
 		assert.T(t, !core.Status().Majority)
 		assert.T(t, strings.Contains(fmt.Sprint(core.Status().Trouble), "let A at 10.0.0.1:1 escape"), core.Status().Trouble)
 	}
-	assert.Equal(t, nil, a.mayEscape())
+	assert.Equal(t, nil, a.MayEscape())
 	a.Met("10.0.0.14:1", "D")
-	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.cluster}}) // seeds 810005328 and 513461656: D is about to create the next cluster
-	assert.Equal(t, errRegroups, a.mayEscape())
-	a.now += time.Minute // seed 820049000: it misses hosts that are gone for good
-	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.cluster}})
-	assert.Equal(t, nil, a.mayEscape())
+	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.Cluster()}}) // seeds 810005328 and 513461656: D is about to create the next cluster
+	assert.Equal(t, core.ErrRegroups, a.MayEscape())
+	for end := a.Now() + time.Minute; a.Now() < end; { // seed 820049000: it misses hosts that are gone for good
+		a.Tick(a.Clock() + a.Config().FillDelay)
+	}
+	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.Cluster()}})
+	assert.Equal(t, nil, a.MayEscape())
 	a.Take(codec.Note{Kind: codec.Assembling, From: "E", To: "A", Assemble: &codec.Assemble{
-		Kind: codec.AssembleMember, Addr: "10.0.0.15:1", Cluster: "NEXT", Journal: &codec.Journal{Cluster: "NEXT", Origin: a.cluster + " 5\n"},
+		Kind: codec.AssembleMember, Addr: "10.0.0.15:1", Cluster: "NEXT", Journal: &codec.Journal{Cluster: "NEXT", Origin: a.Cluster() + " 5\n"},
 	}}) // seed 800002538: it has begun to leave the lost cluster, and others may have its votes
-	assert.Equal(t, ErrReadOnly, a.mayEscape())
+	assert.Equal(t, ErrReadOnly, a.MayEscape())
 }
 
 // After the status is clean, another voter may fail without a loss of the majority.

@@ -6,13 +6,17 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
 
 // A Stepper is a node without a loop and without links, for simulations. Only one goroutine may use it. Each turn is a call of
 // Tick, any calls that report or request something, and a call of Flush.
-type Stepper struct{ driver }
+type Stepper struct {
+	driver
+	public *Core // the last result of Core
+}
 
 // NewStepper starts a node at a time, on a clock that does not go back. If f is not nil, the node begins as one of the first voters
 // of that cluster, as after an assembly.
@@ -20,7 +24,7 @@ func NewStepper(c Config, s Surroundings, now time.Duration, f *codec.Founding) 
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Stepper{driver{environment: newEnvironment(c.withDefaults())}}
+	n := &Stepper{driver: driver{environment: newEnvironment(c.withDefaults())}}
 	n.surroundings, n.config.withoutLimit = s, s.WithoutLimit
 	n.connect(s.Links)
 	if f == nil {
@@ -47,8 +51,20 @@ func (s *Stepper) NextTick() time.Duration { return s.stage.nextTick() }
 // Err returns the reason why the process ends by itself, or nil.
 func (s *Stepper) Err() error { return s.err }
 
-// Core returns the core of the node, or nil while it has none.
+// Core returns the core of the node, or nil while it has none. The result is the same as long as the core is.
 func (s *Stepper) Core() *Core {
+	c := s.runningCore()
+	if c == nil {
+		return nil
+	}
+	if s.public == nil || s.public.core != c {
+		s.public = &Core{c}
+	}
+	return s.public
+}
+
+// runningCore returns the core of the node, or nil while it has none.
+func (s *Stepper) runningCore() *core.Core {
 	if r, ok := s.stage.(*running); ok {
 		return r.core
 	}
@@ -69,7 +85,7 @@ func (s *Stepper) MinLinkVersion() uint32 { return s.minLinkVersion.Load() }
 
 // Propose proposes an encoded mutation, or a barrier if mutation is nil: see [Core.Propose].
 func (s *Stepper) Propose(mutation []byte, done func(store.Event, error)) {
-	s.stage.propose(proposal{mutation: mutation, done: done})
+	s.stage.propose(core.Proposal{Mutation: mutation, Done: done})
 }
 
 // Leave begins to hand over the duties of the node, as [Node.Leave] does. It calls done when the other members need the node no more.
@@ -79,11 +95,7 @@ func (s *Stepper) Leave(done func()) { s.stage.leave(done) }
 func (s *Stepper) NoteOwnJournal(r codec.JournalReport) { s.stage.(*running).noteOwnJournal(r) }
 
 // Fetched is [Node.Fetched]. The node must have joined.
-func (s *Stepper) Fetched() journal.Fetched {
-	fetched := s.Core().fetcher.catchUp.fetched
-	fetched.Snapshots = s.snapshots
-	return fetched
-}
+func (s *Stepper) Fetched() journal.Fetched { return s.fetchedBy(s.runningCore()) }
 
 // Escape is [Node.Escape].
 func (s *Stepper) Escape() error { return s.stage.escape() }
@@ -104,8 +116,8 @@ func (s *Stepper) LinkEvents(pass func(handle func())) LinkEvents {
 // Founding returns the cluster that the node founds with others, until the first files of the cluster are written, and nil
 // otherwise.
 func (s *Stepper) Founding() *codec.Founding {
-	if c := s.Core(); c != nil {
-		return c.members.Founding()
+	if c := s.runningCore(); c != nil {
+		return c.Members().Founding()
 	}
 	return nil
 }
@@ -114,7 +126,7 @@ func (s *Stepper) Founding() *codec.Founding {
 // have.
 func (s *Stepper) LostVoters() (ids []string) {
 	if a, ok := s.stage.(*assembling); ok && a.former != nil {
-		for voters := range a.former.engine.Deciding() {
+		for voters := range a.former.Engine().Deciding() {
 			ids = append(ids, voters...)
 		}
 	}

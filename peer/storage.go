@@ -74,30 +74,6 @@ func (e *environment) marks() Marks {
 	return nil
 }
 
-// A job is work for the disk. The loop polls it.
-type job struct{ done chan func() }
-
-// start does work on another goroutine. The function that work returns runs in a later call of isBusy.
-func (j *job) start(e *environment, work func() (then func())) {
-	done := make(chan func(), 1)
-	j.done = done
-	e.run(func() {
-		done <- work()
-		e.wake()
-	})
-}
-
-// isBusy reports whether work is under way. If that has just ended, it handles the result.
-func (j *job) isBusy() bool {
-	select {
-	case then := <-j.done:
-		j.done = nil
-		then()
-	default:
-	}
-	return j.done != nil
-}
-
 // markTimeout is how long a node that starts waits for its mark.
 const markTimeout = 5 * time.Second
 
@@ -125,4 +101,22 @@ func (s *impatientStorage) ReadMark() (diskmark.Mark, error) {
 	case <-time.After(markTimeout):
 		return diskmark.Mark{}, errors.New("the disk does not answer")
 	}
+}
+
+// release lets the journal of r continue. r may be nil. The loop does not wait for that: on NFS or FUSE, closing a file
+// can hang.
+func (e *environment) release(r *Recovery) {
+	if r == nil || r.Disk == nil && r.File == nil {
+		return
+	}
+	disk, file := r.Disk, r.File
+	r.Disk, r.File = nil, nil
+	e.run(func() {
+		if disk != nil {
+			disk.Release()
+		}
+		if file != nil {
+			file.Close()
+		}
+	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozerd/peer/bootstrap"
 )
 
-// Times of a node. Those of its links, of the membership, of the disks, of recovery, of the view change and of an
+// Times of a node. Those of its core, of transfers, of its links, of the membership, of the disks, of recovery, of the view change and of an
 // assembly are in their packages.
 //
 // The three settings, from the shortest to the longest:
@@ -18,18 +18,12 @@ import (
 //
 // A node that joins:
 //
-//	sameDistance           2 ms          round trips that differ by no more do not decide which member sends a snapshot
-//	fetchRetry             1 fill delay  a request for a snapshot is repeated if nothing arrives, then after twice as long each time
-//	fetchKeepAlive         1 s           the longest pause between two requests, once parts arrive
-//	fetchLogInterval       2 s           the log shows the progress of a fetch
-//	fetchPatience          10 s          a member that has sent parts, and then nothing for this long, is given up
 //	redialInterval         0.5 s         members that have no cluster themselves are asked again
 //	startedTogether        1.5 s         a node that attaches gives up if nobody listens there
 //	quietStart             2 s           the log is silent about single addresses
 //	lateNotes              1 s           notes arrive that a process sent before it was a member
 //	seedTimeout            10 s          a member that sends no part of the first snapshot is given up (the node asks for a part
 //	                                     six times within 6.3 s)
-//	collectTimeout         30 s          a member that has not read the missed changes from its journal sends a snapshot
 //	rereadInterval         3 s           a host without a cluster reads a disk again that does not count
 //	disputeInterval        5 s         members that differ from this host, and from each other, are compared again
 //	attachTimeout          30 s          a node that attaches gives up if no member has a cluster
@@ -37,15 +31,9 @@ import (
 // A member:
 //
 //	statusInterval         0.25 s      the published status is renewed
-//	quorumSilence          4 fill delays  a voter that misses its quorum sends clients to other nodes
-//	observerQuorumSilence  8 fill delays  so does an observer, which may only be switching to another voter
-//	readIndexRetry         2 fill delays  an observer asks again for a barrier
-//	maxLag                 2 s         so does a node that has lacked a decision for so long
 //	DefaultPulse           1 s         the applied file is written
-//	snapshotFresh          1 s         a process that begins to fetch gets the newest snapshot if that is not older
 //	registrationWait       2 s         a node that has joined serves clients, even if it is not registered yet, unless its cluster is lost
 //	relinkInterval         10 s        links that nobody needs are closed
-//	snapshotKept           30 s        a snapshot is dropped if nobody asks for a part of it
 //	activeFor              30 s        a process that is no member is answered for this long after it sent something
 //	lastCopyKept           60 s        a node that has left a lost cluster, and was asked to stop, waits for the next cluster (as in package membership)
 const (
@@ -57,31 +45,18 @@ const (
 	// leastTimeout is the lower limit of the timeout, in fill delays: idle members send only one message in each.
 	leastTimeout = 10
 
-	fetchRetry       = 1 // in fill delays
-	sameDistance     = 2 * time.Millisecond
-	fetchKeepAlive   = time.Second
-	fetchLogInterval = 2 * time.Second
-	fetchPatience    = 10 * time.Second
-	redialInterval   = 500 * time.Millisecond
-	startedTogether  = 1500 * time.Millisecond
-	quietStart       = 2 * time.Second
-	lateNotes        = time.Second
-	seedTimeout      = 10 * time.Second
-	collectTimeout   = 30 * time.Second
-	attachTimeout    = 30 * time.Second
-	disputeInterval  = 5 * time.Second
-	rereadInterval   = 3 * time.Second
-
-	quorumSilence         = 4 // in fill delays
-	observerQuorumSilence = 8
-	readIndexRetry        = 2
-	maxLag                = 2 * time.Second
+	redialInterval  = 500 * time.Millisecond
+	startedTogether = 1500 * time.Millisecond
+	quietStart      = 2 * time.Second
+	lateNotes       = time.Second
+	seedTimeout     = 10 * time.Second
+	attachTimeout   = 30 * time.Second
+	disputeInterval = 5 * time.Second
+	rereadInterval  = 3 * time.Second
 
 	statusInterval   = 250 * time.Millisecond
-	snapshotFresh    = time.Second
 	registrationWait = 2 * time.Second
 	relinkInterval   = 10 * time.Second
-	snapshotKept     = 30 * time.Second
 	activeFor        = 30 * time.Second
 	lastCopyKept     = 60 * time.Second
 )

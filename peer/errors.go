@@ -1,0 +1,45 @@
+package peer
+
+import (
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/disks"
+)
+
+// Errors of a proposal.
+var (
+	// ErrReadOnly reports a proposal to a node that is no voter. It does not happen.
+	ErrReadOnly = core.ErrReadOnly
+
+	// ErrNoMajority reports a proposal that no other voter has seen, because there was no majority in time. It
+	// does not happen.
+	ErrNoMajority = core.ErrNoMajority
+
+	// ErrOutcomeUnknown reports a proposal whose decision this node does not know. It may have happened, or
+	// happen later.
+	ErrOutcomeUnknown = core.ErrOutcomeUnknown
+)
+
+// Errors of [Node.Escape].
+var (
+	// ErrMajority: the cluster has a majority, so there is no reason to escape.
+	ErrMajority = core.ErrMajority
+
+	// ErrHearsVoter: this node is an observer and hears a voter, which may have a majority.
+	ErrHearsVoter = core.ErrHearsVoter
+
+	// ErrFormerVoter: this node became a voter by a change that is not complete, and hears a voter from before the
+	// change, which may know decisions that this node does not. The error that wraps ErrFormerVoter names that voter.
+	ErrFormerVoter = core.ErrFormerVoter
+)
+
+// Errors of [Node.ChangeDisks].
+var (
+	// ErrDisksPending: the change is not complete. The error that wraps it says what it waits for.
+	ErrDisksPending = core.ErrDisksPending
+
+	// ErrNoDiskQuorum: the cluster has no stored list of disks.
+	ErrNoDiskQuorum = disks.ErrNoRecord
+)
+
+// ErrOtherName reports the journal of a cluster that has another name.
+var ErrOtherName = core.ErrOtherName

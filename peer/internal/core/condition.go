@@ -1,0 +1,63 @@
+package core
+
+import (
+	"time"
+
+	"github.com/ha/doozerd/internal/health"
+)
+
+// This file finds the condition that the node reports to clients. Its limits are much shorter than those of the status
+// and of evictions: after a false alarm, clients only move to a node that works.
+
+// A lagMeter measures for how long a node has lacked a decision that another member has applied.
+type lagMeter struct {
+	instance uint64        // the newest one that another member had applied
+	at       time.Duration // at this time
+}
+
+// measureLag returns that time. Under load a node is always some decisions behind, so their number says little.
+func (c *Core) measureLag() time.Duration {
+	if c.engine.LastApplied() >= c.lag.instance {
+		c.lag = lagMeter{at: c.now}
+		for p := range c.engine.Peers() {
+			if p.Voter {
+				c.lag.instance = max(c.lag.instance, p.Applied)
+			}
+		}
+	}
+	return c.now - c.lag.at
+}
+
+// appliedBy returns the last instance that a voter is known to have applied, and how old that knowledge may be.
+func (c *Core) appliedBy(id string) (instance uint64, age time.Duration) {
+	for p := range c.engine.Peers() {
+		if p.ID == id {
+			return p.Applied, p.Silence
+		}
+	}
+	return 0, 0
+}
+
+// Condition returns the condition of the node. Call it regularly.
+func (c *Core) Condition() health.Condition {
+	if !c.TakesPart() {
+		return health.NoQuorum
+	}
+	lag := c.measureLag()
+	switch {
+	case c.missesQuorum():
+		return health.NoQuorum
+	case lag >= MaxLag:
+		return health.Lagging
+	}
+	return health.Working
+}
+
+func (c *Core) missesQuorum() bool {
+	silence := c.engine.MajoritySilence()
+	if !c.engine.Writable() {
+		return silence >= observerQuorumSilence*c.config.FillDelay
+	}
+	isAlone := len(c.engine.Voters()) == 1
+	return !isAlone && silence >= QuorumSilence*c.config.FillDelay || !c.members.Majority() || c.disks.LacksQuorum()
+}

@@ -1,0 +1,135 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// Level 3 includes level 2. It is a part of the data (see [store.LevelPath]), so it needs no agreement on an instance:
+//
+//  1. The raise is never sent to a process of an earlier release: see codec.ErrPermit. So such a process applies
+//     neither that instance nor a later one.
+//  2. A member whose tree is at level 3 exchanges nothing with such processes. So they get no snapshot of it.
+//  3. A node proposes a mutation of level 3 only after it has applied the raise.
+//
+// These keep the replicas equal. For availability, a voter proposes the raise only if each member has proved in a
+// handshake that it supports the level. An older process that joins at that very moment is shut out like a later one.
+const (
+	level3Release = "1.3.0"
+
+	// LinksWithLevel3 is the version of links that says that a process supports level 3, and decodes envelopes.
+	LinksWithLevel3 = 4
+)
+
+// RaiseLevel is [Node.RaiseLevel] for a Core.
+func (c *Core) RaiseLevel(done func(error)) {
+	c.ProposeWith(Proposal{NeedsLevel3: true, Done: func(_ store.Event, err error) { done(err) }})
+}
+
+// HasLevel3 reports whether this node has applied the raise.
+func (c *Core) HasLevel3() bool { return c.store.Snapshot().HasLevel3() }
+
+// current returns the level of the cluster, as far as this node knows.
+func (l *level) current() int {
+	switch {
+	case l.unrecorded || l.core.HasLevel3():
+		return store.LevelKeys
+	case l.from != 0:
+		return store.LevelTransaction
+	}
+	return store.LevelMutation
+}
+
+// linksFor returns the oldest version of links that supports a level, or 0 for any.
+func linksFor(level int) int {
+	switch level {
+	case store.LevelKeys:
+		return LinksWithLevel3
+	case store.LevelTransaction:
+		return store.LevelTransaction
+	}
+	return 0
+}
+
+// minLinks returns the oldest version of links that members must speak, or 0 for any.
+func (l *level) minLinks() int { return linksFor(l.current()) }
+
+// startsAtLevel3 reports whether this process founds empty clusters at level 3.
+func (c *Config) startsAtLevel3() bool { return !c.KeepLevel && c.LinkVersion() >= LinksWithLevel3 }
+
+// raiseNew proposes the raise together with the first files of an empty cluster, if all founders support it. It
+// returns false while that is unknown.
+func (l *level) raiseNew() (isKnown bool) {
+	if l.core.members.Founding().Source != "" || !l.core.config.startsAtLevel3() {
+		return true
+	}
+	old, unreached := l.lacking(store.LevelKeys)
+	if old == "" && unreached == "" {
+		l.proposeLevel3()
+	}
+	return old != "" || unreached == ""
+}
+
+// raiseAlone puts an empty cluster of one at level 3. Clients may rely on the eight files and revs of a plain new node.
+// So that one records its level only when a second member or a proposal needs it.
+func (l *level) raiseAlone() error {
+	c := l.core
+	switch {
+	case !c.config.startsAtLevel3():
+	case c.config.RecordLevel || c.config.Journal != "":
+		return c.createFile(store.RaiseLevel())
+	default:
+		l.unrecorded = true
+	}
+	return nil
+}
+
+// impliesLevel3 reports whether a file shows that its cluster was founded by [level.raiseAlone], so that it has reported
+// level 3, whether or not the tree records that.
+func impliesLevel3(e store.Event) bool {
+	release := membership.ReleaseOfLoneFounder(e)
+	if release == "" {
+		return false
+	}
+	var major, minor int
+	n, _ := fmt.Sscanf(release, "%d.%d", &major, &minor)
+	return n == 2 && (major > 1 || major == 1 && minor >= 3)
+}
+
+// withLevel3 returns the tree of some files, as of rev, after the raise.
+func withLevel3(rev int64, files treeFiles) (*store.Snapshot, error) {
+	s, err := scratchStore(rev, files, nil)
+	if err != nil {
+		return nil, err
+	}
+	if e := s.Apply(store.RaiseLevel().Append(nil)); e.Err != nil {
+		return nil, fmt.Errorf("raise the level: %s: %w", store.LevelPath, e.Err)
+	}
+	return s.Snapshot(), nil
+}
+
+// proposeLevel3 proposes the raise, unless one is under way.
+func (l *level) proposeLevel3() {
+	if l.raising {
+		return
+	}
+	l.raising = true
+	l.core.Submit(Proposal{Mutation: store.RaiseLevel().Append(nil), Done: func(e store.Event, err error) {
+		l.raising = false
+		switch {
+		case err != nil:
+			l.endWaiting(ErrNoMajority) // what waited was never proposed
+		case e.Err != nil:
+			l.refuseWaiting(store.LevelKeys, backend.ForbiddenError(fmt.Sprintf("the level cannot be raised: %s: %v: delete the files in it", store.LevelPath, e.Err)))
+		default:
+			l.unrecorded = false
+			l.core.log.Info("the level of the cluster is raised: members need release "+level3Release+" or later", "to", store.LevelKeys, "rev", e.Rev)
+		}
+	}})
+}
+
+// MinLinks returns the oldest version of links that members must speak, or 0 for any.
+func (c *Core) MinLinks() int { return c.level.minLinks() }

@@ -1,0 +1,95 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/session"
+	"github.com/ha/doozerd/store"
+)
+
+// This file has what a node does for the limit of ttls. Package peer/session describes the limit.
+
+// LinksWithLimit is the version of links that says that a process supports the limit.
+const LinksWithLimit = 3
+
+// FreshContact is how old the last contact with the majority of a lost cluster may be for a founder that relies on the limit. Even if
+// both clocks are wrong, that is less than [session.Settled].
+const FreshContact = 8 * time.Second
+
+// allSupportLimit reports whether all members support the limit.
+func (l *level) allSupportLimit() bool {
+	return !slices.ContainsFunc(l.members(), func(id string) bool {
+		return id != l.core.config.ID && l.supported[id] < LinksWithLimit
+	})
+}
+
+// noteRoster notes when the members have last changed.
+func (c *Core) noteRoster() {
+	if changes := c.members.Changes(); changes != c.rosterChanges {
+		c.rosterChanges, c.rosterAt = changes, c.now
+	}
+}
+
+// allHaveApplied reports whether each process that may take itself for a voter has applied an instance. A process that was removed may
+// not have applied that.
+func (c *Core) allHaveApplied(instance uint64) bool {
+	if c.now-c.rosterAt < session.Settled {
+		return false
+	}
+	for p := range c.engine.Peers() {
+		if p.Voter && p.Applied < instance {
+			return false
+		}
+	}
+	return true
+}
+
+// isKeptOut reports whether a process must wait for decisions and data, because it would open sessions beyond the limit. If so, this
+// node begins to lift the limit.
+func (c *Core) isKeptOut(id string) bool {
+	if !c.level.anyWithoutLimit || c.level.supported[id] >= LinksWithLimit || !c.Joined() || !c.sessions.IsLimited() {
+		return false
+	}
+	c.sessions.LiftLimit()
+	return true
+}
+
+// contactOf returns when this node was last in contact with a majority, if the limit proves that no session of the lost cluster was long.
+// Otherwise it returns 0. votes are what the node has applied after that, and tree is the result.
+func (c *Core) contactOf(votes [][]byte) func(tree *store.Snapshot) time.Duration {
+	contact := c.pulse.contact
+	if !c.level.allSupportLimit() || slices.ContainsFunc(votes, c.mayAddWithoutLimit) {
+		contact = 0
+	}
+	return func(tree *store.Snapshot) time.Duration {
+		if suspended, rev, _ := tree.Get(store.SuspendedPath); rev != store.Missing && ctl.LongestBefore(suspended) > ctl.DefaultTTL || !c.sessions.HasOnlyShort(tree) {
+			return 0
+		}
+		return contact
+	}
+}
+
+// mayAddWithoutLimit reports whether a mutation may add a voter, or a member that does not support the limit.
+func (c *Core) mayAddWithoutLimit(b []byte) bool {
+	m, err := store.DecodeMutation(b)
+	if err != nil || !membership.ConcernsRoster(m.Path) {
+		return false
+	}
+	return c.level.supported[membership.RegisteredBy(m.Path)] < LinksWithLimit
+}
+
+// shortenSuspension changes the data of a lost cluster before anybody else gets it, if the limit proves that all sessions were short.
+func (c *Core) shortenSuspension(r *Recovery) {
+	if r.contact > 0 && c.config.Clock()-r.contact < FreshContact {
+		m := store.Mutation{Op: store.Set, Path: store.SuspendedPath, Guard: store.Clobber, Body: []byte(ctl.AfterShortSessions)}
+		c.store.SetChanged(c.config.Time())
+		c.store.Apply(m.Append(nil))
+	}
+}
+
+// needsLimitLifted is for notes by which a process gets data, or changes it.
+func needsLimitLifted(k codec.NoteKind) bool { return k == codec.FetchPart || k == codec.Forward }

@@ -1,0 +1,38 @@
+package peer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/store"
+)
+
+// RaiseLevel raises the cluster to level 3, unless it is there. There is no way back. It works like [Node.Barrier]. If
+// a member is too old, done gets an error with a method Forbidden that names this member.
+func (n *Node) RaiseLevel(ctx context.Context, done func(error)) error {
+	return n.queue.put(ctx, core.Proposal{NeedsLevel3: true, Done: func(_ store.Event, err error) { done(err) }})
+}
+
+// ChangeMembers takes the next step to add a host, to remove one, or both: see [membership.Change]. It returns what the
+// change waits for, or "" if it is complete. The error is ErrReadOnly, or says why the change is refused.
+func (n *Node) ChangeMembers(add, remove string) (awaited string, err error) {
+	result := make(chan error, 1)
+	n.withCore(
+		func(c *core.Core) { result <- c.ChangeMembers(membership.Change{Add: add, Remove: remove}) },
+		func() { result <- membership.Pending("this server to join its cluster") })
+	err = <-result
+	if pending, ok := errors.AsType[membership.Pending](err); ok {
+		return string(pending), nil
+	}
+	return "", err
+}
+
+// EarlierMember names a member that runs a release before 1.4.0, or returns "". A member that this node has never
+// reached does not count.
+func (n *Node) EarlierMember() string {
+	name := make(chan string, 1)
+	n.withCore(func(c *core.Core) { name <- c.EarlierMember() }, func() { name <- "" })
+	return <-name
+}
