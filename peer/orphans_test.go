@@ -43,7 +43,7 @@ func TestWriteOfAClientThatHasLeftDoesNotFollowThePartition(t *testing.T) {
 func TestIsolatedNodeWithdrawsWritesOfClientsThatSeemToWait(t *testing.T) {
 	r := newRig(t)
 	r.timeout = time.Minute
-	r.tune = func(c *Config) { c.Attach, c.Engine.Window = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, 1024 }
+	r.tune = func(c *Config) { c.Engine.MaxInFlight = 2 }
 	r.settle(3, 3)
 	a := r.cores["A"]
 	r.cut["A"] = true
