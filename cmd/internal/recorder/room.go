@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/store"
 )
 
 // The current part is never deleted. So it must end while the volume has room for the state of the next one.
@@ -67,7 +68,17 @@ func (f *follower) measureRoom() {
 	if f.near != nil {
 		f.near.maxHistory.Store(max(room/historyShare, 1))
 	}
-	f.adviseOfRoom(statesPerVolume*state + spareRoom)
+	f.adviseOfRoom(statesPerVolume*f.nextStateSize() + spareRoom)
+}
+
+// nextStateSize estimates the size of a state that is taken now. The data may have grown since the last one.
+func (f *follower) nextStateSize() int64 {
+	if f.near == nil {
+		return f.part.stateSize
+	}
+	tree := f.near.node.Applied().Snapshot()
+	data := tree.Size() - int64(tree.Len())*store.EntryOverhead
+	return max(f.part.stateSize, min(data, f.part.storedSize()))
 }
 
 func (f *follower) adviseOfRoom(needed int64) {

@@ -45,10 +45,12 @@ func TestSegmentEndsWhileASnapshotFits(t *testing.T) {
 }
 
 func TestVolumeThatIsTooSmallForTheDataIsReported(t *testing.T) {
-	smallVolume(t, 8<<20)
+	smallVolume(t, 16<<20)
 	h := newHistory()
 	h.set("/large", strings.Repeat("x", 2<<20))
 	n := startDurable(t, h)
+	assert.Equal(t, "", *n.advice.Load())
+	n.set("/more", strings.Repeat("x", 2<<20)) // too little for a new segment
 	waitFor(t, func() bool { return strings.Contains(*n.advice.Load(), "is too small for the data") })
 }
 
