@@ -68,10 +68,6 @@ type Config struct {
 	// ones are ignored, and pulled later, but each voter has room for one batch. An engine limits its own batches to half
 	// of an equal share of this size. By default only Window bounds them.
 	WindowBytes int
-
-	// KnowsNames reports whether another engine understands Message.ByName and Message.Kept. Engines before release
-	// 1.5.0 do not. By default no engine does, and each message has the mutations of its batch.
-	KnowsNames func(id string) bool
 }
 
 // Errors of a Config, a Snapshot or a proposal.

@@ -7,6 +7,8 @@ type Engine struct {
 	cfg Config
 	id  string
 
+	understandsNames func(id string) bool // or nil. It is not in Config, which must stay comparable
+
 	// Time advances only while the caller's loop runs: now leaves out what Tick cuts off.
 	now      time.Duration
 	lastTick time.Duration // as passed to Tick

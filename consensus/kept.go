@@ -85,8 +85,14 @@ func (p *peer) keptForStatus(now time.Duration) []uint64 {
 	return seqs
 }
 
+// AllowNames says which other engines understand Message.ByName and Message.Kept. Engines before release 1.5.0 do not.
+// By default no engine does, and each message has the mutations of its batch.
+func (e *Engine) AllowNames(understands func(id string) bool) { e.understandsNames = understands }
+
 // knowsNames reports whether the voter id keeps batches, and understands messages that have them by name.
-func (e *Engine) knowsNames(id string) bool { return e.cfg.KnowsNames != nil && e.cfg.KnowsNames(id) }
+func (e *Engine) knowsNames(id string) bool {
+	return e.understandsNames != nil && e.understandsNames(id)
+}
 
 // shorten leaves out the mutations of a large batch if the receiver has them: it has proposed the batch, or it keeps
 // the batch, or it will when our earlier Suggest has arrived.

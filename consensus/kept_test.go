@@ -10,7 +10,8 @@ import (
 // newKeepingEngine returns engine a. Voters b and c understand batches by name, and d runs an earlier release.
 func newKeepingEngine(t *testing.T, voters ...string) *Engine {
 	t.Helper()
-	e := newEngineWith(t, Config{KnowsNames: func(id string) bool { return id != "d" }}, voters...)
+	e := newEngineWith(t, Config{}, voters...)
+	e.AllowNames(func(id string) bool { return id != "d" })
 	e.Tick(time.Millisecond)
 	return e
 }

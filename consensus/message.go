@@ -131,7 +131,7 @@ type Message struct {
 	Range   Range
 	Ballot  uint64  // 0 is the owner's
 	Batch   Batch   // Suggest, Accept, Decided
-	ByName  bool    // Batch is without its mutations, because the receiver has them: see Config.KnowsNames
+	ByName  bool    // Batch is without its mutations, because the receiver has them: see Engine.AllowNames
 	Skip    Range   // Skip, Suggest, Accepted: the sender's own instances in it are no-ops
 	Votes   []Vote  // Promise
 	Batches []Batch // Log

@@ -149,10 +149,13 @@ func (c *Core) begin(start consensus.Snapshot) (err error) {
 	if tuning.Rand == nil {
 		tuning.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
-	tuning.KnowsNames = func(id string) bool { return c.level.supported[id] >= LinksOfRelease15 }
 	c.engine, err = consensus.New(tuning, start)
+	if err != nil {
+		return err
+	}
+	c.engine.AllowNames(func(id string) bool { return c.level.supported[id] >= LinksOfRelease15 })
 	c.members.Begin(c.engine)
-	return err
+	return nil
 }
 
 // foundAlone writes the /ctl files of a new cluster of one. It applies each before it proposes the next, so that
