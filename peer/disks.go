@@ -8,7 +8,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// This file connects a Core to package disks, and offers its calls to users of this package.
+// This file offers the calls of package disks to users of this package.
 
 // SyncTimeout is how long a write waits for a majority of the disks.
 const SyncTimeout = disks.SyncTimeout

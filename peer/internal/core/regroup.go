@@ -9,7 +9,7 @@ import (
 )
 
 // This file connects a Core to the state machine that recovers from a lost quorum: see doc/dev/recovery.md. When the
-// machine is done, the node leaves its cluster (running.leaveLostCluster), adds what the votes decide to its data
+// machine is done, the node leaves its cluster (package peer), adds what the votes decide to its data
 // (survivingdata.go, journalvotes.go), and takes part in an assembly. Requests wait meanwhile (interim.go).
 
 func newRegrouping(c *Core) *recovery.Machine {
