@@ -141,6 +141,7 @@ func (c *Core) answerConfirmed(p Proposal, e store.Event) {
 // origin is the content of /ctl/origin in a cluster. It changes only with the id.
 type origin struct{ cluster, text string }
 
+// EpochData describes the data of this node to other hosts.
 func (c *Core) EpochData() codec.EpochData {
 	tree := c.store.Snapshot()
 	if c.origin.cluster != c.cluster {

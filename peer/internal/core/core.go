@@ -18,7 +18,7 @@ import (
 
 // A Core is a node without its loop. It connects consensus, the store and the membership, and handles proposals,
 // messages and the passing of time. It reads no clock, starts no goroutine and opens no connection, so the
-// simulation runs it exactly as a [Node] does: some calls that report events, then [Core.Ready]. Only one
+// simulation runs it exactly as a node does: some calls that report events, then [Core.Ready]. Only one
 // goroutine may use a Core.
 //
 // The cluster agrees on the content of the store. Everything else in a Core may be lost without harm.
@@ -374,7 +374,7 @@ func (c *Core) Counters() consensus.Counters {
 }
 
 // FirstLogIndex returns the log index of the first mutation that an instance decides. A log index is the place of a mutation in the log, which
-// is the same at all nodes. Journals keep it: see journalvotes.go.
+// is the same at all nodes. Journals keep it: see votes.go.
 func FirstLogIndex(instance uint64) uint64 { return instance * consensus.MaxBatch }
 
 // mutationsOf returns the mutations that some decisions apply, in their order.

@@ -125,6 +125,7 @@ func (c *Core) DiskQuorum() DiskQuorum {
 	return q
 }
 
+// NoteMark takes the mark of the own disk.
 func (c *Core) NoteMark(m diskmark.Mark) {
 	c.disks.NoteMark(disks.Mark{ID: m.ID, Least: m.Least, IsMarked: m.Host == c.config.Addr})
 }
@@ -135,6 +136,7 @@ func (c *Core) NoteJournal(r codec.JournalReport) {
 	c.disks.NoteJournal(r)
 }
 
+// WarnOfFormer logs once that a journal has data of a former cluster.
 func (c *Core) WarnOfFormer(r *codec.JournalReport) {
 	if c.disks.NamesNewFormer(r) {
 		c.log.Warn("a journal has data of another cluster, which this one lacks: if it is missing, run 'doozer restore' with that file", "journal", r.Name, "file", r.Former)

@@ -123,6 +123,7 @@ func (c *Core) Propose(mutation []byte, done func(store.Event, error)) {
 	c.ProposeWith(Proposal{Mutation: mutation, Done: done})
 }
 
+// ProposeWith is Propose with all options of a proposal.
 func (c *Core) ProposeWith(p Proposal) {
 	if !c.Joined() {
 		c.out.Answered.add(p.Answer(store.Event{}, ErrReadOnly))
@@ -148,7 +149,7 @@ func (c *Core) ProposeWith(p Proposal) {
 	c.Submit(p)
 }
 
-// Submit gives p a tag and hands it to the engine. Unlike propose, it also works while the cluster is being
+// Submit gives p a tag and hands it to the engine. Unlike Propose, it also works while the cluster is being
 // founded.
 func (c *Core) Submit(p Proposal) {
 	c.proposals.lastTag++
@@ -173,20 +174,43 @@ func (c *Core) answer(tag uint64, e store.Event, err error) {
 		return
 	}
 	delete(c.proposals.waiting, tag)
-	if p.confirms && err == nil && c.disks.Commits() {
-		c.answerCommitted(p, e)
+	if err != nil {
+		c.out.Answered.add(p.Answer(e, err))
 		return
 	}
-	if p.Waits && err == nil && e.Err == nil {
+	switch c.answerPointOf(&p, &e) {
+	case whenApplied:
+		c.out.Answered.add(p.Answer(e, nil))
+	case whenConfirmed:
+		c.answerConfirmed(p, e)
+	case whenStored:
 		c.out.Answered.add(p.Held)
 		c.disks.AwaitWrite(e.Rev, func(err error) { p.Done(e, err) })
-		return
+	case whenCommitted:
+		c.answerCommitted(p, e)
 	}
-	if p.confirms && err == nil && c.disks.NeedsConfirmation() {
-		c.answerConfirmed(p, e)
-		return
+}
+
+// An answerPoint says when a proposal that has been applied is answered.
+type answerPoint int
+
+const (
+	whenApplied   answerPoint = iota // at once
+	whenConfirmed                    // a quorum of the disk hosts has confirmed that this cluster is the current one
+	whenStored                       // a majority of the disks has the change, as the client has asked
+	whenCommitted                    // clients may see the result, in a durable cluster
+)
+
+func (c *Core) answerPointOf(p *Proposal, e *store.Event) answerPoint {
+	switch {
+	case p.confirms && c.disks.Commits():
+		return whenCommitted
+	case p.Waits && e.Err == nil:
+		return whenStored
+	case p.confirms && c.disks.NeedsConfirmation():
+		return whenConfirmed
 	}
-	c.out.Answered.add(p.Answer(e, err))
+	return whenApplied
 }
 
 // failureOf converts an error of the engine or of package disks.

@@ -147,6 +147,7 @@ func newestChange(tree *store.Snapshot) (changed int64) {
 	return changed
 }
 
+// EachFile returns the files of a tree in the form in which a journal has them.
 func EachFile(tree *store.Snapshot) treeFiles {
 	return func(yield func(store.Event, error) bool) {
 		for e := range tree.Files(0) {

@@ -9,8 +9,8 @@ import (
 )
 
 // This file connects a Core to the state machine that recovers from a lost quorum: see doc/dev/recovery.md. When the
-// machine is done, the node leaves its cluster (package peer), adds what the votes decide to its data
-// (survivingdata.go, journalvotes.go), and takes part in an assembly. Requests wait meanwhile (interim.go).
+// machine is done, the node leaves its cluster and takes part in an assembly, for which survivingdata.go
+// adds what the votes decide to its data.
 
 func newRegrouping(c *Core) *recovery.Machine {
 	return recovery.New(recovery.Config{
@@ -78,7 +78,10 @@ func (c *Core) onVotes(n *codec.Note) {
 	}
 }
 
-func (c *Core) IsFenced() bool    { return c.regroup.Phase().IsFenced() }
+// IsFenced reports whether the member has stopped voting for good.
+func (c *Core) IsFenced() bool { return c.regroup.Phase().IsFenced() }
+
+// LacksQuorum reports whether the last check has found no quorum of the voters.
 func (c *Core) LacksQuorum() bool { return c.regroup.Phase().LacksQuorum() }
 
 // TakesPart reports whether the engine runs: it has its first snapshot, and is not fenced.
@@ -87,6 +90,7 @@ func (c *Core) TakesPart() bool { return c.engine != nil && !c.IsFenced() }
 // WaitsForMajority reports whether the node keeps proposals, because nobody else could see them now.
 func (c *Core) WaitsForMajority() bool { return c.regroup.HoldsWrites() && c.Joined() }
 
+// SeesOtherCluster reports whether this node knows a member of a cluster that may succeed its own.
 func (c *Core) SeesOtherCluster() bool { return c.regroup.SeesOtherCluster() && c.Joined() }
 
 // Retire makes this node vote and confirm no more, because it leaves its epoch. The store stays readable.

@@ -173,7 +173,7 @@ var mutations = []mutation{
 	drill("rolling-restart grown", "an observer that is leaving gets no slot", in("peer/internal/recovery", "Machine.IsLeaving", never("k != nil && k.id == id && k.isLeaving"))),
 	drill("synced-lost-disk", "most disks must show data before a cluster goes on", in("peer/bootstrap", "Assembly.chooseDisks", always("!lists.Exists() || a.startsFromBackup(f) || lists.HasMajority(func(host string) bool { return a.counts(f, host) })"))),
 	drill("synced-stale-survivor", "memory replaces no disk", in("peer/bootstrap", "Assembly.chooseDisks", replace("!lists.Exists() || a.startsFromBackup(f) || lists.HasMajority(func(host string) bool { return a.counts(f, host) })", "f.Journal.Complete || $"))),
-	drill("synced-two-sites", "an answer needs a quorum of the disk hosts", in("peer/internal/core", "Core.answer", never("p.confirms && err == nil && c.disks.NeedsConfirmation()"))),
+	drill("synced-two-sites", "an answer needs a quorum of the disk hosts", in("peer/internal/core", "Core.answerPointOf", never("p.confirms && c.disks.NeedsConfirmation()"))),
 	drill("synced-two-sites", "a host that has promised a later epoch does not confirm", in("peer/internal/disks", "Tracker.confirmation", never("t.HasPromisedLaterEpoch()"))),
 	drill("synced-two-sites", "a cluster without its disks joins its successor", in("peer/internal/disks", "Tracker.LacksQuorum", never("t.NeedsConfirmation() && t.now-t.rounds.confirmedAt >= ConfirmSilence"))),
 	drill("synced-lost-disk", "an empty disk does not count", in("peer/bootstrap", "Assembly.chooseDisks", always("j.HasData()").after("j.Counts"))),
