@@ -291,8 +291,14 @@ func compareHealthy(r *report.Run, old e2e.Binaries, distance time.Duration) err
 		clusters[which] = c
 	}
 	for _, size := range []int{cluster.BodySize, largeValue} {
-		for _, clients := range []int{1, manyClients} {
-			dial := dialLibrary(openDoozer, size, writes)
+		// The clients connect in turn, and their first write is a small one.
+		value := make([]byte, size)
+		dial := dialLibrary(openDoozer, cluster.BodySize, func(c *libraryClient) error { return c.set(c.ctx, c.key, value) })
+		many := manyClients
+		if size == largeValue && distance > 0 {
+			many = 8 // the emulated network would need more than a round for the first writes of more clients
+		}
+		for _, clients := range []int{1, many} {
 			ours, theirs := system{clusters[0], dial, clusters[0].Addrs(hosts)}, system{clusters[1], dial, clusters[1].Addrs(hosts)}
 			what := fmt.Sprintf("writes of %d bytes, %s, %v between hosts", size, counted(clients, "client"), distance)
 			if err := compareRates(r, what, 0.9, clients, ours, theirs); err != nil {
