@@ -28,7 +28,8 @@ func (e *Engine) Votes(above uint64) (messages []Message, ok bool) {
 }
 
 // Adopt takes in the Votes of another survivor. After that, Escape decides what any survivor knows to be decided, or else the
-// vote with the highest ballot. If a batch was chosen and a survivor voted for it, it is that batch.
+// vote with the highest ballot. If a batch was chosen and a survivor voted for it, it is that batch. Adopt ignores instances
+// beyond the window, so the caller must continue with the survivor that is furthest ahead.
 func (e *Engine) Adopt(messages []Message) {
 	for _, m := range messages {
 		switch m.Kind {

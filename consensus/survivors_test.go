@@ -44,7 +44,8 @@ func TestSurvivorAdoptsLogOfAnother(t *testing.T) {
 }
 
 // A cluster of five writes, and messages are lost and late. Then three voters end. Each batch that anybody has seen decided, and
-// for which a survivor has voted, must be in the log of both survivors, and these logs must be the same.
+// for which a survivor has voted, must be in the log of the survivor that is ahead. The next cluster begins with the
+// newest data. The log of the other survivor must be the same, up to the end of its window.
 func TestSurvivorsLoseNothing(t *testing.T) {
 	saved := 0
 	for seed := range uint64(60) {
@@ -107,24 +108,18 @@ func survive(t *testing.T, seed uint64) (saved int) {
 	ofA, okA := a.Votes(d.LastApplied())
 	ofD, okD := d.Votes(a.LastApplied())
 	assert.T(t, okA && okD)
-	votesFor := map[string][]Message{"a": ofD, "d": ofA}
+	a.Adopt(ofD)
+	d.Adopt(ofA)
 	newest := max(a.LastApplied(), d.LastApplied())
 	for _, id := range survivors {
-		before := engines[id].LastApplied()
-		engines[id].Adopt(votesFor[id])
-		for engines[id].LastApplied() < newest { // the votes of the other survivor may be beyond the window
-			for _, decision := range engines[id].Ready().Decisions {
-				logs[id][decision.Instance] = decision.Batch.String()
-				engines[id].Applied(decision.Instance, ids)
-			}
-			engines[id].Adopt(votesFor[id])
-		}
+		before, windowEnd := engines[id].LastApplied(), engines[id].window.end()
 		engines[id].Escape()
 		for _, decision := range engines[id].Ready().Decisions {
 			logs[id][decision.Instance] = decision.Batch.String()
 		}
 		for i, batch := range seen {
-			if i <= before || !voted[i] {
+			isLeftToOther := before < newest && i >= windowEnd
+			if i <= before || !voted[i] || isLeftToOther {
 				continue
 			}
 			assert.Equal(t, batch.String(), logs[id][i], seed, id, i)
