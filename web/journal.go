@@ -172,15 +172,18 @@ func (v *View) lookUpAuthors(ctx context.Context, files ...store.Event) {
 	if len(wanted) == 0 || !v.past.HasJournal() {
 		return
 	}
-	found := map[string]*store.Author{}
+	found, errFound := map[string]*store.Author{}, errors.New("all are found")
 	selection := past.Selection{Path: dir, Allows: func(path string) bool { return wanted[path].Path != "" }}
 	err := v.past.For(v.rights.User()).Changes(ctx, selection, span, func(e past.Entry) error {
 		if file := wanted[e.Path]; e.Op == store.Set && e.Changed == file.Changed && bytes.Equal(e.Body, file.Body) {
 			found[e.Path] = e.Author
 		}
+		if len(found) == len(wanted) {
+			return errFound
+		}
 		return nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, errFound) {
 		return // the page does without
 	}
 	for _, file := range wanted {

@@ -44,7 +44,7 @@ func TestDiffBodies(t *testing.T) {
 		assert.Equal(t, tt.want, strings.Join(diffBodies([]byte(tt.before), []byte(tt.after)), " "))
 	}
 	huge := strings.Repeat("a\nb\n", 2000)
-	assert.Equal(t, maxDiffLines+1, len(diffBodies([]byte("x\n"+huge+"x"), []byte("y\n"+huge+"y"))))
+	assert.Equal(t, []string{"-x", "+y", "-x", "+y"}, diffBodies([]byte("x\n"+huge+"x"), []byte("y\n"+huge+"y")))
 }
 
 func TestSizesAndAges(t *testing.T) {

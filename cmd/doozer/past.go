@@ -38,17 +38,39 @@ func offline(file string) *past.Reader {
 	return past.New(past.Config{Journal: file, Segments: segments.List})
 }
 
+// An undoBasis is what an undo is planned from.
+type undoBasis struct {
+	*past.Difference
+	review *past.Review
+}
+
+// askForUndo asks one source for the difference, and for the changes that have made it.
+func (c *call) askForUndo(ctx context.Context, source past.Source, s past.Selection, at past.Moment) (*undoBasis, error) {
+	isLast := at.Rev == 0 && at.Time.IsZero()
+	d, err := source.Since(ctx, s, at)
+	if refusal, ok := errors.AsType[*past.Refusal](err); ok && refusal.Reason == past.NoChange {
+		if _, err := c.reviewUndo(ctx, source, s, refusal.Edge.Rev, isLast); err != nil {
+			return nil, err
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	review, err := c.reviewUndo(ctx, source, s, d.Rev, isLast)
+	return &undoBasis{d, review}, err
+}
+
 // differenceSince asks the servers. It reads a journal on this host if the user names one, or if the server has none.
-func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Selection, at past.Moment) (*past.Difference, error) {
+func (c *call) differenceSince(ctx context.Context, cl *client.Client, s past.Selection, at past.Moment) (*undoBasis, error) {
 	servers, end := c.pastOfCluster(ctx, cl)
 	defer end()
-	d, err := servers.Since(ctx, s, at)
+	d, err := c.askForUndo(ctx, servers, s, at)
 	refusal, isRefused := errors.AsType[*past.Refusal](err)
 	file := c.namedJournal()
 	switch {
-	case err == nil || ctx.Err() != nil || errors.As(err, new(*client.Error)):
+	case err == nil || ctx.Err() != nil || errors.As(err, new(*client.Error)) || errors.Is(err, errSkipped):
 		return d, err
-	case isRefused && refusal.Reason == past.NoSuchRev && file == "":
+	case isRefused && file == "" && (refusal.Reason == past.NoSuchRev || refusal.Reason == past.Unordered):
 		return nil, c.explainRefusal(refusal, at, "the server's history")
 	}
 	advice := "If you have a journal or a backup, name it: -journal FILE. doozerd -journal FILE keeps one."
@@ -92,7 +114,7 @@ func findJournal(ctx context.Context, cl *client.Client, advice string) (file, _
 	return "", advice
 }
 
-func (c *call) differenceInJournal(ctx context.Context, cl *client.Client, file string, s past.Selection, at past.Moment) (*past.Difference, error) {
+func (c *call) differenceInJournal(ctx context.Context, cl *client.Client, file string, s past.Selection, at past.Moment) (*undoBasis, error) {
 	isJournal := isThere(file + journalLock)
 	if !isJournal { // a backup may have only a part of the cluster
 		err := archive.Open(ctx, c.Console, file, client.Now, func(state *archive.State) error {
@@ -106,7 +128,7 @@ func (c *call) differenceInJournal(ctx context.Context, cl *client.Client, file 
 			return nil, explainJournalAccess(err)
 		}
 	}
-	d, err := history.WithJournal(cl, file, isJournal).Since(ctx, s, at)
+	d, err := c.askForUndo(ctx, history.WithJournal(cl, file, isJournal), s, at)
 	if refusal, ok := errors.AsType[*past.Refusal](err); ok {
 		return nil, c.explainRefusal(refusal, at, "the journal "+file)
 	}
@@ -134,6 +156,10 @@ func (c *call) explainRefusal(r *past.Refusal, at past.Moment, source string) er
 		return fmt.Errorf("there is no rev %d yet: the newest is %d", at.Rev, r.Rev)
 	case r.Reason == past.NoSuchRev:
 		return fmt.Errorf("there is no rev %d: a recovery has left it out", at.Rev)
+	case r.Reason == past.Unordered:
+		err := fmt.Errorf("a clock was wrong: the changes in %s after rev %d are not in the order of their times, "+
+			"so nothing was changed: give a rev", c.args[0], r.Rev)
+		return console.Advise(err, c.pastLine("log", "-who", c.args[0])+" shows the changes, with their revs in the second column.")
 	case r.Reason == past.Uncertain:
 		err := fmt.Errorf("it is not certain where the last command in %s began, so nothing was changed: give a rev or a time", c.args[0])
 		return console.Advise(err, fmt.Sprintf("%s shows the changes. To undo those after rev %d: %s",

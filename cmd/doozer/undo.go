@@ -31,7 +31,10 @@ deleted. With -etcd, PATH is a prefix of etcd keys.
 
 Without WHEN, it undoes the last command: one write, one transaction, all of an import, a restore or
 a del -r, or deletions within a second of each other. If it is not certain where that command began,
-nothing is changed, and undo asks for WHEN.
+nothing is changed, and undo asks for WHEN. The same holds if that command has changed only files of
+sessions or leases, or etcd keys without -etcd. Standard error gives the time and the author of what
+is taken back, and names what is left out. If a wrong clock has mixed up the times, undo asks for a
+rev.
 
 It prints the difference first. On a terminal, it then asks; with -n, it stops there. If one of the
 files changes after that, nothing is written, and the exit status is 1. Up to 256 files, of 1 MiB
@@ -70,7 +73,7 @@ func (c *call) undo(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	var d *past.Difference
+	var d *undoBasis
 	var plan []undo.Change
 	err = c.limited(ctx, func(ctx context.Context) error { // -timeout does not limit the time to answer the question
 		if d, err = c.differenceSince(ctx, cl, files, at); err != nil {
@@ -82,6 +85,7 @@ func (c *call) undo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.tellReview(d.review, len(plan) > 0)
 	if len(plan) == 0 {
 		c.Warn("nothing to undo: %s is as it was at rev %d. Without WHEN, undo takes back the last change", c.args[0], d.Rev)
 		return nil

@@ -8,10 +8,10 @@ import (
 )
 
 // Skip passes over the next files and whole transactions that have no wanted path: see [Reader.Only]. It checks their
-// checksums, and takes a fraction of the time of Next. It stops before a change that is after maxRev or maxTime, and
+// checksums, and takes a fraction of the time of Next. It stops before a change that is after maxRev, and
 // whenever it would have to read on. It returns the rev and the time of the last change that it has passed over, or
-// zeros. Times are in milliseconds. Call it only between transactions.
-func (r *Reader) Skip(maxRev, maxTime int64) (rev, time int64) {
+// zeros. The time is in milliseconds. Call it only between transactions.
+func (r *Reader) Skip(maxRev int64) (rev, time int64) {
 	buffered, _ := r.in.Peek(r.in.Buffered())
 	table := castagnoli()
 	sum, last, done := r.sum, r.rev, 0
@@ -24,7 +24,7 @@ func (r *Reader) Skip(maxRev, maxTime int64) (rev, time int64) {
 		o := outlineOf(rest[:n])
 		isFile := o.kind == File && r.last == File
 		isChange := (o.kind == Set || o.kind == Del) && r.last >= StateEnd && o.rev > last
-		if !isFile && (!isChange || o.rev > maxRev || o.time > maxTime) || r.wanted(o.path) {
+		if !isFile && (!isChange || o.rev > maxRev) || r.wanted(o.path) {
 			break
 		}
 		sum = crc32.Update(crc32.Update(sum, table, head[:4]), table, rest[:n])

@@ -52,7 +52,7 @@ type commandFinder struct {
 	pruned  time.Time
 }
 
-func (f *commandFinder) edge(e Edge) error {
+func (f *commandFinder) edge(e Edge, _ time.Time) error {
 	f.since, f.last = e, nil
 	f.open, f.changed = map[store.Author]*command{}, map[string]int64{}
 	return nil
@@ -61,7 +61,7 @@ func (f *commandFinder) edge(e Edge) error {
 // isUndoable reports whether a change has an effect that undo takes back.
 func isUndoable(c Change) bool {
 	switch {
-	case undo.IsExempt(c.Path) || undo.IsBound(c.Before) || undo.IsBound(&c.Event):
+	case undo.IsExempt(c.Path) || isBound(c):
 		return false
 	case c.Op == store.Del:
 		return c.Before != nil
@@ -81,7 +81,7 @@ func (f *commandFinder) transaction(first int64, at time.Time, changes []Change)
 		return nil
 	}
 	next := &command{first: first, began: at, follows: f.last != nil}
-	next.author.User, next.author.Addr = changes[0].Author.Texts()
+	next.author = authorOf(changes[0])
 	next.onlyDeletes = !slices.ContainsFunc(changes, func(c Change) bool { return c.Op != store.Del })
 	c := f.commandOf(next, changes)
 	if c != f.last {

@@ -3,7 +3,6 @@ package past
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"sync"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/sys/localfile"
-	"github.com/ha/doozerd/store"
 )
 
 // This file keeps the readers of a journal from harming the node, and each other.
@@ -27,9 +25,6 @@ const (
 	// DiskTimeout is how long a question waits for one call of the file system.
 	DiskTimeout = 10 * time.Second
 )
-
-// fileOverhead is about what a file occupies besides its path and its value, in bytes.
-const fileOverhead = 256
 
 var (
 	errBusy  = errors.New("too many others are reading the journal: try again")
@@ -89,56 +84,6 @@ func (l *limits) leave(user string) {
 	}
 	close(l.freed)
 	l.freed = make(chan struct{})
-}
-
-// A fileSet has files in memory, which count toward the limit.
-type fileSet struct {
-	limits *limits
-	files  map[string]*store.Event
-	bytes  int64
-}
-
-// A tooLargeError reports that the selected files of all questions exceed the limit.
-type tooLargeError int64
-
-func (e tooLargeError) Error() string {
-	return fmt.Sprintf("these files take more than the %d MiB that the server has for reading its journal: name a smaller directory, or read the journal with -journal", e>>20)
-}
-
-func (l *limits) newFileSet() *fileSet { return &fileSet{limits: l, files: map[string]*store.Event{}} }
-
-// put replaces the file at a path. Nil deletes it.
-func (s *fileSet) put(path string, file *store.Event) error {
-	growth := sizeOf(file) - sizeOf(s.files[path])
-	if file == nil {
-		delete(s.files, path)
-	} else {
-		s.files[path] = file
-	}
-	return s.grow(growth)
-}
-
-func (s *fileSet) grow(n int64) error {
-	s.bytes += n
-	if total, limit := s.limits.bytes.Add(n), s.limits.maxBytes; n > 0 && limit > 0 && total > limit {
-		return tooLargeError(limit)
-	}
-	return nil
-}
-
-// release gives the memory back. s may be nil.
-func (s *fileSet) release() {
-	if s != nil {
-		s.limits.bytes.Add(-s.bytes)
-		s.bytes = 0
-	}
-}
-
-func sizeOf(file *store.Event) int64 {
-	if file == nil {
-		return 0
-	}
-	return int64(fileOverhead + len(file.Path) + len(file.Body))
 }
 
 // onDisk returns the result of a call of the file system, which may hang. While one does, no other is made, so they

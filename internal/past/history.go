@@ -22,6 +22,9 @@ type History struct {
 	Cluster string // its id; "" if any journal is trusted
 	Origin  ctl.Ancestors
 
+	// IsUnrelated says that the journal is of another cluster, so its revs mean nothing for the present files.
+	IsUnrelated bool
+
 	// File returns a file at Edge.Rev or at Rev, or nil. Files yields at least the selected files at Rev.
 	File  func(path string, rev int64) (*store.Event, error)
 	Files iter.Seq2[store.Event, error]

@@ -151,6 +151,7 @@ const (
 	NoChange  Reason = "no-change" // the selection has no change after Edge
 	Uncertain Reason = "uncertain" // the last command may have begun before or after Rev. Edge is zero unless it is the cause
 	NoSuchRev Reason = "no-rev"    // Rev is the newest. The moment is later, or was lost in a recovery
+	Unordered Reason = "unordered" // the changes after Rev are not in the order of their times
 )
 
 func (r *Refusal) Error() string {
@@ -159,6 +160,8 @@ func (r *Refusal) Error() string {
 		return fmt.Sprintf("there is no change after rev %d", r.Edge.Rev)
 	case Uncertain:
 		return fmt.Sprintf("it is not certain whether the last command began after rev %d: give a rev or a time", r.Rev)
+	case Unordered:
+		return fmt.Sprintf("the changes after rev %d are not in the order of their times, because a clock was wrong: give a rev", r.Rev)
 	case NoSuchRev:
 		return fmt.Sprintf("this cluster does not have that rev: its newest is %d", r.Rev)
 	}

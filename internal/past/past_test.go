@@ -66,6 +66,15 @@ func (h *host) write(addr string, changes ...string) {
 		}
 		all = append(all, c)
 	}
+	if len(all) == 1 {
+		h.apply(addr, store.Mutation{Op: all[0].Op, Path: all[0].Path, Guard: store.Clobber, Body: all[0].Body}.Append(nil))
+	} else {
+		h.apply(addr, all.Append(nil))
+	}
+}
+
+// apply applies an encoded mutation of the client at an address.
+func (h *host) apply(addr string, mutation []byte) {
 	var envelope *store.Envelope
 	if addr != "" {
 		envelope = &store.Envelope{Author: store.Author{User: "team", Addr: addr}}
@@ -77,12 +86,8 @@ func (h *host) write(addr string, changes ...string) {
 		}
 	})
 	defer watcher.Cancel()
-	mutation := all.Append(envelope.Append(nil))
-	if len(all) == 1 {
-		mutation = store.Mutation{Op: all[0].Op, Path: all[0].Path, Guard: store.Clobber, Body: all[0].Body}.Append(envelope.Append(nil))
-	}
 	h.store.SetChanged(h.now)
-	must(0, h.store.Apply(mutation).Err)
+	must(0, h.store.Apply(append(envelope.Append(nil), mutation...)).Err)
 }
 
 var everything = store.MustParseGlob("/**")
@@ -389,6 +394,9 @@ func TestDamageIsAGap(t *testing.T) {
 
 func TestMemoryIsLimited(t *testing.T) {
 	h, rev := pushedOut(t, 100)
+	for i := range 100 {
+		h.write("two:1", fmt.Sprintf("/b/%d=changed", i))
+	}
 	c := h.config()
 	c.MaxBytes = 20 * fileOverhead
 	r := New(c)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -49,7 +48,7 @@ func (r *Reader) HasJournal() bool { return r.config.Journal != "" }
 
 // ask begins a question. The caller closes it.
 func (r *Reader) ask(ctx context.Context, s Selection, needsFiles bool) (q *question, err error) {
-	q = &question{Reader: r, ctx: ctx, needsFiles: needsFiles, stopRev: math.MaxInt64, stopTime: math.MaxInt64}
+	q = &question{Reader: r, ctx: ctx, needsFiles: needsFiles, stopRev: noStop}
 	if q.filter, err = s.Filter(); err != nil || r.config.History == nil {
 		return q, err
 	}
@@ -92,9 +91,6 @@ func (r *Reader) Changes(ctx context.Context, s Selection, span Span, visit func
 	if err != nil {
 		return err
 	}
-	if !span.Until.IsZero() {
-		q.stopTime = span.Until.Add(maxSkew).UnixMilli()
-	}
 	since := span.Since
 	if since.IsZero() && span.After == 0 {
 		since = time.UnixMilli(1)
@@ -111,7 +107,7 @@ func (r *Reader) Changes(ctx context.Context, s Selection, span Span, visit func
 			return err
 		case !done.begun && !isAll:
 			return errEarlier
-		case done.cause != "" && !l.hasEnded: // no later segment has shown the gap
+		case done.cause != "" && !l.endsBefore(done.time): // no later segment has shown the gap
 			return visit(Entry{Edge: &Edge{After: done.rev, Cause: done.cause}})
 		}
 		return nil
@@ -121,15 +117,19 @@ func (r *Reader) Changes(ctx context.Context, s Selection, span Span, visit func
 // A lister passes on the changes of a span.
 type lister struct {
 	Span
-	visit    func(Entry) error
-	isAll    bool
-	hasEnded bool
+	visit func(Entry) error
+	isAll bool
 }
 
-func (l *lister) edge(e Edge) error {
+// endsBefore reports whether the span ends before a time.
+func (s Span) endsBefore(t time.Time) bool { return !s.Until.IsZero() && !t.Before(s.Until) }
+
+func (l *lister) edge(e Edge, lastKnown time.Time) error {
 	isInSpan := e.Rev > l.After && (l.Since.IsZero() || Moment{Time: l.Since}.isBefore(e))
 	switch {
 	case !isInSpan || e.IsBeginning():
+		return nil
+	case l.endsBefore(lastKnown) && l.endsBefore(e.Time): // one clock may be wrong
 		return nil
 	case e.After == 0 && !l.isAll:
 		return errEarlier
@@ -137,15 +137,10 @@ func (l *lister) edge(e Edge) error {
 	return l.visit(Entry{Edge: &e})
 }
 
-// maxSkew is by how much the time of a change may be before that of an earlier one, so that a list still has it.
-const maxSkew = time.Minute
-
+// transaction never ends the replay. After a change with a later time, a wrong clock may have given others earlier ones.
 func (l *lister) transaction(_ int64, at time.Time, changes []Change) error {
-	if !l.Until.IsZero() && !at.Before(l.Until) {
-		l.hasEnded = len(changes) > 0 || at.Sub(l.Until) > maxSkew
-		if l.hasEnded {
-			return errDone
-		}
+	if l.endsBefore(at) {
+		return nil
 	}
 	for _, c := range changes {
 		if c.Rev <= l.After || at.Before(l.Since) {
@@ -167,62 +162,53 @@ func (r *Reader) Since(ctx context.Context, s Selection, at Moment) (d *Differen
 		return nil, err
 	case at.Rev > 0 && !q.history.hasKept(at.Rev):
 		return nil, &Refusal{Reason: NoSuchRev, Rev: q.history.Rev}
-	case !at.Time.IsZero():
-		q.stopTime = at.Time.UnixMilli()
-	case at.Rev > 0:
-		q.stopRev = at.Rev
 	}
 	err = q.widen(at.Time, func(segments int, isAll bool) (err error) {
-		if at.Rev == 0 && at.Time.IsZero() {
+		switch {
+		case !at.Time.IsZero():
+			d, err = q.sinceTime(at, segments, isAll)
+		case at.Rev != 0:
+			d, err = q.sinceRev(at.Rev, segments, isAll)
+		default:
 			d, err = q.sinceLastCommand(segments, isAll)
-		} else {
-			d, err = q.sinceMoment(at, segments, isAll)
 		}
 		return err
 	})
 	return d, err
 }
 
-func (q *question) sinceMoment(at Moment, segments int, isAll bool) (*Difference, error) {
-	s := &seeker{at: at, isAll: isAll}
+func (q *question) sinceRev(rev int64, segments int, isAll bool) (*Difference, error) {
+	q.stopRev = rev
+	s := &seeker{rev: rev, isAll: isAll}
 	r, err := q.replay(segments, s)
 	defer r.files.release()
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if s.gap != nil && (at.Time.IsZero() && at.Rev > r.rev || !at.Time.IsZero() && !at.Time.Before(r.time)) {
+	case s.gap != nil && rev > r.rev:
 		return nil, &Refusal{Reason: TooEarly, Edge: *s.gap}
-	}
-	rev := r.rev
-	if s.next > 0 {
-		rev = s.next - 1
-	}
-	if at.Time.IsZero() {
-		rev = at.Rev
-	}
-	if r.files != nil {
-		return q.compareAll(rev, r.files.files)
+	case r.files != nil:
+		return q.compareAll(rev, r.files)
 	}
 	former := map[string]*store.Event{}
 	for changes := range q.history.transactions(0) {
-		if s.next > 0 && changes[0].First >= s.next {
+		if changes[0].First > rev {
 			noteFormer(former, changes)
 		}
 	}
 	return q.compare(rev, former)
 }
 
-// A seeker stops a replay at a moment.
+// A seeker stops a replay at a rev.
 type seeker struct {
-	at    Moment
+	rev   int64
 	isAll bool
-	next  int64 // the first rev after the moment, or 0
 	gap   *Edge // the replay has stopped before it
 }
 
-func (s *seeker) edge(e Edge) error {
+func (s *seeker) edge(e Edge, _ time.Time) error {
 	switch {
-	case !s.at.isBefore(e):
+	case s.rev >= e.Rev:
 		return nil
 	case e.After > 0:
 		s.gap = &e
@@ -233,9 +219,8 @@ func (s *seeker) edge(e Edge) error {
 	return &Refusal{Reason: TooEarly, Edge: e}
 }
 
-func (s *seeker) transaction(first int64, at time.Time, _ []Change) error {
-	if s.at.Time.IsZero() && first > s.at.Rev || !s.at.Time.IsZero() && at.After(s.at.Time) {
-		s.next = first
+func (s *seeker) transaction(first int64, _ time.Time, _ []Change) error {
+	if first > s.rev {
 		return errDone
 	}
 	return nil
@@ -251,15 +236,17 @@ func noteFormer(former map[string]*store.Event, changes []Change) {
 }
 
 // compareAll returns the difference to all files of the selection at a rev.
-func (q *question) compareAll(rev int64, files map[string]*store.Event) (*Difference, error) {
-	former := maps.Clone(files)
+func (q *question) compareAll(rev int64, files *fileSet) (*Difference, error) {
+	former := maps.Clone(files.files)
 	for now, err := range q.history.Files {
 		if err != nil {
 			return nil, err
 		}
 		_, isKey := etcdfile.KeyAt(now.Path)
-		switch then := files[now.Path]; {
-		case !q.filter.Has(now.Path):
+		_, isKept := files.files[now.Path]
+		isUnchanged := !isKept && files.present != nil && now.Rev <= files.rev
+		switch then := files.files[now.Path]; {
+		case isUnchanged || !q.filter.Has(now.Path):
 		case then != nil && !isKey && string(then.Body) == string(now.Body):
 			delete(former, now.Path)
 		default:

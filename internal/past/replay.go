@@ -2,6 +2,7 @@ package past
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,13 +18,16 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
+// noStop is the stopRev of a replay that runs to the end.
+const noStop = math.MaxInt64
+
 // errDone ends a replay that has found its answer.
 var errDone = errors.New("done")
 
 // A visitor follows a replay. An error ends that.
 type visitor interface {
-	// edge is called first, and after each gap.
-	edge(Edge) error
+	// edge is called first, and after each gap. lastKnown is the time of the last record before that.
+	edge(e Edge, lastKnown time.Time) error
 
 	// transaction gets the selected changes of a transaction, before they are applied to the files of the replay. In a
 	// journal it is also called for some others: see stopRev.
@@ -61,7 +65,7 @@ func (q *question) replay(n int, v visitor) (*replay, error) {
 	if errors.Is(err, errDone) {
 		err = nil
 	}
-	return r, err
+	return r, cmp.Or(q.presentErr, err)
 }
 
 // errBorder means that the history has the rest.
@@ -115,7 +119,7 @@ func (r *replay) readHistory() error {
 // passEdge tells the visitor, which can still read the files before the gap.
 func (r *replay) passEdge(e Edge) error {
 	e.After, e.Cause = r.rev, r.cause
-	err := r.visitor.edge(e)
+	err := r.visitor.edge(e, r.time)
 	if err == nil {
 		r.rev, r.begun, r.cause = e.Rev, true, ""
 	}
@@ -220,7 +224,7 @@ func (r *replay) skipOthers(in *journal.Reader, last int64) {
 		ancestor, _ := r.history.Origin.InEpochOf(last)
 		maxRev = ancestor.Rev
 	}
-	if rev, at := in.Skip(maxRev, r.stopTime); rev > r.rev {
+	if rev, at := in.Skip(maxRev); rev > r.rev {
 		r.rev, r.time = rev, timeOf(at)
 	}
 }
@@ -248,7 +252,7 @@ func (r *replay) pass(first, last int64, at time.Time, changes []Change) error {
 		return r.passPosition(first, r.time)
 	}
 	if r.needsFiles {
-		setBefores(changes, r.files.files)
+		setBefores(changes, r.files)
 	}
 	if last > r.rev {
 		if err := r.visitor.transaction(first, at, changes); err != nil {
@@ -265,13 +269,13 @@ func (r *replay) pass(first, last int64, at time.Time, changes []Change) error {
 }
 
 // setBefores sets Change.Before in a transaction, which may change a key of etcd twice.
-func setBefores(changes []Change, files map[string]*store.Event) {
+func setBefores(changes []Change, files *fileSet) {
 	var earlier map[string]*store.Event
 	for i := range changes {
 		c := &changes[i]
 		before, isAgain := earlier[c.Path]
 		if !isAgain {
-			before = files[c.Path]
+			before = files.get(c.Path)
 		}
 		c.Before = before
 		if i == 0 && len(changes) > 1 {
@@ -292,9 +296,9 @@ type state struct {
 
 // readFiles reads the state of a segment, with the wanted files of the selection.
 func (r *replay) readFiles(in *journal.Reader, isWanted func(path string) bool) (s state, err error) {
-	s.files = r.limits.newFileSet()
+	s.files = r.newState()
 	for err == nil {
-		in.Skip(0, 0)
+		in.Skip(0)
 		if s.end, err = in.Next(); err != nil {
 			return s, readError{err}
 		}
@@ -387,7 +391,7 @@ func takeBack(s *fileSet, log []store.Undo, selected map[string]bool) error {
 		if !selected[e.Path] {
 			continue
 		}
-		if after := s.files[e.Path]; after != nil && e.Op == store.Set && !store.IsInCtl(e.Path) {
+		if after := s.get(e.Path); after != nil && e.Op == store.Set && !store.IsInCtl(e.Path) {
 			e.Body = after.Body
 		}
 		var before *store.Event
@@ -431,8 +435,11 @@ type question struct {
 	needsFiles bool
 	history    *History // nil if there is only a journal
 
-	// A change outside the selection can end a replay only if it is after this rev, or this time in milliseconds.
-	stopRev, stopTime int64
+	// A change outside the selection can end a replay only if it is after this rev. Its time never does.
+	stopRev int64
+
+	withoutBodies bool  // Change.Before needs no value
+	presentErr    error // why a present file could not be read
 
 	hasTurn        bool
 	segments       []string // the oldest first; none before openJournal

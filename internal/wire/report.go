@@ -20,6 +20,9 @@ type JournalReport struct {
 	// Advice is for the operator. It is not sent: only the node in the same process gets it.
 	Advice string
 
+	// Since is when the oldest segment began, or zero. It is not sent either.
+	Since time.Time
+
 	// ReadOnly is set by the server, and is not sent: the journal has no write access, so its disk does not count.
 	ReadOnly bool
 }

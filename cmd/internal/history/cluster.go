@@ -3,7 +3,6 @@ package history
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/ha/doozerd/internal/past"
 )
@@ -21,7 +20,7 @@ type Cluster struct {
 func (c Cluster) Since(ctx context.Context, s past.Selection, at past.Moment) (*past.Difference, error) {
 	d, err := c.First.Since(ctx, s, at)
 	best, isRefused := errors.AsType[*past.Refusal](err)
-	if !isRefused || best.Reason == past.NoSuchRev || best.Edge.IsBeginning() {
+	if !isRefused || best.Reason == past.NoSuchRev || best.Reason == past.Unordered || best.Edge.IsBeginning() {
 		return d, err
 	}
 	for _, other := range c.Others() {
@@ -46,9 +45,6 @@ func (c Cluster) Changes(ctx context.Context, s past.Selection, span past.Span, 
 	})
 }
 
-// maxSkew is by how much the time of a change may be after that of a later one, so that it still fills a gap.
-const maxSkew = time.Minute
-
 var (
 	errFilled  = errors.New("the gap is filled")
 	errLacking = errors.New("the rest of the gap is missing here, too")
@@ -61,9 +57,6 @@ func fill(ctx context.Context, sources []past.Source, s past.Selection, span pas
 	}
 	part := span
 	part.After = max(span.After, gap.After)
-	if end := gap.Time.Add(maxSkew); !gap.Time.IsZero() && (span.Until.IsZero() || end.Before(span.Until)) {
-		part.Until = end
-	}
 	var visitErr error
 	err := sources[0].Changes(ctx, s, part, func(e past.Entry) error {
 		switch {

@@ -105,7 +105,7 @@ const AfterOtherCluster = 1 << 62
 // present files, behind a gap that no journal reaches.
 func ofOtherCluster(h *past.History) *past.History {
 	return &past.History{
-		Edge: past.Edge{Rev: AfterOtherCluster}, Rev: AfterOtherCluster, Files: h.Files,
+		Edge: past.Edge{Rev: AfterOtherCluster}, Rev: AfterOtherCluster, Files: h.Files, IsUnrelated: true,
 		File: func(path string, _ int64) (*store.Event, error) { return h.File(path, h.Rev) },
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/sys/localfile"
+	"github.com/ha/doozerd/store"
 )
 
 // Parts follow each other without a gap, and the oldest are deleted.
@@ -47,13 +48,13 @@ func TestJournalInParts(t *testing.T) {
 	waitFor(t, func() bool {
 		parts, err := segments.List(file)
 		assert.Equal(t, nil, err)
-		return len(parts) == 1
+		return len(parts) == 2 // the newest old one stays
 	})
 	r.stop()
 	c.expectSame(file)
 	entries, err := os.ReadDir(filepath.Dir(file))
 	assert.Equal(t, nil, err)
-	assert.Equal(t, 2, len(entries)) // the journal and its lock
+	assert.Equal(t, 3, len(entries)) // these, and the lock
 }
 
 // writeSegment writes a file with an empty snapshot at rev, followed by records. It was last changed at a time.
@@ -104,6 +105,41 @@ func TestOldPartsAreDeleted(t *testing.T) {
 		"deleted FILE.5: its last change was more than 9h1m0s ago",
 		fmt.Sprintf("deleted FILE.70: the journal was larger than %d bytes", 3*size),
 	}, log)
+}
+
+func TestNewestOldSegmentMayExceedTheSize(t *testing.T) {
+	file, now := journalIn(t), time.Now()
+	writeSegment(t, file+".5", now.Add(-2*time.Hour), 5)
+	writeSegment(t, file+".70", now.Add(-time.Hour), 70)
+	writeSegment(t, file, now, 90)
+	left, _ := clean(t, Config{File: file, MaxSize: 1}, now)
+	assert.Equal(t, []string{"", ".70"}, left)
+}
+
+func TestOldValueExpiresOnQuietCluster(t *testing.T) {
+	defer setTendInterval(time.Millisecond)()
+	c := startCluster(t, 1)
+	file := journalIn(t)
+	c.set(1, "/smtp", "password")
+	r := c.record(file, func(config *Config) { config.MaxAge = 200 * time.Millisecond })
+	defer r.stop()
+	r.expect(begins)
+	c.set(1, "/smtp", "host")
+	c.set(2, "/other", "x")
+	waitFor(t, func() bool {
+		names, _ := segments.List(file)
+		for _, name := range names {
+			if data, err := os.ReadFile(name); err != nil || strings.Contains(string(data), "password") {
+				return false
+			}
+		}
+		return len(names) > 0
+	})
+}
+
+func TestJournalHasTheTimeOfTheProposer(t *testing.T) {
+	ahead := time.Now().Add(time.Hour).UnixMilli()
+	assert.Equal(t, ahead, recordOf(&store.Event{Op: store.Set, Changed: ahead}).Time.UnixMilli())
 }
 
 // It may be the only good copy.

@@ -23,7 +23,7 @@ const (
 	// positionInterval is the time after which the journal says up to which rev nothing has happened.
 	positionInterval = time.Minute
 
-	// cleanInterval is the time between two searches for parts that are too old.
+	// cleanInterval is the longest time between two searches for parts that are too old.
 	cleanInterval = time.Hour
 
 	// stateRetry is the time after which a state is taken again that could not be written.
@@ -400,8 +400,8 @@ func (f *follower) signalChange() {
 
 func recordOf(ev *store.Event) journal.Record {
 	r := journal.RecordOf(ev)
-	if now := time.Now(); r.Time.IsZero() || r.Time.After(now) { // the server is of an older release, or the clock of another one is wrong
-		r.Time = now
+	if r.Time.IsZero() { // the server is of an older release
+		r.Time = time.Now()
 	}
 	return r
 }

@@ -78,6 +78,7 @@ func (f *Found) reopen(name string, at journal.Place) (*part, error) {
 	}
 	p := &part{name: name, file: file, out: localfile.NewAppender(file), stateSize: f.StateSize, version: f.Version, committed: f.Committed}
 	p.scope = f.Header.Scope
+	p.began = f.Header.Time
 	if onlyZerosFollow := at.Offset == f.Size && f.Damage == nil && f.IsContinued(); onlyZerosFollow {
 		p.continueAt(at)
 		p.reserved = f.Info.Size()

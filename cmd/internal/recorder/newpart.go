@@ -17,9 +17,8 @@ import (
 // A newPart is to take the place of the part that is being written. It has a state, and copies the changes since from that part.
 type newPart struct {
 	*part
-	stateRev int64
-	mark     journal.Mark // in the other part: everything before is copied, or older than the state
-	err      error        // why there is no new part
+	mark journal.Mark // in the other part: everything before is copied, or older than the state
+	err  error        // why there is no new part
 }
 
 func (n *newPart) discard() {
@@ -60,7 +59,6 @@ func (f *follower) writeState(ctx context.Context, n *newPart) error {
 		case err != nil:
 			return fmt.Errorf("the files of the cluster could not be read: %w", err)
 		case ev.Path == "":
-			n.stateRev = ev.Rev
 			return n.endState(journal.Record{Kind: journal.StateEnd, Rev: ev.Rev, Body: ev.Body, Time: time.Now()})
 		case store.IsPulse(ev.Path):
 			continue

@@ -21,6 +21,8 @@ type part struct {
 	out       *localfile.Appender
 	w         *journal.Writer // writes to out
 	stateSize int64           // with the state alone
+	stateRev  int64           // 0 if another process has written the state
+	began     time.Time       // of the header
 	rev       int64           // of the last record
 	logIndex  uint64          // of the last record; 0 if it is unknown
 	end       journal.Place   // behind the last record that does not end within a transaction
@@ -58,6 +60,7 @@ func createPart(name string, header journal.Record) (*part, error) {
 	}
 	p := &part{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
 	p.scope = header.Scope
+	p.began = header.Time
 	if p.w, err = journal.NewWriter(p.out, header); err != nil {
 		p.close()
 		return nil, err
@@ -119,6 +122,7 @@ func (p *part) unsynced() int64 {
 func (p *part) endState(end journal.Record) error {
 	err := p.write(end)
 	p.stateSize = p.w.Size()
+	p.stateRev = end.Rev
 	return err
 }
 

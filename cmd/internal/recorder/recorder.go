@@ -43,6 +43,9 @@ const (
 
 	partShare = 8
 
+	// ageShare is the part of MaxAge after which a segment ends.
+	ageShare = 4
+
 	// StoreInterval is the time in which changes are collected before they are stored. Each time costs the disk a sync.
 	StoreInterval = collectInterval + storeDelay
 
@@ -85,7 +88,7 @@ type Config struct {
 	Warn func(text string) // gets what the operator should look at; nil means Log
 
 	MaxAge     time.Duration // old parts are deleted this long after their last change
-	MaxSize    int64         // the oldest parts are deleted if all together are larger
+	MaxSize    int64         // the oldest parts are deleted if all together are larger, but not the newest old one
 	MinChanges int64         // a part ends when it has more changes than this, and than twice its state; earlier on a small volume
 }
 
@@ -132,6 +135,8 @@ type recorder struct {
 	problem atomic.Pointer[string] // why the disk stores nothing, or nil. The servers show it
 
 	advice atomic.Pointer[string] // that the volume is too small, or nil
+
+	since atomic.Pointer[time.Time] // when the oldest segment began, or nil
 
 	kept atomic.Pointer[string] // the file with the data of another cluster that this one has not taken over, or nil
 
@@ -239,6 +244,9 @@ func (r *recorder) report(ended bool) *wire.JournalReport {
 	}
 	if advice := r.advice.Load(); advice != nil {
 		report.Advice = *advice
+	}
+	if since := r.since.Load(); since != nil {
+		report.Since = *since
 	}
 	if kept := r.kept.Load(); kept != nil {
 		if _, err := os.Stat(*kept); err == nil { // nobody has moved it away

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // retention is what a recorder remembers between two searches for old segments.
@@ -40,6 +41,7 @@ func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, maxSize 
 		jobs.Go(func() {
 			defer r.retention.mu.Unlock()
 			r.applyLimits(ctx, old, current.Size(), maxSize, now)
+			r.findOldest()
 		})
 	}
 }
@@ -127,8 +129,14 @@ func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total, maxSiz
 		}
 	}
 	r.retention.spared = spared
+	newest := ""
 	for _, f := range old {
-		reason := r.reasonToDelete(now.Sub(f.ModTime()), total, maxSize)
+		if spared[f.name] == nil && !isDropped(filepath.Base(r.File), filepath.Base(f.name)) {
+			newest = f.name
+		}
+	}
+	for _, f := range old {
+		reason := r.reasonToDelete(now.Sub(f.ModTime()), total, maxSize, f.name == newest)
 		if reason == "" || spared[f.name] != nil {
 			continue
 		}
@@ -148,15 +156,33 @@ func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total, maxSiz
 	}
 }
 
-// reasonToDelete says which limit an old segment exceeds, or returns "".
-func (r *recorder) reasonToDelete(age time.Duration, total, maxSize int64) string {
+// reasonToDelete says which limit an old segment exceeds, or returns "". The newest one may exceed MaxSize: just
+// after a new segment has begun, it has nearly all of the past.
+func (r *recorder) reasonToDelete(age time.Duration, total, maxSize int64, isNewest bool) string {
 	switch {
 	case age > r.MaxAge:
 		return fmt.Sprintf("its last change was more than %v ago", r.MaxAge)
-	case total > r.MaxSize:
+	case total > r.MaxSize && !isNewest:
 		return fmt.Sprintf("the journal was larger than %d bytes", r.MaxSize)
 	case total > maxSize:
 		return "the disk is almost full"
 	}
 	return ""
+}
+
+// findOldest finds out when the oldest readable segment began, for the status.
+func (r *recorder) findOldest() {
+	names, _ := segments.List(r.File) // without a list, the status stays as it is
+	for _, name := range names {
+		file, err := localfile.Open(name)
+		if err != nil {
+			continue
+		}
+		in, err := journal.NewReader(file)
+		file.Close()
+		if err == nil {
+			r.since.Store(new(in.Header().Time))
+			return
+		}
+	}
 }

@@ -202,7 +202,10 @@ func (f *follower) isPartDue() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.part
-	return f.phase == collecting || f.isSuspect || p.w.Size()-p.stateSize > maxChanges(p.stateSize, f.MinChanges, f.room)
+	isFull := p.w.Size()-p.stateSize > maxChanges(p.stateSize, f.MinChanges, f.room)
+	// Only old parts expire, so on a quiet cluster a part must end by age. Its last rev names it, so that must be new.
+	isOld := time.Since(p.began) > f.MaxAge/ageShare && f.seen > p.stateRev
+	return f.phase == collecting || f.isSuspect || isFull || isOld
 }
 
 // tend does what is to be done from time to time.
@@ -232,7 +235,7 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 		f.isBuilding = true
 		jobs.Go(func() { f.built <- f.takeState(ctx, p, mark, seen) })
 	}
-	if f.phase == recording && now.Sub(f.cleaned) > cleanInterval {
+	if f.phase == recording && now.Sub(f.cleaned) > min(cleanInterval, f.MaxAge/ageShare) {
 		f.cleaned = now
 		f.removeOld(ctx, jobs, f.sizeWithRoomLeft(), now)
 	}

@@ -43,6 +43,7 @@ github.com/grpc-ecosystem/grpc-gateway/v2 github.com/kr/pretty github.com/promet
 go.etcd.io/etcd/api/v3 golang.org/x/net golang.org/x/sync golang.org/x/sys golang.org/x/text google.golang.org/grpc
 github.com/golang/protobuf google.golang.org/protobuf pgregory.net/rapid github.com/KimMachineGun/automemlimit
 github.com/magiconair/properties github.com/pelletier/go-toml/v2 go.yaml.in/yaml/v3 gopkg.in/ini.v1 github.com/cespare/xxhash/v2
+github.com/aymanbagabas/go-udiff
 
 github.com/BurntSushi/toml github.com/beorn7/perks github.com/go-json-experiment/json
 github.com/kr/text github.com/munnerz/goautoneg github.com/pbnjay/memory github.com/prometheus/client_model

@@ -27,6 +27,7 @@ type Core struct {
 	cluster  string // id of the cluster, drawn when it was founded
 	identity string // see identityOf
 	origin   origin
+	clocks   clockOffsets
 	log      *slog.Logger
 	now      time.Duration // advances only while the loop runs: see Tick
 	raw      time.Duration // the last argument of Tick
@@ -273,7 +274,9 @@ func (c *Core) advance() (more bool) {
 func (c *Core) apply(d consensus.Decision) {
 	var raise codec.Raise
 	if len(d.Batch.Mutations) > 0 {
-		c.store.SetTime(c.config.Time())
+		now := c.config.Time()
+		c.clocks.record(d.Batch.Proposer, d.Batch.Time(), now)
+		c.store.SetTime(now)
 		c.store.SetChanged(d.Batch.Time())
 		c.store.SetLogIndex(FirstLogIndex(d.Instance))
 	}
@@ -326,6 +329,7 @@ func (c *Core) Status() *membership.Status {
 			s.Advice = append(s.Advice, words)
 		}
 	}
+	c.clocks.advise(s, c.config.Time())
 	c.disks.AddJournals(s)
 	if c.engine != nil {
 		c.disks.AddDisks(s)

@@ -64,6 +64,7 @@ func newCore(config Config, cluster string) *Core {
 	c := &Core{
 		joinedAt:  config.Time(),
 		config:    config,
+		clocks:    clockOffsets{},
 		cluster:   cluster,
 		log:       config.Logger,
 		store:     config.Store,

@@ -1,0 +1,134 @@
+package past
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/store"
+)
+
+// This file tells a person what an undo takes back, and what it leaves out. It asks only for changes, so it works with
+// the servers of every release.
+
+// Limits of a Review.
+const (
+	maxNamed = 10 // authors, and paths
+
+	// maxReviewedBytes limits the changes that are read for an undo to a rev or a time.
+	maxReviewedBytes = 64 << 20
+)
+
+// A Review describes the changes after the moment of an undo.
+type Review struct {
+	Changes      int // that the undo takes back
+	Began, Ended time.Time
+	Authors      []store.Author // one for each user and host
+	IsPartial    bool           // there may be more changes and authors
+
+	// LeftOut has the files of sessions and leases that clients have changed, and the etcd keys with the selected path.
+	LeftOut     []string
+	MoreLeftOut bool
+
+	// Skipped is the last change of a client, if the undo takes back nothing of its transaction. Otherwise it is nil.
+	Skipped *Change
+
+	lastTaken, lastLeftOut *Change
+}
+
+var errReviewed = errors.New("enough is reviewed")
+
+// ReviewAfter reads the changes of a selection after a rev. With isComplete it reads all of them, and sets Skipped.
+func ReviewAfter(ctx context.Context, source Source, s Selection, rev int64, isComplete bool) (*Review, error) {
+	r, size := new(Review), int64(0)
+	err := source.Changes(ctx, s, Span{After: rev, Before: true}, func(e Entry) error {
+		size += sizeOf(&e.Event) + sizeOf(e.Before)
+		switch {
+		case size > maxReviewedBytes && !isComplete:
+			return errReviewed
+		case e.Edge != nil:
+			r.IsPartial = true
+		case isUndoable(e.Change):
+			r.take(e.Change)
+		case !undo.IsExempt(e.Path) && isBound(e.Change):
+			r.leaveOut(e.Change)
+		}
+		return nil
+	})
+	if errors.Is(err, errReviewed) {
+		r.IsPartial = true
+		return r, nil
+	}
+	return r, err
+}
+
+// AddKeys adds the changes of the etcd keys that are named like a path, or like the files below it. They are in another
+// directory, but whoever has written one expects that an undo of the path refers to it.
+func (r *Review) AddKeys(ctx context.Context, source Source, path string, rev int64) error {
+	return source.Changes(ctx, Selection{Keys: []byte(path)}, Span{After: rev}, func(e Entry) error {
+		key, _ := etcdfile.KeyAt(e.Path)
+		if key == path || strings.HasPrefix(key, path+"/") {
+			r.leaveOut(e.Change)
+		}
+		return nil
+	})
+}
+
+func isBound(c Change) bool { return undo.IsBound(c.Before) || undo.IsBound(&c.Event) }
+
+func (r *Review) take(c Change) {
+	if r.Changes == 0 {
+		r.Began = c.When()
+	}
+	r.Changes++
+	r.Ended = c.When()
+	r.lastTaken = &c
+	r.findSkipped()
+	author := authorOf(c)
+	switch {
+	case slices.ContainsFunc(r.Authors, func(a store.Author) bool { return isSameHost(a, author) }):
+	case len(r.Authors) == maxNamed:
+		r.IsPartial = true
+	default:
+		r.Authors = append(r.Authors, author)
+	}
+}
+
+func (r *Review) leaveOut(c Change) {
+	if c.Author == nil { // a session or a lease has ended, which is no command
+		return
+	}
+	if r.lastLeftOut == nil || r.lastLeftOut.Rev < c.Rev {
+		r.lastLeftOut = &c
+	}
+	r.findSkipped()
+	switch {
+	case slices.Contains(r.LeftOut, c.Path):
+	case len(r.LeftOut) == maxNamed:
+		r.MoreLeftOut = true
+	default:
+		r.LeftOut = append(r.LeftOut, c.Path)
+	}
+}
+
+func (r *Review) findSkipped() {
+	taken, left := r.lastTaken, r.lastLeftOut
+	r.Skipped = left
+	if taken == nil || left == nil {
+		return
+	}
+	isOneTransaction := authorOf(*taken) == authorOf(*left) && taken.When().Equal(left.When())
+	if taken.Rev > left.Rev || isOneTransaction {
+		r.Skipped = nil
+	}
+}
+
+// authorOf returns the connection that has made a change, or the zero value.
+func authorOf(c Change) (a store.Author) {
+	a.User, a.Addr = c.Author.Texts()
+	return a
+}

@@ -1,0 +1,30 @@
+package core
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/peer/membership"
+)
+
+func TestStatusAdvisesOfWrongClock(t *testing.T) {
+	const s = time.Second
+	for want, offsets := range map[string][]time.Duration{
+		"the clock of b:1 is 1h0m0s ahead of that": {0, time.Hour},
+		"the clock of b:1 is 7s behind that":       {-7 * s, -7 * s, -7 * s},
+		"":                                         {4 * s, time.Hour, -4 * s, -4 * s, -20 * s}, // the last one has stalled
+	} {
+		o, now := clockOffsets{}, time.Unix(1e9, 0)
+		for _, offset := range offsets {
+			now = now.Add(3 * s)
+			o.record("B", now.Add(offset), now)
+		}
+		status := &membership.Status{ID: "A", Members: []membership.MemberStatus{{ID: "A", Self: true}, {ID: "B", Addr: "b:1"}}}
+		o.advise(status, now)
+		got, _, _ := strings.Cut(strings.Join(status.Advice, ""), " of this host")
+		assert.Equal(t, want, got)
+	}
+}
