@@ -9,9 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	etcd "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/report"
@@ -76,33 +73,6 @@ func rateInTurns(clients int, all ...*durable) error {
 		}
 	}
 	return nil
-}
-
-// makeLeader makes one of some nodes of etcd the leader.
-func makeLeader(addrs []string, which int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	c, err := etcd.New(etcd.Config{Endpoints: addrs[:1], Logger: zap.NewNop()})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	wanted, err := c.Status(ctx, addrs[which])
-	if err != nil || wanted.Leader == wanted.Header.MemberId {
-		return err
-	}
-	for _, addr := range addrs {
-		s, err := c.Status(ctx, addr)
-		if err != nil {
-			return err
-		}
-		if s.Leader == s.Header.MemberId {
-			c.SetEndpoints(addr)
-			_, err = c.MoveLeader(ctx, wanted.Header.MemberId)
-			return err
-		}
-	}
-	return errors.New("etcd has no leader")
 }
 
 // rateOf returns how many answers a load gets in a second, and ends it.

@@ -291,17 +291,17 @@ func compareHealthy(r *report.Run, old e2e.Binaries, distance time.Duration) err
 		clusters[which] = c
 	}
 	for _, size := range []int{cluster.BodySize, largeValue} {
-		// The clients connect in turn, and their first write is a small one.
+		// The first write of each client, with which it connects, is a small one.
 		value := make([]byte, size)
 		dial := dialLibrary(openDoozer, cluster.BodySize, func(c *libraryClient) error { return c.set(c.ctx, c.key, value) })
-		many := manyClients
-		if size == largeValue && distance > 0 {
-			many = 8 // the emulated network would need more than a round for the first writes of more clients
+		compare := compareRates
+		if size == largeValue {
+			compare = compareBursts
 		}
-		for _, clients := range []int{1, many} {
+		for _, clients := range []int{1, manyClients} {
 			ours, theirs := system{clusters[0], dial, clusters[0].Addrs(hosts)}, system{clusters[1], dial, clusters[1].Addrs(hosts)}
 			what := fmt.Sprintf("writes of %d bytes, %s, %v between hosts", size, counted(clients, "client"), distance)
-			if err := compareRates(r, what, 0.9, clients, ours, theirs); err != nil {
+			if err := compare(r, what, 0.9, clients, ours, theirs); err != nil {
 				return err
 			}
 		}
