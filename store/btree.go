@@ -1,6 +1,9 @@
 package store
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
 // fanout is the maximum number of items or children of a node. With fewer, a large directory has more levels. With
 // more, a change copies more, and each rev in history takes more memory. See BenchmarkApply and BenchmarkMemory.
@@ -127,20 +130,21 @@ func (n *node) filesBefore(name string) int {
 // edit returns a tree in which the entry called name is replaced by the result of change. change gets the present
 // entry and returns the new one; nil means that there is none. If it returns the same entry, edit returns the same
 // tree. If run is not 0, edit may change the nodes of this run in place, and then it may return the same tree,
-// too. Its counts say whether it has more or fewer entries or files.
-func (n *node) edit(run int64, name string, change func(old *entry) *entry) *node {
-	root := n.edited(run, name, change)
+// too. Its counts say whether it has more or fewer entries or files. namesCost is the memory of the names of a
+// leaf that an insertion or a removal has copied.
+func (n *node) edit(run int64, name string, change func(old *entry) *entry) (root *node, namesCost int64) {
+	root = n.edited(run, name, change, &namesCost)
 	if root.size() > fanout {
 		left, bound, right := root.split(name)
-		return newParent(packNames("", bound), []*node{left, right})
+		return newParent(packNames("", bound), []*node{left, right}), namesCost
 	}
 	for len(root.children) == 1 {
 		root = root.children[0]
 	}
 	if root.entryCount == 0 {
-		return emptyNode()
+		return emptyNode(), namesCost
 	}
-	return root
+	return root, namesCost
 }
 
 // edited does the same for a subtree. It may return a node with one item or child too many, or with none.
@@ -148,9 +152,9 @@ func (n *node) edit(run int64, name string, change func(old *entry) *entry) *nod
 // It copies the items and children before it knows whether anything changes. In a large directory they are in no
 // cache, and neither are the names, and this way the processor fetches them in parallel. If the names are searched
 // first, sets in such directories take a quarter longer.
-func (n *node) edited(run int64, name string, change func(old *entry) *entry) *node {
+func (n *node) edited(run int64, name string, change func(old *entry) *entry, namesCost *int64) *node {
 	if n.isLeaf() {
-		return n.withItem(run, name, change)
+		return n.withItem(run, name, change, namesCost)
 	}
 	children := n.children
 	if !n.belongsTo(run) {
@@ -159,7 +163,7 @@ func (n *node) edited(run int64, name string, change func(old *entry) *entry) *n
 	i := n.childFor(name)
 	old := children[i]
 	before := old.counts()
-	child := old.edited(run, name, change)
+	child := old.edited(run, name, change, namesCost)
 	if child == old && child.counts() == before {
 		return n
 	}
@@ -195,7 +199,7 @@ func filesOf(e *entry) int {
 }
 
 // withItem returns the leaf n with the entry called name changed.
-func (n *node) withItem(run int64, name string, change func(old *entry) *entry) *node {
+func (n *node) withItem(run int64, name string, change func(old *entry) *entry, namesCost *int64) *node {
 	var fetched [fanout]*entry // on the stack, because the size of the new leaf is not known yet
 	items := fetched[:copy(fetched[:], n.items)]
 	var old *entry
@@ -220,6 +224,9 @@ func (n *node) withItem(run int64, name string, change func(old *entry) *entry) 
 	default:
 		items[i] = e
 		m.items = clone(items)
+	}
+	if m.entryCount != len(m.items) {
+		*namesCost = int64(len(m.names))
 	}
 	m.entryCount = len(m.items)
 	return m
@@ -248,15 +255,29 @@ func (n *node) replaceChild(i int, child *node, before counts, name string) {
 	}
 }
 
-// split returns the two parts of n, and the lower bound of the right one. Usually each part gets half. If name,
-// which made n too large, is the last one, then only that moves to the right. Otherwise names that are inserted in
-// order would leave half-filled nodes behind.
+// splitPoint returns how many of the names of a node stay in its left part, after a change of name has made the node
+// too large. Usually that is half of them. But names that are inserted in order would leave half-filled nodes behind:
+//
+//   - If name is the last one, only name moves to the right.
+//   - If name is the last one with its prefix, the names of other prefixes move. Then the first rule applies to the
+//     next names with this prefix, and each node stores the prefix only once.
+func splitPoint(list []string, name string) int {
+	half := len(list) / 2
+	next := sort.Search(len(list), func(i int) bool { return list[i] > name })
+	if next == len(list) {
+		return next - 1
+	}
+	// The bound of a first child is empty, so the second name stands for the beginning of the node.
+	if next > half && commonPrefix(list[1], name) > commonPrefix(name, list[next]) {
+		return next
+	}
+	return half
+}
+
+// split returns the two parts of n, and the lower bound of the right one. A change of name has made n too large.
 func (n *node) split(name string) (left *node, bound string, right *node) {
 	list := n.names.unpack()
-	cut := len(list) / 2
-	if list[len(list)-1] <= name {
-		cut = len(list) - 1
-	}
+	cut := splitPoint(list, name)
 	bound = list[cut]
 	if n.isLeaf() {
 		left = newLeaf(packNames(list[:cut]...), slices.Clone(n.items[:cut]))

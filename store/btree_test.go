@@ -45,7 +45,7 @@ func nodeEntry(name string) *entry {
 
 // with and without set and remove one entry.
 func with(n *node, name string, e *entry) *node {
-	return n.edit(0, name, func(*entry) *entry { return e })
+	return n.with(0, name, e)
 }
 
 func without(n *node, name string) *node { return with(n, name, nil) }
@@ -172,7 +172,8 @@ func TestNodeUnchanged(t *testing.T) {
 		n = with(n, fileName(i), &entry{rev: 1})
 	}
 	assert.T(t, n == without(n, "missing"))
-	assert.T(t, n == n.edit(0, fileName(7), func(old *entry) *entry { return old }))
+	same, namesCost := n.edit(0, fileName(7), func(old *entry) *entry { return old })
+	assert.T(t, same == n && namesCost == 0)
 }
 
 func TestNames(t *testing.T) {
@@ -203,4 +204,20 @@ func TestNamesWithAPrefix(t *testing.T) {
 		assert.Equal(t, []any{want, isThere}, []any{i, found}, name)
 		assert.Equal(t, insertAt(list, i, name), k.insert(i, name).unpack())
 	}
+}
+
+// Names that grow behind each of many prefixes, as those of events and queues do, leave full leaves behind.
+func TestInterleavedSequencesFillLeaves(t *testing.T) {
+	const prefixes, count = 10, 20_000
+	n := emptyNode()
+	for i := range count {
+		n = n.with(privateRun, fmt.Sprintf("%d:%08d", i%prefixes, i), &entry{rev: 1})
+	}
+	leaves := 0
+	for nodes := []*node{n}; len(nodes) > 0; nodes = append(nodes[1:], nodes[0].children...) {
+		if nodes[0].isLeaf() {
+			leaves++
+		}
+	}
+	assert.T(t, leaves < count/fanout*11/10, leaves)
 }

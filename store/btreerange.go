@@ -13,7 +13,8 @@ const privateRun = -1
 
 // with returns the tree in which name is e, or is missing if e is nil.
 func (n *node) with(run int64, name string, e *entry) *node {
-	return n.edit(run, name, func(*entry) *entry { return e })
+	root, _ := n.edit(run, name, func(*entry) *entry { return e })
+	return root
 }
 
 // ascend visits the entries with the ranks from up to, but not including, to. It reports whether to continue.

@@ -61,16 +61,20 @@ func (b *Builder) Add(e Event) error {
 	if b.err != nil {
 		return b.err
 	}
-	kept := b.keep(e)
-	file := entry{rev: e.Rev, changed: e.Changed, body: bodyOf(kept)}
+	f := b.addKey(&e)
+	if f == nil {
+		f = &entry{rev: e.Rev, changed: e.Changed, body: bodyOf(b.keep(e))}
+		if e.Session != "" {
+			f.bound = &binding{session: e.Session}
+		}
+	}
+	kept := f.body.bytes()
 	if e.Session != "" {
-		file.bound = &binding{session: e.Session}
 		if b.bound == nil {
 			b.bound = map[string][]string{}
 		}
 		b.bound[e.Session] = append(b.bound[e.Session], e.Path)
 	}
-	f := b.addKey(&e, file)
 	b.openParent(e.Path).add(e.Path[strings.LastIndexByte(e.Path, '/')+1:], f)
 	b.last = e.Path
 	b.files++

@@ -85,7 +85,7 @@ func root(s *Store) *node { return s.Snapshot().root.sub }
 func tooLarge() *node {
 	n := emptyNode()
 	for i := range fanout + 1 {
-		n = n.edited(0, fileName(i), func(*entry) *entry { return &entry{rev: 1} })
+		n = n.edited(0, fileName(i), func(*entry) *entry { return &entry{rev: 1} }, new(int64))
 	}
 	return n
 }

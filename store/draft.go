@@ -71,7 +71,8 @@ func (w *draft) change(d *edit) error {
 	}
 	old := keySet{w.tree.keys.byKey}.Get(name)
 	if d.Op == Set {
-		w.nextKey(d, old, bytes.Clone(name))
+		d.key = new(w.nextKey(old, name, d.Body))
+		d.isNewKey = true
 		if old != nil && d.Session == "" {
 			d.key.Lease = old.Lease
 		}
@@ -83,17 +84,22 @@ func (w *draft) change(d *edit) error {
 // level 2, unless an import has moved the counter past the revs.
 func (w *draft) revision() int64 { return max(w.before.keys.Revision+1, w.lastRev) }
 
-// nextKey lets the Set d make the version after old, which may be nil. That has no lease. It keeps name.
-func (w *draft) nextKey(d *edit, old *keyspace.Key, name []byte) {
-	d.room = &keyFile{key: keyspace.Key{Value: d.Body, Attrs: keyspace.Attrs{Created: w.revision(), Modified: w.revision(), Version: 1}}}
-	k := &d.room.key
-	if d.key, k.Key = k, name; old != nil {
-		k.Created, k.Version = old.Created, old.Version+1
+// nextKey returns the version after old, which may be nil. That version has no lease.
+func (w *draft) nextKey(old *keyspace.Key, name, value []byte) keyspace.Key {
+	k := keyspace.Key{Key: name, Value: value}
+	k.Attrs = keyspace.Attrs{Created: w.revision(), Modified: w.revision(), Version: 1}
+	if old != nil {
+		k.Created = old.Created
+		k.Version = old.Version + 1
 	}
+	return k
 }
 
 // keyAndValueToKeep is bodyToKeep for a put. Both share one allocation, because the garbage collector visits each one.
 func keyAndValueToKeep(op *keyspace.Op, mutation []byte) (key, value []byte) {
+	if isPackable(op.Key, op.Value) && !op.KeepValue {
+		return op.Key, op.Value // newKeyFile copies them
+	}
 	if len(op.Value) == 0 || isMostOf(mutation, op.Value) {
 		return bytes.Clone(op.Key), bodyToKeep(op.Value, mutation)
 	}
@@ -115,10 +121,10 @@ func (w *draft) changeKey(d *edit, old *keyspace.Key) error {
 		return err
 	}
 	k, v, name := w.ownKeys(), w.last(), string(w.record(old, d.key).Key())
-	k.Revision, k.byKey = w.revision(), k.byKey.with(w.indexRun, name, d.made)
-	if v.garbage += k.byKey.copyCost(); old == nil || d.key == nil {
-		v.garbage += k.byKey.namesCost(name)
-	}
+	byKey, namesCost := k.byKey.edit(w.indexRun, name, func(*entry) *entry { return d.made })
+	k.byKey = byKey
+	k.Revision = w.revision()
+	v.garbage += byKey.copyCost() + namesCost
 	if from, to := leaseIn(old), leaseIn(d.key); from != 0 || to != 0 {
 		if from != 0 && from != to {
 			k.byLease = k.byLease.with(w.indexRun, leasedName(from, old.Key), nil)

@@ -21,7 +21,7 @@ type edit struct {
 	turn
 
 	key          *keyspace.Key // that the file becomes, or nil
-	room         *keyFile      // contains key, and has room for its file; or nil
+	isNewKey     bool          // key is a template, which the Set replaces by the key of the new file
 	unbinds      bool          // a Set without a session frees the file from its present one
 	movesBinding bool          // the binding is not new, so it is allowed while sessions are suspended
 	old, made    *entry        // the file before the change, and after a Set
@@ -58,13 +58,11 @@ func (d *edit) inDir(dir *entry, path string) *entry {
 		change = func(old *entry) *entry { return d.inSub(old, name, below) }
 	}
 	before, copyCost := dir.sub.counts(), dir.sub.copyCost()
-	sub := dir.sub.edit(d.run, name, change)
+	sub, namesCost := dir.sub.edit(d.run, name, change)
 	if sub != dir.sub || sub.counts() != before {
 		d.copied += copyCost
 	}
-	if sub.entryCount != before.entries {
-		d.copied += sub.namesCost(name)
-	}
+	d.copied += namesCost
 	if sub == dir.sub {
 		return dir
 	}
@@ -137,14 +135,13 @@ func (d *edit) discard(old *entry) {
 
 // newFile returns the file that replaces old.
 func (d *edit) newFile(old *entry) *entry {
-	file := entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body)}
-	if d.room == nil {
-		file.bound = d.binding(old)
-		return new(file)
+	if !d.isNewKey {
+		return &entry{rev: d.rev, changed: d.changed, body: bodyOf(d.Body), bound: d.binding(old)}
 	}
-	d.room.binding, file.bound = binding{session: d.after, key: d.key}, &d.room.binding
-	d.room.entry = file
-	return &d.room.entry
+	file := newKeyFile(d.rev, d.changed, d.after, d.key)
+	d.key = file.key()
+	d.Body = d.key.Value
+	return file
 }
 
 // binding returns the binding of the file that replaces old.

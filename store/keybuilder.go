@@ -25,34 +25,59 @@ type keyBuilder struct {
 	hasLog   bool                     // state has its history already
 }
 
-// addKey returns the entry for e, with its attributes if it is a key. LevelPath comes before all keys.
+// addKey returns the entry for e, with its attributes, or nil if e is no key. LevelPath comes before all keys.
 //
 // A client of an earlier release writes backups without attributes. Then each key counts as created by its last change.
-func (b *Builder) addKey(e *Event, file entry) *entry {
+func (b *Builder) addKey(e *Event) *entry {
 	if e.RaisesLevel() {
 		b.keys = &keyBuilder{lacksCounters: e.Key == nil}
 		b.keys.counters.Note(e.Key)
 	}
-	name, isKey := etcdfile.KeyOf(e.Path)
-	if b.keys == nil || !isKey {
-		return new(file)
+	if b.keys == nil {
+		return nil
 	}
-	f := newKeyFile(name, file.body.bytes(), e)
-	f.binding, file.bound = binding{session: e.Session, key: &f.key}, &f.binding
-	f.entry = file
-	b.keys.files = append(b.keys.files, &f.entry)
-	b.keys.counters.Note(&f.key.Attrs)
-	b.size += keySize(&f.key)
-	return &f.entry
+	name, isKey := etcdfile.KeyOf(e.Path)
+	if !isKey {
+		return nil
+	}
+	k := keyOfEvent(name, e)
+	file := b.sameKeyFile(e, k.Attrs)
+	if file == nil {
+		if !isPackable(k.Key, k.Value) {
+			k.Value = b.keep(*e)
+		}
+		file = newKeyFile(e.Rev, e.Changed, e.Session, &k)
+	}
+	b.keys.files = append(b.keys.files, file)
+	b.keys.counters.Note(&file.key().Attrs)
+	b.size += keySize(&k)
+	return file
 }
 
-// newKeyFile returns the key that a Set has made, with room for its file.
-func newKeyFile(name, value []byte, e *Event) *keyFile {
-	f := &keyFile{key: keyspace.Key{Key: name, Value: value, Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}}
-	if e.Key != nil && e.Key.Version > 0 {
-		f.key.Attrs = *e.Key
+// sameKeyFile returns the file of the similar tree if that is the key e with these attributes, or nil. A file with a
+// session is not shared, because bindToLease may change it.
+func (b *Builder) sameKeyFile(e *Event, attrs keyspace.Attrs) *entry {
+	if b.similar == nil || e.Session != "" {
+		return nil
 	}
-	return f
+	file := b.similar.find(e.Path)
+	k := file.key()
+	if k == nil || k.Attrs != attrs || !bytes.Equal(k.Value, e.Body) {
+		return nil
+	}
+	if file.rev != e.Rev || file.changed != e.Changed || file.session() != "" {
+		return nil
+	}
+	return file
+}
+
+// keyOfEvent returns the key that a Set has made.
+func keyOfEvent(name []byte, e *Event) keyspace.Key {
+	k := keyspace.Key{Key: name, Value: e.Body, Attrs: keyspace.Attrs{Created: e.Rev, Modified: e.Rev, Version: 1}}
+	if e.Key != nil && e.Key.Version > 0 {
+		k.Attrs = *e.Key
+	}
+	return k
 }
 
 // bindToLease gives keys the lease that a client of an earlier release has recorded as their session. It returns false

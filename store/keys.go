@@ -62,13 +62,6 @@ func pathOf(k *keyspace.Key) string {
 	return path
 }
 
-// A keyFile has the parts of the file of a key in one allocation, so the garbage collector marks one object instead of three.
-type keyFile struct {
-	entry
-	binding
-	key keyspace.Key
-}
-
 func attrsOf(k *keyspace.Key) *keyspace.Attrs {
 	if k == nil {
 		return nil

@@ -145,8 +145,9 @@ func (e *evaluation) put(op *keyspace.Op, r *keyspace.Result) error {
 	}
 	name, value := keyAndValueToKeep(op, e.mutation)
 	d := setting(path, value)
-	e.nextKey(d, old, name)
-	k := d.key
+	k := new(e.nextKey(old, name, value))
+	d.key = k
+	d.isNewKey = true
 	restoresValue := op.Kind == keyspace.Restore && op.Lease == 0 && old != nil // as a native set does
 	keepsLease := op.KeepLease || restoresValue
 	if k.Lease = op.Lease; keepsLease {

@@ -130,7 +130,7 @@ func (s *Snapshot) Without(path string) *Snapshot {
 // except returns the directory e without the entry at a relative path, which must exist.
 func (e *entry) except(path string) *entry {
 	name, below, more := strings.Cut(path, "/")
-	return &entry{rev: Dir, sub: e.sub.edit(0, name, func(old *entry) *entry {
+	sub, _ := e.sub.edit(0, name, func(old *entry) *entry {
 		if !more {
 			return nil
 		}
@@ -138,7 +138,8 @@ func (e *entry) except(path string) *entry {
 			return dir
 		}
 		return nil
-	})}
+	})
+	return &entry{rev: Dir, sub: sub}
 }
 
 // Prefix returns the part of the pattern before its first wildcard. Every path that matches begins with it.

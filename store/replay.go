@@ -129,8 +129,8 @@ func (r *Replay) editOf(e *Event) edit {
 	if !isKey {
 		return d
 	}
-	d.room = newKeyFile(name, e.Body, e)
-	d.key = &d.room.key
+	d.key = new(keyOfEvent(name, e))
+	d.isNewKey = true
 	if lease := keyspace.LeaseNamed(e.Session); lease != 0 && !r.tree.hasFile(SessionDir+e.Session) {
 		d.Session, d.key.Lease = "", lease
 	}

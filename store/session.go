@@ -109,7 +109,7 @@ func (d *edit) rebind(root *entry) *entry {
 // file.
 func (e *entry) replace(path string, change func(*entry) *entry) *entry {
 	name, below, more := strings.Cut(path, "/")
-	sub := e.sub.edit(0, name, func(old *entry) *entry {
+	sub, _ := e.sub.edit(0, name, func(old *entry) *entry {
 		switch {
 		case old == nil || more != old.isDir():
 			return old

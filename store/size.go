@@ -74,11 +74,3 @@ func (n *node) copyCost() int64 {
 	height := 1 + bits.Len(uint(n.entryCount/fanout))/4 // most nodes are at least half full
 	return int64(height * (nodeOverhead + 8*min(n.entryCount, fanout)))
 }
-
-// namesCost returns the memory of the names that are copied when name is inserted or removed.
-func (n *node) namesCost(name string) int64 {
-	for !n.isLeaf() {
-		n = n.children[n.childFor(name)]
-	}
-	return int64(len(n.names))
-}
