@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,10 +20,11 @@ type keyBuilder struct {
 
 	// The history so far, the newest first.
 	changes  []keyspace.Change
-	undone   map[string]*keyspace.Key // what these changes have replaced, by key
-	since    int64                    // all changes from this revision on are there
-	isClosed bool                     // no more changes are taken
-	hasLog   bool                     // state has its history already
+	undone   map[string]*keyspace.Key // what these changes have replaced, by key; without the creations in newest
+	newest   newestFiles
+	since    int64 // all changes from this revision on are there
+	isClosed bool  // no more changes are taken
+	hasLog   bool  // state has its history already
 }
 
 // addKey returns the entry for e, with its attributes, or nil if e is no key. LevelPath comes before all keys.
@@ -135,6 +137,9 @@ func (b *Builder) AddKeyHistory(p keyspace.HistoryPart) error {
 		return err
 	}
 	k := b.keys
+	if len(k.changes) == 0 && !p.IsLast { // sorting does not pay for a short history
+		k.newest = sortByRev(k.state.byKey)
+	}
 	for _, u := range p.Undos {
 		if !k.undo(u) {
 			k.isClosed = true
@@ -149,7 +154,8 @@ func (b *Builder) AddKeyHistory(p keyspace.HistoryPart) error {
 
 // undo takes a change back, and reports whether that is possible.
 func (b *keyBuilder) undo(u keyspace.Undo) bool {
-	c := keyspace.Change{Revision: u.Revision, After: b.keyBeforeChanges(u.Before.Key)}
+	after, isNewest := b.keyBeforeChanges(u.Before.Key)
+	c := keyspace.Change{Revision: u.Revision, After: after}
 	if u.Revision < 1 || u.Revision >= b.since || c.After != nil && c.After.Modified != u.Revision {
 		return false
 	}
@@ -158,18 +164,74 @@ func (b *keyBuilder) undo(u keyspace.Undo) bool {
 			return false
 		}
 	}
-	b.undone[string(c.Key())] = c.Before
+	if isNewest {
+		b.newest.pop()
+	}
+	if !isNewest || c.Before != nil {
+		b.undone[string(c.Key())] = c.Before
+	}
 	b.changes, b.since = append(b.changes, c), u.Revision+1
 	return true
 }
 
-// keyBeforeChanges returns a key as it was before the changes so far, or nil.
-func (b *keyBuilder) keyBeforeChanges(name []byte) *keyspace.Key {
+// keyBeforeChanges returns a key as it was before the changes so far, or nil. isNewest says that it is the next one of
+// b.newest.
+func (b *keyBuilder) keyBeforeChanges(name []byte) (k *keyspace.Key, isNewest bool) {
 	if before, isUndone := b.undone[string(name)]; isUndone {
-		return before
+		return before, false
 	}
-	return keySet{b.state.byKey}.Get(name)
+	if next := b.newest.next(); next != nil && bytes.Equal(next.Key, name) {
+		return next, true
+	}
+	file := b.state.byKey.get(string(name))
+	if file == nil || b.newest.isPopped(file) { // a popped key that is not in undone was created by its change
+		return nil, false
+	}
+	return file.key(), false
 }
+
+// newestFiles has the files of keys in the order in which history takes back their last changes. So the last change of
+// a key needs no search, and its creation needs no entry in a map. The zero value is empty.
+type newestFiles struct {
+	files  []fileAtRev // the newest last
+	popped int64       // the files from this rev on have been popped; 0 if none has
+}
+
+type fileAtRev struct {
+	rev int64
+	key *keyspace.Key
+}
+
+func sortByRev(byKey *node) newestFiles {
+	files := make([]fileAtRev, 0, byKey.entryCount)
+	byKey.ascend(0, byKey.entryCount, func(e *entry) bool {
+		files = append(files, fileAtRev{e.rev, e.key()})
+		return true
+	})
+	slices.SortFunc(files, func(a, b fileAtRev) int { return cmp.Compare(a.rev, b.rev) })
+	return newestFiles{files: files}
+}
+
+// next returns the key of the newest file. It returns nil if there is none, or if several files have that rev, as after
+// a leap: isPopped could not tell them apart.
+func (n *newestFiles) next() *keyspace.Key {
+	last := len(n.files) - 1
+	if last < 0 {
+		return nil
+	}
+	if last > 0 && n.files[last-1].rev == n.files[last].rev {
+		return nil
+	}
+	return n.files[last].key
+}
+
+func (n *newestFiles) pop() {
+	last := len(n.files) - 1
+	n.popped = n.files[last].rev
+	n.files = n.files[:last]
+}
+
+func (n *newestFiles) isPopped(file *entry) bool { return n.popped != 0 && file.rev >= n.popped }
 
 // keyBefore returns a copy of the key in u, or nil if it is invalid. It shares its names with after, unless that is nil.
 func keyBefore(u keyspace.Undo, after *keyspace.Key) *keyspace.Key {

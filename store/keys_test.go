@@ -252,6 +252,19 @@ func TestPartOfAHistoryHasWholeRevisions(t *testing.T) {
 	assert.Equal(t, []any{int64(4), 100}, []any{v.Compacted(), len(changesFrom(t, v, 4))})
 }
 
+// A history in several parts is matched with the files in the order of their revs.
+func TestLongHistoryHasKeysThatChangeTwice(t *testing.T) {
+	s := fillKeys(keyStore(), 20)
+	must(doOps(s, putOp("again", "1", 0), putOp("changed", "1", 0)))
+	must(doOps(s, deleteAll, putOp("again", "2", 0), putOp("changed", "2", 0), putOp("new", "1", 0)))
+	must(doOps(s, putOp("changed", "3", 0), putOp("changed", "4", 0)))
+	want := s.Snapshot().Keys()
+	for _, partSize := range []int{1, 200} {
+		got := installed(t, carriedWithKeys(t, s, partSize)).Snapshot().Keys()
+		assert.Equal(t, changesFrom(t, want, want.Compacted()), changesFrom(t, got, want.Compacted()))
+	}
+}
+
 func TestWatchersGetALargeDeleteWhole(t *testing.T) {
 	const keys = 10_000
 	s := fillKeys(raised(NewLimited(16, Limits{HistoryBytes: 1 << 20})), keys)

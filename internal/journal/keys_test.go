@@ -137,3 +137,52 @@ func BenchmarkRecoverKeys(b *testing.B) {
 		b.Fatal(err)
 	}
 }
+
+// BenchmarkLoadKeys loads a segment with 370,000 keys, their history, and 130,000 changes, and takes the digest.
+func BenchmarkLoadKeys(b *testing.B) {
+	check := func(want, got any) {
+		if want != got {
+			b.Fatalf("got %v, want %v", got, want)
+		}
+	}
+	s := store.New(1)
+	s.Apply(store.RaiseLevel().Append(nil))
+	fill := func(from, to int) {
+		puts, value := make([]keyspace.Op, 50), make([]byte, 100)
+		for k := from; k < to; k++ {
+			key := keyspace.Range{Key: fmt.Appendf(nil, "/data/%03d/%08d", k%100, k)}
+			puts[k%50] = keyspace.Op{Kind: keyspace.Put, Range: key, Value: value}
+			if k%50 == 49 {
+				s.Apply(keyspace.Do(puts...).Append(nil))
+			}
+		}
+	}
+	fill(0, 370_000)
+	var file bytes.Buffer
+	w, _ := NewWriterFor(&file, Record{}, true)
+	write := func(r Record) { _ = w.Write(r) } // Flush reports an error
+	watcher, tree := s.Watch(store.MustParseGlob("/**"), 1, func(events []store.Event, _ error) {
+		for i := range events {
+			write(RecordOf(&events[i]))
+		}
+	})
+	for e := range tree.Files(0) {
+		write(FileOf(&e))
+	}
+	for offset, more := 0, true; more; more = offset > 0 {
+		var e store.Event
+		e, offset = KeyHistoryEvent(tree, offset)
+		write(FileOf(&e))
+	}
+	write(Record{Kind: StateEnd, Rev: tree.Rev()})
+	fill(370_000, 500_000)
+	watcher.Cancel()
+	check(nil, w.Flush())
+	want := Digest(s.Snapshot())
+	b.ReportAllocs()
+	for b.Loop() {
+		l, err := Load(bytes.NewReader(file.Bytes()), Latest, LoadConfig{MaxChanges: 2000, MaxBytes: 1 << 20})
+		check(nil, err)
+		check(want, Digest(l.Tree.Snapshot()))
+	}
+}
