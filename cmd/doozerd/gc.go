@@ -17,11 +17,13 @@ const gcPercent = 50
 const smallHeap = 32 << 20
 
 // A collection of a heap above largeHeap takes a tenth of a second or more, and with gcPercent collections take a third
-// of the processor time of writing many keys. So such a heap may grow by up to largePercent, or by largeGrowth if that is less.
+// of the processor time of writing many keys. So such a heap may grow by largePercent, but only up to largeGoal. Beyond
+// that size memory counts more than processor time, and the heap grows by hugePercent.
 const (
 	largeHeap    = 48 << 20
-	largeGrowth  = 144 << 20
+	largeGoal    = 240 << 20
 	largePercent = 150
+	hugePercent  = 30
 )
 
 // maxGCPercent is for an empty heap.
@@ -51,7 +53,7 @@ func setGCPercent() {
 // gcPercentFor returns by how many percent a heap with this many bytes in use may grow. It changes in steps.
 func gcPercentFor(live uint64) int {
 	if live > largeHeap {
-		return min(max(int(largeGrowth*100/live)/10*10, gcPercent), largePercent)
+		return min(max(int(largeGoal*100/live)/10*10-100, hugePercent), largePercent)
 	}
 	return min(max(int(smallHeap*100/max(live, 1))/25*25-100, gcPercent), maxGCPercent)
 }
