@@ -27,9 +27,10 @@ type restartCase struct {
 	roundTrip  time.Duration
 }
 
-var restartCases = []restartCase{
+var smallKeys = restartCase{"500,000 keys of 100 bytes, 1 Gbit/s", 500_000, 100, 1000, 0}
+
+var largeValues = []restartCase{
 	{"100,000 keys of 2 kB, 1 Gbit/s", 100_000, 2000, 1000, 0},
-	{"500,000 keys of 100 bytes, 1 Gbit/s", 500_000, 100, 1000, 0},
 	{"25,000 keys of 2 kB, 100 Mbit/s, 20 ms", 25_000, 2000, 100, 20 * time.Millisecond},
 	{"100,000 keys of 2 kB, 100 Mbit/s, 20 ms", 100_000, 2000, 100, 20 * time.Millisecond},
 }
@@ -39,15 +40,19 @@ const (
 	maxRestartShare = 5.0 // percent of the data that is sent, or written by a host
 )
 
-// measureRestarts kills one, two and three hosts, and starts them at once. The pause lasts until a new client has written.
-func measureRestarts(r *report.Run) error {
+func measureRestarts(r *report.Run) error { return compareRestarts(r, largeValues...) }
+
+func measureReloads(r *report.Run) error { return compareRestarts(r, smallKeys) }
+
+// compareRestarts kills one, two and three hosts, and starts them at once. The pause lasts until a new client has written.
+func compareRestarts(r *report.Run, cases ...restartCase) error {
 	if !haveEtcd() {
 		return nil
 	}
 	if !cluster.HaveHosts() {
 		return errors.New("slow lines need network namespaces, which this process cannot make")
 	}
-	for _, k := range restartCases {
+	for _, k := range cases {
 		if err := k.measure(r); err != nil {
 			return fmt.Errorf("%s: %w", k.name, err)
 		}
