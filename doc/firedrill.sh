@@ -58,6 +58,26 @@ nohosts() {
 	[ -z "$yard" ] || ip link del "${yard}0"
 }
 
+# disks N... gives these hosts a disk. A host with a disk is durable when it is started.
+disks() {
+	local n
+	for n; do mkdir -p "$dir/disk.$n"; done
+}
+
+# wipe kills all nodes, and deletes their disks and certificates. After SIGTERM, the last node would wait for a successor.
+wipe() {
+	local file n
+	for file in "$dir"/pid.*; do
+		[ -e "$file" ] || continue
+		n=${file##*.}
+		rm -f "$dir/again.$n"
+		[ -s "$dir/status.$n" ] || kill -9 "$(pid "$n")"
+		ended "$n" || return
+	done
+	rm -rf "$dir"/pid.* "$dir"/disk.* "$dir"/*.pem
+	DOOZER_URI='doozer:?'
+}
+
 # on N COMMAND... runs a command on host N. With real hosts: host() { echo ssh "host$1"; }
 host() {
 	number "${1-}" || { command host "$@"; return; }
@@ -100,6 +120,7 @@ keep() {
 	local n=$1 command status=
 	command="$(host "$n") doozerd -l $net.$n:$port $flags"
 	[ ! -e "$dir/cert$n.pem" ] || command="$command -tlscert $dir/cert$n.pem -tlskey $dir/key$n.pem -tlsca $dir/ca.pem"
+	[ ! -d "$dir/disk.$n" ] || command="$command -journal $dir/disk.$n/journal -durable"
 	shift
 	: >>"$dir/log.$n"
 	while

@@ -1,4 +1,4 @@
-# A cluster of three durable nodes in Kubernetes. Build and push the image (run.md has the command), and put its name into "image". Then:
+# A cluster of three durable nodes in Kubernetes. Build and push the image (install.md has the command), and put its name into "image". Then:
 #
 #   kubectl create secret generic doozer \
 #       --from-literal=rw=$(openssl rand -hex 32) --from-literal=ro=$(openssl rand -hex 32)

@@ -18,11 +18,10 @@ func TestManualTimes(t *testing.T) {
 	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(SyncTimeout))
 	doc.States("session requests", manual.Number(maxSessionRequests))
 	doc.States("group commit", manual.Number(minGroup), manual.Time(GroupDelay))
-	manual.Section(t, "backup.md#durable-writes").States("fails", manual.Time(SyncTimeout))
+	manual.Section(t, "journal.md#durable-writes").States("fails", manual.Time(SyncTimeout))
 
-	doc = manual.Section(t, "repair.md")
-	doc.States("unreachable", manual.Time(bootstrap.DefaultPatience))
-	doc.States("journal", manual.Time(bootstrap.DefaultPatience))
+	manual.Section(t, "cluster.md#bootstrap").States("unreachable", manual.Time(bootstrap.DefaultPatience))
+	manual.Section(t, "not-durable.md").States("journal", manual.Time(bootstrap.DefaultPatience))
 }
 
 func TestManualLimitsOfJournals(t *testing.T) {

@@ -116,7 +116,7 @@ type Config struct {
 	Peers Peers
 
 	// RWSecret is the token for full access, ROSecret the one for reading. If one is empty,
-	// everybody has that access. The users in the store have tokens of their own: see doc/run.md.
+	// everybody has that access. The users in the store have tokens of their own: see doc/security.md.
 	RWSecret, ROSecret string
 
 	// OldRWSecrets and OldROSecrets are accepted like RWSecret and ROSecret while the operator

@@ -87,7 +87,7 @@ func TestLongLine(t *testing.T) {
 	}
 	b := bindingsAt(tr.store.Snapshot(), "/lock")
 	assert.Equal(t, []any{MaxWaiting + 5, MaxWaiting, "S0", "S99"}, []any{b.Waiting, len(b.Line), b.Line[0].ID, b.Line[MaxWaiting-1].ID})
-	manual.Section(t, "reference.md#webview").States("waiters", manual.Number(MaxWaiting))
+	manual.Section(t, "webview.md").States("waiters", manual.Number(MaxWaiting))
 }
 
 // A session's file may have anything in it if a client of an earlier release wrote it.

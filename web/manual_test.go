@@ -18,7 +18,7 @@ func TestManualSessions(t *testing.T) {
 	doc.States("updates", manual.Number(maxChangedFiles))
 	doc.States("/readyz", manual.Time(readyTimeout))
 	doc.States("heartbeat", manual.Time(heartbeatInterval))
-	manual.Section(t, "reference.md#files-in-ctl").States("/ctl/signout", manual.Number(maxSignouts))
+	manual.Section(t, "files.md").States("/ctl/signout", manual.Number(maxSignouts))
 }
 
 // The manual explains what the page says of its state.
@@ -26,7 +26,7 @@ func TestManualStates(t *testing.T) {
 	script, err := os.ReadFile("assets/banner.js")
 	assert.Equal(t, nil, err)
 	for _, state := range []string{"live at rev", "catching up to rev", "reconnecting since", "no quorum since", "asleep since", "signed out", "s behind"} {
-		manual.Section(t, "reference.md#webview").States(state)
+		manual.Section(t, "webview.md").States(state)
 		assert.T(t, strings.Contains(string(script), state), state)
 	}
 }

@@ -119,7 +119,7 @@ export -json, or has one of these formats:
 Without -format, the extension or the content decides, and standard error names the format. If
 that is not certain, nothing is written. An object, a table or a section becomes a directory, and
 each other value a file, as it is written: no, 010 and 1.10 stay so. A list becomes JSON. import
-never runs a command and never expands a variable. Where programs read a line differently,
+never runs a command and never reads the environment. Where programs read a line differently,
 it warns or refuses. Of a file with several documents, as Spring has them, -document 2 takes the
 second.
 

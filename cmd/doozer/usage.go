@@ -76,7 +76,7 @@ Examples:
 const usageFoot = `
 doozer help COMMAND explains a command. doozerd -h has the jobs of an operator: secrets, TLS, new
 hosts, upgrades, power cuts and metrics. The manual is in /usr/share/doc/doozerd, or in doc/ of
-https://github.com/ha/doozerd.
+the source. To install this release from its source, run: go install ./cmd/...
 `
 
 // writeUsage prints how doozer is used.

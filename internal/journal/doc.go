@@ -2,5 +2,5 @@
 // backup has all files as of one rev. A journal goes on with every change since.
 //
 // The package reads and writes streams. It opens no connection, starts no goroutine, and does not decide when to write to
-// disk. doc/backup.md describes the format for readers in other languages.
+// disk. doc/dev/formats.md describes the format for readers in other languages.
 package journal

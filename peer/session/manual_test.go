@@ -17,5 +17,5 @@ func TestManualLimits(t *testing.T) {
 	doc.States("renewals", manual.Number(MaxRenewals), manual.Time(renewPatience))
 	doc.States("expiry", manual.Number(maxEndRevs))
 	doc.States("suspension", manual.Time(patience(ctl.MaxTTL)), manual.Time(Settled))
-	manual.Section(t, "repair.md#revision-jump").States("locks", manual.Time(patience(ctl.MaxTTL)), manual.Time(Settled))
+	manual.Section(t, "cluster.md#revision-jump").States("locks", manual.Time(patience(ctl.MaxTTL)), manual.Time(Settled))
 }

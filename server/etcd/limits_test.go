@@ -33,5 +33,5 @@ func TestManualLimits(t *testing.T) {
 	page.States("progress", manual.Time(progressInterval))
 	page.States("require a leader", manual.Time(noQuorumTimeout))
 	page.States("version", version)
-	manual.Section(t, "upgrade.md").States("in steps of", manual.Number(deleteStep))
+	manual.Section(t, "releases.md").States("in steps of", manual.Number(deleteStep))
 }

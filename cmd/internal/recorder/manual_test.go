@@ -15,7 +15,7 @@ func TestManualLimits(t *testing.T) {
 	doc.States("backlog", manual.MiB(maxBacklog))
 	doc.States("shutdown", manual.Time(FinishPatience))
 
-	doc = manual.Section(t, "backup.md#journals")
+	doc = manual.Section(t, "journal.md")
 	doc.States("crash", manual.Time(StoreInterval))
 	doc.States("retries", manual.Time(maxPause))
 	manual.Section(t, "dev/formats.md").States("zeros", manual.MiB(reserveSize))

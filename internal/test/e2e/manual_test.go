@@ -74,14 +74,26 @@ func TestManualLinks(t *testing.T) {
 	assert.T(t, checked > 50, checked)
 }
 
-// Released programs, their manual pages and the file of settings name these pages, so each still leads to the present one.
+// Released programs, their manual pages and the file of settings name these pages. Each still has a heading for its
+// topic, or a link to that heading.
 func TestPagesNamedByReleases(t *testing.T) {
 	pages := manual(t)
-	for _, name := range []string{"backup.md", "cluster.md", "files.md", "install.md", "journal.md", "security.md"} {
-		page, ok := pages["../../../doc/"+name]
-		assert.T(t, ok && markdownLink.MatchString(page), name)
+	for name, topics := range map[string][]string{
+		"backup.md":   {"restore", "from-doozer-journal-to-doozerd"},
+		"cluster.md":  {"a-lost-majority", "host-failures"},
+		"files.md":    {"files-in-ctl", "slots"},
+		"install.md":  {"debian-package"},
+		"journal.md":  {"journals"},
+		"repair.md":   {"a-lost-majority", "split-brain"},
+		"run.md":      {"debian-package", "secure-a-running-cluster", "users"},
+		"security.md": {"secrets", "tls"},
+		"upgrade.md":  {"upgrade"},
+	} {
+		page := pages["../../../doc/"+name]
+		for _, topic := range topics {
+			assert.T(t, anchors(page)[topic] || strings.Contains(page, "#"+topic+")"), name, topic)
+		}
 	}
-	assert.T(t, anchors(pages["../../../doc/repair.md"])["a-lost-majority"])
 }
 
 // reference.md explains messages that the programs have.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,7 +21,11 @@ var drills = []struct {
 	rough bool // it makes them rough
 	tls   bool // the hosts have certificates
 	fatal bool // there is no cluster any more in the end
+	disks bool // the hosts are durable
+	spare bool // a further host replaces the last one
 }{
+	{name: "power cut", title: "A power cut", hosts: 3, disks: true},
+	{name: "replaced host", title: "A replaced host", hosts: 3, disks: true, spare: true},
 	{name: "kill of 3", title: "A host crashes", hosts: 3},
 	{name: "kill of 5", title: "A host crashes", hosts: 5},
 	{name: "second death", title: "Two crashes in a row", hosts: 3},
@@ -59,7 +64,15 @@ func TestDrill(t *testing.T) {
 				needHosts(t)
 			}
 			t.Parallel()
-			c := newCluster(t, Options{Hosts: d.hosts, Flags: testFlags + " " + d.flags, Netem: d.rough})
+			hosts, remaining := d.hosts, UpTo(d.hosts)
+			if d.spare {
+				hosts++
+				remaining[d.hosts-1] = hosts
+			}
+			c := newCluster(t, Options{Hosts: hosts, Founders: d.hosts, Flags: testFlags + " " + d.flags, Netem: d.rough})
+			if d.disks {
+				c.sh(t, fmt.Sprintf("disks $(seq %d)", hosts))
+			}
 			if d.tls {
 				c.sh(t, "certify 30 $(seq $founders)")
 			}
@@ -73,9 +86,29 @@ func TestDrill(t *testing.T) {
 			}
 			w.progress(t)
 			t.Logf("longest time without a write: %v", w.Gap())
-			w.end(t, UpTo(d.hosts)...)
+			w.end(t, remaining...)
 		})
 	}
+}
+
+// The preparation, the change to a cluster without journals and the clean-up work as typed. A node without a journal
+// would hold up the clean-up if it got SIGTERM.
+func TestDrillPreparationAndCleanUp(t *testing.T) {
+	needHosts(t)
+	t.Parallel()
+	page, _, _ := strings.Cut(readDoc(t, "firedrill.md"), "\n## Two crashes in a row\n")
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(page, -1)
+	assert.Equal(t, 3, len(blocks))
+	prepare, cleanUp, withoutJournals := strings.Replace(blocks[0], ". doc/firedrill.sh", "", 1), blocks[1], blocks[2]
+	c := newCluster(t, Options{Hosts: 1, Founders: 3, Flags: testFlags})
+	c.sh(t, "nohosts 1\n"+prepare+`
+		[ -s $dir/disk.1/journal ]
+		`+withoutJournals+`
+		[ ! -e $dir/disk.1 ]
+		`+cleanUp+`
+		[ "$(status 1) $(status 2) $(status 3)" = "137 137 137" ]
+		! ip link show ${yard}0
+		hosts 1`)
 }
 
 // A shell that has read the functions keeps the commands with the same names. The functions do not change the network of

@@ -47,7 +47,7 @@ func commandsOf(t *testing.T, section string) (commands []typed) {
 }
 
 // goesOn matches commands that run until somebody ends them: a new user has one more terminal for each.
-var goesOn = regexp.MustCompile(`^doozer (watch|render) |^doozerd `)
+var goesOn = regexp.MustCompile(`^doozer watch |^doozerd `)
 
 // session is a shell script that types commands. What the k-th prints goes to the file "k".
 func session(commands []typed) string {
@@ -102,9 +102,9 @@ func TestReadme(t *testing.T) {
 		}
 	}
 
-	quick := append(commandsOf(t, "Quick start"), commandsOf(t, "What doozerd adds")...)
+	quick := append(commandsOf(t, "Quick start"), commandsOf(t, "What it is for")...)
 	watch := slices.IndexFunc(quick, func(c typed) bool { return strings.HasPrefix(c.command, "doozer watch ") })
-	desk("quick", fmt.Sprintf("terminal run %s\nserving=run\nseen\n%s\nshows %d '^/app/limit .* del 0$'\n%s", runRecipe(t), session(quick), watch, runProgram(t, home)))
+	desk("quick", fmt.Sprintf("terminal run %s\nserving=run\nseen\n%s\nshows %d '^100$'\n%s", runRecipe(t), session(quick), watch, runProgram(t, home)))
 	compare(t, quick, filepath.Join(home, "quick"))
 
 	three := commandsOf(t, "Three hosts")
@@ -121,10 +121,10 @@ func TestReadme(t *testing.T) {
 	compare(t, durable, filepath.Join(home, "durable"))
 }
 
-// runProgram saves the Go program of the README in dir, and returns the command that runs it.
+// runProgram saves the Go program of doc/go.md in dir, and returns the command that runs it.
 func runProgram(t *testing.T, dir string) string {
 	t.Helper()
-	_, program, _ := strings.Cut(readDoc(t, "../README.md"), "\n```go\n")
+	_, program, _ := strings.Cut(readDoc(t, "go.md"), "\n```go\n")
 	program, _, found := strings.Cut(program, "\n```\n")
 	assert.T(t, found)
 	file := filepath.Join(dir, "master.go")

@@ -33,11 +33,16 @@ var (
 	emptyLineInBlock = regexp.MustCompile(`(?m)^(    .*)\n\n(    )`)
 )
 
+// pages are those of the manual whose code blocks are run here.
+var pages = []string{
+	"install.md", "scripts.md", "run.md", "security.md", "repair.md", "backup.md", "upgrade.md", "reference.md", "files.md",
+}
+
 // blocks returns the commands in the code blocks of the pages. The second block under "Log and undo" has the name
 // log-and-undo.2.
 func blocks(t *testing.T) map[string]string {
 	all := map[string]string{}
-	for _, page := range []string{"run.md", "repair.md", "backup.md", "upgrade.md", "reference.md"} {
+	for _, page := range pages {
 		text, err := os.ReadFile("../../../../../doc/" + page)
 		assert.Equal(t, nil, err)
 		section, count := "", 0
@@ -109,6 +114,24 @@ func TestSameCommandOnEveryHost(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The examples of scripts.md do what the page says, at one node.
+func TestShellScripts(t *testing.T) {
+	need.Root(t)
+	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
+	need.Programs(t, "ip", "git")
+	t.Parallel()
+	run(t, "testdata/scripts.bash")
+}
+
+// A cluster without secrets and TLS gets both by the steps of security.md, and keeps the data in its memory.
+func TestSecureARunningCluster(t *testing.T) {
+	need.Root(t)
+	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
+	need.Programs(t, "ip", "openssl")
+	t.Parallel()
+	run(t, "testdata/secure.bash")
 }
 
 // run runs a script in namespaces of its own. All its processes end with it.
