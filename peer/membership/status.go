@@ -41,12 +41,12 @@ type Status struct {
 	// Tolerates is how many more hosts may fail before writes stop, by voters and disks. Observers do not know it.
 	Tolerates *int `json:"tolerates,omitempty"`
 
-	// JournalSince is when the oldest segment of this node's own journal began. It is zero without one.
-	JournalSince time.Time `json:"journalSince,omitzero"`
-
 	Durable       bool `json:"durable,omitempty"`       // clients see only what a quorum of the disks has
 	Suspended     bool `json:"suspended,omitempty"`     // nobody can get a lock
 	OtherClusters int  `json:"otherClusters,omitempty"` // how many hosts of this cluster run another one
+
+	// JournalSince is when the oldest segment of this node's own journal began. It is zero without one.
+	JournalSince time.Time `json:"journalSince,omitzero"`
 }
 
 // MemberStatus is how a node sees one member.
