@@ -78,6 +78,7 @@ func TestDrill(t *testing.T) {
 			}
 			c.sh(t, "start $(seq $founders); voting $(seq $founders)")
 			w := c.work(t, d.hosts)
+			w.keepsRevs = d.disks
 			w.progress(t)
 			c.sh(t, script)
 			if d.fatal {

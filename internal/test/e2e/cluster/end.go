@@ -97,7 +97,7 @@ func (w *Workload) verdict(last int64, nodes ...nodeTree) error {
 	for _, n := range nodes {
 		errs = append(errs, n.check(events, w.history))
 	}
-	return errors.Join(append(errs, checkHistory(w.history, events, last))...)
+	return errors.Join(append(errs, checkHistory(w.history, events, last, w.keepsRevs))...)
 }
 
 // endOfServer reports whether a watch ended because it found no server.

@@ -79,8 +79,8 @@ var files = porcupine.Model{
 }
 
 // checkHistory checks the operations of all clients against the events of the watches. These must have each acknowledged
-// write up to rev last.
-func checkHistory(history []*operation, events []watchEvent, last int64) error {
+// write up to rev last. A jump of the rev counts as an escape, unless the files must keep their revs.
+func checkHistory(history []*operation, events []watchEvent, last int64, keepsRevs bool) error {
 	happened, err := checkWatchEvents(history, events, last)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func checkHistory(history []*operation, events []watchEvent, last int64) error {
 			}
 			o.rev, o.refused = at.Rev, false
 			returned = at.at
-			if o.guard > 0 && o.guard < at.Rev/leapSize*leapSize {
+			if !keepsRevs && o.guard > 0 && o.guard < at.Rev/leapSize*leapSize {
 				o.guard = client.Clobber // the survivor had accepted it before it escaped, so its guard is of the former history
 			}
 		}
@@ -107,7 +107,9 @@ func checkHistory(history []*operation, events []watchEvent, last int64) error {
 			Call: o.called.UnixNano(), Return: max(o.called.UnixNano(), returned.UnixNano()),
 		})
 	}
-	ops = append(ops, escapes(ops)...)
+	if !keepsRevs {
+		ops = append(ops, escapes(ops)...)
+	}
 	if result, _ := porcupine.CheckOperationsVerbose(files, ops, linearTimeout); result != porcupine.Ok {
 		return fmt.Errorf("the history of %d operations is not linearizable: %v\n%v", len(ops), result, firstFailure(ops))
 	}

@@ -70,7 +70,7 @@ func session(commands []typed) string {
 // readerFunctions has what a reader does: start a program in another terminal, and look whether the nodes serve before the next command.
 const readerFunctions = `
 	set -euo pipefail
-	trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT # the next node may need the same port
+	trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait' EXIT # the next node may need the same port
 	terminal() {
 		local file=$1
 		shift

@@ -32,6 +32,8 @@ type Workload struct {
 	watches []*watcher
 	from    int64 // the rev at which the last watch began
 
+	keepsRevs bool // a jump of the rev is a new epoch of a durable cluster, not an escape
+
 	mu      sync.Mutex
 	history []*operation
 	errs    []error
