@@ -69,7 +69,7 @@ type fileAuthor struct {
 // may not read counts as missing.
 func (v *View) authors(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
-	snap, err := v.snapshotAt(args.Get("rev"), "/")
+	snap, err := v.snapshotAt(r.Context(), args.Get("rev"), "/")
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusGone)
 		return

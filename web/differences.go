@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -60,6 +61,12 @@ type fileChange struct {
 	Secret bool     `json:"secret,omitempty"` // see looksSecret
 	Before *version `json:"before,omitempty"`
 	After  *version `json:"after,omitempty"`
+
+	Author string `json:"author,omitempty"` // of its last change
+
+	Diff   []diffLine `json:"diff,omitempty"`
+	IsSame bool       `json:"same,omitempty"`  // it was set to the value that it had
+	Later  bool       `json:"later,omitempty"` // it has changed again since the command that is undone
 }
 
 // changesSince answers with the files below dir that have changed since a time, with what they were before. It leaves /ctl out, unless
@@ -95,13 +102,36 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 		return cmp.Or(cmp.Compare(found[b].last.Rev, found[a].last.Rev), store.ComparePaths(a, b))
 	})
 	set.More = len(paths) > MaxChanged
-	for _, path := range paths[:min(len(paths), MaxChanged)] {
+	paths = paths[:min(len(paths), MaxChanged)]
+	authors := v.authorsOfLast(r.Context(), paths, found)
+	for _, path := range paths {
 		f := found[path]
 		set.Changes = append(set.Changes, fileChange{
 			Path: path, Time: v.timeOfFile(f.last), Secret: looksSecret(path), Before: versionOf(f.before), After: versionOf(f.after),
+			Author: authors[path],
 		})
 	}
 	sendJSON(w, r, http.StatusOK, set)
+}
+
+// authorsOfLast returns who has made the last change at each path, as far as that is known.
+func (v *View) authorsOfLast(ctx context.Context, paths []string, found map[string]*difference) map[string]string {
+	authors := map[string]string{}
+	var old []store.Event
+	for _, path := range paths {
+		last := found[path].last
+		if author, isInMemory := v.history.authorAt(last.Rev); isInMemory {
+			authors[path] = nameOf(author)
+		} else {
+			old = append(old, last)
+		}
+	}
+	v.lookUpAuthors(ctx, old...)
+	for _, file := range old {
+		author, _ := v.pastAuthors.get(file)
+		authors[file.Path] = nameOf(author)
+	}
+	return authors
 }
 
 func versionOf(e *store.Event) *version {

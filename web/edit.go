@@ -31,7 +31,7 @@ const (
 //	set, del  a file
 //	copy      Source to Path: a file, or a directory with all that is in it
 //	deltree   a directory with all that is in it. Like copy, it leaves out the files of sessions and leases
-//	undo      put a file or a directory back as it was at the time Since, or at the rev From
+//	undo      put a file or a directory back as it was at the time Since or at the rev From, or take back a Command
 //	end       the session of a client, whose file is at Path
 type editRequest struct {
 	Op    string `json:"op"`
@@ -40,9 +40,10 @@ type editRequest struct {
 	Value string `json:"value"`
 	From  int64  `json:"from"` // if not 0, set the value that the file had at this rev
 
-	Source string `json:"source"`
-	Since  string `json:"since"`
-	Plan   string `json:"plan"` // see undoPreview
+	Source  string `json:"source"`
+	Since   string `json:"since"`
+	Command string `json:"command"` // see commandID
+	Plan    string `json:"plan"`    // see undoPreview
 }
 
 // An editAnswer is the outcome of an edit.
@@ -93,7 +94,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	case "copy", "deltree":
 		return v.editMany(r.Context(), &e)
 	case "undo":
-		target := undoTarget{path: e.Path, since: e.Since}
+		target := undoTarget{path: e.Path, since: e.Since, command: e.Command}
 		if e.From != 0 {
 			target.rev = strconv.FormatInt(e.From, 10)
 		}

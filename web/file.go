@@ -84,6 +84,9 @@ type version struct {
 	Size int   `json:"size"`
 	preview
 
+	// Diff leads from the version before to this one, if the request asks for diffs. A page lays out JSON itself.
+	Diff []diffLine `json:"diff,omitempty"`
+
 	InJournal bool `json:"inJournal,omitempty"` // the tree of its rev has left the history
 
 	Time string `json:"time,omitempty"` // if the request asks for it
@@ -125,6 +128,9 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 	} else {
 		h.Versions, h.More = v.versions(r.Context(), p, h.Oldest, h.At)
 		h.Older = hasJournal && h.Oldest > 1 && !h.More
+	}
+	if r.URL.Query().Has("diffs") {
+		addDiffs(h.Versions, looksSecret(p))
 	}
 	if !r.URL.Query().Has("time") {
 		for i := range h.Versions {
@@ -204,6 +210,9 @@ func (v *View) eventAt(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	e, known := v.history.oldEvent(rev)
+	if !known && rev <= v.history.oldestFilesRev() {
+		e, known = v.eventInJournal(r.Context(), rev)
+	}
 	if !known {
 		http.Error(w, errRevUnavailable.Error(), http.StatusGone)
 		return

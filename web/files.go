@@ -76,7 +76,7 @@ func (v *View) getFile(w http.ResponseWriter, r *http.Request) {
 	if !v.mayLook(w, p) {
 		return
 	}
-	snap, err := v.snapshotAt(args.Get("rev"), p)
+	snap, err := v.snapshotAt(r.Context(), args.Get("rev"), p)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusGone)
 		return

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"sort"
@@ -126,7 +127,7 @@ func join(dir, name string) string {
 // (time). With keys, etcd keys form a tree.
 func (v *View) list(w http.ResponseWriter, r *http.Request) {
 	if q := r.URL.Query(); q.Has("live") {
-		if _, err := v.snapshotAt(q.Get("rev"), q.Get("dir")); err != nil {
+		if _, err := v.snapshotInMemory(q.Get("rev"), q.Get("dir")); err != nil {
 			q.Del("rev")
 			r.URL.RawQuery = q.Encode()
 		}
@@ -185,7 +186,7 @@ func (v *View) snapshotAndPath(w http.ResponseWriter, r *http.Request, field str
 	if !v.mayLook(w, p) {
 		return nil, "", false
 	}
-	snap, err := v.snapshotAt(args.Get("rev"), p)
+	snap, err := v.snapshotAt(r.Context(), args.Get("rev"), p)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusGone)
 		return nil, "", false
@@ -196,8 +197,18 @@ func (v *View) snapshotAndPath(w http.ResponseWriter, r *http.Request, field str
 // errRevUnavailable reports a rev that cannot be shown.
 var errRevUnavailable = errors.New("that rev is not, or no longer, in history")
 
-// snapshotAt returns the version of a rev for reading p, the newest one for an empty rev.
-func (v *View) snapshotAt(rev, p string) (*store.Snapshot, error) {
+// snapshotAt returns the version of a rev for reading p, the newest one for an empty rev. It reaches back as far as the
+// journal does.
+func (v *View) snapshotAt(ctx context.Context, rev, p string) (*store.Snapshot, error) {
+	snap, err := v.snapshotInMemory(rev, p)
+	if n, noNumber := strconv.ParseInt(rev, 10, 64); err != nil && noNumber == nil {
+		return v.treeAt(ctx, n, p)
+	}
+	return snap, err
+}
+
+// snapshotInMemory is snapshotAt without the journal.
+func (v *View) snapshotInMemory(rev, p string) (*store.Snapshot, error) {
 	if rev == "" {
 		return v.history.Snapshot(), nil
 	}

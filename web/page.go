@@ -103,7 +103,7 @@ func (v *View) fill(b *boot, r *http.Request, snap *store.Snapshot) int {
 		b.Path, b.Denied = "/", v.caller.Why("read "+b.Path)
 	}
 	if b.At != "" {
-		old, err := v.snapshotAt(b.At, b.Path)
+		old, err := v.snapshotAt(r.Context(), b.At, b.Path)
 		if b.Gone = err != nil; !b.Gone {
 			snap = old
 		}

@@ -47,6 +47,12 @@ func (v *View) recent(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
+	if args.Has("at") && len(c.Changes) < MaxRecent && v.past.HasJournal() && !store.IsInCtl(dir) {
+		if c.Changes, err = v.recentInJournal(r.Context(), dir, c.Rev, at); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+	}
 	if args.Has("at") && len(c.Changes) > 0 {
 		c.Rev = c.Changes[0].Rev
 	}

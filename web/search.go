@@ -50,7 +50,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	if text != "" {
 		below = "/" // /ctl is left out if it is not there any more
 	}
-	snap, err := v.snapshotAt(args.Get("rev"), below)
+	snap, err := v.snapshotAt(r.Context(), args.Get("rev"), below)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusGone)
 		return

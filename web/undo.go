@@ -15,14 +15,16 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// An undoTarget names files, and the state to which they go back: that of a time, or else of a rev.
-type undoTarget struct{ path, since, rev string }
+// An undoTarget names files, and the state to which they go back: that of a time or a rev, or that before a command.
+type undoTarget struct{ path, since, rev, command string }
 
 // An undoPreview is the difference that the reader sees before an undo. Before is the present state.
 type undoPreview struct {
 	Rev     int64        `json:"rev"`             // of the old state
 	Since   string       `json:"since,omitempty"` // its time, which may be earlier than the one asked for
-	Changes []fileChange `json:"changes"`
+	Changes []fileChange `json:"changes"`         // at most MaxChanged
+	Files   int          `json:"files"`
+	Later   int          `json:"later,omitempty"` // see fileChange
 
 	// Plan is a digest of the changes with their guards. The undo fails unless it would make exactly these.
 	Plan string `json:"plan"`
@@ -39,7 +41,8 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 	if !v.mayLook(w, args.Get("path")) {
 		return
 	}
-	p, status, err := v.planUndo(r.Context(), undoTarget{args.Get("path"), args.Get("since"), args.Get("rev")})
+	target := undoTarget{args.Get("path"), args.Get("since"), args.Get("rev"), args.Get("command")}
+	p, status, err := v.planUndo(r.Context(), target)
 	if err != nil {
 		http.Error(w, err.Error(), status)
 		return
@@ -82,18 +85,33 @@ func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, 
 	if store.IsInCtl(target.path) {
 		return p, http.StatusBadRequest, errors.New("/ctl belongs to the servers")
 	}
-	d, since, status, err := v.pastOf(ctx, target)
+	var d *past.Difference
+	var since time.Time
+	var later map[string]bool
+	if target.command != "" {
+		d, later, status, err = v.differenceOfCommand(ctx, target.path, target.command)
+	} else {
+		d, since, status, err = v.pastOf(ctx, target)
+	}
 	if err != nil {
 		return p, status, err
 	}
 	plan := undo.Plan(d.Past, d.Now)
-	if len(plan) > MaxChanged {
+	if len(plan) > MaxChanged && target.command == "" {
 		return p, http.StatusConflict, errTooMuchToUndo
 	}
 	p = undoPreview{Rev: d.Rev, Since: timeText(since), Changes: []fileChange{}, transactions: undo.Transactions(plan, v.config.MaxValue)}
+	p.Files = len(plan)
 	for _, c := range plan {
 		p.growth.Add(c.Path, undo.LenOf(c.Now), undo.LenOf(c.Past))
-		p.Changes = append(p.Changes, fileChange{Path: c.Path, Secret: looksSecret(c.Path), Before: versionOf(c.Now), After: versionOf(c.Past)})
+		if later[c.Path] {
+			p.Later++
+		}
+		if len(p.Changes) < MaxChanged {
+			change := compared(c.Path, c.Now, c.Past)
+			change.Later = later[c.Path]
+			p.Changes = append(p.Changes, change)
+		}
 	}
 	digest := sha256.New()
 	for _, t := range p.transactions {

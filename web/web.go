@@ -8,7 +8,7 @@
 // A path in the tree is the path of its page, /a/b for /a/b. Some paths have another
 // meaning here, so their pages have another URL. hrefOf in assets/paths.js knows which:
 //
-//	/PATH        a directory or a file; ?rev=N at that rev
+//	/PATH        a directory or a file; ?rev=N at that rev; ?history the commands below it
 //	/?path=PATH  the same, for paths that a browser would change (/a/../b) and
 //	             those that this list has (/events, everything in /_)
 //	/_/cluster   the members and the problems of the cluster
@@ -218,6 +218,7 @@ type View struct {
 	frames      *hub
 	past        *past.Reader
 	pastAuthors *pastAuthors
+	oldTrees    *oldTrees
 	pastTurn    chan struct{} // see inTurn
 	rates       *rates
 	quorum      *quorumMonitor
@@ -263,6 +264,7 @@ func New(c Config) (*View, error) {
 		frames:      newHub(p),
 		past:        backend.Of(c.Node, nil).Past(),
 		pastAuthors: new(pastAuthors),
+		oldTrees:    new(oldTrees),
 		pastTurn:    make(chan struct{}, 1),
 		rates:       newRates(c),
 		quorum:      newQuorumMonitor(c.Members),
@@ -318,6 +320,8 @@ func (v *View) routes() http.Handler {
 	read.Handle("GET /_/event", v.presentOrAt((*View).eventAt))
 	read.Handle("GET /_/recent", v.presentOrAt((*View).recent))
 	read.Handle("GET /_/changes", v.present((*View).changesSince))
+	read.Handle("GET /_/log", v.present((*View).log))
+	read.Handle("GET /_/command", v.present((*View).command))
 	read.Handle("GET /_/stream", v.serve((*View).stream))
 	read.Handle("GET /_/status", v.serve((*View).status))
 	read.Handle("GET /_/cluster", v.serve((*View).clusterPage))

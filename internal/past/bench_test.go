@@ -31,6 +31,7 @@ func BenchmarkBehindForeignChanges(b *testing.B) {
 			}
 		})
 		run("log", func() { must(0, r.Changes(b.Context(), s, Span{Before: true}, func(Entry) error { return nil })) })
+		run("history", func() { must(r.Page(b.Context(), s, PageQuery{Limit: 50})) })
 		run("undo", func() { must(r.Since(b.Context(), s, Moment{})) })
 	}
 }

@@ -28,6 +28,7 @@ type History struct {
 	// File returns a file at Edge.Rev or at Rev, or nil. Files yields at least the selected files at Rev.
 	File  func(path string, rev int64) (*store.Event, error)
 	Files iter.Seq2[store.Event, error]
+	Tree  *store.Snapshot // at Rev; nil in a client
 }
 
 // addBefores sets Change.Before.
@@ -99,7 +100,7 @@ func InStore(s *store.Store, cluster func() string) func(context.Context, Filter
 
 func readStore(s *store.Store, f Filter) *History {
 	now := s.Snapshot()
-	h := &History{Rev: now.Rev()}
+	h := &History{Rev: now.Rev(), Tree: now}
 	marks := h.addChanges(s, f)
 	base := h.findEdge(s, marks) // afterwards, so that no change after the edge had left
 	if base == nil {

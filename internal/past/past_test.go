@@ -236,7 +236,8 @@ func TestEveryMomentIsExactOrRefused(t *testing.T) {
 				model = append(model, v)
 			}
 		}
-		source := remote(New(h.config()))
+		reader := New(h.config())
+		source := remote(reader)
 		for i, v := range model {
 			for _, at := range []Moment{{Rev: v.first}, {Rev: v.last}, {Time: v.time}, {Time: v.time.Add(time.Millisecond / 2)}} {
 				d, err := source.Since(t.Context(), Selection{Path: "/a"}, at)
@@ -247,6 +248,10 @@ func TestEveryMomentIsExactOrRefused(t *testing.T) {
 				assert.Equal(t, nil, err, seed, i, at)
 				assert.Equal(t, v.files, h.undone(d), seed, i, at)
 				answered++
+			}
+			if tree, err := reader.TreeAt(t.Context(), Selection{Path: "/"}, v.last); !hasGaps || !errors.As(err, new(*Refusal)) {
+				assert.Equal(t, nil, err, seed, i)
+				assert.Equal(t, v.files, filesIn(tree), seed, i)
 			}
 		}
 		checkList(t, source, model, hasGaps, seed)

@@ -247,7 +247,7 @@ func (q *question) compareAll(rev int64, files *fileSet) (*Difference, error) {
 		isUnchanged := !isKept && files.present != nil && now.Rev <= files.rev
 		switch then := files.files[now.Path]; {
 		case isUnchanged || !q.filter.Has(now.Path):
-		case then != nil && !isKey && string(then.Body) == string(now.Body):
+		case then != nil && !isKey && !q.comparesRevs && string(then.Body) == string(now.Body):
 			delete(former, now.Path)
 		default:
 			former[now.Path] = then

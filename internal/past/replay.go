@@ -439,6 +439,7 @@ type question struct {
 	stopRev int64
 
 	withoutBodies bool  // Change.Before needs no value
+	comparesRevs  bool  // a file that was set to the same value again differs, too
 	presentErr    error // why a present file could not be read
 
 	hasTurn        bool

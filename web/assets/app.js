@@ -7,18 +7,19 @@ import {Folds} from "./folds.js";
 import {Stream} from "./stream.js";
 import {Layout} from "./layout.js";
 import {Banner} from "./banner.js";
-import {TimeBar} from "./timebar.js";
+import {PastBar} from "./pastbar.js";
 import {Tree} from "./tree.js";
 import {FilePanel} from "./file.js";
 import {newFile, copy, deleteTree} from "./edit.js";
 import {Finder} from "./find.js";
-import {ChangeList} from "./changes.js";
 import {revealed} from "./masks.js";
 import {placeToWrite} from "./rights.js";
 
 const boot = JSON.parse(document.getElementById("boot").textContent);
 
 const query = new URLSearchParams(location.search);
+
+const filterIn = (query) => ({user: query.get("user") ?? "", since: query.get("since") ?? "", until: query.get("until") ?? "", locks: query.has("locks")});
 
 // The current view. rev is null for the newest one.
 const view = {
@@ -28,7 +29,7 @@ const view = {
   rev: boot.at === "" || boot.gone ? null : Number(boot.at),
   find: query.get("find") ?? "", // the search
   values: query.has("values"), // whether it is also for values
-  since: query.get("since"), // the span of the list of changes, null without one
+  history: query.has("history") || query.has("since") ? filterIn(query) : null, // the filter of History, null if that is closed
 };
 
 // What the parts of the page have in common.
@@ -46,11 +47,12 @@ const layout = new Layout({
   onNew: () => newFile(placeToWrite(boot, view.root), (path) => go({rev: null, file: path})),
   onCopy: () => copy(view.root, (path) => go({root: path, file: null})),
   onUndo: () => undo(view.root, {rev: view.rev}, boot.name, () => go({rev: null})),
+  onHistory: () => go(view.history ? {history: null} : {history: filterIn(new URLSearchParams()), file: null, rev: null, find: ""}),
   onDelete: () => deleteTree(view.root, page.stream.rev, boot.name, () => go({root: parentOf(view.root), file: null})),
 });
 const banner = new Banner({boot, page, onFile: (path) => go({file: path, rev: null}), onCluster: () => go({page: "cluster"})});
-const time = new TimeBar({page, go});
-const tree = new Tree({onOpen: (path, isDir) => isDir ? go({root: path, file: null}) : go({file: path}), onDrawn: () => banner.draw(tree.behind()), hrefRev: () => view.rev, hasJournal: boot.journal});
+const pastBar = new PastBar({page, go, hasJournal: boot.journal});
+const tree = new Tree({onOpen: (path, isDir) => isDir ? go({root: path, file: null}) : go({file: path}), onDrawn: () => banner.draw(tree.behind()), hrefRev: () => view.rev, hasJournal: boot.journal, addr: boot.addr, readsAll: () => !boot.isUser});
 const panel = new FilePanel({
   boot, rev: () => view.rev,
   onClose: () => {
@@ -58,7 +60,7 @@ const panel = new FilePanel({
     tree.box.focus({preventScroll: true});
   },
   onOpen: (path) => go({file: path}),
-  onRev: (rev) => go({rev}),
+  onRev: (rev) => go({rev, history: null}),
 });
 const finder = new Finder({
   rev: () => view.rev,
@@ -66,17 +68,11 @@ const finder = new Finder({
   onValues: (values) => go({values}, "replace"),
   onLeave: () => layout.search.focus(),
 });
-const changes = new ChangeList({
-  root: () => view.root,
-  onOpen: (path) => go({file: path}),
-  mayUndo: (path) => layout.mayUndo(path),
-  onUndo: (path, when, onDone) => undo(path, when, boot.name, onDone),
-  onSpan: (since) => go({since, rev: null, find: ""}),
-});
 const clusterElement = el("section", {class: "cluster", "aria-label": "Cluster", tabindex: "0"});
 const locksElement = el("section", {class: "locks", "aria-label": "Locks, masters and services", tabindex: "0"});
-let cluster = null, locks = null;
-layout.place({banner, changes, time, main: el("main", {}, el("div", {class: "left"}, finder.element, changes.element, tree.element), panel.element, clusterElement, locksElement)});
+const historyElement = el("section", {class: "history", "aria-label": "History", hidden: true});
+let cluster = null, locks = null, historyPage = null;
+layout.place({banner, pastBar, main: el("main", {}, el("div", {class: "left"}, finder.element, historyElement, tree.element), panel.element, clusterElement, locksElement)});
 
 // allow updates the controls to the reader's access, which may have changed in another tab.
 function allow({mayWrite, signedIn, who, isUser, rights, writes}) {
@@ -84,6 +80,7 @@ function allow({mayWrite, signedIn, who, isUser, rights, writes}) {
   Object.assign(boot, {mayWrite, signedIn, who, isUser, rights, writes});
   layout.allow();
   if (readsOthers) begin([]);
+  if (changed && historyPage) showHistory(true);
   if (readsOthers && view.file !== null) panel.show(view.file);
   else if (changed && view.file !== null) panel.draw();
 }
@@ -92,8 +89,8 @@ function allow({mayWrite, signedIn, who, isUser, rights, writes}) {
 
 function urlOfView() {
   if (view.page !== "tree") return urlOf("/_/" + view.page);
-  const {find, since} = view;
-  return hrefOf(view.file ?? view.root, view.rev, {...find && {find}, ...find && view.values && {values: 1}, ...since && {since}});
+  const {find} = view, filter = Object.entries(view.history ?? {}).filter(([, value]) => value).map(([name, value]) => [name, value === true ? 1 : value]);
+  return hrefOf(view.file ?? view.root, view.rev, {...find && {find}, ...find && view.values && {values: 1}, ...view.history && {history: 1}, ...Object.fromEntries(filter)});
 }
 
 // go changes the view and the URL.
@@ -128,16 +125,32 @@ function show(before) {
   if (view.file !== null && revealed.has(view.file)) panel.draw(); // its mask in the tree was clicked
   tree.shown = view.file;
   if (view.file !== null) tree.selected = view.file;
-  time.draw();
+  pastBar.draw();
   if (layout.search.value.trim() !== view.find) layout.search.value = view.find;
   finder.look(view.find, view.values);
   if (before.rev !== view.rev && finder.query !== null) finder.search();
-  changes.show(view.find ? null : view.since);
-  const isListing = view.find !== "" || view.since !== null, wasListing = document.body.classList.contains("listing");
+  showHistory(false);
+  const isListing = view.find !== "" || view.history !== null, wasListing = document.body.classList.contains("listing");
   document.body.classList.toggle("listing", isListing);
   if (view.file !== null && !isListing && (wasListing || view.file !== before.file)) tree.unfoldTo(view.file);
   banner.draw(tree.behind());
   tree.draw();
+}
+
+// showHistory opens or closes History. With isStale, it loads the list again.
+async function showHistory(isStale) {
+  const isOpen = () => view.page === "tree" && view.history !== null && view.find === "";
+  historyElement.hidden = !isOpen();
+  const script = isOpen() && !historyPage && await import("./history.js").catch(unreachable);
+  if (script) historyPage ??= new script.HistoryPage(historyElement, {
+    hasJournal: boot.journal,
+    onFilter: (filter) => go({history: filter}),
+    onOpen: (path) => go({file: path}),
+    onTree: (rev) => go({rev, history: null, file: null}),
+    mayUndo: (path) => layout.mayUndo(path),
+    onUndo: (path, when, onDone) => undo(path, when, boot.name, onDone),
+  });
+  historyPage?.show(view.root, isOpen() ? view.history : null, isStale);
 }
 
 function startCluster({ClusterPage}) {
@@ -183,8 +196,7 @@ page.stream = new Stream({
     if (view.rev === null && model) model.apply(frame);
     panel.follow(frame);
     finder.follow(frame);
-    changes.follow(frame);
-    time.draw();
+    historyPage?.follow(frame);
     tree.draw(); // then the state: a new rev is shown when its rows are drawn, not before
   },
   onHello: (hello, other) => {
@@ -196,7 +208,6 @@ page.stream = new Stream({
   },
   onState: () => {
     page.oldest = Math.max(page.oldest, page.stream.oldest);
-    time.draw();
     if (page.stream.state === "live") tree.draw();
     else banner.draw(tree.behind());
   },
@@ -213,6 +224,7 @@ function startOver(hello) {
   show(before);
   if (view.file !== null) panel.show(view.file);
   if (finder.query !== null) finder.search();
+  showHistory(true);
 }
 
 // Search and keys.
@@ -241,13 +253,13 @@ function look() {
   return finder.looked;
 }
 
-const takesText = "textarea, input:not([type=range], [type=number], [type=datetime-local])"; // no rev has one of our keys in it
+const takesText = "textarea, input:not([type=checkbox])";
 
 addEventListener("keydown", (e) => {
   if (e.ctrlKey || e.metaKey || e.altKey || e.target.matches(takesText) || document.querySelector("dialog[open]")) return;
   if (e.key === "/") search.focus();
-  else if (e.key === "[") time.step(-1);
-  else if (e.key === "]" && view.rev !== null) time.step(1);
+  else if (e.key === "[") pastBar.step(-1);
+  else if (e.key === "]" && view.rev !== null) pastBar.step(1);
   else if (e.key === "Escape" && view.file !== null) go({file: null});
   else return;
   e.preventDefault();

@@ -1,6 +1,6 @@
 // The page with the members and the problems of the cluster.
 import {el, svg, icon, renew, copyText, note} from "./dom.js";
-import {number, count, moment} from "./text.js";
+import {number, count, moment, bytes} from "./text.js";
 import {ask} from "./server.js";
 
 const every = 1000; // milliseconds between two requests
@@ -172,9 +172,15 @@ export function table(columns, rows, key) {
     el("tbody", {}, ...rows.map((r) => el("tr", {"data-key": key(r), class: r.self ? "self" : ""}, ...columns.map(([title, cell, kind]) => el("td", {class: kind, "data-title": title}, cell(r))))))));
 }
 
+function quota({size = 0, quota}) {
+  return el("span", {class: "quota"}, bytes(size) + " of " + bytes(quota) + " (" + Math.floor(100 * size / quota) + " %)",
+    el("meter", {value: size, max: quota, high: .8 * quota, optimum: 0, "aria-label": "Use of the quota"}));
+}
+
 function facts(s) {
   const rows = [
-    ["Rev", number(s.rev)], ["History from rev", number(s.oldest)], ["Waits", number(s.waits)],
+    s.quota > 0 && ["Quota", quota(s)], ["Rev", number(s.rev)], ["History from rev", number(s.oldest)], s.journalSince && ["Journal since", moment(new Date(s.journalSince))],
+    ["Waits", number(s.waits)],
     s.conns !== undefined && ["Client connections", number(s.conns)], ["Pages and scripts that follow", number(s.streams)], ["Up for", duration(s.uptime)],
   ].filter(Boolean);
   return el("dl", {class: "facts-list"}, ...rows.map(([title, value]) => el("div", {}, el("dt", {}, title), el("dd", {}, value))));

@@ -121,7 +121,7 @@ export class FilePanel {
     const turn = this.historyTurn = {};
     this.historyDue = false;
     try {
-      const history = await ask("/_/history", {path, time: 1, ...rev === null ? {} : {rev}, ...this.olderOf === path ? {older: 1} : {}});
+      const history = await ask("/_/history", {path, time: 1, diffs: 1, ...rev === null ? {} : {rev}, ...this.olderOf === path ? {older: 1} : {}});
       if (this.historyTurn !== turn) return;
       this.history = history;
       this.draw();

@@ -7,7 +7,7 @@ import {mayWrite, placeToWrite} from "./rights.js";
 
 // A Layout has the parts of every page that depend on where the reader is, and on what they may do.
 export class Layout {
-  constructor({boot, view, go, onNew, onCopy, onDelete, onUndo}) {
+  constructor({boot, view, go, onNew, onCopy, onDelete, onUndo, onHistory}) {
     Object.assign(this, {boot, view, go});
     this.search = el("input", {type: "search", id: "search", placeholder: matchMedia("(max-width: 44rem)").matches ? "Search" : "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
     this.tabs = [["Tree", "tree", "/"], ["Locks", "locks", "/_/locks"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
@@ -17,6 +17,7 @@ export class Layout {
     const tool = (id, title, picture, onclick) => el("button", {class: "quiet-button", id, "aria-label": title, title, onclick}, icon(picture));
     this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
     this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Put this directory back as it is shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
+    this.historyButton = el("button", {class: "quiet-button", id: "history-button", title: "Who has changed what below this path?", onclick: onHistory}, icon("clock"), "History");
     this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));
     this.who = el("span", {id: "who"});
     this.addr = el("span", {id: "node"});
@@ -25,7 +26,7 @@ export class Layout {
   }
 
   // place puts everything into the page.
-  place({banner, changes, time, main}) {
+  place({banner, pastBar, main}) {
     const {boot} = this;
     document.body.prepend(
       el("header", {class: "top"}, el("h1", {class: "offscreen"}, boot.name + " in doozer"),
@@ -34,8 +35,8 @@ export class Layout {
         el("label", {class: "search"}, icon("search"), this.search, el("kbd", {}, "/")),
         el("div", {class: "right"}, banner.state, themeButton(), this.who, this.signOut)),
       banner.element,
-      el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.undoButton, this.dirTools, this.newButton, changes.button, time.button)),
-      time.element, main,
+      el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.undoButton, this.dirTools, this.newButton, this.historyButton)),
+      pastBar.element, main,
       el("footer", {}, el("span", {}, "doozerd " + boot.version), this.addr, this.id, boot.open && el("b", {class: "open"}, boot.open)),
       el("p", {id: "note", role: "status"}), el("p", {id: "announced", class: "offscreen", role: "status"}));
   }
@@ -68,6 +69,7 @@ export class Layout {
     for (const tab of this.tabs) tab.setAttribute("aria-current", tab.dataset.page === view.page ? "page" : "false");
     document.body.classList.toggle("on-cluster", view.page === "cluster");
     document.body.classList.toggle("on-locks", view.page === "locks");
+    this.historyButton.setAttribute("aria-expanded", String(view.history !== null));
     this.undoButton.hidden = view.rev === null || !this.mayUndo(view.root);
     document.body.classList.toggle("with-file", isTree && view.file !== null);
     document.body.classList.toggle("past", view.rev !== null);

@@ -9,8 +9,8 @@ export class Failure extends Error {
 }
 
 // ask sends a request and returns the response, which is JSON. It throws a Failure if the server refuses the request.
-export async function ask(path, query) {
-  const answer = await fetch(urlOf(path) + "?" + new URLSearchParams(query), {headers: {Accept: "application/json"}});
+export async function ask(path, query, signal) {
+  const answer = await fetch(urlOf(path) + "?" + new URLSearchParams(query), {headers: {Accept: "application/json"}, signal});
   if (!answer.ok) throw new Failure(answer.status, (await answer.text()).trim());
   return answer.json();
 }

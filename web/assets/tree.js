@@ -11,7 +11,8 @@ const hotFor = 2600; // milliseconds for which a change is highlighted
 const tallest = 12e6; // pixels; browsers limit the height of an element
 
 export class Tree {
-  constructor({onOpen, onDrawn, hrefRev, hasJournal}) {
+  constructor({onOpen, onDrawn, hrefRev, hasJournal, addr, readsAll}) {
+    this.readsAll = readsAll;
     this.onOpen = onOpen;
     this.onDrawn = onDrawn;
     this.hrefRev = hrefRev;
@@ -27,8 +28,10 @@ export class Tree {
       el("span", {class: "changed"}, "Changed"), el("span", {class: "author"}, "By"), el("span", {class: "rev"}, "Rev"));
     this.sizer = el("div", {class: "sizer", role: "presentation"});
     this.empty = el("p", {class: "nothing"}, "Nothing here.");
+    this.welcome = el("section", {class: "welcome", hidden: true}, el("h2", {}, "No files yet"), el("p", {}, "Write the first one from a shell. It appears here at once."),
+      el("pre", {class: "body"}, "doozer -a '" + addr + "' put /hello world"));
     this.box = el("div", {class: "rows", role: "tree", tabindex: "0", "aria-label": "Tree", "aria-multiselectable": "false"}, this.sizer, this.empty);
-    this.element = el("section", {class: "tree"}, this.head, this.box);
+    this.element = el("section", {class: "tree"}, this.welcome, this.head, this.box);
     this.box.addEventListener("scroll", () => this.draw(), {passive: true});
     this.box.addEventListener("keydown", (e) => this.key(e));
     this.box.addEventListener("click", (e) => this.click(e));
@@ -72,11 +75,18 @@ export class Tree {
     return {height, total, seen, tall, scale, top, first, last, offset: scroll - top};
   }
 
+  // isNewStore reports whether the present tree has nothing but /ctl.
+  isNewStore() {
+    const {root} = this.model, others = root.count - (root.indexOf("ctl") >= 0 ? 1 : 0);
+    return root.path === "/" && root.valid && others === 0 && this.hrefRev() === null && this.readsAll();
+  }
+
   drawNow() {
     if (!this.model || !this.box.isConnected) return;
     const m = this.measure();
     this.sizer.style.height = m.tall + "px";
     this.empty.hidden = m.total > 0 || !this.model.root.valid;
+    this.welcome.hidden = !this.isNewStore();
     const now = Date.now();
     const wanted = new Map();
     const places = [];

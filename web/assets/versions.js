@@ -3,6 +3,7 @@ import {el, note} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
 import {layout} from "./value.js";
 import {covered, hasSecrets} from "./masks.js";
+import {diffBox} from "./change.js";
 import {diff, folded} from "./diff.js";
 
 const unfolded = 3; // versions
@@ -23,9 +24,9 @@ function version(panel, v, older, i) {
   const title = el("div", {class: "version-top"},
     el("b", {}, "rev " + number(v.rev)), v.time && el("span", {class: "when"}, timeOf(v.time)), el("span", {class: v.del ? "what del" : "what"}, what), el("span", {class: "quiet"}, v.del ? "" : bytes(v.size)),
     v.addr && el("span", {class: "quiet"}, (v.user ? "by " + v.user + " " : "") + "from " + v.addr),
-    !v.base && !v.inJournal && el("button", {class: "link", "data-key": "at-" + v.rev, onclick: () => panel.onRev(v.rev)}, "tree at this rev"),
+    !v.base && el("button", {class: "link", "data-key": "at-" + v.rev, onclick: () => panel.onRev(v.rev)}, "tree at this rev"),
     panel.canWrite() && !v.del && v.rev !== panel.file.rev && el("button", {class: "link", "data-key": "revert-" + v.rev, onclick: () => revert(panel, v)}, "revert to this"));
-  const details = el("details", {open: i < unfolded}, el("summary", {}, older && !older.del && !v.del ? "changes" : "value"), difference(panel, v, older));
+  const details = el("details", {open: i < unfolded}, el("summary", {}, older && !older.del && !v.del ? "changes" : "value"), v.diff ? diffBox(panel.path, v.diff) : difference(panel, v, older));
   return el("li", {class: "version", "data-key": "version-" + v.rev}, title, !v.del && details);
 }
 

@@ -1,7 +1,7 @@
 import test from "node:test";
 import assert from "node:assert/strict";
 import {queryOf, matcher} from "./assets/find.js";
-import {startOf} from "./assets/changes.js";
+import {timeIn} from "./assets/history.js";
 
 test("a search is for words or for a glob, and a frame may change its result", () => {
   for (const [text, query, path, want] of [
@@ -20,7 +20,7 @@ test("a search is for words or for a glob, and a frame may change its result", (
 
 test("a span begins before now, or at a time", () => {
   const now = Date.UTC(2026, 0, 2);
-  for (const [span, want] of [["10m", now - 600e3], ["24h", now - 86400e3], ["7d", now - 7 * 86400e3], ["2026-01-01T00:00:00Z", now - 86400e3], ["x", NaN]]) {
-    assert.equal(startOf(span, now).getTime(), want, span);
+  for (const [span, want] of [["10m", now - 600e3], ["24h", now - 86400e3], ["7d", now - 7 * 86400e3], ["2026-01-01T00:00:00Z", now - 86400e3], ["x", undefined]]) {
+    assert.equal(timeIn(span, now)?.getTime(), want, span);
   }
 });

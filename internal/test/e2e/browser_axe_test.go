@@ -39,7 +39,7 @@ func TestBrowserAxe(t *testing.T) {
 			{"tree", open, "/", "", ".sizer .row"},
 			{"file", open, "/app/config", "", ".panel .body"},
 			{"editor", open, "/motd", `[data-key="edit"]`, "textarea"},
-			{"changes", open, "/?since=1h", "", ".changes .what"},
+			{"history", open, "/?history", ".commit-title", ".commit .what"},
 			{"status", open, "/_/cluster", "", `td[data-title="Fsync"]`},
 			{"locks", open, "/_/locks", "", ".locks h2"},
 			{"sign-in", closed, "/", "", ".signin"},

@@ -64,25 +64,6 @@ func TestBrowserFindsFiles(t *testing.T) {
 	s.show("/")
 	s.must(s.page.Click(`.row[data-path="/app"] .label`))
 	s.wait(`location.pathname === "/app"`)
-
-	// What has changed?
-	s.must(s.page.Click("#changes-button"))
-	s.wait(`location.search === "?since=10m" && document.querySelectorAll(".changes .version").length === 200`)
-	since := eval[string](s, `new Date(Date.now() - 1).toISOString()`) // the next change may be in this millisecond
-	s.set("/app/web/My_Config", "port 8081")
-	s.del("/app/many/f0000")
-	s.show("/app?since=" + since)
-	s.wait(`document.querySelector('[data-key="/app/web/My_Config"] .added').textContent === "+port 8081"`)
-	s.wait(`document.querySelector('[data-key="/app/many/f0000"] .what').textContent === "deleted"`)
-	s.wait(`document.querySelectorAll(".changes .version").length === 2`)
-	s.set("/app/new", "1")
-	s.wait(`document.querySelector(".changes .what").textContent === "created"`)
-	eval[bool](s, `(document.querySelector(".changes .version a").focus(), true)`) // nothing moves under the reader's hands
-	s.set("/app/newer", "1")
-	s.must(s.page.Click("#newer:not([hidden])"))
-	s.wait(`document.querySelector(".changes .version a").textContent === "/app/newer"`)
-	s.must(s.page.Click("#changes-button"))
-	s.wait(`document.querySelector(".changes").hidden`)
 }
 
 // TestBrowserDirectories copies and deletes directories, duplicates a file, and ends a session that is stuck.

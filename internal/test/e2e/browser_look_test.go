@@ -51,15 +51,15 @@ func TestBrowserLeavesTheReaderAlone(t *testing.T) {
 	s.show("/")
 	s.wait(`document.querySelector("#banner .last a").textContent === "/a"`)
 	assert.T(t, eval[int](s, `document.querySelector(".rows").clientHeight`) > 200)
-	s.must(s.page.Click("#time-button"))
-	s.wait(`document.querySelector(".recent a").textContent === "/a"`)
+	s.must(s.page.Click("#history-button"))
+	s.wait(`document.querySelector(".commit .path").textContent === "/a"`)
 	eval[bool](s, `(() => {
 		window.interruptions = [];
 		const observer = new MutationObserver((changes) => changes.forEach((c) => interruptions.push(c.target.textContent)));
 		for (const e of document.querySelectorAll("[role=status], [role=alert], [aria-live]")) observer.observe(e, {childList: true, characterData: true, subtree: true});
 		return true;
 	})()`)
-	for _, link := range []string{"#banner .last a", ".recent a"} {
+	for _, link := range []string{"#banner .last a", ".commit-title"} {
 		before := eval[string](s, fmt.Sprintf(`(document.querySelector(%q).focus(), document.activeElement.textContent)`, link))
 		for i := range 5 {
 			s.set(fmt.Sprintf("/b%d", i), "1")
@@ -69,6 +69,6 @@ func TestBrowserLeavesTheReaderAlone(t *testing.T) {
 		assert.Equal(t, before, eval[string](s, fmt.Sprintf(`document.querySelector(%q).textContent`, link)))
 	}
 	eval[bool](s, `(document.activeElement.blur(), true)`)
-	s.wait(`document.querySelector("#banner .last a").textContent === "/b4" && document.querySelector(".recent a").textContent === "/b4"`)
+	s.wait(`document.querySelector("#banner .last a").textContent === "/b4"`)
 	assert.Equal(t, "", eval[string](s, `interruptions.join()`))
 }

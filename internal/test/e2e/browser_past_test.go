@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
 )
 
@@ -48,35 +50,93 @@ func TestBrowserHistoryOfAFile(t *testing.T) {
 	s.wait(`document.querySelectorAll(".version").length === 3 && document.querySelector(".missing")`)
 }
 
-// TestBrowserTimes asks what has changed at some time.
-func TestBrowserTimes(t *testing.T) {
-	s := newSite(t, Options{Flags: []string{"-hist", "30", "-pulse", "0.01"}}, browser.Options{Width: 360, Height: 740, Phone: true})
-	rev := s.set("/app/a", "first")
-	last := s.set("/app/b", "second")
-	s.show("/")
-	s.wait(fmt.Sprintf(`document.querySelector("#state.live").dataset.rev > %d`, last+60)) // so the files are older than history
-	s.must(s.page.Click("#time-button"))
-	s.wait(`[...document.querySelectorAll(".recent a")].map((e) => e.textContent).join() === "/app/b,/app/a"`)
-	assert.Equal(t, 360, eval[int](s, `document.documentElement.scrollWidth`))
-	const clock = `/^\d\d:\d\d:\d\d$/.test(document.querySelector("%s").textContent)`
-	s.wait(fmt.Sprintf(clock, ".recent .when"))
-	s.must(s.page.Click(".recent li:last-child a"))
-	s.wait(fmt.Sprintf(`location.search === "?rev=%d" && document.querySelector(".panel .body").textContent === "first"`, rev))
-	s.wait(`document.querySelector(".happened").textContent === "set /app/a"`)
-	assert.T(t, eval[bool](s, `/set \d\d:\d\d:\d\d/.test(document.querySelector(".facts").textContent)`))
-	s.must(s.page.Click(`[data-key="tab-history"]`))
-	s.wait(fmt.Sprintf(clock, ".version .when"))
-
-	// The last change before a time, and a time before all changes.
-	s.must(s.page.Click(".close"))
-	at := func(year int) {
-		eval[bool](s, fmt.Sprintf(`((e) => { e.value = "%d-01-01T02:40:00"; return e.dispatchEvent(new Event("change")); })(document.querySelector(".at-field"))`, year))
+// TestBrowserHistory reads on a phone who has changed what, although only the journal has that, and takes it back.
+func TestBrowserHistory(t *testing.T) {
+	journal := filepath.Join(t.TempDir(), "journal")
+	flags := []string{"-hist", "30", "-web-edit", "-journal", journal, "-durable"}
+	s := newSite(t, Options{Flags: flags}, browser.Options{Width: 360, Height: 740, Phone: true})
+	const config = "password=%s\ntimeout=%s\n"
+	s.set("/app/config", fmt.Sprintf(config, "hunter2", "5s"))
+	wrong := s.set("/app/config", fmt.Sprintf(config, "hunter3", "<b>5ms</b>"))
+	c, err := client.Dial(t.Context(), s.node.Addr)
+	s.must(err)
+	defer c.Close()
+	txn := c.Txn()
+	for i := range 250 {
+		txn.Set(fmt.Sprint("/app/many/", i), client.Clobber, []byte("1"))
 	}
-	at(9999)
-	s.wait(fmt.Sprintf(`location.search === "?rev=%d"`, last))
-	at(2000)
-	s.wait(`document.querySelector("#note.shown").textContent.startsWith("No change is known")`)
-	s.page.Errors() // status 410: what happened at a rev in /ctl
+	_, err = txn.Commit(t.Context())
+	s.must(err)
+	session, err := c.OpenSession(t.Context(), client.SessionConfig{})
+	s.must(err)
+	defer session.Close(context.Background())
+	_, err = session.Set(t.Context(), "/app/service", client.Missing, nil)
+	s.must(err)
+	for i := range 60 {
+		s.set("/busy", fmt.Sprint(i))
+	}
+	lists := func(n int) { s.wait(fmt.Sprintf(`document.querySelectorAll(".commit").length === %d`, n)) }
+	entry := fmt.Sprintf(`.commit[data-key="%d"] `, wrong)
+
+	s.show("/")
+	s.must(s.page.Click("#history-button"))
+	lists(50)
+	s.must(s.page.Click("#older"))
+	s.says(".history-foot", "beginning of the cluster")
+	s.show("/app?since=1h") // a link of release 1.4.0
+	lists(3)
+	s.says(".commit", "250 files in /app/many")
+	s.says(".commit .author", "127.0.0.1")
+	s.wait(`/^(Today|Yesterday), /.test(document.querySelector(".day").textContent)`)
+	s.must(s.page.Click(`[name="locks"]`))
+	s.says(".commits", "lock or service")
+	s.show("/app?history&user=nobody")
+	s.says(".history-foot", "No changes match")
+
+	s.show("/app?history")
+	s.must(s.page.Click(entry + ".commit-title"))
+	s.says(entry+".diff", "timeout=<b>5ms</b>")
+	assert.Equal(t, false, eval[bool](s, `document.body.innerText.includes("hunter")`))
+	assert.Equal(t, 360, eval[int](s, `document.documentElement.scrollWidth`))
+	s.must(s.page.Click(entry + ".reveal"))
+	s.says(entry+".diff", "hunter3")
+	s.must(s.page.Click(entry + `[data-key="undo"]`))
+	s.says("dialog", "Put 1 file back?")
+	s.must(s.page.Click(`[data-key="confirm"]`))
+	lists(4)
+	body, _, err := c.Get(t.Context(), "/app/config", client.Now)
+	assert.Equal(t, []any{fmt.Sprintf(config, "hunter2", "5s"), nil}, []any{string(body), err})
+
+	// Nothing moves under the reader's hands.
+	eval[bool](s, `(document.querySelector(".commit-title").focus(), true)`)
+	s.set("/app/new", "1")
+	s.must(s.page.Click("#newer:not([hidden])"))
+	s.says(".commit", "/app/new")
+
+	s.must(s.page.Click(entry + `[data-key="tree"]`))
+	s.wait(rowOf("/app/config") + `.innerText.includes("5ms") && !` + rowOf("/app/new"))
+	s.says(".happened", "set /app/config")
+	s.show(fmt.Sprint("/app/config?rev=", wrong))
+	s.says(".panel .body", "5ms")
+}
+
+func TestBrowserHistoryIsLiveAndSaysWhereItEnds(t *testing.T) {
+	s := newSite(t, Options{Flags: []string{"-hist", "30"}}, browser.Options{})
+	s.show("/")
+	s.says(".welcome:not([hidden])", "put /hello world")
+	s.set("/app/a", "1")
+	s.wait(`document.querySelector(".welcome").hidden`)
+	for i := range 40 {
+		s.set("/busy", fmt.Sprint(i))
+	}
+	s.show("/app?history")
+	s.says(".limit", "Earlier changes are not known")
+	assert.Equal(t, false, eval[bool](s, `document.body.innerText.includes("No changes")`))
+	s.set("/app/b", "1")
+	s.says(".commit", "/app/b")
+	assert.Equal(t, false, eval[bool](s, `Boolean(document.querySelector('[data-key="undo"]'))`))
+	s.show("/_/cluster")
+	s.says(".quota", "%")
 }
 
 // A busy neighbour has pushed all changes of a file out of the history. The journal still has them.
@@ -97,6 +157,4 @@ func TestBrowserUndoFromTheJournal(t *testing.T) {
 	s.says("dialog", "Put 1 file back?")
 	s.must(s.page.Click(`[data-key="confirm"]`))
 	s.wait(rowOf("/app/port") + `.innerText.includes("8080")`)
-	s.show("/app?since=1h")
-	s.says(".changes", "2 files have changed")
 }

@@ -59,9 +59,9 @@ func TestBrowserMasksAndUndo(t *testing.T) {
 	s.wait(`document.querySelector(".panel .mask")`)
 	isHidden()
 	s.must(s.page.Click(`[data-key="tab-history"]`))
-	s.wait(`document.querySelector(".version .mask")`)
+	s.wait(`document.querySelector(".version .reveal")`)
 	isHidden()
-	s.must(s.page.Click(".version .mask"))
+	s.must(s.page.Click(".version .reveal"))
 	s.says(".panel", "hunter3")
 	s.show("/app")
 	s.must(s.page.Click(".value.masked"))
@@ -78,14 +78,6 @@ func TestBrowserMasksAndUndo(t *testing.T) {
 	s.must(s.page.Click("#undo-dir"))
 	s.must(s.page.Click(`[data-key="confirm"]`))
 	s.wait(`document.querySelector("#state.live") && ` + rowOf("/app/port") + `.innerText.includes("8080")`)
-
-	s.show("/app?since=1h") // the node is younger, so both files are new
-	s.wait(`document.querySelector(".changes .mask")`)
-	isHidden()
-	s.must(s.page.Click(`[data-key="/app/port"] [data-key="undo"]`))
-	s.says("dialog", "will be deleted")
-	s.must(s.page.Click(`[data-key="confirm"]`))
-	s.says(".changes", "1 file has changed")
 }
 
 func TestBrowserLocksPage(t *testing.T) {

@@ -128,13 +128,29 @@ func (t *Tracker) addListedDisk(s *membership.Status, d ctl.Disk) {
 	if slices.ContainsFunc(s.Disks, func(other membership.DiskStatus) bool { return other.Host == disk.Host }) {
 		return
 	}
-	switch {
+	text := "the quorum lacks the disk of " + disk.Host + ": " + disk.Problem
+	switch ofHost := problemOfHost(s, t.addrOf(d)); {
+	case disk.Problem == diskSilent && ofHost != nil: // one dead host is one problem
+		s.Trouble = append(s.Trouble, text)
+		ofHost.Steps = append(ofHost.Steps, t.remedy(s, t.addrOf(d), disk.Problem)...)
 	case disk.Problem != "":
-		s.Add(membership.Problem{Text: "the quorum lacks the disk of " + disk.Host + ": " + disk.Problem, Steps: t.remedy(s, t.addrOf(d), disk.Problem)})
+		s.Add(membership.Problem{Text: text, Steps: t.remedy(s, t.addrOf(d), disk.Problem)})
 	case disk.Sync > slowSync:
 		disk.Problem = diskSlow
 	}
 	s.Disks = append(s.Disks, disk)
+}
+
+// problemOfHost returns the problem that says that the member at addr is silent or gone, or nil.
+func problemOfHost(s *membership.Status, addr string) *membership.Problem {
+	for i, p := range s.Problems {
+		isSilent := slices.ContainsFunc(s.Members, func(m membership.MemberStatus) bool { return m.ID == p.Member && m.Addr == addr })
+		isGone := slices.ContainsFunc(s.Gone, func(g membership.GoneVoter) bool { return g.ID == p.Member && g.Addr == addr })
+		if p.For > 0 && (isSilent || isGone) {
+			return &s.Problems[i]
+		}
+	}
+	return nil
 }
 
 func (t *Tracker) remedy(s *membership.Status, addr, problem string) []membership.Step {
@@ -261,9 +277,14 @@ func (t *Tracker) addConfirmations(s *membership.Status) {
 	}
 	missing := hostsWhere(lists, func(d ctl.Disk) bool { return !t.answersLately(d.Addr) })
 	if len(missing) > 0 && t.NeedsConfirmation() && t.node.Writable() { // only voters ask
-		s.Add(membership.Problem{Text: "the list of disks has hosts that do not answer: " + printable(missing), Steps: []membership.Step{
-			{Text: "start doozerd there. If a host was replaced, restart the others with the new -a list, one after the other"},
-		}})
+		text := "the list of disks has hosts that do not answer: " + printable(missing)
+		const ifReplaced = "a host was replaced, restart the others with the new -a list, one after the other"
+		if ofHost := problemOfHost(s, missing[0]); ofHost != nil && len(missing) == 1 { // one dead host is one problem
+			s.Trouble = append(s.Trouble, text)
+			ofHost.Steps = append(ofHost.Steps, membership.Step{Text: "if " + ifReplaced})
+			return
+		}
+		s.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: "start doozerd there. If " + ifReplaced}}})
 	}
 }
 

@@ -88,6 +88,7 @@ func (n clusterStatus) Status() web.Status {
 		status.Trouble = append(status.Trouble, sentence(words))
 	}
 	status.Problems = problemsOf(s)
+	status.JournalSince = s.JournalSince
 	for _, g := range s.Gone {
 		status.Former = append(status.Former, web.Member{ID: g.ID, Addr: g.Addr, Role: web.Gone, Slot: g.Slot, Lag: -1, Silence: g.For})
 	}

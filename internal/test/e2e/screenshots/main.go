@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
@@ -16,7 +17,7 @@ import (
 
 func main() {
 	dir := flag.String("o", "doc/screenshots", "the `DIR` to put the pictures in")
-	only := flag.String("only", "", "take the picture of this `NAME` only")
+	only := flag.String("only", "", "take only the pictures whose names begin with `PREFIX`")
 	flag.Parse()
 	if err := e2e.WithPrograms(func(bins e2e.Binaries) error { return run(bins, *dir, *only) }); err != nil {
 		fmt.Fprintln(os.Stderr, "screenshots:", err)
@@ -34,7 +35,7 @@ func run(bins e2e.Binaries, dir, only string) error {
 		return err
 	}
 	for _, s := range screenshots {
-		if only != "" && s.name != only {
+		if !strings.HasPrefix(s.name, only) {
 			continue
 		}
 		if err := s.take(bins, b, dir); err != nil {
@@ -69,9 +70,13 @@ var screenshots = []screenshot{
 	{name: "tree", path: "/", window: laptop, prepare: change},
 	{name: "dark", path: "/app/web/config", window: night},
 	{name: "file", path: "/app/web/config", window: laptop, flags: edit},
-	{name: "history", path: "/app/web/config", window: laptop, prepare: clicks(`[data-key="tab-history"]`, ".diff")},
-	{name: "time", path: "/?rev=20", window: laptop, prepare: waits(".happened a")},
-	{name: "changes", path: "/", window: laptop, flags: edit, prepare: changes},
+	{name: "versions", path: "/app/web/config", window: laptop, prepare: clicks(`[data-key="tab-history"]`, ".diff")},
+	{name: "past", path: "/?rev=20", window: laptop, prepare: waits(".happened a")},
+	{name: "history", path: "/", window: laptop, prepare: history()},
+	{name: "history-dark", path: "/", window: night, prepare: history()},
+	{name: "history-phone", path: "/", window: phone, prepare: history()},
+	{name: "history-end", path: "/", window: laptop, prepare: history("-hist", "4")},
+	{name: "empty", path: "/", window: laptop, env: []string{}, prepare: waits(".welcome:not([hidden])")},
 	{name: "undo", path: "/app?rev=20", window: laptop, flags: edit, prepare: clicks("#undo-dir", "dialog[open]")},
 	{name: "etcd", path: "/", window: laptop, prepare: keys},
 	{name: "locks", path: "/_/locks", window: laptop, prepare: locks},
@@ -106,6 +111,7 @@ type scene struct {
 	browser *browser.Browser
 	node    *e2e.Node
 	page    *browser.Page
+	window  browser.Options
 	conn    *raw.Conn
 	more    []*e2e.Node
 	clients []*exec.Cmd // journals, and holders of locks
@@ -152,7 +158,7 @@ func (s *screenshot) take(bins e2e.Binaries, b *browser.Browser, dir string) err
 	if err := p.WaitFor(ready); err != nil {
 		return err
 	}
-	at := &scene{bins: bins, browser: b, node: n, page: p, conn: c}
+	at := &scene{bins: bins, browser: b, node: n, page: p, window: s.window, conn: c}
 	defer at.end()
 	if s.prepare != nil {
 		if err := s.prepare(at); err != nil {

@@ -60,27 +60,6 @@ func change(s *scene) error {
 	return s.page.WaitFor(`document.querySelectorAll(".row.hot").length >= 2`)
 }
 
-// changes shows what has changed since the example tree was made.
-func changes(s *scene) error {
-	since, err := browser.Eval[string](s.page, "new Date().toISOString()")
-	if err != nil {
-		return err
-	}
-	for _, f := range [][2]string{
-		{"/service/web/10.0.1.4", "up since 2026-11-24T02:38:10Z"},
-		{"/app/web/config", `{"listen":":8080","workers":12,"tls":{"cert":"/etc/ssl/web.pem","min":"1.3"},"features":["search","export"],"limits":{"body":1048576,"rate":5}}`},
-		{"/motd", "Deploys are frozen until Monday 09:00.\nAsk in #ops before touching /app/web or /app/api.\n"},
-	} {
-		if err := set(s.conn, f[0], f[1]); err != nil {
-			return err
-		}
-	}
-	if err := s.page.Go("/?since=" + since); err != nil {
-		return err
-	}
-	return s.page.WaitFor(`document.querySelectorAll(".changes .diff").length === 2 && document.querySelector("#state.live")`)
-}
-
 // busy makes a varying load until the plots have some points.
 func busy(s *scene) error {
 	end := time.Now().Add(26 * time.Second)
@@ -269,5 +248,5 @@ func deadDisk(s *scene) error {
 	if err := s.more[2].Kill(); err != nil {
 		return err
 	}
-	return s.page.WaitFor(`document.querySelector("#banner.ill") && document.querySelectorAll(".health > ul > li").length > 1`)
+	return s.page.WaitFor(`document.querySelector("#banner.ill") && document.querySelectorAll(".health > ul > li").length === 1`)
 }

@@ -1,0 +1,245 @@
+// The page History: the commands below a path, the newest first and grouped by day. See web/log.go.
+import {el, icon, renew, inPage, isPointedAt} from "./dom.js";
+import {number, count, clock, moment, localTime} from "./text.js";
+import {ask} from "./server.js";
+import {hrefOf, isBelow, isKeyDir, join, keysRoot} from "./paths.js";
+import {titled, titleOf} from "./keys.js";
+import {changeBox} from "./change.js";
+
+const seconds = {m: 60, h: 3600, d: 86400};
+const restFor = 1000; // milliseconds between two requests that changes cause
+const maxLive = 1000; // commands to which new changes may let the list grow
+
+// timeIn returns the time of a filter, such as 10m (ago) or 2026-12-22T02:40, or null.
+export function timeIn(text, now = Date.now()) {
+  const [, n, unit] = /^(\d+)([mhd])$/.exec(text) ?? [];
+  const time = new Date(unit ? now - 1000 * n * seconds[unit] : text || NaN);
+  return time.getFullYear() > 0 && time.getFullYear() < 9999 ? time : null;
+}
+
+// dayOf returns the heading for a time.
+export function dayOf(time, now = new Date()) {
+  const date = time.toLocaleDateString("en-GB", {weekday: "long", day: "numeric", month: "long", year: "numeric"});
+  const yesterday = new Date(now.getFullYear(), now.getMonth(), now.getDate() - 1);
+  if (time.toDateString() === now.toDateString()) return "Today, " + date;
+  return time.toDateString() === yesterday.toDateString() ? "Yesterday, " + date : date;
+}
+
+// otherViews returns the origins at which other hosts have their WebView, if they use the port of this one.
+export function otherViews(members, {protocol, hostname, port}) {
+  const hostOf = ({addr}) => /^([\w.-]+|\[[\da-f:]+\]):\d+$/i.exec(addr)?.[1];
+  const own = members.filter((m) => m.self).map(hostOf);
+  const hosts = new Set(members.map(hostOf).filter((host) => host && host !== hostname && !own.includes(host)));
+  return [...hosts].map((host) => ({host, origin: protocol + "//" + host + (port && ":" + port)}));
+}
+
+const idOf = ({first, last}) => first + "-" + last;
+
+export class HistoryPage {
+  // A filter is {user, since, until, locks}. onFilter gets the one that the reader chooses.
+  constructor(element, {hasJournal, onFilter, onOpen, onTree, mayUndo, onUndo}) {
+    Object.assign(this, {element, hasJournal, onFilter, onOpen, onTree, mayUndo, onUndo});
+    const field = (name, attributes) => el("input", {name, onchange: () => this.onFilter(this.chosen()), ...attributes});
+    this.fields = {
+      user: field("user", {type: "search", class: "field", placeholder: "anybody", list: "history-users", autocomplete: "off", spellcheck: "false"}),
+      since: field("since", {type: "datetime-local", class: "field"}),
+      until: field("until", {type: "datetime-local", class: "field"}),
+      locks: field("locks", {type: "checkbox"}),
+    };
+    const {user, since, until, locks} = this.fields;
+    this.users = el("datalist", {id: "history-users"});
+    this.newer = el("button", {class: "action main", id: "newer", hidden: true, onclick: () => this.loadNewer(true)}, "Show newer changes");
+    this.list = el("ol", {class: "commits"});
+    this.foot = el("div", {class: "history-foot"});
+    element.append(
+      el("div", {class: "filters"}, el("label", {}, el("span", {}, "By"), user), el("label", {}, el("span", {}, "From"), since), el("label", {}, el("span", {}, "To"), until),
+        el("label", {}, locks, "Locks and services"), this.users),
+      el("div", {class: "newer"}, this.newer), this.list, this.foot);
+    this.hosts = null; // see otherViews
+    this.filter = null;
+  }
+
+  chosen() {
+    const {user, since, until, locks} = this.fields;
+    return {user: user.value.trim(), since: since.value, until: until.value, locks: locks.checked};
+  }
+
+  // show lists the commands below dir. Without a filter, the page is closed. With isStale, it loads them in any case.
+  show(dir, filter, isStale) {
+    const key = JSON.stringify([dir, filter]);
+    if (key === this.key && !isStale) return;
+    clearTimeout(this.timer);
+    this.request?.abort();
+    Object.assign(this, {key, dir, filter, request: new AbortController(), timer: 0, isBehind: false});
+    Object.assign(this, {commands: [], gaps: [], more: false, end: null, settled: null, opened: new Map()});
+    this.newer.hidden = true;
+    if (filter === null) return;
+    this.query = {dir, ...filter.user && {user: filter.user}, ...filter.locks && {locks: 1}};
+    for (const name of ["since", "until"]) {
+      const time = timeIn(filter[name]), field = this.fields[name];
+      if (time) this.query[name] = time.toISOString();
+      if (document.activeElement !== field) field.value = time ? localTime(time).slice(0, 16) : "";
+    }
+    this.fields.user.value = filter.user;
+    this.fields.locks.checked = filter.locks;
+    this.loadOlder();
+  }
+
+  // ask returns the answer or an error, or null if the reader has gone on.
+  async ask(path, query) {
+    const {signal} = this.request;
+    const answer = await ask(path, query, signal).catch((e) => e);
+    return signal.aborted ? null : answer;
+  }
+
+  async loadOlder() {
+    const oldest = this.commands.at(-1);
+    Object.assign(this, {isLoading: true, failure: null});
+    this.draw();
+    const page = await this.ask("/_/log", {...this.query, ...oldest && {before: oldest.first}});
+    if (!page) return;
+    this.isLoading = false;
+    if (page instanceof Error) this.failure = page.message;
+    else {
+      this.commands.push(...page.commands);
+      this.gaps.push(...page.gaps ?? []);
+      Object.assign(this, {more: page.more, end: page.end, settled: this.settled ?? page.settled});
+    }
+    this.draw();
+    if (this.isBehind) this.schedule();
+  }
+
+  // follow renews the top of the list after a frame that may belong there.
+  follow({all, dirs = [], rows = []}) {
+    if (this.filter === null) return;
+    const isOurs = (path) => isBelow(path, this.dir) && isBelow(path + "/", "/ctl") === isBelow(this.dir + "/", "/ctl");
+    const hasKeys = isKeyDir(this.dir) && dirs.some(({d}) => d === keysRoot);
+    const hasDir = dirs.some(({d}) => isOurs(d + "/") || isBelow(this.dir, d));
+    if (all || hasKeys || hasDir || rows.some(({d, n}) => isOurs(join(d, n)) || isBelow(this.dir + "/", join(d, n)))) this.schedule();
+  }
+
+  schedule() {
+    this.isBehind = true;
+    if (!this.timer && !this.isLoading && this.settled !== null) this.timer = setTimeout(() => this.loadNewer(false), restFor);
+  }
+
+  // While the reader points at the list or has scrolled down, nothing moves: a button offers the new commands.
+  async loadNewer(isAsked) {
+    clearTimeout(this.timer);
+    Object.assign(this, {timer: -1, isBehind: false});
+    const after = this.settled, page = await this.ask("/_/log", {...this.query, after});
+    if (!page) return;
+    this.timer = 0;
+    if (page instanceof Error) return this.schedule();
+    const isNew = page.commands.map(idOf).join() !== this.commands.filter((c) => c.first > after).map(idOf).join();
+    if (isNew && !isAsked && (isPointedAt(this.list) || this.element.scrollTop > 0)) this.newer.hidden = false;
+    else this.takeNewer(page, after);
+    if (isAsked) this.element.scrollTop = 0;
+    if (this.isBehind) this.schedule();
+  }
+
+  takeNewer(page, after) {
+    const isWhole = page.more || page.end?.rev > Math.max(after, 1); // it does not reach down to the rest of the list
+    if (isWhole) Object.assign(this, {commands: [], gaps: [], more: page.more, end: page.end});
+    this.commands = [...page.commands, ...this.commands.filter((c) => c.first <= after)];
+    this.gaps = [...page.gaps ?? [], ...this.gaps.filter((g) => g.rev <= after)];
+    if (isWhole) this.opened = new Map([...this.opened].filter(([id]) => this.commands.some((c) => idOf(c) === id)));
+    if (page.commands.length > 0 && this.commands.length > maxLive && !this.isLoading) {
+      this.commands.length = maxLive;
+      Object.assign(this, {more: true, end: null, gaps: this.gaps.filter((g) => g.rev >= this.commands.at(-1).first)});
+    }
+    this.settled = Math.max(after, page.settled);
+    this.newer.hidden = true;
+    this.draw();
+  }
+
+  draw() {
+    const items = [], gaps = [...this.gaps];
+    let day = null;
+    for (const c of this.commands) {
+      while (gaps[0]?.rev >= c.first) items.push(this.gap(gaps.shift()));
+      const next = c.time ? dayOf(new Date(c.time)) : "At an unknown time";
+      if (next !== day) items.push(el("li", {class: "day", "data-key": "day " + next}, el("h2", {}, day = next)));
+      items.push(this.entry(c));
+    }
+    renew(this.list, ...items, ...gaps.map((g) => this.gap(g)));
+    renew(this.foot, this.ending());
+    renew(this.users, ...[...new Set(this.commands.map((c) => c.user || c.host))].filter(Boolean).map((value) => el("option", {value, "data-key": value})));
+    this.element.setAttribute("aria-busy", String(this.isLoading));
+  }
+
+  entry(c) {
+    const id = idOf(c), files = c.created + c.changed + c.deleted, changes = this.opened.get(id), who = c.user || c.host;
+    const kinds = ["created", "changed", "deleted"].filter((kind) => c[kind] > 0);
+    const what = files === 1 ? [el("span", {class: "path"}, ...titled(c.paths[0]))] : [count(files, "file", "files") + " in ", el("span", {class: "path"}, titleOf(c.dir))];
+    return el("li", {class: "commit", "data-key": c.first},
+      el("div", {class: "commit-top"},
+        el("button", {class: "commit-title", "aria-expanded": String(Boolean(changes)), onclick: () => this.toggle(c)}, icon("chevron"),
+          el("span", {}, el("span", {class: "verb " + (kinds.length === 1 ? kinds[0] : "changed")}, kinds.length === 1 ? kinds[0] : "changed"), " ", ...what)),
+        el("div", {class: "commit-facts"},
+          who ? el("button", {class: "author", title: "Only the changes by " + who, onclick: () => this.onFilter({...this.filter, user: who})}, who) : el("span", {}, "no author"),
+          c.user && c.host && el("span", {class: "host"}, "from " + c.host), c.time && el("time", {datetime: c.time}, clock(new Date(c.time))),
+          kinds.length > 1 && el("span", {class: "kinds"}, kinds.map((kind) => number(c[kind]) + " " + kind).join(", ")),
+          c.bound > 0 && el("span", {class: "tag"}, "lock or service")),
+        el("div", {class: "commit-actions"},
+          el("a", {class: "action", "data-key": "tree", href: hrefOf(this.dir, c.last), title: "View the tree as it was after this command, at rev " + number(c.last), onclick: inPage(() => this.onTree(c.last))}, "View tree"),
+          c.bound < files && c.paths.every(this.mayUndo) && el("button", {class: "action", "data-key": "undo", onclick: () => this.onUndo(c.dir, {command: id}, () => this.loadNewer(true))}, "Undo…"))),
+      changes && this.changes(c, changes, files));
+  }
+
+  async toggle(c) {
+    const id = idOf(c);
+    if (this.opened.delete(id)) return this.draw();
+    this.opened.set(id, {});
+    this.draw();
+    const changes = await this.ask("/_/command", {dir: c.dir, command: id, ...this.filter.locks && {locks: 1}});
+    if (!changes || !this.opened.has(id)) return;
+    this.opened.set(id, changes);
+    this.draw();
+  }
+
+  changes(c, {changes, more, message}, files) {
+    if (message) return el("p", {class: "problem"}, "Not answered: " + message);
+    if (!changes) return el("p", {class: "loading"}, "Loading…");
+    const file = (change) => el("li", {"data-key": change.path},
+      el("div", {class: "version-top"}, el("a", {class: "path", href: hrefOf(change.path), onclick: inPage(() => this.onOpen(change.path))}, ...titled(change.path)),
+        el("span", {class: change.after ? "what" : "what del"}, !change.after ? "deleted" : change.before ? "changed" : "created")),
+      changeBox(change));
+    return el("ol", {class: "commit-files"}, ...changes.map(file),
+      more && el("li", {class: "cut"}, "And " + count(files - changes.length, "more file", "more files") + ". doozer log -diff prints all."));
+  }
+
+  ending() {
+    const {end} = this, isEmpty = this.commands.length === 0;
+    if (this.isLoading) return el("p", {class: "loading"}, this.hasJournal ? "Reading the journal…" : "Loading…");
+    if (this.failure) return el("p", {class: "problem"}, "Not answered: " + this.failure + " ", el("button", {class: "action", onclick: () => this.loadOlder()}, "Try again"));
+    if (this.more) return el("button", {class: "more", id: "older", onclick: () => this.loadOlder()}, "Show older changes");
+    if (end?.rev > 1) {
+      const cause = this.hasJournal ? "The journal of this host begins here" : "This host has no journal, and its memory begins here";
+      return this.limit("div", "end", cause + ": " + whenOf(end) + ".", "Earlier changes are not known here.", end);
+    }
+    if (this.gaps.length > 0 && isEmpty) return null;
+    return el("p", {class: "none"}, isEmpty ? "No changes match." : end ? "This is the beginning of the cluster." : "No earlier changes match.");
+  }
+
+  gap(edge) {
+    return this.limit("li", "gap " + edge.rev, "This host lacks some changes before " + whenOf(edge) + ".", "They are those after rev " + number(edge.after) + ".", edge);
+  }
+
+  // limit says that changes are missing, and where else to look.
+  limit(tag, key, title, text, {cause}) {
+    if (this.hosts === null) this.findHosts();
+    const links = (this.hosts ?? []).flatMap(({host, origin}, i) => [i > 0 ? ", " : " Other hosts may know more: ", el("a", {href: origin + location.pathname + location.search, "data-key": host}, host)]);
+    return el(tag, {class: "limit", "data-key": key}, el("b", {}, title),
+      el("p", {}, text, cause && " (" + cause + ")", ...links, links.length > 0 && ".", " ", el("code", {}, "doozer log"), " asks all hosts."));
+  }
+
+  async findHosts() {
+    this.hosts = [];
+    const {members = []} = await ask("/_/status", {}).catch(() => ({}));
+    this.hosts = otherViews(members, location);
+    if (this.filter !== null) this.draw();
+  }
+}
+
+const whenOf = ({time, rev}) => time ? moment(new Date(time)) : "rev " + number(rev);

@@ -1,0 +1,41 @@
+// The bar above an old tree: its time, the change that led to it, and the way back.
+import {el, icon, inPage} from "./dom.js";
+import {number, timeOf} from "./text.js";
+import {ask} from "./server.js";
+import {titled} from "./keys.js";
+import {hrefOf} from "./paths.js";
+
+// A PastBar changes the rev of the page, which has the view, the stream, and the oldest rev in history.
+export class PastBar {
+  constructor({page, go, hasJournal}) {
+    Object.assign(this, {page, go, hasJournal});
+    this.when = el("b");
+    this.what = el("span", {class: "happened"});
+    const step = (title, key, picture, by) => el("button", {class: "quiet-button", title: title + " (" + key + ")", "aria-label": title, onclick: () => this.step(by)}, icon(picture));
+    this.element = el("section", {class: "past-bar", hidden: true, "aria-label": "The past"},
+      step("One rev back", "[", "older", -1), step("One rev on", "]", "newer", 1), this.when, this.what,
+      el("button", {class: "action", id: "live-button", onclick: () => go({rev: null})}, "Back to now"));
+    this.told = null; // the rev whose event is shown
+  }
+
+  step(by) {
+    const {view, stream, oldest} = this.page;
+    const rev = Math.max(this.hasJournal ? 1 : oldest, Math.min(stream.rev, (view.rev ?? stream.rev) + by));
+    this.go({rev}, view.rev === null ? "push" : "replace");
+  }
+
+  async draw() {
+    const {rev} = this.page.view;
+    this.element.hidden = rev === null;
+    if (this.told === rev) return;
+    this.told = rev;
+    if (rev === null) return;
+    this.when.textContent = "As it was at rev " + number(rev);
+    this.what.textContent = "";
+    const e = await ask("/_/event", {rev, time: 1}).catch(() => null);
+    if (!e || this.told !== rev) return;
+    if (e.time) this.when.textContent = "As it was at " + timeOf(e.time);
+    const did = e.error ? "a change failed: " + e.error : e.del ? "deleted " : "set ";
+    this.what.replaceChildren(did, e.error ? "" : el("a", {href: hrefOf(e.path, rev), onclick: inPage(() => this.go({file: e.path}))}, ...titled(e.path)));
+  }
+}
