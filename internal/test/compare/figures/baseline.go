@@ -42,7 +42,8 @@ func measureBaseline(r *report.Run) error {
 				r.Add(results.rates(load.name + "s, 64 clients").AtLeast(0.9))
 				r.Add(results.cpu("CPU time of a " + load.name).Figure())
 			}
-			return nil
+			return compareWatches(r, 0.9,
+				watched{ours, openDoozer, ours.Addrs(3)}, watched{theirs, openDoozer, theirs.Addrs(3)})
 		})
 	})
 }

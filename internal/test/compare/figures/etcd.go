@@ -58,7 +58,7 @@ func measureEtcd(r *report.Run) error {
 			ratio("writes of 4096 bytes, 64 clients", 1, 4096, writes),
 			ratio("linearizable reads, 64 clients", 4, cluster.BodySize, linearizableReads),
 			ratio("local reads, 64 clients", 1, cluster.BodySize, reads),
-			compareWatches(r, watched{c, openDoozer, c.Addrs(3)}, watched{e, openEtcd, e.EtcdAddrs(3)}))
+			compareWatches(r, 1, watched{c, openDoozer, c.Addrs(3)}, watched{e, openEtcd, e.EtcdAddrs(3)}))
 	})
 }
 

@@ -23,7 +23,7 @@ type watched struct {
 }
 
 // compareWatches adds the ratio of the changes that watching clients get. They all watch the same files.
-func compareWatches(r *report.Run, systems ...watched) error {
+func compareWatches(r *report.Run, goal float64, systems ...watched) error {
 	var rates [2][]float64
 	for range rounds {
 		for which, s := range systems {
@@ -34,7 +34,7 @@ func compareWatches(r *report.Run, systems ...watched) error {
 			rates[which] = append(rates[which], rate)
 		}
 	}
-	r.Add(report.Comparison{What: "events at 64 watching clients", Unit: "/s", Ours: rates[0], Theirs: rates[1]}.AtLeast(1))
+	r.Add(report.Comparison{What: "events at 64 watching clients", Unit: "/s", Ours: rates[0], Theirs: rates[1]}.AtLeast(goal))
 	return nil
 }
 
