@@ -38,6 +38,8 @@ PROGRAMS = ./internal/test/e2e/... ./internal/test/compare/faultrun ./cmd/doozer
 BUILDERS  = ./internal/test/e2e/cluster/upgrade ./internal/packages ./internal/test/sim/mutate
 MIGRATION = ./internal/test/compare/migration
 
+SIMULATION = ./internal/test/sim
+
 # The packages $1, without the packages $2.
 without = $$($(GO) list $1 | grep -vxF "$$($(GO) list $2)")
 
@@ -93,8 +95,8 @@ $(STAGES): compile $(AFTER)
 test-concurrency test-nodes: compile-race
 test-concurrency: compile
 
-compile:
-	@$(GO) list -export -test work >/dev/null
+compile: # the compiler needs less CPU time if it collects less often
+	@GOGC=300 $(GO) list -export -test work >/dev/null
 
 compile-race: $(AFTER) # it needs gcc
 	@$(GO) list -export -test -race $(CONCURRENT) ./peer ./store >/dev/null
@@ -106,13 +108,14 @@ test-programs:
 	$(TEST) -p 3 -count=1 $(call without,$(PROGRAMS),$(BUILDERS))
 
 test-packages:
-	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION))
+	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SIMULATION))
+	$(TEST) -run '^TestSeeds$$' $(SIMULATION)
 
 test-builders:
 	$(TEST) -p 3 -count=1 $(BUILDERS)
 
-test-seeds: # test-packages has the first 90
-	SIM_SEEDS=$(SEEDS) $(TEST) -run '^TestSeeds$$' ./internal/test/sim
+test-seeds: # with all drills. test-packages has only the first 90 seeds
+	SIM_SEEDS=$(SEEDS) $(TEST) $(SIMULATION)
 
 # These packages start goroutines. Tests of whole programs take several times as long with the race detector, so only some tests
 # of doozerd run with it; make race runs all.
