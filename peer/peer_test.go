@@ -342,7 +342,7 @@ func TestProposalRefusedByConsensusIsAnswered(t *testing.T) {
 	p.Done = func(_ store.Event, err error) { got = err }
 	c.ProposeWith(p)
 	assert.Equal(t, consensus.ErrBusy, got)
-	assert.Equal(t, core.Weight{consensus.MaxWaiting + 1, 2 * (consensus.MaxWaiting + 1)}, c.Ready().Answered)
+	assert.Equal(t, core.Weight{Count: consensus.MaxWaiting + 1, Bytes: 2 * (consensus.MaxWaiting + 1)}, c.Ready().Answered)
 }
 
 func TestProposeBlocksWhileTheQueueIsFull(t *testing.T) {

@@ -47,8 +47,9 @@ func (cmd command) barrierFor(o *options) barrierRule {
 
 // barrierTimeout returns [client.Config.BarrierTimeout]. It leaves half of -timeout to a read without a barrier.
 func (c *call) barrierTimeout() time.Duration {
+	isInHandshake := c.barrier == tryBarrier || c.barrier == warnWithoutBarrier
 	switch {
-	case c.stale, c.barrier == skipBarrier, c.barrier == requireBarrier:
+	case c.stale, !isInHandshake:
 		return 0
 	case c.timeout > 0:
 		return min(barrierPatience, c.timeout/2)

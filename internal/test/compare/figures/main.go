@@ -125,8 +125,6 @@ func measureLoad(c *cluster.Cluster, l *cluster.Load, span time.Duration) (s sta
 	return s, nil
 }
 
-func round(d time.Duration) time.Duration { return d.Round(10 * time.Microsecond) }
-
 // withSite runs three voters, which can have faults, while do runs.
 func withSite(r *report.Run, do func(*faults.Site) error) error {
 	s, err := faults.StartSite(r.Bins, faults.Spec{Size: 3})

@@ -1,8 +1,10 @@
 typed back-up-a-snapshot.1
 
 # cron passes on only the variables of the crontab, and takes their values as text.
-mapfile -t variables < <(sed -nE "s/THE-ADMINISTRATORS-SECRET/$DOOZER_RWSECRET/; s|/etc/doozer|$PWD|; s/^ *(DOOZER_.*)/\1/p" back-up-a-snapshot.2)
-[ -z "$(env -i PATH="$PATH" "${variables[@]}" sh -c "$(sed -nE 's/^ *5[ *]+//p' back-up-a-snapshot.2)" 2>&1)" ]
+mapfile -t variables < <(sed -nE "s/THE-ADMINISTRATORS-SECRET/$DOOZER_RWSECRET/; s|/etc/doozer|$PWD/certs|; s/^ *(DOOZER_.*)/\1/p" back-up-a-snapshot.2)
+mail=$(env -i PATH="$PATH" "${variables[@]}" sh -c "$(sed -nE 's/^ *5[ *]+//p' back-up-a-snapshot.2)" 2>&1)
+echo "$mail"
+[ -z "$mail" ]
 doozer inspect /var/backups/doozer-??
 doozer put /config/precious wrong
 typed restore.1
