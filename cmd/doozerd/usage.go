@@ -72,6 +72,6 @@ Jobs of an operator. Restart one host at a time, and wait until doozer status ex
                          {job_name: doozerd, static_configs: [{targets: ['HOST:` + daemon.DefaultWebPort + `']}], scheme: https,
                          tls_config: {ca_file: ca.pem}, basic_auth: {username: any, password: SECRET}}
 
-The manual is in /usr/share/doc/doozerd, or in doc/ of the source. To install this release from
-its source, run: go install ./cmd/...
+The manual is in /usr/share/doc/doozerd, or in doc/ of the source. To install from the source:
+  go install ./cmd/...
 `
