@@ -163,8 +163,9 @@ fuzz: ## run every fuzz target for FUZZTIME (1m) each
 
 bench: figures ## the same as make figures
 
-screenshots: deps ## take the pictures of the WebView in doc/screenshots
-	$(GO) run ./internal/test/e2e/screenshots -o doc/screenshots
+screenshots: deps ## take pictures of the WebView into bin/screenshots, and update those of the manual
+	$(GO) run ./internal/test/e2e/screenshots -o bin/screenshots
+	for picture in doc/screenshots/*; do cp bin/$${picture#doc/} $$picture || exit; done
 
 # These run in a network of their own, where Go cannot download the modules of the programs.
 figures $(FAULTS) differential: build

@@ -85,7 +85,7 @@ func TestRecentChanges(t *testing.T) {
 
 // The manual says how many changes the list has.
 func TestManualRecentChanges(t *testing.T) {
-	manual.Section(t, "webview.md").States("changes", manual.Number(MaxRecent))
+	manual.Section(t, "reference.md#http").States("recent changes", manual.Number(MaxRecent))
 }
 
 // Scripts that do not ask for times get what the first release has sent.

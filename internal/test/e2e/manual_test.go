@@ -4,9 +4,11 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -72,6 +74,15 @@ func TestManualLinks(t *testing.T) {
 		}
 	}
 	assert.T(t, checked > 50, checked)
+}
+
+func TestManualShowsEveryScreenshot(t *testing.T) {
+	pictures, err := filepath.Glob("../../../doc/screenshots/*")
+	assert.T(t, len(pictures) > 0, err)
+	text := strings.Join(slices.Collect(maps.Values(manual(t))), "\n")
+	for _, picture := range pictures {
+		assert.T(t, strings.Contains(text, "screenshots/"+filepath.Base(picture)+")"), "no page shows "+picture)
+	}
 }
 
 // Released programs, their manual pages and the file of settings name these pages. Each still has a heading for its

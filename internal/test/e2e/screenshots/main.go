@@ -1,5 +1,5 @@
-// Command screenshots takes the pictures of the WebView in doc/screenshots: `make screenshots`. It runs a node with an
-// example tree.
+// Command screenshots takes pictures of the WebView at a node with an example tree. `make screenshots` copies those
+// that the manual shows to doc/screenshots. The others are for a look at the design.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 )
 
 func main() {
-	dir := flag.String("o", "doc/screenshots", "the `DIR` to put the pictures in")
+	dir := flag.String("o", "bin/screenshots", "the `DIR` to put the pictures in")
 	only := flag.String("only", "", "take only the pictures whose names begin with `PREFIX`")
 	flag.Parse()
 	if err := e2e.WithPrograms(func(bins e2e.Binaries) error { return run(bins, *dir, *only) }); err != nil {
