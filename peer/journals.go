@@ -59,10 +59,12 @@ func (n *Node) NoteJournal(r *wire.JournalReport) {
 
 // NoteOwnJournal is NoteJournal for the journal that this process keeps. It does not wait until the loop has taken the report.
 func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
-	report, advice, since := reportOf(r), r.Advice, r.Since
+	report, advice := reportOf(r), r.Advice
+	if !r.Since.IsZero() {
+		report.Since = max(r.Since.UnixMilli(), 0)
+	}
 	n.passEvent(func(s stage) {
 		n.journalAdvice = advice
-		n.journalSince = since
 		if s, ok := s.(*running); ok && s.core.Joined() {
 			s.noteOwnJournal(report)
 		}

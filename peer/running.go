@@ -227,7 +227,6 @@ func (s *running) status() *membership.Status {
 	s.addOtherClusters(status)
 	s.addRivals(status)
 	s.addMismatches(status)
-	status.JournalSince = s.journalSince
 	if s.journalAdvice != "" {
 		status.Advice = append(status.Advice, s.journalAdvice)
 	}

@@ -104,9 +104,8 @@ type environment struct {
 	linkVersions map[string]uint32 // the newest version of links that other processes speak, by id
 	warnedNoData bool              // the log says that a member sends no data
 
-	snapshots     int       // see journal.Fetched
-	journalAdvice string    // of the journal in this process
-	journalSince  time.Time // when its oldest segment began
+	snapshots     int    // see journal.Fetched
+	journalAdvice string // of the journal in this process
 
 	epochs epochs
 	wake   func() // makes the loop take a turn soon; any goroutine may call it

@@ -36,8 +36,6 @@ type Status struct {
 	Size  int64 `json:"size,omitempty"`  // the stored bytes
 	Quota int64 `json:"quota,omitempty"` // their limit; 0 if there is none
 
-	JournalSince time.Time `json:"journalSince,omitzero"` // when the oldest segment of the node's own journal began
-
 	Tolerates     *int `json:"tolerates,omitempty"`     // how many more hosts may fail; nil: unknown
 	Level         int  `json:"level,omitempty"`         // of the cluster; 0: unknown
 	Durable       bool `json:"durable,omitempty"`       // clients see only what a quorum of the disks has
@@ -111,6 +109,8 @@ type Member struct {
 	Lag       int64         `json:"lag"`         // decisions behind the reporting node; negative: unknown
 	RoundTrip time.Duration `json:"roundTripNs"` // 0: not measured
 	Silence   time.Duration `json:"silenceNs"`   // since its last message; negative: unknown
+
+	JournalSince time.Time `json:"journalSince,omitzero"` // when the oldest segment of its journal began; zero: unknown
 }
 
 // A clusterView is the data of the cluster page.
@@ -135,7 +135,7 @@ func (v *View) status(w http.ResponseWriter, r *http.Request) {
 			Advice: append([]string{}, s.Advice...), CutOff: s.CutOff,
 			Size: s.Size, Quota: s.Quota, Tolerates: s.Tolerates, Level: s.Level, Durable: s.Durable,
 			Suspended: s.Suspended, OtherClusters: s.OtherClusters,
-			Journals: s.Journals, Disks: s.Disks, OnDisks: s.OnDisks, JournalSince: s.JournalSince,
+			Journals: s.Journals, Disks: s.Disks, OnDisks: s.OnDisks,
 			Problems: problemsOf(s), Former: append([]Member{}, s.Former...),
 		},
 		Rev: rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),

@@ -175,8 +175,10 @@ func statusTable(s *membership.Status) []byte {
 		}
 		fmt.Fprintf(&b, "journal %s: %v behind, at rev %d\n", console.Printable(j.Name), j.Behind.Round(time.Second), j.Stored)
 	}
-	if !s.JournalSince.IsZero() {
-		fmt.Fprintf(&b, "log and undo reach back to %s at this server\n", s.JournalSince.Local().Format(time.DateTime))
+	for _, m := range s.Members {
+		if m.Self && !m.JournalSince.IsZero() {
+			fmt.Fprintf(&b, "log and undo reach back to %s at this server\n", m.JournalSince.Local().Format(time.DateTime))
+		}
 	}
 	diskLines(&b, s)
 	b.WriteString(toleranceLine(s))

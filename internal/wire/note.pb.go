@@ -534,6 +534,7 @@ type PeerJournalReport struct {
 	Problem *string                `protobuf:"bytes,6,opt,name=problem" json:"problem,omitempty"` // why it can store nothing
 	Ended   *bool                  `protobuf:"varint,7,opt,name=ended" json:"ended,omitempty"`    // it was asked to end
 	Former  *string                `protobuf:"bytes,12,opt,name=former" json:"former,omitempty"`  // the file with data of another cluster that this one has not taken over
+	Since   *uint64                `protobuf:"varint,13,opt,name=since" json:"since,omitempty"`   // when its oldest segment began, since 1970. Only the journal in the member's process has it
 	// Of the journal of a host whose disk counts: as in the request STORED of clients.
 	Host          *string `protobuf:"bytes,8,opt,name=host" json:"host,omitempty"`
 	Hosts         *string `protobuf:"bytes,9,opt,name=hosts" json:"hosts,omitempty"`
@@ -627,6 +628,13 @@ func (x *PeerJournalReport) GetFormer() string {
 		return *x.Former
 	}
 	return ""
+}
+
+func (x *PeerJournalReport) GetSince() uint64 {
+	if x != nil && x.Since != nil {
+		return *x.Since
+	}
+	return 0
 }
 
 func (x *PeerJournalReport) GetHost() string {
@@ -1796,7 +1804,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x04left\x18\x03 \x01(\x04R\x04left\x12\x14\n" +
 	"\x05ended\x18\x04 \x01(\bR\x05ended\x12\x14\n" +
 	"\x05lease\x18\x05 \x01(\x04R\x05lease\x12\x12\n" +
-	"\x04peek\x18\x06 \x01(\bR\x04peek\"\xa1\x02\n" +
+	"\x04peek\x18\x06 \x01(\bR\x04peek\"\xb7\x02\n" +
 	"\x11PeerJournalReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x16\n" +
@@ -1805,7 +1813,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06behind\x18\x05 \x01(\x04R\x06behind\x12\x18\n" +
 	"\aproblem\x18\x06 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05ended\x18\a \x01(\bR\x05ended\x12\x16\n" +
-	"\x06former\x18\f \x01(\tR\x06former\x12\x12\n" +
+	"\x06former\x18\f \x01(\tR\x06former\x12\x14\n" +
+	"\x05since\x18\r \x01(\x04R\x05since\x12\x12\n" +
 	"\x04host\x18\b \x01(\tR\x04host\x12\x14\n" +
 	"\x05hosts\x18\t \x01(\tR\x05hosts\x12\x18\n" +
 	"\acluster\x18\n" +

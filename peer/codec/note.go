@@ -172,6 +172,7 @@ type JournalReport struct {
 	Problem string        // why it can store nothing, or ""
 	Ended   bool          // it was asked to end
 	Former  string        // the file with data of another cluster that this one has not taken over, or ""
+	Since   int64         // when its oldest segment began, in milliseconds since 1970; 0 unless the member keeps it itself
 
 	// Of the journal of a host whose disk counts: see package diskmark.
 	Host    string        // address of the node beside the journal, or ""

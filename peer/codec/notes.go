@@ -199,6 +199,7 @@ func wireNote(n *Note) *wire.PeerNote {
 			Name: &r.Name, Member: &r.Member, Stored: optional(uint64(r.Stored)), Age: optional(uint64(r.Age.Milliseconds())),
 			Behind: optional(uint64(r.Behind.Milliseconds())), Problem: optionalText(r.Problem), Former: optionalText(r.Former), Ended: optionalFlag(r.Ended),
 			Host: optionalText(r.Host), Hosts: optionalText(r.Hosts), Cluster: optionalText(r.Cluster), Took: optional(uint64(r.Took.Microseconds())),
+			Since: optional(uint64(r.Since)),
 		})
 	}
 	if n.Part != nil {
@@ -323,11 +324,12 @@ func noteOf(w *wire.PeerNote, kind NoteKind) (Note, bool) {
 		n.Renewals = append(n.Renewals, Renewal{r.GetNumber(), r.GetSession(), left, r.GetEnded(), int64(r.GetLease()), r.GetPeek()})
 	}
 	for _, r := range w.Reports {
-		ok = ok && max(r.GetAge(), r.GetBehind(), r.GetTook()) <= math.MaxInt64/uint64(time.Millisecond)
+		ok = ok && max(r.GetAge(), r.GetBehind(), r.GetTook(), r.GetSince()) <= math.MaxInt64/uint64(time.Millisecond)
 		n.Journals = append(n.Journals, JournalReport{
 			Name: r.GetName(), Member: r.GetMember(), Stored: int64(r.GetStored()), Age: time.Duration(r.GetAge()) * time.Millisecond,
 			Behind: time.Duration(r.GetBehind()) * time.Millisecond, Problem: r.GetProblem(), Former: r.GetFormer(), Ended: r.GetEnded(),
 			Host: r.GetHost(), Hosts: r.GetHosts(), Cluster: r.GetCluster(), Took: time.Duration(r.GetTook()) * time.Microsecond,
+			Since: int64(r.GetSince()),
 		})
 	}
 	if w.Part != nil {

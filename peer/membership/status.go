@@ -45,8 +45,6 @@ type Status struct {
 	Suspended     bool `json:"suspended,omitempty"`     // nobody can get a lock
 	OtherClusters int  `json:"otherClusters,omitempty"` // how many hosts of this cluster run another one
 
-	// JournalSince is when the oldest segment of this node's own journal began. It is zero without one.
-	JournalSince time.Time `json:"journalSince,omitzero"`
 }
 
 // MemberStatus is how a node sees one member.
@@ -64,6 +62,9 @@ type MemberStatus struct {
 	Lag       uint64        `json:"lag"`     // how many decisions the member is behind this node
 	RoundTrip time.Duration `json:"roundTripNs"`
 	Silence   time.Duration `json:"silenceNs"` // since the member was last heard
+
+	// JournalSince is when the oldest segment of the member's own journal began. It is zero if that is unknown.
+	JournalSince time.Time `json:"journalSince,omitzero"`
 }
 
 // JournalStatus is how a node sees a journal that follows it.

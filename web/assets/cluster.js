@@ -178,8 +178,9 @@ function quota({size = 0, quota}) {
 }
 
 function facts(s) {
+  const since = s.members.find((m) => m.self)?.journalSince;
   const rows = [
-    s.quota > 0 && ["Quota", quota(s)], ["Rev", number(s.rev)], ["History from rev", number(s.oldest)], s.journalSince && ["Journal since", moment(new Date(s.journalSince))],
+    ["Rev", number(s.rev)], s.quota > 0 && ["Quota", quota(s)], ["History from rev", number(s.oldest)], since && ["Journal since", moment(new Date(since))],
     ["Waits", number(s.waits)],
     s.conns !== undefined && ["Client connections", number(s.conns)], ["Pages and scripts that follow", number(s.streams)], ["Up for", duration(s.uptime)],
   ].filter(Boolean);

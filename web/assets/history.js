@@ -25,12 +25,14 @@ export function dayOf(time, now = new Date()) {
   return time.toDateString() === yesterday.toDateString() ? "Yesterday, " + date : date;
 }
 
-// otherViews returns the origins at which other hosts have their WebView, if they use the port of this one.
-export function otherViews(members, {protocol, hostname, port}) {
+// otherViews returns the hosts whose journals begin before a time, the oldest first. Each has the origin of its WebView, if that uses the
+// port of this one.
+export function otherViews(members, time, {protocol, port}) {
   const hostOf = ({addr}) => /^([\w.-]+|\[[\da-f:]+\]):\d+$/i.exec(addr)?.[1];
   const own = members.filter((m) => m.self).map(hostOf);
-  const hosts = new Set(members.map(hostOf).filter((host) => host && host !== hostname && !own.includes(host)));
-  return [...hosts].map((host) => ({host, origin: protocol + "//" + host + (port && ":" + port)}));
+  return members.map((m) => ({host: hostOf(m), since: new Date(m.journalSince)}))
+    .filter(({host, since}) => host && !own.includes(host) && since < time).sort((a, b) => a.since - b.since)
+    .map((view) => ({...view, origin: protocol + "//" + view.host + (port && ":" + port)}));
 }
 
 const idOf = ({first, last}) => first + "-" + last;
@@ -55,7 +57,7 @@ export class HistoryPage {
       el("div", {class: "filters"}, el("label", {}, el("span", {}, "By"), user), el("label", {}, el("span", {}, "From"), since), el("label", {}, el("span", {}, "To"), until),
         el("label", {}, locks, "Locks and services"), this.users),
       el("div", {class: "newer"}, this.newer), this.list, this.foot);
-    this.hosts = null; // see otherViews
+    this.members = null; // of the cluster, once a limit needs them
     this.filter = null;
   }
 
@@ -227,17 +229,17 @@ export class HistoryPage {
   }
 
   // limit says that changes are missing, and where else to look.
-  limit(tag, key, title, text, {cause}) {
-    if (this.hosts === null) this.findHosts();
-    const links = (this.hosts ?? []).flatMap(({host, origin}, i) => [i > 0 ? ", " : " Other hosts may know more: ", el("a", {href: origin + location.pathname + location.search, "data-key": host}, host)]);
-    return el(tag, {class: "limit", "data-key": key}, el("b", {}, title),
-      el("p", {}, text, cause && " (" + cause + ")", ...links, links.length > 0 && ".", " ", el("code", {}, "doozer log"), " asks all hosts."));
+  limit(tag, key, title, text, {time, after, cause}) {
+    if (this.members === null) this.findMembers();
+    const link = ({host, since, origin}) => el("p", {"data-key": host}, el("a", {href: origin + location.pathname + location.search}, "History at " + host),
+      (after ? " may have them. It" : "") + " reaches back to " + moment(since) + ".");
+    return el(tag, {class: "limit", "data-key": key}, el("b", {}, title), el("p", {}, text, cause && " (" + cause + ")"),
+      ...otherViews(this.members, new Date(time ?? Date.now()), location).map(link));
   }
 
-  async findHosts() {
-    this.hosts = [];
-    const {members = []} = await ask("/_/status", {}).catch(() => ({}));
-    this.hosts = otherViews(members, location);
+  async findMembers() {
+    this.members = [];
+    this.members = (await ask("/_/status", {}).catch(() => ({}))).members ?? [];
     if (this.filter !== null) this.draw();
   }
 }

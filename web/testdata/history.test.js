@@ -13,7 +13,9 @@ test("a filter without a valid time is none", () => {
   for (const text of ["", "soon", "99999999999d"]) assert.equal(timeIn(text), null);
 });
 
-test("links lead only to the hosts of other members", () => {
-  const members = [{addr: "a:1", self: true}, {addr: "a:2"}, {addr: "b:1"}, {addr: "[::2]:1"}, {addr: "x/y@z:1"}];
-  assert.deepEqual(otherViews(members, {protocol: "https:", hostname: "a", port: "80"}).map((v) => v.origin), ["https://b:80", "https://[::2]:80"]);
+test("links lead only to other hosts that know more", () => {
+  const member = (addr, day, self) => ({addr, self, journalSince: day && "2026-01-0" + day + "T00:00:00Z"});
+  const members = [member("a:1", 1, true), member("b:1", 3), member("[::2]:1", 2), member("c:1", 6), member("d:1"), member("x/y@z:1", 1)];
+  const views = otherViews(members, new Date("2026-01-05"), {protocol: "https:", port: "80"});
+  assert.deepEqual(views.map((v) => v.origin), ["https://[::2]:80", "https://b:80"]);
 });

@@ -43,6 +43,7 @@ type journalProgress struct {
 	problem    string // why it can store nothing, or ""
 	ended      bool   // it was asked to end
 	former     string // the file with data of another cluster that this one has not taken over, or ""
+	since      int64  // see codec.JournalReport
 
 	// Of the journal of a host whose disk counts.
 	host, hosts, cluster string
@@ -100,6 +101,7 @@ func (t *journalTable) note(r codec.JournalReport, self string, newest int64, no
 	m.reportedAt, m.member, m.problem, m.ended, m.former = now, self, r.Problem, r.Ended, r.Former
 	m.host, m.hosts, m.cluster, m.onDisk, m.took = r.Host, r.Hosts, r.Cluster, r.Stored, r.Took
 	m.claimedHost = ""
+	m.since = r.Since
 	if r.Stored == 0 {
 		return
 	}
@@ -140,7 +142,7 @@ func (t *journalTable) take(reports []codec.JournalReport, self string, now time
 		}
 		t.add(r.Name, &journalProgress{
 			stored: r.Stored, currentAt: now - r.Behind, probeRev: r.Stored, probeAt: now - r.Behind,
-			reportedAt: now - r.Age, member: r.Member, problem: r.Problem, ended: r.Ended, former: r.Former,
+			reportedAt: now - r.Age, member: r.Member, problem: r.Problem, ended: r.Ended, former: r.Former, since: r.Since,
 			host: r.Host, hosts: r.Hosts, cluster: r.Cluster, onDisk: r.Stored, took: r.Took,
 		}, now)
 	}
@@ -167,7 +169,7 @@ func (m *journalProgress) report(name string, now time.Duration) codec.JournalRe
 	}
 	return codec.JournalReport{
 		Name: strings.TrimSuffix(name, keySeparator+m.host), Member: m.member, Stored: stored, Age: now - m.reportedAt, Behind: now - m.currentAt, Problem: m.problem, Ended: m.ended, Former: m.former,
-		Host: m.host, Hosts: m.hosts, Cluster: m.cluster, Took: m.took,
+		Host: m.host, Hosts: m.hosts, Cluster: m.cluster, Took: m.took, Since: m.since,
 	}
 }
 
@@ -257,6 +259,9 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration) {
 		}
 		if m.member == s.ID {
 			s.Journals = append(s.Journals, membership.JournalStatus{Name: name, Stored: m.stored, Behind: behind, Ended: m.ended})
+		}
+		if k := slices.IndexFunc(s.Members, func(of membership.MemberStatus) bool { return of.ID == m.member }); k >= 0 && m.since > 0 {
+			s.Members[k].JournalSince = time.UnixMilli(m.since).UTC()
 		}
 		if m.former != "" && !m.ended {
 			text := fmt.Sprintf("the journal %s has data of another cluster, which this one lacks: %s", host, membership.Printable(m.former))

@@ -88,7 +88,6 @@ func (n clusterStatus) Status() web.Status {
 		status.Trouble = append(status.Trouble, sentence(words))
 	}
 	status.Problems = problemsOf(s)
-	status.JournalSince = s.JournalSince
 	for _, g := range s.Gone {
 		status.Former = append(status.Former, web.Member{ID: g.ID, Addr: g.Addr, Role: web.Gone, Slot: g.Slot, Lag: -1, Silence: g.For})
 	}
@@ -115,7 +114,7 @@ func problemsOf(s *peer.Status) (problems []web.Problem) {
 func memberOf(m peer.MemberStatus, s *peer.Status) web.Member {
 	member := web.Member{
 		ID: m.ID, Addr: m.Addr, Hostname: m.Hostname, Version: m.Version,
-		Role: roleOf(m), Slot: m.Slot, Self: m.Self, Applied: m.Rev, Lag: -1, Silence: -1,
+		Role: roleOf(m), Slot: m.Slot, Self: m.Self, Applied: m.Rev, Lag: -1, Silence: -1, JournalSince: m.JournalSince,
 	}
 	switch {
 	case m.Self:
