@@ -30,11 +30,11 @@ type Review struct {
 	Authors      []store.Author // one for each user and host
 	IsPartial    bool           // there may be more changes and authors
 
-	// LeftOut has the files of sessions and leases that clients have changed, and the etcd keys with the selected path.
+	// LeftOut has the files of sessions and leases that have changed, and the etcd keys with the selected path.
 	LeftOut     []string
 	MoreLeftOut bool
 
-	// Skipped is the last change of a client, if the undo takes back nothing of its transaction. Otherwise it is nil.
+	// Skipped is the last change, if the undo takes back nothing of its transaction. Otherwise it is nil.
 	Skipped *Change
 
 	lastTaken, lastLeftOut *Change
@@ -98,10 +98,8 @@ func (r *Review) take(c Change) {
 	}
 }
 
+// leaveOut also counts a change without an author. The end of a session has none, even if a command has ended it.
 func (r *Review) leaveOut(c Change) {
-	if c.Author == nil { // a session or a lease has ended, which is no command
-		return
-	}
 	if r.lastLeftOut == nil || r.lastLeftOut.Rev < c.Rev {
 		r.lastLeftOut = &c
 	}
