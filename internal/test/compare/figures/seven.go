@@ -5,37 +5,50 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
 const sevenHosts = 7
 
-// measureSeven compares durable writes at seven hosts. Each store is used through its own library.
+// measureSeven compares durable writes at seven hosts. Each store is used through its own library. With -baseline, that
+// commit is compared with etcd, too.
 func measureSeven(r *report.Run) error {
 	if !haveEtcd() {
 		return nil
 	}
-	var clusters [2]*cluster.Cluster
-	for which, launch := range []string{"serve", "startEtcd"} {
+	type contender struct {
+		bins   e2e.Binaries
+		launch string
+	}
+	contenders := []contender{{r.Bins, "startEtcd"}, {r.Bins, "serve"}}
+	if *baseline != "" {
+		bins, err := baselinePrograms()
+		if err != nil {
+			return err
+		}
+		contenders = append(contenders, contender{bins, "serve"})
+	}
+	var systems []system
+	for _, k := range contenders {
 		options := cluster.Options{Hosts: sevenHosts, Flags: noWeb, Env: []string{"durable=1", "fsync="}}
-		c, err := cluster.New(r.Bins, options)
+		c, err := cluster.New(k.bins, options)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		if _, err := c.Sh(cluster.EtcdFunctions + launch + " $(seq $founders)"); err != nil {
+		if _, err := c.Sh(cluster.EtcdFunctions + k.launch + " $(seq $founders)"); err != nil {
 			return fmt.Errorf("%w\n%s", err, c.Logs())
 		}
-		clusters[which] = c
-	}
-	ours, theirs := clusters[0], clusters[1]
-	systems := [2]system{
-		{ours, dialLibrary(openDoozer, cluster.BodySize, writes), ours.Addrs(sevenHosts)},
-		{theirs, dialLibrary(openEtcd, cluster.BodySize, writes), theirs.EtcdAddrs(sevenHosts)},
+		s := system{c, dialLibrary(openDoozer, cluster.BodySize, writes), c.Addrs(sevenHosts)}
+		if k.launch == "startEtcd" {
+			s = system{c, dialLibrary(openEtcd, cluster.BodySize, writes), c.EtcdAddrs(sevenHosts)}
+		}
+		systems = append(systems, s)
 	}
 	for _, clients := range []int{manyClients, 1} {
-		var rates, cpu, calls [2][]float64
+		var rates, cpu, calls [3][]float64 // of etcd, doozerd and the baseline
 		for range rounds {
 			for which, s := range systems {
 				cost, err := measureWrites(s, clients)
@@ -47,9 +60,13 @@ func measureSeven(r *report.Run) error {
 				calls[which] = append(calls[which], cost.calls)
 			}
 		}
-		add := func(what, unit string, figures [2][]float64) {
+		add := func(what, unit string, figures [3][]float64) {
 			what += ", 7 hosts, " + counted(clients, "client")
-			r.Add(report.Comparison{What: what, Unit: unit, Ours: figures[0], Theirs: figures[1]}.Figure())
+			r.Add(report.Comparison{What: what, Unit: unit, Ours: figures[1], Theirs: figures[0]}.Figure())
+			if *baseline != "" {
+				what += ", baseline"
+				r.Add(report.Comparison{What: what, Unit: unit, Ours: figures[2], Theirs: figures[0]}.Figure())
+			}
 		}
 		add("durable writes", "/s", rates)
 		add("CPU time of a write", "ms", cpu)
