@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/peer/link"
@@ -28,7 +29,19 @@ func (a *Assembly) mistake(show func(string) string) string {
 			return fmt.Sprintf("the name of %s is unknown here: correct -a, or add the name to DNS or /etc/hosts", show(l.addr))
 		}
 	}
-	return ""
+	return a.unusableJournal(show)
+}
+
+// unusableJournal names a host whose journal keeps a cluster without data from being founded, or returns "".
+func (a *Assembly) unusableJournal(show func(string) string) string {
+	isUnusable := func(l candidate) bool { return l.journal != nil && l.journal.Damaged }
+	mayHaveData := func(l candidate) bool { return l.journal == nil || l.journal.HasData() }
+	k := slices.IndexFunc(a.candidates, isUnusable)
+	if k < 0 || slices.ContainsFunc(a.candidates, mayHaveData) {
+		return ""
+	}
+	return fmt.Sprintf("the journal of %s is damaged, or its directory is missing: do what the log of that node says, and restart it",
+		show(a.candidates[k].addr))
 }
 
 func withCommas(list string) string { return strings.Join(strings.Fields(list), ",") }

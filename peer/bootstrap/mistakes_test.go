@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
 )
 
@@ -45,4 +46,12 @@ func TestRemedyNamesWhyAHostIsSilent(t *testing.T) {
 		a.Failed("b:1", cause)
 		assert.T(t, strings.Contains(a.Remedy(strings.Clone), want), a.Remedy(strings.Clone))
 	}
+}
+
+func TestRemedyNamesAnUnusableJournal(t *testing.T) {
+	a := startedWith(t, "a", "a:1")
+	a.SetJournal(codec.Journal{})
+	assert.Equal(t, "", a.Remedy(strings.Clone))
+	a.SetJournal(codec.Journal{Damaged: true})
+	assert.T(t, strings.Contains(a.Remedy(strings.Clone), "the journal of a:1 is damaged, or its directory is missing"))
 }
