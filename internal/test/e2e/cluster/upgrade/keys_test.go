@@ -100,7 +100,9 @@ func TestBackupHasLargeKeysAndLongLeases(t *testing.T) {
 	c := newCluster(t, "")
 	sh(t, c, keyWords+`with $new 1 2 3
 		echo '{"header":{"cluster_id":1,"revision":900000},"kvs":[{"key":"cQ==","value":"MQ==","create_revision":70000,"version":4}]}' | ask 1 import /etcd/kv`)
-	assert.Equal(t, "[{q 1 4  70000}]", keysAt(t, c, 900001))
+	imported := callEtcd(t, c, 1, "kv/range", object{"key": []byte("q")}).Header.Revision
+	assert.T(t, imported > 900000+1<<32, "the revisions that the source makes after the export must count as compacted", imported)
+	assert.Equal(t, "[{q 1 4  70000}]", keysAt(t, c, imported))
 	callEtcd(t, c, 1, "lease/grant", object{"ID": 1, "TTL": 3600})
 	callEtcd(t, c, 1, "lease/grant", object{"ID": 2, "TTL": 60})
 	callEtcd(t, c, 1, "kv/put", putRequest("lock", "", 2))
