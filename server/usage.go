@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -28,6 +30,7 @@ func largestOf(tree *store.Snapshot) []wire.Usage {
 		slices.SortStableFunc(largest, func(a, b wire.Usage) int { return cmp.Compare(b.Size, a.Size) })
 		largest = largest[:min(len(largest), maxLargest)]
 	}
+	hasKeys := tree.Keys() != nil
 	for file := range tree.Files(0) {
 		name, _, _ := strings.Cut(file.Path[1:], "/")
 		if name != top {
@@ -40,6 +43,9 @@ func largestOf(tree *store.Snapshot) []wire.Usage {
 			u.Path = parentOf(u.Path)
 		}
 		u.Size += int64(store.EntryOverhead + len(file.Path) + len(file.Body))
+		if key, isKey := etcdfile.KeyOf(file.Path); isKey && hasKeys {
+			u.Size += int64(keyspace.Overhead + 2*len(key))
+		}
 	}
 	keepLargest()
 	return largest
