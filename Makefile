@@ -134,7 +134,7 @@ test-concurrency:
 
 test-nodes: # with the detector, too. These tests mostly wait
 	$(TEST) -cpu 1 -parallel 8 -race -short -run '^($(NODES))$$' ./peer
-	$(TEST) -race -run Concurrent ./store # the detector finds nothing in the others
+	$(TEST) -race -run 'Concurrent|KeyFile|PackedKeys' ./store # the detector finds nothing in the others
 
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)

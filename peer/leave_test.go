@@ -30,6 +30,23 @@ func TestLeavingVoterHandsOver(t *testing.T) {
 	assert.Equal(t, 0, len(filesOf(r.cores["A"].Store().Snapshot(), "B")))
 }
 
+// B may be the only voter that has accepted a chosen batch. It hears only A of its successors, which is no majority.
+func TestLeavingVoterStaysUntilItsSuccessorsHaveApplied(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.join("D", "10.0.0.4:1", "A")
+	r.run(time.Second)
+	b := r.cores["B"]
+	b.Leave()
+	r.until("the slot names D", time.Second, func() bool { return r.file("B", slotPath(1)) == "D" })
+	r.loses = func(m *consensus.Message) bool { return m.To == "B" && m.From != "A" }
+	r.until("D has its place", time.Second, r.areVoters("A", "C", "D"))
+	r.run(time.Second)
+	assert.T(t, !b.Left())
+	r.loses = nil
+	r.until("B may go", 5*time.Second, b.Left)
+	r.kill("B")
+}
+
 func TestVotersLeaveOneAfterTheOther(t *testing.T) {
 	r := founded(t, 3, 3)
 	assert.Equal(t, nil, r.set("A", "/x", "1"))
