@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -32,7 +33,7 @@ func (e *editRequest) transaction(snap *store.Snapshot) (t store.Transaction, he
 	}
 	for f := range filesOf(snap, source) {
 		switch {
-		case f.Path != source && (f.Session != "" || f.Key.HasLease()):
+		case f.Path != source && e.leavesOut(snap, f):
 			held = append(held, f.Path)
 		case len(t) == store.MaxChanges:
 			return nil, nil, fmt.Errorf("%s has more than %d files: use doozer", source, store.MaxChanges)
@@ -51,6 +52,16 @@ func (e *editRequest) transaction(snap *store.Snapshot) (t store.Transaction, he
 		return nil, nil, fmt.Errorf("there is no %s", source)
 	}
 	return t, held, t.Validate()
+}
+
+// leavesOut reports whether a file in a directory is neither copied nor deleted.
+func (e *editRequest) leavesOut(snap *store.Snapshot, f store.Event) bool {
+	if !f.Key.HasLease() {
+		return f.Session != ""
+	}
+	lease, _ := leaseAt(snap, holderOf(f))
+	key, _ := etcdfile.KeyOf(f.Path)
+	return e.Op == "copy" || !lease.IsForData(key)
 }
 
 // maxNamed is how many of the files that it leaves out an edit names.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/client"
@@ -13,6 +14,8 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 func putCommand() command {
@@ -262,9 +265,9 @@ func deleteAllCommand() command {
 		help: `Deletes all files in and below the directory PATH that exist when the command starts.
 It is no error if there are none. If the command fails, repeat it to delete the rest.
 
-Files of sessions and keys with leases stay, and standard error names them: locks, their
-queues, and registered services. Without its file, a lock would have two holders. unlock
-ends a session.
+Locks, their queues and registered services stay, and standard error names them. So do
+etcd's locks, and keys with leases of up to 60 seconds. Without its file, a lock would have
+two holders. unlock ends a session.
 
 With -n, it only prints what it would delete. It never deletes /ctl, which belongs to
 the servers. On a terminal, it asks before it deletes more than 10 files. Then it says on standard
@@ -313,21 +316,41 @@ func (c *call) deleteAll(ctx context.Context, cl *client.Client) error {
 	return err
 }
 
-// filesToDelete returns the files at and below a path as of one rev. Those of sessions and leases are in held.
+// filesToDelete returns the files at and below a path as of one rev. Those of running programs are in held.
 func filesToDelete(ctx context.Context, cl *client.Client, path string) (files, held []string, rev int64, err error) {
 	glob, has, _ := paths.Subtree(path)
+	leased := map[int64][]string{}
 	for ev, err := range cl.WatchState(ctx, glob) { // unlike Walk, it tells the sessions
+		if err != nil {
+			return nil, nil, 0, err
+		}
+		if ev.IsStateEnd() {
+			rev = ev.Rev
+			break
+		}
 		switch {
-		case err != nil, ev.IsStateEnd():
-			return files, held, ev.Rev, err
 		case !has(ev.Path):
-		case ev.Session != "" || ev.Key.HasLease():
+		case ev.Key.HasLease():
+			leased[ev.Key.Lease] = append(leased[ev.Key.Lease], ev.Path)
+		case ev.Session != "":
 			held = append(held, ev.Path)
 		default:
 			files = append(files, ev.Path)
 		}
 	}
-	return nil, nil, 0, ctx.Err()
+	for id, keys := range leased {
+		body, _, _ := cl.Get(ctx, keyspace.LeasePath(id), client.Now) // a lease that cannot be read counts as short
+		lease, _ := keyspace.ParseLease(keyspace.LeasePath(id), body)
+		for _, file := range keys {
+			if key, _ := etcdfile.KeyOf(file); lease.IsForData(key) {
+				files = append(files, file)
+			} else {
+				held = append(held, file)
+			}
+		}
+	}
+	slices.Sort(held)
+	return files, held, rev, ctx.Err()
 }
 
 // maxHeldNamed is how many of the files that it leaves del -r names.

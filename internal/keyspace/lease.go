@@ -108,3 +108,9 @@ func ParseLease(path string, body []byte) (Lease, bool) {
 	l.Left = min(max(l.Left, 0), l.TTL)
 	return l, true
 }
+
+// IsForData reports whether a key of the lease is data that expires. Otherwise the key belongs to a running program,
+// as a lock does: its lease is short, or the key is NAME/LEASE, as in the queue of a lock. The zero Lease is short.
+func (l Lease) IsForData(key []byte) bool {
+	return l.TTL > ShortTTL && !strings.HasSuffix(string(key), fmt.Sprintf("/%x", l.ID))
+}

@@ -59,14 +59,13 @@ func (s *savedKeys) note(file store.Event) {
 	}
 }
 
-// isShortLived reports whether a saved file belongs to a running program, as a lock does. A long lease is for data,
-// unless the key is NAME/LEASE, as in the queue of a lock: that would return ahead of the present holder.
+// isShortLived reports whether a saved file belongs to a running program. A lock would return ahead of its present holder.
 func (s *savedKeys) isShortLived(file store.Event) bool {
 	if !file.Key.HasLease() {
 		return file.Session != ""
 	}
 	key, _ := etcdfile.KeyOf(file.Path)
-	return s.leases[file.Key.Lease].TTL <= keyspace.ShortTTL || bytes.HasSuffix(key, fmt.Appendf(nil, "/%x", file.Key.Lease))
+	return !s.leases[file.Key.Lease].IsForData(key)
 }
 
 // hasOtherOwner reports whether a file of the cluster belongs to a session, or to another lease than the saved one.
