@@ -76,6 +76,7 @@ type follower struct {
 	reported   int64     // see mayHaveReported; 0 once there is a current part
 	isBuilding bool      // a new part is being made
 	buildAfter time.Time // no new part is begun before
+	isSmall    bool      // the volume may get full within the limits of the journal
 	isSuspect  bool      // the current part is damaged or was not compared, so a new one is due
 	room       int64     // see measureRoom; 0 if it is unknown
 	successor  *newPart  // takes the place of part as soon as it can; or nil

@@ -156,6 +156,12 @@ func (r *recorder) applyLimits(ctx context.Context, old []oldFile, total, maxSiz
 	}
 }
 
+// awaitRemoval returns when removeOld has no work under way.
+func (r *recorder) awaitRemoval() {
+	r.retention.mu.Lock()
+	defer r.retention.mu.Unlock()
+}
+
 // reasonToDelete says which limit an old segment exceeds, or returns "". The newest one may exceed MaxSize: just
 // after a new segment has begun, it has nearly all of the past.
 func (r *recorder) reasonToDelete(age time.Duration, total, maxSize int64, isNewest bool) string {

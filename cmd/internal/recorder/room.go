@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"os"
@@ -47,6 +48,35 @@ func (f *follower) sizeWithRoomLeft() int64 {
 	return f.room - state - 2*maxChanges(state, f.MinChanges, f.room)
 }
 
+// awaitRoom holds back further changes if they would fill the volume, until old parts are deleted and the next part is
+// built. It reports whether it has taken that part.
+func (f *follower) awaitRoom(ctx context.Context) bool {
+	if !f.isSmall || f.phase != recording || f.isSuspect || !f.isAlmostFull() {
+		return false
+	}
+	f.awaitRemoval()
+	if !f.isBuilding || f.successor != nil || !f.isAlmostFull() {
+		return false
+	}
+	select {
+	case f.successor = <-f.built:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// isAlmostFull reports whether the volume has little more room than the next part needs for its copy of the last changes.
+func (f *follower) isAlmostFull() bool {
+	free, err := freeSpace(filepath.Dir(f.File))
+	if err != nil {
+		return false
+	}
+	state := f.part.stateSize
+	toCopy := max(f.part.storedSize()-state-maxChanges(state, f.MinChanges, f.room), 0)
+	return free < toCopy+spareRoom
+}
+
 // measureRoom finds how many bytes the journal can have on its volume. Old parts count, because they can be deleted.
 func (f *follower) measureRoom() {
 	room, err := freeSpace(filepath.Dir(f.File))
@@ -65,6 +95,7 @@ func (f *follower) measureRoom() {
 		}
 	}
 	f.room = max(room, 1)
+	f.isSmall = !isAmple
 	if f.near != nil {
 		f.near.maxHistory.Store(max(room/historyShare, 1))
 	}

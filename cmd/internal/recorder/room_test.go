@@ -5,10 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
 // smallVolume gives the directory of each journal a size. A sync fails while its files are larger.
@@ -42,6 +46,30 @@ func TestSegmentEndsWhileASnapshotFits(t *testing.T) {
 		n.await()
 	}
 	assert.Equal(t, "", *n.advice.Load())
+}
+
+// The changes that come meanwhile would fill the volume.
+func TestChangesWaitForASlowSnapshotOnASmallVolume(t *testing.T) {
+	const size, value = 16 << 20, 100 << 10
+	smallVolume(t, size)
+	sync := localfile.Sync
+	var isSlow atomic.Bool
+	t.Cleanup(replaceDisk(func(f *os.File) error {
+		opened, _ := f.Stat()
+		named, err := os.Stat(f.Name()) // the current part was opened under the same name
+		isNextPart := err == nil && strings.HasSuffix(f.Name(), newSuffix) && os.SameFile(opened, named)
+		if isNextPart && isSlow.CompareAndSwap(true, false) {
+			time.Sleep(2 * time.Second) // the latency of the disk
+		}
+		return sync(f)
+	}))
+	n := startDurable(t, newHistory())
+	isSlow.Store(true)
+	for k := range 3 * size / 2 / value {
+		n.set("/report", strings.Repeat(fmt.Sprint(k%10), value))
+		n.await()
+	}
+	assert.T(t, !isSlow.Load())
 }
 
 func TestVolumeThatIsTooSmallForTheDataIsReported(t *testing.T) {

@@ -54,7 +54,11 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 		case <-ctx.Done():
 			return f.withDisk(patient, f.storeLast)
 		}
-		if err == nil && f.isPartDue() { // a small volume may be full before the next tick
+		if err == nil && f.awaitRoom(ctx) {
+			err = f.withDisk(patient, f.trySwitch)
+		}
+		hasSwitched := f.isSmall && f.phase == recording && f.cleaned.IsZero()
+		if err == nil && (f.isPartDue() || hasSwitched) { // a small volume may be full before the next tick
 			err = f.withDisk(patient, tend)
 		}
 	}
