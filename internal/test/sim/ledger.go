@@ -138,7 +138,7 @@ func (g *ledger) logOf(cluster string) *epochLog {
 
 // observe checks what p has applied, and what it shows.
 func (g *ledger) observe(p *process) {
-	if tree := p.tree(); p.joined() && tree.Rev() != p.applied {
+	if tree := p.tree(); (p.joined() || p.showsNextCluster()) && tree.Rev() != p.applied {
 		l := g.logOf(p.core.Cluster())
 		if l == nil {
 			l = g.begin(p)
@@ -158,6 +158,12 @@ func (g *ledger) observe(p *process) {
 		p.shown, g.highest = view.Rev(), max(g.highest, view.Rev())
 		g.see(p, view)
 	}
+}
+
+// showsNextCluster reports whether p has survived a lost cluster, and already serves the first tree of the next one. The
+// founding of that cluster need not be decided yet.
+func (p *process) showsNextCluster() bool {
+	return p.core != nil && p.serves() && epochOf(p.view().Snapshot().Rev()) > epochOf(p.applied)
 }
 
 // begin adds the log of a cluster of which p is the first member.
