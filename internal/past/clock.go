@@ -19,8 +19,11 @@ type timeFinder struct {
 	isAll bool
 
 	isFound bool
-	rev     int64     // the last one before the first change after the moment
-	latest  time.Time // of the changes after rev
+	rev     int64 // the last one before the first change after the moment
+
+	latest       time.Time // of all selected changes so far
+	beforeLatest int64     // the last rev before the change with the latest time before the moment
+	isInDoubt    bool      // the last change before the moment is out of order, so it may have been made after the moment
 }
 
 func (f *timeFinder) edge(e Edge, lastKnown time.Time) error {
@@ -44,15 +47,21 @@ func (f *timeFinder) transaction(first int64, at time.Time, changes []Change) er
 		return nil
 	}
 	isLater := at.After(f.at.Time)
+	isInOrder := f.latest.Sub(at) <= MaxSkew
 	switch {
-	case f.isFound && (!isLater || f.latest.Sub(at) > MaxSkew):
+	case f.isFound && !(isLater && isInOrder):
 		return &Refusal{Reason: Unordered, Rev: f.rev}
-	case isLater && !f.isFound:
+	case !isLater:
+		f.isInDoubt = !isInOrder
+	case !f.isFound:
 		f.isFound = true
 		f.rev = first - 1
 	}
 	if at.After(f.latest) {
 		f.latest = at
+		if !isLater {
+			f.beforeLatest = first - 1
+		}
 	}
 	return nil
 }
@@ -78,6 +87,9 @@ func (q *question) sinceTime(at Moment, segments int, isAll bool) (*Difference, 
 	r.files.release()
 	if err != nil {
 		return nil, err
+	}
+	if f.isInDoubt {
+		return nil, &Refusal{Reason: Unordered, Rev: f.beforeLatest}
 	}
 	if !f.isFound {
 		f.rev = q.history.Rev

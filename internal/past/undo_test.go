@@ -43,8 +43,8 @@ func keyChange(kind keyspace.Kind, key, value string, lease int64) []byte {
 	return keyspace.Do(op).Append(nil)
 }
 
-// A team changes files, services and etcd keys, with and without a lease. Its neighbour has a wrong clock, and in some
-// runs so has the team.
+// A team changes files, services and etcd keys, with and without a lease. The clock of its neighbour is ahead or behind.
+// In some runs, that of the team is ahead.
 func TestUndoWithWrongClocksSessionsAndKeys(t *testing.T) {
 	files, keys := Selection{Path: "/a"}, Selection{Keys: []byte("/a/")}
 	outcomes := map[string]int{}
@@ -66,6 +66,9 @@ func TestUndoWithWrongClocksSessionsAndKeys(t *testing.T) {
 			skew := time.Duration(0)
 			if kind == 6 || hasWrongClock && kind == 0 && r.IntN(3) == 0 {
 				skew = time.Hour
+			}
+			if kind == 6 && step%2 == 0 {
+				skew = -time.Hour
 			}
 			h.pass(skew)
 			switch _, hasService := filesIn(h.store.Snapshot())["/a/service"]; {
@@ -117,6 +120,25 @@ func TestUndoWithWrongClocksSessionsAndKeys(t *testing.T) {
 		}
 	}
 	assert.Equal(t, []string{"skipped", "undone", "unordered"}, slices.Sorted(maps.Keys(outcomes)))
+}
+
+// The second change seems older than the first, so it may belong before or after any moment up to the third.
+func TestUndoToATimeBesideAClockThatIsBehind(t *testing.T) {
+	h, files := newHost(t, 100), Selection{Path: "/a"}
+	before := h.store.Snapshot().Rev()
+	for i, skew := range []time.Duration{0, -time.Hour, 0, 0} {
+		h.pass(time.Minute + skew)
+		h.write(fmt.Sprint("host:", i), fmt.Sprint("/a/x=", i))
+		h.pass(-skew)
+	}
+	source := remote(New(h.config()))
+
+	_, err := source.Since(t.Context(), files, Moment{Time: start.Add(90 * time.Second)})
+	assert.Equal(t, &Refusal{Reason: Unordered, Rev: before}, err)
+
+	d, err := source.Since(t.Context(), files, Moment{Time: start.Add(210 * time.Second)})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, map[string]string{"/a/x": "2"}, afterUndo(h, files, d))
 }
 
 // checkLastCommand checks that an undo takes back the command of the client at addr, or names it and changes nothing.
