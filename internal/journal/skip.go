@@ -21,10 +21,12 @@ func (r *Reader) Skip(maxRev int64) (rev, time int64) {
 		if n > int64(len(rest)) {
 			break
 		}
-		o := outlineOf(rest[:n])
+		var o outline
+		o.read(rest[:n])
 		isFile := o.kind == File && r.last == File
 		isChange := (o.kind == Set || o.kind == Del) && r.last >= StateEnd && o.rev > last
-		if !isFile && (!isChange || o.rev > maxRev) || r.wanted(o.path) {
+		maySkip := isFile || isChange && o.rev <= maxRev
+		if !maySkip || r.wanted(o.path) {
 			break
 		}
 		sum = crc32.Update(crc32.Update(sum, table, head[:4]), table, rest[:n])
@@ -56,10 +58,11 @@ type outline struct {
 	path      []byte
 }
 
-func outlineOf(b []byte) (o outline) {
+// read fills an empty outline from the body of a record. Returning a copy would take an eighth of the time of Skip.
+func (o *outline) read(b []byte) {
 	const varint, bytes = byte(protowire.VarintType), byte(protowire.BytesType)
 	if len(b) < 2 || b[0] != kindTag {
-		return o
+		return
 	}
 	kind := Kind(b[1])
 	for b = b[2:]; len(b) > 1; {
@@ -68,7 +71,7 @@ func outlineOf(b []byte) (o outline) {
 			value, n = protowire.ConsumeVarint(b[1:])
 		}
 		if n < 0 || tag&7 == bytes && value > uint64(len(b)-1-n) {
-			return o
+			return
 		}
 		b = b[1+n:]
 		switch tag {
@@ -84,10 +87,9 @@ func outlineOf(b []byte) (o outline) {
 			if o.path != nil {
 				o.kind, o.time = kind, int64(value)
 			}
-			return o
+			return
 		default:
-			return o
+			return
 		}
 	}
-	return o
 }
