@@ -50,7 +50,7 @@ func TestBrowserHistoryOfAFile(t *testing.T) {
 	s.wait(`document.querySelectorAll(".version").length === 3 && document.querySelector(".missing")`)
 }
 
-// TestBrowserHistory reads on a phone who has changed what, although only the journal has that, and takes it back.
+// TestBrowserHistory lists changes and their authors on a phone, although only the journal has them, and undoes one.
 func TestBrowserHistory(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")
 	flags := []string{"-hist", "30", "-web-edit", "-journal", journal, "-durable"}
@@ -137,6 +137,26 @@ func TestBrowserHistoryIsLiveAndSaysWhereItEnds(t *testing.T) {
 	assert.Equal(t, false, eval[bool](s, `Boolean(document.querySelector('[data-key="undo"]'))`))
 	s.show("/_/cluster")
 	s.says(".quota", "%")
+}
+
+// A large journal takes a while to read. Until then, the page must not seem to have no changes.
+func TestBrowserHistoryShowsThatItIsLoading(t *testing.T) {
+	journal := filepath.Join(t.TempDir(), "journal")
+	s := newSite(t, Options{Flags: []string{"-journal", journal}}, browser.Options{})
+	s.set("/app/a", "1")
+	s.show("/")
+	eval[bool](s, `{
+		const send = window.fetch, held = new Promise((release) => window.release = release);
+		window.fetch = (url, options) => String(url).includes("/_/log") ? held.then(() => send(url, options)) : send(url, options);
+		true;
+	}`)
+	s.must(s.page.Click("#history-button"))
+	s.says(`[aria-busy="true"] .history-foot`, "Reading the journal")
+	assert.Equal(t, false, eval[bool](s, `document.body.innerText.includes("No changes")`))
+
+	eval[bool](s, `(window.release(), true)`)
+	s.says(`[aria-busy="false"] .commit`, "/app/a")
+	assert.Equal(t, false, eval[bool](s, `Boolean(document.querySelector(".history-foot .loading"))`))
 }
 
 // A busy neighbour has pushed all changes of a file out of the history. The journal still has them.
