@@ -185,13 +185,14 @@ func (s *restartedStore) sent() (bytes int64) {
 	return bytes
 }
 
-// writtenBy returns how many bytes a process has written to disks.
+// writtenBy returns how many bytes a process has written, to files and to sockets. The counter write_bytes would leave out
+// the sockets. But it grows by a whole folio of up to 2 MiB for each small append to a file that was read from the disk.
 func writtenBy(pid int) (float64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(string(text), "\nwrite_bytes: ")
+	_, rest, _ := strings.Cut(string(text), "\nwchar: ")
 	number, _, _ := strings.Cut(rest, "\n")
 	return strconv.ParseFloat(number, 64)
 }
