@@ -151,7 +151,9 @@ func (c *cluster) record(file string, change func(*Config)) *running {
 	if change != nil {
 		change(&config)
 	}
-	go func() { r.ended <- Run(ctx, config) }()
+	var run sync.WaitGroup
+	run.Go(func() { r.ended <- Run(ctx, config) })
+	c.t.Cleanup(run.Wait) // after a failure, earlier cleanups would take the disk from a running recorder
 	return r
 }
 
