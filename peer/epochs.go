@@ -152,7 +152,9 @@ func (s *running) local() epoch.Local {
 	hasVoters := !c.LacksQuorum() && !c.IsFenced() && !c.Members().DoubtsMajority()
 	// A restarted host cannot vote in this epoch, so only the next one ends the outage.
 	needsRestartedHost := c.Disks().Commits() && c.Members().HasLostQuorumByExit()
-	if l.IsLost = needsRestartedHost || !hasVoters && c.Regroup().IsLost(); l.IsLost || !hasVoters {
+	hasLostVoters := !hasVoters && c.Regroup().IsLost()
+	l.IsLost = needsRestartedHost || hasLostVoters
+	if l.IsLost || !hasVoters {
 		return l
 	}
 	hasSeenDecision := s.isMember || membership.IsRegistered(c.Store().Snapshot(), c.Config().ID)

@@ -195,7 +195,8 @@ func (s *running) tick(now time.Duration) {
 	if s.linkedChanges != s.core.LinkChanges() || s.router.changed || now >= s.linkAt {
 		s.link()
 	}
-	if now >= s.statusAt || s.awaitedDisks && !s.core.Disks().AwaitsFirstRecord() {
+	hasGotDisks := s.awaitedDisks && !s.core.Disks().AwaitsFirstRecord()
+	if now >= s.statusAt || hasGotDisks {
 		s.statusAt, s.awaitedDisks = now+statusInterval, s.core.Disks().AwaitsFirstRecord()
 		s.lastStatus.Store(s.status())
 		s.checkRoom(s.lastStatus.Load())

@@ -106,7 +106,8 @@ func (s *impatientStorage) ReadMark() (diskmark.Mark, error) {
 // release lets the journal of r continue. r may be nil. The loop does not wait for that: on NFS or FUSE, closing a file
 // can hang.
 func (e *environment) release(r *Recovery) {
-	if r == nil || r.Disk == nil && r.File == nil {
+	isHeld := r != nil && (r.Disk != nil || r.File != nil)
+	if !isHeld {
 		return
 	}
 	disk, file := r.Disk, r.File

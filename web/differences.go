@@ -114,7 +114,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 	sendJSON(w, r, http.StatusOK, set)
 }
 
-// authorsOfLast returns who has made the last change at each path, as far as that is known.
+// authorsOfLast returns the author of the last change at each path, as far as that is known.
 func (v *View) authorsOfLast(ctx context.Context, paths []string, found map[string]*difference) map[string]string {
 	authors := map[string]string{}
 	var old []store.Event

@@ -125,7 +125,8 @@ func (v *View) changesOf(ctx context.Context, p string, id commandID, withBound 
 	isFound, size, indexOf := false, 0, map[string]int{}
 	span := past.Span{After: id.first - 1, Before: true}
 	err = v.past.For(v.rights.User()).Changes(ctx, v.selectionOf(p), span, func(e past.Entry) error {
-		if e.Edge != nil || e.Rev > id.last || !isFound && e.Rev != id.first {
+		missesFirst := !isFound && e.Rev != id.first
+		if e.Edge != nil || e.Rev > id.last || missesFirst {
 			return errCommandUnknown
 		}
 		if !isFound {

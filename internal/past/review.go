@@ -67,7 +67,7 @@ func ReviewAfter(ctx context.Context, source Source, s Selection, rev int64, isC
 }
 
 // AddKeys adds the changes of the etcd keys that are named like a path, or like the files below it. They are in another
-// directory, but whoever has written one expects that an undo of the path refers to it.
+// directory, but a user who has written one expects that an undo of the path refers to it.
 func (r *Review) AddKeys(ctx context.Context, source Source, path string, rev int64) error {
 	return source.Changes(ctx, Selection{Keys: []byte(path)}, Span{After: rev}, func(e Entry) error {
 		key, _ := etcdfile.KeyAt(e.Path)

@@ -41,7 +41,8 @@ func (c *Core) recordProtection() {
 	if !has.Reading {
 		wanted.Reading = recorded.Reading
 	}
-	if !has.Writing || rev != store.Missing && wanted.String() == recorded.String() {
+	isRecorded := rev != store.Missing && wanted.String() == recorded.String()
+	if !has.Writing || isRecorded {
 		c.protectionRecorded = true
 		return
 	}

@@ -131,7 +131,8 @@ func (r *Fetcher) takeDifference(p *codec.Part) bool {
 	if f.head == nil || !isSameTransfer(p, f.head) || p.Offset != len(f.difference) {
 		return false
 	}
-	if f.difference = append(f.difference, p.Difference...); len(f.difference) == p.DifferenceSize {
+	f.difference = append(f.difference, p.Difference...)
+	if len(f.difference) == p.DifferenceSize {
 		r.beginReplay(f)
 	}
 	return true
