@@ -42,13 +42,18 @@ func (r *rig) giveDisk(id, disk string) {
 // store runs the cluster while the disks of some members, by their letters, store everything.
 func (r *rig) store(ids string, d time.Duration) {
 	for end := r.now + d; r.now < end; r.run(100 * time.Millisecond) {
-		for id := range strings.SplitSeq(ids, "") {
-			c := r.cores[id]
-			own, _ := c.Disks().Mark()
-			c.NoteJournal(codec.JournalReport{
-				Name: id, Stored: r.rev(id), Host: c.Config().Addr, Hosts: ctl.JoinHosts(c.Config().Hosts), Cluster: c.Cluster(), Disk: own.ID,
-			})
-		}
+		r.report(ids)
+	}
+}
+
+// report lets the disks of some members report all that these have applied.
+func (r *rig) report(ids string) {
+	for id := range strings.SplitSeq(ids, "") {
+		c := r.cores[id]
+		own, _ := c.Disks().Mark()
+		c.NoteJournal(codec.JournalReport{
+			Name: id, Stored: r.rev(id), Host: c.Config().Addr, Hosts: ctl.JoinHosts(c.Config().Hosts), Cluster: c.Cluster(), Disk: own.ID,
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -39,6 +40,7 @@ type rig struct {
 	divert     func(n *codec.Note) bool         // may change a note, or take it out of the mail; may be nil
 	loses      func(*consensus.Message) bool    // may be nil
 	delays     map[string]time.Duration         // of what one process sends to another, as "A B"
+	versions   map[string]int                   // of the links of processes that claim an earlier one
 	met        map[string]string                // addresses at which a core has met a process, with both ids
 	lacksTimes bool                             // data may have come from a process of the first release, without the times of files
 }
@@ -218,7 +220,7 @@ func (r *rig) post(from, to string, deliver func(*core.Core)) {
 		if c == nil || r.cut[from] || r.cut[to] || r.apart[from+" "+to] || r.apart[to+" "+from] || c.Cluster() != cluster {
 			return
 		}
-		c.Supports(from, sender.Config().LinkVersion())
+		c.Supports(from, cmp.Or(r.versions[from], sender.Config().LinkVersion()))
 		if c.LearnLevel(level) {
 			deliver(c)
 		}

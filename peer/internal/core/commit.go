@@ -50,7 +50,7 @@ func (c *Core) installTree(b *store.Builder, install func(*store.Builder) error)
 }
 
 // applyAll applies the mutations of a decision. If they write the record, clients do not see what follows it.
-func (c *Core) applyAll(mutations [][]byte) []store.Event {
+func (c *Core) applyAll(proposer string, mutations [][]byte) []store.Event {
 	mayWriteRecord := slices.ContainsFunc(mutations, namesRecord)
 	if mayWriteRecord {
 		c.store.DeferCommits(true)
@@ -64,7 +64,7 @@ func (c *Core) applyAll(mutations [][]byte) []store.Event {
 		}
 		c.store.DeferCommits(c.disks.Commits())
 	}
-	c.disks.NoteApplied(events, tree.Rev())
+	c.disks.NoteApplied(proposer, events, tree.Rev())
 	return events
 }
 

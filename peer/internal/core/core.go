@@ -287,7 +287,7 @@ func (c *Core) apply(d consensus.Decision) {
 		}
 		c.mutations = append(c.mutations, c.level.applicable(m, d.Instance))
 	}
-	for i, event := range c.applyAll(c.mutations) {
+	for i, event := range c.applyAll(d.Batch.Proposer, c.mutations) {
 		c.members.Applied(event)
 		c.sessions.Changed(event)
 		c.pulseTogether(event.Path)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal/diskmark"
@@ -46,6 +47,15 @@ func (v diskView) Peers() (ids []string) {
 		ids = append(ids, p.ID)
 	}
 	return ids
+}
+
+func (v diskView) RoundTrip(id string) time.Duration {
+	for p := range v.c.engine.Peers() {
+		if p.ID == id {
+			return p.RoundTrip
+		}
+	}
+	return 0
 }
 
 func (v diskView) Propose(m store.Mutation) {

@@ -22,6 +22,7 @@ type progress struct {
 	applied    int64
 	lastChange int64 // the newest rev that is no pulse
 	isFresh    bool  // the last decision has made that
+	streak     streak
 
 	committed int64         // is visible to clients; 0 until a quorum has the beginning of the epoch
 	idleAt    time.Duration // when it last grew, or had reached applied
@@ -52,10 +53,13 @@ type diskReport struct {
 const maxDiskReports = 64
 
 // NoteInstalled says that the store has got a tree with this rev.
-func (t *Tracker) NoteInstalled(rev int64) { t.progress.applied, t.progress.lastChange = rev, rev }
+func (t *Tracker) NoteInstalled(rev int64) {
+	t.progress.applied, t.progress.lastChange = rev, rev
+	t.progress.streak = streak{}
+}
 
-// NoteApplied says that a decision has had these events, and that the store is at rev.
-func (t *Tracker) NoteApplied(events []store.Event, rev int64) {
+// NoteApplied says that the batch of a proposer has had these events, and that the store is at rev.
+func (t *Tracker) NoteApplied(proposer string, events []store.Event, rev int64) {
 	p, changed := &t.progress, rev
 	for i := len(events) - 1; i >= 0 && events[i].Rev == changed && store.IsPulse(events[i].Path); i-- {
 		changed--
@@ -63,6 +67,7 @@ func (t *Tracker) NoteApplied(events []store.Event, rev int64) {
 	p.isFresh = changed > p.applied
 	if p.isFresh {
 		p.lastChange, p.newestChange = changed, changed
+		p.streak.extend(proposer, changed)
 	}
 	p.applied = rev
 }
@@ -107,6 +112,9 @@ func (t *Tracker) NoteCommitted(rev int64) {
 	p := &t.progress
 	if p.committed < t.record.rev {
 		t.review.at = 0
+	}
+	if p.committed < p.lastChange { // each member commits pulses by itself
+		t.announceCommit(min(rev, p.lastChange))
 	}
 	p.committed, p.idleAt = rev, t.now
 	switch {
@@ -207,14 +215,23 @@ func (t *Tracker) missesReports() bool {
 	return t.Commits() && (isStuck || !t.IsConfirmedLately())
 }
 
-// shareReport tells all members what a disk has stored.
+// shareReport tells the other members what a disk has stored, or only the collector.
 func (t *Tracker) shareReport(r *codec.JournalReport) {
 	if !isDiskID(r.Disk) || r.Cluster != t.node.Cluster() || !t.node.TakesPart() {
 		return
 	}
+	receiver := t.soleReceiver(ctl.Disk{ID: r.Disk, Addr: r.Host})
 	report := codec.Confirmation{Host: r.Host, Disk: r.Disk, Stored: r.Stored}
 	t.takeReport(&report)
 	report.Committed = t.progress.committed
+	if receiver == "" {
+		t.sendToMembers(report)
+	} else if receiver != t.ID {
+		t.node.Send(codec.Note{Kind: codec.Confirmed, To: receiver, Confirmation: report})
+	}
+}
+
+func (t *Tracker) sendToMembers(report codec.Confirmation) {
 	for _, m := range t.members.Hosts() {
 		if m.ID != t.ID {
 			t.node.Send(codec.Note{Kind: codec.Confirmed, To: m.ID, Confirmation: report})

@@ -37,6 +37,7 @@ type Node interface {
 
 	Peers() []string // the ids of the members that it keeps connected
 	LinkVersion(id string) int
+	RoundTrip(id string) time.Duration // to a voter; 0 if it is unknown
 	AddrOf(id string) string
 	Send(codec.Note)
 

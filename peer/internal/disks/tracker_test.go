@@ -39,6 +39,7 @@ func (v *voter) Rank() int                       { return 1 }
 func (v *voter) Peers() []string                 { return []string{"B", "C"} }
 func (v *voter) Hosts() []codec.Voter            { return nil }
 func (v *voter) LinkVersion(string) int          { return linksWithConfirm }
+func (v *voter) RoundTrip(string) time.Duration  { return 0 }
 func (v *voter) AddrOf(string) string            { return "" }
 func (v *voter) Send(n codec.Note)               { v.sent = append(v.sent, n) }
 func (v *voter) Propose(store.Mutation)          {}
@@ -50,7 +51,7 @@ func (v *voter) set(path, body string) int64 {
 	if path == ctl.QuorumPath {
 		v.ReadRecord(v.Tree())
 	}
-	v.NoteApplied([]store.Event{e}, e.Rev)
+	v.NoteApplied(v.ID, []store.Event{e}, e.Rev)
 	return e.Rev
 }
 
