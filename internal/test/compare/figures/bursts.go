@@ -2,9 +2,9 @@ package main
 
 import (
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/report"
@@ -16,43 +16,48 @@ const burstOperations = 32
 // compareBursts is compareRates for operations that may take longer than a turn. It times a fixed number of them.
 func compareBursts(r *report.Run, what string, goal float64, clients int, ours, theirs system) error {
 	var results turns
+	var failed [2]int64
 	for k := range rounds {
 		for which, of := range []system{ours, theirs} {
-			rate, err := burstRate(of, clients, k)
+			rate, failures, err := burstRate(of, clients, k)
 			if err != nil {
 				return fmt.Errorf("%s: %w\n%s", what, err, of.Logs())
 			}
 			results[which].rates = append(results[which].rates, rate)
+			failed[which] += failures
 		}
 	}
 	r.Add(results.rates(what).AtLeast(goal))
+	r.Add(report.Plain(what+": failed", "%d against %d", failed[0], failed[1]))
 	return nil
 }
 
-// burstRate returns the operations per second of one burst. The first client uses the node with the index first.
-func burstRate(of system, clients, first int) (float64, error) {
+// burstRate returns the successful operations per second of one burst, and the number of the others. A node that falls
+// far behind takes a snapshot, and its writes fail. The first client uses the node with the index first.
+func burstRate(of system, clients, first int) (rate float64, failed int64, err error) {
 	var connected []cluster.Client
 	for k := range clients {
 		c, err := of.dial(k, of.addrs[(first+k)%len(of.addrs)])
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		defer c.Close()
 		connected = append(connected, c)
 	}
 	each := max(2, burstOperations/clients)
 	began := time.Now()
-	var group errgroup.Group
+	var group sync.WaitGroup
+	var failures atomic.Int64
 	for _, c := range connected {
-		group.Go(func() error {
+		group.Go(func() {
 			for range each {
-				if err := c.Do(); err != nil {
-					return err
+				if c.Do() != nil {
+					failures.Add(1)
 				}
 			}
-			return nil
 		})
 	}
-	err := group.Wait()
-	return float64(clients*each) / time.Since(began).Seconds(), err
+	group.Wait()
+	failed = failures.Load()
+	return float64(int64(clients*each)-failed) / time.Since(began).Seconds(), failed, nil
 }

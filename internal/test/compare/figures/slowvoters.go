@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	etcd "go.etcd.io/etcd/client/v3"
@@ -19,9 +20,11 @@ import (
 const (
 	largeValue = 1_000_000
 
-	slowSpan      = 3 * time.Second // of a round; it ends when the last write that has begun by then is answered
-	slowSettle    = time.Second     // before each round
-	smallPause    = 5 * time.Millisecond
+	slowSpan      = 3 * time.Second       // of a round; it ends when the last write that has begun by then is answered
+	slowSettle    = time.Second           // before each round
+	uploadSpan    = 9 * time.Second       // the same if slow hosts write large values: a round must have several of them
+	smallInterval = 10 * time.Millisecond // between two small writes at the healthy host
+	smallPause    = 5 * time.Millisecond  // after a write at another host
 	largePause    = time.Second
 	slowTimeout   = 15 * time.Second
 	longestFloor  = 600 // ms for a small write at a healthy node
@@ -212,6 +215,9 @@ func (c slowCase) measure(s *etcdSystem) (small, other latencies, err error) {
 	}
 	time.Sleep(slowSettle)
 	end := time.Now().Add(slowSpan)
+	if c.atSlowHosts == largeValue {
+		end = time.Now().Add(uploadSpan)
+	}
 	results := make([]latencies, c.hosts)
 	var others errgroup.Group
 	for k, size := range sizes {
@@ -227,12 +233,46 @@ func (c slowCase) measure(s *etcdSystem) (small, other latencies, err error) {
 		_ = others.Wait() // none returns an error
 		cancel()
 	}()
-	small = keepWriting(s.clients[0], cluster.BodySize, func() bool { return done.Err() != nil && time.Now().After(end) })
+	small = writeAtFixedRate(s.clients[0], func() bool { return done.Err() != nil && time.Now().After(end) })
 	for _, l := range results {
 		other.took = append(other.took, l.took...)
 		other.failed += l.failed
 	}
 	return small, other, nil
+}
+
+func (l *latencies) add(took time.Duration, err error) {
+	l.took = append(l.took, milliseconds(took))
+	if err != nil {
+		l.failed++
+	}
+}
+
+func timedWrite(client *etcd.Client, value string) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), slowTimeout)
+	defer cancel()
+	began := time.Now()
+	_, err := client.Put(ctx, client.Endpoints()[0], value)
+	return time.Since(began), err
+}
+
+// writeAtFixedRate writes small values until it is over, and does not wait for their answers. If it did, a pause of two
+// seconds would be a single sample, and p99 would hide it.
+func writeAtFixedRate(client *etcd.Client, isOver func() bool) (l latencies) {
+	value := string(make([]byte, cluster.BodySize))
+	var mu sync.Mutex
+	var writes sync.WaitGroup
+	for ticks := time.Tick(smallInterval); !isOver(); <-ticks {
+		writes.Go(func() {
+			took, err := timedWrite(client, value)
+			mu.Lock()
+			defer mu.Unlock()
+			l.add(took, err)
+		})
+	}
+	writes.Wait()
+	slices.Sort(l.took)
+	return l
 }
 
 // keepWriting writes values of a size, with pauses, until it is over.
@@ -243,14 +283,7 @@ func keepWriting(client *etcd.Client, size int, isOver func() bool) (l latencies
 		time.Sleep(pause / 4) // small writes are under way by then
 	}
 	for !isOver() {
-		ctx, cancel := context.WithTimeout(context.Background(), slowTimeout)
-		began := time.Now()
-		_, err := client.Put(ctx, client.Endpoints()[0], value)
-		l.took = append(l.took, milliseconds(time.Since(began)))
-		cancel()
-		if err != nil {
-			l.failed++
-		}
+		l.add(timedWrite(client, value))
 		if !isOver() {
 			time.Sleep(pause)
 		}
