@@ -141,6 +141,7 @@ func (e *Engine) noteBeyondWindow(m *Message) {
 func (e *Engine) onPull(m *Message) {
 	if m.Range.Lo <= e.window.applied {
 		e.answerApplied(m)
+		e.passOnSkips(m.From)
 		return
 	}
 	e.broadcastSkip(e.skipTo(m.Range.Hi))
@@ -148,6 +149,27 @@ func (e *Engine) onPull(m *Message) {
 	for _, w := range e.owners {
 		for inst := range e.window.owned(m.Range, w.owner) {
 			e.answerPull(inst, &answer)
+		}
+	}
+	answer.flush()
+}
+
+// passOnSkips sends a voter the no-ops that other owners have next. The voter may not hear one of these owners. Each of its
+// writes would then wait for a Pull.
+func (e *Engine) passOnSkips(to string) {
+	if e.peer(to) == nil {
+		return // an observer follows the log
+	}
+	answer := coalescer{engine: e, to: to}
+	for _, p := range e.peers {
+		if p.id == to {
+			continue
+		}
+		for inst := range e.window.owned(Range{e.window.applied + 1, e.window.end()}, p.id) {
+			if !inst.learner.decided || !inst.learner.batch.Noop() {
+				break
+			}
+			answer.add(inst, Message{Kind: Decided})
 		}
 	}
 	answer.flush()

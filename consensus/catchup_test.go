@@ -21,6 +21,28 @@ func TestLogIsSentOncePerTurn(t *testing.T) {
 	assert.Equal(t, 1, len(sent(e, Log)))
 }
 
+// b's messages reach us, but wait behind a large batch on their way to c. Each write at c needed a Pull of its own.
+func TestAnswerFromTheLogPassesOnSkips(t *testing.T) {
+	e := newEngine(t)
+	skipUpTo(e, 2)
+	applyAll(e)
+	e.Step(Message{Kind: Skip, From: "b", To: "a", Skip: Range{3, 11}})
+	e.Step(Message{Kind: Skip, From: "c", To: "a", Skip: Range{3, 11}})
+	e.Step(Message{Kind: Pull, From: "c", To: "a", Range: Range{1, 3}})
+	assert.Equal(t, []Message{{Kind: Decided, From: "a", To: "c", Owner: "b", Range: Range{4, 11}}}, sent(e, Decided))
+}
+
+// The batch of b is no skip, and must not be passed on as one.
+func TestSkipsArePassedOnUpToTheFirstBatch(t *testing.T) {
+	e := newEngine(t)
+	skipUpTo(e, 2)
+	applyAll(e)
+	e.Step(Message{Kind: Skip, From: "b", To: "a", Skip: Range{3, 5}})
+	e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "b", Range: one(7), Batch: Batch{Proposer: "b", Seq: 1}})
+	e.Step(Message{Kind: Pull, From: "c", To: "a", Range: Range{1, 3}})
+	assert.Equal(t, []Message{{Kind: Decided, From: "a", To: "c", Owner: "b", Range: one(4)}}, sent(e, Decided))
+}
+
 // The sender of a suggestion beyond our window has all that we miss. We pull from it at once, but not for each
 // suggestion.
 func TestSuggestionBeyondWindowCausesPull(t *testing.T) {
