@@ -167,3 +167,22 @@ func TestUploadDoesNotCountAsWaiting(t *testing.T) {
 	}
 	assert.Equal(t, 0, len(sentDuring(e, 2*time.Second, 2*time.Second+delay, Prepare, "b", "c")))
 }
+
+// All links are slow. We send b's batch to the voters that lack it, so they cannot echo our heartbeats for seconds. Our
+// caller took that for a lost majority, and failed the small writes of its clients.
+func TestPassingOnALargeBatchCountsAsUploading(t *testing.T) {
+	e := newEngine(t, "a", "b", "c", "d", "e")
+	e.Tick(delay)
+	large := Batch{Proposer: "b", Seq: 1, Mutations: [][]byte{make([]byte, largeMessage)}}
+	e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "b", Range: one(1), Batch: large})
+	e.Step(Message{Kind: Status, From: "b", To: "a", Sent: 1, RoundTrip: delay / 10})
+	for _, id := range []string{"c", "d", "e"} {
+		assert.Equal(t, false, e.Uploading(), id)
+		e.Step(Message{Kind: Pull, From: id, To: "a", Range: one(1)})
+	}
+	assert.Equal(t, true, e.Uploading())
+
+	e.Tick(2 * delay)
+	answerFrom(e, "c")
+	assert.Equal(t, false, e.Uploading())
+}

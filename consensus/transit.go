@@ -58,15 +58,21 @@ func (p *peer) awaits(batch batchID) bool {
 // batchesHaveArrived reports whether our large batches have reached a majority of the voters. Until then, a Suggest
 // would wait behind them and lose its instance.
 func (e *Engine) batchesHaveArrived() bool {
+	return e.majorityHas(func(t transit) bool { return t.batch.proposer == e.id })
+}
+
+// majorityHas reports whether some of our large messages have reached a majority of the voters.
+func (e *Engine) majorityHas(counts func(transit) bool) bool {
 	return e.isMajority(e.current(), func(p *peer) bool {
-		return !slices.ContainsFunc(p.inTransit, func(t transit) bool { return t.batch.proposer == e.id && !p.hasEchoed(t) })
+		return !slices.ContainsFunc(p.inTransit, func(t transit) bool { return counts(t) && !p.hasEchoed(t) })
 	})
 }
 
-// Uploading reports whether our heartbeats to a majority wait behind large batches of ours, while a voter tells us
+// Uploading reports whether our heartbeats to a majority wait behind large batches of any owner, while a voter tells us
 // that it has a majority. The others then seem silent although they are not gone.
 func (e *Engine) Uploading() bool {
-	return !e.batchesHaveArrived() && slices.ContainsFunc(e.peers, func(p *peer) bool {
+	isLinkFree := e.majorityHas(func(transit) bool { return true })
+	return !isLinkFree && slices.ContainsFunc(e.peers, func(p *peer) bool {
 		return p.heardMajorityAt > 0 && e.now-p.heardMajorityAt < absence*e.cfg.FillDelay
 	})
 }

@@ -66,6 +66,7 @@ var mutations = []mutation{
 	drill("slow-links", "the owner of a kept batch is not pulled", in("consensus", "Engine.answersSoon", always("len(p.kept) == 0"))),
 	drill("slow-links", "the nearest majority sets the timeout", in("consensus", "Engine.measureAnswerTime", replace("trips[others-1]", "trips[len(trips)-1]"))),
 	drill("slow-links", "a slow voter skips far ahead while it writes", in("consensus", "Engine.skipAhead", replace("e.slow", "$ && e.idle()"))),
+	drill("slow-links", "a voter that passes on a large batch is uploading", in("consensus", "Engine.Uploading", replace("e.majorityHas(func(transit) bool { return true })", "e.batchesHaveArrived()"))),
 	drill("slow-links", "a voter fetches no snapshot during its upload", in("peer/membership", "Controller.findCurrentMembers", never("c.engine.Uploading()"))),
 	drill("slow-links", "the time of an upload does not count as waiting", in("consensus", "Engine.checkOwners", skip("w.since = e.now"))),
 	drill("slow-links", "an earlier release has time to send a late batch again", in("consensus", "Engine.revocationDue", never("e.awaitsCopy(w.peer)"))),
