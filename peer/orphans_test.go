@@ -96,6 +96,7 @@ func TestLargeWriteOnASlowLinkIsNotWithdrawn(t *testing.T) {
 	a.ProposeWith(core.Proposal{Mutation: large, Held: core.Weight{Count: 1}, Done: func(_ store.Event, err error) { result = err }})
 	r.run(sentAt-r.now-rigTurn, block)
 	assert.T(t, a.WaitsForMajority())
+	assert.T(t, strings.Contains(strings.Join(a.Status().Advice, "\n"), "sending a large value"))
 	r.delays = nil
 	r.until("an answer", time.Second, func() bool { return result != errPending })
 	assert.Equal(t, nil, result)

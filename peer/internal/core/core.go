@@ -320,6 +320,9 @@ func (c *Core) note(n codec.Note) {
 	c.out.Notes = append(c.out.Notes, n)
 }
 
+// uploadAdvice keeps an operator from restarting healthy hosts.
+const uploadAdvice = "this node is sending a large value, so the others may only seem silent: ask another node before you act"
+
 // Status returns how this node sees itself and its cluster.
 func (c *Core) Status() *membership.Status {
 	s := c.members.Status(c.cluster)
@@ -327,6 +330,9 @@ func (c *Core) Status() *membership.Status {
 	if c.engine != nil {
 		if words := c.level.describe(); words != "" {
 			s.Advice = append(s.Advice, words)
+		}
+		if !s.Majority && c.engine.Uploading() {
+			s.Advice = append(s.Advice, uploadAdvice)
 		}
 	}
 	c.clocks.advise(s, c.config.Time())
