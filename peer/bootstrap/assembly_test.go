@@ -600,7 +600,8 @@ func (m *meeting) answers(addr string, noMajority bool, j codec.Journal) {
 // Seed 69914: the last member of the newest cluster, and one that has missed it, dial this process. Neither has a majority.
 func TestNewestUnlistedMemberIsJoined(t *testing.T) {
 	newest, older := codec.Journal{Cluster: "NEXT", Rev: 9, Origin: "LOST 7\n"}, codec.Journal{Cluster: "LOST", Rev: 7}
-	for _, journal := range []codec.Journal{{}, newest, {Cluster: "LATER", Rev: 11, Origin: "NEXT 9\nLOST 7\n"}} {
+	journals := []codec.Journal{{}, newest, {Cluster: "LATER", Rev: 11, Origin: "NEXT 9\nLOST 7\n"}}
+	for _, journal := range slices.Repeat(journals, 20) { // maps have the members in a random order
 		m := newMeeting(t)
 		m.SetJournal(journal)
 		for addr, j := range map[string]codec.Journal{"f:1": newest, "g:1": older} {
