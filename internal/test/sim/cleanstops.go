@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	format "github.com/ha/doozerd/internal/journal"
@@ -52,10 +53,20 @@ func (d *epochs) awaitWholeCluster() {
 			if p := h.process; !h.runs() || !p.writable() || p.core.Cluster() != d.logs[len(d.logs)-1].cluster || len(p.core.Status().Trouble) > 0 {
 				return h.addr + " is no voter without trouble"
 			}
+			// A handshake may take seconds. That is no trouble yet, but the last two voters could not hand over.
+			if slices.ContainsFunc(d.hosts, func(other *host) bool { return other != h && !h.process.isLinkedTo(other.process) }) {
+				return h.addr + " lacks a link"
+			}
 		}
 		return ""
 	})
 	d.awaitService("the cluster does not serve after a shutdown")
+}
+
+// isLinkedTo reports whether p has a link to another process that it has made as a member of its present cluster.
+func (p *process) isLinkedTo(other *process) bool {
+	r := p.linkTo(other.node)
+	return r != nil && r.own == p.core.Cluster()
 }
 
 // shutDownAll returns when all hosts have been started again.
