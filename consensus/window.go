@@ -85,8 +85,8 @@ func (w *window) setBytes(inst *instance, size int) {
 
 // admit reports whether the window has room for a batch at inst, and counts it. An engine that has missed one decision
 // can apply nothing while the others continue, and a window of large batches has gigabytes. To ignore a batch is as safe
-// as to lose its message. The first undecided instance always has room, so the log keeps moving. So has one batch of each
-// owner, as hasShareFor assumes.
+// as to lose its message. The first undecided instance always has room, so the log keeps moving. So have two batches of each
+// owner: hasShareFor always allows one, and we may still hold the one that the owner has just applied.
 func (e *Engine) admit(inst *instance, batch *Batch) bool {
 	w, size := &e.window, batch.bytes()
 	if size <= inst.bytes || inst.learner.decided {
@@ -94,7 +94,7 @@ func (e *Engine) admit(inst *instance, batch *Batch) bool {
 	}
 	ofOthers := w.bytes - w.bytesOf[e.id]
 	isFull := e.cfg.WindowBytes > 0 && ofOthers+size > e.cfg.WindowBytes
-	if isFull && inst.number > e.decidedUpTo+1 && w.bytesOf[inst.owner()] > 0 {
+	if isFull && inst.number > e.decidedUpTo+1 && w.bytesOf[inst.owner()] > size {
 		e.require(inst.number)
 		return false
 	}

@@ -45,20 +45,23 @@ func TestBatchesBehindAGapAreBounded(t *testing.T) {
 
 func TestVoterWithoutRoomStillSkips(t *testing.T) {
 	e := newEngineWith(t, Config{Window: 16, WindowBytes: 1})
-	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(4), Batch: largeBatchOfB(4)})
+	for _, i := range []uint64{1, 4} {
+		e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(i), Batch: largeBatchOfB(i)})
+	}
 	e.Ready()
 	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(13), Batch: largeBatchOfB(13)})
 	assert.T(t, !e.window.at(13).acceptor.hasAccepted)
 	assert.T(t, sent(e, Skip)[0].Skip.contains(12))
 }
 
-func TestEachOwnerHasRoomForOneBatch(t *testing.T) {
+// With room for one, a voter that was a moment behind ignored the next batch, and all writes waited for a Pull.
+func TestEachOwnerHasRoomForTwoBatches(t *testing.T) {
 	e := newEngineWith(t, Config{Window: 16, WindowBytes: 1})
-	for _, i := range []uint64{4, 5, 7, 8} {
+	for _, i := range []uint64{4, 5, 7, 8, 10, 11} {
 		batch := largeBatchOfB(i)
 		batch.Proposer = e.window.at(i).owner()
 		e.Step(Message{Kind: Suggest, From: batch.Proposer, To: "a", Owner: batch.Proposer, Range: one(i), Batch: batch})
-		assert.Equal(t, i < 7, e.window.at(i).acceptor.hasAccepted, i)
+		assert.Equal(t, i < 10, e.window.at(i).acceptor.hasAccepted, i)
 	}
 }
 
