@@ -93,9 +93,10 @@ func TestReadsAtAHostThatLagsSeeTheLastWrite(t *testing.T) {
 		name := fmt.Sprintf("d%d-%d", host, i)
 		dir := "/" + name
 		t.Run(fmt.Sprint("host ", host, ": ", lc.request), func(t *testing.T) {
+			since := time.Now().UTC().Add(-time.Millisecond) // the time of a change is rounded down to that
 			before, err := writer.Set(patient(t), dir+"/file", client.Clobber, []byte("old"))
 			assert.Equal(t, nil, err)
-			since, token := time.Now().UTC(), admin
+			token := admin
 			if strings.Contains(lc.request, "before") {
 				sh(t, 1, "doozer backup before")
 			}
