@@ -9,8 +9,8 @@ import (
 
 // The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
 func TestEpochs(t *testing.T) {
-	const withClone = 641 // that fault is rare
-	happened := runAll(t, append(seedsOf("epochs", 40), withClone))
+	const withClone, withLostJournal = 641, 545 // these faults are rare
+	happened := runAll(t, append(seedsOf("epochs", 40), withClone, withLostJournal))
 	for _, what := range []string{
 		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
 		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
