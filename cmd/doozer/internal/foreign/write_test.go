@@ -37,7 +37,7 @@ func roundTrip(t *rapid.T, format Format, dir string, values map[string]string, 
 	}
 	text, err := Write(format, dir, files)
 	for path, value := range values {
-		if isNamed := err != nil && strings.Contains(err.Error(), path+":"); isNamed != isUnfit(value) {
+		if isNamed := err != nil && strings.Contains(err.Error(), path+": "); isNamed != isUnfit(value) {
 			t.Fatalf("%s is %q, and the error is: %v", path, value, err)
 		}
 	}
