@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net/http"
@@ -86,6 +87,7 @@ func TestReadsAtAHostThatLagsSeeTheLastWrite(t *testing.T) {
 	sh := func(t *testing.T, host int, line string) string {
 		return c.sh(t, fmt.Sprintf("set +o pipefail; export DOOZER_URI='%s&sk=%s'; { %s; } 2>&1", c.Addr(host), admin, line))
 	}
+	webView := func(host int) string { return "http://" + strings.TrimSuffix(c.Addr(host), "8046") + "8000" }
 	c.SetLag(voter, 150*time.Millisecond)
 	c.SetLag(observer, 150*time.Millisecond)
 	warned := 0
@@ -115,7 +117,7 @@ func TestReadsAtAHostThatLagsSeeTheLastWrite(t *testing.T) {
 			var got string
 			if path, isRoute := strings.CutPrefix(lc.request, "/"); isRoute {
 				path, _, _ = strings.Cut(path, "#")
-				got = getAs(t, token, "http://"+strings.TrimSuffix(c.Addr(host), "8046")+"8000"+fill("/"+path))
+				got = getAs(t, token, webView(host)+fill("/"+path))
 			} else {
 				got = sh(t, host, fill(lc.request))
 			}
@@ -134,24 +136,53 @@ func TestReadsAtAHostThatLagsSeeTheLastWrite(t *testing.T) {
 	for i, lc := range lagCasesOfVoters {
 		run(voter, len(lagCases)+i, lc)
 	}
+	for _, host := range []int{voter, observer} {
+		t.Run(fmt.Sprint("host ", host, ": /events begins after the last write"), func(t *testing.T) {
+			path := fmt.Sprint("/events-", host)
+			_, err := writer.Set(patient(t), path, client.Clobber, []byte("old"))
+			assert.Equal(t, nil, err)
+			stream := requestAs(t, admin, webView(host)+"/events?glob="+path)
+			defer stream.Body.Close()
+			if stream.Header.Get(staleHeader) != "" {
+				t.Log("the machine is too busy for a barrier in time")
+				warned++
+				return
+			}
+			_, err = writer.Set(patient(t), path, client.Clobber, []byte("fresh"))
+			assert.Equal(t, nil, err)
+			lines := bufio.NewScanner(stream.Body)
+			for lines.Scan() && !strings.Contains(lines.Text(), path) {
+			}
+			assert.T(t, strings.Contains(lines.Text(), "fresh"), lines.Text(), lines.Err())
+		})
+	}
 	assert.T(t, warned < len(lagCases)/2, warned) // so that no host passes by always warning
 }
 
-const mayBeOld = "this may be old"
+const (
+	mayBeOld    = "this may be old"
+	staleHeader = "Doozer-Stale"
+)
 
-// getAs returns the body of a response, and a warning if that may be stale.
-func getAs(t *testing.T, secret, url string) string {
+// requestAs sends a GET with a secret. The caller closes the body.
+func requestAs(t *testing.T, secret, url string) *http.Response {
 	r, err := http.NewRequestWithContext(patient(t), http.MethodGet, url, nil)
 	assert.Equal(t, nil, err)
 	r.Close = true
 	r.SetBasicAuth("", secret)
 	answer, err := new(http.Transport).RoundTrip(r) // without the proxy of the environment
 	assert.Equal(t, nil, err)
+	return answer
+}
+
+// getAs returns the body of a response, and a warning if that may be stale.
+func getAs(t *testing.T, secret, url string) string {
+	answer := requestAs(t, secret, url)
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
 	assert.Equal(t, nil, err)
 	switch {
-	case answer.Header.Get("Doozer-Stale") != "":
+	case answer.Header.Get(staleHeader) != "":
 		return mayBeOld
 	case answer.StatusCode != http.StatusOK:
 		return answer.Status
