@@ -32,13 +32,19 @@ run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 12
 
 # The tests of these run programs. go test does not know of which files those are made, so nothing comes from its cache (-count=1).
 # All other tests run again only if something has changed that they depend on. The longest come first.
-PROGRAMS = ./internal/test/e2e/... ./internal/test/compare/faultrun ./cmd/doozer ./cmd/doozerd
+PROGRAMS = ./internal/test/e2e/... ./cmd/doozer ./cmd/doozerd
 
 # The tests of these build more than the two programs: earlier releases, packages for other systems, mutations, or etcd.
 BUILDERS  = ./internal/test/e2e/cluster/upgrade ./internal/packages ./internal/test/sim/mutate
 MIGRATION = ./internal/test/compare/migration
 
+# These tests inject faults into whole clusters. Each feature that they use also has a test in make test.
+SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
+DRILLS    = '^TestFurtherDrills$$'
+
+# The tests of these simulate seeds. make test takes only the first ones.
 SIMULATION = ./internal/test/sim
+BOOTSTRAP  = ./peer/bootstrap
 
 # The packages $1, without the packages $2.
 without = $$($(GO) list $1 | grep -vxF "$$($(GO) list $2)")
@@ -63,17 +69,17 @@ test: ## install what tests need, then run the linter and the tests of every fea
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages lint proto-fresh AFTER=deps
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
-SLOW = test-builders test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds
+SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds
 
-test-slow: ## the slow suites: upgrades, packages, mutations, the race detector, SEEDS (300) simulated clusters, a real etcd
+test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race detector, SEEDS (300) simulated clusters, a real etcd
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(SLOW) AFTER=deps
 	@echo "$(if $(ETCD_SUITES),The etcd suites $(ETCD_SUITES) have passed.,NOT RUN: the etcd suites, which are not in this repository. ETCD_SUITES=PROGRAM adds them.)"
 
 stress: ## repeat the tests RUN (all) of the packages PKG, COUNT (100) times, beside LOAD (4) busy processes
 	@.ci/under-load $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-builders test-seeds test-concurrency test-nodes test-etcd-suites test-differential
-STAGES = lint proto-fresh test-programs test-packages test-builders test-seeds test-etcd-suites test-differential
+.PHONY: compile compile-race compile-quick test-programs test-packages test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential
+STAGES = lint proto-fresh test-programs test-packages test-builders test-faults test-seeds test-etcd-suites test-differential
 PLAIN  = compile $(STAGES) compile-quick quick-packages quick-programs stress
 RACING = compile-race test-concurrency test-nodes
 
@@ -105,17 +111,22 @@ compile-quick:
 	@$(GO) list -export ./cmd/... >/dev/null
 
 test-programs:
-	$(TEST) -p 3 -count=1 $(call without,$(PROGRAMS),$(BUILDERS))
+	$(TEST) -p 3 -count=1 -skip $(DRILLS) $(call without,$(PROGRAMS),$(BUILDERS) $(SCENARIOS))
 
 test-packages:
-	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SIMULATION))
+	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SCENARIOS) $(SIMULATION) $(BOOTSTRAP))
+	$(TEST) -short $(BOOTSTRAP)
 	$(TEST) -run '^TestSeeds$$' $(SIMULATION)
 
 test-builders:
 	$(TEST) -p 3 -count=1 $(BUILDERS)
 
-test-seeds: # with all drills. test-packages has only the first 90 seeds
-	SIM_SEEDS=$(SEEDS) $(TEST) $(SIMULATION)
+test-faults:
+	$(TEST) -count=1 -run $(DRILLS) ./internal/test/e2e/cluster
+	$(TEST) -p 2 -count=1 $(SCENARIOS)
+
+test-seeds: # with all drills of the simulation
+	SIM_SEEDS=$(SEEDS) $(TEST) -p 1 $(SIMULATION) $(BOOTSTRAP)
 
 # These packages start goroutines. Tests of whole programs take several times as long with the race detector, so only some tests
 # of doozerd run with it; make race runs all.
@@ -224,7 +235,7 @@ differential: etcd ## send the same 100,000 random requests to etcd and to dooze
 
 lint: ## gofmt, the checks of go vet and staticcheck, manual pages
 	@dirty=$$(gofmt -l .); [ -z "$$dirty" ] || { echo "gofmt these: $$dirty"; exit 1; }
-	$(GO) run ./.ci/lint work
+	GOGC=300 $(GO) run ./.ci/lint work
 	@for page in $(PAGES); do \
 		said=$$(MANWIDTH=80 man --warnings -E UTF-8 -l $$page 2>&1 >/dev/null); \
 		[ -z "$$said" ] || { echo "$$page: $$said"; exit 1; }; \

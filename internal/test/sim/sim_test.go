@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// The tests simulate seeds from firstSeed on: someSeeds of them, or as many as the environment says, as make test does.
+// The tests simulate seeds from firstSeed on: someSeeds of them, or as many as the environment says, as make test-slow does.
 const (
 	firstSeed = 1
 	someSeeds = 90

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 )
 
-// The normal form must hide only what the protocol leaves open. make test runs the comparison itself.
+// The normal form must hide only what the protocol leaves open. make test-slow runs the comparison itself.
 func TestNormalFormKeepsDifferences(t *testing.T) {
 	const a1, b1, c2 = `kvs{key:"a" version:1}`, `kvs{key:"b" version:1}`, `kvs{key:"c" version:2}`
 	for _, c := range []struct {

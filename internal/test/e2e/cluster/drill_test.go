@@ -23,16 +23,17 @@ var drills = []struct {
 	fatal bool // there is no cluster any more in the end
 	disks bool // the hosts are durable
 	spare bool // a further host replaces the last one
+	basic bool // make test runs it; make test-slow runs the others
 }{
-	{name: "power cut", title: "A power cut", hosts: 3, disks: true},
+	{name: "power cut", title: "A power cut", hosts: 3, disks: true, basic: true},
 	{name: "replaced host", title: "A replaced host", hosts: 3, disks: true, spare: true},
-	{name: "kill of 3", title: "A host crashes", hosts: 3},
+	{name: "kill of 3", title: "A host crashes", hosts: 3, basic: true},
 	{name: "kill of 5", title: "A host crashes", hosts: 5},
 	{name: "second death", title: "Two crashes in a row", hosts: 3},
 	{name: "stays away", title: "A host stays down", hosts: 3},
 	{name: "short pause", title: "A short stall", hosts: 3, flags: "-timeout 10"}, // on a busy machine, the second takes longer
-	{name: "long pause", title: "A long stall", hosts: 3},
-	{name: "cut off", title: "A partitioned host", hosts: 3, wires: true},
+	{name: "long pause", title: "A long stall", hosts: 3, basic: true},
+	{name: "cut off", title: "A partitioned host", hosts: 3, wires: true, basic: true},
 	{name: "minority", title: "A partitioned minority", hosts: 5, wires: true},
 	{name: "one direction", title: "A one-way link", hosts: 3, wires: true},
 	{name: "triangle", title: "A partial partition", hosts: 3, wires: true},
@@ -53,10 +54,18 @@ var drills = []struct {
 // testFlags are the flags of the nodes in all tests here. The drills of the manual use the same.
 const testFlags = "-w false -timeout 3 -hist 100000"
 
-func TestDrill(t *testing.T) {
+func TestBasicDrills(t *testing.T) { runDrills(t, true) }
+
+func TestFurtherDrills(t *testing.T) { runDrills(t, false) }
+
+// runDrills runs the drills that are basic, or all others.
+func runDrills(t *testing.T, basic bool) {
 	t.Parallel()
 	scripts := drillScripts(t)
 	for _, d := range drills {
+		if d.basic != basic {
+			continue
+		}
 		script, ok := scripts[d.title]
 		assert.T(t, ok, "no drill "+d.title)
 		t.Run(d.name, func(t *testing.T) {
