@@ -42,12 +42,16 @@ type syncedFile struct {
 
 var errDisk = errors.New("the disk is broken")
 
+// shortHistory bounds the size of a segment, which begins with the history and ends at three times that size. Each
+// report reads the whole segment, so an unbounded history makes each segment three times as expensive as the last.
+const shortHistory = 1000
+
 // startWithDisk starts a cluster, and makes recorders use the disk that it returns. The test fails if a journal reports as stored what a
 // power cut would take away.
 func startWithDisk(t *testing.T) (*cluster, *powerCut) {
 	t.Helper()
 	t.Cleanup(setTendInterval(time.Millisecond))
-	c := startCluster(t, 1000000)
+	c := startCluster(t, shortHistory)
 	p := &powerCut{file: journalIn(t)}
 	t.Cleanup(replaceDisk(p.sync))
 	rewrite := localfile.Rewrite
@@ -165,6 +169,9 @@ func TestReportedChangesSurvivePowerCut(t *testing.T) {
 	r := c.record(disk.file, func(config *Config) { config.MinChanges = 20000 })
 	r.expect(begins)
 	waitFor(t, func() bool {
+		if c.Store().Snapshot().Rev()-disk.reported.Load() > shortHistory/2 {
+			return false // the recorder would miss changes
+		}
 		c.set(1+rand.IntN(20), "/%d", strings.Repeat("x", rand.IntN(300)))
 		parts, err := segments.List(disk.file)
 		assert.Equal(t, nil, err)
