@@ -106,15 +106,18 @@ func useManyStreams(t *testing.T, conn *grpc.ClientConn) {
 	assert.Equal(t, nil, err)
 	ctx = metadata.AppendToOutgoingContext(ctx, "token", signed.Token)
 
-	var watch pb.Watch_WatchClient
+	var watches []pb.Watch_WatchClient
 	for range 1100 {
-		watch, err = pb.NewWatchClient(conn).Watch(ctx)
+		watch, err := pb.NewWatchClient(conn).Watch(ctx)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: key}}}))
-		created, err := watch.Recv()
-		assert.T(t, err == nil && !created.Canceled, created, err)
 		_, err = pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
 		assert.Equal(t, nil, err)
+		watches = append(watches, watch)
+	}
+	for _, watch := range watches { // only now: a round trip for each would take minutes on a busy machine
+		created, err := watch.Recv()
+		assert.T(t, err == nil && !created.Canceled, created, err)
 	}
 	var writers sync.WaitGroup
 	for range 40 { // more than may arrive at once, and each is larger than its window
@@ -127,7 +130,7 @@ func useManyStreams(t *testing.T, conn *grpc.ClientConn) {
 	writers.Wait()
 	_, err = kv.Put(ctx, &pb.PutRequest{Key: key, Value: []byte("v")})
 	assert.Equal(t, nil, err)
-	changed, err := watch.Recv()
+	changed, err := watches[len(watches)-1].Recv()
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "v", string(changed.Events[0].Kv.Value))
 }
