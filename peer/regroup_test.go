@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/epoch"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
@@ -426,4 +427,23 @@ func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
 	s.router.now += 2 * activeFor
 	s.link()
 	assert.Equal(t, late.Addr, s.router.addrs[late.ID])
+}
+
+// All other hosts have moved, and begin an epoch. The member that kept running did not answer at their new addresses.
+func TestStalledMemberAnswersHostsThatHaveMoved(t *testing.T) {
+	r := founded(t, 3, 3)
+	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
+	e.connect(&wantedLinks{})
+	s := &running{environment: e, core: r.cores["A"]}
+	moved := link.Remote{ID: "D", Addr: "10.0.0.4:1"}
+	s.hailed(moved)
+	assert.Equal(t, 0, len(e.router.unregistered()))
+
+	stalled := epoch.Local{Role: epoch.Member, IsLost: true, Disk: "D1", Data: codec.EpochData{
+		Cluster: "C", Rev: 9, Quorum: "mode on\nidentity C\nsince 1\ndisk D1 10.0.0.1:1\ndisk D2 10.0.0.2:1\n",
+	}}
+	e.epochs.machine.Tick(0, stalled)
+	e.epochs.machine.Tick(time.Minute, stalled)
+	s.hailed(moved)
+	assert.Equal(t, []link.Peer{{ID: moved.ID, Addr: moved.Addr}}, e.router.unregistered())
 }

@@ -52,6 +52,20 @@ func TestControllerOfEarlierProgram(t *testing.T) {
 	assert.T(t, c.LeaveOverdue())
 }
 
+// A host was first met as a member of the former epoch. It counted as exited, so each epoch ended when it became a voter.
+func TestVoterFromTheFormerEpochHasNotExited(t *testing.T) {
+	engine, err := consensus.New(consensus.Config{ID: "A", Rand: rand.New(rand.NewPCG(1, 1))}, consensus.Founding("A", "B"))
+	assert.Equal(t, nil, err)
+	tree := store.New(10)
+	tree.Apply(store.Mutation{Op: store.Set, Path: nodePath("B", addrFile), Body: []byte("b:1")}.Append(nil))
+	c := New(Config{ID: "A", Addr: "a:1", FillDelay: time.Second, Logger: slog.New(slog.DiscardHandler)}, tree)
+	c.Begin(engine)
+	c.Met("b:1", "FORMER")
+	assert.T(t, !c.HasLostQuorumByExit())
+	c.Lost("B")
+	assert.T(t, c.HasLostQuorumByExit())
+}
+
 // A file in the wrong place would end all sessions, and nobody could open another one.
 func TestClientsCannotBlockSessions(t *testing.T) {
 	empty := store.New(10).Snapshot()

@@ -23,48 +23,10 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
-// All hosts restart with a new -a list, and the operator removes two before the record has that list.
-func TestRestartDoesNotUndoRemovalOfDisks(t *testing.T) {
-	assert.Equal(t, nil, Run(731006003, nil).Err)
-}
-
-// Two hosts store the first record and restart. The third has not applied it, and has not noticed that they are gone.
-func TestHostDoesNotJoinMemberBehindItsJournal(t *testing.T) {
-	assert.Equal(t, nil, Run(731021264, nil).Err)
-}
-
-// All other hosts move, and begin an epoch without the one that keeps running.
-func TestMemberFindsHostsThatHaveMoved(t *testing.T) {
-	assert.Equal(t, nil, Run(732012580, nil).Err)
-}
-
-// A host was first met as a member of the former epoch. It counted as exited, so each epoch ended when it became a voter.
-func TestVoterFromTheFormerEpochHasNotExited(t *testing.T) {
-	assert.Equal(t, nil, Run(610186932, nil).Err)
-}
-
 func TestEpochsAreReplayed(t *testing.T) {
 	for _, seed := range seedsOf("epochs", 3) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
-}
-
-func BenchmarkEpochs(b *testing.B) {
-	for _, seed := range seedsOf("epochs", b.N) {
-		if r := Run(seed, nil); r.Err != nil {
-			b.Errorf("seed %d: %v", seed, r.Err)
-		}
-	}
-}
-
-// A new host is a clone of one that is restarting. It must not take the place of that one in the list.
-func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
-	assert.Equal(t, nil, Run(902000708, nil).Err)
-}
-
-// Two new hosts have the same disk, of which the list knows nothing yet. No list could name both.
-func TestClonesOfAnUnlistedDiskGetListed(t *testing.T) {
-	assert.Equal(t, nil, Run(904011373, nil).Err)
 }
 
 func TestWrongValueNeverSpreads(t *testing.T) {

@@ -19,6 +19,8 @@ type voter struct {
 	*Tracker
 	store *store.Store
 	sent  []codec.Note
+
+	proposed ctl.Quorum // the last record
 }
 
 func newVoter() *voter {
@@ -29,21 +31,22 @@ func newVoter() *voter {
 	return v
 }
 
-func (v *voter) Cluster() string                 { return "C" }
-func (v *voter) Identity() string                { return "C" }
-func (v *voter) Tree() *store.Snapshot           { return v.store.Snapshot() }
-func (v *voter) Joined() bool                    { return true }
-func (v *voter) TakesPart() bool                 { return true }
-func (v *voter) Writable() bool                  { return true }
-func (v *voter) Rank() int                       { return 1 }
-func (v *voter) Peers() []string                 { return []string{"B", "C"} }
-func (v *voter) Hosts() []codec.Voter            { return nil }
-func (v *voter) LinkVersion(string) int          { return linksWithConfirm }
-func (v *voter) RoundTrip(string) time.Duration  { return 0 }
-func (v *voter) AddrOf(string) string            { return "" }
-func (v *voter) Send(n codec.Note)               { v.sent = append(v.sent, n) }
-func (v *voter) Propose(store.Mutation)          {}
-func (v *voter) ProposeRecord(ctl.Quorum, int64) {}
+func (v *voter) Cluster() string                { return "C" }
+func (v *voter) Identity() string               { return "C" }
+func (v *voter) Tree() *store.Snapshot          { return v.store.Snapshot() }
+func (v *voter) Joined() bool                   { return true }
+func (v *voter) TakesPart() bool                { return true }
+func (v *voter) Writable() bool                 { return true }
+func (v *voter) Rank() int                      { return 1 }
+func (v *voter) Peers() []string                { return []string{"B", "C"} }
+func (v *voter) Hosts() []codec.Voter           { return nil }
+func (v *voter) LinkVersion(string) int         { return linksWithConfirm }
+func (v *voter) RoundTrip(string) time.Duration { return 0 }
+func (v *voter) AddrOf(string) string           { return "" }
+func (v *voter) Send(n codec.Note)              { v.sent = append(v.sent, n) }
+func (v *voter) Propose(store.Mutation)         {}
+
+func (v *voter) ProposeRecord(q ctl.Quorum, _ int64) { v.proposed = q }
 
 // set applies a change, and returns its rev.
 func (v *voter) set(path, body string) int64 {
@@ -147,4 +150,49 @@ func TestExchangedDisksCount(t *testing.T) {
 		v.findMoved()
 	}
 	assert.Equal(t, rev, v.NextCommit())
+}
+
+// All hosts restart with a new -a list, and the operator removes one before the record has that list. The list then
+// counted as a later wish, and the disk was added again.
+func TestRestartDoesNotUndoRemovalOfDisks(t *testing.T) {
+	v := newVoter()
+	v.Config.Hosts = []string{"a:1", "b:1", "c:1"}
+	v.report("abc", v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", "")))
+	for _, disk := range []string{"a", "b", "c"} {
+		v.noteConfirmation(disk+":1", codec.Confirmation{Round: 1, Disk: disk})
+	}
+	err := v.ChangeRecord(nil, []string{"c:1"})
+	assert.Equal(t, []string{"a:1", "b:1"}, v.proposed.Hosts().Next, err)
+	assert.Equal(t, ctl.JoinHosts(v.Config.Hosts), v.proposed.Started)
+}
+
+// A new host in the -a list is a clone of one that is restarting. It took the place of that one, and the list lost a disk.
+func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
+	v := newVoter()
+	v.Config.Hosts = []string{"a:1", "b:1", "c:1", "d:1"}
+	rev := v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
+	v.report("abc", rev)
+	addrAfter := func(outage time.Duration) string {
+		v.SetTime(time.Second+outage, time.Second+outage)
+		for host, disk := range map[string]string{"a:1": "a", "b:1": "b", "d:1": "c"} {
+			v.takeReport(&codec.Confirmation{Host: host, Disk: disk, Stored: rev})
+		}
+		v.findMoved()
+		return v.addrOf(ctl.Disk{ID: "c", Addr: "c:1"})
+	}
+	assert.Equal(t, "c:1", addrAfter(spareCopyWait-1))
+	assert.Equal(t, "d:1", addrAfter(spareCopyWait))
+}
+
+// Two new hosts have the same disk, of which the list knows nothing yet. No list could name both.
+func TestClonesOfAnUnlistedDiskGetIdentities(t *testing.T) {
+	for addr, want := range map[string]string{"d:1": "", "e:1": "d"} {
+		v := newVoter()
+		v.Config.Addr = addr
+		rev := v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
+		v.NoteMark(Mark{ID: "d", IsMarked: true})
+		v.takeReport(&codec.Confirmation{Host: "d:1", Disk: "d", Stored: rev})
+		v.takeReport(&codec.Confirmation{Host: "e:1", Disk: "d", Stored: rev})
+		assert.Equal(t, want, v.CopiedDisk(), addr)
+	}
 }
