@@ -13,6 +13,7 @@ import (
 	"math/big"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -408,4 +409,12 @@ func TestCloseEndsWorkers(t *testing.T) {
 		assert.Equal(t, nil, s.Close())
 		assert.Equal(t, int32(0), s.workers.idle.Load())
 	})
+}
+
+// heap returns the bytes of live objects and of stacks.
+func heap() uint64 {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.HeapAlloc + m.StackInuse
 }

@@ -221,3 +221,6 @@ func TestInterleavedSequencesFillLeaves(t *testing.T) {
 	}
 	assert.T(t, leaves < count/fanout*11/10, leaves)
 }
+
+// fileName returns the name of file i in a large directory.
+func fileName(i int) string { return fmt.Sprintf("file-%07d", i) }

@@ -162,29 +162,3 @@ func TestFindInBusyTree(t *testing.T) {
 		t.Fatal(pretty.Diff(want, out.String()))
 	}
 }
-
-// BenchmarkFind prints trees of 100,000 files in several shapes.
-func BenchmarkFind(b *testing.B) {
-	for _, shape := range []struct {
-		name string
-		path func(i int) string
-	}{
-		{"OneDirectory", func(i int) string { return fmt.Sprintf("/one/%d", i) }},
-		{"DirectoriesOf100", func(i int) string { return fmt.Sprintf("/some/%d/%d", i/100, i) }},
-		{"DirectoriesOf1", func(i int) string { return fmt.Sprintf("/many/%d/name", i) }},
-	} {
-		b.Run(shape.name, func(b *testing.B) {
-			s := newTestNode(b, peer.Config{})
-			paths := make([]string, 100_000)
-			for i := range paths {
-				paths[i] = shape.path(i)
-			}
-			s.touch(paths)
-			for b.Loop() {
-				if _, err := s.find("/"); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}

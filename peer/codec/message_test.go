@@ -543,39 +543,3 @@ func tenWrites(k int) []consensus.Message {
 	}
 	return []consensus.Message{m}
 }
-
-func BenchmarkEncode(b *testing.B) {
-	all := oneOfEach()
-	for _, bb := range []struct {
-		name     string
-		messages []consensus.Message
-	}{{"Suggest 10×100", tenWrites(0)}, {"Accept 10×100", tenWrites(4)}, {"Accepted", all[5:6]}, {"one of each", all}} {
-		b.Run(bb.name, func(b *testing.B) {
-			e := mustEncoder(b, testLink)
-			var body []byte
-			b.ReportAllocs()
-			for b.Loop() {
-				body, _, _ = e.Append(body[:0], bb.messages)
-			}
-			b.ReportMetric(float64(len(body)), "bytes/frame")
-		})
-	}
-}
-
-func BenchmarkDecode(b *testing.B) {
-	all := oneOfEach()
-	for _, bb := range []struct {
-		name     string
-		messages []consensus.Message
-	}{{"Suggest 10×100", tenWrites(0)}, {"Accepted", all[5:6]}, {"one of each", all}} {
-		b.Run(bb.name, func(b *testing.B) {
-			body := encode(b, testLink, bb.messages...)
-			b.ReportAllocs()
-			for b.Loop() {
-				if _, err := Decode(body, testLink); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}

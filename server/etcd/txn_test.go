@@ -13,21 +13,6 @@ import (
 	"github.com/ha/doozerd/internal/test/etcdtest"
 )
 
-// BenchmarkPut measures a put with the store, and without gRPC and consensus.
-func BenchmarkPut(b *testing.B) {
-	s := serviceOf(etcdtest.NewNode())
-	var puts [64]pb.PutRequest
-	for k := range puts {
-		puts[k].Key, puts[k].Value = fmt.Append(nil, "/service/web/", k), make([]byte, 128)
-	}
-	b.ReportAllocs()
-	for k := 0; b.Loop(); k++ {
-		if _, err := s.Put(b.Context(), &puts[k%len(puts)]); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 // Allocations stand for CPU time here, because they do not depend on the machine.
 func TestDeletingAPrefixIsLinear(t *testing.T) {
 	allocations := func(node *etcdtest.Node, keys int) uint64 {

@@ -219,14 +219,6 @@ func TestHashCoversMessages(t *testing.T) {
 	assert.NotEqual(t, sum(1), sum(2))
 }
 
-func BenchmarkSeeds(b *testing.B) {
-	for k := range b.N {
-		if r := Run(uint64(k)+1, nil); r.Err != nil {
-			b.Fatalf("seed %d: %v", k+1, r.Err)
-		}
-	}
-}
-
 func TestMostClustersBeginAtLevel3(t *testing.T) {
 	const seeds = 1000
 	count := 0
