@@ -38,9 +38,10 @@ PROGRAMS = ./internal/test/e2e/... ./cmd/doozer ./cmd/doozerd
 BUILDERS  = ./internal/test/e2e/cluster/upgrade ./internal/packages ./internal/test/sim/mutate
 MIGRATION = ./internal/test/compare/migration
 
-# These tests inject faults into whole clusters. Each feature that they use also has a test in make test.
+# These tests inject faults into whole clusters. make test has the basic drills, and the scenarios in FAILOVER.
 SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
 DRILLS    = '^TestFurtherDrills$$'
+FAILOVER  = '^Test(ApplicationsDoNotNoticeRestarts|ClientsSurviveTheFaultOfTheirServer)$$/^killed'
 
 # The tests of these simulate seeds. make test takes only the first ones.
 SIMULATION = ./internal/test/sim
@@ -66,7 +67,7 @@ quick-programs: compile-quick
 	@$(TEST) -short -count=1 -run '^Test(Conformance|Smoke|Imports.*|Manual.*|PagesNamedByReleases)$$' ./internal/test/e2e
 
 test: ## install what tests need, then run the linter and the tests of every feature, JOBS (3) stages at a time
-	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages lint proto-fresh AFTER=deps
+	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages test-failover lint proto-fresh AFTER=deps
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
 SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds
@@ -76,10 +77,10 @@ test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race d
 	@echo "$(if $(ETCD_SUITES),The etcd suites $(ETCD_SUITES) have passed.,NOT RUN: the etcd suites, which are not in this repository. ETCD_SUITES=PROGRAM adds them.)"
 
 stress: ## repeat the tests RUN (all) of the packages PKG, COUNT (100) times, beside LOAD (4) busy processes
-	@.ci/under-load $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
+	@.ci/stress $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential
-STAGES = lint proto-fresh test-programs test-packages test-builders test-faults test-seeds test-etcd-suites test-differential
+.PHONY: compile compile-race compile-quick test-programs test-packages test-failover test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential
+STAGES = lint proto-fresh test-programs test-packages test-failover test-builders test-faults test-seeds test-etcd-suites test-differential
 PLAIN  = compile $(STAGES) compile-quick quick-packages quick-programs stress
 RACING = compile-race test-concurrency test-nodes
 
@@ -117,6 +118,9 @@ test-packages:
 	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SCENARIOS) $(SIMULATION) $(BOOTSTRAP))
 	$(TEST) -short $(BOOTSTRAP)
 	$(TEST) -run '^TestSeeds$$' $(SIMULATION)
+
+test-failover:
+	$(TEST) -count=1 -run $(FAILOVER) ./internal/test/e2e/cluster/faults
 
 test-builders:
 	$(TEST) -p 3 -count=1 $(BUILDERS)
