@@ -39,6 +39,13 @@ func TestServicesLeaveNoCoreDump(t *testing.T) {
 	}
 }
 
+// Linux lists the addresses of the interfaces only by a netlink socket, and a node needs them to find itself in -a.
+func TestServiceMayListItsAddresses(t *testing.T) {
+	unit, err := os.ReadFile("../../internal/packages/root/usr/lib/systemd/system/doozerd.service")
+	assert.Equal(t, nil, err)
+	assert.T(t, regexp.MustCompile(`(?m)^RestrictAddressFamilies=.*\bAF_NETLINK\b`).Match(unit))
+}
+
 // A new installation is durable.
 func TestServiceWaitsForDisks(t *testing.T) {
 	text, err := os.ReadFile("../../internal/packages/root/etc/doozer/doozerd.conf")
