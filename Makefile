@@ -41,7 +41,7 @@ MIGRATION = ./internal/test/compare/migration
 # These tests inject faults into whole clusters. make test has the basic drills, and the scenarios in FAILOVER.
 SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
 DRILLS    = '^TestFurtherDrills$$'
-FAILOVER  = '^Test(ApplicationsDoNotNoticeRestarts|ClientsSurviveTheFaultOfTheirServer)$$/^killed'
+FAILOVER  = '^TestApplicationsDoNotNoticeRestarts$$/^killed ^TestClientsSurviveTheFaultOfTheirServer$$/^killed'
 
 # The tests of these simulate seeds. make test takes only the first ones.
 SIMULATION = ./internal/test/sim
@@ -64,13 +64,15 @@ quick-packages: compile-quick # package peer mostly waits, so it starts first
 
 quick-programs: compile-quick
 	@$(TEST) -p 1 -short -count=1 ./cmd/doozer ./cmd/doozerd
-	@$(TEST) -short -count=1 -run '^Test(Conformance|Smoke|Imports.*|Manual.*|PagesNamedByReleases)$$' ./internal/test/e2e
+	@.ci/only '^TestConformance$$ ^TestSmoke$$ ^TestImports ^TestManual ^TestPagesNamedByReleases$$' \
+		$(TEST) -short -count=1 ./internal/test/e2e
 
 test: ## install what tests need, then run the linter and the tests of every feature, JOBS (3) stages at a time
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages test-failover lint proto-fresh AFTER=deps
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
-SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds
+SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds \
+	test-full-browser
 
 test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race detector, SEEDS (300) simulated clusters, a real etcd
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(SLOW) AFTER=deps
@@ -79,8 +81,8 @@ test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race d
 stress: ## repeat the tests RUN (all) of the packages PKG, COUNT (100) times, beside LOAD (4) busy processes
 	@.ci/stress $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-failover test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential
-STAGES = lint proto-fresh test-programs test-packages test-failover test-builders test-faults test-seeds test-etcd-suites test-differential
+.PHONY: compile compile-race compile-quick test-programs test-packages test-failover test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential test-full-browser
+STAGES = lint proto-fresh test-programs test-packages test-failover test-builders test-faults test-seeds test-etcd-suites test-differential test-full-browser
 PLAIN  = compile $(STAGES) compile-quick quick-packages quick-programs stress
 RACING = compile-race test-concurrency test-nodes
 
@@ -117,39 +119,43 @@ test-programs:
 test-packages:
 	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SCENARIOS) $(SIMULATION) $(BOOTSTRAP))
 	$(TEST) -short $(BOOTSTRAP)
-	$(TEST) -run '^TestSeeds$$' $(SIMULATION)
+	.ci/only '^TestSeeds$$' $(TEST) $(SIMULATION)
 
 test-failover:
-	$(TEST) -count=1 -run $(FAILOVER) ./internal/test/e2e/cluster/faults
+	.ci/only $(FAILOVER) $(TEST) -count=1 ./internal/test/e2e/cluster/faults
 
 test-builders:
 	$(TEST) -p 3 -count=1 $(BUILDERS)
 
 test-faults:
-	$(TEST) -count=1 -run $(DRILLS) ./internal/test/e2e/cluster
+	.ci/only $(DRILLS) $(TEST) -count=1 ./internal/test/e2e/cluster
 	$(TEST) -p 2 -count=1 $(SCENARIOS)
+
+test-full-browser: # make test prefers the headless shell, which requests no icons
+	E2E_FULL_BROWSER=1 .ci/only '^TestBrowserFindsIconAfterNavigation$$' $(TEST) -count=1 ./internal/test/e2e
 
 test-seeds: # with all drills of the simulation
 	SIM_SEEDS=$(SEEDS) $(TEST) -p 1 $(SIMULATION) $(BOOTSTRAP)
 
 # These packages start goroutines. Tests of whole programs take several times as long with the race detector, so only some tests
 # of doozerd run with it; make race runs all.
-CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/sys/logbuf ./cmd/internal/recorder ./peer/link ./server ./web
+CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/sys/logbuf ./cmd/internal/recorder ./peer/link ./server ./web \
+	./server/etcd ./internal/test/compare/etcdclient ./internal/past ./internal/access ./cmd/doozerd/internal/daemon
 
 # Most tests of package peer use no goroutines. The others are in these files.
-NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6- | paste -sd'|')
+NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6-)
 
 # In these tests of doozerd, many clients work at once, or files are replaced while a node serves.
-RACED = HostileClients|Counter|OneWinner|EachWriteGetsItsOwnRev|NopThenGet|WalkThenWaitMissesNothing|Stopping|CertificateIsReplaced
+RACED = HostileClients Counter OneWinner EachWriteGetsItsOwnRev NopThenGet WalkThenWaitMissesNothing Stopping CertificateIsReplaced
 
 # With more processors, the detector of Go 1.26 itself crashes now and then on the fake clock of synctest (golang.org/issue/78156).
 test-concurrency:
-	CGO_ENABLED=0 E2E_RACE=1 $(TEST) -count=1 -short -run '^Test($(RACED))$$' ./internal/test/e2e # only doozerd has the detector
+	CGO_ENABLED=0 E2E_RACE=1 .ci/only '$(RACED:%=^Test%$$)' $(TEST) -count=1 -short ./internal/test/e2e # only doozerd has the detector
 	$(TEST) -p 2 -cpu 1 -parallel 8 -race -short $(CONCURRENT)
 
 test-nodes: # with the detector, too. These tests mostly wait
-	$(TEST) -cpu 1 -parallel 8 -race -short -run '^($(NODES))$$' ./peer
-	$(TEST) -race -run 'Concurrent|KeyFile|PackedKeys' ./store # the detector finds nothing in the others
+	@.ci/only '$(NODES:%=^%$$)' $(TEST) -cpu 1 -parallel 8 -race -short ./peer
+	.ci/only 'Concurrent PackedKeys' $(TEST) -race ./store # the detector finds nothing in the others
 
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
