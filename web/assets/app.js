@@ -19,6 +19,10 @@ const boot = JSON.parse(document.getElementById("boot").textContent);
 
 const query = new URLSearchParams(location.search);
 
+// A browser resolves the link to the icon again after each navigation, so the link must not stay relative.
+const iconLink = document.querySelector("link[rel=icon]");
+iconLink.setAttribute("href", iconLink.href);
+
 const filterIn = (query) => ({user: query.get("user") ?? "", since: query.get("since") ?? "", until: query.get("until") ?? "", locks: query.has("locks")});
 
 // The current view. rev is null for the newest one.

@@ -28,6 +28,18 @@ func TestBrowserFirstPaint(t *testing.T) {
 	assert.T(t, bytes < goal, bytes)
 }
 
+// A full browser requests the icon again whenever the URL of the page changes.
+func TestBrowserFindsIconAfterNavigation(t *testing.T) {
+	s := newSite(t, Options{}, browser.Options{})
+	s.set("/app/db/host", "db1")
+	s.show("/")
+	s.must(s.page.Click(`.sizer .row[data-path="/app/db/host"] .label`))
+	s.wait(`location.pathname === "/app/db/host"`)
+	assert.Equal(t, 200, eval[int](s, `fetch(document.querySelector("link[rel=icon]").href).then((r) => r.status)`))
+	s.must(s.page.Key(kb.Escape))
+	s.wait(`location.pathname === "/"`)
+}
+
 func TestBrowserSetAndDelete(t *testing.T) {
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/app/a", "1")

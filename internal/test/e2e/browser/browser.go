@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -38,6 +39,9 @@ const HostName = "doozer.example"
 // names of the program, by distribution. The headless shell takes a third of the processor time of the others.
 var names = []string{"chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"}
 
+// fullVariable rules out the headless shell, which lacks some of what the browsers of users do.
+const fullVariable = "E2E_FULL_BROWSER"
+
 // Browser is a running browser.
 type Browser struct {
 	ctx  context.Context
@@ -46,7 +50,11 @@ type Browser struct {
 
 // Find returns the path of the browser, or "" if none is installed.
 func Find() string {
-	for _, name := range names {
+	candidates := names
+	if os.Getenv(fullVariable) != "" {
+		candidates = names[1:]
+	}
+	for _, name := range candidates {
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}
