@@ -98,6 +98,30 @@ func TestJournalOfDescendantIsNewer(t *testing.T) {
 	assert.Equal(t, &descendant, f.Journal)
 }
 
+// Three of five voters have ended, and no host has a disk. The survivor that is behind may lack decided changes beyond
+// its window, so the next cluster must begin with the data of the other one, wherever the two are in the list.
+func TestSurvivorWithMoreDataIsTaken(t *testing.T) {
+	survivor := func(known, rev, time int64) codec.Journal {
+		return codec.Journal{Cluster: "FORMER", Memory: true, Known: known, Rev: rev, Time: time}
+	}
+	for name, pair := range map[string]struct{ more, less codec.Journal }{
+		"more decisions":              {survivor(900, 900, 2000), survivor(50, 114, 1000)},
+		"more decisions, fewer votes": {survivor(60, 60, 2000), survivor(50, 114, 1000)},
+		"only more votes":             {survivor(50, 51, 2000), survivor(50, 50, 1000)},
+	} {
+		for ahead := range 5 {
+			for distance := 1; distance < 5; distance++ {
+				hosts := make([]codec.Journal, 5)
+				hosts[ahead] = pair.more
+				hosts[(ahead+distance)%5] = pair.less
+				f := withJournals(t, hosts[0], hosts[1:]...).proposed()
+				assert.Equal(t, string(rune('A'+ahead)), f.Source, name, ahead, distance)
+				assert.Equal(t, pair.more.Rev, f.Journal.Rev, name, ahead, distance)
+			}
+		}
+	}
+}
+
 // C has fetched the data from B after the majority had ended.
 func TestWitnessOfLastChangeIsBetterThanItsCopy(t *testing.T) {
 	at := func(time int64) codec.Journal {
