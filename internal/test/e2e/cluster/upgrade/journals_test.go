@@ -27,7 +27,7 @@ const diskWords = `
 
 func newCluster(t *testing.T, disk string) *cluster.Cluster {
 	t.Helper()
-	env := []string{"old=" + filepath.Dir(previous.Doozerd), "new=" + filepath.Dir(present.Doozerd), "level3=" + filepath.Dir(level3.Doozerd), "disk=" + disk}
+	env := []string{"old=" + filepath.Dir(level2.Doozerd), "new=" + filepath.Dir(present.Doozerd), "level3=" + filepath.Dir(level3.Doozerd), "disk=" + disk}
 	c, err := cluster.New(present, cluster.Options{Hosts: hosts, Env: env})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() {
@@ -114,7 +114,7 @@ func (l *load) await(t *testing.T) map[string]int64 {
 // checkKept fails unless each host has all these files, and with sameRevs also their revs.
 func checkKept(t *testing.T, c *cluster.Cluster, acked map[string]int64, sameRevs bool) {
 	t.Helper()
-	for n := 1; n <= hosts; n++ {
+	for n := 1; n <= c.Hosts; n++ {
 		cl, err := c.Dial(patient(t), n)
 		assert.Equal(t, nil, err)
 		defer cl.Close()
@@ -170,7 +170,7 @@ func upgradeWithPowerCuts(t *testing.T, c *cluster.Cluster, isDurable bool) {
 	assert.Equal(t, nil, c.Complaints())
 }
 
-// Until the level is raised, the previous release reads the journals of this one.
+// Until the level is raised, release 1.2.0 reads the journals of this one.
 func TestDurableClusterKeepsItsWayBack(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "-durable")

@@ -63,7 +63,7 @@ func keysAt(t *testing.T, c *cluster.Cluster, revision int64) (all string) {
 	return all
 }
 
-func TestKeysOfThePreviousReleaseKeepValueVersionAndCreation(t *testing.T) {
+func TestKeysOfLevel2KeepValueVersionAndCreation(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "")
 	sh(t, c, keyWords+"with $old 1 2 3")

@@ -17,18 +17,30 @@ import (
 	"github.com/ha/doozerd/internal/test/reaper"
 )
 
-// The commits of the first release, 1.0.0, of the last one before level 3, and of the first one with it.
+// The commits of earlier releases.
 const (
-	firstRelease    = "46ce3efb772e31ade058870445a270d0caf2381e"
-	previousRelease = "deef122c83421f85f28ee849baecbd5fdfe85872"
-	level3Release   = "1a2544dc89816319eacb37682ccdba24fd12809d"
+	firstRelease  = "46ce3efb772e31ade058870445a270d0caf2381e" // 1.0.0
+	level2Release = "deef122c83421f85f28ee849baecbd5fdfe85872" // 1.2.0, the last one before level 3
+	level3Release = "1a2544dc89816319eacb37682ccdba24fd12809d" // 1.3.0
+	release140    = "632b79b282d5abccdb20b88250115f5435fc7f7b"
+	release150    = "efa277bf40b24b70ac5b6f9cce4dd66f0195b5ea"
 )
 
-// released, previous and level3 are the programs of these releases, and present those of this one.
-var released, previous, level3, present e2e.Binaries
+// released, level2 and level3 are the programs of the first three of these releases, and present those of this one.
+var released, level2, level3, present e2e.Binaries
+
+// recent has the programs of the releases from which users upgrade today, by version. Each release adds the one
+// before it.
+var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}}
 
 // releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
-var releases = map[string]*e2e.Binaries{firstRelease: &released, previousRelease: &previous, level3Release: &level3}
+var releases = map[string]*e2e.Binaries{
+	firstRelease:  &released,
+	level2Release: &level2,
+	level3Release: &level3,
+	release140:    recent["1.4.0"],
+	release150:    recent["1.5.0"],
+}
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
 const programsVar = "E2E_UPGRADE"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -56,8 +57,27 @@ var steps = []struct {
 	{1, "move", false},
 }
 
-func TestFromTheFirstReleaseAndBack(t *testing.T)    { upgradeAndBack(t, released) }
-func TestFromThePreviousReleaseAndBack(t *testing.T) { upgradeAndBack(t, previous) }
+func TestFromTheFirstReleaseAndBack(t *testing.T) { upgradeAndBack(t, released) }
+func TestFromLevel2AndBack(t *testing.T)          { upgradeAndBack(t, level2) }
+
+func TestFromRecentReleasesAndBack(t *testing.T) {
+	t.Parallel()
+	for version, former := range recent {
+		t.Run(version, func(t *testing.T) { upgradeAndBack(t, *former) })
+	}
+}
+
+// The changelog begins with this release. Most users upgrade from the next one in it.
+func TestLastReleaseIsAmongTheRecentOnes(t *testing.T) {
+	changelog, err := os.ReadFile(filepath.FromSlash("../../../../../doc/CHANGELOG.md"))
+	assert.Equal(t, nil, err)
+	last := regexp.MustCompile(`(?m)^## ([0-9.]+)`).FindAllStringSubmatch(string(changelog), 2)[1][1]
+	assert.T(t, recent[last] != nil, "add release", last, "to main_test.go")
+	for version, programs := range recent {
+		said, err := exec.Command(programs.Doozerd, "-v").Output()
+		assert.T(t, err == nil && strings.Contains(string(said), version), version, string(said), err)
+	}
+}
 
 // Nobody misses anything while clients write through all hosts, and each host gets another release as the manual says.
 func upgradeAndBack(t *testing.T, former e2e.Binaries) {
