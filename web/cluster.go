@@ -129,15 +129,14 @@ type clusterView struct {
 func (v *View) status(w http.ResponseWriter, r *http.Request) {
 	s := v.config.Members.Status()
 	rev := v.history.Rev()
+	s.Problems = problemsOf(s)
+	s.Members = sortMembers(s.Members, rev)
+	// The page expects lists, not null.
+	s.Trouble = append([]string{}, s.Trouble...)
+	s.Advice = append([]string{}, s.Advice...)
+	s.Former = append([]Member{}, s.Former...)
 	view := clusterView{
-		Status: Status{
-			Members: sortMembers(s.Members, rev), Trouble: append([]string{}, s.Trouble...),
-			Advice: append([]string{}, s.Advice...), CutOff: s.CutOff,
-			Size: s.Size, Quota: s.Quota, Tolerates: s.Tolerates, Level: s.Level, Durable: s.Durable,
-			Suspended: s.Suspended, OtherClusters: s.OtherClusters,
-			Journals: s.Journals, Disks: s.Disks, OnDisks: s.OnDisks,
-			Problems: problemsOf(s), Former: append([]Member{}, s.Former...),
-		},
+		Status: s,
 		Rev: rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),
 		Uptime: time.Since(v.rates.since).Seconds(), Rates: v.rates.series(),
 	}
