@@ -20,6 +20,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -124,7 +125,7 @@ func create(dir string, now time.Time) error {
 // ParseName returns the name or IP address in an argument, which may have a port as in doozerd -a.
 func ParseName(arg string) (string, error) {
 	name := arg
-	if host, _, err := net.SplitHostPort(arg); err == nil {
+	if host, port, err := net.SplitHostPort(arg); err == nil && isPort(port) {
 		name = host
 	}
 	if addr, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil && addr.Zone() == "" {
@@ -139,6 +140,11 @@ func ParseName(arg string) (string, error) {
 		return "", fmt.Errorf("%q is no host name, user name or IP address", arg)
 	}
 	return name, nil
+}
+
+func isPort(text string) bool {
+	_, err := strconv.ParseUint(text, 10, 16)
+	return err == nil
 }
 
 func isNotInLabel(r rune) bool {

@@ -96,6 +96,14 @@ func TestNamesCannotLeaveTheDirectory(t *testing.T) {
 	}
 }
 
+// What precedes a colon may be the name of another user.
+func TestOnlyNumericPortIsTakenOff(t *testing.T) {
+	for _, arg := range []string{"team:web", "https://db1", "db1:", "db1:65536", "db1:-1", "[::1]:web", "[team]:web"} {
+		name, err := ParseName(arg)
+		assert.T(t, err != nil, arg, name)
+	}
+}
+
 func TestManualLifetimes(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	manual.Says(t, "doozer.1", manual.Number(int(CertLifetime/year))+" years, and the CA for "+manual.Number(int(CALifetime/year)))
