@@ -79,7 +79,7 @@ func TestInstallationExamples(t *testing.T) {
 		assert.Equal(t, nil, o.Validate())
 		assert.Equal(t, v.options != settings, o.Durable, v.file) // the service has DOOZERD_DISK
 		assert.Equal(t, 3, len(o.Attach), v.file)
-		assert.Equal(t, v.options != settings, o.hasName, v.file)
-		assert.Equal(t, o.hasName, slices.Contains(o.Attach, o.Name), v.file)
+		assert.Equal(t, v.options == settings, o.IsUnnamed, v.file)
+		assert.Equal(t, !o.IsUnnamed, slices.Contains(o.Attach, o.Name), v.file)
 	}
 }

@@ -44,9 +44,6 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 		_, err := fmt.Fprintln(stdout, "doozerd", version.Full())
 		return err
 	}
-	if !o.hasName {
-		o.FindOwnAddress()
-	}
 	if err := o.Validate(); err != nil {
 		return err
 	}

@@ -28,7 +28,6 @@ type options struct {
 	daemon.Config
 
 	help, version       bool
-	hasName             bool // -l was given
 	logLevel, logFormat string
 }
 
@@ -48,7 +47,8 @@ func parse(args []string, getenv func(string) string) (*options, error) {
 	case f.NArg() > 0:
 		return nil, usageError{fmt.Errorf("arguments left over: %s", strings.Join(f.Args(), " "))}
 	}
-	f.Visit(func(given *flag.Flag) { o.hasName = o.hasName || given.Name == "l" })
+	o.IsUnnamed = true
+	f.Visit(func(given *flag.Flag) { o.IsUnnamed = o.IsUnnamed && given.Name != "l" })
 	return o, nil
 }
 
@@ -56,7 +56,7 @@ func parse(args []string, getenv func(string) string) (*options, error) {
 func (o *options) flags() *flag.FlagSet {
 	f := flag.NewFlagSet("doozerd", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&o.Name, "l", o.Name, "listen on `ADDR`, by which the other hosts reach the node, unless a list in -a names it")
+	f.StringVar(&o.Name, "l", o.Name, "this host's `ADDR`, needed only if the node cannot find itself in -a")
 	f.StringVar(&o.Listen, "listen", "", "listen on `ADDR` instead, such as 0.0.0.0:8046; other hosts still use -l")
 	f.Var((*repeated)(&o.Attach), "a", "attach to the member at `ADDR`, or list all hosts of the cluster: db1,db2,db3")
 	f.StringVar(&o.Boot, "b", o.Boot, "find the cluster by the DzNS at this doozer `URI`, if no member of -a answers")

@@ -25,8 +25,8 @@ type Config struct {
 	Name   string // -l
 	Listen string
 
-	alias       netip.Addr // see withAlias
-	isNotInList bool       // FindOwnAddress has searched several hosts in vain
+	IsUnnamed bool         // -l was not given, so Run searches a list in Attach for this host
+	further   []netip.Addr // served beside Listen; nil unless the search has set Listen
 
 	// Where to find the cluster, and how its members treat each other. Timeout must be much longer than Fill, which
 	// package peer checks.

@@ -63,6 +63,18 @@ type daemon struct {
 func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) error {
 	manager := serviceManager{o.NotifySocket, log}
 	context.AfterFunc(ctx, manager.stopping)
+	if o.searchesList() {
+		err := o.awaitOwnAddress(ctx, thisMachine, log)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err == nil {
+			err = o.checkListed()
+		}
+		if err != nil {
+			return err
+		}
+	}
 	for {
 		err := runNode(ctx, o, manager, log, logs)
 		if !errors.Is(err, peer.ErrUnfounded) {
@@ -82,7 +94,7 @@ func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.L
 	if d.tls, err = o.loadCertificates(); err != nil {
 		return err
 	}
-	if d.clients, d.addr, err = o.listenClients(d.tls.clients); err != nil {
+	if d.clients, d.addr, err = o.listenClients(d.tls.clients, log); err != nil {
 		return err
 	}
 	defer d.clients.Close()
@@ -95,7 +107,7 @@ func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.L
 		defer cancel()
 		go d.watchCertificates(ctx)
 	}
-	if d.pages, err = o.listenWeb(); err != nil {
+	if d.pages, err = o.listenWeb(log); err != nil {
 		return err
 	}
 	if err := d.listenEtcd(); err != nil {
@@ -420,8 +432,11 @@ func ignoreClosed(err error) error {
 // logServing logs the message that scripts wait for.
 func (d *daemon) logServing() {
 	url := ""
-	asked, _ := d.WebAddr()
+	asked, isGiven := d.WebAddr()
 	if d.pages != nil {
+		if !isGiven && d.further != nil {
+			asked = d.addr // certificates have the name, not the address that the search has chosen
+		}
 		url = webURL(asked, d.pages, d.host(), d.tls.browsers != nil)
 	} else if asked != "" {
 		d.log.Warn("no WebView: its default address is in use; give another one with -w, or -w false", "addr", asked)

@@ -35,16 +35,22 @@ func listen(flag, addr string, patience time.Duration) (net.Listener, error) {
 
 // listenClients listens on the client port, with TLS if k is not nil. It also returns the address
 // by which others reach the port: -l, where port 0 is replaced by the one that was chosen.
-func (o *Config) listenClients(k *tls.Config) (net.Listener, string, error) {
+func (o *Config) listenClients(k *tls.Config, log *slog.Logger) (net.Listener, string, error) {
 	flag := "-listen"
-	if o.Listen == "" {
+	switch {
+	case o.further != nil: // the search has set Listen
+		flag = "-a"
+	case o.Listen == "":
 		flag = "-l"
 	}
 	l, err := listen(flag, o.listenAddr(), portPatience)
 	if err != nil {
 		return nil, "", err
 	}
-	l = o.withAlias(l)
+	l, served := o.withFurtherAddrs(l, log)
+	if o.further != nil {
+		log.Info("found this host in -a", "addr", o.Name, "listening", strings.Join(served, " "))
+	}
 	host, port, _ := net.SplitHostPort(o.Name) // validated
 	if strings.Trim(port, "0") == "" {
 		port = boundPort(l)
@@ -90,7 +96,7 @@ func boundPort(l net.Listener) string {
 
 // listenWeb listens on the address of the WebView. It returns nil if there is no WebView, or if
 // the default address is in use.
-func (o *Config) listenWeb() (net.Listener, error) {
+func (o *Config) listenWeb(log *slog.Logger) (net.Listener, error) {
 	addr, asked := o.WebAddr()
 	if addr == "" {
 		return nil, nil
@@ -106,7 +112,8 @@ func (o *Config) listenWeb() (net.Listener, error) {
 	if err != nil || asked {
 		return l, err
 	}
-	return o.withAlias(l), nil
+	l, _ = o.withFurtherAddrs(l, log)
+	return l, nil
 }
 
 // WebAddr returns the address of the WebView, empty if there is none, and whether -w gives it.

@@ -2,26 +2,40 @@ package daemon
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ha/doozerd/internal/sys/logbuf"
 )
 
 // This file lets a node find itself in the list of -a, so that all hosts can have the same command line.
 
-// ownLookupTimeout limits the lookups of the names in the list. They run at the same time.
-const ownLookupTimeout = 30 * time.Second
+const (
+	// ownLookupTimeout limits the lookups of the names in the list. They run at the same time.
+	ownLookupTimeout = 30 * time.Second
+
+	// ownSearchInterval is the pause between two searches while names or routes are missing, as at a boot.
+	ownSearchInterval = time.Second
+)
+
+// errSearchAgain marks a failure of the search that may pass.
+var errSearchAgain = errors.New("this host does not know its address yet")
 
 // A machine is what the search needs to know of this host.
 type machine struct {
-	hostname string
-	addrs    []netip.Addr // of its interfaces
+	hostname      string
+	interfaces    [][]netip.Addr // the addresses of each one
+	interfacesErr error          // why they cannot be listed
 
-	// lookup returns the addresses of a name or of a literal, and none after an error.
-	lookup func(ctx context.Context, host string) []netip.Addr
+	// lookup returns the addresses of a name or of a literal.
+	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	// sourceFor returns the address by which the machine reaches another one.
 	sourceFor func(netip.Addr) (netip.Addr, error)
@@ -29,21 +43,36 @@ type machine struct {
 
 func thisMachine() machine {
 	m := machine{hostname: hostname(), lookup: lookupAddrs, sourceFor: sourceFor}
-	addrs, _ := net.InterfaceAddrs() // without them, the name can still match
-	for _, a := range addrs {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			m.addrs = append(m.addrs, prefix.Addr())
-		}
-	}
+	m.interfaces, m.interfacesErr = listInterfaces()
 	return m
 }
 
-func lookupAddrs(ctx context.Context, host string) []netip.Addr {
-	addrs, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the links report a failed lookup
+func listInterfaces() ([][]netip.Addr, error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	all := make([][]netip.Addr, len(interfaces))
+	for k, i := range interfaces {
+		addrs, err := i.Addrs()
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range addrs {
+			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+				all[k] = append(all[k], prefix.Addr())
+			}
+		}
+	}
+	return all, nil
+}
+
+func lookupAddrs(ctx context.Context, host string) ([]netip.Addr, error) {
+	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for k := range addrs {
 		addrs[k] = addrs[k].Unmap()
 	}
-	return addrs
+	return addrs, err
 }
 
 // sourceFor asks the routing table. Connecting a UDP socket sends nothing.
@@ -62,10 +91,13 @@ func sourceFor(other netip.Addr) (netip.Addr, error) {
 type listedHost struct {
 	host, port string
 	addrs      []netip.Addr
+	lookupErr  error
 }
 
+func (h listedHost) String() string { return net.JoinHostPort(h.host, h.port) }
+
 // resolve returns the valid entries of a list, each once.
-func (m machine) resolve(list []string) []listedHost {
+func (m machine) resolve(ctx context.Context, list []string) []listedHost {
 	var hosts []listedHost
 	for _, entry := range list {
 		host, port, err := net.SplitHostPort(withDefaultPort(entry))
@@ -74,19 +106,29 @@ func (m machine) resolve(list []string) []listedHost {
 			hosts = append(hosts, listedHost{host: host, port: port})
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), ownLookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ownLookupTimeout)
 	defer cancel()
 	var lookups sync.WaitGroup
 	for k := range hosts {
-		lookups.Go(func() { hosts[k].addrs = m.lookup(ctx, hosts[k].host) })
+		lookups.Go(func() { hosts[k].addrs, hosts[k].lookupErr = m.lookup(ctx, hosts[k].host) })
 	}
 	lookups.Wait()
 	return hosts
 }
 
+// interfaceWith returns the addresses of the interface that has addr, or none.
+func (m machine) interfaceWith(addr netip.Addr) []netip.Addr {
+	for _, addrs := range m.interfaces {
+		if slices.Contains(addrs, addr.WithZone("")) {
+			return addrs
+		}
+	}
+	return nil
+}
+
 // hasInterface reports whether other hosts can reach this machine at addr.
 func (m machine) hasInterface(addr netip.Addr) bool {
-	return !addr.IsLoopback() && slices.Contains(m.addrs, addr.WithZone(""))
+	return !addr.IsLoopback() && m.interfaceWith(addr) != nil
 }
 
 // is reports whether an entry stands for this machine. A name in another domain, such as db1.west for the host db1,
@@ -98,64 +140,140 @@ func (m machine) is(h listedHost) bool {
 	return hasName || slices.ContainsFunc(h.addrs, m.hasInterface) || slices.ContainsFunc(h.addrs, netip.Addr.IsLoopback)
 }
 
-// FindOwnAddress sets Name if exactly one of several hosts in Attach is this machine. Call it before Validate, and only
-// if the operator has given no name.
-func (o *Config) FindOwnAddress() { o.findOwnAddress(thisMachine()) }
+// searchesList reports whether the node must find its address among the hosts of -a.
+func (o *Config) searchesList() bool { return o.IsUnnamed && len(o.Attach) > 1 }
 
-func (o *Config) findOwnAddress(m machine) {
-	if len(o.Attach) < 2 {
-		return
-	}
-	hosts := m.resolve(o.Attach)
-	others := slices.DeleteFunc(slices.Clone(hosts), m.is)
-	if len(others) == 0 || len(others) != len(hosts)-1 {
-		o.isNotInList = true
-		return
-	}
-	own := hosts[slices.IndexFunc(hosts, m.is)]
-	if isLoopback(own.host) { // another process of this machine: no other host could use that name
-		return
-	}
-	o.Name = net.JoinHostPort(own.host, own.port)
-	if o.Listen != "" {
-		return
-	}
-	loopback := slices.IndexFunc(own.addrs, netip.Addr.IsLoopback)
-	if loopback < 0 && slices.ContainsFunc(own.addrs, m.hasInterface) {
-		return
-	}
-	// Debian resolves the name of the host to 127.0.1.1, and behind NAT no interface has its address.
-	source, isKnown := m.sourceForAny(others)
-	if !isKnown {
-		o.Listen = net.JoinHostPort("", own.port) // the network or the other hosts are not up yet
-		return
-	}
-	o.Listen = net.JoinHostPort(source.String(), own.port)
-	if loopback >= 0 {
-		o.alias = own.addrs[loopback]
+// awaitOwnAddress repeats findOwnAddress while its failure may pass, or until ctx ends.
+func (o *Config) awaitOwnAddress(ctx context.Context, look func() machine, log *slog.Logger) error {
+	var warnings logbuf.Limiter
+	for {
+		m := look()
+		if m.interfacesErr != nil && warnings.AllowEvery(logbuf.Ever, "interfaces") {
+			log.Warn("cannot list the addresses of this host: under systemd, RestrictAddressFamilies= needs AF_NETLINK",
+				"err", m.interfacesErr)
+		}
+		err := o.findOwnAddress(ctx, m)
+		if !errors.Is(err, errSearchAgain) {
+			return err
+		}
+		if ctx.Err() == nil && warnings.AllowEvery(time.Minute, "search") {
+			log.Warn("trying again to find this host in -a: repair the network, or give its address with -l", "cause", err)
+		}
+		select {
+		case <-time.After(ownSearchInterval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
-// sourceForAny returns the address by which the machine reaches the first host to which it has a route.
-func (m machine) sourceForAny(hosts []listedHost) (source netip.Addr, ok bool) {
+// findOwnAddress sets Name to the entry of Attach that is this machine, and chooses the addresses to listen on. A list
+// of processes on this machine leaves the default.
+func (o *Config) findOwnAddress(ctx context.Context, m machine) error {
+	hosts := m.resolve(ctx, o.Attach)
+	var own, others []listedHost
 	for _, h := range hosts {
+		switch {
+		case isLoopback(h.host): // no other host could use that name
+			return nil
+		case m.is(h):
+			own = append(own, h)
+		default:
+			others = append(others, h)
+		}
+	}
+	switch {
+	case len(others) == 0:
+		return nil
+	case len(own) == 0:
+		return m.notListed(hosts)
+	case len(own) > 1:
+		return fmt.Errorf("-a: the entries %v all have the name %s or an address of this host: "+
+			"correct its host name, or give its entry with -l", own, m.hostname)
+	}
+	if o.Listen == "" {
+		served, err := m.addrsToServe(own[0], others)
+		if err != nil {
+			return err
+		}
+		o.Listen = net.JoinHostPort(served[0].String(), own[0].port)
+		o.further = served[1:]
+	}
+	o.Name = own[0].String()
+	return nil
+}
+
+// notListed explains why none of the hosts is this machine.
+func (m machine) notListed(hosts []listedHost) error {
+	if m.interfacesErr != nil {
+		return fmt.Errorf("-a: no entry has the name %s, and the addresses of this host cannot be listed (%w): "+
+			"give its entry with -l", m.hostname, m.interfacesErr)
+	}
+	for _, h := range hosts {
+		if h.lookupErr != nil {
+			return fmt.Errorf("%w: %w", errSearchAgain, h.lookupErr)
+		}
+	}
+	return fmt.Errorf("-a: no entry has the name %s or an address of this host: give its address with -l", m.hostname)
+}
+
+// addrsToServe returns the addresses of the own entry, if interfaces have them. But Debian resolves the name of the
+// host to 127.0.1.1, and behind NAT no interface has its address. Then the others may know the host by any address of
+// the interfaces that lead to them. No further interface is served, because one may be public.
+//
+// The result is not empty, and begins with an IPv4 address if it has one.
+func (m machine) addrsToServe(own listedHost, others []listedHost) (served []netip.Addr, err error) {
+	var loopback []netip.Addr // so that the name reaches the node from its own host, too
+	for _, addr := range own.addrs {
+		if addr.IsLoopback() {
+			loopback = append(loopback, addr)
+		} else if m.hasInterface(addr) {
+			served = append(served, addr)
+		}
+	}
+	if len(served) == 0 || len(loopback) > 0 {
+		var toward []netip.Addr
+		toward, err = m.addrsToward(others)
+		served = append(served, toward...)
+	}
+	if len(served) == 0 {
+		return nil, fmt.Errorf("%w: it reaches none of the others: %w", errSearchAgain, err)
+	}
+	slices.SortFunc(served, netip.Addr.Compare)
+	return append(slices.Compact(served), loopback...), nil
+}
+
+// addrsToward returns the addresses of the interfaces by which the machine reaches the hosts, and the last failure.
+func (m machine) addrsToward(hosts []listedHost) (addrs []netip.Addr, failure error) {
+	for _, h := range hosts {
+		if h.lookupErr != nil {
+			failure = h.lookupErr
+		}
 		for _, addr := range h.addrs {
-			if source, err := m.sourceFor(addr); err == nil {
-				return source, true
+			source, err := m.sourceFor(addr)
+			if err != nil {
+				failure = err
+				continue
+			}
+			addrs = append(addrs, source)
+			for _, sibling := range m.interfaceWith(source) {
+				if sibling.IsGlobalUnicast() { // which private addresses are, too
+					addrs = append(addrs, sibling)
+				}
 			}
 		}
 	}
-	return netip.Addr{}, false
+	return addrs, failure
 }
 
 // otherSpelling returns the entry of -a that has the address of -l under another name, or "".
 func (o *Config) otherSpelling(m machine) string {
-	hosts := m.resolve(append([]string{o.Name}, o.Attach...))
+	hosts := m.resolve(context.Background(), append([]string{o.Name}, o.Attach...))
 	own := hosts[0]
 	isOwn := func(addr netip.Addr) bool { return slices.Contains(own.addrs, addr) }
 	for _, h := range hosts[1:] {
 		if h.port == own.port && slices.ContainsFunc(h.addrs, isOwn) {
-			return net.JoinHostPort(h.host, h.port)
+			return h.String()
 		}
 	}
 	return ""

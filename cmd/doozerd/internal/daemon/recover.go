@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,13 +25,20 @@ func (o *Config) checkRecover() error {
 		return errors.New("-durable: give -journal FILE, too, on each host: writes wait for these files")
 	case !o.keepsJournal() && (o.JournalMaxAge != 0 || o.JournalMaxSize != 0):
 		return errors.New("-journal-maxage, -journal-maxsize: give -journal FILE, too")
-	case o.Recover == "" || len(o.Attach) == 0 && o.Boot == "":
-		return nil
-	case !o.listsItself():
-		return fmt.Errorf("%s: give -a for each host of the cluster, this one (%s) included: "+
-			"they create the cluster together, from the newest of their journals. %s", o.journalOption(), o.Name, o.listAdvice())
+	case o.searchesList():
+		return nil // Run checks the list when it knows the address
 	}
-	return nil
+	return o.checkListed()
+}
+
+// checkListed returns an error if a host with a journal is not in the list of -a.
+func (o *Config) checkListed() error {
+	isAlone := len(o.Attach) == 0 && o.Boot == ""
+	if o.Recover == "" || isAlone || slices.Contains(o.Attach, o.Name) {
+		return nil
+	}
+	return fmt.Errorf("%s: this host (%s) is not in -a, which must list each host that has a journal. %s",
+		o.journalOption(), o.Name, o.listAdvice())
 }
 
 // listAdvice says how this host gets into the list of -a. It must not put a host into the list twice.
@@ -38,10 +46,11 @@ func (o *Config) listAdvice() string {
 	if entry := o.otherSpelling(thisMachine()); entry != "" {
 		return "The list spells this host differently: give -l " + entry
 	}
-	if o.isNotInList {
-		return fmt.Sprintf("Not exactly one entry has the name %s or an address of this host: give its entry with -l", hostname())
+	if o.searchesList() {
+		return "The list has several nodes of this machine: give this one's entry with -l"
 	}
-	return "Here: -a " + strings.Join(append([]string{o.Name}, o.Attach...), " -a ")
+	return "An observer runs without a journal. For a voter, give -a " +
+		strings.Join(append([]string{o.Name}, o.Attach...), " -a ")
 }
 
 // journalOption returns the option by which the operator has named the journal.
@@ -50,16 +59,6 @@ func (o *Config) journalOption() string {
 		return "-journal"
 	}
 	return "-recover"
-}
-
-// listsItself reports whether -l is among the addresses of -a.
-func (o *Config) listsItself() bool {
-	for _, addr := range o.Attach {
-		if addr == o.Name {
-			return true
-		}
-	}
-	return false
 }
 
 // diskHosts returns the hosts whose disks count.
