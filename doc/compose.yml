@@ -4,8 +4,8 @@
 #   docker compose -f doc/compose.yml up -d
 #   docker compose -f doc/compose.yml exec doozer1 doozer -a doozer1:8046 status
 #
-# The WebView is at http://127.0.0.1:8080/. The project checks the syntax and the options of this file, but does not run it
-# in a container engine.
+# The WebView is at http://127.0.0.1:8080/. Tests form a cluster with the arguments of this file, but do not run it in a
+# container engine.
 
 name: doozer
 

@@ -115,6 +115,17 @@ func checkLinks(t *testing.T, dir, pages string) {
 	assert.T(t, links > 0, "no links in "+pages)
 }
 
+// checkIndex checks that the index of the manual in dir leads to each page for users.
+func checkIndex(t *testing.T, dir string) {
+	index := run(t, "cat", filepath.Join(dir, "README.md"))
+	pages, err := filepath.Glob(filepath.Join(dir, "*.md"))
+	assert.Equal(t, nil, err)
+	for _, page := range pages {
+		name := filepath.Base(page)
+		assert.T(t, name == "README.md" || strings.Contains(index, "]("+name+")"), "not in the index: "+name)
+	}
+}
+
 // A debian is the root directory of a minimal Debian.
 type debian string
 
@@ -122,7 +133,7 @@ func newDebian(t *testing.T) debian {
 	t.Helper()
 	need.Root(t)
 	need.Programs(t, "mmdebstrap", "chroot", "systemd-analyze")
-	const files = "../../bin/debian.tar"
+	const files = "../../bin/debian-systemd.tar"
 	run(t, "../../.ci/debian", files)
 	root := t.TempDir()
 	run(t, "tar", "-C", root, "-xf", files)
@@ -164,6 +175,7 @@ func TestDebianPackage(t *testing.T) {
 		assert.Equal(t, nil, err)
 	}
 	checkLinks(t, d.path("/usr/share/doc/doozerd"), "*.md")
+	checkIndex(t, d.path("/usr/share/doc/doozerd"))
 	t.Run("units", func(t *testing.T) { checkUnits(t, d) })
 	t.Run("start", func(t *testing.T) { checkStart(t, d) })
 
