@@ -70,7 +70,10 @@ with -, they go to standard output, also as JSON.
   json     one nested object of strings
   dotenv   lines NAME=VALUE, which sh and import read alike. No value runs as a command
 
-import reads both back. If the format cannot hold a name or a value, the error names the file.
+Compose, systemd, Node.js and python-dotenv read dotenv alike, too, unless a value has $, \, or an
+apostrophe together with " or a backtick. docker run --env-file keeps the quotes.
+
+import reads both formats back. If one cannot hold a name or a value, the error names the file.
 
 /ctl, which belongs to the servers, is left out, and so are the files of sessions: a copied lock
 would have no owner who frees it.`,
@@ -103,10 +106,10 @@ func importCommand() command {
 		args:    []string{"PATH", "[SOURCE]"},
 		summary: "copy local files, or the output of export, to a directory",
 		help: `Copies all files in and below the local directory SOURCE to the directory PATH. A link to a
-file counts as that file. What is left out is printed on standard error: links to directories,
-what is no regular file, and the data of version control, such as .git. SOURCE may also be a
-file, or - for standard input, and may be compressed with gzip. It is the output of
-export -json, or has one of these formats:
+file counts as that file. Links to directories and what is no regular file are left out, with a
+warning. So is the data of version control, such as .git, but only a terminal and -n mention it.
+SOURCE may also be a file, or - for standard input, and may be compressed with gzip. It is the
+output of export -json, or has one of these formats:
 
   dotenv       lines NAME=VALUE, as in a file .env
   json, yaml   an object or a mapping
@@ -135,7 +138,9 @@ the command. /ctl, which belongs to the servers, is left out. Up to 256 changes,
 together, happen in one atomic step. undo takes an import back.
 
 Files that are only in the store stay. With -delete they are deleted, so that PATH equals SOURCE.
--delete leaves the files of sessions and leases, and refuses an empty SOURCE.
+The exit status is 1 if somebody else has prevented that meanwhile. -delete leaves the files of
+sessions and leases, and refuses an empty SOURCE. If the store has files where a link or a key of
+SOURCE is left out, nothing is changed. With -partial, these files stay.
 
 SOURCE may be the URL of a running etcd if PATH is /etcd/kv. Then import copies all keys of one
 revision, all leases with their ids and the time that they have left, and all users and roles, but

@@ -120,6 +120,8 @@ type Result struct {
 	Warnings     []string // what is left out, or may mean something else
 	MoreWarnings int      // beyond maxWarnings
 	Revision     int64    // of an etcd whose keys stay keys, even if all are left out; otherwise 0
+
+	LeftOut map[string]string // the warnings about keys of running programs, by the paths that their files would have
 }
 
 // MaxSize returns the limit for a text that begins like this. A format may have a lower one, which Read checks.
@@ -230,15 +232,19 @@ func (r *reader) add(key string, body []byte, line int) error {
 	return r.addFile(key, File{Body: body, Line: line})
 }
 
+func (r *reader) pathOf(key string) string {
+	if r.dir+"/" != etcdfile.Dir {
+		return paths.Join(r.dir, key)
+	}
+	if short, ok := etcdfile.Path([]byte(key)); ok {
+		return short
+	}
+	return etcdfile.Dir + etcdfile.Name([]byte(key))
+}
+
 // addFile is add for a file that lacks only its path.
 func (r *reader) addFile(key string, f File) error {
-	path := paths.Join(r.dir, key)
-	if r.dir+"/" == etcdfile.Dir {
-		path = etcdfile.Dir + etcdfile.Name([]byte(key))
-		if short, ok := etcdfile.Path([]byte(key)); ok {
-			path = short
-		}
-	}
+	path := r.pathOf(key)
 	if err := r.limits.Add(path); err != nil {
 		return errorAt(f.Line, "%w", err)
 	}
@@ -250,12 +256,27 @@ func (r *reader) addFile(key string, f File) error {
 	return nil
 }
 
-// addStored adds the file for a key of another store, which may begin with a slash.
-func (r *reader) addStored(key string, f File) error {
-	if r.dir+"/" != etcdfile.Dir {
-		key = strings.TrimPrefix(key, "/")
+// storedKey returns the key for one of another store, which may begin with a slash.
+func (r *reader) storedKey(key string) string {
+	if r.dir+"/" == etcdfile.Dir {
+		return key
 	}
-	return r.addFile(key, f)
+	return strings.TrimPrefix(key, "/")
+}
+
+// leaveOut notes a key of another store that belongs to a running program.
+func (r *reader) leaveOut(key, why string) {
+	text := fmt.Sprintf("%s is left out: %s, which belongs to a running program", excerpt(key), why)
+	r.warn("%s", text)
+	if r.LeftOut == nil {
+		r.LeftOut = map[string]string{}
+	}
+	r.LeftOut[r.pathOf(r.storedKey(key))] = text
+}
+
+// addStored adds the file for a key of another store.
+func (r *reader) addStored(key string, f File) error {
+	return r.addFile(r.storedKey(key), f)
 }
 
 func (r *reader) warn(format string, args ...any) {

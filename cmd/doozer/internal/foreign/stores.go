@@ -102,7 +102,7 @@ func (r *reader) consul(text []byte) error {
 		}
 		switch {
 		case p.Flags != nil && (*p.Flags == consulLock || *p.Flags == consulSemaphore):
-			r.warn("%s is left out: it is a lock, which belongs to a running program", excerpt(*p.Key))
+			r.leaveOut(*p.Key, "it is a lock")
 		case strings.HasSuffix(*p.Key, "/") && len(value) == 0:
 			r.warn("%s is left out: it is a folder", excerpt(*p.Key))
 		default:
@@ -139,7 +139,7 @@ func (r *reader) etcd(text []byte) error {
 		}
 		keys, hasValues = keys+1, hasValues || len(k.Value) > 0
 		if k.Lease != "" && k.Lease != "0" {
-			r.warn("%s is left out: it has a lease, which belongs to a running program", excerpt(string(k.Key)))
+			r.leaveOut(string(k.Key), "it has a lease")
 			return nil
 		}
 		file := File{Body: k.Value, Line: element.line}

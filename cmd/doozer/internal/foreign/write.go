@@ -116,11 +116,19 @@ func (w *dotenvWriter) add(names []string, value string) string {
 	case isEvaluated(name, value):
 		return "a shell would evaluate the value of this variable"
 	}
-	if span(value, needsNoQuotes) < len(value) { // without them, docker run --env-file reads the line alike, too
-		value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
-	}
-	w.lines.WriteString(name + "=" + value + "\n")
+	w.lines.WriteString(name + "=" + dotenvValue(value) + "\n")
 	return ""
+}
+
+// dotenvValue returns a value as sh reads it, in the form that most other readers understand, too.
+func dotenvValue(value string) string {
+	switch {
+	case span(value, needsNoQuotes) == len(value): // docker run --env-file would keep the quotes
+		return value
+	case strings.Contains(value, "'") && !strings.ContainsAny(value, "\"$`\\"): // readers differ in their escapes
+		return `"` + value + `"`
+	}
+	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
 
 func (w *dotenvWriter) text() []byte { return w.lines.Bytes() }

@@ -89,6 +89,16 @@ func TestShellAndImportReadDotenvAlike(t *testing.T) {
 	assert.T(t, os.IsNotExist(err), "a value has run as a command")
 }
 
+// Only a shell reads several quoted strings as one value.
+func TestDotenvHasAnApostropheInDoubleQuotes(t *testing.T) {
+	for value, want := range map[string]string{
+		"O'Brien's shop": `"O'Brien's shop"`, "good morning": `'good morning'`, "it's $5": `'it'\''s $5'`,
+	} {
+		text, err := Write(Dotenv, "/d", []File{{Path: "/d/V", Body: []byte(value)}})
+		assert.Equal(t, []any{"V=" + want + "\n", nil}, []any{string(text), err})
+	}
+}
+
 func TestDotenvRefusesWhatIsNoPlainVariable(t *testing.T) {
 	for path, value := range map[string]string{
 		"/d/a/B": "", "/d/db.host": "", "/d/1A": "", "/d/a-b": "",

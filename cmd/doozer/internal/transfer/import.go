@@ -40,18 +40,20 @@ type sourceFile struct {
 	key    *keyspace.Attrs // see foreign.File
 	offset int64           // of its body in the spool
 	size   int32
-	line   int32 // in the source; 0 if it has none
+	line   int32  // in the source; 0 if it has none
+	digest uint64 // of its body, once that is compared
 }
 
 // An importer is one run of Import.
 type importer struct {
 	Transfer
 	dir, source string
-	values      *spool           // nil if the source is a local directory
-	unfit       console.Problems // files that the store cannot have
-	moreUnfit   int              // beyond maxUnfit
-	revision    int64            // see foreign.Result
-	mirror      *mirror          // nil unless Mirror is set
+	values      *spool            // nil if the source is a local directory
+	unfit       console.Problems  // files that the store cannot have
+	moreUnfit   int               // beyond maxUnfit
+	revision    int64             // see foreign.Result
+	leftOut     map[string]string // by the path in the store: what the source has there, and why that is no file
+	mirror      *mirror           // nil unless Mirror is set
 }
 
 // body reads the content of a file.
@@ -95,12 +97,17 @@ func (t Transfer) Import(ctx context.Context, dir, source string) error {
 		if err := im.tryLargest(ctx, cl, p.trial); err != nil {
 			return err
 		}
-		return t.count(p.plan, t.changeWithKeys(ctx, cl, p.plan))
+		err = t.count(p.plan, t.changeWithKeys(ctx, cl, p.plan))
+		if err != nil || im.mirror == nil {
+			return err
+		}
+		return im.mirror.verify(ctx, cl, dir)
 	})
 }
 
 // readSource returns the files of the source whose names the store can have.
 func (im *importer) readSource(ctx context.Context) (files []sourceFile, err error) {
+	im.leftOut = map[string]string{}
 	switch isLocalDir := im.source != input.Stdio && isDirectory(im.source); {
 	case isLocalDir && im.Format != "":
 		return nil, fmt.Errorf("%s is a directory, whose files are copied as they are: leave out -format", im.source)
@@ -307,6 +314,9 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 		if err := im.mirror.read(ctx, cl, im.dir); err != nil {
 			return p, err
 		}
+		if err := im.settleSpared(); err != nil {
+			return p, err
+		}
 		p.del = im.mirror.del
 		files = slices.DeleteFunc(files, im.leavesToSession)
 	}
@@ -323,12 +333,14 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 		switch fitsAsKey := f.key != nil && status.Level >= store.LevelKeys && f.size <= keyspace.MaxValue; {
 		case stored[i] == unchanged:
 			p.keys.see(f.path, f.key)
+			im.mirror.expect(f)
 		case limit > 0 && int(f.size) > limit && !fitsAsKey:
 			im.refuse(f, fmt.Sprintf("it is larger than %d bytes, the limit of doozerd -max-value", limit))
 		default:
 			changed = append(changed, f)
 			p.set = append(p.set, storedFile{f.path, client.Clobber, int(stored[i]), int(f.size)})
 			p.keys.add(f.path, f.key)
+			im.mirror.expect(f)
 			if f.size > p.trial.size {
 				p.trial = f
 			}
@@ -363,11 +375,11 @@ func (im *importer) plan(ctx context.Context, cl *client.Client, files []sourceF
 
 // leavesToSession reports whether a session or a lease has the path of a file, and then warns.
 func (im *importer) leavesToSession(f sourceFile) bool {
-	isBound := im.mirror.bound[f.path]
-	if isBound {
+	isTaken := im.mirror.bound[f.path]
+	if isTaken {
 		im.Console.Warn("%s is left as it is: it belongs to a session or a lease", f.path)
 	}
-	return isBound
+	return isTaken
 }
 
 // unchanged is in the place of a length if the store has the file already.
@@ -392,6 +404,7 @@ func (im *importer) compare(ctx context.Context, cl *client.Client, files []sour
 			return err
 		}
 		files[i].size = int32(len(want))
+		files[i].digest = digestOf(want)
 		body, rev, err := cl.Get(ctx, files[i].path, client.Now)
 		switch {
 		case im.mirror.clears(files[i].path, err):

@@ -114,7 +114,7 @@ func localNameProblem(name string) string {
 
 // readDirectory returns the files in and below a local directory, with their paths below dir in the store. Their bodies are read later. A
 // link to a file counts as that file. What is no file is left out, and standard error says so.
-func (t Transfer) readDirectory(local, dir string) (files []sourceFile, err error) {
+func (im *importer) readDirectory(local, dir string) (files []sourceFile, err error) {
 	root := os.DirFS(local)
 	err = fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -125,7 +125,11 @@ func (t Transfer) readDirectory(local, dir string) (files []sourceFile, err erro
 		case err != nil:
 			return err
 		case why != "":
-			t.Console.Warn("%s is left out: %s", console.Printable(path.Join(local, name)), why)
+			text := fmt.Sprintf("%s is left out: %s", console.Printable(path.Join(local, name)), why)
+			im.leftOut[paths.Join(dir, name)] = text
+			if why != isVersionControl || im.Console.Terminal.Stderr || im.DryRun { // cron would mail it each time
+				im.Console.Warn("%s", text)
+			}
 			if entry.IsDir() {
 				return fs.SkipDir
 			}
@@ -148,10 +152,12 @@ const versionLink = "..data"
 // versionControl has the names under which systems of version control keep their data. In a submodule, .git is a file.
 var versionControl = []string{".git", ".hg", ".svn", ".bzr", ".jj", ".pijul", "_darcs"}
 
+const isVersionControl = "it belongs to version control, and may hold passwords"
+
 // whyNoFile says why a local file or directory cannot be imported, "" if it can.
 func whyNoFile(root fs.FS, name string, entry fs.DirEntry) (string, error) {
 	if name != "." && slices.Contains(versionControl, entry.Name()) {
-		return "it belongs to version control, and may hold passwords", nil
+		return isVersionControl, nil
 	}
 	if entry.IsDir() {
 		if !strings.HasPrefix(entry.Name(), "..") {

@@ -5,6 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
+	"iter"
+	"maps"
+	"slices"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
@@ -18,8 +22,12 @@ import (
 
 // A mirror is what the directory has besides the files of the source.
 type mirror struct {
-	inSource map[string]bool // also the files that the import leaves out, which must not be deleted for that
+	// inSource has the digest of each file of the source. It is 0 for one that the import does not write.
+	inSource map[string]uint64
+	expected int               // how many digests are not 0
+	leftOut  map[string]string // see importer.leftOut
 
+	spared   map[string]bool // the keys of leftOut at or below which the store has files
 	del      []storedFile
 	deleted  map[string]bool // the paths of del
 	bound    map[string]bool // files of sessions and leases
@@ -32,25 +40,49 @@ func (im *importer) newMirror(files []sourceFile) (*mirror, error) {
 		err := fmt.Errorf("nothing was changed: %s has no files, so -delete would delete all", input.DisplayName(im.source))
 		return nil, console.Advise(err, "To delete a directory, use del -r.")
 	}
-	m := &mirror{inSource: map[string]bool{}, deleted: map[string]bool{}, bound: map[string]bool{}, keptDirs: map[string]bool{}}
+	m := &mirror{
+		inSource: map[string]uint64{}, leftOut: im.leftOut,
+		spared: map[string]bool{}, deleted: map[string]bool{}, bound: map[string]bool{}, keptDirs: map[string]bool{},
+	}
 	for _, f := range files {
-		m.inSource[f.path] = true
+		m.inSource[f.path] = 0
 	}
 	return m, nil
 }
 
+// filesBelow yields the files below dir, all as of one rev.
+func filesBelow(ctx context.Context, cl *client.Client, dir string) iter.Seq2[client.Event, error] {
+	isData := func(path string) bool { return !paths.IsCtl(path) }
+	return selectedFiles(ctx, cl, paths.Selection{Glob: paths.Join(dir, "**"), Has: isData})
+}
+
+func isBound(file *client.Event) bool { return file.Session != "" || file.Key.HasLease() }
+
+// isExtra reports whether the import deletes a file of the store.
+func (m *mirror) isExtra(file *client.Event) bool {
+	_, isInSource := m.inSource[file.Path]
+	if isInSource || isBound(file) || etcdfile.IsMetadata(file.Path) {
+		return false
+	}
+	for path := file.Path; path != ""; path = parent(path) {
+		if m.leftOut[path] != "" {
+			m.spared[path] = true
+			return false
+		}
+	}
+	return true
+}
+
 // read finds the files below dir that the source lacks.
 func (m *mirror) read(ctx context.Context, cl *client.Client, dir string) error {
-	below := paths.Selection{Glob: paths.Join(dir, "**"), Has: func(path string) bool { return !paths.IsCtl(path) }}
-	for file, err := range selectedFiles(ctx, cl, below) {
+	for file, err := range filesBelow(ctx, cl, dir) {
 		if err != nil {
 			return err
 		}
-		isBound := file.Session != "" || file.Key.HasLease()
-		if isBound {
+		if isBound(&file) {
 			m.bound[file.Path] = true
 		}
-		if isBound || m.inSource[file.Path] || etcdfile.IsMetadata(file.Path) {
+		if !m.isExtra(&file) {
 			for dir := parent(file.Path); dir != "" && !m.keptDirs[dir]; dir = parent(dir) {
 				m.keptDirs[dir] = true
 			}
@@ -59,6 +91,59 @@ func (m *mirror) read(ctx context.Context, cl *client.Client, dir string) error 
 		// The guard spares a lock that somebody takes at this path meanwhile.
 		m.del = append(m.del, storedFile{file.Path, file.Rev, len(file.Body), undo.Absent})
 		m.deleted[file.Path] = true
+	}
+	return nil
+}
+
+// settleSpared returns an error if the store has files where the import has left something out, unless Partial is set.
+// Nobody knows whether the source still has these files.
+func (im *importer) settleSpared() error {
+	if im.Partial || len(im.mirror.spared) == 0 {
+		return nil
+	}
+	var problems console.Problems
+	for _, path := range slices.Sorted(maps.Keys(im.mirror.spared)) {
+		problems.Add(path, im.leftOut[path])
+	}
+	err := problems.Err("nothing was changed, because the store has files where a part of the source is left out")
+	return console.Advise(err, "To keep these files and copy the others: "+im.importLine(im.dir, im.source, true))
+}
+
+var digestSeed = maphash.MakeSeed()
+
+// digestOf never returns 0.
+func digestOf(body []byte) uint64 { return maphash.Bytes(digestSeed, body) | 1 }
+
+// expect notes that the store must have a file after the import. m may be nil.
+func (m *mirror) expect(f sourceFile) {
+	if m != nil {
+		m.inSource[f.path] = f.digest
+		m.expected++
+	}
+}
+
+// verify returns a rev mismatch unless dir equals the source at one rev. An import reads and writes in many steps, so
+// two at once could otherwise both succeed, and leave a mixture that neither source has.
+func (m *mirror) verify(ctx context.Context, cl *client.Client, dir string) error {
+	differs := func(path string) error {
+		const why = "it differs from the source, because somebody has changed one of them during the import"
+		err := console.Explain(&client.Error{Code: client.RevMismatch}, path, why)
+		return console.Advise(err, "Repeat the command. If several jobs import this directory, run them under doozer lock.")
+	}
+	found := 0
+	for file, err := range filesBelow(ctx, cl, dir) {
+		if err != nil {
+			return fmt.Errorf("all files were written, but could not be checked: %w", err)
+		}
+		switch want := m.inSource[file.Path]; {
+		case want == digestOf(file.Body):
+			found++
+		case want != 0 || m.isExtra(&file):
+			return differs(file.Path)
+		}
+	}
+	if found < m.expected {
+		return differs(dir)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"runtime/debug"
 	"strings"
 
@@ -124,6 +125,7 @@ func (im *importer) parse(in *input.File, name, dir string, add func(foreign.Fil
 		im.Console.Warn("and %d more warnings", result.MoreWarnings)
 	}
 	im.revision = result.Revision
+	maps.Copy(im.leftOut, result.LeftOut)
 	return err
 }
 

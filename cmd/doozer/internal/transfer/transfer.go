@@ -86,9 +86,11 @@ func (t Transfer) print(p plan) error {
 	return console.AsOutputError(out.Flush())
 }
 
-// count prints on a terminal how many files were written or deleted, unless err is an error. It returns err.
+// count prints how many files were written or deleted, unless err is an error. It returns err. Scripts get the line
+// only if an import has deleted files, because nobody has named these.
 func (t Transfer) count(p plan, err error) error {
-	if err == nil && t.Console.Terminal.Stderr {
+	hasPruned := t.Mirror && len(p.del) > 0
+	if err == nil && (t.Console.Terminal.Stderr || hasPruned) {
 		n, done := len(p.set), "written"
 		if len(p.del) > 0 {
 			n, done = len(p.del), "deleted"

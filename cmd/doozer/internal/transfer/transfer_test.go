@@ -172,3 +172,52 @@ func TestLargeUndoFindsAConflictFirst(t *testing.T) {
 	_, err = UndoTransactions(t.Context(), r.client, plan)
 	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
 }
+
+// A meddlingNode lets somebody else make a change just before the first transaction.
+type meddlingNode struct {
+	*peer.Node
+	change store.Mutation
+}
+
+func (n meddlingNode) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
+	if err := n.Propose(ctx, n.change, func(store.Event, error) {}); err != nil {
+		return err
+	}
+	return n.Node.Transact(ctx, t, done)
+}
+
+// Another import changes the directory after this one has made its plan. The result would be a mixture of both.
+func TestMirrorFailsUnlessTheDirectoryHasEqualledItsSource(t *testing.T) {
+	source := t.TempDir()
+	for _, name := range []string{"a", "b", "same"} {
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(source, name), []byte(name), 0o600))
+	}
+	for _, c := range []struct {
+		op   store.Op
+		path string
+		want error
+	}{
+		{store.Set, "/in/same", client.ErrRevMismatch},
+		{store.Del, "/in/same", client.ErrRevMismatch},
+		{store.Set, "/in/extra", client.ErrRevMismatch},
+		{store.Set, "/in/a", nil},
+		{store.Set, "/elsewhere", nil},
+	} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		assert.Equal(t, nil, err)
+		_, stop, err := testnode.Serve(l, peer.Config{}, func(n *peer.Node) server.Config {
+			return server.Config{Node: meddlingNode{n, store.Mutation{Op: c.op, Path: c.path, Guard: store.Clobber}}}
+		})
+		assert.Equal(t, nil, err)
+		defer stop()
+		cl, err := client.Dial(t.Context(), l.Addr().String())
+		assert.Equal(t, nil, err)
+		defer cl.Close()
+		_, err = cl.Set(t.Context(), "/in/same", client.Missing, []byte("same"))
+		assert.Equal(t, nil, err)
+		connect := func(ctx context.Context, do func(context.Context, *client.Client) error) error { return do(ctx, cl) }
+		mirror := Transfer{Console: console.Console{Stderr: io.Discard}, Connect: connect, Mirror: true}
+		err = mirror.Import(t.Context(), "/in", source)
+		assert.T(t, errors.Is(err, c.want), c.path, err)
+	}
+}
