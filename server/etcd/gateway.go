@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync/atomic"
 
@@ -51,7 +52,7 @@ func (g *gateway) handler() (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	limit := int64(g.service.config.maxRequest()+messageSlack) * 4 / 3 // base64
-	v3 := g.service.admission.handler(http.MaxBytesHandler(calls, limit))
+	v3 := refusePages(g.service.admission.handler(http.MaxBytesHandler(calls, limit)))
 	mux.Handle("/v3/", v3)
 	mux.HandleFunc("/v3/lease/keepalive", func(w http.ResponseWriter, r *http.Request) {
 		v3.ServeHTTP(renewalWriter{w, &g.isStopping}, r)
@@ -65,6 +66,22 @@ func (g *gateway) handler() (http.Handler, error) {
 		writeJSON(w, http.StatusOK, fmt.Sprintf(`{"etcdserver":%q,"etcdcluster":%q}`, version, version))
 	})
 	return mux, nil
+}
+
+// refusePages refuses what a page of another site lets the browser of its visitor send. Programs send no Origin.
+func refusePages(next http.Handler) http.Handler {
+	var protection http.CrossOriginProtection
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// A site can make its own name lead to this node, and so pass for the same origin.
+		host := (&url.URL{Host: r.Host}).Hostname()
+		mayBeRebound := r.Header.Get("Origin") != "" && host != "localhost" && net.ParseIP(host) == nil
+		if mayBeRebound || protection.Check(r) != nil {
+			const text = "doozerd: this request comes from a page of another site"
+			writeJSON(w, http.StatusForbidden, fmt.Sprintf(`{"code":%d,"error":%q,"message":%[2]q}`, codes.PermissionDenied, text))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // A renewalWriter closes the connection if a renewal fails while the node stops. Patroni then tries all hosts until its
