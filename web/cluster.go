@@ -137,7 +137,7 @@ func (v *View) status(w http.ResponseWriter, r *http.Request) {
 	s.Former = append([]Member{}, s.Former...)
 	view := clusterView{
 		Status: s,
-		Rev: rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),
+		Rev:    rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),
 		Uptime: time.Since(v.rates.since).Seconds(), Rates: v.rates.series(),
 	}
 	if v.config.Server != nil {

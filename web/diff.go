@@ -2,12 +2,15 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/linediff"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
 
@@ -17,6 +20,9 @@ const (
 	maxDiffLines = 500      // that are sent
 	maxDiffLine  = 32 << 10 // bytes of a line
 	maxDiffBytes = 64 << 10
+
+	// maxComparedLines limits the lines of each value. A comparison takes some hundred bytes for each.
+	maxComparedLines = 50_000
 )
 
 // A diffLine is a line of a diff.
@@ -43,8 +49,12 @@ func bodyOf(file *store.Event) []byte {
 
 // diffOf returns the lines that doozer log -diff prints, and some around them. It returns nil unless both are text.
 func diffOf(before, after []byte, isSecret bool) (shown []diffLine) {
-	if !isText(before) || !isText(after) {
+	if !linediff.IsText(before) || !linediff.IsText(after) {
 		return nil
+	}
+	if max(bytes.Count(before, []byte("\n")), bytes.Count(after, []byte("\n"))) > maxComparedLines {
+		text := fmt.Sprintf("Not compared: a value has more than %d lines. doozer log -diff compares it.", maxComparedLines)
+		return []diffLine{{Kind: "…", Text: text}}
 	}
 	lines := linediff.Compare(linediff.Split(string(before)), linediff.Split(string(after)))
 	isChange := func(l linediff.Line) bool { return l.Kind != linediff.Same }
@@ -79,8 +89,14 @@ func diffOf(before, after []byte, isSecret bool) (shown []diffLine) {
 	if skipped > 0 && len(shown) > 0 {
 		shown = append(shown, equalLines(skipped))
 	}
+	hasOtherEnd := len(before) > 0 && len(after) > 0 && finalLineFeeds(before) != finalLineFeeds(after)
+	if hasOtherEnd && len(shown) > 0 {
+		shown = append(shown, diffLine{Kind: "…", Text: "the line feeds at the end are different, too"})
+	}
 	return shown
 }
+
+func finalLineFeeds(text []byte) int { return len(text) - len(bytes.TrimRight(text, "\n")) }
 
 func equalLines(n int) diffLine {
 	if n == 1 {
@@ -89,11 +105,67 @@ func equalLines(n int) diffLine {
 	return diffLine{Kind: "…", Text: fmt.Sprintf("%d equal lines", n)}
 }
 
+// shortLine returns a line as a page may show it. Control characters could reorder or hide its parts.
 func shortLine(text string) string {
-	if len(text) <= maxDiffLine {
+	if len(text) > maxDiffLine {
+		text = fmt.Sprintf("%s… (%d bytes)", trimPartialRune([]byte(text[:maxDiffLine])), len(text))
+	}
+	if isText([]byte(text)) {
 		return text
 	}
-	return fmt.Sprintf("%s… (%d bytes)", trimPartialRune([]byte(text[:maxDiffLine])), len(text))
+	var b strings.Builder
+	for _, r := range text {
+		if isUnprintable(r) {
+			fmt.Fprintf(&b, "‹%U›", r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+// maxShortChange limits each side of a shortChange, in characters.
+const maxShortChange = 48
+
+// A shortChange is the only line that has changed in a file, as a row of History shows it. It has no secret.
+type shortChange struct {
+	Path   string `json:"path"`
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
+}
+
+// shortChangesOf returns nil unless all changes are short.
+func shortChangesOf(samples []past.Sample) (all []shortChange) {
+	for _, s := range samples {
+		c, isShort := shortChangeOf(s)
+		if !isShort {
+			return nil
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// shortChangeOf reports false unless a row can show the whole change.
+func shortChangeOf(s past.Sample) (shortChange, bool) {
+	c := shortChange{Path: s.Path}
+	if !s.IsKnown {
+		return c, false
+	}
+	texts := map[string]*string{"-": &c.Before, "+": &c.After}
+	for _, line := range diffOf(s.Before, s.After, looksSecret(s.Path)) {
+		text, isChange := texts[line.Kind]
+		if !isChange {
+			continue
+		}
+		if text == nil {
+			return c, false
+		}
+		*text = cmp.Or(line.Redacted, line.Text)
+		texts[line.Kind] = nil // there is room for one line of each kind
+	}
+	length := max(utf8.RuneCountInString(c.Before), utf8.RuneCountInString(c.After))
+	return c, length > 0 && length <= maxShortChange
 }
 
 // redactedLines returns the lines of a text with dots in the place of secrets. A secret may have several lines.

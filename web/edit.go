@@ -42,7 +42,8 @@ type editRequest struct {
 
 	Source  string `json:"source"`
 	Since   string `json:"since"`
-	Command string `json:"command"` // see commandID
+	Command string `json:"command"` // see detailsOf
+	Locks   bool   `json:"locks"`   // see undoTarget.withBound
 	Plan    string `json:"plan"`    // see undoPreview
 }
 
@@ -94,7 +95,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	case "copy", "deltree":
 		return v.editMany(r.Context(), &e)
 	case "undo":
-		target := undoTarget{path: e.Path, since: e.Since, command: e.Command}
+		target := undoTarget{path: e.Path, since: e.Since, command: e.Command, withBound: e.Locks}
 		if e.From != 0 {
 			target.rev = strconv.FormatInt(e.From, 10)
 		}

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,9 +33,11 @@ type logPage struct {
 	More     bool          `json:"more,omitempty"`
 	End      *past.Edge    `json:"end,omitempty"`
 	Settled  int64         `json:"settled"`
+
+	HasGrants bool `json:"hasGrants,omitempty"` // the list is to show those of /_/grants, too
 }
 
-// A commandView is a [past.Command].
+// A commandView is a [past.Summary].
 type commandView struct {
 	First   int64    `json:"first"`
 	Last    int64    `json:"last"`
@@ -49,6 +50,10 @@ type commandView struct {
 	Bound   int      `json:"bound"`
 	Paths   []string `json:"paths"`
 	Dir     string   `json:"dir"`
+
+	IsCut  bool          `json:"cut,omitempty"`    // see [past.Command.IsCut]
+	Short  []shortChange `json:"short,omitempty"`  // of all its files, or of none
+	Broken []brokenLock  `json:"broken,omitempty"` // among Paths
 }
 
 // log answers with the newest commands at or below dir. The parameters after and before are revs, since and until are
@@ -69,17 +74,33 @@ func (v *View) log(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	view := logPage{Commands: []commandView{}, Gaps: page.Gaps, More: page.HasMore, End: page.End, Settled: page.Settled}
+	view.HasGrants = dir == "/" && v.hasGrants()
+	breakers := v.breakersOf(r.Context(), page.Commands)
 	for _, c := range page.Commands {
-		if len(c.Dir) < len(dir) && len(c.Paths) > 1 { // a prefix of keys is longer than their directory
+		if len(c.Dir) < len(dir) && len(c.Samples) > 1 { // a prefix of keys is longer than their directory
 			c.Dir = dir
 		}
-		view.Commands = append(view.Commands, commandView{
-			First: c.First, Last: c.Last, Time: timeText(c.Began),
-			User: printable(c.Author.User), Host: printable(hostname(c.Author.Addr)),
-			Created: c.Created, Changed: c.Changed, Deleted: c.Deleted, Bound: c.Bound, Paths: c.Paths, Dir: c.Dir,
-		})
+		view.Commands = append(view.Commands, commandViewOf(c, breakers))
 	}
 	sendJSON(w, r, http.StatusOK, view)
+}
+
+func commandViewOf(c *past.Summary, breakers map[string]*store.Author) commandView {
+	view := commandView{
+		First: c.First, Last: c.Last, Time: timeText(c.Began),
+		User: printable(c.Author.User), Host: printable(hostname(c.Author.Addr)),
+		Created: c.Created, Changed: c.Changed, Deleted: c.Deleted, Bound: c.Bound, Dir: c.Dir, IsCut: c.IsCut(),
+	}
+	for _, s := range c.Samples {
+		view.Paths = append(view.Paths, s.Path)
+		if by := breakers[s.Ended]; by != nil {
+			view.Broken = append(view.Broken, brokenLock{Path: s.Path, By: nameOf(by)})
+		}
+	}
+	if len(c.Samples) == c.Created+c.Changed+c.Deleted {
+		view.Short = shortChangesOf(c.Samples)
+	}
+	return view
 }
 
 func pageQueryOf(args url.Values) (past.PageQuery, error) {
@@ -104,74 +125,21 @@ func pageQueryOf(args url.Values) (past.PageQuery, error) {
 	return q, nil
 }
 
-// A commandID names a command by the revs of its first and its last change, as FIRST-LAST.
-type commandID struct{ first, last int64 }
-
-func parseCommandID(text string) (id commandID, err error) {
-	if _, err := fmt.Sscanf(text, "%d-%d", &id.first, &id.last); err != nil || id.first < 1 || id.last < id.first {
-		return id, errors.New("command must be two revs, such as 7-9")
+// detailsOf returns the first files of a command of the list for p. The command is named FIRST-LAST, by its revs.
+func (v *View) detailsOf(ctx context.Context, p, command string, withBound bool, maxFiles int) (*past.Details, int, error) {
+	q := past.DetailsQuery{WithBound: withBound, MaxFiles: maxFiles, MaxBytes: maxCommandBytes}
+	_, err := fmt.Sscanf(command, "%d-%d", &q.First, &q.Last)
+	if err != nil || q.First < 1 || q.Last < q.First {
+		return nil, http.StatusBadRequest, errors.New("command must be two revs, such as 7-9")
 	}
-	return id, nil
-}
-
-var (
-	errCommandUnknown = errors.New("this node does not know that command, or no longer")
-	errRead           = errors.New("enough is read")
-)
-
-// changesOf returns the changes of a command at or below p, one for each file, and whether there are more.
-func (v *View) changesOf(ctx context.Context, p string, id commandID, withBound bool, limit int) (changes []past.Change, more bool, err error) {
-	var author *store.Author
-	isFound, size, indexOf := false, 0, map[string]int{}
-	span := past.Span{After: id.first - 1, Before: true}
-	err = v.past.For(v.rights.User()).Changes(ctx, v.selectionOf(p), span, func(e past.Entry) error {
-		missesFirst := !isFound && e.Rev != id.first
-		if e.Edge != nil || e.Rev > id.last || missesFirst {
-			return errCommandUnknown
-		}
-		if !isFound {
-			isFound = true
-			author = e.Author
-		}
-		i, isAgain := indexOf[e.Path]
-		switch {
-		case !isSameAuthor(author, e.Author) || !(past.PageQuery{WithBound: withBound}).Shows(e.Change):
-		case isAgain:
-			changes[i].Event = e.Event
-		case len(changes) == limit || size > maxCommandBytes:
-			more = true
-			return errRead
-		default:
-			indexOf[e.Path] = len(changes)
-			changes = append(changes, e.Change)
-			size += len(e.Body) + len(bodyOf(e.Before))
-		}
-		if e.Rev == id.last {
-			return errRead
-		}
-		return nil
-	})
+	d, err := v.past.For(v.rights.User()).Details(ctx, v.selectionOf(p), q)
 	switch {
-	case errors.Is(err, errRead):
-		return changes, more, nil
-	case err == nil:
-		return nil, false, errCommandUnknown
+	case errors.Is(err, past.ErrUnknownCommand):
+		return nil, http.StatusGone, err
+	case err != nil:
+		return nil, http.StatusServiceUnavailable, err
 	}
-	return nil, false, err
-}
-
-func isSameAuthor(a, b *store.Author) bool {
-	userA, addrA := a.Texts()
-	userB, addrB := b.Texts()
-	return userA == userB && addrA == addrB
-}
-
-// statusOfPast returns the status for an error of changesOf.
-func statusOfPast(err error) int {
-	if errors.Is(err, errCommandUnknown) {
-		return http.StatusGone
-	}
-	return http.StatusServiceUnavailable
+	return d, http.StatusOK, nil
 }
 
 // A commandChanges has the first files of a command.
@@ -187,18 +155,13 @@ func (v *View) command(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	args := r.URL.Query()
-	id, err := parseCommandID(args.Get("command"))
+	d, status, err := v.detailsOf(r.Context(), dir, args.Get("command"), args.Has("locks"), MaxChanged)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		http.Error(w, err.Error(), status)
 		return
 	}
-	changes, more, err := v.changesOf(r.Context(), dir, id, args.Has("locks"), MaxChanged)
-	if err != nil {
-		http.Error(w, err.Error(), statusOfPast(err))
-		return
-	}
-	answer := commandChanges{Changes: []fileChange{}, More: more}
-	for _, c := range changes {
+	answer := commandChanges{Changes: []fileChange{}, More: d.HasMore}
+	for _, c := range d.Changes {
 		answer.Changes = append(answer.Changes, compared(c.Path, c.Before, fileAfter(c)))
 	}
 	sendJSON(w, r, http.StatusOK, answer)
@@ -210,34 +173,4 @@ func fileAfter(c past.Change) *store.Event {
 		return nil
 	}
 	return &c.Event
-}
-
-// differenceOfCommand compares the files of one command with what they were before it. It also returns the paths of
-// those that others have changed since.
-func (v *View) differenceOfCommand(ctx context.Context, p, command string) (d *past.Difference, later map[string]bool, status int, err error) {
-	id, err := parseCommandID(command)
-	if err != nil {
-		return nil, nil, http.StatusBadRequest, err
-	}
-	changes, more, err := v.changesOf(ctx, p, id, false, maxCommandFiles)
-	switch {
-	case err != nil:
-		return nil, nil, statusOfPast(err), err
-	case more:
-		return nil, nil, http.StatusConflict, errors.New("this command is too large: use doozer undo")
-	}
-	d, later = &past.Difference{Rev: id.first - 1}, map[string]bool{}
-	tree := v.history.Snapshot()
-	for _, c := range changes {
-		if c.Before != nil {
-			d.Past = append(d.Past, *c.Before)
-		}
-		now, err := tree.File(c.Path)
-		exists := err == nil && now.Rev > store.Missing
-		if exists {
-			d.Now = append(d.Now, now)
-		}
-		later[c.Path] = exists != (c.Op == store.Set) || exists && !bytes.Equal(now.Body, c.Body)
-	}
-	return d, later, http.StatusOK, nil
 }

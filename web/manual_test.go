@@ -38,4 +38,5 @@ func TestManualLimitsOfPages(t *testing.T) {
 	doc.States("Put back", manual.Number(MaxChanged))
 	doc.States("a command", manual.Number(maxCommandFiles), manual.MiB(maxCommandBytes))
 	doc.States("diff of a file", manual.Number(maxDiffLines), manual.Number(maxDiffBytes>>10), manual.Number(maxDiffLine>>10))
+	doc.States("lines of a value", manual.Number(maxComparedLines))
 }

@@ -80,6 +80,8 @@ func (v *View) treeAt(ctx context.Context, rev int64, p string) (*store.Snapshot
 	return v.history.View(tree), nil
 }
 
+var errRead = errors.New("enough is read")
+
 // eventInJournal returns the change of a rev, and whether the journal has one that the client may see.
 func (v *View) eventInJournal(ctx context.Context, rev int64) (found store.Event, isKnown bool) {
 	if !v.past.HasJournal() {

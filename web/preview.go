@@ -92,6 +92,7 @@ const (
 // Between Latin letters, it would only hide that two names differ.
 func isJoiner(r rune) bool { return r == '\u200C' || r == '\u200D' }
 
+// isUnprintable accepts the spaces of all scripts, such as the no-break space.
 func isUnprintable(r rune) bool {
-	return !unicode.IsPrint(r) && !strings.ContainsRune("\n\r\t", r)
+	return !unicode.IsGraphic(r) && !strings.ContainsRune("\n\r\t", r)
 }

@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,4 +36,25 @@ func TestScripts(t *testing.T) {
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+func TestScriptsImportInOneDirection(t *testing.T) {
+	imported := regexp.MustCompile(`(?:from |import\()"\./([a-z]+\.js)"`)
+	var follow func(chain []string)
+	isDone := map[string]bool{}
+	follow = func(chain []string) {
+		name := chain[len(chain)-1]
+		assert.T(t, !slices.Contains(chain[:len(chain)-1], name), "a circle:", chain)
+		if isDone[name] {
+			return
+		}
+		script, err := embedded.ReadFile("assets/" + name)
+		assert.Equal(t, nil, err)
+		for _, match := range imported.FindAllSubmatch(script, -1) {
+			follow(append(chain, string(match[1])))
+		}
+		isDone[name] = true
+	}
+	follow([]string{"app.js"})
+	assert.T(t, isDone["undo.js"])
 }

@@ -1,34 +1,46 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 
 // An undoTarget names files, and the state to which they go back: that of a time or a rev, or that before a command.
-type undoTarget struct{ path, since, rev, command string }
+type undoTarget struct {
+	path, since, rev, command string
+
+	withBound bool // the list of the command has the files of sessions and leases
+}
 
 // An undoPreview is the difference that the reader sees before an undo. Before is the present state.
 type undoPreview struct {
 	Rev     int64        `json:"rev"`             // of the old state
 	Since   string       `json:"since,omitempty"` // its time, which may be earlier than the one asked for
-	Changes []fileChange `json:"changes"`         // at most MaxChanged
+	Changes []fileChange `json:"changes"`         // at most MaxChanged; first those that have changed again
 	Files   int          `json:"files"`
-	Later   int          `json:"later,omitempty"` // see fileChange
+	Later   int          `json:"later,omitempty"`   // see fileChange
+	IsPart  bool         `json:"part,omitempty"`    // see [past.Details]
+	Command string       `json:"command,omitempty"` // for a shell, if it was asked for and one does exactly the same
 
 	// Plan is a digest of the changes with their guards. The undo fails unless it would make exactly these.
 	Plan string `json:"plan"`
 
+	changes      []undo.Change
 	transactions []store.Transaction
 	growth       undo.Growth
 }
@@ -41,11 +53,14 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 	if !v.mayLook(w, args.Get("path")) {
 		return
 	}
-	target := undoTarget{args.Get("path"), args.Get("since"), args.Get("rev"), args.Get("command")}
+	target := undoTarget{args.Get("path"), args.Get("since"), args.Get("rev"), args.Get("command"), args.Has("locks")}
 	p, status, err := v.planUndo(r.Context(), target)
 	if err != nil {
 		http.Error(w, err.Error(), status)
 		return
+	}
+	if args.Has("shell") && p.Files > 0 && p.Later == 0 {
+		p.Command = v.undoCommand(r.Context(), p)
 	}
 	sendJSON(w, r, http.StatusOK, p)
 }
@@ -85,41 +100,99 @@ func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, 
 	if store.IsInCtl(target.path) {
 		return p, http.StatusBadRequest, errors.New("/ctl belongs to the servers")
 	}
-	var d *past.Difference
-	var since time.Time
-	var later map[string]bool
 	if target.command != "" {
-		d, later, status, err = v.differenceOfCommand(ctx, target.path, target.command)
-	} else {
-		d, since, status, err = v.pastOf(ctx, target)
+		return v.planUndoOfCommand(ctx, target)
 	}
+	d, since, status, err := v.pastOf(ctx, target)
 	if err != nil {
 		return p, status, err
 	}
 	plan := undo.Plan(d.Past, d.Now)
-	if len(plan) > MaxChanged && target.command == "" {
+	if len(plan) > MaxChanged {
 		return p, http.StatusConflict, errTooMuchToUndo
 	}
-	p = undoPreview{Rev: d.Rev, Since: timeText(since), Changes: []fileChange{}, transactions: undo.Transactions(plan, v.config.MaxValue)}
-	p.Files = len(plan)
+	p = v.previewOfPlan(d.Rev, plan, nil)
+	p.Since = timeText(since)
+	return p, http.StatusOK, nil
+}
+
+func (v *View) planUndoOfCommand(ctx context.Context, target undoTarget) (p undoPreview, status int, err error) {
+	d, status, err := v.detailsOf(ctx, target.path, target.command, target.withBound, maxCommandFiles)
+	switch {
+	case err != nil:
+		return p, status, err
+	case d.IsCut:
+		return p, http.StatusGone, errors.New("this command may have begun before the changes that this host knows")
+	case d.GoesOn:
+		return p, http.StatusConflict, errors.New("this command has made more changes since it was listed")
+	case d.HasMore:
+		return p, http.StatusConflict, errors.New("this command is too large: use doozer undo")
+	}
+	left := map[string]*store.Event{}
+	for _, c := range d.Changes {
+		left[c.Path] = fileAfter(c)
+	}
+	p = v.previewOfPlan(d.Undo.Rev, undo.Plan(d.Undo.Past, d.Undo.Now), func(c undo.Change) bool {
+		return (c.Now == nil) != (left[c.Path] == nil) || !bytes.Equal(bodyOf(c.Now), bodyOf(left[c.Path]))
+	})
+	p.IsPart = d.IsPart
+	return p, http.StatusOK, nil
+}
+
+// previewOfPlan describes a plan. isLater reports whether a file has changed again since the command, and may be nil.
+func (v *View) previewOfPlan(rev int64, plan []undo.Change, isLater func(undo.Change) bool) undoPreview {
+	p := undoPreview{Rev: rev, Changes: []fileChange{}, Files: len(plan), changes: plan}
+	p.transactions = undo.Transactions(plan, v.config.MaxValue)
+	var later, others []undo.Change
 	for _, c := range plan {
 		p.growth.Add(c.Path, undo.LenOf(c.Now), undo.LenOf(c.Past))
-		if later[c.Path] {
-			p.Later++
+		if isLater != nil && isLater(c) {
+			later = append(later, c)
+		} else {
+			others = append(others, c)
 		}
-		if len(p.Changes) < MaxChanged {
-			change := compared(c.Path, c.Now, c.Past)
-			change.Later = later[c.Path]
-			p.Changes = append(p.Changes, change)
-		}
+	}
+	p.Later = len(later)
+	for i, c := range slices.Concat(later, others)[:min(len(plan), MaxChanged)] {
+		change := compared(c.Path, c.Now, c.Past)
+		change.Later = i < len(later)
+		p.Changes = append(p.Changes, change)
 	}
 	digest := sha256.New()
 	for _, t := range p.transactions {
 		digest.Write(t.Append(nil))
 	}
 	p.Plan = fmt.Sprintf("%x", digest.Sum(nil))
-	return p, http.StatusOK, nil
+	return p
 }
+
+// undoCommand returns the command line that has the plan of a preview, or "". doozer undo takes back all that has
+// changed in a directory or a prefix of keys, also where the reader of this page may not look.
+func (v *View) undoCommand(ctx context.Context, p undoPreview) string {
+	s := past.Selection{Path: p.changes[0].Path}
+	prefix, _ := etcdfile.KeyAt(s.Path)
+	for _, c := range p.changes {
+		s.Path = past.CommonDir(s.Path, c.Path)
+		key, _ := etcdfile.KeyAt(c.Path)
+		for !strings.HasPrefix(key, prefix) {
+			prefix = prefix[:len(prefix)-1]
+		}
+	}
+	target := s.Path
+	if isPlainKey.MatchString(prefix) {
+		s = past.Selection{Keys: []byte(prefix)}
+		target = "-etcd " + prefix
+	}
+	d, err := v.past.For(v.rights.User()).Since(ctx, s, past.Moment{Rev: max(p.Rev, 1)})
+	isSame := func(a, b undo.Change) bool { return a.Path == b.Path && bytes.Equal(bodyOf(a.Past), bodyOf(b.Past)) }
+	if err != nil || !slices.EqualFunc(undo.Plan(d.Past, d.Now), p.changes, isSame) {
+		return ""
+	}
+	return fmt.Sprintf("doozer undo %s %d", target, d.Rev)
+}
+
+// isPlainKey matches the keys that need no quotes in a shell. No path needs any.
+var isPlainKey = regexp.MustCompile(`^[\w/][\w/.:-]*$`)
 
 // pastOf compares with the old state. It returns the time of that, if a time names it.
 func (v *View) pastOf(ctx context.Context, target undoTarget) (d *past.Difference, since time.Time, status int, err error) {

@@ -322,6 +322,7 @@ func (v *View) routes() http.Handler {
 	read.Handle("GET /_/changes", v.present((*View).changesSince))
 	read.Handle("GET /_/log", v.present((*View).log))
 	read.Handle("GET /_/command", v.present((*View).command))
+	read.Handle("GET /_/grants", v.present((*View).grants))
 	read.Handle("GET /_/stream", v.serve((*View).stream))
 	read.Handle("GET /_/status", v.serve((*View).status))
 	read.Handle("GET /_/cluster", v.serve((*View).clusterPage))

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/linediff"
 )
@@ -17,7 +16,7 @@ func diffBodies(before, after []byte) []string {
 	switch {
 	case bytes.Equal(before, after):
 		return nil
-	case !isText(before) || !isText(after):
+	case !linediff.IsText(before) || !linediff.IsText(after):
 		return []string{fmt.Sprintf("%d bytes, before: %d bytes", len(after), len(before))}
 	}
 	var lines []string
@@ -34,5 +33,3 @@ func diffBodies(before, after []byte) []string {
 	}
 	return lines
 }
-
-func isText(body []byte) bool { return utf8.Valid(body) && !bytes.Contains(body, []byte{0}) }

@@ -296,6 +296,7 @@ func (w *world) routes() []row {
 		get(readsOnly, "/_/log", "?dir=/billing"),
 		get(secretsOnly, "/_/log", "?dir=/ctl/access/user"),
 		get(readsOnly, "/_/command", fmt.Sprintf("?dir=/billing&command=%d-%d", w.old, w.old)),
+		get(showsToAdmin, "/_/grants", ""),
 		get(filtered, "/_/stream", "?rev=1&cluster="+w.node.ID()),
 		get(anyToken, "/_/status", ""),
 		get(anyToken, "/_/cluster", "").only(0, 1, 2),

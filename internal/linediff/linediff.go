@@ -2,7 +2,9 @@
 package linediff
 
 import (
+	"bytes"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 )
@@ -23,6 +25,9 @@ type Line struct {
 	Text  string
 	Index int // among the old lines if it is Removed, and otherwise among the new ones
 }
+
+// IsText reports whether a value has lines to compare.
+func IsText(value []byte) bool { return utf8.Valid(value) && !bytes.Contains(value, []byte{0}) }
 
 // Split returns the lines of a text, without the empty ones at its end.
 func Split(text string) []string {

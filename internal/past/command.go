@@ -1,24 +1,25 @@
 package past
 
 import (
-	"bytes"
+	"cmp"
 	"maps"
 	"net"
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 
-// This file finds where the last command began. Nothing records that: a command such as an import is the transactions
-// of one connection that follow each other closely, and change no file twice.
+// This file defines a command, for History and for undo. Nothing records commands: an import, for example, is the
+// transactions of one connection that follow each other closely, and change no file twice.
 
 const (
 	// CommandGap is the longest time between two transactions of one command.
 	CommandGap = 2 * time.Second
 
-	// deletionGap is the same for deletes of any connections of one user, as by a loop in a shell.
+	// deletionGap is the same for deletes of any connections of one user and host, as by a loop in a shell.
 	deletionGap = time.Second
 
 	// doubtGap is for how long a command may have stalled, or looked for another server.
@@ -28,77 +29,222 @@ const (
 	slowChange = 100 * time.Millisecond
 )
 
-// A command is a run of transactions.
-type command struct {
-	author                store.Author
-	first                 int64 // rev
-	began, ended          time.Time
-	transactions, changes int
-	onlyDeletes           bool
+// A Command is a run of transactions.
+type Command struct {
+	First, Last  int64 // the first rev of its first transaction, and the rev of its last change
+	Began, Ended time.Time
+	Author       store.Author
 
-	isMixed bool     // others have changed the selection in between
-	earlier *command // of which it may be the rest
-	follows bool     // another command is known to be before it
+	Created, Changed, Deleted int
+	Bound                     int // how many of these files belong to sessions or leases
+
+	transactions int
+	onlyDeletes  bool
+	isMixed      bool        // others have changed the selection in between
+	earlier      predecessor // of which it may be the rest
+	follows      bool        // another command is known to be before it
+	isFirst      bool        // of its connection, as far as the replay knows
+	isNearEdge   bool        // it began so soon after an edge that it may be the rest of an unknown one
+}
+
+// A predecessor is what a command must know of an earlier one. The zero value is none.
+type predecessor struct {
+	author       store.Author
+	first        int64
+	transactions int
+}
+
+// A splitter assigns each transaction of a replay to a command.
+//
+// Invariant: changed has the last rev of each file that was changed since an open command, or its predecessor, began.
+type splitter struct {
+	withBound bool // the files of sessions and leases count, too
+
+	since   Edge
+	last    *Command                  // that has got the last transaction
+	open    map[store.Author]*Command // the last of each connection
+	changed map[string]int64
+	pruned  time.Time
+}
+
+// restart forgets all commands, because none continues across an edge.
+func (s *splitter) restart(e Edge) {
+	*s = splitter{withBound: s.withBound, since: e, open: map[store.Author]*Command{}, changed: map[string]int64{}}
+}
+
+// isUndoable reports whether a change has an effect that undo takes back.
+func isUndoable(c Change) bool { return !undo.IsExempt(c.Path) && !isBound(c) && changesValue(c) }
+
+func changesValue(c Change) bool {
+	if c.Op == store.Del {
+		return c.Before != nil
+	}
+	return c.Before == nil || !isSameValue(c.Before.Body, c.Body)
+}
+
+// counts reports whether a change is a part of a command. The former values in /ctl are not always known, and a lock
+// may pass to another session with the same value.
+func (s *splitter) counts(c *Change) bool {
+	if isBound(*c) {
+		return s.withBound && !etcdfile.IsMetadata(c.Path)
+	}
+	return store.IsInCtl(c.Path) || isUndoable(*c)
+}
+
+// counted returns the changes of a transaction that count. It does not modify the slice.
+func (s *splitter) counted(changes []Change) []Change {
+	for i := range changes {
+		if !s.counts(&changes[i]) {
+			return slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !s.counts(&c) })
+		}
+	}
+	return changes
+}
+
+// add adds the counted changes of a transaction, of which there is at least one. It returns their command.
+func (s *splitter) add(first int64, at time.Time, changes []Change) *Command {
+	author := authorOf(changes[0])
+	onlyDeletes := !slices.ContainsFunc(changes, func(c Change) bool { return c.Op != store.Del || isBound(c) })
+	last, own := s.last, s.open[author]
+	endedWithin := func(c *Command, gap time.Duration) bool { return c != nil && at.Sub(c.Ended) <= gap }
+	goesOnDeleting := onlyDeletes && endedWithin(last, deletionGap) && last.onlyDeletes
+	var c *Command
+	switch {
+	case goesOnDeleting && isSameHost(last.Author, author) && !s.overlaps(last.First, changes):
+		c = last
+	case endedWithin(own, CommandGap) && !s.overlaps(own.First, changes):
+		c = own
+		c.isMixed = c.isMixed || c != last
+	case endedWithin(own, doubtGap):
+		c = s.begin(first, at, author, own)
+	case endedWithin(last, doubtGap) && isSameHost(last.Author, author):
+		c = s.begin(first, at, author, last)
+	default:
+		c = s.begin(first, at, author, nil)
+	}
+	if c.earlier.first > 0 && s.overlaps(c.earlier.first, changes) {
+		c.earlier = predecessor{}
+	}
+	c.Ended = at
+	c.onlyDeletes = c.onlyDeletes && onlyDeletes
+	c.transactions++
+	s.last = c
+	s.open[author] = c
+	s.prune(at)
+	for i := range changes {
+		change := &changes[i]
+		isAgain := s.changed[change.Path] >= first // a transaction of etcd may change a key twice
+		if !isAgain {
+			c.count(change)
+		}
+		c.Last = change.Rev
+		s.changed[change.Path] = change.Rev
+	}
+	return c
+}
+
+// begin returns a new command. earlier may be nil.
+func (s *splitter) begin(first int64, at time.Time, author store.Author, earlier *Command) *Command {
+	c := &Command{First: first, Began: at, Author: author, onlyDeletes: true, follows: s.last != nil}
+	c.isFirst = s.open[author] == nil
+	mayContinue := s.since.Time.IsZero() || at.Sub(s.since.Time) <= CommandGap
+	c.isNearEdge = mayContinue && !s.since.IsBeginning()
+	if earlier != nil {
+		c.earlier = predecessor{earlier.Author, earlier.First, earlier.transactions}
+	}
+	return c
+}
+
+func (c *Command) count(change *Change) {
+	switch {
+	case change.Op == store.Del:
+		c.Deleted++
+	case change.Before == nil:
+		c.Created++
+	default:
+		c.Changed++
+	}
+	if isBound(*change) {
+		c.Bound++
+	}
+}
+
+// overlaps reports whether one of the files was changed before, from a rev on.
+func (s *splitter) overlaps(rev int64, changes []Change) bool {
+	return slices.ContainsFunc(changes, func(change Change) bool { return s.changed[change.Path] >= rev })
+}
+
+func isSameHost(a, b store.Author) bool {
+	hostA, _, _ := net.SplitHostPort(a.Addr)
+	hostB, _, _ := net.SplitHostPort(b.Addr)
+	return a.User == b.User && hostA == hostB
+}
+
+// prune forgets the commands that nothing can continue.
+func (s *splitter) prune(now time.Time) {
+	if now.Sub(s.pruned).Abs() < doubtGap {
+		return
+	}
+	s.pruned = now
+	maps.DeleteFunc(s.open, func(_ store.Author, c *Command) bool { return now.Sub(c.Ended) > doubtGap })
+	oldest := s.last.First
+	for _, c := range s.open {
+		oldest = min(oldest, c.First, cmp.Or(c.earlier.first, c.First))
+	}
+	maps.DeleteFunc(s.changed, func(_ string, rev int64) bool { return rev < oldest })
+}
+
+// IsCut reports whether c may have begun before the known changes. Nothing may undo such a command. One transaction
+// after another command gets the benefit of the doubt, or a busy node without a journal could undo nothing.
+func (c *Command) IsCut() bool {
+	standsAlone := c.follows && c.transactions == 1
+	return c.isNearEdge && !standsAlone
+}
+
+// isDoubtful reports whether c may be a part of a command, or more than one. Only somebody who sees c may undo it.
+func (c *Command) isDoubtful() bool {
+	isLong := c.transactions > 1
+	isSlow := c.Ended.Sub(c.Began) > time.Duration(c.Created+c.Changed+c.Deleted)*slowChange
+	switch {
+	case c.isMixed:
+		return true
+	case isLong && !c.onlyDeletes && (isSlow || c.Author.Addr == ""):
+		return true
+	case c.earlier.first == 0:
+		return false
+	case c.earlier.author == c.Author:
+		return isLong || c.earlier.transactions > 1
+	}
+	return isLong && c.earlier.transactions > 1
 }
 
 // A commandFinder follows a replay, and knows the last command at its end.
 type commandFinder struct {
-	quiet   int64 // an earlier replay has found no change after this rev
-	since   Edge
-	last    *command
-	former  *fileSet                  // what the files were before last; nil stands for a missing one
-	open    map[store.Author]*command // the last of each connection
-	changed map[string]int64          // the last rev of each file, for the commands that are open
-	pruned  time.Time
+	splitter
+	quiet  int64    // an earlier replay has found no change after this rev
+	former *fileSet // what the files were before last; nil stands for a missing one
 }
 
 func (f *commandFinder) edge(e Edge, _ time.Time) error {
-	f.since, f.last = e, nil
-	f.open, f.changed = map[store.Author]*command{}, map[string]int64{}
+	f.restart(e)
 	return nil
-}
-
-// isUndoable reports whether a change has an effect that undo takes back.
-func isUndoable(c Change) bool {
-	switch {
-	case undo.IsExempt(c.Path) || isBound(c):
-		return false
-	case c.Op == store.Del:
-		return c.Before != nil
-	}
-	return c.Before == nil || !bytes.Equal(c.Before.Body, c.Body)
 }
 
 func (f *commandFinder) transaction(first int64, at time.Time, changes []Change) error {
 	if first > f.quiet {
 		return errDone
 	}
-	if len(changes) == 0 {
-		return nil
-	}
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !isUndoable(c) })
 	if len(changes) == 0 {
 		return nil
 	}
-	next := &command{first: first, began: at, follows: f.last != nil}
-	next.author = authorOf(changes[0])
-	next.onlyDeletes = !slices.ContainsFunc(changes, func(c Change) bool { return c.Op != store.Del })
-	c := f.commandOf(next, changes)
-	if c != f.last {
-		c.isMixed = c != next
+	before := f.last
+	f.add(first, at, changes)
+	if f.last != before {
 		f.former.release()
 		f.former = f.former.limits.newFileSet()
 	}
-	if c.earlier != nil && f.overlap(c.earlier, changes) {
-		c.earlier = nil
-	}
-	c.ended, c.onlyDeletes = at, c.onlyDeletes && next.onlyDeletes
-	c.transactions++
-	c.changes += len(changes)
-	f.last, f.open[next.author] = c, c
-	f.prune(at)
 	for _, change := range changes {
-		f.changed[change.Path] = change.Rev
 		if _, isKnown := f.former.files[change.Path]; isKnown {
 			continue
 		}
@@ -110,100 +256,26 @@ func (f *commandFinder) transaction(first int64, at time.Time, changes []Change)
 	return nil
 }
 
-// commandOf returns the command that a transaction continues, or next.
-func (f *commandFinder) commandOf(next *command, changes []Change) *command {
-	last, own := f.last, f.open[next.author]
-	isAfter := func(c *command, gap time.Duration) bool { return c != nil && next.began.Sub(c.ended) <= gap }
-	switch {
-	case isAfter(last, deletionGap) && last.onlyDeletes && next.onlyDeletes && last.author.User == next.author.User:
-		return last
-	case isAfter(own, CommandGap) && !f.overlap(own, changes):
-		return own
-	case isAfter(own, doubtGap):
-		next.earlier = own
-	case isAfter(last, doubtGap) && isSameHost(last.author, next.author):
-		next.earlier = last
-	}
-	if next.earlier != nil {
-		next.earlier = new(*next.earlier)
-		next.earlier.earlier = nil // or the chain would keep all commands in memory
-	}
-	return next
-}
-
-// overlap reports whether one of the files was changed before, since a command began.
-func (f *commandFinder) overlap(c *command, changes []Change) bool {
-	return slices.ContainsFunc(changes, func(change Change) bool { return f.changed[change.Path] >= c.first })
-}
-
-func isSameHost(a, b store.Author) bool {
-	hostA, _, _ := net.SplitHostPort(a.Addr)
-	hostB, _, _ := net.SplitHostPort(b.Addr)
-	return a.User == b.User && hostA == hostB
-}
-
-// prune forgets the commands that nothing can continue.
-func (f *commandFinder) prune(now time.Time) {
-	if now.Sub(f.pruned) < doubtGap {
-		return
-	}
-	f.pruned = now
-	maps.DeleteFunc(f.open, func(_ store.Author, c *command) bool { return now.Sub(c.ended) > doubtGap })
-	oldest := f.last.first
-	for _, c := range f.open {
-		oldest = min(oldest, c.first)
-		if c.earlier != nil {
-			oldest = min(oldest, c.earlier.first)
-		}
-	}
-	maps.DeleteFunc(f.changed, func(_ string, rev int64) bool { return rev < oldest })
-}
-
-// mayReachBeyond reports whether c may have begun before the known changes.
-func (c *command) mayReachBeyond(e Edge) bool {
-	if e.IsBeginning() || c.follows && c.transactions == 1 {
-		return false
-	}
-	return e.Time.IsZero() || c.began.Sub(e.Time) <= CommandGap
-}
-
-// isDoubtful reports whether c may be a part of a command, or more than one.
-func (c *command) isDoubtful() bool {
-	isLong := c.transactions > 1
-	isSlow := c.ended.Sub(c.began) > time.Duration(c.changes)*slowChange
-	switch {
-	case c.isMixed:
-		return true
-	case isLong && !c.onlyDeletes && (isSlow || c.author.Addr == ""):
-		return true
-	case c.earlier == nil:
-		return false
-	case c.earlier.author == c.author:
-		return isLong || c.earlier.transactions > 1
-	}
-	return isLong && c.earlier.transactions > 1
-}
-
 func (q *question) sinceLastCommand(segments int, isAll bool) (*Difference, error) {
 	f := &commandFinder{quiet: q.stopRev, former: q.limits.newFileSet()}
 	r, err := q.replay(segments, f)
 	r.files.release()
 	defer f.former.release()
-	isCut := f.last == nil || f.last.mayReachBeyond(f.since)
+	needsEarlier := f.last == nil || f.last.isNearEdge
 	switch {
 	case err != nil:
 		return nil, err
-	case isCut && !isAll && f.since.After == 0 && !f.since.IsBeginning():
+	case needsEarlier && !isAll && f.since.After == 0 && !f.since.IsBeginning():
 		if f.last == nil {
 			q.stopRev = min(q.stopRev, f.since.Rev)
 		}
 		return nil, errEarlier
 	case f.last == nil:
 		return nil, &Refusal{Reason: NoChange, Edge: f.since}
-	case isCut:
-		return nil, &Refusal{Reason: Uncertain, Edge: f.since, Rev: f.last.first - 1}
+	case f.last.IsCut():
+		return nil, &Refusal{Reason: Uncertain, Edge: f.since, Rev: f.last.First - 1}
 	case f.last.isDoubtful():
-		return nil, &Refusal{Reason: Uncertain, Rev: f.last.first - 1}
+		return nil, &Refusal{Reason: Uncertain, Rev: f.last.First - 1}
 	}
-	return q.compare(f.last.first-1, f.former.files)
+	return q.compare(f.last.First-1, f.former.files)
 }

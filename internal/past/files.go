@@ -2,7 +2,9 @@ package past
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 
 	"github.com/ha/doozerd/store"
 )
@@ -17,9 +19,30 @@ type fileSet struct {
 	files  map[string]*store.Event // nil stands for a missing file that exists now
 	bytes  int64
 
-	present       func(path string) *store.Event // nil if the present files are unknown
-	rev           int64                          // the set has the present files up to this rev, unless files says otherwise
-	withoutBodies bool
+	present     func(path string) *store.Event // nil if the present files are unknown
+	rev         int64                          // the set has the present files up to this rev, unless files says otherwise
+	withDigests bool                           // see digestOf
+}
+
+// maxKeptValue is the longest value that stands for itself in a set with digests, in bytes.
+const maxKeptValue = 128
+
+var digestSeed = maphash.MakeSeed()
+
+// digestOf returns a short value itself. For a long one it returns a hash, which is short, and is never text.
+func digestOf(value []byte) []byte {
+	if len(value) <= maxKeptValue {
+		return value
+	}
+	return binary.BigEndian.AppendUint64(make([]byte, 1, 9), maphash.Bytes(digestSeed, value))
+}
+
+// isSameValue compares two values, of which each may be a digest.
+func isSameValue(a, b []byte) bool {
+	if len(a) == len(b) {
+		return bytes.Equal(a, b)
+	}
+	return min(len(a), len(b)) <= maxKeptValue && bytes.Equal(digestOf(a), digestOf(b))
 }
 
 // A tooLargeError reports that the changed files of all questions exceed the limit.
@@ -35,7 +58,7 @@ func (l *limits) newFileSet() *fileSet { return &fileSet{limits: l, files: map[s
 // newState returns an empty set for the files of a replay.
 func (q *question) newState() *fileSet {
 	s := q.limits.newFileSet()
-	s.withoutBodies = q.withoutBodies
+	s.withDigests = q.withDigests
 	if q.history == nil || q.history.IsUnrelated || !q.needsFiles {
 		return s
 	}
@@ -78,8 +101,8 @@ func (s *fileSet) put(path string, file *store.Event) error {
 		delete(s.files, path)
 		s.rev = max(s.rev, now.Rev) // each present file with a lower rev was set before
 	default:
-		if file != nil && s.withoutBodies {
-			file.Body = nil
+		if file != nil && s.withDigests {
+			file.Body = digestOf(file.Body)
 		}
 		s.files[path] = file
 		growth += sizeOf(file)

@@ -1,38 +1,39 @@
 package past
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"net"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
 // This file lists commands, the newest first, for the WebView.
 
+// Limits of the samples of a command.
 const (
-	// maxPathsNamed is how many of its paths a Command has.
-	maxPathsNamed = 3
-
-	// maxCommandFiles is after how many files the next transaction begins another Command.
-	maxCommandFiles = 100_000
+	maxSamples     = 3
+	maxSampleValue = 4 << 10 // bytes
 )
 
-// A Command is the transactions of one connection that are at most CommandGap apart, and change no file twice.
-type Command struct {
-	First, Last  int64 // the revs of its first and its last selected change
-	Began, Ended time.Time
-	Author       store.Author
+// A Summary is a command, and what a list shows of its files.
+type Summary struct {
+	*Command
+	Dir     string   // the longest path that has all of its files
+	Samples []Sample // its first files
+}
 
-	Created, Changed, Deleted int
-	Bound                     int      // how many of these files belong to sessions or leases
-	Paths                     []string // the first ones
-	Dir                       string   // the longest path that has all of its files
+// A Sample is the change of one file. A value is nil if it is absent or long, and may be a digest.
+type Sample struct {
+	Path          string
+	Before, After []byte
+	IsKnown       bool   // no value is nil because it is long
+	Ended         string // the file of the session or lease to which a deleted file was bound
 }
 
 // A PageQuery selects commands. Zero values do not limit it, except that of Limit.
@@ -44,15 +45,9 @@ type PageQuery struct {
 	Limit         int
 }
 
-// Shows reports whether a change is a part of the commands that q lists.
-func (q PageQuery) Shows(c Change) bool {
-	hasEffect := c.Op != store.Del || c.Before != nil || store.IsInCtl(c.Path)
-	return hasEffect && !etcdfile.IsMetadata(c.Path) && (q.WithBound || !isBound(c))
-}
-
 // A Page has the newest commands of a query.
 type Page struct {
-	Commands []*Command // the newest first
+	Commands []*Summary // the newest first
 	Gaps     []Edge     // where commands of the query may be missing, in the same order
 	HasMore  bool       // older commands are known
 	End      *Edge      // where the known changes begin, if the query reaches that far and HasMore is false
@@ -68,13 +63,13 @@ func (r *Reader) Page(ctx context.Context, s Selection, query PageQuery) (*Page,
 	if err != nil {
 		return nil, err
 	}
-	q.withoutBodies = true
+	q.withDigests = true
 	page := &Page{Settled: q.history.Rev}
 	if query.Before > 0 {
 		q.stopRev = query.Before - 1
 	}
 	err = q.widen(time.Time{}, func(segments int, isAll bool) error {
-		g := &grouper{PageQuery: query, stopRev: q.stopRev, open: map[store.Author]*openCommand{}}
+		g := &grouper{PageQuery: query, splitter: splitter{withBound: query.WithBound}, stopRev: q.stopRev}
 		done, err := q.replay(segments, g)
 		done.files.release()
 		if err != nil {
@@ -82,8 +77,14 @@ func (r *Reader) Page(ctx context.Context, s Selection, query PageQuery) (*Page,
 		}
 		mayBeCut := g.mayBeCut()
 		hasEnough := len(page.Commands)+len(g.commands) > query.Limit
-		isComplete := hasEnough || isAll || g.start.IsBeginning() || !g.mayMiss(g.start)
+		needsNoOlder := hasEnough || g.start.IsBeginning() || !g.mayMiss(g.start)
+		isComplete := isAll || (needsNoOlder && !g.lacksBeginning(query.Limit-len(page.Commands)))
 		if isComplete || !mayBeCut {
+			for _, c := range g.commands {
+				if !isAll && g.isAtStart(c) {
+					c.isNearEdge = false // the journal goes on, and Details will read it
+				}
+			}
 			slices.Reverse(g.commands)
 			slices.Reverse(g.gaps)
 			page.Commands = append(page.Commands, g.commands...)
@@ -123,21 +124,15 @@ func (p *Page) finish(limit int, now time.Time) {
 // A grouper follows a replay, and keeps the last commands that begin up to stopRev.
 type grouper struct {
 	PageQuery
+	splitter
 	stopRev int64
 
 	start    Edge
 	hasBegun bool
 	gaps     []Edge
-	commands []*Command // at most one more than Limit
+	commands []*Summary // at most one more than Limit, the oldest first
 	firstAt  time.Time  // of the first command
-	open     map[store.Author]*openCommand
-	pruned   time.Time
-}
-
-// An openCommand may still grow.
-type openCommand struct {
-	*Command
-	files map[string]bool
+	lastAt   time.Time  // of the last transaction of any of them
 }
 
 // mayMiss reports whether the query may have commands before an edge.
@@ -150,8 +145,23 @@ func (g *grouper) mayBeCut() bool {
 	return len(g.commands) > 0 && (g.start.Time.IsZero() || g.firstAt.Sub(g.start.Time) <= CommandGap)
 }
 
+// isAtStart reports whether a command has begun soon after the replay did, and not after a gap.
+func (g *grouper) isAtStart(c *Summary) bool {
+	return c.isNearEdge && (len(g.gaps) == 0 || c.First <= g.gaps[0].After)
+}
+
+// lacksBeginning reports whether an earlier segment may have the beginning of one of the newest n commands. Only the
+// first command of a connection counts: on a busy node, all of the history is near its edge.
+func (g *grouper) lacksBeginning(n int) bool {
+	newest := g.commands[max(0, len(g.commands)-n):]
+	return slices.ContainsFunc(newest, func(c *Summary) bool { return c.isFirst && g.isAtStart(c) })
+}
+
 func (g *grouper) edge(e Edge, _ time.Time) error {
-	clear(g.open)
+	g.restart(e)
+	if e.Rev <= g.After { // no command reaches across After
+		g.since = Edge{}
+	}
 	switch {
 	case !g.hasBegun:
 		g.hasBegun = true
@@ -166,29 +176,25 @@ func (g *grouper) edge(e Edge, _ time.Time) error {
 
 func (g *grouper) transaction(first int64, at time.Time, changes []Change) error {
 	isLate := first > g.stopRev
-	if isLate || at.Sub(g.pruned).Abs() > CommandGap {
-		g.pruned = at
-		maps.DeleteFunc(g.open, func(_ store.Author, c *openCommand) bool { return at.Sub(c.Ended).Abs() > CommandGap })
-	}
-	if isLate && len(g.open) == 0 {
+	if isLate && at.Sub(g.lastAt) > CommandGap {
 		return errDone
 	}
-	changes = slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return c.Rev <= g.After || !g.Shows(c) })
-	if len(changes) == 0 {
+	changes = g.counted(changes)
+	if len(changes) == 0 || first <= g.After {
 		return nil
 	}
-	author := authorOf(changes[0])
-	c := g.open[author]
-	if c == nil || !c.continuesWith(at, changes) {
-		delete(g.open, author)
-		if isLate || !g.selects(author, at) {
-			return nil
-		}
-		c = g.begin(&Command{First: changes[0].Rev, Began: at, Author: author, Dir: changes[0].Path})
+	c := g.add(first, at, changes)
+	if c.transactions == 1 && !isLate && g.selects(c.Author, at) {
+		g.list(c, changes[0].Path)
 	}
-	c.Ended = at
-	for _, change := range changes {
-		c.add(change)
+	for _, listed := range slices.Backward(g.commands) {
+		if listed.Command == c {
+			g.lastAt = at
+			listed.add(changes)
+		}
+		if listed.First <= c.First {
+			break
+		}
 	}
 	return nil
 }
@@ -199,44 +205,61 @@ func (g *grouper) selects(author store.Author, at time.Time) bool {
 	return isOfUser && !at.Before(g.Since) && !Span{Until: g.Until}.endsBefore(at)
 }
 
-func (g *grouper) begin(c *Command) *openCommand {
+func (g *grouper) list(c *Command, firstPath string) {
 	if len(g.commands) == 0 {
 		g.firstAt = c.Began
 	}
-	if len(g.commands) > g.Limit {
-		g.commands = slices.Delete(g.commands, 0, 1)
+	s := new(Summary)
+	if len(g.commands) > g.Limit { // most commands of a replay leave the list again, so their memory is reused
+		s = g.commands[0]
+		g.commands = g.commands[1:]
 	}
-	g.commands = append(g.commands, c)
-	g.open[c.Author] = &openCommand{c, map[string]bool{}}
-	return g.open[c.Author]
+	*s = Summary{Command: c, Dir: firstPath, Samples: s.Samples[:0]}
+	g.commands = append(g.commands, s)
 }
 
-func (c *openCommand) continuesWith(at time.Time, changes []Change) bool {
-	overlaps := slices.ContainsFunc(changes, func(change Change) bool { return c.files[change.Path] })
-	return at.Sub(c.Ended).Abs() <= CommandGap && !overlaps && len(c.files) < maxCommandFiles
+func (s *Summary) add(changes []Change) {
+	for i := range changes {
+		c := &changes[i]
+		s.Dir = CommonDir(s.Dir, c.Path)
+		isNamed := func(sample Sample) bool { return sample.Path == c.Path }
+		if len(s.Samples) == maxSamples {
+			continue
+		}
+		if k := slices.IndexFunc(s.Samples, isNamed); k >= 0 {
+			s.Samples[k].IsKnown = false
+			continue
+		}
+		s.Samples = append(s.Samples, sampleOf(c))
+	}
 }
 
-func (c *openCommand) add(change Change) {
-	c.Last = change.Rev
-	if c.files[change.Path] { // a transaction of etcd may change a key twice
-		return
+// CommonDir returns the longest path that is dir or above it, and has a file.
+func CommonDir(dir, file string) string {
+	for dir != "/" {
+		rest, isPrefix := strings.CutPrefix(file, dir)
+		if isPrefix && (rest == "" || rest[0] == '/') {
+			break
+		}
+		dir = path.Dir(dir)
 	}
-	c.files[change.Path] = true
+	return dir
+}
+
+func sampleOf(c *Change) Sample {
+	s := Sample{Path: c.Path}
+	before := cmp.Or(c.Before, &store.Event{})
+	if max(len(before.Body), len(c.Body)) <= maxSampleValue {
+		s.Before = before.Body
+		s.After = c.Body
+		s.IsKnown = true
+	}
 	switch {
-	case change.Op == store.Del:
-		c.Deleted++
-	case change.Before == nil:
-		c.Created++
-	default:
-		c.Changed++
+	case c.Op != store.Del:
+	case before.Key.HasLease():
+		s.Ended = keyspace.LeasePath(before.Key.Lease)
+	case before.Session != "":
+		s.Ended = store.SessionDir + before.Session
 	}
-	if isBound(change) {
-		c.Bound++
-	}
-	if len(c.Paths) < maxPathsNamed {
-		c.Paths = append(c.Paths, change.Path)
-	}
-	for c.Dir != "/" && !strings.HasPrefix(change.Path+"/", c.Dir+"/") {
-		c.Dir = path.Dir(c.Dir)
-	}
+	return s
 }

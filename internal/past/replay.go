@@ -438,9 +438,9 @@ type question struct {
 	// A change outside the selection can end a replay only if it is after this rev. Its time never does.
 	stopRev int64
 
-	withoutBodies bool  // Change.Before needs no value
-	comparesRevs  bool  // a file that was set to the same value again differs, too
-	presentErr    error // why a present file could not be read
+	withDigests  bool  // a digest is enough as the value of Change.Before
+	comparesRevs bool  // a file that was set to the same value again differs, too
+	presentErr   error // why a present file could not be read
 
 	hasTurn        bool
 	segments       []string // the oldest first; none before openJournal

@@ -23,7 +23,10 @@ const query = new URLSearchParams(location.search);
 const iconLink = document.querySelector("link[rel=icon]");
 iconLink.setAttribute("href", iconLink.href);
 
-const filterIn = (query) => ({user: query.get("user") ?? "", since: query.get("since") ?? "", until: query.get("until") ?? "", locks: query.has("locks")});
+const filterIn = (query) => ({
+  user: query.get("user") ?? "", since: query.get("since") ?? "", until: query.get("until") ?? "", locks: query.has("locks"),
+  entry: /^\d+$/.exec(query.get("entry"))?.[0] ?? "",
+});
 
 // The current view. rev is null for the newest one.
 const view = {
@@ -153,6 +156,7 @@ async function showHistory(isStale) {
     onTree: (rev) => go({rev, history: null, file: null}),
     mayUndo: (path) => layout.mayUndo(path),
     onUndo: (path, when, onDone) => undo(path, when, boot.name, onDone),
+    onExplain: (path, when) => import("./undo.js").then((script) => script.explainUndo(path, when, boot.name), unreachable),
   });
   historyPage?.show(view.root, isOpen() ? view.history : null, isStale);
 }
@@ -264,6 +268,7 @@ addEventListener("keydown", (e) => {
   if (e.key === "/") search.focus();
   else if (e.key === "[") pastBar.step(-1);
   else if (e.key === "]" && view.rev !== null) pastBar.step(1);
+  else if ((e.key === "j" || e.key === "k") && !historyElement.hidden) historyPage?.move(e.key === "j" ? 1 : -1);
   else if (e.key === "Escape" && view.file !== null) go({file: null});
   else return;
   e.preventDefault();

@@ -1,33 +1,21 @@
-// The change of one file, as the server has compared it: see web/diff.go.
+// The change of one file. The server compares most values: see web/diff.go.
 import {el} from "./dom.js";
 import {bytes} from "./text.js";
-import {revealed} from "./masks.js";
-import {diff} from "./diff.js";
+import {covered, hasSecrets, revealed} from "./masks.js";
+import {layout} from "./value.js";
+import {diff, folded, marked, spelled} from "./diff.js";
 
 const classes = {"+": "added", "-": "removed", "…": "equal"};
-
-const longLine = 60; // characters, from which on a change is hard to find
-
-// withMarks returns the nodes of each line. Where one long line replaces another, as in JSON, it marks the words that differ.
-function withMarks(kinds, texts) {
-  const nodes = texts.map((text) => [text]), wordsOf = (text) => (text.match(/[\p{L}\p{N}_.•-]+|[^]/gu) ?? []).join("\n");
-  kinds.forEach((kind, i) => {
-    const isPair = kind === "-" && kinds[i + 1] === "+" && kinds[i - 1] !== "-" && kinds[i + 2] !== "+";
-    const words = isPair && texts[i].length > longLine && texts[i + 1] !== "" && diff(wordsOf(texts[i]), wordsOf(texts[i + 1]));
-    if (!words) return;
-    const without = (other) => words.filter((w) => w.kind !== other).map((w) => w.kind === " " ? w.text : el("mark", {}, w.text));
-    nodes[i] = without("+");
-    nodes[i + 1] = without("-");
-  });
-  return nodes;
-}
 
 // diffBox shows lines. Only the secrets in them are masked, until the reader asks for them.
 export function diffBox(path, lines) {
   const isMasked = !revealed.has(path) && lines.some(({p}) => p);
-  const texts = withMarks(lines.map(({k}) => k), lines.map(({t, p}) => isMasked ? p ?? t : t));
-  const line = ({k}, i) => el("div", {class: classes[k] ?? ""}, el("span", {class: "sign"}, k === "…" ? "" : k), ...texts[i]);
-  return el("div", {class: "diff-box"}, el("div", {class: "diff"}, ...lines.map(line)),
+  const line = (parts, i) => {
+    const {k} = lines[i];
+    const node = ({text, isMarked}) => isMarked ? el("mark", {}, spelled(text)) : text;
+    return el("div", {class: classes[k] ?? ""}, el("span", {class: "sign"}, k === "…" ? "" : k), ...parts.map(node));
+  };
+  return el("div", {class: "diff-box"}, el("div", {class: "diff"}, ...marked(lines, isMasked).map(line)),
     isMasked && el("button", {type: "button", class: "link reveal", onclick: (event) => {
       revealed.add(path);
       event.currentTarget.parentElement.replaceWith(diffBox(path, lines));
@@ -44,4 +32,16 @@ export function changeBox({path, diff, same, before, after}) {
   else if (sizes.every((size) => size === 0)) text = "Empty.";
   else if (!isText) text = "No lines to compare: " + sizes.map(bytes).join(" → ") + ".";
   return el("p", {class: "none"}, text);
+}
+
+// difference shows what a version has changed in an older one: by lines if both are text, otherwise the whole value.
+export const difference = (panel, v, older) => covered(panel.path, panel.file?.secret || panel.file && hasSecrets(v, older), () => compare(panel, v, older));
+
+function compare(panel, v, older) {
+  if (!older || older.del || v.del || v.x || older.x || v.c || older.c || !v.size) return panel.box(v.rev, v);
+  const [before, after] = [older.t || "", v.t || ""].map((t) => layout(t) ?? t);
+  const lines = diff(before, after);
+  if (!lines) return panel.box(v.rev, v);
+  if (lines.every(({kind}) => kind === " ")) return el("p", {class: "none"}, older.t === v.t ? "The same value again." : "The same, laid out differently.");
+  return diffBox(panel.path, folded(lines).map(({kind, text}) => ({k: kind, t: text})));
 }

@@ -1,5 +1,5 @@
 // The page with the members and the problems of the cluster.
-import {el, svg, icon, renew, copyText, note} from "./dom.js";
+import {el, svg, renew, commandBox} from "./dom.js";
 import {number, count, moment, bytes} from "./text.js";
 import {ask} from "./server.js";
 
@@ -51,12 +51,7 @@ export class ClusterPage {
 function problem({text, member, forNs, steps}, began) {
   const since = forNs > 0 && "Since " + moment(began ?? new Date(Date.now() - forNs / 1e6)) + " (" + duration(forNs / second) + ")";
   return el("li", {"data-key": text}, el("b", {}, text), " ", el("span", {class: "quiet"}, [since, member].filter(Boolean).join(", ")),
-    steps.length > 0 && el("ol", {}, ...steps.map((s) => el("li", {"data-key": s.text}, s.text, s.command && command(s.command)))));
-}
-
-function command(text) {
-  return el("div", {class: "command"}, el("code", {}, text), el("button", {type: "button", class: "quiet-button", "aria-label": "Copy the command", title: "Copy", onclick: () =>
-    copyText(text).then(() => note("Copied the command."), () => note("The browser does not allow copying."))}, icon("copy")));
+    steps.length > 0 && el("ol", {}, ...steps.map((s) => el("li", {"data-key": s.text}, s.text, s.command && commandBox(s.command)))));
 }
 
 // Plots.

@@ -1,4 +1,6 @@
 // The difference between two texts, by lines.
+import {dots} from "./masks.js";
+
 const limit = 4e6; // cells of the table; longer texts are shown side by side
 
 // diff returns lines as {kind, text}, where kind is " ", "-" or "+"; null if the texts are too long to compare.
@@ -68,4 +70,40 @@ export function folded(lines) {
     i += n - 1;
   }
   return out;
+}
+
+// spelled names the characters of a text that look like a space, or like nothing.
+export const spelled = (text) => text.replace(/[^\S \t\n]/g, (c) =>
+  c === "\r" ? "‹CR›" : "‹U+" + c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0") + "›");
+
+// wordsOf splits a line into {key, text}. In a masked line, the key of each mask is the secret behind it.
+function wordsOf({t, p}, isMasked) {
+  const split = (text) => (text.match(/[\p{L}\p{N}_.-]+|[^]/gu) ?? []).map((word) => ({key: word, text: word}));
+  if (!isMasked || !p) return split(t);
+  const [first, ...others] = p.split(dots);
+  let at = first.length;
+  return split(first).concat(others.flatMap((text, i) => {
+    const end = i === others.length - 1 ? t.length - text.length : t.indexOf(text, at + 1), key = t.slice(at, end);
+    at = end + text.length;
+    return [{key, text: dots}, ...split(text)];
+  }));
+}
+
+// marked returns the parts of each line of a diff, as {text, isMarked}. Where one line replaces another, it marks the
+// words that differ.
+export function marked(lines, isMasked) {
+  const parts = lines.map(({t, p}) => [{text: isMasked ? p ?? t : t}]);
+  const keys = (words) => words.map((w) => w.key + "\n").join("");
+  for (const {index, 1: removed, 2: added} of lines.map(({k}) => k).join("").matchAll(/(-+)(\+*)/g)) {
+    for (let n = 0; n < Math.min(removed.length, added.length); n++) {
+      const i = index + n, j = i + removed.length;
+      const before = wordsOf(lines[i], isMasked), after = wordsOf(lines[j], isMasked);
+      const kinds = diff(keys(before), keys(after))?.map(({kind}) => kind);
+      if (!kinds) continue;
+      const [ofBefore, ofAfter] = ["+", "-"].map((other) => kinds.filter((kind) => kind !== other));
+      parts[i] = before.map(({text}, w) => ({text, isMarked: ofBefore[w] !== " "}));
+      parts[j] = after.map(({text}, w) => ({text, isMarked: ofAfter[w] !== " "}));
+    }
+  }
+  return parts;
 }

@@ -107,10 +107,17 @@ export async function copyText(text) {
   }
   const area = el("textarea", {class: "offscreen"}); // without TLS, browsers have no other way
   area.value = text;
-  document.body.append(area);
+  (document.querySelector("dialog[open]") ?? document.body).append(area); // nothing behind a dialog can be selected
   area.select();
   document.execCommand("copy");
   area.remove();
+}
+
+// commandBox shows a command for a shell, with a button that copies it.
+export function commandBox(text) {
+  const copy = () => copyText(text).then(() => note("Copied the command."), () => note("The browser does not allow copying."));
+  return el("div", {class: "command"}, el("code", {}, text),
+    el("button", {type: "button", class: "quiet-button", "aria-label": "Copy the command", title: "Copy", onclick: copy}, icon("copy")));
 }
 
 let noteTimer;

@@ -4,7 +4,7 @@ import {el, note} from "./dom.js";
 import {number, count} from "./text.js";
 import {ask} from "./server.js";
 import {urlOf, stemOf} from "./paths.js";
-import {difference} from "./versions.js";
+import {difference} from "./change.js";
 import {revealed} from "./masks.js";
 import {merge} from "./merge.js";
 import {doubtOf} from "./check.js";
@@ -172,7 +172,7 @@ export class Editor {
 }
 
 // openDialog shows a dialog, which is removed when it closes.
-function openDialog(title, ...content) {
+export function openDialog(title, ...content) {
   const dialog = el("dialog", {class: "ask"}, el("h2", {}, title), ...content);
   dialog.addEventListener("close", () => dialog.remove());
   document.body.append(dialog);

@@ -5,16 +5,32 @@ import {ask} from "./server.js";
 import {hrefOf, isBelow, isKeyDir, join, keysRoot} from "./paths.js";
 import {titled, titleOf} from "./keys.js";
 import {changeBox} from "./change.js";
+import {spelled} from "./diff.js";
 
 const seconds = {m: 60, h: 3600, d: 86400};
 const restFor = 1000; // milliseconds between two requests that changes cause
 const maxLive = 1000; // commands to which new changes may let the list grow
 
-// timeIn returns the time of a filter, such as 10m (ago) or 2026-12-22T02:40, or null.
-export function timeIn(text, now = Date.now()) {
+// timeIn returns the time of a filter, such as 10m (ago) or 2026-12-22T02:40+01:00, or null. Without a zone it is
+// local. A date means the beginning of that day, or with isEnd its end.
+export function timeIn(text, now = Date.now(), isEnd = false) {
   const [, n, unit] = /^(\d+)([mhd])$/.exec(text) ?? [];
-  const time = new Date(unit ? now - 1000 * n * seconds[unit] : text || NaN);
+  const whole = /^\d{4}-\d\d-\d\d$/.test(text) ? text + (isEnd ? "T24:00" : "T00:00") : text;
+  const time = new Date(unit ? now - 1000 * n * seconds[unit] : whole || NaN);
   return time.getFullYear() > 0 && time.getFullYear() < 9999 ? time : null;
+}
+
+// zoned returns a time for a link, which must mean the same in each zone.
+export function zoned(time) {
+  const east = -Math.round(time.getTimezoneOffset());
+  return localTime(time).slice(0, 16) + (east < 0 ? "-" : "+") + new Date(60000 * Math.abs(east)).toISOString().slice(11, 16);
+}
+
+// fieldsOf returns the date and the time of day that stand for a time. A whole day needs no time.
+export function fieldsOf(time, isEnd) {
+  const [day, hour] = localTime(time).slice(0, 16).split("T");
+  if (hour !== "00:00") return [day, hour];
+  return [isEnd ? localTime(new Date(time - 1)).slice(0, 10) : day, ""];
 }
 
 // dayOf returns the heading for a time.
@@ -38,32 +54,40 @@ export function otherViews(members, time, {protocol, port}) {
 const idOf = ({first, last}) => first + "-" + last;
 
 export class HistoryPage {
-  // A filter is {user, since, until, locks}. onFilter gets the one that the reader chooses.
-  constructor(element, {hasJournal, onFilter, onOpen, onTree, mayUndo, onUndo}) {
-    Object.assign(this, {element, hasJournal, onFilter, onOpen, onTree, mayUndo, onUndo});
-    const field = (name, attributes) => el("input", {name, onchange: () => this.onFilter(this.chosen()), ...attributes});
-    this.fields = {
-      user: field("user", {type: "search", class: "field", placeholder: "anybody", list: "history-users", autocomplete: "off", spellcheck: "false"}),
-      since: field("since", {type: "datetime-local", class: "field"}),
-      until: field("until", {type: "datetime-local", class: "field"}),
-      locks: field("locks", {type: "checkbox"}),
+  // A filter is {user, since, until, locks, entry}. With entry, the list begins at the command with that first rev.
+  // onFilter gets the one that the reader chooses.
+  constructor(element, {hasJournal, onFilter, onOpen, onTree, mayUndo, onUndo, onExplain}) {
+    Object.assign(this, {element, hasJournal, onFilter, onOpen, onTree, mayUndo, onUndo, onExplain});
+    const choose = (change) => this.onFilter({...this.filter, entry: "", ...change});
+    const user = el("input", {name: "user", type: "search", class: "field", placeholder: "anybody", list: "history-users", autocomplete: "off", spellcheck: "false", onchange: () => choose({user: user.value.trim()})});
+    const locks = el("input", {name: "locks", type: "checkbox", onchange: () => choose({locks: locks.checked})});
+    const limit = (name, label) => {
+      const onchange = () => {
+        const time = timeIn(day.value && [day.value, hour.value].filter(Boolean).join("T"), Date.now(), name === "until");
+        choose({[name]: time ? zoned(time) : ""});
+      };
+      const day = el("input", {name, type: "date", class: "field", "aria-label": label + ", day", onchange});
+      const hour = el("input", {name: name + "-time", type: "time", class: "field", "aria-label": label + ", time", onchange});
+      return {day, hour, element: el("div", {class: "filter"}, el("span", {}, label), day, hour)};
     };
-    const {user, since, until, locks} = this.fields;
+    const since = limit("since", "From"), until = limit("until", "To");
+    this.fields = {user, since, until, locks};
+    const span = (id, label, begin) => {
+      const button = el("button", {class: "action", id, onclick: () => choose({since: isOn() ? "" : begin(), until: ""})}, label);
+      const isOn = () => this.filter.since === begin() && !this.filter.until;
+      return {button, isOn};
+    };
+    this.spans = [span("last-hour", "Last hour", () => "1h"), span("today", "Today", () => zoned(timeIn(localTime(new Date()).slice(0, 10))))];
     this.users = el("datalist", {id: "history-users"});
-    this.newer = el("button", {class: "action main", id: "newer", hidden: true, onclick: () => this.loadNewer(true)}, "Show newer changes");
+    this.newer = el("button", {class: "action main", id: "newer", hidden: true, onclick: () => this.filter.entry ? choose({}) : this.loadNewer(true)}, "Show newer changes");
     this.list = el("ol", {class: "commits"});
     this.foot = el("div", {class: "history-foot"});
     element.append(
-      el("div", {class: "filters"}, el("label", {}, el("span", {}, "By"), user), el("label", {}, el("span", {}, "From"), since), el("label", {}, el("span", {}, "To"), until),
-        el("label", {}, locks, "Locks and services"), this.users),
+      el("div", {class: "filters"}, el("label", {class: "filter"}, el("span", {}, "By"), user), since.element, until.element,
+        el("div", {class: "filter"}, ...this.spans.map((s) => s.button), el("label", {}, locks, "Locks and services")), this.users),
       el("div", {class: "newer"}, this.newer), this.list, this.foot);
     this.members = null; // of the cluster, once a limit needs them
     this.filter = null;
-  }
-
-  chosen() {
-    const {user, since, until, locks} = this.fields;
-    return {user: user.value.trim(), since: since.value, until: until.value, locks: locks.checked};
   }
 
   // show lists the commands below dir. Without a filter, the page is closed. With isStale, it loads them in any case.
@@ -74,14 +98,17 @@ export class HistoryPage {
     this.request?.abort();
     Object.assign(this, {key, dir, filter, request: new AbortController(), timer: 0, isBehind: false});
     Object.assign(this, {commands: [], gaps: [], more: false, end: null, settled: null, opened: new Map()});
-    this.newer.hidden = true;
+    Object.assign(this, {grants: new Map(), grantsKnown: 0, grantsFailure: null});
+    this.newer.hidden = !filter?.entry;
     if (filter === null) return;
     this.query = {dir, ...filter.user && {user: filter.user}, ...filter.locks && {locks: 1}};
     for (const name of ["since", "until"]) {
-      const time = timeIn(filter[name]), field = this.fields[name];
+      const time = timeIn(filter[name], Date.now(), name === "until"), {day, hour, element} = this.fields[name];
       if (time) this.query[name] = time.toISOString();
-      if (document.activeElement !== field) field.value = time ? localTime(time).slice(0, 16) : "";
+      if (!element.contains(document.activeElement)) [day.value, hour.value] = time ? fieldsOf(time, name === "until") : ["", ""];
     }
+    if (filter.entry) this.query.before = Number(filter.entry) + 1;
+    for (const {button, isOn} of this.spans) button.setAttribute("aria-pressed", String(isOn()));
     this.fields.user.value = filter.user;
     this.fields.locks.checked = filter.locks;
     this.loadOlder();
@@ -108,12 +135,32 @@ export class HistoryPage {
       Object.assign(this, {more: page.more, end: page.end, settled: this.settled ?? page.settled});
     }
     this.draw();
+    const [top] = this.commands;
+    if (!oldest && top?.first === Number(this.filter.entry)) this.toggle(top);
+    if (page.hasGrants) this.loadGrants(page.more ? page.commands.at(-1).first : 0);
     if (this.isBehind) this.schedule();
+  }
+
+  // loadGrants adds the changes of rights after a rev. They may need the journal, so the list does not wait for them.
+  async loadGrants(after) {
+    const list = await this.ask("/_/grants", {...this.query, after});
+    if (!list) return;
+    for (const grant of list.grants ?? []) this.grants.set(grant.rev, grant);
+    this.grantsKnown = Math.max(this.grantsKnown, list.known ?? 0);
+    this.grantsFailure = list.message;
+    this.draw();
+  }
+
+  // move gives the focus to the next entry, or with -1 to the one before.
+  move(by) {
+    const titles = [...this.list.querySelectorAll("button.commit-title")];
+    const at = titles.findIndex((title) => title.closest(".commit").contains(document.activeElement));
+    titles[at < 0 ? 0 : at + by]?.focus();
   }
 
   // follow renews the top of the list after a frame that may belong there.
   follow({all, dirs = [], rows = []}) {
-    if (this.filter === null) return;
+    if (this.filter === null || this.filter.entry) return;
     const isOurs = (path) => isBelow(path, this.dir) && isBelow(path + "/", "/ctl") === isBelow(this.dir + "/", "/ctl");
     const hasKeys = isKeyDir(this.dir) && dirs.some(({d}) => d === keysRoot);
     const hasDir = dirs.some(({d}) => isOurs(d + "/") || isBelow(this.dir, d));
@@ -136,6 +183,7 @@ export class HistoryPage {
     const isNew = page.commands.map(idOf).join() !== this.commands.filter((c) => c.first > after).map(idOf).join();
     if (isNew && !isAsked && (isPointedAt(this.list) || this.element.scrollTop > 0)) this.newer.hidden = false;
     else this.takeNewer(page, after);
+    if (page.hasGrants && this.newer.hidden) this.loadGrants(after);
     if (isAsked) this.element.scrollTop = 0;
     if (this.isBehind) this.schedule();
   }
@@ -158,35 +206,69 @@ export class HistoryPage {
   draw() {
     const items = [], gaps = [...this.gaps];
     let day = null;
-    for (const c of this.commands) {
+    const oldest = this.more ? this.commands.at(-1).first : 0;
+    const grants = [...this.grants.values()].filter(({rev}) => rev > oldest).map((grant) => ({...grant, first: grant.rev}));
+    for (const c of [...this.commands, ...grants].sort((a, b) => b.first - a.first)) {
       while (gaps[0]?.rev >= c.first) items.push(this.gap(gaps.shift()));
       const next = c.time ? dayOf(new Date(c.time)) : "At an unknown time";
       if (next !== day) items.push(el("li", {class: "day", "data-key": "day " + next}, el("h2", {}, day = next)));
-      items.push(this.entry(c));
+      items.push(c.text ? this.grant(c) : this.entry(c));
     }
     renew(this.list, ...items, ...gaps.map((g) => this.gap(g)));
-    renew(this.foot, this.ending());
+    const lacksGrants = this.grantsKnown > Math.max(oldest, this.end?.rev ?? 0);
+    renew(this.foot, this.ending(),
+      this.grantsFailure && el("p", {class: "problem", "data-key": "grants"}, "Changes of rights are missing: " + this.grantsFailure),
+      lacksGrants && el("p", {class: "none", "data-key": "known"}, "Changes of rights are listed only after rev " + number(this.grantsKnown) + "."));
     renew(this.users, ...[...new Set(this.commands.map((c) => c.user || c.host))].filter(Boolean).map((value) => el("option", {value, "data-key": value})));
     this.element.setAttribute("aria-busy", String(this.isLoading));
   }
 
   entry(c) {
-    const id = idOf(c), files = c.created + c.changed + c.deleted, changes = this.opened.get(id), who = c.user || c.host;
-    const kinds = ["created", "changed", "deleted"].filter((kind) => c[kind] > 0);
+    const id = idOf(c), files = c.created + c.changed + c.deleted, changes = this.opened.get(id);
+    const kinds = ["created", "changed", "deleted"].filter((kind) => c[kind] > 0), verb = kinds.length === 1 ? kinds[0] : "changed";
     const what = files === 1 ? [el("span", {class: "path"}, ...titled(c.paths[0]))] : [count(files, "file", "files") + " in ", el("span", {class: "path"}, titleOf(c.dir))];
+    const link = {user: "", since: "", until: "", locks: this.filter.locks, entry: String(c.first)};
+    const href = hrefOf(this.dir, null, {history: 1, entry: c.first, ...link.locks && {locks: 1}});
+    const tree = (key, label, rev) => el("a", {class: "action", "data-key": key, href: hrefOf(this.dir, rev), title: "View the tree at rev " + number(rev), onclick: inPage(() => this.onTree(rev))}, label);
     return el("li", {class: "commit", "data-key": c.first},
       el("div", {class: "commit-top"},
         el("button", {class: "commit-title", "aria-expanded": String(Boolean(changes)), onclick: () => this.toggle(c)}, icon("chevron"),
-          el("span", {}, el("span", {class: "verb " + (kinds.length === 1 ? kinds[0] : "changed")}, kinds.length === 1 ? kinds[0] : "changed"), " ", ...what)),
-        el("div", {class: "commit-facts"},
-          who ? el("button", {class: "author", title: "Only the changes by " + who, onclick: () => this.onFilter({...this.filter, user: who})}, who) : el("span", {}, "no author"),
-          c.user && c.host && el("span", {class: "host"}, "from " + c.host), c.time && el("time", {datetime: c.time}, clock(new Date(c.time))),
+          el("span", {}, el("span", {class: "verb " + verb}, verb), " ", ...what,
+            ...(c.short ?? []).map((short) => shortChange(short, files > 1)))),
+        el("div", {class: "commit-facts"}, ...this.signature(c),
+          el("a", {class: "rev-link", href, title: "A link to this entry", onclick: inPage(() => this.onFilter(link))}, "rev " + number(c.last)),
           kinds.length > 1 && el("span", {class: "kinds"}, kinds.map((kind) => number(c[kind]) + " " + kind).join(", ")),
-          c.bound > 0 && el("span", {class: "tag"}, "lock or service")),
-        el("div", {class: "commit-actions"},
-          el("a", {class: "action", "data-key": "tree", href: hrefOf(this.dir, c.last), title: "View the tree as it was after this command, at rev " + number(c.last), onclick: inPage(() => this.onTree(c.last))}, "View tree"),
-          c.bound < files && c.paths.every(this.mayUndo) && el("button", {class: "action", "data-key": "undo", onclick: () => this.onUndo(c.dir, {command: id}, () => this.loadNewer(true))}, "Undo…"))),
+          c.bound > 0 && el("span", {class: "tag"}, "lock or service"),
+          ...(c.broken ?? []).map(({path, by}) => el("span", {class: "broken", "data-key": path}, (files > 1 ? titleOf(path) + " " : "") + "broken by " + by)),
+          c.cut && el("span", {class: "broken", "data-key": "cut"}, "may be only the end of a command")),
+        el("div", {class: "commit-actions"}, !c.cut && tree("before", "Tree before", c.first - 1), tree("tree", "After", c.last), this.undoButton(c, files))),
       changes && this.changes(c, changes, files));
+  }
+
+  // signature says who has made a change, and when.
+  signature({user, host, time}) {
+    const who = user || host;
+    return [
+      who ? el("button", {class: "author", title: "Only the changes by " + who, onclick: () => this.onFilter({...this.filter, user: who, entry: ""})}, who) : el("span", {}, "no author"),
+      user && host && el("span", {class: "host"}, "from " + host), time && el("time", {datetime: time}, clock(new Date(time))),
+    ].filter(Boolean);
+  }
+
+  undoButton(c, files) {
+    if (c.cut || c.bound === files || isBelow(c.dir + "/", "/ctl")) return null;
+    const when = this.commandOf(c);
+    if (!c.paths.every(this.mayUndo)) return el("button", {class: "action", "data-key": "explain", onclick: () => this.onExplain(this.dir, when)}, "How to undo…");
+    const showResult = () => this.filter.entry ? this.onFilter({...this.filter, entry: ""}) : this.loadNewer(true);
+    return el("button", {class: "action", "data-key": "undo", onclick: () => this.onUndo(this.dir, when, showResult)}, "Undo…");
+  }
+
+  // commandOf names a command for the server. Its limits depend on the directory of the list, and on whether locks count.
+  commandOf(c) { return {command: idOf(c), ...this.filter.locks && {locks: 1}}; }
+
+  grant(g) {
+    return el("li", {class: "commit grant", "data-key": g.rev}, el("div", {class: "commit-top"},
+      el("div", {class: "commit-title"}, icon("key"), el("span", {}, g.text[0].toUpperCase() + g.text.slice(1))),
+      el("div", {class: "commit-facts"}, ...this.signature(g), el("span", {class: "rev-link"}, "rev " + number(g.rev)))));
   }
 
   async toggle(c) {
@@ -194,7 +276,7 @@ export class HistoryPage {
     if (this.opened.delete(id)) return this.draw();
     this.opened.set(id, {});
     this.draw();
-    const changes = await this.ask("/_/command", {dir: c.dir, command: id, ...this.filter.locks && {locks: 1}});
+    const changes = await this.ask("/_/command", {dir: this.dir, ...this.commandOf(c)});
     if (!changes || !this.opened.has(id)) return;
     this.opened.set(id, changes);
     this.draw();
@@ -212,7 +294,7 @@ export class HistoryPage {
   }
 
   ending() {
-    const {end} = this, isEmpty = this.commands.length === 0;
+    const {end} = this, isEmpty = this.commands.length + this.grants.size === 0;
     if (this.isLoading) return el("p", {class: "loading"}, this.hasJournal ? "Reading the journal…" : "Loading…");
     if (this.failure) return el("p", {class: "problem"}, "Not answered: " + this.failure + " ", el("button", {class: "action", onclick: () => this.loadOlder()}, "Try again"));
     if (this.more) return el("button", {class: "more", id: "older", onclick: () => this.loadOlder()}, "Show older changes");
@@ -245,3 +327,10 @@ export class HistoryPage {
 }
 
 const whenOf = ({time, rev}) => time ? moment(new Date(time)) : "rev " + number(rev);
+
+// shortChange shows the only line that has changed in a file. Beside others, it names the file, too.
+function shortChange({path, before, after}, hasOthers) {
+  const name = hasOthers && titleOf(path).slice(titleOf(path).lastIndexOf("/") + 1) + ": ";
+  const [old, now] = [before, after].map((text) => before && after && before.replace(/\s/g, "") === after.replace(/\s/g, "") ? spelled(text) : text);
+  return el("span", {class: "short", "data-key": path}, " ", name, old && el("del", {}, old), old && now && " → ", now && el("ins", {}, now));
+}

@@ -1,10 +1,10 @@
 // Undo: puts files back as they were. The dialog shows the difference, and the server writes exactly that.
-import {el, note} from "./dom.js";
+import {el, note, commandBox} from "./dom.js";
 import {number, count} from "./text.js";
 import {ask} from "./server.js";
 import {titled, titleOf} from "./keys.js";
 import {changeBox} from "./change.js";
-import {askToConfirm, change} from "./edit.js";
+import {askToConfirm, change, openDialog} from "./edit.js";
 
 const unfolded = 5; // differences
 
@@ -16,20 +16,39 @@ function item(c, i) {
     el("details", {open: i < unfolded}, el("summary", {}, before && after ? "changes" : "value"), changeBox(c)));
 }
 
-// undo asks, and then puts a path back. when is {rev: REV}, or {command: ID} for the files of one command.
-export async function undo(path, when, cluster, onDone = () => {}) {
+// previewOf returns the preview of the server with its elements, or says why there is none.
+async function previewOf(path, when) {
   const preview = await ask("/_/undo", {path, ...when}).catch((e) => e);
   if (preview instanceof Error) return note("Cannot undo: " + preview.message + ".");
-  const {rev, changes, files, later, plan} = preview;
+  const {rev, changes, files, later, part} = preview;
   if (files === 0) return note("Nothing to undo. Locks and other files of sessions are never changed.");
   const details = [
     later > 0 && el("p", {class: "problem"}, count(later, "file has", "files have") + " changed again since this command. The undo takes that back, too."),
+    part && el("p", {class: "problem"}, "This is only a part of a transaction. What it has written outside " + titleOf(path) + ", or where you may not read, stays."),
     el("p", {}, when.command ? "As before this command:" : "As of rev " + number(rev) + ":"), el("ol", {class: "versions"}, ...changes.map(item)),
-    el("p", {class: "quiet"}, files > changes.length && "And " + count(files - changes.length, "more file", "more files") + ". ", "If one of them changes meanwhile, nothing is written."),
+    files > changes.length && el("p", {class: "quiet"}, "And " + count(files - changes.length, "more file", "more files") + "."),
   ].filter(Boolean);
+  return {...preview, details};
+}
+
+// undo asks, and then puts a path back. when is {rev: REV}, or {command: ID, locks} for a command in the list of that path.
+export async function undo(path, when, cluster, onDone = () => {}) {
+  const {files, plan, details} = await previewOf(path, when) ?? {};
+  if (!plan) return;
+  details.push(el("p", {class: "quiet"}, "If one of them changes meanwhile, nothing is written."));
   askToConfirm({title: "Put " + count(files, "file", "files") + " back?", path: titleOf(path), cluster, details, label: "Undo", onConfirm: async () => {
-    const failed = await change({op: "undo", path, plan, from: when.rev, command: when.command});
+    const failed = await change({op: "undo", path, plan, from: when.rev, command: when.command, locks: Boolean(when.locks)});
     note(failed ?? "Undone.");
     if (!failed) onDone();
   }});
+}
+
+// explainUndo is undo for a reader who may not write here. It offers a command for a shell instead.
+export async function explainUndo(path, when, cluster) {
+  const {files, command, details} = await previewOf(path, {...when, shell: 1}) ?? {};
+  if (!files) return;
+  const how = command ? [el("p", {}, "You cannot write these files here. This command for the cluster " + cluster + " takes the change back:"), commandBox(command)] :
+    [el("p", {}, "You cannot write these files here, and doozer undo would also take back later changes. It needs a node with -web-edit, and the right to write.")];
+  const dialog = openDialog("How to put " + count(files, "file", "files") + " back", ...how, ...details,
+    el("div", {class: "actions"}, el("button", {class: "action", onclick: () => dialog.close()}, "Close")));
 }

@@ -1,10 +1,7 @@
 // The history of a file: its versions, and what each has changed.
 import {el, note} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
-import {layout} from "./value.js";
-import {covered, hasSecrets} from "./masks.js";
-import {diffBox} from "./change.js";
-import {diff, folded} from "./diff.js";
+import {diffBox, difference} from "./change.js";
 
 const unfolded = 3; // versions
 
@@ -35,17 +32,4 @@ function revert(panel, v) {
   if (!v.inJournal) return panel.editor.confirmRevert(v);
   const rev = v.base ? panel.history.oldest : v.rev;
   import("./undo.js").then(({undo}) => undo(panel.path, {rev}, panel.boot.name, () => panel.load()), () => note("The server cannot be reached."));
-}
-
-// difference shows what a version has changed in an older one: by lines if both are text, otherwise the whole value.
-export const difference = (panel, v, older) => covered(panel.path, panel.file?.secret || panel.file && hasSecrets(v, older), () => compare(panel, v, older));
-
-function compare(panel, v, older) {
-  if (!older || older.del || v.del || v.x || older.x || v.c || older.c || !v.size) return panel.box(v.rev, v);
-  const [before, after] = [older.t || "", v.t || ""].map((t) => layout(t) ?? t);
-  const lines = diff(before, after);
-  if (!lines) return panel.box(v.rev, v);
-  if (lines.every(({kind}) => kind === " ")) return el("p", {class: "none"}, older.t === v.t ? "The same value again." : "The same, laid out differently.");
-  return el("div", {class: "diff"}, ...folded(lines).map(({kind, text}) =>
-    el("div", {class: {"+": "added", "-": "removed", "…": "equal"}[kind] || ""}, el("span", {class: "sign"}, kind === "…" ? "" : kind), text)));
 }

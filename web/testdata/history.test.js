@@ -1,6 +1,6 @@
 import test from "node:test";
 import assert from "node:assert/strict";
-import {dayOf, otherViews, timeIn} from "./assets/history.js";
+import {dayOf, fieldsOf, otherViews, timeIn, zoned} from "./assets/history.js";
 
 test("days end at the local midnight", () => {
   const now = new Date(2026, 0, 1, 0, 0, 1);
@@ -19,3 +19,27 @@ test("links lead only to other hosts that know more", () => {
   const views = otherViews(members, new Date("2026-01-05"), {protocol: "https:", port: "80"});
   assert.deepEqual(views.map((v) => v.origin), ["https://[::2]:80", "https://b:80"]);
 });
+
+// inZone returns the result of a function in a time zone.
+function inZone(zone, get) {
+  const before = process.env.TZ;
+  process.env.TZ = zone;
+  try {
+    return get();
+  } finally {
+    if (before === undefined) delete process.env.TZ;
+    else process.env.TZ = before;
+  }
+}
+
+test("a link means the same time in each zone", () => {
+  const link = inZone("America/St_Johns", () => zoned(timeIn("2026-12-22T02:40")));
+  assert.equal(link, "2026-12-22T02:40-03:30");
+  assert.deepEqual(inZone("Asia/Tokyo", () => fieldsOf(timeIn(link))), ["2026-12-22", "15:10"]);
+});
+
+test("a date means that local day, even one of 25 hours", () => inZone("America/New_York", () => {
+  const [since, until] = [false, true].map((isEnd) => timeIn("2026-11-01", 0, isEnd));
+  assert.deepEqual([zoned(since), zoned(until)], ["2026-11-01T00:00-04:00", "2026-11-02T00:00-05:00"]);
+  assert.deepEqual([fieldsOf(since, false), fieldsOf(until, true)], [["2026-11-01", ""], ["2026-11-01", ""]]);
+}));

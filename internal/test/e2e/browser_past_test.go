@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/client"
@@ -137,6 +139,84 @@ func TestBrowserHistoryIsLiveAndSaysWhereItEnds(t *testing.T) {
 	assert.Equal(t, false, eval[bool](s, `Boolean(document.querySelector('[data-key="undo"]'))`))
 	s.show("/_/cluster")
 	s.says(".quota", "%")
+}
+
+// A reader without the right to write sees what has changed without a click, and learns how to take it back.
+func TestBrowserHistoryForDailyUse(t *testing.T) {
+	s := newSite(t, Options{}, browser.Options{})
+	s.set("/app/timeout", "5s")
+	wrong := s.set("/app/timeout", "5ms")
+	s.must(doozer(t, s.node, "put", "/app/timeout", "5ms").Run())
+	s.must(doozer(t, s.node, "put", "/app/password", "hunter2").Run())
+	s.must(doozer(t, s.node, "put", "/app/password", "hunter3").Run())
+	entry := fmt.Sprintf(`.commit[data-key="%d"] `, wrong)
+	s.show("/app?history")
+	s.says(entry+".short", "5s → 5ms")
+	assert.Equal(t, false, eval[bool](s, `document.body.innerHTML.includes("hunter")`))
+
+	for _, key := range []string{"j", "j", "j", "j", "k"} {
+		s.must(s.page.Key(key))
+	}
+	s.wait(fmt.Sprintf(`document.activeElement.matches(%q)`, entry+".commit-title"))
+	s.must(s.page.Click("#today"))
+	s.wait(`/^\d{4}-\d\d-\d\dT00:00[+-]\d\d:\d\d$/.test(new URLSearchParams(location.search).get("since"))`)
+	s.must(s.page.Click("#last-hour"))
+	s.wait(`document.querySelector('#last-hour[aria-pressed="true"]') && document.querySelector(".commit")`)
+	eval[bool](s, `((day) => (day.value = "2020-01-01", day.dispatchEvent(new Event("change"))))(document.querySelector('[name="until"]'))`)
+	s.wait(`new URLSearchParams(location.search).get("until").startsWith("2020-01-02T00:00")`)
+	s.says(".history-foot", "No changes match")
+
+	s.show("/app?history")
+	s.must(s.page.Click(entry + ".rev-link"))
+	s.wait(`location.search.includes("entry")`)
+	s.show(eval[string](s, `location.pathname + location.search`))
+	s.says(".commit .diff", "5ms")
+	s.must(s.page.Click(entry + `[data-key="before"]`))
+	s.wait(rowOf("/app/timeout") + `.querySelector(".value").textContent === "5s"`)
+
+	s.must(doozer(t, s.node, "put", "/app/port", "80").Run())
+	s.show("/app?history")
+	s.must(s.page.Click(entry + `[data-key="explain"]`))
+	s.wait(`document.querySelector("dialog .command")`)
+	words := strings.Fields(eval[string](s, `document.querySelector("dialog .command code").textContent`))
+	s.must(doozer(t, s.node, words[1:]...).Run())
+	assert.Equal(t, "5s", string(ask(t, s.conn, "GET path=/app/timeout").Value))
+}
+
+func TestBrowserHistoryHasGrantsAndBrokenLocks(t *testing.T) {
+	flags := []string{"-hist", "30", "-journal", filepath.Join(t.TempDir(), "journal"), "-durable"}
+	s := newSite(t, Options{Flags: flags, Env: []string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r"}}, browser.Options{})
+	run := func(secret string, args ...string) string {
+		out, err := doozer(t, s.node, append([]string{"-a", s.node.Addr + "&sk=" + secret}, args...)...).Output()
+		s.must(err)
+		return strings.TrimSpace(string(out))
+	}
+	token := run("w", "grant", "team", "-write", "/team")
+	c, err := client.DialURI(t.Context(), "doozer:?ca="+s.node.Addr+"&sk="+token, "", client.Config{})
+	s.must(err)
+	defer c.Close()
+	session, err := c.OpenSession(t.Context(), client.SessionConfig{TTL: time.Minute})
+	s.must(err)
+	_, err = session.Lock(t.Context(), "/team/lock")
+	s.must(err)
+	run("w", "unlock", "/team/lock")
+	s.must(session.Close(t.Context()))
+	run("w", "revoke", "team")
+	admin, err := client.DialURI(t.Context(), "doozer:?ca="+s.node.Addr+"&sk=w", "", client.Config{})
+	s.must(err)
+	defer admin.Close()
+	for i := range 40 { // only the journal has the rest
+		_, err = admin.Set(t.Context(), "/busy", client.Clobber, fmt.Append(nil, i))
+		s.must(err)
+	}
+
+	s.must(s.page.Go("/?history&locks"))
+	s.must(s.page.Type("#secret", "w"))
+	s.must(s.page.Click("form button"))
+	s.says(".commits", "broken by admin")
+	s.says(".commits", "User team: created; granted write /team")
+	s.says(".commits", "User team: deleted; revoked write /team")
+	s.page.Errors() // the status of the first page is 401
 }
 
 // A large journal takes a while to read. Until then, the page must not seem to have no changes.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,11 @@ import (
 
 // history shows the commands of a team, and opens the diff of one. With flags, it uses a node that has those.
 func history(flags ...string) func(*scene) error {
+	return historyAt("/billing?history", "", clicks(".commit + .commit .commit-title", ".commit .diff"), flags...)
+}
+
+// historyAt signs in with a secret, or as a member of the team, and then takes a last step.
+func historyAt(page, secret string, step func(*scene) error, flags ...string) func(*scene) error {
 	return func(s *scene) (err error) {
 		if s.dir, err = os.MkdirTemp("", "journal-"); err != nil {
 			return err
@@ -51,7 +57,7 @@ func history(flags ...string) func(*scene) error {
 		if s.page, err = s.browser.Open(n.Web, s.window); err != nil {
 			return err
 		}
-		return errors.Join(s.page.Go("/billing?history"), s.page.Type("#secret", alice), clicks("form button", ".commit")(s),
-			clicks(".commit + .commit .commit-title", ".commit .diff")(s), waits("#state.live")(s))
+		return errors.Join(s.page.Go(page), s.page.Type("#secret", cmp.Or(secret, alice)), clicks("form button", ".commit")(s),
+			step(s), waits("#state.live")(s))
 	}
 }

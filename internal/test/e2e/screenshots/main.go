@@ -75,6 +75,8 @@ var screenshots = []screenshot{
 	{name: "history", path: "/", window: laptop, prepare: history()},
 	{name: "history-dark", path: "/", window: night, prepare: history()},
 	{name: "history-phone", path: "/", window: phone, prepare: history()},
+	{name: "history-admin", path: "/", window: night, prepare: historyAt("/?history", "w", clicks(".grant .commit-title", ".grant"))},
+	{name: "history-reader", path: "/", window: phone, prepare: historyAt("/?history", "r", clicks(`[data-key="explain"]`, ".command"))},
 	{name: "history-end", path: "/", window: laptop, prepare: history("-hist", "4")},
 	{name: "empty", path: "/", window: laptop, env: []string{}, prepare: waits(".welcome:not([hidden])")},
 	{name: "undo", path: "/app?rev=20", window: laptop, flags: edit, prepare: clicks("#undo-dir", "dialog[open]")},
