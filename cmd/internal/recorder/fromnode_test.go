@@ -55,6 +55,8 @@ func TestNodeGoesOnWhileDiskHangs(t *testing.T) {
 		return nil
 	})()
 	c, file := startCluster(t, 10000), journalIn(t)
+	var stored atomic.Int64
+	c.report(stored.Store)
 	r := c.record(file, nil)
 	r.expect(begins)
 	hangs.Store(true)
@@ -62,6 +64,7 @@ func TestNodeGoesOnWhileDiskHangs(t *testing.T) {
 	last := c.set(300, "/%d", strings.Repeat("x", 2*maxBacklog/300))
 	hangs.Store(false)
 	close(answers)
+	waitFor(t, func() bool { return stored.Load() >= last }) // a recorder that is told to end has only FinishPatience
 	r.stop()
 	c.expectSame(file)
 	revs, warnings := revsOf(t, file)
