@@ -120,7 +120,7 @@ func TestSameCommandOnEveryHost(t *testing.T) {
 func TestShellScripts(t *testing.T) {
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
-	need.Programs(t, "ip", "git")
+	need.Programs(t, "ip", "git", "dash")
 	t.Parallel()
 	run(t, "testdata/scripts.bash")
 }

@@ -104,6 +104,31 @@ doozer export /config copy
 diff -r -x .git origin copy
 exits 2 exists /config/.git
 
+# The job of an older commit is slow, and that of a newer one starts meanwhile. The newer one must win.
+deploy() { $1 -euc "$(sed "s/checkout/$2/g" a-directory-from-git.2)"; }
+waits_or_is_done() { exists /lock/config.line || [ -e done ]; }
+git clone -q origin second
+program checkout/.git/hooks/post-merge ": >$PWD/pulled; until [ -e $PWD/resume ]; do sleep 0.1; done"
+for shell in dash bash; do
+	rm -f pulled resume done
+	echo older $shell | tee origin/kept >origin/debug
+	commit
+	deploy $shell checkout & older=$!
+	eventually test -e pulled
+	echo newer $shell >origin/kept
+	rm origin/debug
+	commit
+	{ deploy $shell second && : >done; } & newer=$!
+	eventually waits_or_is_done
+	: >resume
+	wait $older
+	wait $newer
+	has /config/kept "newer $shell"
+	exits 2 exists /config/debug
+	[ -z "$(deploy $shell second 2>&1)" ] # cron sends no mail
+	exits 128 deploy $shell missing 2>/dev/null
+done
+
 typed a-file-that-expires.1 's/sleep 3600/sh -c "until [ -e hour ]; do sleep 0.1; done"/'
 eventually has /maintenance 'disk swap on db2'
 : >hour
