@@ -27,6 +27,10 @@ func runLeased() {
 		}
 		return end - boottime.Now()
 	}
+	runWithLease(ttl, remaining)
+}
+
+func runWithLease(ttl time.Duration, remaining func() time.Duration) {
 	e := processEnv()
 	c := &call{env: e, options: defaultOptions(e)}
 	ctx := leased.UntilSignal(context.Background())
@@ -43,6 +47,20 @@ func runLeased() {
 	}
 	os.Exit(report(ctx, e, err))
 }
+
+// runBarelyRenewed runs a program whose lease is about to end at its start, and is renewed just afterwards. The
+// regular look at the lease would come too late.
+func runBarelyRenewed() {
+	const ttl = time.Hour
+	left := ttl/leased.TermShare + 6*time.Second
+	remaining := func() time.Duration {
+		defer func() { left = ttl }()
+		return left
+	}
+	runWithLease(ttl, remaining)
+}
+
+func init() { programs["barely-renewed"] = runBarelyRenewed }
 
 func init() { programs["ordinary"], programs["foreign"] = ordinary, otherUser }
 

@@ -6,6 +6,4 @@ package leased
 
 func startOf(int) (since uint64, ok bool) { return 0, false }
 
-func hasEnded(pid int, _ uint64) bool { return isGone(pid) }
-
 func jobHasEnded(int, uint64) bool { return false }

@@ -19,6 +19,7 @@ type Lease struct {
 	Cause     func() error         // says why
 	Warn      func(format string, args ...any)
 	Watchdog  []string // the arguments with which this program calls [Watch]
+	IsNested  bool     // this program runs under another lease
 
 	// Drain, if it is not nil, is called for the first SIGTERM, on a goroutine of its own. The program gets the signal when
 	// it returns.
@@ -34,8 +35,8 @@ const (
 // SameTerm is the time within which doozer and its watchdog get a SIGTERM that was sent to both. Tests change it.
 var SameTerm = 100 * time.Millisecond
 
-// killPatience limits how long doozer waits until the processes that it has killed are gone.
-const killPatience = time.Second
+// ExitPatience is the time after which doozer names the processes that have outlived a command which was told to end.
+const ExitPatience = 10 * time.Second
 
 // times returns when the program gets SIGTERM and SIGKILL if the lease is not renewed, by the clock of [boottime].
 func (l Lease) times() (term, kill time.Duration) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
 	"github.com/ha/doozerd/internal/test/manual"
 )
 
@@ -12,6 +13,7 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
 	doc.States("SIGTERM", manual.Time(ttl/TermShare))
 	doc.States("SIGKILL", manual.Time(ttl/killShare))
-	doc.States("killed", manual.Time(killPatience))
+	doc.States("killed", manual.Time(process.KillPatience))
+	doc.States("outlive", manual.Time(ExitPatience), manual.Number(maxNamed))
 	doc.States("systemd", manual.Time(SameTerm))
 }

@@ -1,14 +1,13 @@
 package leased
 
-import (
-	"os"
-	"syscall"
+import "os"
 
-	"golang.org/x/sys/unix"
-)
+// A lastWill is empty, because macOS cannot kill a job when both doozer and its watchdog are dead.
+type lastWill []*os.File
 
-// killWithParent does nothing, because macOS cannot do that. The watchdog does it.
-func killWithParent(*syscall.SysProcAttr) {}
+func newLastWill() (lastWill, error) { return nil, nil }
+
+func (lastWill) kill(group, command int) {}
 
 // ownProgram returns the path of the program that runs.
 func ownProgram() string {
@@ -17,17 +16,4 @@ func ownProgram() string {
 		return os.Args[0]
 	}
 	return path
-}
-
-// groupMembers returns the processes of a group that still run, without its leader.
-func groupMembers(group int) []groupMember {
-	const zombie = 5 // SZOMB
-	var members []groupMember
-	processes, _ := unix.SysctlKinfoProcSlice("kern.proc.pgrp", group)
-	for _, p := range processes {
-		if pid := int(p.Proc.P_pid); pid != group && p.Proc.P_stat != zombie {
-			members = append(members, groupMember{pid, unix.ByteSliceToString(p.Proc.P_comm[:])})
-		}
-	}
-	return members
 }

@@ -8,48 +8,16 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
 )
-
-// A processInfo is what the system says about a process.
-type processInfo struct {
-	parent, group, session int
-	ended                  bool   // only its parent has not noticed that yet
-	started                uint64 // in ticks of the system's clock
-}
-
-func readProcess(pid int) (p processInfo, err error) {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return p, err
-	}
-	// The name of the program is in parentheses, and may have any character.
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	if len(fields) < 20 {
-		return p, errors.New("unknown format of /proc")
-	}
-	p.parent, _ = strconv.Atoi(fields[1])
-	p.group, _ = strconv.Atoi(fields[2])
-	p.session, _ = strconv.Atoi(fields[3])
-	threads, _ := strconv.Atoi(fields[17])
-	p.ended = strings.Contains("ZX", fields[0]) && threads <= 1 // the first thread may have ended alone
-	p.started, err = strconv.ParseUint(fields[19], 10, 64)
-	return p, err
-}
 
 // startOf returns when a process was started.
 func startOf(pid int) (since uint64, ok bool) {
-	p, err := readProcess(pid)
-	return p.started, err == nil
-}
-
-// hasEnded reports whether a process has ended that was started at the time since; 0 means any time. /proc may hide the processes of other
-// users.
-func hasEnded(pid int, since uint64) bool {
-	p, err := readProcess(pid)
-	if err != nil {
-		return isGone(pid)
-	}
-	return p.ended || since != 0 && p.started != since
+	p, err := process.Read(pid)
+	return p.Started, err == nil
 }
 
 // jobHasEnded reports whether no process is left of a job whose watchdog led the process group, and was started at the time since.
@@ -67,11 +35,11 @@ func jobHasEnded(group int, since uint64) bool {
 }
 
 func noneLeft(group int, since uint64) bool {
-	self, err := readProcess(os.Getpid())
-	if err != nil || self.parent == group { // the watchdog still lives
+	self, err := process.Read(os.Getpid())
+	if err != nil || self.Parent == group { // the watchdog still lives
 		return false
 	}
-	if _, err := readProcess(self.parent); err != nil { // /proc hides the processes of other users
+	if _, err := process.Read(self.Parent); err != nil { // /proc hides the processes of other users
 		return false
 	}
 	names, err := os.ReadDir("/proc")
@@ -83,12 +51,12 @@ func noneLeft(group int, since uint64) bool {
 		if err != nil || pid == os.Getpid() {
 			continue
 		}
-		p, err := readProcess(pid)
+		p, err := process.Read(pid)
 		switch {
-		case errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) || p.ended:
-		case err != nil || p.group == group:
+		case errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) || p.Ended:
+		case err != nil || p.Group == group:
 			return false
-		case p.parent == self.parent && p.started >= since && !isForeign(pid, p, self, since):
+		case p.Parent == self.Parent && p.Started >= since && !isForeign(pid, p, self, since):
 			return false
 		}
 	}
@@ -97,10 +65,10 @@ func noneLeft(group int, since uint64) bool {
 
 // isForeign reports whether a process cannot come from a job of our own session: its session is older than the job, or it is a service
 // of systemd.
-func isForeign(pid int, p, self processInfo, since uint64) bool {
-	if p.session != self.session {
-		leader, err := readProcess(p.session)
-		if err == nil && leader.started < since {
+func isForeign(pid int, p, self process.Info, since uint64) bool {
+	if p.Session != self.Session {
+		leader, err := process.Read(p.Session)
+		if err == nil && leader.Started < since {
 			return true
 		}
 	}
@@ -117,25 +85,33 @@ func isOtherService(own, other string) bool {
 	return path.Ext(unit) == ".service" && unit != own[strings.LastIndexByte(own, ':')+1:]
 }
 
-// killWithParent makes the system kill a process when its parent ends.
-func killWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
+// A lastWill makes the system kill a job when both doozer and its watchdog are dead. It has the ends of two pipes, which
+// only these two processes have open. When the first end of a pipe is closed for good, the owner of the other end gets a
+// signal.
+//
+// PR_SET_PDEATHSIG would kill the command as soon as doozer dies, and the watchdog could not find its children any more.
+type lastWill []*os.File
+
+func newLastWill() (will lastWill, err error) {
+	for range 2 {
+		read, write, err := os.Pipe()
+		if err != nil {
+			return nil, err
+		}
+		will = append(will, read, write)
+	}
+	return will, nil
+}
+
+// kill names the victims: a process group, and a command that may leave it. Where that fails, the watchdog is left.
+func (will lastWill) kill(group, command int) {
+	for k, owner := range []int{-group, -group, command, command} {
+		end := will[k].Fd()
+		_, _ = unix.FcntlInt(end, unix.F_SETOWN, owner)
+		_, _ = unix.FcntlInt(end, unix.F_SETSIG, int(unix.SIGKILL))
+		_, _ = unix.FcntlInt(end, unix.F_SETFL, unix.O_ASYNC)
+	}
+}
 
 // ownProgram returns a path of the program that runs, even if its file was replaced.
 func ownProgram() string { return "/proc/self/exe" }
-
-// groupMembers returns the processes of a group that still run, without its leader.
-func groupMembers(group int) []groupMember {
-	var members []groupMember
-	names, _ := os.ReadDir("/proc")
-	for _, name := range names {
-		pid, err := strconv.Atoi(name.Name())
-		if err != nil || pid == group {
-			continue
-		}
-		if p, err := readProcess(pid); err == nil && p.group == group && !p.ended {
-			comm, _ := os.ReadFile("/proc/" + name.Name() + "/comm") // without a name, there is still the pid
-			members = append(members, groupMember{pid, strings.TrimSpace(string(comm))})
-		}
-	}
-	return members
-}

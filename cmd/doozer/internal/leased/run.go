@@ -3,18 +3,19 @@
 package leased
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
 	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
@@ -26,27 +27,42 @@ var jobSignals = []os.Signal{
 
 // A job is a command that may run only as long as its lease.
 //
-// The command has a process group of its own. So doozer can signal all processes that the command has started, and no others.
-// A terminal lets only one process group read from it. The command becomes that group when it first tries to read.
+// The command has a process group of its own. So doozer can find all processes that the command has started, and no
+// others. A terminal lets only one process group read from it. The command becomes that group when it first tries to read.
 //
 // The leader of the group is a watchdog. It is there before the command, and ends the command even if doozer cannot.
 type job struct {
-	lease   Lease
-	plan    endPlan
-	plans   *os.File           // leads to the watchdog
-	group   int                // the process group, and the id of the watchdog
-	terms   chan time.Duration // when the watchdog got SIGTERM, by the clock of [boottime]
-	signals chan os.Signal
-	states  chan syscall.WaitStatus // how the command was stopped, or has ended
-	done    chan struct{}           // closed when nobody receives from states any more
-	drained chan struct{}           // closed when the SIGTERM is due that Lease.Drain holds back; nil if there is none
-	suspend bool                    // Ctrl-Z was passed on, and has not stopped the command yet
+	lease    Lease
+	plan     endPlan
+	orders   *os.File           // leads to the watchdog
+	reports  chan string        // of the watchdog; closed when it has ended
+	terms    chan time.Duration // when the watchdog got SIGTERM, by the clock of [boottime]
+	group    int                // the process group, and the id of the watchdog
+	lastWill lastWill
+	signals  chan os.Signal
+	states   chan syscall.WaitStatus // how the command was stopped, or has ended
+	done     chan struct{}           // closed when nobody receives from states and reports any more
+	drained  chan struct{}           // closed when the SIGTERM is due that Lease.Drain holds back; nil if there is none
+	suspend  bool                    // Ctrl-Z was passed on, and has not stopped the command yet
+
+	end      *syscall.WaitStatus // of the command; nil while it runs
+	isLate   bool                // the watchdog has told the job to end, so no renewal helps any more
+	lookedAt time.Duration       // when doozer has last looked at the lease
+	stood    time.Duration       // for how long doozer did not run when the lease was due; 0 if it did
 }
 
-// Run runs cmd until it ends, and passes signals on to it. When it returns, all processes of the group are dead. The error is an ExitError
-// if cmd has ended with another status than 0, and a LostError if the lease has ended before it.
+// Run runs cmd until it ends, and passes signals on to it. If a signal or the lease has ended cmd, Run also waits for
+// the other processes that have got the signal. When it returns, all processes of the group are dead. The error is an
+// ExitError if cmd has ended with another status than 0, and a LostError if the lease has ended first.
 func Run(ctx context.Context, cmd *exec.Cmd, l Lease) error {
-	j := job{lease: l, terms: make(chan time.Duration, 16), signals: make(chan os.Signal, 16), states: make(chan syscall.WaitStatus), done: make(chan struct{})}
+	j := job{
+		lease:   l,
+		reports: make(chan string),
+		terms:   make(chan time.Duration, 16),
+		signals: make(chan os.Signal, 16),
+		states:  make(chan syscall.WaitStatus),
+		done:    make(chan struct{}),
+	}
 	defer close(j.done)
 	signal.Notify(j.signals, heeded(jobSignals...)...)
 	defer signal.Stop(j.signals)
@@ -57,73 +73,105 @@ func Run(ctx context.Context, cmd *exec.Cmd, l Lease) error {
 		return err
 	}
 	defer j.killGroup()
-	renewals := time.NewTicker(l.checkInterval())
-	defer renewals.Stop()
-	lost, check := l.Lost, time.After(userCheckDelay)
-	for {
+	j.serve(cmd.Path)
+	return j.result(*j.end)
+}
+
+// serve returns when the command with this name has ended, and the watchdog waits for no other process.
+func (j *job) serve(name string) {
+	renewal, check := time.After(j.untilLook()), time.After(userCheckDelay)
+	lost, reports := j.lease.Lost, j.reports
+	for j.end == nil || reports != nil {
 		select {
 		case s := <-j.signals:
 			j.suspend = s == syscall.SIGTSTP || j.suspend && s != syscall.SIGCONT
 			j.passOn(s.(syscall.Signal))
 		case <-j.drained:
 			j.drained = nil
-			signalJob(j.group, j.plan.pid, syscall.SIGTERM)
-		case <-renewals.C:
+			j.order(order{signal: syscall.SIGTERM})
+		case <-renewal:
 			j.extend()
+			renewal = time.After(j.untilLook())
 		case <-check:
 			if !isOfOtherUser(j.plan.pid) {
-				check = time.After(l.checkInterval())
+				check = time.After(j.lease.checkInterval())
 				continue
 			}
-			l.Warn("%s runs as another user, so doozer cannot end it if the lock is lost. Let that user run doozer, too: sudo doozer ...", cmd.Path)
+			j.lease.Warn("%s runs as another user, so doozer cannot end it if the lock is lost. "+
+				"Let that user run doozer, too: sudo doozer ...", name)
 		case <-lost:
 			lost = nil
 			j.cutShort()
 		case state := <-j.states:
-			if !state.Stopped() {
-				if state.Exited() {
-					j.tellLeftovers(cmd)
-				}
-				return j.result(state)
+			j.noteState(state)
+		case report, isOpen := <-reports:
+			if !isOpen { // without its watchdog, the job must not go on
+				process.NewTree(j.group, j.plan.pid).Kill()
 			}
-			j.stopped(state.StopSignal())
+			if !isOpen || report == reportDone {
+				reports = nil
+			}
+			j.noteReport(report, name)
 		}
+	}
+}
+
+// noteState is called when the command was stopped, or has ended.
+func (j *job) noteState(state syscall.WaitStatus) {
+	if state.Stopped() {
+		j.stopped(state.StopSignal())
+		return
+	}
+	j.end = &state
+	j.plan.pid = 0 // another process may get the id
+	o := order{hasEnded: true}
+	if state.Signaled() {
+		o.signal = state.Signal()
+	}
+	j.order(o)
+}
+
+// noteReport tells the user what the watchdog does with the processes of the command with this name.
+func (j *job) noteReport(report, name string) {
+	switch word, processes, _ := strings.Cut(report, " "); word {
+	case reportLate:
+		j.isLate = true
+	case reportWaiting:
+		j.lease.Warn("%s has ended, and doozer waits for what it has started: %s", name, processes)
+	case reportKilled:
+		j.lease.Warn("the time after SIGTERM is over, so doozer kills: %s", processes)
+	case reportLeftovers:
+		j.lease.Warn("%s has ended, so doozer kills what it has left in the background: %s", name, processes)
 	}
 }
 
 // start starts the watchdog, then cmd.
 func (j *job) start(cmd *exec.Cmd) error {
+	j.lookedAt = boottime.Now()
 	j.plan.term, j.plan.kill = j.lease.times()
-	if boottime.Now() >= j.plan.term { // doozer was stopped just before
-		return LostError{j.lease.Cause()}
+	if !j.isInTime() { // doozer was stopped just before
+		return j.lostError()
 	}
 	if err := j.startWatchdog(cmd.Env); err != nil {
 		return fmt.Errorf("cannot start the watchdog: %w", err)
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group}
-	killWithParent(cmd.SysProcAttr)
-	started := make(chan error)
-	go func() {
-		runtime.LockOSThread() // for the system, this thread is the parent, so it has to live on
-		err := cmd.Start()
-		if errors.Is(err, syscall.ENOEXEC) { // a script without #!, which other programs leave to sh as well
-			asScript := exec.Command("/bin/sh", append([]string{cmd.Path}, cmd.Args[1:]...)...)
-			asScript.Env, asScript.SysProcAttr = cmd.Env, cmd.SysProcAttr
-			asScript.Stdin, asScript.Stdout, asScript.Stderr = cmd.Stdin, cmd.Stdout, cmd.Stderr
-			err = asScript.Start()
-			cmd.Process = asScript.Process
-		}
-		started <- err
-		if err == nil {
-			j.reap(cmd.Process.Pid)
-		}
-	}()
-	if err := <-started; err != nil {
+	err := cmd.Start()
+	if errors.Is(err, syscall.ENOEXEC) { // a script without #!, which other programs leave to sh as well
+		asScript := exec.Command("/bin/sh", append([]string{cmd.Path}, cmd.Args[1:]...)...)
+		asScript.Env, asScript.SysProcAttr = cmd.Env, cmd.SysProcAttr
+		asScript.Stdin, asScript.Stdout, asScript.Stderr = cmd.Stdin, cmd.Stdout, cmd.Stderr
+		err = asScript.Start()
+		cmd.Process = asScript.Process
+	}
+	if err != nil {
 		_ = syscall.Kill(-j.group, syscall.SIGKILL) // the watchdog, which is there
 		return err
 	}
 	j.plan.pid = cmd.Process.Pid
 	j.sendPlan()
+	j.lastWill.kill(j.group, j.plan.pid)
+	go j.reap(j.plan.pid)
 	return nil
 }
 
@@ -134,13 +182,18 @@ func (j *job) startWatchdog(environ []string) error {
 		return err
 	}
 	defer read.Close()
-	j.plans = write
+	j.orders = write
+	j.lastWill, err = newLastWill()
+	if err != nil {
+		return err
+	}
 	watchdog := exec.Command(ownProgram(), j.lease.Watchdog...)
 	watchdog.Args[0] = "doozer"
 	watchdog.Env = environ
 	watchdog.Stdin = read
+	watchdog.ExtraFiles = j.lastWill
 	watchdog.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	reports, err := watchdog.StdoutPipe()
+	output, err := watchdog.StdoutPipe()
 	if err != nil {
 		return err
 	}
@@ -148,36 +201,50 @@ func (j *job) startWatchdog(environ []string) error {
 		return err
 	}
 	j.group = watchdog.Process.Pid
-	if err := j.plan.write(write); err != nil {
-		return err
+	j.order(order{})
+	go j.readReports(output)
+	if <-j.reports != reportReady {
+		return io.ErrUnexpectedEOF
 	}
-	if _, err = reports.Read(make([]byte, 1)); err != nil {
-		return err
-	}
-	go func() {
-		defer reports.Close()
-		for { // until the watchdog has ended
-			if _, err := reports.Read(make([]byte, 1)); err != nil {
-				return
-			}
+	return nil
+}
+
+// readReports returns when the watchdog has ended.
+func (j *job) readReports(output io.ReadCloser) {
+	defer close(j.reports)
+	defer output.Close()
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		if lines.Text() == reportTerm {
 			select {
 			case j.terms <- boottime.Now():
 			default: // nobody is interested
 			}
+			continue
 		}
-	}()
-	return nil
+		select {
+		case j.reports <- lines.Text():
+		case <-j.done:
+		}
+	}
 }
 
-// passOn sends a signal to the command. By default, systemd sends SIGTERM to all processes of a service. So if the watchdog got that, too,
-// the command has it already, and many programs take a second one as an order to end at once.
+// passOn sends a signal to the job. By default, systemd sends SIGTERM to all processes of a service, and so does a
+// doozer around this one. So if the watchdog got that, too, the command has it already, and many programs take a second
+// one as an order to end at once.
 func (j *job) passOn(s syscall.Signal) {
-	if s != syscall.SIGTERM {
+	switch s {
+	case syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH: // they end no process
 		signalJob(j.group, j.plan.pid, s)
-		return
+	case syscall.SIGTERM:
+		j.passOnTerm()
+	default:
+		j.order(order{signal: s})
 	}
-	isOfService := os.Getenv("INVOCATION_ID") != "" // systemd sets it
-	hasIt := isOfService && j.watchdogGotTerm()
+}
+
+func (j *job) passOnTerm() {
+	mayHaveIt := j.lease.IsNested || os.Getenv("INVOCATION_ID") != "" // systemd sets it
+	hasIt := mayHaveIt && j.watchdogGotTerm()
 	drained := j.beginDrain()
 	j.drained = nil
 	switch {
@@ -185,8 +252,8 @@ func (j *job) passOn(s syscall.Signal) {
 	case drained != nil:
 		j.drained = drained
 	default:
-		signalJob(j.group, j.plan.pid, s)
-		if isOfService {
+		j.order(order{signal: syscall.SIGTERM})
+		if mayHaveIt {
 			j.watchdogGotTerm() // this one
 		}
 	}
@@ -235,32 +302,77 @@ func (j *job) reap(command int) {
 			case j.states <- state:
 			case <-j.done:
 			}
-		case pid == j.group && !state.Stopped():
-			signalJob(j.group, command, syscall.SIGKILL) // without its watchdog, the command must not go on
 		}
 	}
 }
 
+// lastLook is the shortest time between two looks at the lease.
+const lastLook = 5 * time.Millisecond
+
+// untilLook returns when doozer looks at the lease again. It looks more often toward the end, so that the last moment
+// of a renewal still counts.
+func (j *job) untilLook() time.Duration {
+	left := j.plan.term - boottime.Now()
+	if left <= 0 {
+		return j.lease.checkInterval()
+	}
+	return min(j.lease.checkInterval(), max(left/2, lastLook))
+}
+
 // extend gives the command the time that its lease has now, unless it was told to end.
 func (j *job) extend() {
-	if boottime.Now() < j.plan.term {
+	if j.isInTime() {
 		j.plan.term, j.plan.kill = j.lease.times()
 		j.sendPlan()
 	}
 }
 
+// isInTime reports whether the lease of the job still lasts.
+func (j *job) isInTime() bool {
+	j.noteLook()
+	return boottime.Now() < j.plan.term && !j.isLate
+}
+
+// noteLook records whether doozer itself has missed the end of the lease: it was stopped, or the machine has slept.
+func (j *job) noteLook() {
+	now := boottime.Now()
+	spansEnd := j.lookedAt < j.plan.term && j.plan.term <= now
+	if spansEnd && now-j.lookedAt > 2*j.lease.checkInterval() {
+		j.stood = now - j.lookedAt
+	}
+	j.lookedAt = now
+}
+
 // cutShort tells the command to end now, because what it needs was taken away.
 func (j *job) cutShort() {
+	j.noteLook()
 	now := boottime.Now()
 	j.plan.term = min(j.plan.term, now)
 	j.plan.kill = min(j.plan.kill, now+j.lease.grace())
-	j.sendPlan()
+	j.order(order{})
 }
 
+// sendPlan may fail, because the next plan comes soon.
 func (j *job) sendPlan() {
 	// If somebody has stopped the watchdog, the pipe may be full. Then the command is stopped, too.
-	_ = j.plans.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-	_ = j.plan.write(j.plans)
+	_ = j.orders.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
+	_ = order{endPlan: j.plan}.write(j.orders)
+}
+
+// order sends an order that must arrive, with the present plan.
+func (j *job) order(o order) {
+	o.endPlan = j.plan
+	_ = syscall.Kill(j.group, syscall.SIGCONT) // somebody may have stopped the watchdog
+	_ = j.orders.SetWriteDeadline(time.Time{})
+	_ = o.write(j.orders) // fails if the watchdog has ended, which its reports show
+}
+
+// lostError returns why the lease has ended.
+func (j *job) lostError() error {
+	if j.stood > 0 {
+		return LostError{fmt.Errorf("%w, because doozer did not run for %v", j.lease.Cause(), j.stood.Round(time.Second/10))}
+	}
+	return LostError{j.lease.Cause()}
 }
 
 // result returns an error with the exit status.
@@ -268,8 +380,8 @@ func (j *job) result(state syscall.WaitStatus) error {
 	own := syscall.Getpgrp()
 	hadTerminal := moveTerminal(j.group, own)
 	switch {
-	case boottime.Now() >= j.plan.term:
-		return LostError{j.lease.Cause()}
+	case !j.isInTime():
+		return j.lostError()
 	case !state.Signaled():
 		return exitError(state.ExitStatus(), false)
 	}
@@ -290,28 +402,14 @@ const userCheckDelay = 100 * time.Millisecond
 // isOfOtherUser reports whether doozer may not signal a process.
 func isOfOtherUser(pid int) bool { return syscall.Kill(pid, 0) == syscall.EPERM }
 
-// A groupMember is a process of a process group.
-type groupMember struct {
-	pid  int
-	name string // of its program
-}
-
-// tellLeftovers names the processes that the command has left behind in its group, and that doozer is about to kill.
-func (j *job) tellLeftovers(cmd *exec.Cmd) {
-	var left []string
-	for _, p := range groupMembers(j.group) {
-		left = append(left, fmt.Sprintf("%s (pid %d)", console.Printable(p.name), p.pid))
-	}
-	if len(left) > 0 {
-		j.lease.Warn("%s has ended, so doozer kills what it has left in the background: %s", cmd.Path, strings.Join(left, ", "))
-	}
-}
-
 // killGroup kills the watchdog and everything that the command has left behind, and waits until they are gone.
 func (j *job) killGroup() {
 	begun := time.Now()
-	for syscall.Kill(-j.group, syscall.SIGKILL) == nil && time.Since(begun) < killPatience {
+	for syscall.Kill(-j.group, syscall.SIGKILL) == nil && time.Since(begun) < process.KillPatience {
 		time.Sleep(time.Millisecond)
 	}
-	j.plans.Close()
+	j.orders.Close()
+	for _, end := range j.lastWill {
+		end.Close()
+	}
 }

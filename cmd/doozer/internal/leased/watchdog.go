@@ -11,15 +11,30 @@ import (
 	"os/signal"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
 	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
-// watchdogPulse is how often the watchdog looks at the clock, at least. The timers of Go stand still while the machine
-// sleeps.
-const watchdogPulse = 100 * time.Millisecond
+const (
+	// watchdogPulse is how often the watchdog looks at the clock, at least. The timers of Go stand still while the
+	// machine sleeps.
+	watchdogPulse = 100 * time.Millisecond
+
+	// exitPulse is how often it looks whether the processes have ended that have outlived the command.
+	exitPulse = 20 * time.Millisecond
+)
+
+// An order is a line from doozer to the watchdog.
+type order struct {
+	endPlan
+	signal   syscall.Signal // for all processes, or 0. With hasEnded, the one of which the command has died
+	hasEnded bool           // the command has
+}
 
 // An endPlan says when a command has to end, by the clock of [boottime].
 type endPlan struct {
@@ -28,80 +43,242 @@ type endPlan struct {
 	kill time.Duration // it gets SIGKILL
 }
 
-func (p endPlan) write(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "%d %d %d\n", p.pid, p.term, p.kill)
+const orderFormat = "%d %d %d %d %t\n"
+
+func (o order) write(w io.Writer) error {
+	_, err := fmt.Fprintf(w, orderFormat, o.pid, o.term, o.kill, o.signal, o.hasEnded)
 	return err
 }
 
-func readEndPlan(r io.Reader) (p endPlan, err error) {
-	_, err = fmt.Fscanf(r, "%d %d %d\n", &p.pid, &p.term, &p.kill)
-	return p, err
+func readOrder(r io.Reader) (o order, err error) {
+	_, err = fmt.Fscanf(r, orderFormat, &o.pid, &o.term, &o.kill, &o.signal, &o.hasEnded)
+	return o, err
 }
 
-// Watch makes this process the watchdog of a job, which [Run] starts beside its command. It leads the process group of the command and ends
-// all of it in time, also if doozer itself is stopped. If doozer was killed, stdin ends, and it kills the group at once. Unless release is
-// empty, this program is then started once more, with these arguments and with those of [AwaitEnd].
+// A report is a line from the watchdog to doozer: one of these words, and for some the names of processes.
+const (
+	reportReady     = "ready"
+	reportTerm      = "term"      // the watchdog has got SIGTERM
+	reportLate      = "late"      // the lease was not renewed in time, so the processes get SIGTERM
+	reportWaiting   = "waiting"   // for these processes, which have outlived the command for long
+	reportKilled    = "killed"    // these processes, because their time was over
+	reportLeftovers = "leftovers" // these processes were left in the background
+	reportDone      = "done"      // the command has ended, and no process needs more time
+)
+
+// maxNamed is how many processes a report names.
+const maxNamed = 20
+
+// A watchdog passes all signals on that may end a process, because it must remember the processes that lose their
+// parent by one.
+type watchdog struct {
+	group   int
+	plan    endPlan
+	signals chan os.Signal // SIGINT and SIGTERM
+	reports io.Writer
+
+	found  *process.Tree  // the processes from before the last signal
+	last   syscall.Signal // that signal, or 0. Once it ends the job, only SIGTERM replaces it
+	isLate bool           // the time of plan.term has come
+
+	awaits bool             // the command has ended, and the other processes have their time
+	isSlow <-chan time.Time // fires when they have had ExitPatience
+}
+
+// endsJob reports whether a signal tells a job to end. Programs take the others as an order to reload or to report.
+func endsJob(s syscall.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
+
+// Watch makes this process the watchdog of a job, which [Run] starts beside its command. It leads the process group of
+// the command and ends all of its processes in time, also if doozer itself is stopped. If doozer was killed, stdin ends,
+// and it kills them at once. Unless release is empty, this program is then started once more, with these arguments and
+// with those of [AwaitEnd].
 //
-// Each line of stdin is an [endPlan]. When Watch has read the first one, it prints an empty line, and then another one for each SIGTERM
-// that it gets.
+// Each line of stdin is an [order], and each line of stdout a report.
 func Watch(stdin io.Reader, stdout io.Writer, release []string) error {
-	group := syscall.Getpgrp()
-	if group != os.Getpid() {
+	w := watchdog{group: syscall.Getpgrp(), signals: make(chan os.Signal, 2), reports: stdout}
+	if w.group != os.Getpid() {
 		return errors.New("the watchdog must lead a process group")
 	}
 	signal.Ignore(append(jobSignals, syscall.SIGTTIN, syscall.SIGTTOU)...) // the group gets them for the command
-	terms := make(chan os.Signal, 1)
-	signal.Notify(terms, syscall.SIGTERM)
-	plan, err := readEndPlan(stdin)
+	signal.Notify(w.signals, syscall.SIGINT, syscall.SIGTERM)
+	first, err := readOrder(stdin)
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintln(stdout); err != nil {
-		return err
-	}
-	plans := make(chan endPlan)
+	w.plan = first.endPlan
+	w.report(reportReady)
+	orders := make(chan order)
 	go func() {
-		defer close(plans)
+		defer close(orders)
 		for {
-			p, err := readEndPlan(stdin)
+			o, err := readOrder(stdin)
 			if err != nil {
 				return // doozer was killed
 			}
-			plans <- p
+			orders <- o
 		}
 	}()
-	for told := false; ; {
+	w.serve(orders, release)
+	return syscall.Kill(-w.group, syscall.SIGKILL) // this process, too
+}
+
+// serve returns when it has killed the processes, because their time is over or doozer was killed.
+func (w *watchdog) serve(orders <-chan order, release []string) {
+	for {
 		now := boottime.Now()
-		if now >= plan.kill {
-			signalJob(group, plan.pid, syscall.SIGKILL) // and this process
+		if now >= w.plan.term && !w.isLate {
+			w.isLate = true
+			w.report(reportLate)
+			w.processes().Signal(syscall.SIGTERM, syscall.SIGCONT) // a process that is stopped handles no signal
+			w.last = syscall.SIGTERM
 		}
-		if now >= plan.term && !told {
-			told = true
-			signalJob(group, plan.pid, syscall.SIGTERM)
-			signalJob(group, plan.pid, syscall.SIGCONT) // a process that is stopped handles no signal
+		if now >= w.plan.kill {
+			w.name(reportKilled, w.processes().Kill())
+			return
 		}
-		next := plan.kill
-		if !told {
-			next = plan.term
+		isAllGone := endsJob(w.last) && len(w.found.Left()) == 0
+		if w.awaits && isAllGone {
+			w.finish(w.found.Kill())
 		}
 		select {
-		case p, open := <-plans:
-			if !open {
-				startRelease(release, group, min(plan.kill-now, watchdogPulse))
-				p = endPlan{pid: plan.pid}
+		case o, isOpen := <-orders:
+			if !isOpen {
+				w.processes().Kill()
+				startRelease(release, w.group)
+				return
 			}
-			if !told || p.kill < plan.kill { // a command that was told to end gets no more time
-				plan = p
-			}
-		case <-terms:
-			_, _ = fmt.Fprintln(stdout) // fails if doozer was killed
-		case <-time.After(min(next-now, watchdogPulse)):
+			w.obey(o)
+		case s := <-w.signals:
+			w.noteSignal(s.(syscall.Signal))
+		case <-w.isSlow:
+			w.name(reportWaiting, w.found.Left())
+		case <-time.After(w.pause()):
 		}
 	}
 }
 
-// startRelease starts the process that waits for the end of the group. It waits for the start no longer than patience.
-func startRelease(args []string, group int, patience time.Duration) {
+// pause returns the time until the next look.
+func (w *watchdog) pause() time.Duration {
+	next, pulse := w.plan.term, watchdogPulse
+	if w.isLate {
+		next = w.plan.kill
+	}
+	if w.awaits {
+		pulse = exitPulse
+	}
+	return min(next-boottime.Now(), pulse)
+}
+
+// processes returns the processes of the job. While the job goes on, those from before the last signal do not count:
+// one of them may have become a daemon since.
+func (w *watchdog) processes() *process.Tree {
+	if !endsJob(w.last) {
+		w.found = process.NewTree(w.group, w.plan.pid)
+	}
+	return w.found
+}
+
+func (w *watchdog) obey(o order) {
+	if !w.isLate || o.kill < w.plan.kill { // a command that was told to end gets no more time
+		w.plan = o.endPlan
+	}
+	switch {
+	case o.hasEnded:
+		w.noteEnd(o.signal)
+	case endsJob(o.signal):
+		w.processes().Signal(o.signal)
+		w.record(o.signal)
+	case o.signal != 0:
+		w.collect(o.signal)
+		signalJob(w.group, w.plan.pid, o.signal)
+	}
+}
+
+// noteSignal is called when the group has got a signal: from the watchdog itself, from a terminal or from systemd.
+func (w *watchdog) noteSignal(s syscall.Signal) {
+	if s == syscall.SIGTERM {
+		w.report(reportTerm)
+	}
+	w.collect(s)
+}
+
+// collect remembers the processes for a signal that the watchdog does not send to all of them.
+func (w *watchdog) collect(s syscall.Signal) {
+	if !endsJob(w.last) {
+		w.processes().Collect()
+	}
+	w.record(s)
+}
+
+func (w *watchdog) record(s syscall.Signal) {
+	if s == syscall.SIGTERM || !endsJob(w.last) {
+		w.last = s
+	}
+}
+
+// noteEnd is called when the command has exited, or has died of a signal.
+func (w *watchdog) noteEnd(diedOf syscall.Signal) {
+	w.plan.pid = 0 // another process may get the id
+	if !endsJob(w.last) && diedOf != 0 && diedOf == w.last {
+		w.found.Signal(syscall.SIGTERM) // a shell dies of SIGHUP, and its server only reloads
+		w.last = syscall.SIGTERM
+	}
+	if !endsJob(w.last) {
+		left := process.NewTree(w.group, 0).Collect()
+		left = slices.DeleteFunc(left, func(p process.Info) bool { return p.Group != w.group })
+		if len(left) == 0 || !w.getsSignal() {
+			w.finish(left)
+			return
+		}
+	}
+	for _, p := range w.found.Left() {
+		if w.last == syscall.SIGINT && p.Ignores(syscall.SIGINT) { // as all that a shell starts in the background
+			_ = syscall.Kill(p.PID, syscall.SIGTERM)
+		}
+	}
+	w.awaits = true
+	w.isSlow = time.After(ExitPatience)
+}
+
+// getsSignal reports whether the group gets a signal now. The news of the command's death may be faster than the signal.
+func (w *watchdog) getsSignal() bool {
+	select {
+	case s := <-w.signals:
+		w.noteSignal(s.(syscall.Signal))
+		return true
+	case <-time.After(SameTerm):
+		return false
+	}
+}
+
+// finish tells doozer to kill the group, with the processes that are left in the background.
+func (w *watchdog) finish(leftovers []process.Info) {
+	w.awaits = false
+	w.isSlow = nil
+	w.name(reportLeftovers, leftovers)
+	w.report(reportDone)
+}
+
+func (w *watchdog) report(line string) {
+	_, _ = fmt.Fprintln(w.reports, line) // fails if doozer was killed
+}
+
+// name reports some processes, unless there are none.
+func (w *watchdog) name(report string, processes []process.Info) {
+	var names []string
+	for _, p := range processes[:min(len(processes), maxNamed)] {
+		names = append(names, fmt.Sprintf("%s (pid %d)", console.Printable(p.Name), p.PID))
+	}
+	if len(processes) > maxNamed {
+		names = append(names, fmt.Sprintf("and %d more", len(processes)-maxNamed))
+	}
+	if len(names) > 0 {
+		w.report(report + " " + strings.Join(names, ", "))
+	}
+}
+
+// startRelease starts the process that waits for the end of the group. Without it, the session ends when its time is over.
+func startRelease(args []string, group int) {
 	since, ok := startOf(group)
 	if len(args) == 0 || !ok {
 		return
@@ -109,12 +286,7 @@ func startRelease(args []string, group int, patience time.Duration) {
 	cmd := exec.Command(ownProgram())
 	cmd.Args = slices.Concat([]string{"doozer"}, args, []string{strconv.Itoa(group), strconv.FormatUint(since, 10)})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	started := make(chan error, 1)
-	go func() { started <- cmd.Start() }()
-	select {
-	case <-started: // without that process, the session ends when its time is over
-	case <-time.After(patience):
-	}
+	_ = cmd.Start()
 }
 
 // signalJob sends a signal to a process group, and to the process pid if it has left the group, as an interactive shell does.

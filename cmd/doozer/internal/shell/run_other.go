@@ -9,10 +9,6 @@ import (
 
 // Without process groups only the shell itself is ended, by its context.
 
-func startSession(*exec.Cmd) {}
-
-func killSession(*exec.Cmd) {}
-
-func runChild(cmd *exec.Cmd) error { return cmd.Run() }
+func runSession(cmd *exec.Cmd) error { return cmd.Run() }
 
 func startProbe(*exec.Cmd) (kill func(), err error) { return nil, errors.ErrUnsupported }

@@ -8,21 +8,36 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+	"time"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
 )
 
-// startSession runs cmd in a session of its own, so that SIGTERM reaches all its processes when the context
-// ends. The processes have no terminal: a prompt for input fails. In the background of our own session, the
-// terminal would stop them forever.
-func startSession(cmd *exec.Cmd) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-}
+// exitPulse is how often doozer looks whether the processes of a cancelled command have ended.
+const exitPulse = 20 * time.Millisecond
 
-// killSession kills the processes that cmd has left behind.
-func killSession(cmd *exec.Cmd) {
-	if cmd.Process != nil {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails if there are none
+// runSession runs cmd in a session of its own. When its context ends, all its processes get SIGTERM, and SIGKILL after
+// the grace. They have no terminal: a prompt for input fails. In the background of our own session, the terminal would
+// stop them forever.
+func runSession(cmd *exec.Cmd) error {
+	var told *process.Tree
+	var deadline time.Time
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error { // it returns before cmd.Run does
+		deadline = time.Now().Add(grace)
+		told = process.NewTree(cmd.Process.Pid, 0)
+		told.Signal(syscall.SIGTERM)
+		return nil
 	}
+	err := runChild(cmd)
+	if told == nil {
+		return err
+	}
+	for len(told.Left()) > 0 && time.Now().Before(deadline) {
+		time.Sleep(exitPulse)
+	}
+	told.Kill()
+	return err
 }
 
 // childMutex is held while runChild waits for its child. The ends of all other children belong to

@@ -122,10 +122,8 @@ func (c Command) Run(ctx context.Context, con console.Console) error {
 	cmd.Stdin = bytes.NewReader(c.Stdin)
 	cmd.Stdout, cmd.Stderr = con.Stdout, con.Stderr
 	cmd.WaitDelay = grace
-	startSession(cmd)
-	err := runChild(cmd)
+	err := runSession(cmd)
 	if ctx.Err() != nil {
-		killSession(cmd)
 		return context.Cause(ctx)
 	}
 	return err

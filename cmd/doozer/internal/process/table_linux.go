@@ -1,0 +1,55 @@
+package process
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// Read returns what the system says about a process.
+func Read(pid int) (Info, error) {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if err != nil {
+		return Info{}, err
+	}
+	// The name of the program is in parentheses, and may have any character.
+	_, stat, _ := strings.Cut(string(text), "(")
+	nameEnd := strings.LastIndexByte(stat, ')')
+	fields := strings.Fields(stat[nameEnd+1:])
+	if nameEnd < 0 || len(fields) < 31 {
+		return Info{}, errors.New("unknown format of /proc")
+	}
+	p := Info{PID: pid, Name: stat[:nameEnd]}
+	p.Parent, _ = strconv.Atoi(fields[1])
+	p.Group, _ = strconv.Atoi(fields[2])
+	p.Session, _ = strconv.Atoi(fields[3])
+	threads, _ := strconv.Atoi(fields[17])
+	p.Ended = strings.Contains("ZX", fields[0]) && threads <= 1 // the first thread may have ended alone
+	p.ignored, _ = strconv.ParseUint(fields[30], 10, 64)
+	p.Started, err = strconv.ParseUint(fields[19], 10, 64)
+	return p, err
+}
+
+// list returns all processes. It reads the directory in parts, because /proc then also shows those that start meanwhile.
+func list() (all []Info) {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	for {
+		names, err := dir.Readdirnames(1)
+		if err != nil {
+			return all
+		}
+		pid, err := strconv.Atoi(names[0])
+		if err != nil {
+			continue
+		}
+		p, err := Read(pid)
+		if err == nil {
+			all = append(all, p)
+		}
+	}
+}

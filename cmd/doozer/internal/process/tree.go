@@ -1,0 +1,109 @@
+//go:build unix
+
+package process
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// KillPatience limits how long [Tree.Kill] waits until the processes are gone.
+const KillPatience = time.Second
+
+// A Tree is a process group with all descendants of its processes, and with the groups that these lead: timeout and su
+// make groups of their own. The calling process never belongs to it.
+//
+// A process whose parent dies is nobody's descendant any more. So a Tree remembers what it has found, and must
+// collect before the first signal. A daemon that has left its group and its parent before that is not found.
+type Tree struct {
+	group   int
+	command int          // belongs to the tree even if it has left the group; 0 after the first Collect
+	found   []Info       // the oldest first, so a parent comes before its children
+	groups  map[int]bool // that a process of the tree has led
+}
+
+// NewTree returns the tree of a group and of the command that was started in it. The command may be 0.
+func NewTree(group, command int) *Tree {
+	return &Tree{group: group, command: command, groups: map[int]bool{}}
+}
+
+// Collect finds the processes that run now.
+func (t *Tree) Collect() []Info {
+	isMember := map[int]bool{}
+	for _, p := range t.Left() {
+		isMember[p.PID] = true
+	}
+	if t.command != 0 {
+		isMember[t.command] = true
+	}
+	t.command = 0 // later, another process may have its id
+	t.found = nil
+	self := os.Getpid()
+	rest := slices.DeleteFunc(list(), func(p Info) bool { return p.Ended || p.PID == self })
+	for before := -1; len(t.found) > before; {
+		before = len(t.found)
+		rest = slices.DeleteFunc(rest, func(p Info) bool {
+			belongs := isMember[p.PID] || isMember[p.Parent] || p.Group == t.group || t.groups[p.Group]
+			if belongs {
+				isMember[p.PID] = true
+				t.add(p)
+			}
+			return belongs
+		})
+	}
+	slices.SortStableFunc(t.found, func(a, b Info) int { return cmp.Compare(a.Started, b.Started) })
+	return slices.Clone(t.found)
+}
+
+func (t *Tree) add(p Info) {
+	t.found = append(t.found, p)
+	if p.Group == p.PID {
+		t.groups[p.Group] = true
+	}
+}
+
+// Left returns those of the collected processes that still run. A caller that waits must call it often: the id of an
+// empty group may pass to a stranger.
+func (t *Tree) Left() []Info {
+	maps.DeleteFunc(t.groups, func(group int, _ bool) bool { return syscall.Kill(-group, 0) == syscall.ESRCH })
+	t.found = slices.DeleteFunc(t.found, func(p Info) bool { return HasEnded(p.PID, p.Started) })
+	return slices.Clone(t.found)
+}
+
+// Signal collects the processes, and sends each signal once to each of them. The caller gets it, too, if it is in the
+// group.
+func (t *Tree) Signal(signals ...syscall.Signal) {
+	found := t.Collect()
+	for _, s := range signals {
+		_ = syscall.Kill(-t.group, s) // fails if the group is empty
+		for _, p := range found {
+			group, err := syscall.Getpgid(p.PID)
+			if err == nil && group != t.group {
+				_ = syscall.Kill(p.PID, s) // fails if it has just ended
+			}
+		}
+	}
+}
+
+// Kill kills the processes, also those that start meanwhile, and returns the ones that it has found first. Parents die
+// first, or a script would go on with its next line. A process of another user stays.
+func (t *Tree) Kill() []Info {
+	first := t.Collect()
+	begun := time.Now()
+	for left := first; len(left) > 0; left = t.Collect() {
+		isAnyKilled := false
+		for _, p := range left {
+			err := syscall.Kill(p.PID, syscall.SIGKILL)
+			isAnyKilled = isAnyKilled || err != syscall.EPERM
+		}
+		if !isAnyKilled || time.Since(begun) > KillPatience {
+			break
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return first
+}
