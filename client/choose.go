@@ -15,7 +15,6 @@ import (
 // one is tried, too. The first server that works wins. If none does, the first that has answered is the result.
 type choice struct {
 	first    endpoint // is tried before all others, unless it is zero
-	except   endpoint // is not tried
 	refuser  endpoint // has refused a request, so any other one that answers is better
 	takesAny bool     // a server that answers is good enough
 	barrier  bool     // a server wins only if it has passed a barrier
@@ -25,6 +24,7 @@ type choice struct {
 	results  chan attempt
 	pending  int             // attempts without a result
 	begun    map[string]bool // addresses that were dialled
+	redials  int             // of the only address
 	lookedUp map[string]bool // names whose lookup has begun
 
 	barrierBy time.Time // no server is awaited for longer; zero until one has answered
@@ -57,6 +57,8 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 	defer ch.end(cancel)
 	next := time.NewTimer(0)
 	defer next.Stop()
+	silence := time.NewTicker(redialDelay)
+	defer silence.Stop()
 	var enough <-chan time.Time
 	for {
 		select {
@@ -69,6 +71,10 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 				return ch.settle()
 			case ch.fallback != nil && enough == nil:
 				enough = time.After(nextAddrDelay + 2*ch.fallback.took)
+			}
+		case <-silence.C:
+			if ch.inBarrier == 0 && ch.allowRedial() {
+				next.Reset(0)
 			}
 		case <-enough:
 			if ch.inBarrier == 0 {
@@ -91,6 +97,9 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 			if a.cn != nil && errors.Is(a.cn.barrierErr, errBarrierTimeout) {
 				return ch.settle()
 			}
+			if a.condition != health.Working {
+				ch.allowRedial()
+			}
 			next.Reset(0)
 		}
 	}
@@ -110,7 +119,7 @@ func (ch *choice) beginNext(ctx context.Context) bool {
 			ch.lookedUp[s.name] = true
 			ch.start(func() attempt { return ch.c.lookUp(ctx, s) })
 			return true
-		case ch.begun[s.addr], s.addr == ch.except.addr, isName && s.addr == s.name && s != ch.first:
+		case ch.begun[s.addr], isName && s.addr == s.name && s != ch.first:
 		default:
 			ch.begun[s.addr] = true
 			list.tried(s)
@@ -119,6 +128,17 @@ func (ch *choice) beginNext(ctx context.Context) bool {
 		}
 	}
 	return false
+}
+
+// allowRedial lets the only address be dialled again, because the server there is silent or does not work. It reports
+// whether it does.
+func (ch *choice) allowRedial() bool {
+	if len(ch.begun) == 0 || ch.c.servers.count() > 1 || ch.redials == ch.c.servers.others() {
+		return false
+	}
+	ch.redials++
+	clear(ch.begun)
+	return true
 }
 
 func (ch *choice) start(try func() attempt) {

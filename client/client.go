@@ -67,7 +67,7 @@ func Dial(ctx context.Context, addr string) (*Client, error) {
 }
 
 // DialConfig connects to the first server that works, or else to one that answers. It tries each address
-// once. The error wraps a *[ConnError] for each address; a wrong secret is an *[Error] that is
+// once, and a single one again if its server is silent or does not work. The error wraps a *[ConnError] for each address; a wrong secret is an *[Error] that is
 // [ErrPermission]. ctx applies only to DialConfig, not to the client that it returns.
 func DialConfig(ctx context.Context, cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {

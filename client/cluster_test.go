@@ -202,7 +202,7 @@ func TestIdleWatchAdvancesAcrossALeap(t *testing.T) {
 		n.serve("a:1", func(p *remote) {
 			p.handshake(10)
 			p.want(wire.Request_WAIT)
-			p.cluster = "ESCAPED"
+			p.cluster, p.answersProbes = "ESCAPED", true
 			p.handshake(leap + 5)
 			r := p.want(wire.Request_WAIT)
 			if r.GetRev() != leap {

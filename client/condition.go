@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -35,7 +36,7 @@ func conditionRequest() *wire.Request {
 }
 
 // asksForWorking reports whether r should be refused by a server that does not work. That is pointless if the client has
-// no better one. Requests about the server itself have paths that begin with @.
+// found no better one. Requests about the server itself have paths that begin with @.
 func (c *Client) asksForWorking(cn *conn, r *wire.Request) bool {
 	if verb := r.GetVerb(); verb == wire.Request_SELF || verb == wire.Request_ACCESS {
 		return false
@@ -43,7 +44,7 @@ func (c *Client) asksForWorking(cn *conn, r *wire.Request) bool {
 	if s := cn.search.Load(); s != nil && s.isSettled() {
 		return false
 	}
-	return !c.cfg.Uncommitted && !strings.HasPrefix(r.GetPath(), "@") && c.servers.count() > 1
+	return !c.cfg.Uncommitted && !strings.HasPrefix(r.GetPath(), "@")
 }
 
 // isNotWorking reports whether a server has refused a request because of its condition. It has done nothing then.
@@ -61,6 +62,23 @@ func (cn *conn) noteCondition(resp *wire.Response) {
 
 func (cn *conn) condition() health.Condition { return health.Condition(cn.reported.Load()) }
 func (cn *conn) works() bool                 { return cn.condition() == health.Working }
+
+// fault returns the condition of a server that does not work as an error, and otherwise nil. cn may be nil.
+func (cn *conn) fault() error {
+	if cn == nil || cn.works() {
+		return nil
+	}
+	return &ConnError{Addr: cn.endpoint.name, Err: errors.New(cn.condition().String())}
+}
+
+// rootCause returns why a request that any voter can answer has failed with err, which may be nil. The client stays at
+// a server that does not work only if none does. So its condition says more than the error of one dead host.
+func (c *Client) rootCause(err error) error {
+	if err == nil || errors.As(err, new(*ConnError)) || errors.Is(err, ErrReadOnly) {
+		return cmp.Or(c.current.Load().fault(), err)
+	}
+	return err
+}
 
 // awaitSearch is called after the server of cn has refused a request because of its condition. It returns when the
 // request can be sent again: to a better server, or else to the same one.
@@ -118,7 +136,7 @@ func (c *Client) search(cn *conn, s *search) {
 			c.outage.end()
 			return
 		}
-		c.outage.note(&ConnError{Addr: cn.endpoint.name, Err: errors.New(cn.condition().String())})
+		c.outage.note(cn.fault())
 		if c.moveToWorking(cn) {
 			return
 		}
@@ -142,12 +160,18 @@ func (c *Client) askCondition(cn *conn) bool {
 // has waited for.
 func (c *Client) moveToWorking(cn *conn) bool {
 	c.servers.forgetTries()
-	a, err := c.choose(c.ctx, &choice{except: cn.endpoint})
+	a, err := c.choose(c.ctx, &choice{})
 	if err != nil {
 		return false
 	}
 	a.cn.close(errReplaced)
-	if a.condition != health.Working || cn.works() {
+	if a.condition != health.Working {
+		return false
+	}
+	if a.endpoint.addr == cn.endpoint.addr && !c.askCondition(cn) { // it may be the same server, which has recovered
+		return false
+	}
+	if cn.works() {
 		return false
 	}
 	c.leave(&reconnect{old: cn, hangs: true, first: a.endpoint})

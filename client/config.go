@@ -54,6 +54,10 @@ type Config struct {
 	// address.
 	TLS *tls.Config
 
+	// CurrentTLS, if not nil, is called for each new connection, which uses its result instead of TLS. So a
+	// program can renew its certificate and its authorities. Calls may overlap.
+	CurrentTLS func() *tls.Config
+
 	// DialTimeout limits the time to make one connection: TCP, TLS, ACCESS, and waiting until the
 	// server has applied what the client has seen before. Default: 3 s.
 	DialTimeout time.Duration
@@ -72,7 +76,7 @@ type Config struct {
 	// a Wait for example, or while a large request is on its way. Then the client sends it a request,
 	// and gives it up if no byte comes within another Heartbeat. So a dead server is detected at most
 	// three Heartbeats after its last response. With other requests, that takes a second. So it does
-	// for waits if the client knows several servers, unless Heartbeat is above its default. Default: 5 s.
+	// for waits, unless Heartbeat is above its default. Default: 5 s.
 	Heartbeat time.Duration
 
 	// Rand returns random numbers in [0,1) for the order of addresses and for delays. It is called

@@ -56,10 +56,14 @@ func (c *Client) dialNet(ctx context.Context, s endpoint) (net.Conn, error) {
 		return nil, err
 	}
 	socket.Unblock(nc)
-	if c.cfg.TLS == nil {
+	secure := c.cfg.TLS
+	if c.cfg.CurrentTLS != nil {
+		secure = c.cfg.CurrentTLS()
+	}
+	if secure == nil {
 		return nc, nil
 	}
-	t := tls.Client(nc, tlsConfig(c.cfg.TLS, s.name))
+	t := tls.Client(nc, tlsConfig(secure, s.name))
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("tls: %w", err), nc.Close())
 	}

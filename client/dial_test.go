@@ -74,7 +74,7 @@ func TestSlowServerIsGoodEnough(t *testing.T) {
 
 func TestDialTimeout(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		n.serve("a:1", (*remote).ignoreRest)
+		n.serve("a:1", (*remote).ignoreRest, (*remote).ignoreRest, (*remote).ignoreRest)
 		_, err := client.DialConfig(t.Context(), n.config("a:1"))
 		assert.Equal(t, true, errors.Is(err, os.ErrDeadlineExceeded))
 		assert.Equal(t, "a:1: no answer in time: i/o timeout", err.Error())

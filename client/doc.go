@@ -24,6 +24,9 @@
 // the old server had taken waits for 2 s more, and then fails with [ErrUnknownOutcome]. If no server
 // works, the client stays, and reads may be old. Servers before release 1.4.0 always count as working.
 //
+// A single address may be that of a load balancer. So the client treats it as three servers: if the
+// server there is silent, does not work or refuses a request, it connects to the same address again.
+//
 // # Revisions
 //
 // Each change of the tree has a number, its rev. Reads take a rev, or [Now]. Writes take a guard:
@@ -63,9 +66,9 @@
 //
 // # Observers
 //
-// An observer refuses writes with [ErrReadOnly] before it does anything. If there are other
-// addresses, the client leaves that server when its other requests are answered, and tries the
-// write at the next one. The write fails only when all servers have refused it.
+// An observer refuses writes with [ErrReadOnly] before it does anything. The client leaves
+// that server when its other requests are answered, and tries the write at the next one.
+// The write fails only when all servers have refused it.
 //
 // The client does the same when a wait or a watch needs a rev that is not in the server's history any
 // more. A server that has joined recently, or was disconnected, has less history than others.

@@ -12,7 +12,7 @@ import (
 // Before it leaves the server, the client asks for the rev, because a write may take long at a server that works. So a server has to
 // stand still completely: one with little processor time does not.
 //
-// A client that only waits, and has another server to go to, asks in the same way. The answer also has the condition of the server.
+// A client that only waits asks in the same way. The answer also has the condition of the server.
 const (
 	silenceInterval = 250 * time.Millisecond
 	probeAfter      = 2  // the client asks for the rev
@@ -77,9 +77,7 @@ func (h *hangCheck) look() {
 }
 
 // probesWaits reports whether the hangCheck also runs while the client only waits. Otherwise livenessCheck has to do.
-func (c *Client) probesWaits() bool {
-	return c.cfg.Heartbeat <= DefaultHeartbeat && c.servers.count() > 1
-}
+func (c *Client) probesWaits() bool { return c.cfg.Heartbeat <= DefaultHeartbeat }
 
 // needsLook reports whether a request has no response that the server should give at once, or with waits, any request. It also reports
 // whether the server may still be receiving a large one. Then only livenessCheck counts.

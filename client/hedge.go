@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -100,10 +101,13 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, 
 				next.Reset(q.pause / roundsPerPause)
 			}
 		case <-ctx.Done():
+			if fault := c.current.Load().fault(); fault != nil {
+				return ownServer, fmt.Errorf("%w: %w", ctx.Err(), fault)
+			}
 			return ownServer, ctx.Err()
 		}
 	}
-	return ownServer, err
+	return ownServer, c.rootCause(err)
 }
 
 // deliver sends an answer. It returns false if ctx ends, because nobody waits for the answer any more.

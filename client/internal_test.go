@@ -189,6 +189,7 @@ func TestManualLimits(t *testing.T) {
 	s := &Session{cfg: SessionConfig{}.withDefaults()}
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
 	doc.States("events", manual.MiB(2*maxStreamBytes))
+	doc.States("single address", manual.Number(balancedServers), manual.Time(redialDelay))
 	doc.States("WatchState", manual.MiB(maxStateBytes))
 	doc.States("path", manual.Number(store.MaxPath-len(lineSuffix+"/"+ctl.NewSessionID())))
 	doc.States("default ttl", manual.Time(s.cfg.TTL))

@@ -419,9 +419,10 @@ func TestRefusedUnlockIsRepeated(t *testing.T) {
 			onCluster(t, func(t *testing.T, cl *cluster) {
 				s, other := cl.open(cl.connectWith(cl.config("a:1"))), cl.open(cl.connect())
 				l := lock(t, s)
-				isDel, isNop := first(wire.Request_DEL), first(wire.Request_NOP)
+				until := time.Now().Add(time.Second)
 				cl.decide(func(_ string, r *wire.Request) fate {
-					if isDel(r) || isNop(r) {
+					isWrite := r.GetVerb() == wire.Request_DEL || r.GetVerb() == wire.Request_NOP
+					if isWrite && time.Now().Before(until) {
 						return fate{response: refusal}
 					}
 					return fate{}

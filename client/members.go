@@ -35,6 +35,7 @@ func (c *Client) watchMembers(cn *conn) *wire.Response {
 		return nil
 	}
 	defer cn.abandon(watch)
+	cn.hang.start()
 	members, hasState := memberFiles{}, false
 	for {
 		events, end, err := watch.next(c.ctx)
@@ -49,7 +50,6 @@ func (c *Client) watchMembers(cn *conn) *wire.Response {
 		}
 		if hasState && isNew {
 			c.learn(members)
-			cn.hang.start() // now there may be another server
 		}
 	}
 }

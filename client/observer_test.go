@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -59,7 +60,7 @@ func TestWriteMovesFromObserverToVoter(t *testing.T) {
 }
 
 func TestAllServersAreObservers(t *testing.T) {
-	for _, addrs := range [][]string{{"a:1"}, {"a:1", "b:1"}} {
+	for _, addrs := range [][]string{{"a:1", "a:1", "a:1"}, {"a:1", "b:1"}} { // a single address is tried three times
 		for verb, send := range map[wire.Request_Verb]call{
 			wire.Request_SET: set(client.Clobber),
 			wire.Request_NOP: repeatable[wire.Request_NOP],
@@ -68,7 +69,7 @@ func TestAllServersAreObservers(t *testing.T) {
 				for _, addr := range addrs {
 					n.serve(addr, answering(verb, errorResponse(wire.Response_READONLY, "")))
 				}
-				err := send(t.Context(), n.client(addrs...))
+				err := send(t.Context(), n.client(slices.Compact(slices.Clone(addrs))...))
 				assert.Equal(t, "READONLY", err.Error())
 				wantErr(t, err, client.ErrReadOnly)
 				assert.Equal(t, addrs, n.dialedAddrs())

@@ -169,7 +169,7 @@ func (op *operation) wrapError(err error) error {
 // tryNextServer leaves the server if another one may do what it refused, and reports whether it
 // did.
 func (c *Client) tryNextServer(op *operation, resp *wire.Response) bool {
-	if !op.mayWorkElsewhere(resp) || c.isFromBeforeLeap(op.req.GetRev(), resp) || op.refusals >= c.servers.count()-1 {
+	if !op.mayWorkElsewhere(resp) || c.isFromBeforeLeap(op.req.GetRev(), resp) || op.refusals >= c.servers.others() {
 		return false
 	}
 	op.refusals++

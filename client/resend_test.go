@@ -258,7 +258,7 @@ func TestEndOfCtxCancelsRequestAtTheServer(t *testing.T) {
 				p.ignoreRest()
 			})
 			c := n.client("a:1")
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second/2) // ends before the client checks the progress of a WAIT
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second/4) // ends before the client probes its server
 			defer cancel()
 			assert.Equal(t, context.DeadlineExceeded, send(ctx, c))
 			wantServer(t, c, "x")

@@ -73,6 +73,19 @@ func (l *serverList) count() int {
 	return len(l.servers)
 }
 
+// balancedServers is for how many servers a single address stands. It may be that of a load balancer, where each new
+// connection may lead to another one.
+const balancedServers = 3
+
+// others returns how many more servers a request may try after one has refused it.
+func (l *serverList) others() int {
+	count := l.count()
+	if count == 1 {
+		count = balancedServers
+	}
+	return count - 1
+}
+
 // ordered returns all servers, the best one first.
 func (l *serverList) ordered() []endpoint {
 	l.mu.Lock()

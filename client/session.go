@@ -186,9 +186,13 @@ func (s *Session) checkClock() {
 	if s.ctx.Context.Err() != nil || s.Remaining() > s.cfg.Grace {
 		return
 	}
+	var failure error
+	if last := s.failure.Load(); last != nil {
+		failure = *last
+	}
 	cause := ErrSessionExpired
-	if failure := s.failure.Load(); failure != nil {
-		cause = fmt.Errorf("%w: %w", cause, *failure)
+	if why := s.c.rootCause(failure); why != nil {
+		cause = fmt.Errorf("%w: %w", cause, why)
 	}
 	s.end(cause)
 }

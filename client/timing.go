@@ -4,8 +4,8 @@ import "time"
 
 // Defaults of [Config]. They fit together as follows:
 //
-//   - A server that dies is given up after about a second: see hangCheck. If the client only waits for
-//     events and knows no other server, that takes at most 3 Heartbeat, 15 s: see livenessCheck.
+//   - A server that dies is given up after about a second: see hangCheck. While a large request is on
+//     its way, that takes at most 3 Heartbeat, 15 s: see livenessCheck.
 //   - After that, RetryFor is long enough to find another server, even one that needs most of
 //     DialTimeout: addresses that do not answer delay the client only by nextAddrDelay each.
 //   - MaxBackoff is a fifth of RetryFor, so a server that is restarted is found soon.
@@ -25,6 +25,10 @@ const lookupTimeout = 30 * time.Second
 // be slow. A connection alone proves nothing, because the system of a host accepts connections for a
 // process that hangs.
 const nextAddrDelay = 250 * time.Millisecond
+
+// redialDelay is nextAddrDelay for a client with a single address. It is longer, because that may be a single server
+// which is busy.
+const redialDelay = time.Second
 
 // A client first asks after firstProgressCheck up to which rev a WAIT has found nothing, see
 // operation.advance. The interval doubles up to maxProgressInterval. That is short enough for a

@@ -94,7 +94,7 @@ func TestVerbs(t *testing.T) {
 				p.handshake(1)
 				r := p.want(v.want.GetVerb())
 				p.send(r, v.answer)
-				if r.Tag = nil; !proto.Equal(v.want, r) {
+				if r.Tag, r.Working = nil, nil; !proto.Equal(v.want, r) {
 					t.Errorf("sent %v, want %v", r, v.want)
 				}
 				p.answerRevs()
@@ -147,7 +147,9 @@ func TestErrors(t *testing.T) {
 		{wire.Response_Err(77), "odd", nil, "77: odd"},
 	} {
 		runOnNetwork(t, v.text, func(t *testing.T, n *network) {
-			n.serve("a:1", answering(wire.Request_GET, errorResponse(v.code, v.detail)))
+			for range 3 { // the client asks again if another server may answer otherwise
+				n.serve("a:1", answering(wire.Request_GET, errorResponse(v.code, v.detail)))
+			}
 			err := get(client.Now)(t.Context(), n.client("a:1"))
 			assert.Equal(t, v.text, err.Error())
 			if v.sentinel != nil {

@@ -357,7 +357,7 @@ func (w *watcher) refused(ctx context.Context, cn *conn, resp *wire.Response) er
 		if w.c.isFromBeforeLeap(w.next, resp) {
 			return fmt.Errorf("%w: %w", ErrNewCluster, err)
 		}
-		if w.refusals < w.c.servers.count()-1 {
+		if w.refusals < w.c.servers.others() {
 			w.refusals++
 			w.c.replace(cn, true)
 			return errRepeat

@@ -1,0 +1,99 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/health"
+	"github.com/ha/doozerd/internal/wire"
+)
+
+// All sleeps in this file are on the fake clock.
+
+// connectByBalancer returns a client with one address, where the connections lead to some servers in turn.
+func (cl *cluster) connectByBalancer(servers ...string) *client.Client {
+	var dials atomic.Int32
+	cfg := cl.config("balancer:1")
+	dial := cfg.DialFunc
+	cfg.DialFunc = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dial(ctx, network, servers[int(dials.Add(1)-1)%len(servers)])
+	}
+	return cl.connectWith(cfg)
+}
+
+func TestNewConnectionByBalancerPrefersWorkingServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		cl.impair(health.NoQuorum, "a:1", "b:1")
+		assert.Equal(t, "c:1", cl.serverOf(cl.connectByBalancer(cl.addrs...)))
+	})
+}
+
+func TestNewConnectionByBalancerPassesSilentServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{ignored: addr == "a:1"} })
+		assert.Equal(t, "b:1", cl.serverOf(cl.connectByBalancer(cl.addrs...)))
+	})
+}
+
+// With two servers in turn, the connection after the one that has found b leads to a again.
+func TestIdleWatchBehindBalancerLeavesServerWithoutQuorum(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connectByBalancer("a:1", "b:1")
+		cl.wg.Go(func() { c.Watch(t.Context(), "/a", client.Now)(func(client.Event, error) bool { return false }) })
+		synctest.Wait()
+		cl.impair(health.NoQuorum, "a:1")
+		time.Sleep(2 * time.Second)
+		watches := cl.requests(wire.Request_WATCH)
+		assert.Equal(t, "b:1", watches[len(watches)-1].addr)
+	})
+}
+
+func TestWriteBehindBalancerLeavesObserver(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		cl.decide(func(addr string, r *wire.Request) fate {
+			if addr != "c:1" && r.GetVerb() == wire.Request_SET {
+				return fate{response: errorResponse(wire.Response_READONLY, "")}
+			}
+			return fate{}
+		})
+		assert.Equal(t, nil, set(client.Clobber)(t.Context(), cl.connectByBalancer(cl.addrs...)))
+	})
+}
+
+// A firewall has dropped its state: the connection is silent for good, and a new one works.
+func TestWatchReplacesSilentConnectionToItsOnlyServer(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.serve("a:1", hangsAfter(wire.Request_WAIT), answering(wire.Request_WAIT, event(15, "/a", "")))
+		assert.Equal(t, nil, wait(2)(t.Context(), n.client("a:1")))
+		assert.Equal(t, time.Second, n.dials[1].at)
+	})
+}
+
+// Of three hosts, two are dead.
+func TestErrorsOfSessionsNameTheQuorum(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connect()
+		s := cl.open(c)
+		cl.impair(health.NoQuorum, "a:1")
+		cl.decide(func(addr string, r *wire.Request) fate {
+			return fate{hangUp: addr != "a:1", ignored: addr != "a:1" || r.Session != nil}
+		})
+		<-s.Context().Done()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, err := c.OpenSession(ctx, client.SessionConfig{})
+		wantErr(t, err, context.DeadlineExceeded)
+		for _, err := range []error{err, context.Cause(s.Context())} {
+			assert.T(t, strings.HasSuffix(fmt.Sprint(err), "a:1: the server has no contact with a quorum"), err)
+		}
+	})
+}
