@@ -275,7 +275,7 @@ func (c *call) journal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.tls.config(); err != nil { // the recorder would try again
+	if _, err := c.tlsFiles.load(c.tls); err != nil { // the recorder would try again
 		return err
 	}
 	// When the server beside the journal is restarted, the new process has no history, but another one has.

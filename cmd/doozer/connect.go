@@ -1,24 +1,20 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/cmd/internal/secret"
 	"github.com/ha/doozerd/internal/sys/socket"
@@ -114,8 +110,12 @@ func (e dialError) Unwrap() error { return e.error }
 func (c *call) dial(ctx context.Context) (*client.Client, error) {
 	config, err := c.dialConfig, error(nil)
 	config.BarrierTimeout = c.barrierTimeout()
-	if config.TLS, err = c.tls.config(); err != nil {
+	if config.TLS, err = c.tlsFiles.load(c.tls); err != nil {
 		return nil, err
+	}
+	config.CurrentTLS = func() *tls.Config {
+		current, _ := c.tlsFiles.load(c.tls) // it has succeeded once
+		return current
 	}
 	cl, err := c.dialWithSecret(ctx, config)
 	if mistake := c.secretMistake(); errors.Is(err, client.ErrPermission) && mistake != "" {
@@ -293,113 +293,4 @@ func uriOfHost(named []string, own []net.Addr) string {
 		addrs[i] = "ca=" + url.QueryEscape(net.JoinHostPort(addr, defaultPort))
 	}
 	return "doozer:?" + strings.Join(addrs, "&")
-}
-
-// tlsOptions holds the values of the -tls options.
-type tlsOptions struct {
-	on            bool
-	ca, cert, key string // files
-	name          string
-}
-
-// A textOption is an option with a text.
-type textOption struct {
-	name  string
-	value *string
-}
-
-func (o *tlsOptions) texts() []textOption {
-	return []textOption{{"tlsca", &o.ca}, {"tlscert", &o.cert}, {"tlskey", &o.key}, {"tlsname", &o.name}}
-}
-
-// variableOf returns the environment variable for an option.
-func variableOf(option string) string { return "DOOZER_" + strings.ToUpper(option) }
-
-// read takes the options from the environment. DOOZER_TLS means -tls, unless it is 0 or false.
-func (o *tlsOptions) read(environ []string) {
-	text := shell.Getenv(environ, variableOf("tls"))
-	on, err := strconv.ParseBool(text)
-	o.on = on || err != nil && text != ""
-	for _, option := range o.texts() {
-		*option.value = shell.Getenv(environ, variableOf(option.name))
-	}
-}
-
-// variables returns the options for the environment.
-func (o tlsOptions) variables() []string {
-	variables := []string{variableOf("tls") + "=" + strconv.FormatBool(o.on)}
-	for _, option := range o.texts() {
-		variables = append(variables, variableOf(option.name)+"="+*option.value)
-	}
-	return variables
-}
-
-// args returns the options as arguments.
-func (o tlsOptions) args() (args []string) {
-	if o.on {
-		args = append(args, "-tls")
-	}
-	for _, option := range o.texts() {
-		if *option.value != "" {
-			args = append(args, "-"+option.name, *option.value)
-		}
-	}
-	return args
-}
-
-// config returns the configuration for TLS, nil if no TLS option is given.
-func (o tlsOptions) config() (*tls.Config, error) {
-	if o == (tlsOptions{}) {
-		return nil, nil
-	}
-	c := &tls.Config{ServerName: o.name}
-	return c, errors.Join(o.addAuthorities(c), o.addCertificate(c))
-}
-
-func (o tlsOptions) addAuthorities(c *tls.Config) error {
-	if o.ca == "" {
-		return nil
-	}
-	pem, err := readPEM(o.ca)
-	if err != nil {
-		return fmt.Errorf("-tlsca: %w", err)
-	}
-	c.RootCAs = x509.NewCertPool()
-	if !c.RootCAs.AppendCertsFromPEM(pem) {
-		return fmt.Errorf("-tlsca: no certificate (PEM) in %s", o.ca)
-	}
-	return nil
-}
-
-func (o tlsOptions) addCertificate(c *tls.Config) error {
-	switch {
-	case o.cert == "" && o.key == "":
-		return nil
-	case o.cert == "" || o.key == "":
-		return errors.New("-tlscert and -tlskey go together: give both")
-	}
-	cert, certErr := readPEM(o.cert)
-	key, keyErr := readPEM(o.key)
-	err := cmp.Or(certErr, keyErr)
-	if err == nil {
-		c.Certificates = make([]tls.Certificate, 1)
-		c.Certificates[0], err = tls.X509KeyPair(cert, key)
-	}
-	if err != nil {
-		return fmt.Errorf("-tlscert, -tlskey: %w", err)
-	}
-	return nil
-}
-
-// readPEM reads a PEM file. An editor may have changed it: behind a byte order mark, the first certificate would be overlooked.
-func readPEM(name string) ([]byte, error) {
-	raw, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	text, err := input.Decode(raw)
-	if err != nil {
-		return nil, input.NameError(name, err)
-	}
-	return []byte(text), nil
 }

@@ -31,19 +31,21 @@ environment:
   DOOZER_URI and so on         the cluster, for a doozer in PROGRAM
 
 Signals reach PROGRAM, and the exit status is that of PROGRAM, or 128 + the number of the
-signal that has killed it.`
+signal that has killed it. SIGTERM and SIGINT reach all of its processes, and doozer keeps PATH
+until these have ended. If doozer is killed, they are killed, too. If PROGRAM exits by itself,
+doozer kills what is left in its process group.`
 
-const lockHelp = `If the lock is lost, PROGRAM gets SIGTERM, and SIGKILL before another host can have the lock.
-That is so if no quorum of the voters answers for too long, if somebody ends the session
-(see unlock), or deletes PATH. Then the exit status is 124. When PROGRAM exits, or doozer is
-killed, all processes of its process group are killed, also those in the background.
+const lockHelp = `If the lock is lost, all processes of PROGRAM get SIGTERM, and SIGKILL before another host can
+have the lock. That is so if no quorum of the voters answers for too long, if somebody ends the
+session (see unlock), or deletes PATH. Then the exit status is 124.
 
 If PROGRAM needs another user, write "sudo doozer lock", not "doozer lock ... sudo": doozer cannot
 kill a program of another user, so two hosts could run it at once.
 
-With -n or -t, the exit status is 75 if another host has the lock, and PROGRAM does not run. After
-a recovery that may have lost writes, such as escape or salvage, nobody can get a lock for up to
-72 seconds. Only -t limits that wait. A restart of a durable cluster keeps its locks.
+-t limits the whole wait, and then the exit status is 75. With -n, it is 75 at once if another
+host has the lock. -n still waits up to 30 seconds (-timeout) for a quorum, and then the status
+is 2. After a recovery that may have lost writes, such as escape or salvage, nobody can get a lock
+for up to 72 seconds. Only -t limits that wait. A restart of a durable cluster keeps its locks.
 
 Without -n, doozer also waits for a cluster that is still starting. If nobody listens at any
 address, it fails at once, unless -t allows more time.
@@ -146,8 +148,7 @@ fencing token 0.
 
 The file excludes nobody, so PROGRAM continues if the cluster is down. Then, or if somebody deletes
 the file, doozer creates it again as soon as possible. If somebody ends the session (see unlock),
-PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124. When PROGRAM exits, or doozer
-is killed, all processes of its process group are killed.
+PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124.
 
 ` + programHelp,
 		example: `$ doozer hold /service/web/10.0.0.7:8080 ./web
@@ -263,6 +264,7 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		Limited:  c.limited,
 		NoWait:   c.noWait,
 		Timeout:  c.waitTimeout,
+		Outage:   c.outage.present,
 		Keep:     c.keep,
 		Drain:    c.drain,
 		Dial:     dial,
@@ -398,7 +400,7 @@ func watchdogCommand() command {
 		args:    []string{"[SESSION]"},
 		hidden:  true,
 		summary: "end the processes of a command in time",
-		help:    "Ends all processes of its own process group. Standard input says when.",
+		help:    "Ends all processes of its own process group, and their descendants. Standard input says when.",
 		example: "$ doozer __watchdog",
 		run: func(_ context.Context, c *call) error {
 			var release []string

@@ -78,6 +78,7 @@ type options struct {
 	help         bool
 	version      bool
 	tls          tlsOptions
+	tlsFiles     *tlsFiles // of tls
 
 	given map[string]bool // the names of the options in the command line
 	typed []string        // the options behind the name of the command, with their values
@@ -92,6 +93,7 @@ func defaultOptions(e env) *options {
 		o.uri = asURI(uri)
 	}
 	o.tls.read(e.environ)
+	o.tlsFiles = new(tlsFiles)
 	return o
 }
 

@@ -77,7 +77,7 @@ func (c *call) dialOthers(ctx context.Context, cl *client.Client) []*client.Clie
 // configOfEachServer returns one configuration for each IP address of the URI. It keeps the name, which TLS checks.
 func (c *call) configOfEachServer(ctx context.Context) (configs []client.Config) {
 	u, uriErr := client.ParseURI(c.uri)
-	tls, tlsErr := c.tls.config()
+	tls, tlsErr := c.tlsFiles.load(c.tls)
 	if uriErr != nil || tlsErr != nil || u.Name != "" && c.bootURI != "" { // a DzNS overrides the addresses
 		return nil
 	}

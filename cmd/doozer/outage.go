@@ -25,6 +25,14 @@ type outageLog struct {
 
 	mu     sync.Mutex
 	isTold bool
+	cause  error // of the present outage, or nil
+}
+
+// present returns the cause of the outage that lasts, or nil.
+func (l *outageLog) present() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.cause
 }
 
 // tell takes the cause of an outage, or nil at its end.
@@ -42,6 +50,7 @@ func (l *outageLog) tell(cause error) {
 		l.console.Warn("the cluster is available again")
 	}
 	l.isTold = cause != nil
+	l.cause = cause
 }
 
 // unavailable is the effect of an outage on most commands.
@@ -73,19 +82,17 @@ func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(co
 	waiting := ctx
 	if c.waitTimeout > 0 {
 		var cancel context.CancelFunc
-		waiting, cancel = context.WithTimeoutCause(ctx, c.waitTimeout, errWaitTimeout)
+		waiting, cancel = context.WithTimeoutCause(ctx, max(c.waitTimeout, job.MinAttempt), errWaitTimeout)
 		defer cancel()
+		defer func() { c.waitTimeout = max(c.waitTimeout-time.Since(begun), min(c.waitTimeout, job.MinAttempt)) }()
 	}
-	cl, uri, err := c.dialCopy(ctx)
+	cl, uri, err := c.dialCopy(waiting)
 	if cause, isStarting := outageCause(err); !c.noWait && cause != nil && (c.waitTimeout > 0 || isStarting) && ctx.Err() == nil {
 		c.outage.tell(cause)
 		if isHold && isStarting {
 			return nil, c.dialLater, nil
 		}
 		cl, uri, err = c.awaitCluster(waiting, err)
-		if c.waitTimeout > 0 {
-			c.waitTimeout = max(c.waitTimeout-time.Since(begun), time.Nanosecond)
-		}
 	}
 	starting := new(startingError)
 	switch {

@@ -18,6 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
+	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/cmd/doozer/internal/render"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/sys/localfile"
@@ -80,8 +81,10 @@ func impatient() {
 	main()
 }
 
-// patient is doozer with health checks that do not time out on a busy machine.
+// patient is doozer with health checks, signals and requests that do not time out on a busy machine.
 func patient() {
+	job.MinAttempt = time.Minute
+	leased.SameTerm = 3 * time.Second
 	job.MinCheckTimeout = time.Hour
 	main()
 }

@@ -21,7 +21,7 @@ import (
 const (
 	// ReleasePatience limits how long doozer tries to end its session. The session also ends by itself.
 	ReleasePatience = 5 * time.Second
-	lostPatience    = time.Second // the same for a session that was lost
+	lostPatience    = time.Second // the same for a session that was lost, and after -t
 
 	// maxOwner is the maximum length of the name of a holder, in bytes.
 	maxOwner = 256
@@ -56,6 +56,7 @@ type Config struct {
 	// These are for locks.
 	NoWait  bool
 	Timeout time.Duration // of waiting; 0: none
+	Outage  func() error  // returns why the cluster is unavailable now, or nil
 	Keep    time.Duration // the lock is kept for so long at least
 }
 
@@ -86,15 +87,22 @@ func (j *job) openSession(ctx context.Context) (s *client.Session, err error) {
 
 // endSession ends a session, so that others need not wait until its time is over. A session that is lost may still be there.
 func (j *job) endSession(s *client.Session) {
-	isLost, patience := s.Context().Err() != nil, ReleasePatience
-	if isLost {
-		patience = lostPatience // there may be no server
+	if s.Context().Err() != nil {
+		j.dropSession(s)
+		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), ReleasePatience)
 	defer cancel()
-	if err := s.Close(ctx); err != nil && !isLost {
+	if err := s.Close(ctx); err != nil {
 		j.Console.Warn("%s stays for up to %v: %s", j.Path, j.TTL*6/5, console.Simplify(err.Error()))
 	}
+}
+
+// dropSession is endSession for a time when there may be no server.
+func (j *job) dropSession(s *client.Session) {
+	ctx, cancel := context.WithTimeout(context.Background(), lostPatience)
+	defer cancel()
+	_ = s.Close(ctx) // it also ends by itself
 }
 
 // run runs the program, which has the file with the rev token. The session may be nil.
@@ -103,6 +111,7 @@ func (j *job) run(ctx context.Context, token int64, s *client.Session, l leased.
 	if s != nil {
 		sessions = strings.TrimSpace(sessions + " " + s.ID())
 	}
+	l.IsNested = shell.Getenv(j.Program.Env, pathVariable) != ""
 	j.Program.Env = append(j.Program.Env,
 		pathVariable+"="+j.Path,
 		fmt.Sprintf("DOOZER_LOCK_TOKEN=%d", token),
@@ -126,7 +135,7 @@ func (j *job) lostError(cause error) error {
 	why := fmt.Sprint(withReason(cause))
 	switch {
 	case cause == nil:
-		why = "doozer stood still for too long"
+		why = "the renewal of its session came too late"
 	case errors.Is(cause, client.ErrNoSession):
 		why = "somebody has ended the session"
 	}

@@ -38,7 +38,7 @@ func TestKeepUntil(t *testing.T) {
 
 func TestLostError(t *testing.T) {
 	j := &job{Config: Config{Path: "/x"}}
-	assert.Equal(t, "/x was lost, so the program was ended: doozer stood still for too long", j.lostError(nil).Error())
+	assert.Equal(t, "/x was lost, so the program was ended: the renewal of its session came too late", j.lostError(nil).Error())
 	assert.Equal(t, "/x was lost, so the program was ended: somebody has ended the session", j.lostError(client.ErrNoSession).Error())
 	refusal := &client.Error{Code: client.Other, Detail: "permission denied", Reason: "user shop has no right to do this"}
 	assert.Equal(t, "/x was lost, so the program was ended: OTHER: permission denied: user shop has no right to do this", j.lostError(refusal).Error())
@@ -47,5 +47,6 @@ func TestLostError(t *testing.T) {
 func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
 	doc.States("closing", manual.Time(ReleasePatience), manual.Time(lostPatience))
+	doc.States("`-t`", manual.Time(MinAttempt))
 	doc.States("`hold`", manual.Time(holdPause))
 }

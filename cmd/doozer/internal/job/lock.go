@@ -19,6 +19,10 @@ import (
 // holderDelay is how long Lock waits before it says for whom.
 const holderDelay = 300 * time.Millisecond
 
+// MinAttempt is the time that connecting and opening a session each have at least, however short the timeout is. Tests
+// change it.
+var MinAttempt = time.Second
+
 var errTimeout = errors.New("wait timeout")
 
 // A BusyError reports that others have the lock. Err may be nil: then there is nothing to print.
@@ -33,9 +37,11 @@ func Lock(ctx context.Context, cl *client.Client, config Config) error {
 	if j.Body == nil {
 		j.Body = []byte(j.owner())
 	}
-	waiting := ctx
+	asking, waiting := ctx, ctx
 	if j.Timeout > 0 {
 		var cancel context.CancelFunc
+		asking, cancel = context.WithTimeoutCause(ctx, max(j.Timeout, MinAttempt), errTimeout)
+		defer cancel()
 		waiting, cancel = context.WithTimeoutCause(ctx, j.Timeout, errTimeout)
 		defer cancel()
 	}
@@ -45,9 +51,9 @@ func Lock(ctx context.Context, cl *client.Client, config Config) error {
 	}
 	m := j.startMonitor(before)
 	defer m.stop()
-	t, healthy, err := j.campaign(ctx, waiting, m)
+	t, healthy, err := j.campaign(asking, waiting, m)
 	if err != nil {
-		return err
+		return console.EndOf(ctx, err)
 	}
 	return j.serve(ctx, t, healthy)
 }
@@ -100,7 +106,7 @@ func (j *job) keepUntil(ctx context.Context, end time.Time, lost <-chan struct{}
 	}
 }
 
-// waitForLock returns a session that has the lock. The context waiting limits the waiting, but not what comes before.
+// waitForLock returns a session that has the lock. The context waiting limits the waiting, and ctx each request.
 func (j *job) waitForLock(ctx, waiting context.Context) (*client.Session, *client.Lock, error) {
 	s, err := j.awaitSession(ctx, waiting)
 	for err == nil {
@@ -108,13 +114,17 @@ func (j *job) waitForLock(ctx, waiting context.Context) (*client.Session, *clien
 		if l, err = j.lock(waiting, s); err == nil {
 			return s, l, nil
 		}
+		if context.Cause(waiting) == errTimeout {
+			j.dropSession(s)
+			return nil, nil, j.explainTimeout(nil)
+		}
 		j.endSession(s)
 		if waiting.Err() != nil || !errors.Is(err, client.ErrSessionExpired) {
 			return nil, nil, j.explainBusy(waiting, err)
 		}
 		s, err = j.awaitSession(ctx, waiting) // doozer was stopped, or the cluster was away
 	}
-	return nil, nil, console.EndOf(ctx, err)
+	return nil, nil, err
 }
 
 // openPause is the time between two attempts to open a session.
@@ -129,27 +139,44 @@ func isOutage(err error) bool {
 // awaitSession opens a session. During an outage, it waits until the context waiting ends. With NoWait, it waits only
 // while sessions are suspended: nobody else can get the lock then, so a cron job would run on no host.
 func (j *job) awaitSession(ctx, waiting context.Context) (*client.Session, error) {
-	for reason := ""; ; {
+	var refusal error // the last one
+	for isTold := false; ; {
 		s, err := j.openSession(ctx)
-		if err == nil && reason != "" {
+		switch {
+		case err == nil && isTold:
 			j.Console.Warn("the cluster accepts locks again")
+		case err != nil && context.Cause(ctx) == errTimeout && (refusal != nil || !j.NoWait):
+			return nil, j.explainTimeout(cmp.Or(refusal, err))
 		}
 		if !isOutage(err) || j.NoWait && !errors.Is(err, client.ErrSuspended) {
 			return s, err
 		}
-		if reason == "" && !errors.As(err, new(*client.ConnError)) { // the client reports that itself
-			reason = j.explainSuspension(ctx, err)
-			fmt.Fprintf(j.Console.Stderr, "Waiting: %s.\n", reason)
+		refusal = err
+		if !isTold && !errors.As(err, new(*client.ConnError)) { // the client reports that itself
+			isTold = true
+			fmt.Fprintf(j.Console.Stderr, "Waiting: %s.\n", j.explainSuspension(err))
 		}
 		select {
 		case <-time.After(openPause):
 		case <-waiting.Done():
 			if context.Cause(waiting) == errTimeout {
-				return nil, NoLockInTime(j.explainSuspension(ctx, err))
+				return nil, j.explainTimeout(err)
 			}
 			return nil, waiting.Err()
 		}
 	}
+}
+
+// explainTimeout returns the error for the end of the time of waiting. Without a failure, the session has stood in line.
+func (j *job) explainTimeout(failure error) error {
+	if lost, ok := errors.AsType[*client.ConnError](failure); ok {
+		failure = lost
+	}
+	failure = cmp.Or(failure, j.Outage())
+	if failure == nil {
+		return BusyError{errTimeout}
+	}
+	return NoLockInTime(j.explainSuspension(failure))
 }
 
 // NoLockInTime returns the error for an outage that has lasted until the time of waiting was over.
@@ -183,12 +210,9 @@ func (j *job) lock(ctx context.Context, s *client.Session) (*client.Lock, error)
 
 // explainBusy returns a BusyError if err means that others have the lock.
 func (j *job) explainBusy(ctx context.Context, err error) error {
-	switch {
-	case errors.Is(err, client.ErrLocked):
+	if errors.Is(err, client.ErrLocked) {
 		j.printHolder(ctx, "")
 		return BusyError{} // quietly: cron would send a mail from every host but one
-	case context.Cause(ctx) == errTimeout:
-		return BusyError{errTimeout}
 	}
 	return console.EndOf(ctx, err)
 }
@@ -263,8 +287,10 @@ func SuspensionLeft(ctx context.Context, cl *client.Client) (time.Duration, erro
 }
 
 // explainSuspension returns why no session can be opened, and for how long still.
-func (j *job) explainSuspension(ctx context.Context, refusal error) string {
-	text := refusal.Error()
+func (j *job) explainSuspension(refusal error) string {
+	ctx, cancel := context.WithTimeout(context.Background(), MinAttempt)
+	defer cancel()
+	text := console.Simplify(refusal.Error())
 	switch answer := new(client.Error); {
 	case errors.Is(refusal, client.ErrReadOnly):
 		text = "no server that was reached is a voter (READONLY)"

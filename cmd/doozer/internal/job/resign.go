@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/cmd/doozer/internal/console"
 )
 
 var errNeverPassed = errors.New("-check has not passed")
@@ -19,12 +18,12 @@ type term struct {
 }
 
 // campaign waits for the lock while the service is healthy, and leaves the queue while it is not. It returns the
-// phase in which it got the lock. Only the context waiting has the timeout of the user.
+// phase in which it got the lock. The context waiting ends with the timeout of the user, and ctx no sooner.
 func (j *job) campaign(ctx, waiting context.Context, m *monitor) (term, phase, error) {
 	for {
 		p, err := j.awaitCandidacy(waiting, m)
 		if err != nil {
-			return term{}, p, console.EndOf(ctx, err)
+			return term{}, p, err
 		}
 		healthy, stop := p.bound(waiting)
 		s, l, err := j.waitForLock(ctx, healthy)
