@@ -36,6 +36,7 @@ type daemon struct {
 	logs *logbuf.Writer // the writer behind log
 
 	manager serviceManager
+	contact firstContact
 
 	id   string
 	past *past.Reader // see backendOf
@@ -345,7 +346,8 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		d.etcdPort.metrics.switchTo(d.requireCertificate(view))
 		d.startup.switchTo(d.requireCertificate(view))
 		d.logServing()
-		d.manager.serving(d.addr, d.Cluster)
+		stopAnnouncing := d.announceReady(ctx, node)
+		defer stopAnnouncing()
 		if d.Serving != nil {
 			d.Serving(d.addr)
 		}

@@ -61,11 +61,12 @@ func readyCheck(n *peer.Node, writeProblem func() error) func(context.Context) e
 var errDiskUncounted = errors.New("the disk of this host does not count toward the quorum yet")
 
 // writeCheck returns a function that says why writes cannot succeed. It also fails until the disk of this host has
-// counted once, because a script that waits for a ready node stops the next host afterwards.
+// counted once, and until the first contact, because a script that waits for a ready node stops the next host afterwards.
 func (d *daemon) writeCheck(n *peer.Node) func() error {
 	var hasCounted atomic.Bool
 	return func() error {
-		if err := n.WriteProblem(); err != nil || hasCounted.Load() || !n.Status().Durable {
+		err := cmp.Or(n.WriteProblem(), d.contact.check(lackOf(n)))
+		if err != nil || hasCounted.Load() || !n.Status().Durable {
 			return err
 		}
 		q := n.DiskQuorum()
