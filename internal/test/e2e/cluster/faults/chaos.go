@@ -44,6 +44,7 @@ func DrawChaos(seed uint64) Chaos {
 	}
 	c.TTL = []time.Duration{10 * time.Second, 20 * time.Second}[r.IntN(2)] // the default shortens the suspension after a jump
 	c.Delays = r.IntN(2) == 0
+	c.Balancer = r.IntN(3) == 0
 	return c
 }
 
@@ -54,6 +55,9 @@ func (c Chaos) String() string {
 	}
 	if c.Secrets {
 		parts = append(parts, "users")
+	}
+	if c.Balancer {
+		parts = append(parts, "a load balancer")
 	}
 	if c.Rate > 0 {
 		parts = append(parts, fmt.Sprintf("a link of %.0f Mbit/s and %v", c.Rate/1e6, c.Latency))
@@ -117,6 +121,7 @@ func chaosFaults(m *Model, e *Election, action Fault) (all []Fault) {
 		InTurn("all volumes are emptied in turn", VolumeLost, Healthy),
 		Replaced(false).And(action), Replaced(true).And(action), m.FullQuota(e), m.FullQuota(e).And(Killed(One)),
 		Restarted(All), m.Rebuilt(), Salvaged(),
+		FirewallForgets(e.TTL), RolloutWithCachedNames(), CertificateRenewed(),
 	)
 	for _, f := range []Fault{
 		Frozen(Quorum), Killed(Quorum), Killed(All), PowerCut(Quorum), PowerCut(All), silently(PowerCut(All)),

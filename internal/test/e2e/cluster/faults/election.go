@@ -15,12 +15,19 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 )
 
-// master is the program of the candidates. It holds a lock of the operating system, so two at once cannot go unnoticed. The
-// file $0 gets a line for each term.
-const master = `exec 9>>"$0"; flock -n 9 || echo twice >&9; echo $DOOZER_LOCK_TOKEN >&9; echo $DOOZER_LOCK_TOKEN; exec sleep 1000000`
+// master is the program of the candidates: a script without exec, whose server runs in a process group of its own. The
+// server holds a lock of the operating system, so two at once cannot go unnoticed. The file $0 gets a line for each term.
+// After SIGTERM, the server takes a moment to save its data.
+const (
+	master = `timeout 1000h sh -c "$1" "$0"; echo never`
+	server = `exec 9>>"$0"; flock -n 9 || echo twice >&9
+		trap 'trap "" TERM; sleep 0.2; echo saved >&2; exit' TERM
+		echo $DOOZER_LOCK_TOKEN >&9; sleep 1000000 & echo $DOOZER_LOCK_TOKEN; wait`
+)
 
-// An Election has candidates that run doozer elect. There are never two masters, and their tokens ascend. The master stays, unless
-// there is a jump, or a pause of a third of the ttl.
+// An Election has candidates that run doozer elect. There are never two masters, and their tokens ascend. The master
+// stays, except after a jump, or if faults of a quorum stop all writes for a third of the ttl. A master that is stopped has
+// its time.
 type Election struct {
 	TTL time.Duration
 
@@ -41,7 +48,8 @@ func (e *Election) Start(ctx context.Context, s *Site) (Checks, error) {
 }
 
 func (e *Election) nominate() *program {
-	return e.s.startProgram(e.ctx, e.s.Bins.Doozer, "elect", "-ttl", e.TTL.String(), e.path, "host", "sh", "-c", master, e.terms)
+	return e.s.startProgram(e.ctx, e.s.Bins.Doozer, "elect", "-ttl", e.TTL.String(), e.path, "host",
+		"sh", "-c", master, e.terms, server)
 }
 
 // isSuspended reports whether locks are suspended, as after a jump.
@@ -65,8 +73,9 @@ func (e *Election) checkCandidates() error {
 		if !p.hasExited() {
 			continue
 		}
-		if !e.s.pausedSince(p.exitedAt.Add(-e.TTL), e.TTL/3) {
-			return p.checkRuns()
+		since := p.exitedAt.Add(-e.TTL)
+		if !e.s.lackedQuorumSince(since) || !e.s.pausedSince(since, e.TTL/3) {
+			return Violation("a candidate has ended although it could reach a working quorum: %w", p.checkRuns())
 		}
 		e.s.Count("candidates that exited in a long pause")
 		e.candidates[k] = e.nominate()
@@ -138,6 +147,9 @@ func (e *Election) failOver() error {
 	}
 	e.candidates[k].stop()
 	<-e.candidates[k].exited
+	if log := e.candidates[k].log(); !strings.Contains(log, "saved") {
+		return Violation("doozer elect has ended before its server has saved the data: %q", log)
+	}
 	e.candidates[k] = e.nominate()
 	_, err = e.awaitMaster()
 	e.s.Count("failovers")

@@ -35,6 +35,7 @@ const (
 // harm is what has happened to the cluster.
 type harm struct {
 	injuries  map[int]injury // by host, since the cluster was healthy
+	at        time.Time      // of the last injury
 	crashedAt time.Time      // when a host has crashed last
 	allowed   Outcome        // in this round
 	inDoubt   bool           // a write of the operator may be applied at the end of this round
@@ -72,6 +73,7 @@ func (s *Site) suffer(i injury, hosts ...int) {
 	for _, n := range hosts {
 		s.harm.injuries[n] |= i
 	}
+	s.harm.at = time.Now()
 	if i == crashed {
 		s.harm.crashedAt = time.Now()
 	}
@@ -84,6 +86,32 @@ func (s *Site) suffer(i injury, hosts ...int) {
 	for _, n := range hosts {
 		s.tell(func(o observer) { o.disturbed(n) })
 	}
+}
+
+// recovered records that the faults of some hosts are over.
+func (s *Site) recovered(hosts ...int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasIntactQuorum() {
+		s.quorumBackAt = time.Now()
+	}
+	for _, n := range hosts {
+		delete(s.harm.injuries, n)
+	}
+}
+
+// hasIntactQuorum reports whether a quorum of the members has had no fault since the cluster was healthy. The caller holds
+// s.mu.
+func (s *Site) hasIntactQuorum() bool {
+	intact := slices.DeleteFunc(slices.Clone(s.members), func(n int) bool { return s.harm.injuries[n] != 0 })
+	return 2*len(intact) > len(s.members)
+}
+
+// lackedQuorumSince reports whether faults have hit a quorum of the hosts at some time after t.
+func (s *Site) lackedQuorumSince(t time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.hasIntactQuorum() || s.quorumBackAt.After(t)
 }
 
 // allow accepts an outcome for this round, after something for which the manual promises no better.

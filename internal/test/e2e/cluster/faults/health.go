@@ -54,10 +54,8 @@ func (s *Site) AwaitHealth() error {
 			return err
 		})
 	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if err == nil {
-		clear(s.harm.injuries)
+		s.recovered(cluster.UpTo(s.Cluster.Hosts)...)
 	}
 	return err
 }

@@ -38,6 +38,7 @@ func (s *Site) startProgram(ctx context.Context, args ...string) *program {
 func (p *program) start(ctx context.Context, args ...string) {
 	ctx, p.stop = context.WithCancel(ctx)
 	cmd := p.s.command(ctx, p.s.Token, append([]string{"sh", "-c", `exec "$@" >>"$0.out" 2>>"$0.err"`, p.files}, args...)...)
+	cmd.Env = append(cmd.Env, p.s.programVariables()...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = killDelay
 	p.cmd, p.exited = cmd, make(chan struct{})
@@ -54,7 +55,7 @@ func (p *program) start(ctx context.Context, args ...string) {
 }
 
 func (p *program) String() string {
-	return filepath.Base(p.cmd.Args[4]) + " " + strings.Join(p.cmd.Args[5:], " ")
+	return filepath.Base(p.cmd.Args[4]) + " " + fmt.Sprintf("%.120s", strings.Join(p.cmd.Args[5:], " "))
 }
 
 func (p *program) hasExited() bool {

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/need"
@@ -50,6 +53,74 @@ func TestApplicationsDoNotNoticeRestarts(t *testing.T) {
 	o := Outages{Hosts: 3, TTL: time.Minute}
 	o.Rounds = len(o.kinds(nil))
 	play(t, o.Rounds, o.Scenario(bins))
+}
+
+// routine returns a scenario of faults that must not cost a lock, or keep render from a change.
+func routine(spec Spec, ttl time.Duration, all ...Fault) Scenario {
+	spec.Size = 3
+	spec.Storage = Durable
+	election := &Election{TTL: ttl}
+	return Scenario{
+		Spec:      spec,
+		Workloads: []Workload{Render, election.Start},
+		Next:      func(_ *Site, round int) (Fault, bool) { return all[round%len(all)], round < len(all) },
+	}
+}
+
+func TestMasterSurvivesARollout(t *testing.T) {
+	need.Namespaces(t, "--net")
+	need.Programs(t, "flock", "nft")
+	play(t, 1, routine(Spec{}, cacheTime, RolloutWithCachedNames()))
+}
+
+func TestMasterSurvivesItsCertificate(t *testing.T) {
+	need.Programs(t, "flock", "openssl")
+	play(t, 1, routine(Spec{TLS: true}, time.Minute, CertificateRenewed()))
+}
+
+// Whichever host the programs use, it is cut off in one of the rounds.
+func TestProgramsBehindABalancerLeaveAHostThatIsCutOff(t *testing.T) {
+	need.Namespaces(t, "--net")
+	need.Programs(t, "flock", "nft")
+	cut := func(n int) Fault { return Partitioned(Host(n)).Then(CheckClients) }
+	play(t, 3, routine(Spec{Balancer: true}, time.Minute, cut(1), cut(2), cut(3)))
+}
+
+// Only -t can end the first two commands. The first has stood in line before the quorum was lost.
+func TestWaitForALockNamesTheQuorum(t *testing.T) {
+	var waiter *program
+	lock := func(s *Site, args ...string) *program {
+		return s.startProgram(s.ctx, slices.Concat([]string{bins.Doozer, "lock"}, args, []string{"/lock", "sleep", "1000"})...)
+	}
+	queue := func(s *Site, _ []int) error {
+		exists := func(glob string) error {
+			return s.do(glob+" exists", func(ctx context.Context, cl *client.Client) error {
+				_, err := cl.Wait(ctx, glob, s.sentinel)
+				return err
+			})
+		}
+		lock(s, "-ttl", "60s")
+		err := exists("/lock")
+		waiter = lock(s, "-ttl", "60s", "-timeout", "0s", "-t", "15s")
+		return errors.Join(err, exists("/lock.line/*"))
+	}
+	giveUp := func(s *Site, _ []int) (err error) {
+		for p, status := range map[*program]int{
+			waiter:                                75,
+			lock(s, "-timeout", "0s", "-t", "5s"): 75,
+			lock(s, "-timeout", "5s", "-n"):       2,
+		} {
+			err = errors.Join(err, p.await("gives up", p.hasExited))
+			_, message, _ := strings.Cut(p.log(), "Error: ")
+			if p.cmd.ProcessState.ExitCode() != status || !strings.Contains(message, "quorum") {
+				err = errors.Join(err, p.checkRuns())
+			}
+		}
+		return err
+	}
+	f := Killed(Quorum).Then(giveUp)
+	f.Inject = Steps(queue, f.Inject)
+	play(t, 1, Scenario{Spec: Spec{Size: 3, Storage: Durable}, Next: func(_ *Site, round int) (Fault, bool) { return f, round == 0 }})
 }
 
 // The cases are the rows of the table in doc/repair.md.

@@ -52,6 +52,7 @@ type Spec struct {
 	Rate      float64       // of the link of host 2, in bits per second; 0: no limit
 	Latency   time.Duration // the round trip of that link
 	Delays    bool          // hosts can be [Delayed]. All packets then pass this process, which costs CPU time
+	Balancer  bool          // programs that run for long know only the address of a load balancer
 	MayExit   bool          // a node that exits by itself is started again; otherwise that is a failure
 	Patience  time.Duration // for all that must happen; 0: e2e.Patience
 
@@ -77,23 +78,25 @@ type Site struct {
 	Rand    *rand.Rand // only for that goroutine. Each round has its own, so a seed keeps its faults
 	Token   string     // of applications
 
-	ctx   context.Context // ends with the first failure, which is its cause
-	fail  context.CancelCauseFunc
-	hosts []*host       // from 1 on
-	line  *cluster.Line // of slowHost, or nil
-	names atomic.Int64
-	tasks sync.WaitGroup // all goroutines and programs of workloads
+	ctx      context.Context // ends with the first failure, which is its cause
+	fail     context.CancelCauseFunc
+	hosts    []*host       // from 1 on
+	line     *cluster.Line // of slowHost, or nil
+	balancer net.Listener  // or nil
+	names    atomic.Int64
+	tasks    sync.WaitGroup // all goroutines and programs of workloads
 
 	running   []*running
 	observers []observer
 	sentinel  int64 // the rev of sentinelPath
 
-	mu       sync.Mutex
-	members  []int
-	harm     harm
-	writes   writes
-	counts   map[string]int
-	timeline *os.File
+	mu           sync.Mutex
+	members      []int
+	harm         harm
+	quorumBackAt time.Time // when a quorum of the hosts was free of faults again
+	writes       writes
+	counts       map[string]int
+	timeline     *os.File
 }
 
 // NewSite makes the hosts. It starts no node.
@@ -143,7 +146,12 @@ func (s *Site) prepare() (err error) {
 		s.line = s.Cluster.SetLine(slowHost, s.Rate, s.Latency)
 	}
 	if s.TLS {
-		if _, err := s.Cluster.Sh(fmt.Sprintf("certify 30 $(seq %d)", s.Cluster.Hosts)); err != nil {
+		if err := s.certify(); err != nil {
+			return err
+		}
+	}
+	if s.Balancer {
+		if err := s.startBalancer(); err != nil {
 			return err
 		}
 	}
@@ -160,6 +168,9 @@ func (s *Site) Close() {
 func (s *Site) shutDown() {
 	s.fail(nil)
 	s.tasks.Wait()
+	if s.balancer != nil {
+		s.balancer.Close()
+	}
 	s.removeHosts()
 	s.Cluster.Close()
 	s.timeline.Close()
@@ -363,10 +374,7 @@ func walk(ctx context.Context, cl *client.Client, glob string, rev int64) (files
 // command returns a program that finds the members by its environment, and signs in with a secret or a token.
 func (s *Site) command(ctx context.Context, token string, args ...string) *exec.Cmd {
 	members := s.Members()
-	uri := "doozer:?ca=" + strings.Join(s.Addrs(members...), "&ca=")
-	if token != "" {
-		uri += "&sk=" + token
-	}
+	uri := uriOf(token, s.Addrs(members...)...)
 	var endpoints []string
 	for _, n := range members {
 		endpoints = append(endpoints, s.EtcdAddr(n))
@@ -376,6 +384,14 @@ func (s *Site) command(ctx context.Context, token string, args ...string) *exec.
 	cmd.Env = append(e2e.Environ(), "DOOZER_URI="+uri, "DOOZER_TLSCA="+s.Cluster.Authority(), "GORACE=atexit_sleep_ms=0",
 		"ETCDCTL_ENDPOINTS="+strings.Join(endpoints, ","), "no_proxy=*", "NO_PROXY=*")
 	return cmd
+}
+
+func uriOf(token string, addrs ...string) string {
+	uri := "doozer:?ca=" + strings.Join(addrs, "&ca=")
+	if token != "" {
+		uri += "&sk=" + token
+	}
+	return uri
 }
 
 // EtcdAddr returns the address of a host for clients of etcd.
