@@ -120,9 +120,14 @@ func TestSameCommandOnEveryHost(t *testing.T) {
 func TestShellScripts(t *testing.T) {
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
-	need.Programs(t, "ip", "git", "dash")
+	need.Programs(t, "ip", "git", "dash", "redis-server", "redis-cli")
 	t.Parallel()
-	run(t, "testdata/scripts.bash")
+	for _, shell := range []string{"dash", "bash"} {
+		t.Run(shell, func(t *testing.T) {
+			t.Parallel()
+			run(t, "testdata/scripts.bash", shell)
+		})
+	}
 }
 
 // A cluster without secrets and TLS gets both by the steps of security.md, and keeps the data in its memory.

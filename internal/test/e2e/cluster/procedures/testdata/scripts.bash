@@ -1,10 +1,12 @@
-# Usage: scripts.bash DIR, in namespaces of its own. DIR has the code blocks of the manual.
-# Runs the examples of scripts.md with sh, at one node. Small scripts stand in for nginx and the reader's programs.
+# Usage: scripts.bash DIR SHELL, in namespaces of its own. DIR has the code blocks of the manual.
+# Runs the examples of scripts.md with SHELL and set -eu, at one node, and two copies of each at once. Redis is real. Small
+# scripts stand in for nginx and the reader's programs.
 set -eEu
 trap 'echo "failed: $BASH_COMMAND, in line $LINENO" >&2' ERR
 cd "$1"
+shell=$(command -v "$2")
 ip link set lo up
-mkdir bin nginx
+mkdir bin
 PATH=$PWD/bin:$PATH
 
 eventually() {
@@ -16,17 +18,41 @@ eventually() {
 }
 
 # typed BLOCK [SED] runs a block. SED selects lines, or fills in placeholders.
-typed() { test -s "$1" && sh -c "$(sed -E "s,/etc/nginx,nginx,; ${2-}" "$1")"; }
+typed() { test -s "$1" && "$shell" -euc "$(sed -E "s,/etc/nginx,nginx,; ${2-}" "$1")"; }
 exits() { local status=0; "${@:2}" || status=$?; [ $status = "$1" ]; }
 has() { [ "$(doozer get "$1")" = "$2" ]; }
 exists() { doozer stat "$1" >/dev/null 2>&1; }
 program() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 
-# Without a node, the counter fails instead of looping.
-exits 2 typed read-modify-write.1 's/doozer rev/& -timeout 0.2s/' 2>/dev/null
+# twice COMMAND... runs two copies at once, with 1 and 2 in $copy. Both must succeed.
+twice() {
+	copy=1 "$@" &
+	local first=$!
+	copy=2 "$@"
+	wait $first
+}
+
+# saved BLOCK FILE makes a program of a block that is a whole script.
+saved() { sed "s/^    //; 1s,.*,#!$shell -eu," "$1" >"$2" && chmod +x "$2"; }
+prints() { [ "$("${@:2}")" = "$1" ]; }
+quick='s/doozer [a-z]+/& -timeout 0.2s/g; s/sleep "/: "/'
+
+# Without a node, the examples fail. They neither loop, nor take that for a missing file.
+for block in a-test-for-a-file.1 a-test-for-a-file.2 read-modify-write.1 a-safe-retry.1 variables-for-a-program.2; do
+	value=db2 exits 2 typed $block "$quick" 2>/dev/null
+done
 
 doozerd -w false 2>db1.log &
 eventually doozer nop
+
+twice prints off typed a-test-for-a-file.1
+twice prints off typed a-test-for-a-file.2
+doozer put /flags/dark ''
+prints off typed a-test-for-a-file.1
+prints on typed a-test-for-a-file.2
+doozer put /flags/dark '{"rev":0,}'
+prints on typed a-test-for-a-file.1
+prints on typed a-test-for-a-file.2
 
 counters=()
 for n in 1 2 3 4; do
@@ -35,34 +61,71 @@ for n in 1 2 3 4; do
 done
 for pid in "${counters[@]}"; do wait "$pid"; done
 [ "$(sort -n counts.*)" = "$(seq 12)" ]
+for bad in ten 010 'x[$(touch evaluated)]'; do
+	doozer put /counter "$bad"
+	exits 2 typed read-modify-write.1
+	has /counter "$bad"
+done
 
-value=db2 typed a-safe-retry.1
+value=db2 twice typed a-safe-retry.1
 has /db/primary db2
+value=db2 exits 2 typed a-safe-retry.1 's,/db/primary,/db,; s/sleep "/: "/'
 
-program bin/nginx 'if [ "$1" = -t ]; then ! grep bad "$3" >>refused; else cat nginx/*.conf >>loaded; fi'
+# Each copy is a host with a directory of its own.
+mkdir nginx1 nginx2
+program bin/nginx 'if [ "$1" = -t ]; then ! grep bad "$3" >>refused$copy; else cat nginx$copy/*.conf >>loaded$copy; fi'
+on_host() { typed "$1" "s,nginx/,nginx$copy/,; s/upstream.tmpl/&$copy/" & }
+both_have() { eventually grep "$1" "${2}1" && eventually grep "$1" "${2}2"; }
 doozer put /web/nginx.conf first
-typed a-reloader.1 &
-eventually grep first loaded
+twice on_host a-reloader.1
+both_have first loaded
 doozer put /web/nginx.conf bad
-eventually grep bad refused
-[ "$(<nginx/nginx.conf)" = first ]
+both_have bad refused
+prints firstfirst cat nginx[12]/nginx.conf
 doozer put /web/nginx.conf second
-eventually grep second loaded
+both_have second loaded
 
-program bin/curl 'exit 0'
+program bin/curl '[ ! -e down ]'
 program web 'exec sleep 1000'
-program promote.sh 'doozer get /db/master >master'
-typed a-service-or-a-master.1 '/hold/!d' &
-typed a-service-or-a-master.1 '/elect/!d'
-[ "$(<master)" = 10.0.0.5:5432 ]
-typed a-reloader.2 &
-eventually grep 'server 10.0.0.7:8080;' loaded
+: >down
+typed a-service.1 2>unhealthy &
+typed a-service.1 's/0\.7:/0.8:/' &
+eventually grep 'is not registered' unhealthy
+exits 2 exists /service/web
+rm down
+twice on_host a-reloader.2
+both_have 'server 10.0.0.7:8080;server 10.0.0.8:8080;' loaded
 
 doozer put /flags/dark on
-typed a-reloader.3 >changes &
-eventually grep -x 'set /flags/dark: on' changes
+for n in 1 2; do typed a-reloader.3 >changes$n & done
+both_have '^set /flags/dark: on$' changes
 doozer del /flags/dark -1
-eventually grep '^del /flags/dark' changes
+both_have '^del /flags/dark' changes
+
+# The service of a host is away from systemctl until curl has passed. It never comes back with the settings "bad".
+restarts() {
+	mkdir host-bin
+	PATH=$PWD/host-bin:$PATH
+	program host-bin/uname 'echo host$copy'
+	program host-bin/systemctl 'mkdir ../away || [ -e ../away/$copy ] || : >../overlap; : >../away/$copy; cp app.conf running'
+	program host-bin/curl '! grep -q bad running && sleep 0.2 && rm -r ../away'
+	for copy in 1 2; do
+		mkdir "host$copy"
+		cp restarts-in-turn.1 "host$copy"
+		saved restarts-in-turn.2 "host$copy/restart.sh"
+		(cd "host$copy" && export copy && typed restarts-in-turn.1 2>log) &
+	done
+}
+run_with() { prints "$1$1" cat host[12]/running && ! exists /restarting; }
+doozer put /app/settings first
+(restarts)
+eventually run_with first
+doozer put /app/settings bad
+eventually grep 'has not come back' host1/log host2/log
+prints 1 eval 'cat host[12]/running | grep -o bad | wc -l'
+doozer put /app/settings second
+eventually run_with second
+[ ! -e overlap ]
 
 program deploy.sh 'mkdir deploying || exit 9; until [ -e done ]; do sleep 0.1; done; rmdir deploying; exit 3'
 exits 3 typed a-deploy-lock.1 &
@@ -77,16 +140,16 @@ wait $second
 
 program nightly.sh 'echo ran >>nights'
 job='/DOOZER_URI/d; s/^[ 0-9*]+//; s/30s/1h/'
-typed a-cron-job.1 "$job" &
-eventually test -s nights
-exits 75 typed a-cron-job.1 "$job"
-[ "$(<nights)" = ran ]
+for n in 1 2; do (exits 75 typed a-cron-job.1 "$job" && echo skipped >>skips) & done
+eventually test -s nights -a -s skips
+prints ran cat nights
 
 printf '%s\n' DB_HOST=db1 "GREETING='\$(touch evaluated) there'" >.env
-typed variables-for-a-program.1
+twice typed variables-for-a-program.1
 program bin/show 'echo "$DB_HOST $GREETING"'
-[ "$(typed variables-for-a-program.2 's,./web$,show,')" = 'db1 $(touch evaluated) there' ]
+twice prints 'db1 $(touch evaluated) there' typed variables-for-a-program.2 's,./web$,show,'
 exits 2 typed variables-for-a-program.2 's,/env/web,/env,; s,./web$,show,'
+[ ! -e evaluated ]
 
 commit() { git -C origin add -A && git -C origin -c user.name=a -c user.email=a@example.org commit -qm change; }
 git init -q origin
@@ -105,33 +168,82 @@ diff -r -x .git origin copy
 exits 2 exists /config/.git
 
 # The job of an older commit is slow, and that of a newer one starts meanwhile. The newer one must win.
-deploy() { $1 -euc "$(sed "s/checkout/$2/g" a-directory-from-git.2)"; }
+deploy() { typed a-directory-from-git.2 "s/checkout/$1/g"; }
 waits_or_is_done() { exists /lock/config.line || [ -e done ]; }
 git clone -q origin second
 program checkout/.git/hooks/post-merge ": >$PWD/pulled; until [ -e $PWD/resume ]; do sleep 0.1; done"
-for shell in dash bash; do
-	rm -f pulled resume done
-	echo older $shell | tee origin/kept >origin/debug
-	commit
-	deploy $shell checkout & older=$!
-	eventually test -e pulled
-	echo newer $shell >origin/kept
-	rm origin/debug
-	commit
-	{ deploy $shell second && : >done; } & newer=$!
-	eventually waits_or_is_done
-	: >resume
-	wait $older
-	wait $newer
-	has /config/kept "newer $shell"
-	exits 2 exists /config/debug
-	[ -z "$(deploy $shell second 2>&1)" ] # cron sends no mail
-	exits 128 deploy $shell missing 2>/dev/null
-done
+rm done
+echo older | tee origin/kept >origin/debug
+commit
+deploy checkout & older=$!
+eventually test -e pulled
+echo newer >origin/kept
+rm origin/debug
+commit
+{ deploy second && : >done; } & newer=$!
+eventually waits_or_is_done
+: >resume
+wait $older
+wait $newer
+has /config/kept "newer"
+exits 2 exists /config/debug
+[ -z "$(deploy second 2>&1)" ] # cron sends no mail
+exits 128 deploy missing 2>/dev/null
 
-typed a-file-that-expires.1 's/sleep 3600/sh -c "until [ -e hour ]; do sleep 0.1; done"/'
+twice typed a-file-that-expires.1 's/sleep 3600/sh -c "until [ -e hour ]; do sleep 0.1; done"/'
 eventually has /maintenance 'disk swap on db2'
 : >hour
 eventually exits 2 exists /maintenance
-typed a-file-that-expires.2 | grep 'in maintenance'
+twice typed a-file-that-expires.2 >>maintained
+prints 2 grep -c 'in maintenance' maintained
 exits 1 typed a-file-that-expires.2 's/\+ 3600/- 1/'
+
+# Host N has the address 127.0.0.1N. Its redis-cli talks to its own server.
+redis_cli=$(command -v redis-cli)
+program bin/redis-cli "exec $redis_cli -h \$ADDRESS \"\$@\""
+saved a-master-for-a-database.1 promote.sh
+redis() { "$redis_cli" -e -h "127.0.0.1$1" "${@:2}"; }
+is_replica() { redis "$1" role | grep -x slave; }
+leads() { has /db/master "127.0.0.1$1" && redis "$1" set key "$2" && prints "$2" redis $((3 - $1)) get key; }
+nominate() {
+	ADDRESS=127.0.0.1$1 "$shell" -euc "exec $(grep elect a-master-for-a-database.2)" &
+	candidates[$1]=$!
+}
+for n in 1 2; do
+	mkdir "redis$n"
+	redis-server --bind "127.0.0.1$n" --dir "redis$n" --protected-mode no --repl-diskless-sync-delay 0 \
+		--replicaof 127.0.0.1 0 >"redis$n/log" &
+	ADDRESS=127.0.0.1$n typed a-master-for-a-database.2 /elect/d &
+	eventually is_replica $n
+done
+nominate 1
+eventually leads 1 first
+nominate 2
+eventually exists /db/master.line
+is_replica 2
+
+# After SIGTERM, doozer exits only when its server is demoted.
+kill "${candidates[1]}"
+wait "${candidates[1]}" || true
+is_replica 1
+prints first redis 2 get key
+eventually leads 2 second
+
+# Without a successor, only the script can have demoted the server.
+doozer unlock /db/master
+exits 124 wait "${candidates[2]}"
+eventually is_replica 2
+
+# If doozer is killed, its server stays a master until there is another one.
+nominate 1
+eventually leads 1 third
+kill -KILL "${candidates[1]}"
+eventually exits 2 exists /db/master
+redis 1 role | grep -x master
+nominate 2
+eventually leads 2 fourth
+
+# The term ends with the server.
+redis 2 shutdown nosave
+wait "${candidates[2]}" || true
+exits 2 exists /db/master
