@@ -39,20 +39,52 @@ func TestBrowserMemory(t *testing.T) {
 		for path, page := range pages {
 			s.page = page
 			s.arrived()
-			m, err := page.Memory()
-			s.must(err)
-			t.Logf("after %d changes in %v, %s has %d nodes, %d listeners, %d KB of JavaScript", done, time.Since(begin).Round(time.Second), path, m.Nodes, m.Listeners, m.Heap>>10)
 			before, known := first[path]
-			if !known || lasts > 0 && time.Since(begin) < plotTime {
+			isFirst := !known || (lasts > 0 && time.Since(begin) < plotTime)
+			m := s.leastMemory(func(m browser.Memory, samples int) bool {
+				if isFirst {
+					return samples == firstSamples
+				}
+				return !hasGrown(before, m) || samples == maxSamples
+			})
+			t.Logf("after %d changes in %v, %s has %d nodes, %d listeners, %d KB of JavaScript", done, time.Since(begin).Round(time.Second), path, m.Nodes, m.Listeners, m.Heap>>10)
+			if isFirst {
 				first[path] = m
-				continue
+			} else {
+				assert.T(t, !hasGrown(before, m), path, before, m)
 			}
-			assert.T(t, m.Nodes <= before.Nodes+400, path, before, m) // the page may have replaced some a moment ago
-			assert.T(t, m.Listeners <= before.Listeners+40, path, before, m)
-			assert.T(t, m.Heap <= before.Heap+512<<10, path, before, m)
 		}
 		if done > firstChanges && time.Since(begin) >= lasts {
 			return
+		}
+	}
+}
+
+func hasGrown(before, m browser.Memory) bool {
+	return m.Nodes > before.Nodes+400 || m.Listeners > before.Listeners+40 || m.Heap > before.Heap+512<<10
+}
+
+// How often the memory of a page is sampled for its first measurement, and at most for a later one.
+const (
+	firstSamples = 2
+	maxSamples   = 20
+)
+
+// leastMemory returns the least of some samples. A page keeps drawing between a collection and the count, so a sample
+// has the more garbage the busier the machine is. A leak is in each of them.
+func (s *site) leastMemory(isEnough func(least browser.Memory, samples int) bool) (least browser.Memory) {
+	s.t.Helper()
+	for samples := 1; ; samples++ {
+		m, err := s.page.Memory()
+		s.must(err)
+		if samples == 1 {
+			least = m
+		}
+		least.Nodes = min(least.Nodes, m.Nodes)
+		least.Listeners = min(least.Listeners, m.Listeners)
+		least.Heap = min(least.Heap, m.Heap)
+		if isEnough(least, samples) {
+			return least
 		}
 	}
 }

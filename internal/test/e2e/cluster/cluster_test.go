@@ -242,6 +242,8 @@ func TestJoiningAHundredThousandFilesUnderLoad(t *testing.T) {
 	c := newCluster(t, Options{Hosts: 4, Founders: 3, Flags: "-w false -hist 20000"}) // no voter is to be evicted
 	c.sh(t, "start 1 2 3; voting 1 2 3")
 	assert.Equal(t, nil, c.Fill(patient(t), "/many", files))
+	// The files are more than the history. A watch that began at the rev of a voter that lags would be too late.
+	c.sh(t, "for n in 2 3; do ask $n -t 5m nop; done")
 	w := c.work(t, 3)
 	began := time.Now()
 	c.sh(t, "run 4 -a $(addr 1); serving 4")
