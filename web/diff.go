@@ -2,7 +2,6 @@ package web
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -146,24 +145,36 @@ func shortChangesOf(samples []past.Sample) (all []shortChange) {
 	return all
 }
 
-// shortChangeOf reports false unless a row can show the whole change.
+// shortChangeOf reports false unless a row can show the whole change. A page needs 150 of them, so it makes no diff.
 func shortChangeOf(s past.Sample) (shortChange, bool) {
 	c := shortChange{Path: s.Path}
-	if !s.IsKnown {
+	if !s.IsKnown || !isText(s.Before) || !isText(s.After) {
 		return c, false
 	}
-	texts := map[string]*string{"-": &c.Before, "+": &c.After}
-	for _, line := range diffOf(s.Before, s.After, looksSecret(s.Path)) {
-		text, isChange := texts[line.Kind]
-		if !isChange {
-			continue
-		}
-		if text == nil {
-			return c, false
-		}
-		*text = cmp.Or(line.Redacted, line.Text)
-		texts[line.Kind] = nil // there is room for one line of each kind
+	before, after := linediff.Split(string(s.Before)), linediff.Split(string(s.After))
+	start := 0
+	for start < min(len(before), len(after)) && before[start] == after[start] {
+		start++
 	}
+	for start < min(len(before), len(after)) && before[len(before)-1] == after[len(after)-1] {
+		before = before[:len(before)-1]
+		after = after[:len(after)-1]
+	}
+	if max(len(before), len(after)) != start+1 {
+		return c, false
+	}
+	isSecret := looksSecret(s.Path)
+	shown := func(lines []string, value []byte) string {
+		switch {
+		case len(lines) == start:
+			return ""
+		case isSecret:
+			return dots
+		}
+		return redactedLines(string(value))[start]
+	}
+	c.Before = shown(before, s.Before)
+	c.After = shown(after, s.After)
 	length := max(utf8.RuneCountInString(c.Before), utf8.RuneCountInString(c.After))
 	return c, length > 0 && length <= maxShortChange
 }
