@@ -451,5 +451,5 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#limits-of-journals")
 	doc.States("questions that read", manual.Number(MaxReaders), manual.Number(MaxReadersOfUser), manual.Time(TurnTimeout))
 	doc.States("wait of a question", manual.Time(DiskTimeout))
-	manual.Section(t, "reference.md#rules-of-log-and-undo").States("last command", manual.Time(CommandGap))
+	manual.Section(t, "reference.md#rules-of-log-and-undo").States("A command", manual.Time(CommandGap))
 }
