@@ -5,10 +5,20 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 )
+
+// hasTable reports whether /proc has the ids that this process uses. That of another PID namespace would name strangers.
+var hasTable = sync.OnceValue(func() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
+})
 
 // Read returns what the system says about a process.
 func Read(pid int) (Info, error) {
+	if !hasTable() {
+		return Info{}, errors.ErrUnsupported
+	}
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
 		return Info{}, err
@@ -33,6 +43,9 @@ func Read(pid int) (Info, error) {
 
 // list returns all processes. It reads the directory in parts, because /proc then also shows those that start meanwhile.
 func list() (all []Info) {
+	if !hasTable() {
+		return nil
+	}
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil

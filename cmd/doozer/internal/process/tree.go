@@ -19,9 +19,11 @@ const KillPatience = time.Second
 //
 // A process whose parent dies is nobody's descendant any more. So a Tree remembers what it has found, and must
 // collect before the first signal. A daemon that has left its group and its parent before that is not found.
+//
+// Where the system has no table of processes, a Tree finds none. Then signals reach only the group and the command.
 type Tree struct {
 	group   int
-	command int          // belongs to the tree even if it has left the group; 0 after the first Collect
+	command int          // belongs to the tree even if it has left the group; 0 once it was looked for
 	found   []Info       // the oldest first, so a parent comes before its children
 	groups  map[int]bool // that a process of the tree has led
 }
@@ -37,13 +39,17 @@ func (t *Tree) Collect() []Info {
 	for _, p := range t.Left() {
 		isMember[p.PID] = true
 	}
+	all := list()
+	if len(all) == 0 {
+		return nil
+	}
 	if t.command != 0 {
 		isMember[t.command] = true
 	}
 	t.command = 0 // later, another process may have its id
 	t.found = nil
 	self := os.Getpid()
-	rest := slices.DeleteFunc(list(), func(p Info) bool { return p.Ended || p.PID == self })
+	rest := slices.DeleteFunc(all, func(p Info) bool { return p.Ended || p.PID == self })
 	for before := -1; len(t.found) > before; {
 		before = len(t.found)
 		rest = slices.DeleteFunc(rest, func(p Info) bool {
@@ -78,6 +84,9 @@ func (t *Tree) Left() []Info {
 // group.
 func (t *Tree) Signal(signals ...syscall.Signal) {
 	found := t.Collect()
+	if t.command != 0 {
+		found = append(found, Info{PID: t.command})
+	}
 	for _, s := range signals {
 		_ = syscall.Kill(-t.group, s) // fails if the group is empty
 		for _, p := range found {
@@ -93,6 +102,9 @@ func (t *Tree) Signal(signals ...syscall.Signal) {
 // first, or a script would go on with its next line. A process of another user stays.
 func (t *Tree) Kill() []Info {
 	first := t.Collect()
+	if t.command != 0 {
+		_ = syscall.Kill(t.command, syscall.SIGKILL)
+	}
 	begun := time.Now()
 	for left := first; len(left) > 0; left = t.Collect() {
 		isAnyKilled := false
@@ -104,6 +116,9 @@ func (t *Tree) Kill() []Info {
 			break
 		}
 		time.Sleep(time.Millisecond)
+	}
+	if t.group != syscall.Getpgrp() {
+		_ = syscall.Kill(-t.group, syscall.SIGKILL)
 	}
 	return first
 }
