@@ -8,7 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/store"
 )
 
@@ -81,7 +81,7 @@ func TestDistantDiskReportsToAllMembers(t *testing.T) {
 func TestProposerOfAnEarlierReleaseCollectsNoReports(t *testing.T) {
 	r := fiveCommitting(t)
 	r.reportsOfWrite("A", "1")
-	r.versions = map[string]int{"A": core.LinksOfRelease15 - 1}
+	r.versions = map[string]int{"A": linkversion.Release15 - 1}
 	r.store("ABCDE", time.Second)
 	assert.T(t, r.reportsOfWrite("A", "2") >= 4*4)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
 )
@@ -47,10 +48,10 @@ func TestSuspensionAfterRegrouping(t *testing.T) {
 		{"the limit is that of another cluster", ctl.AfterRecovery, func(_ *rig, c *core.Core) { apply(c, ctl.TTLLimitPath, "10s OTHER") }},
 		{"a session is long", ctl.AfterRecovery, func(_ *rig, c *core.Core) { apply(c, store.SessionDir+"S", "ttl 11s\n") }},
 		{"a session is short", ctl.AfterShortSessions, func(_ *rig, c *core.Core) { apply(c, store.SessionDir+"S", "ttl 10s\n") }},
-		{"a member does not support the limit", ctl.AfterRecovery, func(_ *rig, c *core.Core) { c.Supports("A", core.LinksWithLimit-1) }},
+		{"a member does not support the limit", ctl.AfterRecovery, func(_ *rig, c *core.Core) { c.Supports("A", linkversion.TTLLimit-1) }},
 		{"such a process may have become a member", ctl.AfterRecovery, func(_ *rig, c *core.Core) { vote(c, nodePath("X", addrFile), "10.0.0.9:1") }},
 		{"a process that supports it may have become a member", ctl.AfterShortSessions, func(_ *rig, c *core.Core) {
-			c.Supports("X", core.LinksWithLimit)
+			c.Supports("X", linkversion.TTLLimit)
 			vote(c, nodePath("X", addrFile), "10.0.0.9:1")
 		}},
 		{"a slot may have another voter", ctl.AfterRecovery, func(_ *rig, c *core.Core) { vote(c, "/ctl/cal/0", "X") }},
@@ -99,7 +100,7 @@ func TestEarlierReleaseTakesPartInRegrouping(t *testing.T) {
 	r := limited(t)
 	r.kill("A", "B")
 	c := r.cores["C"]
-	c.Supports("X", core.LinksWithLimit-1)
+	c.Supports("X", linkversion.TTLLimit-1)
 	c.Take(codec.Note{Kind: codec.Assembling, From: "X", To: "C", Assemble: &codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.1:1"}})
 	answers := 0
 	for _, n := range c.Ready().Notes {

@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/store"
 )
 
@@ -94,7 +95,7 @@ func TestBarrierOfAnObserverFailsWithoutAQuorum(t *testing.T) {
 func TestVoterOfAnEarlierReleaseIsNotAskedForABarrier(t *testing.T) {
 	r := withObserver(t)
 	observer := r.cores["O"]
-	observer.Supports(observer.Members().ProxyVoter(), core.LinksOfRelease14)
+	observer.Supports(observer.Members().ProxyVoter(), linkversion.Release14)
 	read := r.readAtObserver()
 	out := observer.Ready()
 	assert.Equal(t, []any{ErrReadOnly, 0}, []any{read.err, len(out.Notes)})

@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/link"
 )
 
@@ -119,7 +119,7 @@ func (r *router) send(messages []consensus.Message) {
 // flush sends the messages in b, in as many frames as they need.
 func (r *router) flush(b *outbox) {
 	b.encoder.SetLevelFrom(r.levelFrom)
-	b.encoder.SetUnwrap(r.versions[b.id] < core.LinksWithLevel3)
+	b.encoder.SetUnwrap(r.versions[b.id] < linkversion.Level3)
 	rest := b.messages
 	if r.sendMessages != nil {
 		r.sendMessages(link.Peer{ID: b.id, Addr: r.addrs[b.id]}, r.outboxesOf, r.levelFrom, rest)
@@ -180,7 +180,7 @@ func (r *router) note(n codec.Note) {
 	if mayLeaveCluster || r.outboxesOf == codec.Unfounded {
 		e, _ = codec.NewEncoder(codec.Link{Cluster: codec.Unfounded, From: r.id, To: n.To}) // the ids are those of the outbox
 	}
-	e.SetUnwrap(r.versions[n.To] < core.LinksWithLevel3)
+	e.SetUnwrap(r.versions[n.To] < linkversion.Level3)
 	body, err := e.AppendNote(r.body[:0], &n)
 	if err != nil {
 		r.log.Error("a note cannot be sent", "to", n.To, "err", err)

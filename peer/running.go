@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/core"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/internal/recovery"
 	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/peer/link"
@@ -512,7 +513,7 @@ func (s *running) flush() {
 	o := s.core.Ready()
 	s.lastCommitted.Store(s.core.Disks().CommittedChange())
 	s.router.levelFrom = s.core.LevelFrom()
-	if least := s.core.MinLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == core.LinksWithLevel3 {
+	if least := s.core.MinLinks(); least > 0 || s.core.Joined() && s.minLinkVersion.Load() == linkversion.Level3 {
 		s.minLinkVersion.Store(uint32(least))
 	}
 	s.router.send(o.Messages)

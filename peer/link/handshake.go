@@ -16,12 +16,11 @@ import (
 
 	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 )
 
-// Versions of the protocol that this release speaks. Links are the same in all. Version 2 says that the process supports
-// transactions in the log, version 3 that it also supports the limit of ttls, version 4 that it confirms epochs, and
-// versions 5 and 6 that it runs at least release 1.4.0 and 1.5.0: see package peer.
-const minVersion, maxVersion = 1, 6
+// Versions of the protocol that this release speaks.
+const minVersion, maxVersion = linkversion.First, linkversion.Newest
 
 // minVersion returns the least version that the other side must speak.
 func (c *Config) minVersion() uint32 {

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/internal/quota"
 	"github.com/ha/doozerd/store"
 )
@@ -54,11 +55,11 @@ const MaxSupported = 4096
 func (c *Config) LinkVersion() int {
 	switch {
 	case c.FirstRelease:
-		return store.LevelMutation
+		return linkversion.First
 	case c.WithoutLimit:
-		return store.LevelTransaction
+		return linkversion.Transactions
 	}
-	return LinksOfRelease15
+	return linkversion.Newest
 }
 
 // Supports says that process id has proved in a handshake which level it supports.
@@ -70,8 +71,8 @@ func (c *Core) Supports(id string, level int) {
 		})
 	}
 	c.level.supported[id] = level
-	c.level.anyOld = c.level.anyOld || level < LinksWithLevel3
-	c.level.anyWithoutLimit = c.level.anyWithoutLimit || level < LinksWithLimit
+	c.level.anyOld = c.level.anyOld || level < linkversion.Level3
+	c.level.anyWithoutLimit = c.level.anyWithoutLimit || level < linkversion.TTLLimit
 }
 
 // LevelFrom returns the first instance of LevelTransaction, or 0 if this node does not know of one. Every frame that this

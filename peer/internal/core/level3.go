@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
@@ -17,12 +18,7 @@ import (
 //
 // These keep the replicas equal. For availability, a voter proposes the raise only if each member has proved in a
 // handshake that it supports the level. An older process that joins at that very moment is shut out like a later one.
-const (
-	level3Release = "1.3.0"
-
-	// LinksWithLevel3 is the version of links that says that a process supports level 3, and decodes envelopes.
-	LinksWithLevel3 = 4
-)
+const level3Release = "1.3.0"
 
 // RaiseLevel is [Node.RaiseLevel] for a Core.
 func (c *Core) RaiseLevel(done func(error)) {
@@ -47,7 +43,7 @@ func (l *level) current() int {
 func linksFor(level int) int {
 	switch level {
 	case store.LevelKeys:
-		return LinksWithLevel3
+		return linkversion.Level3
 	case store.LevelTransaction:
 		return store.LevelTransaction
 	}
@@ -58,7 +54,7 @@ func linksFor(level int) int {
 func (l *level) minLinks() int { return linksFor(l.current()) }
 
 // startsAtLevel3 reports whether this process founds empty clusters at level 3.
-func (c *Config) startsAtLevel3() bool { return !c.KeepLevel && c.LinkVersion() >= LinksWithLevel3 }
+func (c *Config) startsAtLevel3() bool { return !c.KeepLevel && c.LinkVersion() >= linkversion.Level3 }
 
 // raiseNew proposes the raise together with the first files of an empty cluster, if all founders support it. It
 // returns false while that is unknown.

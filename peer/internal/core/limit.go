@@ -6,15 +6,13 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
 	"github.com/ha/doozerd/store"
 )
 
 // This file has what a node does for the limit of ttls. Package peer/session describes the limit.
-
-// LinksWithLimit is the version of links that says that a process supports the limit.
-const LinksWithLimit = 3
 
 // FreshContact is how old the last contact with the majority of a lost cluster may be for a founder that relies on the limit. Even if
 // both clocks are wrong, that is less than [session.Settled].
@@ -23,7 +21,7 @@ const FreshContact = 8 * time.Second
 // allSupportLimit reports whether all members support the limit.
 func (l *level) allSupportLimit() bool {
 	return !slices.ContainsFunc(l.members(), func(id string) bool {
-		return id != l.core.config.ID && l.supported[id] < LinksWithLimit
+		return id != l.core.config.ID && l.supported[id] < linkversion.TTLLimit
 	})
 }
 
@@ -51,7 +49,7 @@ func (c *Core) allHaveApplied(instance uint64) bool {
 // isKeptOut reports whether a process must wait for decisions and data, because it would open sessions beyond the limit. If so, this
 // node begins to lift the limit.
 func (c *Core) isKeptOut(id string) bool {
-	if !c.level.anyWithoutLimit || c.level.supported[id] >= LinksWithLimit || !c.Joined() || !c.sessions.IsLimited() {
+	if !c.level.anyWithoutLimit || c.level.supported[id] >= linkversion.TTLLimit || !c.Joined() || !c.sessions.IsLimited() {
 		return false
 	}
 	c.sessions.LiftLimit()
@@ -79,7 +77,7 @@ func (c *Core) mayAddWithoutLimit(b []byte) bool {
 	if err != nil || !membership.ConcernsRoster(m.Path) {
 		return false
 	}
-	return c.level.supported[membership.RegisteredBy(m.Path)] < LinksWithLimit
+	return c.level.supported[membership.RegisteredBy(m.Path)] < linkversion.TTLLimit
 }
 
 // shortenSuspension changes the data of a lost cluster before anybody else gets it, if the limit proves that all sessions were short.

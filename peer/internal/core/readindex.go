@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/store"
 )
 
@@ -43,7 +44,7 @@ func (c *Core) advanceReads() {
 	}
 	voter := c.members.ProxyVoter()
 	version, isKnown := c.level.supported[voter]
-	isTooOld := isKnown && version < LinksOfRelease15
+	isTooOld := isKnown && version < linkversion.Release15
 	visible := c.store.Committed().Snapshot().Rev()
 	mustAsk := false
 	r.waiting = slices.DeleteFunc(r.waiting, func(w indexedRead) bool {

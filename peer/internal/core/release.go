@@ -1,9 +1,7 @@
 package core
 
-// These versions of links say that a process runs at least release 1.4.0 or 1.5.0.
-const (
-	LinksOfRelease14 = 5
-	LinksOfRelease15 = 6
+import (
+	"github.com/ha/doozerd/peer/internal/linkversion"
 )
 
 // EarlierMember names a member that runs a release before 1.4.0, or returns "".
@@ -13,7 +11,7 @@ func (c *Core) EarlierMember() string {
 		return ""
 	}
 	for _, id := range l.members() {
-		if version, known := l.supported[id]; known && version < LinksOfRelease14 {
+		if version, known := l.supported[id]; known && version < linkversion.Release14 {
 			return c.members.Named(id)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl/successor"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 	"github.com/ha/doozerd/peer/internal/transfer"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/peer/session"
@@ -121,7 +122,7 @@ func newCore(config Config, cluster string) *Core {
 		HasSessions: func() bool { return c.engine != nil && c.level.hasTransactions(c.engine.LastApplied()) },
 
 		Cluster: func() string {
-			if config.LinkVersion() < LinksWithLimit {
+			if config.LinkVersion() < linkversion.TTLLimit {
 				return "" // this node ignores the limit
 			}
 			return c.cluster
@@ -154,7 +155,7 @@ func (c *Core) begin(start consensus.Snapshot) (err error) {
 	if err != nil {
 		return err
 	}
-	c.engine.AllowNames(func(id string) bool { return c.level.supported[id] >= LinksOfRelease15 })
+	c.engine.AllowNames(func(id string) bool { return c.level.supported[id] >= linkversion.Release15 })
 	c.members.Begin(c.engine)
 	return nil
 }

@@ -3,6 +3,7 @@ package disks
 import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 )
 
 // If each disk reports to each member, a write at seven hosts takes 42 reports. While one member proposes all changes,
@@ -17,9 +18,6 @@ const (
 
 	// A member is nearby if the round trip to it takes at most FillDelay/nearbyFraction.
 	nearbyFraction = 10
-
-	// linksWithCollector is the version of links that says that a process announces commits.
-	linksWithCollector = 6
 )
 
 // A streak is the newest changes that one member has proposed. All members find the same one in the log.
@@ -52,7 +50,7 @@ func (t *Tracker) soleReceiver(d ctl.Disk) string {
 	}
 	trip := t.node.RoundTrip(id)
 	isNearby := trip > 0 && trip <= t.FillDelay/nearbyFraction
-	if !isNearby || t.node.LinkVersion(id) < linksWithCollector {
+	if !isNearby || t.node.LinkVersion(id) < linkversion.Release15 {
 		return ""
 	}
 	return id

@@ -8,6 +8,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 )
 
 // A quorum of the voters does not prove that a durable cluster is the current one. The voters can shrink to one host,
@@ -17,9 +18,6 @@ import (
 //
 // A disk without a mark has forgotten its promises, so it is no part of a quorum. It only counts if every host of the list
 // confirms. Then no later epoch runs on any of them.
-
-// linksWithConfirm is the version of links that says that a process answers Confirm.
-const linksWithConfirm = 4
 
 // rounds is the state of the confirmations. All requests of one turn share a round.
 type rounds struct {
@@ -145,7 +143,7 @@ func (t *Tracker) SendRound() bool {
 	for _, m := range t.members.Hosts() {
 		switch version := t.node.LinkVersion(m.ID); {
 		case m.ID == t.ID || !t.isDiskHost(m.Addr):
-		case version >= linksWithConfirm:
+		case version >= linkversion.Level3:
 			t.node.Send(codec.Note{Kind: codec.Confirm, To: m.ID, Confirmation: codec.Confirmation{Round: r.last}})
 		case version > 0: // an earlier release cannot confirm, and a rolling upgrade must not stop the locks
 			t.noteConfirmation(m.Addr, codec.Confirmation{Round: r.last, Marked: true, HasJournal: t.mayHaveJournal(m.Addr)})
