@@ -253,6 +253,7 @@ type PeerHello struct {
 	Failure       *string                `protobuf:"bytes,12,opt,name=failure" json:"failure,omitempty"` // the dialer wants no link, which has failed for this reason, but an answer
 	Again         *bool                  `protobuf:"varint,13,opt,name=again" json:"again,omitempty"`    // the dialer has another secret to prove if this one is refused
 	Quota         *int64                 `protobuf:"varint,14,opt,name=quota" json:"quota,omitempty"`    // the stored bytes that it has room for; absent: no limit, or a release that does not say
+	Bulk          *bool                  `protobuf:"varint,15,opt,name=bulk" json:"bulk,omitempty"`      // the dialer opens the second connection of its link, for large frames
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -385,6 +386,13 @@ func (x *PeerHello) GetQuota() int64 {
 	return 0
 }
 
+func (x *PeerHello) GetBulk() bool {
+	if x != nil && x.Bulk != nil {
+		return *x.Bulk
+	}
+	return false
+}
+
 var File_internal_wire_link_proto protoreflect.FileDescriptor
 
 const file_internal_wire_link_proto_rawDesc = "" +
@@ -412,7 +420,7 @@ const file_internal_wire_link_proto_rawDesc = "" +
 	"\bPeerAsks\x12\x14\n" +
 	"\x05write\x18\x01 \x03(\fR\x05write\x12\x12\n" +
 	"\x04read\x18\x02 \x03(\fR\x04read\x12 \n" +
-	"\vcertificate\x18\x03 \x03(\fR\vcertificate\"\xd9\x02\n" +
+	"\vcertificate\x18\x03 \x03(\fR\vcertificate\"\xed\x02\n" +
 	"\tPeerHello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -430,7 +438,8 @@ const file_internal_wire_link_proto_rawDesc = "" +
 	"\x06member\x18\v \x01(\bR\x06member\x12\x18\n" +
 	"\afailure\x18\f \x01(\tR\afailure\x12\x14\n" +
 	"\x05again\x18\r \x01(\bR\x05again\x12\x14\n" +
-	"\x05quota\x18\x0e \x01(\x03R\x05quotaB%Z#github.com/ha/doozerd/internal/wire"
+	"\x05quota\x18\x0e \x01(\x03R\x05quota\x12\x12\n" +
+	"\x04bulk\x18\x0f \x01(\bR\x04bulkB%Z#github.com/ha/doozerd/internal/wire"
 
 var (
 	file_internal_wire_link_proto_rawDescOnce sync.Once

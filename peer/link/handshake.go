@@ -54,6 +54,7 @@ type handshake struct {
 	sendSealer, receiveSealer *sealer   // for what this process sends and receives
 	own                       string
 	again                     bool // the dialer can prove another secret if this one is refused
+	isBulk                    bool // the dialer opens the bulk connection of a link
 	other                     Remote
 	asks                      *Comparison // nil if one of the sides does not tell
 	member                    Membership  // of the other process
@@ -146,6 +147,7 @@ func (h *handshake) answer(admit func(other Remote, dialed string) error) (*sess
 	}
 	target := Peer{hello.GetHello().GetWanted(), hello.GetHello().GetDialed()}
 	h.again = hello.GetHello().GetAgain()
+	h.isBulk = hello.GetHello().GetBulk()
 	verdict := h.checkHello(hello)
 	if failure := hello.GetHello().GetFailure(); verdict == nil && failure != "" {
 		cause := ErrCertificate
@@ -259,6 +261,9 @@ func (h *handshake) hello(target Peer) *wire.PeerHello {
 	}
 	if h.config.Quota > 0 {
 		hello.Quota = &h.config.Quota
+	}
+	if h.isBulk {
+		hello.Bulk = proto.Bool(true)
 	}
 	return hello
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer/internal/linkversion"
 )
 
 // errFarewell reports that the other side closed the link because it does not need it any more.
@@ -24,7 +25,10 @@ type incoming struct {
 }
 
 // An inKey identifies an incoming link. A process has one link for each name of this process that it dials.
-type inKey struct{ id, dialed string }
+type inKey struct {
+	id, dialed string
+	isBulk     bool
+}
 
 // ServePeer serves an accepted connection, of which first has already been read. It returns when the connection
 // has ended and is closed. It may be called as soon as New has returned.
@@ -65,10 +69,9 @@ func (t *Transport) beginHandshake(in *incoming) bool {
 
 // admit registers the link of a process that has proved its identity. It closes an earlier connection of the
 // same process to the same address, because the process would not have dialled again if it still used that.
-func (t *Transport) admit(in *incoming, other Remote, dialed string) error {
+func (t *Transport) admit(in *incoming, other Remote, key inKey) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	key := inKey{other.ID, dialed}
 	old := t.incoming[key]
 	switch {
 	case t.closed:
@@ -103,24 +106,31 @@ func (t *Transport) accept(in *incoming, source io.Reader) (*session, error) {
 	t.probe(in.conn)
 	_ = in.conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
 	h := newHandshake(&t.config, in.conn, source)
-	s, err := h.answer(func(other Remote, dialed string) error { return t.admit(in, other, dialed) })
+	s, err := h.answer(func(other Remote, dialed string) error {
+		return t.admit(in, other, inKey{other.ID, dialed, h.isBulk})
+	})
 	_ = in.conn.SetDeadline(time.Time{})
 	return s, err
 }
 
 // receive passes frames to the handler until the link ends, and returns why it ended.
 func (t *Transport) receive(in *incoming, s *session, source io.Reader) error {
-	t.config.Logger.Debug("link from a peer up", "from", s.other.Addr, "id", s.other.ID)
-	t.wake(s.other.Addr, s.secret)
-	t.reportComparison(s)
-	t.handler.Hailed(s.other)
 	reader := &idleTimeoutReader{conn: in.conn, in: source, silence: t.config.Silence}
+	if !in.key.isBulk {
+		t.config.Logger.Debug("link from a peer up", "from", s.other.Addr, "id", s.other.ID)
+		t.wake(s.other.Addr, s.secret)
+		t.reportComparison(s)
+		t.handler.Hailed(s.other)
+	}
+	if !in.key.isBulk && s.other.Version >= linkversion.Bulk {
+		reader.unreported = writeChunk // small frames also arrive in pieces, and say nothing about data
+	}
 	if h, ok := t.handler.(ProgressHandler); ok {
 		reader.arriving = func() { h.Arriving(s.other) }
 	}
 	frames := wire.NewReader(reader, wire.MaxFrame)
 	for {
-		reader.isInFrame = false
+		reader.ofFrame = 0
 		sealed, err := frames.Next()
 		if errors.Is(err, wire.ErrFrameSize) {
 			return fmt.Errorf("%w: %w", ErrProtocol, err)
@@ -183,7 +193,7 @@ func (t *Transport) ended(in *incoming, err error) {
 	if t.ctx.Err() == nil {
 		log("link from a peer down", "from", in.other.Addr, "id", in.other.ID, "cause", err)
 	}
-	if errors.Is(err, ErrGone) {
+	if errors.Is(err, ErrGone) && !in.key.isBulk {
 		t.handler.Lost(in.other.ID)
 	}
 }

@@ -3,7 +3,8 @@
 //
 // A link has one direction. A process that wants to send to an address dials it, and after the handshake it only
 // writes. On a connection that it accepts, it only reads. So two processes that talk to each other have two
-// links. These may fail independently, as networks do.
+// links. These may fail independently, as networks do. Large frames take a second connection of their link:
+// see [Transport.SendBulk].
 //
 // The package does not know what a frame means, or who should be a member. Its caller says which processes to
 // connect to ([Transport.Want]) and learns who was found ([Handler]). A frame may be lost or arrive twice;

@@ -128,20 +128,22 @@ type idleTimeoutReader struct {
 	silence time.Duration
 
 	arriving   func() // says that a frame has arrived in part; may be nil
-	isInFrame  bool   // something was read since the last frame ended
+	unreported int    // how many bytes of a frame arrive before the first report
+	ofFrame    int    // bytes that were read since the last frame ended
 	reportedAt time.Time
 }
 
 func (p *idleTimeoutReader) Read(b []byte) (int, error) {
 	now := time.Now()
-	if p.isInFrame && p.arriving != nil && now.Sub(p.reportedAt) >= arrivingInterval {
+	if p.ofFrame > p.unreported && p.arriving != nil && now.Sub(p.reportedAt) >= arrivingInterval {
 		p.reportedAt = now
 		p.arriving()
 		now = time.Now() // the handler may block
 	}
-	p.isInFrame = true
 	_ = p.conn.SetReadDeadline(now.Add(p.silence))
-	return p.in.Read(b)
+	n, err := p.in.Read(b)
+	p.ofFrame += n
+	return n, err
 }
 
 // explain wraps the common errors of the network in those of this package.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozerd/internal/sys/socket"
@@ -34,6 +35,9 @@ type outgoing struct {
 	cancel context.CancelFunc
 	wake   chan struct{} // holds a token if the writer should check what is wanted, or dial at once
 
+	isBulk bool                     // this is the bulk connection of another outgoing
+	bulk   atomic.Pointer[outgoing] // nil while the link is down, or if the other process has no bulk connections
+
 	plain  bool           // do without TLS
 	logged map[error]bool // kinds of failure that were logged since the link was last up
 
@@ -42,7 +46,7 @@ type outgoing struct {
 	secret string   // the secret to try first: the one that the process there has proved last
 }
 
-func newOutgoing(t *Transport, addr string, ids []string) *outgoing {
+func newOutgoing(ctx context.Context, t *Transport, addr string, ids []string) *outgoing {
 	o := &outgoing{
 		t:    t,
 		addr: addr,
@@ -58,7 +62,7 @@ func newOutgoing(t *Transport, addr string, ids []string) *outgoing {
 	}
 	secrets := t.config.secrets()
 	o.secret = secrets[len(secrets)-1] // while the secret is being changed, most processes still have the old one
-	o.ctx, o.cancel = context.WithCancel(t.ctx)
+	o.ctx, o.cancel = context.WithCancel(ctx)
 	return o
 }
 
@@ -111,21 +115,33 @@ func (o *outgoing) attempt() error {
 		o.failed(err)
 		return err
 	}
+	for next := (connection{conn, s}); next.conn != nil; {
+		next, err = o.serve(next.conn, next.session)
+	}
+	return err
+}
+
+// serve sends frames until conn ends. It returns the connection that replaces conn, or else why conn has ended.
+func (o *outgoing) serve(conn net.Conn, s *session) (connection, error) {
 	defer socket.Abort(conn)
 	if !o.wants(s.other.ID) {
 		o.t.handler.Met(o.addr, s.other)
-		return fmt.Errorf("%w: %q", ErrOther, s.other.ID)
+		return connection{}, fmt.Errorf("%w: %q", ErrOther, s.other.ID)
 	}
 	o.up(s.other)
+	closeBulk := o.openBulk(s)
 	o.queue.open(s.other.ID, s.seals.size())
 	o.t.reportComparison(s)
 	o.t.handler.Met(o.addr, s.other)
-	err = explain(o.carry(conn, s))
+	r := &redial{o: o, conn: conn}
+	err := explain(o.carry(conn, s, r))
 	o.queue.close()
-	if errors.Is(err, ErrGone) {
+	closeBulk()
+	next := r.wait()
+	if next.conn == nil && errors.Is(err, ErrGone) {
 		o.t.handler.Lost(s.other.ID)
 	}
-	return err
+	return next, err
 }
 
 func (o *outgoing) failed(err error) {
@@ -207,6 +223,7 @@ func (o *outgoing) handshake(conn net.Conn, secret string, again bool) (net.Conn
 	stop := context.AfterFunc(o.ctx, func() { _ = conn.SetDeadline(socket.Past) })
 	h := newHandshake(&o.t.config, conn, conn)
 	h.secrets, h.again = []string{secret}, again
+	h.isBulk = o.isBulk
 	s, err := h.dial(Peer{o.only(), o.addr})
 	if !stop() {
 		return conn, nil, o.ctx.Err()
@@ -215,12 +232,12 @@ func (o *outgoing) handshake(conn net.Conn, secret string, again bool) (net.Conn
 	return conn, s, err
 }
 
-// carry writes frames until the link ends, and returns why it ended.
-func (o *outgoing) carry(conn net.Conn, s *session) error {
+// carry writes frames until the link ends, and returns why it ended. r may be nil.
+func (o *outgoing) carry(conn net.Conn, s *session, r *redial) error {
 	stop := context.AfterFunc(o.ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(farewellTimeout)) })
 	defer stop()
 	w := watch(conn)
-	err := o.write(conn, s, w)
+	err := o.write(conn, s, w, r)
 	socket.Abort(conn)
 	<-w.done
 	if errors.Is(err, net.ErrClosed) {
@@ -230,7 +247,7 @@ func (o *outgoing) carry(conn net.Conn, s *session) error {
 }
 
 // write writes what comes into the queue until the link ends, and returns why it ended.
-func (o *outgoing) write(conn net.Conn, s *session, w *watcher) error {
+func (o *outgoing) write(conn net.Conn, s *session, w *watcher, r *redial) error {
 	wr := writer{outgoing: o, conn: conn, session: s}
 	tick := time.NewTicker(o.t.config.Silence / heartbeatsPerSilence)
 	defer tick.Stop()
@@ -255,6 +272,9 @@ func (o *outgoing) write(conn net.Conn, s *session, w *watcher) error {
 		}
 		if err != nil {
 			return err
+		}
+		if r != nil {
+			r.check()
 		}
 	}
 }

@@ -69,6 +69,22 @@ func (q *queue) push(id string, body []byte) {
 	}
 }
 
+// pushAll adds frames that were taken from another queue with the same room for seals, if the link is up and has room.
+func (q *queue) pushAll(batch []byte, frames int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch {
+	case q.id == "":
+		q.counts.noLink.Add(uint64(frames))
+	case len(q.bytes) >= q.maxBytes:
+		q.counts.noRoom.Add(uint64(frames))
+	default:
+		q.frames += frames
+		q.bytes = append(q.bytes, batch...)
+		signal(q.ready)
+	}
+}
+
 // take returns all queued frames. The queue reuses the memory of spare.
 func (q *queue) take(spare []byte) (batch []byte, frames int) {
 	q.mu.Lock()

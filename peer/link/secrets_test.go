@@ -90,7 +90,7 @@ func TestProvedSecretIsTriedFirst(t *testing.T) {
 	assert.Equal(t, uint64(1), b.Stats().Refused)
 
 	c := start(t, "C", withSecrets("new", "old"))
-	to := newOutgoing(c.Transport, b.addr(), nil)
+	to := newOutgoing(t.Context(), c.Transport, b.addr(), nil)
 	c.routes.Store(&map[string]*outgoing{b.addr(): to})
 	assert.Equal(t, []string{"old", "new"}, to.secrets())
 	b.connect(c)

@@ -16,6 +16,8 @@ import (
 //	lookupPatience             0.25 s    an attempt waits for a name server, and then uses the last addresses, or fails
 //	lookupTimeout              30 s      for a lookup; a resolver waits 5 s for each silent name server
 //	nextAddrDelay              0.25 s    an IP address is dialled beside one that does not answer
+//	stallTime                  1 s       without an acknowledgement of TCP; then a link dials beside its connection
+//	stallCheckInterval         0.1 s     between two checks of that, while the link sends
 //	minBackoff                 20 ms     the first pause between two attempts
 //	arrivingInterval           20 ms     between two reports that a frame is arriving
 //	heartbeatsPerSilence       4         a link without frames carries a heartbeat every 2.5 s, so three of them may be late
@@ -31,6 +33,8 @@ const (
 	lookupPatience       = 250 * time.Millisecond
 	lookupTimeout        = 30 * time.Second
 	nextAddrDelay        = 250 * time.Millisecond
+	stallTime            = time.Second
+	stallCheckInterval   = 100 * time.Millisecond
 	minBackoff           = 20 * time.Millisecond
 	arrivingInterval     = 20 * time.Millisecond
 	heartbeatsPerSilence = 4

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/sys/socket"
@@ -19,6 +20,8 @@ type Transport struct {
 	handler Handler
 	dial    func(ctx context.Context, addr string) (net.Conn, error)
 	names   *nameCache
+
+	isStalled func(net.Conn, time.Duration) bool
 
 	ctx        context.Context // ends when the transport is closed
 	cancel     context.CancelFunc
@@ -60,6 +63,7 @@ func New(c Config, h Handler) (*Transport, error) {
 	}
 	t := &Transport{config: c.withDefaults(), handler: h, incoming: make(map[inKey]*incoming)}
 	t.dial = t.dialTCP
+	t.isStalled = socket.IsStalled
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.names = &nameCache{
 		lookUp: net.DefaultResolver.LookupNetIP, life: t.ctx, work: &t.work, limit: t.config.MaxLinks, names: map[string]*name{},
@@ -72,15 +76,22 @@ func New(c Config, h Handler) (*Transport, error) {
 // full. An empty id means any process at the address. body has at most wire.MaxPeerFrame bytes and is copied.
 // Send never blocks.
 func (t *Transport) Send(to Peer, body []byte) {
-	o := (*t.routes.Load())[to.Addr]
-	switch {
-	case len(body) > wire.MaxPeerFrame:
-		t.counts.noRoom.Add(1)
-	case o == nil:
-		t.counts.noLink.Add(1)
-	default:
+	if o := t.route(to, body); o != nil {
 		o.queue.push(to.ID, body)
 	}
+}
+
+// route returns the link for a frame. If the frame must be dropped, route counts it and returns nil.
+func (t *Transport) route(to Peer, body []byte) *outgoing {
+	if len(body) > wire.MaxPeerFrame {
+		t.counts.noRoom.Add(1)
+		return nil
+	}
+	o := (*t.routes.Load())[to.Addr]
+	if o == nil {
+		t.counts.noLink.Add(1)
+	}
+	return o
 }
 
 // Want sets the processes to connect to. New addresses are dialled at once, and links to addresses that are not
@@ -101,7 +112,7 @@ func (t *Transport) Want(peers []Peer) {
 			routes[addr] = o
 			o.want(ids)
 		} else {
-			routes[addr] = newOutgoing(t, addr, ids)
+			routes[addr] = newOutgoing(t.ctx, t, addr, ids)
 			t.work.Go(routes[addr].run)
 		}
 	}
@@ -150,7 +161,12 @@ func (t *Transport) Stats() Stats {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s.From, s.Handshakes = len(t.incoming), len(t.handshaking)
+	s.Handshakes = len(t.handshaking)
+	for key := range t.incoming {
+		if !key.isBulk {
+			s.From++
+		}
+	}
 	return s
 }
 

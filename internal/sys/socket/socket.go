@@ -75,3 +75,10 @@ func ResetOnClose(conn net.Conn, on bool) {
 		_ = tcp.SetLinger(linger)
 	}
 }
+
+// IsStalled reports whether the system has repeated sent data several times, and has got no acknowledgement for d. A slow
+// link, or a process that does not read, does not stall a connection. Only Linux tells: elsewhere the result is false.
+func IsStalled(conn net.Conn, d time.Duration) bool {
+	tcp := TCP(conn)
+	return tcp != nil && isStalled(tcp, d)
+}

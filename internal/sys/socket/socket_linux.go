@@ -4,6 +4,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // tcpUserTimeout is Linux's TCP_USER_TIMEOUT, which package syscall lacks.
@@ -19,4 +21,19 @@ func limitUnacknowledged(tcp *net.TCPConn, d time.Duration) {
 	_ = raw.Control(func(fd uintptr) {
 		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(d.Milliseconds()))
 	})
+}
+
+// minRetransmits is how many timeouts of TCP in a row make a stall. One is usual on a link that loses packets.
+const minRetransmits = 2
+
+func isStalled(tcp *net.TCPConn, d time.Duration) (stalled bool) {
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) {
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		stalled = err == nil && info.Retransmits >= minRetransmits && int64(info.Last_ack_recv) >= d.Milliseconds()
+	})
+	return stalled
 }

@@ -10,3 +10,5 @@ import (
 // limitUnacknowledged does nothing here. Keepalive probes and write deadlines
 // end the connection instead.
 func limitUnacknowledged(*net.TCPConn, time.Duration) {}
+
+func isStalled(*net.TCPConn, time.Duration) bool { return false }
