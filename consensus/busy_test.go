@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -158,7 +159,14 @@ func (h *busyHost) drain() (frames map[string][]Message, answered []uint64, work
 
 func (h *busyHost) endTurn(frames map[string][]Message, answered []uint64) {
 	for _, to := range h.hosts {
-		if f := frames[to.engine.id]; f != nil {
+		for rest := frames[to.engine.id]; len(rest) > 0; {
+			// A large message has a frame of its own.
+			n := slices.IndexFunc(rest, func(m Message) bool { return bytesOf(m) >= largeMessage })
+			if n < 0 {
+				n = len(rest)
+			}
+			f := rest[:max(n, 1)]
+			rest = rest[len(f):]
 			h.carry(h, to, f, func() {
 				to.inbox = append(to.inbox, f)
 				to.turn()

@@ -15,6 +15,12 @@ type catchUp struct {
 	beyondWindowAt time.Duration // when a suggestion beyond our window last did that
 	pendingLog     []Batch       // the rest of a log that was sent to us, beyond our window
 	pendingAt      uint64        // the instance of pendingLog[0]
+
+	// Only one large answer may be on its way. Otherwise each voter would send us the same bytes over a link that is too slow already.
+	hasMore     bool          // we are catching up with a log that takes large answers
+	source      string        // got our last Pull that allowed one
+	sourceOf    uint64        // the instance that we were missing then
+	sourceUntil time.Duration // its answer should have begun to arrive by then; 0 if it has ended
 }
 
 // requestMissing pulls the first instance that we wait for. It asks the owner first, who may decide the instance by
@@ -25,6 +31,7 @@ func (e *Engine) requestMissing() {
 	missing := e.decidedUpTo + 1
 	if missing > e.requiredUpTo {
 		c.instance = 0
+		c.hasMore = false
 		return
 	}
 	if c.instance != missing {
@@ -32,7 +39,7 @@ func (e *Engine) requestMissing() {
 		c.retry.start(e.now, e.requestAfter(missing))
 		return
 	}
-	if !e.awaitsAnswer() && c.retry.due(e.now) {
+	if c.retry.due(e.now) {
 		e.sendPull(e.requestFrom(missing))
 		if c.tries < len(e.peers) { // the one that was asked may lack the instance, too; an answer takes no longer than this
 			c.retry.start(e.now, e.timeout()/2)
@@ -56,7 +63,10 @@ func (e *Engine) requestAfter(i uint64) time.Duration {
 func (e *Engine) requestFrom(i uint64) string {
 	inst := e.window.at(i)
 	if e.catchUp.tries == 0 && inst != nil {
-		if p := e.peer(inst.owner()); p != nil && e.answersSoon(p) {
+		// Only the owner knows whether its offer is on its way, so a short silence must not make us ask another voter for a copy.
+		p := e.peer(inst.owner())
+		hasOffer := p != nil && inst.waiting != nil && !e.timedOut(p)
+		if hasOffer || (p != nil && !e.isQuiet(p)) {
 			return p.id
 		}
 	}
@@ -67,23 +77,19 @@ func (e *Engine) requestFrom(i uint64) string {
 }
 
 // nextPeer returns the k-th of the other voters, modulo their number, or the next one after it that is not silent.
-// If all are silent, it returns the k-th. It returns "" if there are no others, or if a Pull would only wait behind our
-// own batches.
+// If all are silent, it returns the k-th. It returns "" if there are no others.
 func (e *Engine) nextPeer(k int) string {
 	n := len(e.peers)
 	for j := range n {
-		if p := e.peers[(k+j)%n]; e.answersSoon(p) {
+		if p := e.peers[(k+j)%n]; !e.isQuiet(p) {
 			return p.id
 		}
 	}
-	if n == 0 || !e.batchesHaveArrived() {
+	if n == 0 {
 		return ""
 	}
 	return e.peers[k%n].id
 }
-
-// answersSoon reports whether p is a good source. If we keep a batch of p, that may have come over a slow link.
-func (e *Engine) answersSoon(p *peer) bool { return !e.isQuiet(p) && len(p.kept) == 0 }
 
 // One in observerPullInterval pulls goes to an observer, if one has the instance.
 const observerPullInterval = 4
@@ -104,11 +110,16 @@ func (e *Engine) sendPull(to string) {
 		return // there is nobody to ask, or our caller must apply decisions first
 	}
 	e.counters.Pulls++
-	e.catchUp.askedLast = to
-	if p := e.peer(to); p != nil {
-		p.pulledAt = e.now
+	c := &e.catchUp
+	c.askedLast = to
+	needsBytes := c.hasMore || e.lackingBatch() != nil
+	short := e.knowsNames(to) && (!needsBytes || e.isReceiving())
+	if !short {
+		c.source = to
+		c.sourceOf = e.decidedUpTo + 1
+		c.sourceUntil = e.now + arrivalGap*e.cfg.FillDelay
 	}
-	e.send(Message{Kind: Pull, To: to, Range: Range{e.decidedUpTo + 1, e.requiredUpTo + 1}})
+	e.send(Message{Kind: Pull, To: to, Range: Range{e.decidedUpTo + 1, e.requiredUpTo + 1}, Short: short})
 }
 
 // continueCatchUp pulls the next part of a log as soon as the previous one is applied, so that an engine that is
@@ -116,7 +127,7 @@ func (e *Engine) sendPull(to string) {
 func (e *Engine) continueCatchUp() {
 	c := &e.catchUp
 	e.learnPendingLog()
-	if c.pullNowFrom == "" || e.window.applied < e.decidedUpTo || e.awaitsAnswer() {
+	if c.pullNowFrom == "" || e.window.applied < e.decidedUpTo {
 		return
 	}
 	if e.decidedUpTo < e.requiredUpTo {
@@ -145,6 +156,9 @@ func (e *Engine) onPull(m *Message) {
 		return
 	}
 	e.broadcastSkip(e.skipTo(m.Range.Hi))
+	if inst := e.window.at(m.Range.Lo); inst != nil {
+		e.offerPulled(m, inst.latestBatch())
+	}
 	answer := coalescer{engine: e, to: m.From}
 	for _, w := range e.owners {
 		for inst := range e.window.owned(m.Range, w.owner) {
@@ -152,6 +166,13 @@ func (e *Engine) onPull(m *Message) {
 		}
 	}
 	answer.flush()
+}
+
+// offerPulled sends the bytes of b, if other answers to m can only name b and m allows that.
+func (e *Engine) offerPulled(m *Message, b Batch) {
+	if m.Kind == Pull && !m.Short && b.isLarge() && e.knowsNames(m.From) {
+		e.sendOffer(m.From, &b)
+	}
 }
 
 // passOnSkips sends a voter the no-ops that other owners have next. The voter may not hear one of these owners. Each of its
@@ -189,39 +210,68 @@ func (e *Engine) answerPull(inst *instance, answer *coalescer) {
 // answerApplied answers for the instances of m that we have applied, if there are any. It sends their decisions, or
 // advises to take a snapshot. We never promise or accept there, because we no longer have the acceptors. An engine
 // that was away asks about many instances at once. One answer has nearly all of them, so we send it only one in
-// each turn. Only a Pull gets a large answer, because all other messages go to every voter.
+// each turn.
 func (e *Engine) answerApplied(m *Message) {
 	to, r := m.From, m.Range
 	if r.empty() || r.Lo == 0 || r.Lo > e.window.applied || slices.Contains(e.out.sentLogTo, to) {
 		return
 	}
-	if m.Kind != Pull && slices.Contains(e.out.mustPull, to) {
+	isShort := !e.maySendLargeLog(m)
+	maxBytes := MaxMessageSize
+	if isShort {
+		maxBytes = largeMessage - 1
+	}
+	asksForBytes := m.Kind == Pull && !m.Short
+	if !asksForBytes && slices.Contains(e.out.sentShortTo, to) {
 		return
 	}
-	answer := Message{Kind: TakeSnapshot, To: to, Applied: e.window.applied}
-	if batches, ok := e.log.from(r.Lo, MaxLogBatches); ok {
-		answer.Kind, answer.Range, answer.Batches = Log, Range{r.Lo, r.Lo + uint64(len(batches))}, batches
+	batches, ok := e.log.from(r.Lo, MaxLogBatches, maxBytes)
+	sent := Range{r.Lo, r.Lo + uint64(len(batches))}
+	isLarge := ok && batches[0].isLarge()
+	if isShort && ok && (isLarge || sent.Hi <= e.window.applied) {
+		e.out.sentShortTo = append(e.out.sentShortTo, to)
+	} else {
+		e.out.sentLogTo = append(e.out.sentLogTo, to)
 	}
-	if m.Kind != Pull && answer.bytes() >= largeMessage {
-		e.out.mustPull = append(e.out.mustPull, to)
-		return
+	switch {
+	case !ok:
+		e.send(Message{Kind: TakeSnapshot, To: to, Applied: e.window.applied})
+	case !isShort || !isLarge:
+		e.send(Message{Kind: Log, To: to, Range: sent, Batches: batches, Applied: e.window.applied})
+	case e.knowsNames(to):
+		e.offerPulled(m, batches[0])
+		e.send(Message{Kind: Decided, To: to, Owner: batches[0].Proposer, Range: sent, Batch: batches[0]})
 	}
-	e.out.sentLogTo = append(e.out.sentLogTo, to)
-	e.send(answer)
+}
+
+// maySendLargeLog reports whether the answer to m may be a large part of the log. All messages but a Pull go to every voter. While
+// our offers are on their way, the log would have their batches again.
+func (e *Engine) maySendLargeLog(m *Message) bool {
+	p := e.peer(m.From)
+	return m.Kind == Pull && !m.Short && (p == nil || len(p.upload.offers) == 0)
 }
 
 // onLog handles a part of the log. It may begin before our window and end beyond it.
 func (e *Engine) onLog(m *Message) {
 	e.noteApplied(m)
-	if p := e.peer(m.From); p != nil {
-		p.pulledAt = 0
+	c := &e.catchUp
+	size := 0
+	for k := range m.Batches {
+		size += m.Batches[k].bytes()
+	}
+	if size >= largeMessage {
+		e.noteArrived(m.From)
 	}
 	before := e.decidedUpTo
-	e.catchUp.pendingLog, e.catchUp.pendingAt = m.Batches, m.Range.Lo
+	c.pendingLog, c.pendingAt = m.Batches, m.Range.Lo
 	e.learnPendingLog()
+	if e.decidedUpTo > before {
+		isLong := c.hasMore || size >= largeMessage/2 // a short answer may have been cut there
+		c.hasMore = isLong && m.Applied >= m.Range.Hi
+	}
 	switch {
 	case e.decidedUpTo > before && !e.isObserver():
-		e.catchUp.pullNowFrom = m.From
+		c.pullNowFrom = m.From
 	case uint64(len(m.Batches)) > min(MaxLogBatches, e.window.size)/8:
 		e.heartbeat.next = e.now // our upstream sends more when our heartbeat confirms this part
 	}

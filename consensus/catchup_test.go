@@ -88,7 +88,7 @@ func TestLogMessageIsLimitedInSize(t *testing.T) {
 		proposeAndApply(t, e, n)
 	}
 	for i, want := range map[uint64]int{1: 2, 2: 1, 3: 1, 4: 2} {
-		batches, ok := e.log.from(i, MaxLogBatches)
+		batches, ok := e.log.from(i, MaxLogBatches, MaxMessageSize)
 		assert.T(t, ok)
 		assert.Equal(t, want, len(batches), i)
 	}

@@ -51,6 +51,7 @@ func (c *engineCheck) instance(i uint64, inst *instance) {
 	a := &inst.acceptor
 	c.that(inst.learner.decided || i > c.e.decidedUpTo, "all instances up to decidedUpTo are decided")
 	c.that(inst.voters == voterSetAt(c.e.voterSets, i), "each instance has the voter set that is valid for it")
+	c.that(inst.waiting == nil || !inst.learner.decided, "no message waits for the batch of a decided instance")
 	c.that(!a.hasAccepted || a.ballot <= a.promised, "no vote above the promised ballot")
 	if inst.suggested != nil {
 		c.that(inst.owner() == c.e.id && i < c.e.proposer.next, "we suggest at our own instances only, all of them below next")

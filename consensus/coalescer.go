@@ -31,7 +31,7 @@ func (c *coalescer) canExtend(inst *instance, m *Message) bool {
 	g := &c.message
 	sameReply := g.Kind == m.Kind && g.Ballot == m.Ballot
 	noBatches := g.Batch.Noop() && m.Batch.Noop()
-	return sameReply && noBatches && c.isFollowedBy(inst, m)
+	return sameReply && noBatches && !g.batch().isLarge() && !m.batch().isLarge() && c.isFollowedBy(inst, m)
 }
 
 // isFollowedBy reports whether inst is the next instance of the same owner, and the message has room for m.

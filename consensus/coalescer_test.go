@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -34,16 +35,18 @@ func acceptSuggestions(t *testing.T, e *Engine, lengths ...int) {
 
 // A Promise that would be too large is split, and each part names its instances.
 func TestPromiseIsLimitedInSize(t *testing.T) {
-	e := newEngine(t, "a", "b", "c", "d", "e")
-	const half = MaxMessageSize/2 - 3*itemOverhead
-	acceptSuggestions(t, e, half, half, half, MaxMessageSize)
-	e.Step(Message{Kind: Prepare, From: "c", To: "a", Owner: "b", Range: Range{1, 17}, Ballot: 7})
+	e := newEngineWith(t, Config{}, "a", "b", "c", "d", "e")
+	const fitting = 64 // votes in one message
+	lengths := slices.Repeat([]int{MaxMessageSize/fitting - 3*itemOverhead}, fitting+1)
+	acceptSuggestions(t, e, append(lengths, MaxMessageSize)...)
+	const next = 1 + 5*fitting
+	e.Step(Message{Kind: Prepare, From: "c", To: "a", Owner: "b", Range: Range{1, next + 6}, Ballot: 7})
 	promises := sent(e, Promise)
 	assert.Equal(t, 3, len(promises))
 	for k, want := range []struct {
 		r     Range
 		votes int
-	}{{Range{1, 7}, 2}, {one(11), 1}, {one(16), 1}} {
+	}{{Range{1, next - 4}, fitting}, {one(next), 1}, {one(next + 5), 1}} {
 		assert.Equal(t, want.r, promises[k].Range)
 		assert.Equal(t, want.votes, len(promises[k].Votes))
 	}

@@ -61,7 +61,7 @@ type output struct {
 	failures     []Failure
 	snapshotFrom string
 	sentLogTo    []string // who was sent a part of the log since the last Ready: see answerApplied
-	mustPull     []string // who was sent none, because it is large
+	sentShortTo  []string // who was sent less than a long Pull gets
 }
 
 // Ready is what an engine asks its caller to do. The slices are valid until the next call of Ready.
@@ -169,7 +169,8 @@ func (e *Engine) Ready() Ready {
 	r := Ready{Messages: e.out.messages, Decisions: e.decisions(), Failures: e.out.failures, SnapshotFrom: e.out.snapshotFrom}
 	e.out.messages, e.out.lentMessages = reuse(e.out.lentMessages), e.out.messages
 	e.out.failures, e.out.snapshotFrom = nil, ""
-	e.out.sentLogTo, e.out.mustPull = e.out.sentLogTo[:0], e.out.mustPull[:0]
+	e.out.sentLogTo = e.out.sentLogTo[:0]
+	e.out.sentShortTo = e.out.sentShortTo[:0]
 	return r
 }
 
@@ -231,13 +232,18 @@ func (e *Engine) Step(m Message) {
 		if p := e.peer(m.From); p != nil {
 			p.heardAt = e.now
 		}
-		if !m.ByName || e.restore(&e.incoming) {
-			protocol[m.Kind].handle(e, &e.incoming)
-		}
+		e.handle(&e.incoming)
 	} else {
 		e.drop()
 	}
 	e.incoming = Message{} // release the batches
+}
+
+// handle handles a valid message.
+func (e *Engine) handle(m *Message) {
+	if !m.ByName || e.restore(m) {
+		protocol[m.Kind].handle(e, m)
+	}
 }
 
 func (e *Engine) drop() { e.counters.Dropped++ }
@@ -245,9 +251,6 @@ func (e *Engine) drop() { e.counters.Dropped++ }
 func (e *Engine) send(m Message) {
 	must(m.To != e.id, "a message is addressed to its sender")
 	e.shorten(&m)
-	if e.isInTransit(&m) {
-		return
-	}
 	m.From = e.id
 	e.out.messages = append(e.out.messages, m)
 }

@@ -41,11 +41,7 @@ func (e *Engine) Escape() {
 func (e *Engine) lastInstances() map[batchID]uint64 {
 	last := map[batchID]uint64{}
 	for i := e.window.applied + 1; i < e.window.end(); i++ {
-		inst := e.window.at(i)
-		batch := inst.acceptor.adopted()
-		if inst.learner.decided {
-			batch = inst.learner.batch
-		}
+		batch := e.window.at(i).latestBatch()
 		last[batch.id()] = i
 	}
 	return last

@@ -30,12 +30,9 @@ type peer struct {
 	rttvar       time.Duration // mean deviation of the round trip
 	measuredFrom time.Duration // the round trips of Status messages that we sent before are not measured
 
-	pulledAt        time.Duration    // when we sent it a Pull; 0 if it has sent its log since
 	arrivingUntil   time.Duration    // see Arriving
-	copiesUntil     time.Duration    // see awaitsCopy
 	kept            []keptBatch      // its batches that we keep, oldest first
-	keeps           []uint64         // our batches that it keeps, from its newest Status
-	inTransit       []transit        // oldest first
+	upload          upload           // our batches on their way to it
 	recentTrips     [5]time.Duration // newest first
 	roundTrip       time.Duration    // how long an answer may take: see measure
 	heardMajorityAt time.Duration    // our clock when it last told us that a majority answers it; 0 if never
@@ -149,7 +146,9 @@ func (e *Engine) heartbeatTogether() {
 }
 
 // quiescent reports whether we have no proposals and wait for no decision.
-func (e *Engine) quiescent() bool { return e.idle() && e.decidedUpTo >= e.requiredUpTo }
+func (e *Engine) quiescent() bool {
+	return e.idle() && len(e.proposer.offered) == 0 && e.decidedUpTo >= e.requiredUpTo
+}
 
 // hibernating reports whether we have been quiescent for a while. As far as we know, the other voters are, too.
 // Nobody waits for anybody then, so silent voters need not be detected soon, and heartbeats are rare. When we wake
@@ -182,6 +181,7 @@ func (e *Engine) sendStatus(to string, answer bool) {
 	}
 	if p := e.peer(to); p != nil {
 		m.Kept = p.keptForStatus(e.now)
+		m.Receiving = e.now < p.arrivingUntil
 	}
 	e.send(m)
 }
@@ -200,7 +200,7 @@ func (e *Engine) onStatus(m *Message) {
 		return
 	}
 	p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)
-	p.keeps = m.Kept
+	e.noteKept(p, m)
 	if p.majorityTrip > 0 {
 		p.heardMajorityAt = e.now
 		p.lostMajorityAt = 0
@@ -315,6 +315,7 @@ func (e *Engine) Suspect(id string) {
 		return
 	}
 	p.linkClosedAt = e.now + 1
+	p.upload.offers = nil
 	p.suggestedAt = 0                       // presumed dead until another voter tells of a new suggestion
 	if c := &e.catchUp; c.askedLast == id { // it will not answer
 		c.retry.at = min(c.retry.at, e.now+e.timeout()/8)

@@ -5,18 +5,20 @@ import (
 	"time"
 )
 
-// On a slow link, the Suggest of a large batch takes so long that the other voters revoke its instance. They keep the
-// batch when it arrives, and list it in their Status. The owner then proposes it again by name: by its proposer and
-// number, without the mutations. So the bytes cross the link once, and no instance waits for them.
+// A voter keeps the batches that are offered to it, and lists them in its Status. The messages of Paxos have a large batch by
+// name: by its proposer and number, without the mutations.
 //
-// A kept batch is no vote. It only stands for the contents of a later message, and may be dropped at any time.
+// A kept batch is no vote. It only stands for the contents of a later message, and may be dropped at any time. A message whose
+// batch we lack has no effect on our votes, promises or decisions until the batch arrives. So each voter has the bytes of its
+// votes, and a majority has the bytes of every chosen batch.
 
 const (
-	// keepFor is how long a batch is kept at most. Its owner may have withdrawn it.
-	keepFor = 2 * maxRoundTrip
+	// keepFor is how long a batch is kept at most, since its owner may have withdrawn it. The owner may wait for maxRoundTrip
+	// for each offered batch.
+	keepFor = (maxOffered + 2) * maxRoundTrip
 
-	// copyGrace is how long we wait for an owner that knows no names, and so must send a late batch again.
-	copyGrace = 2 * time.Second
+	// arrivalGap is how many fill delays may pass between two parts of a message. TCP needs that long to repeat a lost packet.
+	arrivalGap = 5
 )
 
 // A keptBatch is a large batch of another voter that is not known to be decided.
@@ -25,41 +27,44 @@ type keptBatch struct {
 	until time.Duration
 }
 
-// keep keeps the batch of a Suggest if it is large. It drops older batches of the same owner if they are more than a
-// correct owner has undecided.
-func (e *Engine) keep(m *Message) {
-	p := e.peer(m.From)
-	if p == nil || m.Batch.bytes() < largeMessage {
-		return
+// AllowNames says which other engines understand [Offer] and all messages with Message.ByName. Engines before release 1.6.0 do
+// not. By default no engine does, and each message has the mutations of its batch.
+func (e *Engine) AllowNames(understands func(id string) bool) { e.understandsNames = understands }
+
+func (e *Engine) knowsNames(id string) bool {
+	return e.understandsNames != nil && e.understandsNames(id)
+}
+
+// onOffer keeps a batch, and handles the messages that have waited for it.
+func (e *Engine) onOffer(m *Message) {
+	e.noteArrived(m.From)
+	e.keep(&m.Batch)
+	if m.From == m.Batch.Proposer && e.peer(m.From) != nil && !e.isObserver() {
+		e.sendStatus(m.From, false) // before a decision drops the batch from the list
 	}
-	if !e.knowsNames(m.From) {
-		p.copiesUntil = 0
-		if e.isDecidedAt(m.Range.Lo, &Batch{}) {
-			p.copiesUntil = e.now + maxRoundTrip
+	for inst := range e.window.owned(Range{e.decidedUpTo + 1, e.requiredUpTo + 1}, m.Batch.Proposer) {
+		if named := inst.waiting; named != nil && named.batch().Same(&m.Batch) {
+			inst.waiting = nil
+			e.handle(named)
 		}
+	}
+	// Offers arrive in order. If the next one is not the missing batch, nothing else tells us that before the stream of offers ends.
+	if inst := e.lackingBatch(); inst != nil && inst.owner() == m.From {
+		e.catchUp.pullNowFrom = m.From
+	}
+}
+
+// keep keeps a large batch of another voter. It drops older ones if they are more than a correct owner has undecided.
+func (e *Engine) keep(b *Batch) {
+	p := e.peer(b.Proposer)
+	if p == nil || !b.isLarge() {
 		return
 	}
-	p.release(&m.Batch)
-	if e.isDecidedAt(m.Range.Lo, &m.Batch) {
-		return
-	}
-	p.kept = append(p.kept, keptBatch{m.Batch, e.now + keepFor})
-	for len(p.kept) > MaxKept || len(p.kept) > 1 && !e.fitsShare(p.keptBytes()) {
+	p.release(b)
+	p.kept = append(p.kept, keptBatch{*b, e.now + keepFor})
+	for len(p.kept) > MaxKept || (len(p.kept) > 1 && !e.fitsShare(p.keptBytes())) {
 		p.kept = slices.Delete(p.kept, 0, 1)
 	}
-}
-
-// isDecidedAt reports whether we know that batch is the decision of instance i.
-func (e *Engine) isDecidedAt(i uint64, batch *Batch) bool {
-	if inst := e.window.at(i); inst != nil {
-		return inst.learner.decided && inst.learner.batch.Same(batch)
-	}
-	return e.log.has(i, batch)
-}
-
-// awaitsCopy reports whether p is probably sending a late batch again. p may be nil.
-func (e *Engine) awaitsCopy(p *peer) bool {
-	return p != nil && e.now < p.copiesUntil && !p.linkClosed()
 }
 
 // release drops batch if it is kept.
@@ -85,45 +90,118 @@ func (p *peer) keptForStatus(now time.Duration) []uint64 {
 	return seqs
 }
 
-// AllowNames says which other engines understand Message.ByName and Message.Kept. Engines before release 1.5.0 do not.
-// By default no engine does, and each message has the mutations of its batch.
-func (e *Engine) AllowNames(understands func(id string) bool) { e.understandsNames = understands }
-
-// knowsNames reports whether the voter id keeps batches, and understands messages that have them by name.
-func (e *Engine) knowsNames(id string) bool {
-	return e.understandsNames != nil && e.understandsNames(id)
+// batch returns the batch that m may have by name. A Promise with a large batch has no other vote.
+func (m *Message) batch() *Batch {
+	if len(m.Votes) == 1 {
+		return &m.Votes[0].Batch
+	}
+	return &m.Batch
 }
 
-// shorten leaves out the mutations of a large batch if the receiver has them: it has proposed the batch, or it keeps
-// the batch, or it will when our earlier Suggest has arrived.
+// setBatch replaces that batch. Other messages may share the votes.
+func (m *Message) setBatch(b Batch) {
+	m.Votes = slices.Clone(m.Votes)
+	*m.batch() = b
+}
+
+// shorten leaves out the mutations of a large batch. Only an Offer and a Log have them.
 func (e *Engine) shorten(m *Message) {
-	if m.Batch.bytes() < largeMessage || !e.knowsNames(m.To) {
-		return
-	}
-	p := e.peer(m.To)
-	isOurs := p != nil && m.Batch.Proposer == e.id
-	isKept := isOurs && (slices.Contains(p.keeps, m.Batch.Seq) || p.awaits(m.Batch.id()))
-	if isKept || m.Batch.Proposer == m.To {
+	if b := m.batch(); m.Kind != Offer && b.isLarge() && e.knowsNames(m.To) {
 		m.ByName = true
-		m.Batch.Mutations = nil
+		m.setBatch(Batch{Proposer: b.Proposer, Seq: b.Seq})
 	}
 }
 
-// restore puts the mutations back into a message that has its batch by name. If we do not have them, it returns false,
-// and the message must count as lost: a voter may be the only source of a batch for which it has voted.
+// restore puts the mutations back into a message that has its batch by name. If we lack them, it returns false, and the message
+// waits for them.
 func (e *Engine) restore(m *Message) bool {
-	if inst := e.window.at(m.Range.Lo); inst != nil && inst.suggested != nil && inst.suggested.batch.Same(&m.Batch) {
-		m.Batch = inst.suggested.batch
+	inst := e.window.at(m.Range.Lo)
+	if inst == nil || inst.learner.decided {
+		return true // no handler takes a batch for such an instance
+	}
+	if b := e.findBatch(inst, m.batch()); b != nil {
+		m.setBatch(*b)
 		return true
 	}
-	p := e.peer(m.Batch.Proposer)
-	if p == nil {
-		return false
+	e.awaitBatch(inst, *m)
+	return false
+}
+
+// findBatch returns the batch that a name stands for in inst, or nil.
+func (e *Engine) findBatch(inst *instance, name *Batch) *Batch {
+	if inst.acceptor.batch.Same(name) {
+		return &inst.acceptor.batch
 	}
-	k := slices.IndexFunc(p.kept, func(k keptBatch) bool { return k.batch.Same(&m.Batch) })
-	if k < 0 {
-		return false
+	if s := inst.suggested; s != nil && s.batch.Same(name) {
+		return &s.batch
 	}
-	m.Batch = p.kept[k].batch
-	return true
+	if p := e.peer(name.Proposer); p != nil {
+		for k := range p.kept {
+			if p.kept[k].batch.Same(name) {
+				return &p.kept[k].batch
+			}
+		}
+	}
+	return nil
+}
+
+// awaitBatch lets m wait for its batch, in the place of an earlier message about inst. That one counts as lost.
+func (e *Engine) awaitBatch(inst *instance, m Message) {
+	if inst.waiting == nil || inst.waiting.Kind != Decided {
+		inst.waiting = &m
+	}
+	e.learnSkip(m.From, m.Skip)
+	e.noteSuggested(inst.number)
+	// A Suggest may have overtaken its offer. No offer comes with other messages.
+	if m.Kind != Suggest && e.lackingBatch() == inst && !e.isReceiving() {
+		e.catchUp.pullNowFrom = m.From
+	}
+}
+
+// lackingBatch returns the first undecided instance if a message waits for its batch, or else nil.
+func (e *Engine) lackingBatch() *instance {
+	if inst := e.window.at(e.decidedUpTo + 1); inst != nil && inst.waiting != nil {
+		return inst
+	}
+	return nil
+}
+
+// Arriving reports that a part of a large message from the voter id has arrived. A caller whose links may be slow must call it while
+// that goes on. Otherwise the engines take the message for lost, and send further copies.
+func (e *Engine) Arriving(id string) {
+	if p := e.peer(id); p != nil {
+		p.arrivingUntil = e.now + arrivalGap*e.cfg.FillDelay
+		e.wake() // the sender waits for our heartbeats
+	}
+}
+
+// noteArrived records the end of a large message from id.
+func (e *Engine) noteArrived(id string) {
+	if p := e.peer(id); p != nil {
+		p.arrivingUntil = 0
+	}
+	if c := &e.catchUp; c.source == id {
+		c.sourceUntil = 0
+	}
+}
+
+// isArriving reports whether a large message from id is arriving.
+func (e *Engine) isArriving(id string) bool {
+	p := e.peer(id)
+	return p != nil && e.now < p.arrivingUntil && !p.linkClosed()
+}
+
+// isReceiving reports whether the batch of the first undecided instance may be on its way. Messages of other voters do not count:
+// their offers can follow each other without end.
+func (e *Engine) isReceiving() bool {
+	c, missing := &e.catchUp, e.decidedUpTo+1
+	if c.sourceOf == missing {
+		p := e.peer(c.source)
+		mayAnswer := e.now < c.sourceUntil && (p == nil || !e.timedOut(p))
+		if mayAnswer || e.isArriving(c.source) {
+			return true
+		}
+	}
+	inst := e.window.at(missing)
+	return (inst != nil && e.isArriving(inst.owner())) || e.isArriving(e.Upstream())
 }

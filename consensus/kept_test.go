@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -22,10 +23,10 @@ func largeBatch(proposer string, seq uint64) Batch {
 	return Batch{proposer, seq, [][]byte{mutation}}
 }
 
-// suggestLate delivers a Suggest after the revocation of its instance.
-func suggestLate(e *Engine, i uint64, b Batch) {
-	e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: b.Proposer, Range: one(i)})
-	e.Step(Message{Kind: Suggest, From: b.Proposer, To: "a", Owner: b.Proposer, Range: one(i), Batch: b})
+func nameOf(b Batch) Batch { return Batch{b.Proposer, b.Seq, nil} }
+
+func offerTo(e *Engine, from string, b Batch) {
+	e.Step(Message{Kind: Offer, From: from, To: "a", Batch: b})
 }
 
 func suggestByName(e *Engine, i, seq uint64) {
@@ -39,57 +40,132 @@ func keptFor(e *Engine, id string) []uint64 {
 	return sent(e, Status)[0].Kept
 }
 
-func TestLateBatchIsAcceptedByName(t *testing.T) {
+func TestOfferedBatchIsAcceptedByName(t *testing.T) {
 	e := newKeepingEngine(t)
-	suggestLate(e, 1, largeBatch("b", 1))
-	suggestLate(e, 4, largeBatch("b", 2))
-	assert.Equal(t, []uint64{1, 2}, keptFor(e, "b"))
+	e.Ready()
+	offerTo(e, "b", largeBatch("b", 1))
+	assert.Equal(t, []uint64{1}, sent(e, Status)[0].Kept, "the owner waits for this answer")
+	offerTo(e, "b", largeBatch("b", 2))
 	suggestByName(e, 7, 2)
 	assert.Equal(t, largeBatch("b", 2), e.window.at(7).learner.batch)
-	assert.Equal(t, []uint64{1}, keptFor(e, "b"))
-	suggestLate(e, 10, Batch{"b", 3, [][]byte{{1}}})
-	e.Step(Message{Kind: Suggest, From: "b", To: "a", Owner: "b", Range: one(7), Batch: largeBatch("b", 2)})
-	assert.Equal(t, []uint64{1}, keptFor(e, "b"), "neither a small batch nor a decided one is kept")
+	assert.Equal(t, []uint64{1}, keptFor(e, "b"), "a decided batch is not kept")
 }
 
-func TestUnknownNameCountsAsLost(t *testing.T) {
+// A voter may be the only source of a batch for which it has voted.
+func TestNoVoteWithoutTheBytes(t *testing.T) {
+	name := nameOf(largeBatch("b", 2))
+	for _, m := range []Message{
+		{Kind: Suggest, From: "b"}, {Kind: Accept, From: "c", Ballot: 5}, {Kind: Decided, From: "c"},
+	} {
+		e := newKeepingEngine(t)
+		offerTo(e, "b", largeBatch("b", 1))
+		m.To, m.Owner, m.Range, m.Batch, m.ByName = "a", "b", one(4), name, true
+		e.Step(m)
+		inst := e.window.at(4)
+		assert.Equal(t, 0, len(sent(e, Accepted)), m)
+		assert.T(t, !inst.acceptor.hasAccepted && !inst.learner.decided, m)
+
+		offerTo(e, "b", largeBatch("b", 2))
+		assert.Equal(t, largeBatch("b", 2), inst.learner.batch, m)
+		assert.Equal(t, uint64(0), e.Counters().Dropped, m)
+		checkInvariants(t, e)
+	}
+}
+
+func TestVoterKeepsTheBytesOfItsVote(t *testing.T) {
+	e := newKeepingEngine(t, "a", "b", "c", "d", "e")
+	offerTo(e, "b", largeBatch("b", 1))
+	suggestByName(e, 1, 1)
+	sentDuring(e, 0, keepFor+delay, Status)
+	assert.Equal(t, 0, len(keptFor(e, "b")))
+	e.Step(Message{Kind: Pull, From: "c", To: "a", Range: one(1)})
+	assert.Equal(t, largeBatch("b", 1), sent(e, Offer)[0].Batch)
+	e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "b", Range: one(1), Batch: Batch{"b", 1, nil}, ByName: true})
+	assert.Equal(t, largeBatch("b", 1), e.window.at(1).learner.batch)
+}
+
+func TestPromiseNamesItsLargeBatch(t *testing.T) {
+	e := newKeepingEngine(t, "a", "b", "c", "d", "e")
+	offerTo(e, "b", largeBatch("b", 1))
+	suggestByName(e, 6, 1)
+	e.Step(Message{Kind: Prepare, From: "c", To: "a", Owner: "b", Range: Range{1, 12}, Ballot: 7})
+	promises := sent(e, Promise)
+	assert.Equal(t, 3, len(promises))
+	assert.Equal(t, Message{
+		Kind: Promise, From: "a", To: "c", Owner: "b", Range: one(6), Ballot: 7, ByName: true,
+		Votes: []Vote{{6, 0, Batch{"b", 1, nil}}},
+	}, promises[1])
+	assert.Equal(t, largeBatch("b", 1), e.window.at(6).acceptor.batch)
+}
+
+// promiseByName returns an engine that revokes instance 1 of b. It has the promises of c, which names a batch, and of d.
+func promiseByName(t *testing.T) (e *Engine, promise Message) {
+	e = newKeepingEngine(t, "a", "b", "c", "d", "e")
+	e.require(1)
+	w := e.ownerWatchOf("b")
+	e.revoke(w, e.window.at(1))
+	promise = Message{Kind: Promise, From: "d", To: "a", Owner: "b", Range: one(1), Ballot: w.revocation.ballot}
+	e.Step(promise)
+	named := promise
+	named.From, named.ByName, named.Votes = "c", true, []Vote{{1, 0, Batch{"b", 1, nil}}}
+	e.Step(named)
+	return e, promise
+}
+
+func TestPromiseCountsOnlyWithItsBatch(t *testing.T) {
+	e, _ := promiseByName(t)
+	messages := e.Ready().Messages
+	assert.T(t, !slices.ContainsFunc(messages, func(m Message) bool { return m.Kind == Accept }))
+	assert.Equal(t, Message{Kind: Pull, From: "a", To: "c", Range: one(1)}, messages[len(messages)-1])
+	offerTo(e, "c", largeBatch("b", 1))
+	assert.Equal(t, map[string]string{"b": "by name", "c": "by name", "d": "whole", "e": "by name"}, form(sent(e, Accept)))
+	assert.Equal(t, largeBatch("b", 1), e.window.at(1).acceptor.batch)
+}
+
+func TestRevocationTakesAnotherMajorityIfTheBatchNeverArrives(t *testing.T) {
+	e, promise := promiseByName(t)
+	promise.From = "e"
+	e.Step(promise)
+	assert.Equal(t, Batch{}, sent(e, Accept)[0].Batch)
+	offerTo(e, "c", largeBatch("b", 1))
+	assert.Equal(t, Batch{}, e.window.at(1).acceptor.batch, "a ballot has one value")
+}
+
+// The instance of the vote would get a batch without its mutations.
+func TestNameIsForOneInstance(t *testing.T) {
 	e := newKeepingEngine(t)
-	suggestLate(e, 1, largeBatch("b", 1))
-	e.Ready()
-	suggestByName(e, 4, 2)
-	assert.Equal(t, 0, len(e.Ready().Messages))
-	assert.T(t, !e.window.at(4).acceptor.hasAccepted)
-	assert.Equal(t, uint64(0), e.Counters().Dropped)
+	votes := []Vote{{4, 0, Batch{"b", 1, nil}}}
+	assertDropped(t, e, Message{Kind: Promise, From: "c", To: "a", Owner: "b", Range: Range{1, 5}, Ballot: 3, Votes: votes, ByName: true})
+	assertDropped(t, e, Message{Kind: Log, From: "c", To: "a", Range: one(1), Batches: []Batch{{"b", 1, nil}}, ByName: true})
+	assertDropped(t, e, Message{Kind: Offer, From: "b", To: "a", Batch: Batch{"b", 1, nil}})
 }
 
 func TestKeptBatchesAreBounded(t *testing.T) {
 	e := newKeepingEngine(t)
 	for k := range uint64(MaxKept + 1) {
-		suggestLate(e, 1+3*k, largeBatch("b", 1+k))
+		offerTo(e, "b", largeBatch("b", 1+k))
 	}
 	assert.Equal(t, []uint64{2, 3, 4, 5, 6, 7, 8, 9}, keptFor(e, "b"))
 	e.cfg.WindowBytes = 8 * largeMessage // each of two other voters may have two batches undecided
-	suggestLate(e, 100, largeBatch("b", 10))
+	offerTo(e, "b", largeBatch("b", 10))
 	assert.Equal(t, []uint64{9, 10}, keptFor(e, "b"))
 	sentDuring(e, 0, keepFor+delay, Status)
 	assert.Equal(t, 0, len(keptFor(e, "b")))
 }
 
-// loseBatch proposes a large batch at a cluster of a, b, c, d and e, and lets it lose its instance.
-func loseBatch(t *testing.T) *Engine {
-	e := newKeepingEngine(t, "a", "b", "c", "d", "e")
-	assert.Equal(t, nil, e.Propose(1, make([]byte, largeMessage)))
-	first := sent(e, Suggest)
-	assert.Equal(t, 4, len(first))
-	e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "a", Range: first[0].Range})
-	e.Tick(2 * time.Millisecond)
-	return e
+// Release 1.5.0 proposes a batch again by name if it was late, and expects us to have kept it.
+func TestLateBatchOfAnEarlierReleaseIsKept(t *testing.T) {
+	e := newKeepingEngine(t, "a", "c", "d")
+	e.Step(Message{Kind: Decided, From: "c", To: "a", Owner: "d", Range: one(2)})
+	e.Step(Message{Kind: Suggest, From: "d", To: "a", Owner: "d", Range: one(2), Batch: largeBatch("d", 1)})
+	e.Step(Message{Kind: Suggest, From: "d", To: "a", Owner: "d", Range: one(5), Batch: Batch{"d", 1, nil}, ByName: true})
+	assert.Equal(t, largeBatch("d", 1), e.window.at(5).learner.batch)
 }
 
-// form says how each voter gets a Suggest.
-func form(suggests []Message) map[string]string {
+// form says how each voter gets a batch.
+func form(messages []Message) map[string]string {
 	forms := map[string]string{}
-	for _, m := range suggests {
+	for _, m := range messages {
 		forms[m.To] = "whole"
 		if m.ByName && len(m.Batch.Mutations) == 0 {
 			forms[m.To] = "by name"
@@ -98,91 +174,90 @@ func form(suggests []Message) map[string]string {
 	return forms
 }
 
-func TestLostBatchWaitsUntilAMajorityHasItsBytes(t *testing.T) {
-	e := loseBatch(t)
-	e.Step(Message{Kind: Status, From: "b", To: "a", Sent: 1, Echo: e.now, Kept: []uint64{1}})
-	assert.Equal(t, 0, len(sent(e, Suggest)))
-	e.Step(Message{Kind: Status, From: "c", To: "a", Sent: 1, Echo: e.now}) // it has lost the first Suggest
-	// The first Suggest to d and e is still on its way.
-	assert.Equal(t, map[string]string{"b": "by name", "c": "whole", "d": "whole", "e": "by name"}, form(sent(e, Suggest)))
-}
-
-func TestEarlierReleaseGetsNoNames(t *testing.T) {
-	e := loseBatch(t)
-	answerFrom(e, "b")
-	e.Step(Message{Kind: Status, From: "d", To: "a", Sent: 1, Echo: e.now, Kept: []uint64{1}})
-	assert.Equal(t, "whole", form(sent(e, Suggest))["d"])
-	suggestLate(e, 3, largeBatch("d", 1))
-	assert.Equal(t, 0, len(keptFor(e, "d")))
-}
-
-// Neither the Promise of the owner nor the Accept of the revoking voter must cross the slow link with the batch.
-func TestRevocationDoesNotCopyTheBatchOfASlowOwner(t *testing.T) {
-	owner := newKeepingEngine(t)
-	assert.Equal(t, nil, owner.Propose(1, make([]byte, largeMessage)))
-	suggest := sent(owner, Suggest)[0]
-	owner.Step(Message{Kind: Prepare, From: "b", To: "a", Owner: "a", Range: suggest.Range, Ballot: 4})
-	assert.Equal(t, 0, len(sent(owner, Promise)))
-	name := Batch{"a", suggest.Batch.Seq, nil}
-	owner.Step(Message{Kind: Accept, From: "b", To: "a", Owner: "a", Range: suggest.Range, Ballot: 4, Batch: name, ByName: true})
-	assert.Equal(t, suggest.Batch, owner.window.at(suggest.Range.Lo).learner.batch)
-
-	e := newKeepingEngine(t)
-	e.broadcast(e.current(), Message{Kind: Accept, Owner: "b", Range: one(1), Ballot: 3, Batch: largeBatch("b", 1)})
-	assert.Equal(t, map[string]string{"b": "by name", "c": "whole"}, form(sent(e, Accept)))
-}
-
-func TestLostBatchIsProposedTwiceAsFarAhead(t *testing.T) {
-	e := newKeepingEngine(t)
-	assert.Equal(t, nil, e.Propose(1, []byte("x")))
-	var instances []uint64
-	for range 5 {
-		at := sent(e, Suggest)[0].Range
-		instances = append(instances, at.Lo)
-		e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "a", Range: at})
-	}
-	assert.Equal(t, []uint64{3, 9, 21, 45, 93}, instances)
-}
-
-// The answer of a slow owner would take as long as its batch did, and no other voter is asked meanwhile.
-func TestOwnerOfAKeptBatchIsNotPulled(t *testing.T) {
-	e := newKeepingEngine(t)
-	suggestLate(e, 1, largeBatch("b", 1))
-	skipUpTo(e, 3)
-	e.require(4)
-	pulls := sentDuring(e, 0, delay, Pull, "b", "c")
-	assert.Equal(t, "c", pulls[0].To)
-}
-
-// The other voters skip their instances below ours when our Suggest arrives. Until then they are not late.
-func TestUploadDoesNotCountAsWaiting(t *testing.T) {
-	e := newKeepingEngine(t)
-	assert.Equal(t, nil, e.Propose(1, make([]byte, largeMessage)))
-	for now := time.Duration(0); now < 2*time.Second; now += 10 * time.Millisecond {
-		e.Tick(now)
-		for _, id := range []string{"b", "c"} {
-			e.Step(Message{Kind: Status, From: id, To: "a", Sent: now}) // without an echo
+// longPulls lets a time pass, in which b and c answer heartbeats and nothing else. It returns who gets the pulls that allow a large answer.
+func longPulls(e *Engine, span time.Duration, arriving ...string) (asked []string) {
+	for end := e.now + span; e.now < end; {
+		for _, id := range arriving {
+			e.Arriving(id)
 		}
-		assert.Equal(t, 0, len(sent(e, Prepare)))
+		now := e.lastTick + 10*time.Millisecond
+		for _, m := range sentDuring(e, now, now, Pull, "b", "c") {
+			if !m.Short {
+				asked = append(asked, m.To)
+			}
+		}
 	}
-	assert.Equal(t, 0, len(sentDuring(e, 2*time.Second, 2*time.Second+delay, Prepare, "b", "c")))
+	return asked
 }
 
-// All links are slow. We send b's batch to the voters that lack it, so they cannot echo our heartbeats for seconds. Our
-// caller took that for a lost majority, and failed the small writes of its clients.
-func TestPassingOnALargeBatchCountsAsUploading(t *testing.T) {
-	e := newEngine(t, "a", "b", "c", "d", "e")
-	e.Tick(delay)
-	large := Batch{Proposer: "b", Seq: 1, Mutations: [][]byte{make([]byte, largeMessage)}}
-	e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "b", Range: one(1), Batch: large})
-	e.Step(Message{Kind: Status, From: "b", To: "a", Sent: 1, RoundTrip: delay / 10})
-	for _, id := range []string{"c", "d", "e"} {
-		assert.Equal(t, false, e.Uploading(), id)
-		e.Step(Message{Kind: Pull, From: id, To: "a", Range: one(1)})
-	}
-	assert.Equal(t, true, e.Uploading())
+func TestMissingBatchIsPulledFromOneVoterAtATime(t *testing.T) {
+	e := newKeepingEngine(t)
+	e.require(1)
+	assert.Equal(t, 0, len(longPulls(e, time.Second)), "only a small message may be missing")
 
-	e.Tick(2 * delay)
-	answerFrom(e, "c")
-	assert.Equal(t, false, e.Uploading())
+	e = newKeepingEngine(t)
+	suggestByName(e, 1, 1)
+	assert.Equal(t, []string{"b"}, longPulls(e, arrivalGap*delay))
+	assert.Equal(t, 0, len(longPulls(e, 10*time.Second, "b")))
+	assert.T(t, len(longPulls(e, 5*time.Second)) > 0, "the answer is lost")
+}
+
+func TestOfferThatIsArrivingIsNotPulled(t *testing.T) {
+	e := newKeepingEngine(t)
+	suggestByName(e, 1, 1)
+	assert.Equal(t, 0, len(longPulls(e, 10*time.Second, "b")))
+	offerTo(e, "b", largeBatch("b", 2)) // so the first one is lost
+	assert.Equal(t, []Message{{Kind: Pull, From: "a", To: "b", Range: one(1)}}, sent(e, Pull))
+}
+
+func TestOffersOfAnotherVoterDelayNoPull(t *testing.T) {
+	e := newKeepingEngine(t)
+	suggestByName(e, 1, 1)
+	assert.Equal(t, []string{"b"}, longPulls(e, delay, "c"))
+}
+
+func TestOnlyALongPullGetsALargeLog(t *testing.T) {
+	e := newKeepingEngine(t)
+	e.Step(Message{Kind: Log, From: "b", To: "a", Range: Range{1, 5}, Batches: []Batch{{}, {}, {}, largeBatch("b", 1)}})
+	applyAll(e)
+	answer := func(m Message) string {
+		m.From, m.To = "c", "a"
+		e.Ready()
+		e.Step(m)
+		return e.Ready().Messages[0].String()
+	}
+	assert.Equal(t, "a→c Log from 2 [no-op no-op]", answer(Message{Kind: Pull, Range: one(2), Short: true}))
+	assert.Equal(t, "a→c Decided b's 4 b#1 by name", answer(Message{Kind: Pull, Range: one(4), Short: true}))
+	assert.Equal(t, "a→c Decided b's 4 b#1 by name", answer(Message{Kind: Prepare, Owner: "b", Range: one(4), Ballot: 5}))
+	assert.Equal(t, "a→c Log from 3 [no-op b#1×1]", answer(Message{Kind: Pull, Range: one(3)}))
+}
+
+// Heartbeats overtake a large part of the log, so their echo does not prove that it is lost.
+func TestLogIsNotRepeatedWhileItArrivesAtAnObserver(t *testing.T) {
+	e := newKeepingEngine(t)
+	e.Step(Message{Kind: Log, From: "b", To: "a", Range: one(1), Batches: []Batch{largeBatch("b", 1)}})
+	applyAll(e)
+	logs := func(receiving bool) (n int) {
+		for range 10 {
+			e.Tick(e.lastTick + delay)
+			e.Step(Message{Kind: Status, From: "x", To: "a", Sent: e.now, Echo: e.now, Receiving: receiving})
+			n += len(sent(e, Log))
+		}
+		return n
+	}
+	assert.Equal(t, 1, logs(true))
+	assert.T(t, logs(false) > 0)
+}
+
+func TestStatusSaysWhetherALargeMessageIsArriving(t *testing.T) {
+	e := newKeepingEngine(t)
+	isReceiving := func() bool {
+		e.Ready()
+		e.sendStatus("b", false)
+		return sent(e, Status)[0].Receiving
+	}
+	e.Arriving("b")
+	assert.Equal(t, true, isReceiving())
+	offerTo(e, "b", largeBatch("b", 1))
+	assert.Equal(t, false, isReceiving())
 }

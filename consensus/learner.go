@@ -53,6 +53,7 @@ func (e *Engine) decide(inst *instance, batch Batch) {
 		batch = a.batch // the window counts only one copy
 	}
 	inst.learner.decided, inst.learner.batch = true, batch
+	inst.waiting = nil
 	if !batch.Noop() {
 		e.noteSuggested(inst.number)
 		if p := e.peer(batch.Proposer); p != nil {

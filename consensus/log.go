@@ -106,34 +106,29 @@ func (l *log) dropFirst() {
 	l.count--
 }
 
-// from returns the batches from instance i on, as many as fit in one message and at most limit. It returns false if
-// the log does not have i.
-func (l *log) from(i uint64, limit int) ([]Batch, bool) {
+// from returns the batches from instance i on, as many as fit in one message: at most limit, and with at most maxBytes of
+// mutations. It returns false if the log does not have i.
+func (l *log) from(i uint64, limit, maxBytes int) ([]Batch, bool) {
 	if i < l.first || i >= l.first+uint64(l.count) {
 		return nil, false
 	}
-	batches := make([]Batch, l.fitting(i, limit))
+	batches := make([]Batch, l.fitting(i, limit, maxBytes))
 	for k := range batches {
 		batches[k] = l.at(i + uint64(k)).batch()
 	}
 	return batches, true
 }
 
-// has reports whether the log has batch at instance i.
-func (l *log) has(i uint64, batch *Batch) bool {
-	if i < l.first || i >= l.first+uint64(l.count) {
-		return false
-	}
-	p := l.at(i)
-	return batchID{p.proposer, p.seq} == batch.id()
-}
-
 // fitting returns how many batches from instance i on fit in one message, at most limit. It is at least one,
 // however large that batch is.
-func (l *log) fitting(i uint64, limit int) int {
+func (l *log) fitting(i uint64, limit, maxBytes int) int {
 	limit = min(limit, int(l.first+uint64(l.count)-i))
-	for n, size := 0, 0; n < limit; n++ {
-		if size += l.at(i + uint64(n)).size(); size > MaxMessageSize && n > 0 {
+	size, bytes := 0, 0
+	for n := range limit {
+		p := l.at(i + uint64(n))
+		size += p.size()
+		bytes += int(p.bytes)
+		if n > 0 && (size > MaxMessageSize || bytes > maxBytes) {
 			return n
 		}
 	}

@@ -20,9 +20,9 @@ func TestLogReturnsBatchesAsTheyWere(t *testing.T) {
 	for k, b := range batches {
 		l.append(11+uint64(k), b)
 	}
-	_, ok := l.from(12, 10)
+	_, ok := l.from(12, 10, MaxMessageSize)
 	assert.T(t, !ok, "only three are kept")
-	got, ok := l.from(13, 10)
+	got, ok := l.from(13, 10, MaxMessageSize)
 	assert.T(t, ok)
 	assert.Equal(t, batches[2:], got)
 	for l.count > 0 {
@@ -34,7 +34,7 @@ func TestLogReturnsBatchesAsTheyWere(t *testing.T) {
 func TestExtendedLogIsBounded(t *testing.T) {
 	e := newEngineWith(t, Config{Retain: 3, RetainBytes: 20 * entrySize})
 	expect := func(first uint64) {
-		batches, _ := e.log.from(e.log.first, MaxLogBatches)
+		batches, _ := e.log.from(e.log.first, MaxLogBatches, MaxMessageSize)
 		assert.Equal(t, int(101-first), len(batches))
 		for k, b := range batches {
 			assert.Equal(t, first+uint64(k), b.Seq)

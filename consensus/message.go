@@ -40,13 +40,15 @@ const (
 	// Status: a heartbeat. The sender has applied up to Applied. Sent, Echo and Held measure the round trip, and so
 	// show that both directions work.
 	Status
+	// Offer: the bytes of a large Batch, which the messages of Paxos only name. It is no vote.
+	Offer
 
 	kinds
 )
 
 var kindNames = [kinds]string{
 	"?", "Suggest", "Skip", "Prepare", "Promise", "Accept", "Accepted",
-	"Reject", "Decided", "Pull", "Log", "TakeSnapshot", "Status",
+	"Reject", "Decided", "Pull", "Log", "TakeSnapshot", "Status", "Offer",
 }
 
 // String returns the kind's name, or "?" if there is no such kind.
@@ -130,8 +132,8 @@ type Message struct {
 	Owner   string // who owns the instances in Range
 	Range   Range
 	Ballot  uint64  // 0 is the owner's
-	Batch   Batch   // Suggest, Accept, Decided
-	ByName  bool    // Batch is without its mutations, because the receiver has them: see Engine.AllowNames
+	Batch   Batch   // Suggest, Accept, Decided, Offer
+	ByName  bool    // Batch, or the batch of the only vote, is large and has no mutations here: see Engine.AllowNames
 	Skip    Range   // Skip, Suggest, Accepted: the sender's own instances in it are no-ops
 	Votes   []Vote  // Promise
 	Batches []Batch // Log
@@ -144,6 +146,8 @@ type Message struct {
 
 	RoundTrip time.Duration // Status: the sender's usual round trip to the nearest majority; 0 if unknown or if no majority answers
 	Kept      []uint64      // Status: the Seq of each large batch of the receiver that the sender keeps
+	Receiving bool          // Status: a large message of the receiver is arriving at the sender
+	Short     bool          // Pull: the answer must not be large
 }
 
 // String formats m on one line, for traces and scenarios.
@@ -162,6 +166,8 @@ func (m Message) String() string {
 		s += fmt.Sprintf(" %s's %v %v", m.Owner, m.Range, m.Batch)
 	case Pull:
 		s += fmt.Sprintf(" %v", m.Range)
+	case Offer:
+		s += fmt.Sprintf(" %v", m.Batch)
 	case Log:
 		s += fmt.Sprintf(" from %d %v", m.Range.Lo, m.Batches)
 	case TakeSnapshot, Status:

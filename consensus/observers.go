@@ -46,6 +46,8 @@ func (e *Engine) noteObserver(m *Message) {
 	case m.Applied > o.applied:
 		o.applied, o.progressAt = m.Applied, e.now
 		o.next = max(o.next, m.Applied+1)
+	case m.Receiving: // heartbeats overtake a large part of the log
+		o.progressAt = e.now
 	case m.Echo > o.progressAt && e.now-o.progressAt > e.timeout(): // it has received a later message of ours, so the log that we sent was lost
 		o.progressAt = e.now
 		o.next = o.applied + 1
@@ -84,7 +86,7 @@ func (e *Engine) feed(o *observer) []Batch {
 	if o.next > e.window.applied || ahead >= e.window.size {
 		return nil
 	}
-	batches, ok := e.log.from(o.next, int(min(MaxLogBatches, e.window.size-ahead)))
+	batches, ok := e.log.from(o.next, int(min(MaxLogBatches, e.window.size-ahead)), MaxMessageSize)
 	if !ok {
 		return nil // it will pull, and be told to take a snapshot
 	}

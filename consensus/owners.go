@@ -26,13 +26,9 @@ func (e *Engine) ownerWatchOf(owner string) *ownerWatch {
 
 // checkOwners continues the revocations in progress and starts new ones that are due.
 func (e *Engine) checkOwners() {
-	isCongested := !e.batchesHaveArrived() && !e.hearsMajority(e.current())
 	for _, w := range e.owners {
 		if w.revocation != nil {
 			e.continueRevocation(w)
-		}
-		if isCongested {
-			w.since = e.now // the owner may not know yet that we wait
 		}
 		mayStart := w.revocation == nil && e.now >= w.retryAt
 		if inst := e.firstUndecided(w); inst != nil && mayStart && e.revocationDue(w, inst) && e.hearsMajority(inst.voters) {
@@ -85,9 +81,6 @@ func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 		if silent && w.peer.linkClosed() {
 			waited += timeout // the closed link proves what the timeout would
 		}
-	}
-	if e.awaitsCopy(w.peer) && waited < copyGrace {
-		return false
 	}
 	quiet, stall := time.Duration(0), timeout // how long nothing has come while we wait, and how long is too long
 	if w.peer != nil {

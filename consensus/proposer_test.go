@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 )
@@ -115,4 +116,17 @@ func TestVoterThatIsFarBehindSuggestsAboveTheOthers(t *testing.T) {
 	assert.Equal(t, 2, len(suggested))
 	assert.T(t, suggested[0].Range.Lo > 2*MaxLogBatches, suggested[0].Range)
 	checkInvariants(t, e)
+}
+
+func TestLostBatchIsProposedTwiceAsFarAhead(t *testing.T) {
+	e := newEngineWith(t, Config{})
+	e.Tick(time.Millisecond)
+	assert.Equal(t, nil, e.Propose(1, []byte("x")))
+	var instances []uint64
+	for range 5 {
+		at := sent(e, Suggest)[0].Range
+		instances = append(instances, at.Lo)
+		e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "a", Range: at})
+	}
+	assert.Equal(t, []uint64{3, 9, 21, 45, 93}, instances)
 }

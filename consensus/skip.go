@@ -51,10 +51,12 @@ func (e *Engine) skipPrepared(m *Message) {
 	}
 }
 
-// idle reports whether we have no proposals and have suggested nothing lately.
+// idle reports whether we have nothing to suggest yet, and have suggested nothing lately. An upload may take seconds, so the others
+// should not have to wait for our skips meanwhile.
 func (e *Engine) idle() bool {
 	p := &e.proposer
-	busy := len(p.pending)+len(p.toRepropose)+len(p.inFlight) > 0
+	hasNext := len(p.pending) > 0 && len(p.offered) == 0
+	busy := hasNext || len(p.urgent)+len(p.toRepropose)+len(p.inFlight) > 0
 	return !busy && e.now >= p.busyUntil
 }
 

@@ -12,7 +12,7 @@ import (
 // A slowLink is one direction of the link of a host. Its connections share its rate, and each keeps the order of its frames.
 type slowLink struct {
 	*busyCluster
-	queues  map[*busyHost][]*queuedFrame // by the host at the other end
+	queues  [][]*queuedFrame // two for each host at the other end: the main connection and the bulk connection
 	sending bool
 	turn    int
 	bytes   int
@@ -27,41 +27,62 @@ type queuedFrame struct {
 const (
 	slowByte    = 400 * time.Nanosecond // 20 Mbit/s
 	slowOneWay  = 20 * time.Millisecond
-	slowPacket  = 16 << 10 // what a connection sends before the next one has its turn
-	messageSize = 50       // without batches
+	slowPacket  = 4 << 10 // what a connection sends before the next one has its turn
+	messageSize = 50      // without batches
 )
 
 func (l *slowLink) send(other, to *busyHost, frame []Message, arrive func()) {
-	f := &queuedFrame{arrive: arrive, part: func() { to.engine.Arriving(frame[0].From) }}
+	f := &queuedFrame{arrive: arrive, part: func() {}}
 	for _, m := range frame {
-		f.rest += messageSize + m.bytes()
+		f.rest += messageSize + bytesOf(m)
 	}
-	l.queues[other] = append(l.queues[other], f)
+	queue := 2 * slices.Index(l.hosts, other)
+	if bytesOf(frame[0]) >= largeMessage && to.engine.knowsNames(frame[0].From) {
+		f.part = func() { to.engine.Arriving(frame[0].From) }
+		queue++
+	}
+	l.queues[queue] = append(l.queues[queue], f)
 	if !l.sending {
 		l.sendPacket()
 	}
 }
 
+// bytesOf returns the size of all mutations in m.
+func bytesOf(m Message) int {
+	n := m.Batch.bytes()
+	for _, v := range m.Votes {
+		n += v.Batch.bytes()
+	}
+	for _, b := range m.Batches {
+		n += b.bytes()
+	}
+	return n
+}
+
 func (l *slowLink) sendPacket() {
 	l.sending = false
-	for range l.hosts {
+	for range l.queues {
 		l.turn++
-		other := l.hosts[l.turn%len(l.hosts)]
-		if len(l.queues[other]) == 0 {
+		queue := &l.queues[l.turn%len(l.queues)]
+		if len(*queue) == 0 {
 			continue
 		}
-		f := l.queues[other][0]
-		n := min(f.rest, slowPacket)
-		f.rest -= n
-		l.bytes += n
-		l.sending = true
-		l.after(time.Duration(n)*slowByte, l.sendPacket)
-		if f.rest == 0 {
-			l.queues[other] = l.queues[other][1:]
-			l.after(time.Duration(n)*slowByte+slowOneWay, f.arrive)
-		} else {
-			l.after(time.Duration(n)*slowByte+slowOneWay, f.part)
+		size := 0
+		for len(*queue) > 0 && size < slowPacket {
+			f := (*queue)[0]
+			n := min(f.rest, slowPacket-size)
+			f.rest -= n
+			size += n
+			event := f.part
+			if f.rest == 0 {
+				*queue = (*queue)[1:]
+				event = f.arrive
+			}
+			l.after(time.Duration(size)*slowByte+slowOneWay, event)
 		}
+		l.bytes += size
+		l.sending = true
+		l.after(time.Duration(size)*slowByte, l.sendPacket)
 		return
 	}
 }
@@ -70,8 +91,11 @@ func (l *slowLink) sendPacket() {
 func newSlowCluster(size int, pause time.Duration) (c *busyCluster, up, down *slowLink) {
 	c = newBusyCluster(size, size)
 	c.pause = pause
-	up = &slowLink{busyCluster: c, queues: map[*busyHost][]*queuedFrame{}}
-	down = &slowLink{busyCluster: c, queues: map[*busyHost][]*queuedFrame{}}
+	for _, h := range c.hosts {
+		h.engine.AllowNames(func(string) bool { return true })
+	}
+	up = &slowLink{busyCluster: c, queues: make([][]*queuedFrame, 2*size)}
+	down = &slowLink{busyCluster: c, queues: make([][]*queuedFrame, 2*size)}
 	direct := c.carry
 	c.carry = func(from, to *busyHost, frame []Message, arrive func()) {
 		switch c.hosts[0] {
@@ -99,8 +123,7 @@ func (h *busyHost) writeLarge(t *testing.T) {
 	}
 }
 
-// The others revoke the instance of a large batch while it is on its way. These engines know no names, as among members
-// of an earlier release. Copies of the batch must not keep the link full, or it loses each further instance, too.
+// The bytes of a large batch cross the slow link once for each voter, and no small write waits for them.
 func TestLargeWriteAtAVoterBehindASlowLink(t *testing.T) {
 	for _, size := range []int{3, 5, 7} {
 		for _, pause := range []time.Duration{80, 150, 1000} {
@@ -114,47 +137,66 @@ func TestLargeWriteAtAVoterBehindASlowLink(t *testing.T) {
 					copies = append(copies, float64(up.bytes-sent)/float64(once))
 					c.run(time.Second)
 				}
-				assert.T(t, slices.Max(copies) < 4, copies)
-				assert.T(t, c.longestPause(from) < c.pause+2*time.Duration(once)*slowByte, c.longestPause(from))
+				assert.T(t, slices.Max(copies) < 1.25, copies)
+				assert.T(t, c.longestPause(from) < c.pause+2*delay, c.longestPause(from))
 			})
 		}
 	}
 }
 
-// A voter that waits for a large batch asks for it again and again. Only its echo shows that the answer is lost.
-func TestLargeMessageIsRepeatedAfterAnEcho(t *testing.T) {
-	e := newEngine(t)
-	e.Tick(delay)
-	assert.Equal(t, nil, e.Propose(1, make([]byte, largeMessage)))
-	suggested := sent(e, Suggest)
-	assert.Equal(t, 2, len(suggested))
-	pull := Message{Kind: Pull, From: "b", To: "a", Range: suggested[0].Range}
-	for k, step := range []struct {
-		echo   time.Duration
-		copies int
-	}{{0, 0}, {delay, 0}, {delay + 1, 1}, {delay + 1, 0}} {
-		e.Tick(delay + time.Duration(k+1))
-		e.Step(Message{Kind: Status, From: "b", To: "a", Sent: time.Duration(k + 1), Echo: step.echo})
-		e.Step(pull)
-		assert.Equal(t, step.copies, len(sent(e, Suggest)), k)
+// Engines of earlier releases get each batch whole, and with its Suggest.
+func TestLargeWriteWithoutNamesSucceedsBehindASlowLink(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		c, _, _ := newSlowCluster(size, time.Second)
+		for _, h := range c.hosts {
+			h.engine.AllowNames(nil)
+		}
+		c.hosts[0].writeLarge(t)
+		c.hosts[1].writeLarge(t)
 	}
 }
 
-// Others write faster than the link of a voter can carry. It must not get the same log from each of them, or it never catches up.
+// Others have written much while a voter behind a slow link stood still. It must not get the same log from each of them.
 func TestVoterBehindASlowLinkCatchesUp(t *testing.T) {
 	for _, size := range []int{3, 7} {
 		const writes = 24
 		c, _, down := newSlowCluster(size, time.Second)
-		received, began := down.bytes, c.now
+		carry := c.carry
+		c.carry = func(from, to *busyHost, frame []Message, arrive func()) {
+			if to != c.hosts[0] {
+				carry(from, to, frame, arrive)
+			}
+		}
 		for k := range writes {
 			c.hosts[1+k%(size-1)].writeLarge(t)
 		}
+		c.carry = carry
+		received, began := down.bytes, c.now
 		for written := c.hosts[1].engine.LastApplied(); c.hosts[0].engine.LastApplied() < written; {
 			assert.T(t, c.now-began < time.Minute, size, "it never catches up")
 			c.run(10 * time.Millisecond)
 		}
+		assert.T(t, c.now-began < 2*writes*largeWrite*slowByte, size, c.now-began)
 		c.run(5 * time.Second)
 		copies := float64(down.bytes-received) / (writes * largeWrite)
-		assert.T(t, copies < 2, size, copies)
+		assert.T(t, copies < 1.25, size, copies)
+	}
+}
+
+// Others write faster than the link of a voter can carry. They wait for it, so it needs no further copies.
+func TestVoterBehindASlowLinkKeepsUp(t *testing.T) {
+	for _, size := range []int{3, 7} {
+		const writes = 24
+		c, _, down := newSlowCluster(size, time.Second)
+		received := down.bytes
+		for k := range writes {
+			c.hosts[1+k%(size-1)].writeLarge(t)
+		}
+		written := c.hosts[1].engine.LastApplied()
+		c.run(3 * delay)
+		assert.T(t, c.hosts[0].engine.LastApplied() >= written, size)
+		c.run(5 * time.Second)
+		copies := float64(down.bytes-received) / (writes * largeWrite)
+		assert.T(t, copies < 1.25, size, copies)
 	}
 }

@@ -9,7 +9,7 @@ package consensus
 // snapshot first.
 func (e *Engine) Votes(above uint64) (messages []Message, ok bool) {
 	for i := above + 1; i <= e.window.applied; {
-		batches, ok := e.log.from(i, MaxBatch)
+		batches, ok := e.log.from(i, MaxBatch, MaxMessageSize)
 		if !ok {
 			return nil, false
 		}

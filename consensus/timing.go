@@ -20,9 +20,11 @@ import (
 //	  the link to its owner was closed                     0, and the same for each voter before us
 //	  its owner answers                                    revokeEvenIfAlive*T, and the same for each voter before us
 //	  we are its owner                                     revokeEvenIfAlive*T/2, and the same for each voter before us
-//	  its owner must send a late batch again               copyGrace at least
 //	we revoke again, after another voter's Prepare         T/2 to 3T/2 at random
 //	we revoke again, after a Reject                        a random pause around T/2, which doubles up to maxBackoff
+//	we repeat an offer of which nothing arrives            maxBackoff
+//	we suggest a large batch that a live voter lacks       maxRoundTrip
+//	we pull a large answer again of which nothing arrives  arrivalGap*F
 //	an observer leaves a silent upstream                   revokeEvenIfAlive*T, at most maxUpstreamTimeout*F
 //	an upstream forgets a silent observer                  observerTimeout*F
 //

@@ -3,32 +3,43 @@ package consensus
 // protocol has, for each kind of message, its handler and what is true of every message that a correct engine
 // sends. A check must not depend on what we know and the sender may not know, or the other way round. So a message
 // that fails one proves that its sender is faulty.
-var protocol = [kinds]struct {
+var protocol [kinds]rules
+
+type rules struct {
 	handle func(*Engine, *Message)
 	// checkMessage checks the message by itself.
 	checkMessage func(*Engine, *Message) bool
 	// checkInstance checks every instance of Owner in Range that is in our window. We do not know the voters of any
 	// others. It is nil if the kind does not name instances of one owner.
 	checkInstance func(*Engine, *instance, *Message) bool
-}{
-	Suggest:      {(*Engine).onSuggest, isOwnersSuggestion, isValidProposal},
-	Skip:         {(*Engine).onSkip, hasSkip, nil},
-	Prepare:      {(*Engine).onPrepare, noCheck, hasSendersBallot},
-	Promise:      {(*Engine).onPromise, hasValidVotes, isPromiseToUs},
-	Accept:       {(*Engine).onAccept, hasOneInstancePerBatch, isValidAccept},
-	Accepted:     {(*Engine).onAccepted, noCheck, isFromVoter},
-	Reject:       {(*Engine).onReject, isAboveBallotZero, isFromVoter},
-	Decided:      {(*Engine).onDecided, hasOneInstancePerBatch, hasPossibleBatch},
-	Pull:         {(*Engine).onPull, hasRange, nil},
-	Log:          {(*Engine).onLog, isValidLog, nil},
-	TakeSnapshot: {(*Engine).onTakeSnapshot, hasValidApplied, nil},
-	Status:       {(*Engine).onStatus, isValidStatus, nil},
+}
+
+// The handler of an Offer uses the table, so the table cannot be the initial value of its variable.
+func init() {
+	protocol = [kinds]rules{
+		Suggest:      {(*Engine).onSuggest, isOwnersSuggestion, isValidProposal},
+		Skip:         {(*Engine).onSkip, hasSkip, nil},
+		Prepare:      {(*Engine).onPrepare, noCheck, hasSendersBallot},
+		Promise:      {(*Engine).onPromise, hasValidVotes, isPromiseToUs},
+		Accept:       {(*Engine).onAccept, hasOneInstancePerBatch, isValidAccept},
+		Accepted:     {(*Engine).onAccepted, noCheck, isFromVoter},
+		Reject:       {(*Engine).onReject, isAboveBallotZero, isFromVoter},
+		Decided:      {(*Engine).onDecided, hasOneInstancePerBatch, hasPossibleBatch},
+		Pull:         {(*Engine).onPull, hasRange, nil},
+		Log:          {(*Engine).onLog, isValidLog, nil},
+		TakeSnapshot: {(*Engine).onTakeSnapshot, hasValidApplied, nil},
+		Status:       {(*Engine).onStatus, isValidStatus, nil},
+		Offer:        {(*Engine).onOffer, hasLargeBatch, nil},
+	}
 }
 
 // isValid reports whether m violates no rule that we can check.
 func (e *Engine) isValid(m *Message) bool {
 	fromPeer := m.To == e.id && m.From != e.id && m.From != ""
 	if !fromPeer || m.Kind >= kinds || protocol[m.Kind].handle == nil {
+		return false
+	}
+	if m.ByName && !isValidName(m) {
 		return false
 	}
 	rule := &protocol[m.Kind]
@@ -73,6 +84,16 @@ func isOwnersSuggestion(_ *Engine, m *Message) bool {
 	byOwner := m.Ballot == 0 && m.Owner == m.From && m.Batch.Proposer == m.From
 	return byOwner && m.Range.single() && !m.Skip.contains(m.Range.Lo)
 }
+
+// isValidName reports whether m may have a batch by name. The name must be for exactly one instance, because only that one is searched
+// for the batch.
+func isValidName(m *Message) bool {
+	hasBatch := (m.Kind == Suggest || m.Kind == Accept || m.Kind == Decided) && len(m.Votes) == 0
+	hasVote := m.Kind == Promise && len(m.Votes) == 1
+	return (hasBatch || hasVote) && m.Range.single() && !m.batch().Noop()
+}
+
+func hasLargeBatch(_ *Engine, m *Message) bool { return m.Batch.WellFormed() && m.Batch.isLarge() }
 
 func hasSkip(_ *Engine, m *Message) bool { return !m.Skip.empty() }
 

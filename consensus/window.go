@@ -9,10 +9,19 @@ type instance struct {
 	acceptor  acceptor
 	learner   learner
 	suggested *suggestion // our own batch, if we own the instance and suggested one at ballot 0
+	waiting   *Message    // names a batch that we lack; or nil
 	bytes     int         // of the owner's batch, once it was admitted or suggested here
 }
 
 func (inst *instance) owner() string { return inst.voters.owner(inst.number) }
+
+// latestBatch returns the decision, or else our vote, or else the no-op.
+func (inst *instance) latestBatch() Batch {
+	if inst.learner.decided {
+		return inst.learner.batch
+	}
+	return inst.acceptor.adopted()
+}
 
 // validBatch reports whether a correct voter can have proposed batch at this instance. Only the owner proposes
 // batches of its own. All others propose the no-op or a batch that the owner suggested.
@@ -107,7 +116,9 @@ func (e *Engine) admit(inst *instance, batch *Batch) bool {
 // behind still holds the batches that we have just applied.
 func (e *Engine) hasShareFor(size int) bool {
 	own := e.window.bytesOf[e.id]
-	return own == 0 || e.fitsShare(own+size)
+	// Small batches that pass a large one must not keep it out for ever.
+	hasOnlySmall := size >= largeMessage && own < largeMessage
+	return own == 0 || hasOnlySmall || e.fitsShare(own+size)
 }
 
 // fitsShare reports whether one voter may have so many bytes undecided.

@@ -82,23 +82,32 @@ func TestHeldWriteOfAClientThatHasLeftIsNeverProposed(t *testing.T) {
 	assert.Equal(t, []string{"", "1"}, []string{r.file("B", "/orphan"), r.file("B", "/patient")})
 }
 
-// The heartbeats of a node wait behind its large write, so it misses its quorum. But it still hears the other voters.
+// The heartbeats of a node wait behind its large write in the queue of a router, so it misses its quorum. But the other voters
+// tell it that the write is arriving. That takes longer than the write timeout.
 func TestLargeWriteOnASlowLinkIsNotWithdrawn(t *testing.T) {
 	r := newRig(t)
 	r.timeout = time.Minute
-	r.tune = func(c *Config) { c.Attach, c.Engine.Window = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, 1024 }
+	r.tune = func(c *Config) {
+		c.Attach, c.Engine.Window = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, 1024
+		c.WriteTimeout = time.Second
+	}
 	r.settle(3, 3)
 	a, sentAt := r.cores["A"], r.now+3*time.Second
 	block := func() { r.delays = map[string]time.Duration{"A B": sentAt - r.now, "A C": sentAt - r.now} }
+	arrive := func() {
+		block()
+		r.cores["B"].Engine().Arriving("A")
+		r.cores["C"].Engine().Arriving("A")
+	}
 	block()
 	result := errPending
 	large := setting("/large", strings.Repeat("x", 64<<10)).Append(nil)
 	a.ProposeWith(core.Proposal{Mutation: large, Held: core.Weight{Count: 1}, Done: func(_ store.Event, err error) { result = err }})
-	r.run(sentAt-r.now-rigTurn, block)
+	r.run(sentAt-r.now-rigTurn, arrive)
 	assert.T(t, a.WaitsForMajority())
 	assert.T(t, strings.Contains(strings.Join(a.Status().Advice, "\n"), "sending a large value"))
 	r.delays = nil
 	r.until("an answer", time.Second, func() bool { return result != errPending })
 	assert.Equal(t, nil, result)
-	assert.Equal(t, uint64(1), a.Counters().Lost)
+	assert.Equal(t, uint64(0), a.Counters().Lost)
 }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/internal/core"
 )
 
@@ -20,6 +21,7 @@ type queue struct {
 
 	count    *semaphore.Weighted
 	bytes    *semaphore.Weighted
+	reserve  *semaphore.Weighted // for small proposals, which must not wait for the room of large ones
 	maxBytes int64
 
 	mu       sync.Mutex
@@ -29,11 +31,15 @@ type queue struct {
 	spare    []core.Proposal // memory of the slice taken before, to be reused
 }
 
+// reserveFraction says how much smaller the reserve is than the other room.
+const reserveFraction = 8
+
 func newQueue(maxBytes int64) *queue {
 	return &queue{
 		ready:    make(chan struct{}, 1),
 		count:    semaphore.NewWeighted(MaxProposals),
 		bytes:    semaphore.NewWeighted(maxBytes),
+		reserve:  semaphore.NewWeighted(maxBytes / reserveFraction),
 		maxBytes: maxBytes,
 	}
 }
@@ -42,7 +48,7 @@ func newQueue(maxBytes int64) *queue {
 func (q *queue) put(ctx context.Context, p core.Proposal) error {
 	p.Gone = ctx.Done()
 	p.Held = core.Weight{Count: 1, Bytes: min(max(int64(len(p.Mutation)), p.Growth), q.maxBytes)}
-	if err := q.acquire(ctx, p.Held); err != nil {
+	if err := q.acquire(ctx, &p.Held); err != nil {
 		return err
 	}
 	if err := q.append(p); err != nil {
@@ -56,9 +62,18 @@ func (q *queue) put(ctx context.Context, p core.Proposal) error {
 	return nil
 }
 
-func (q *queue) acquire(ctx context.Context, w core.Weight) error {
+// acquire waits for the room of w. If that comes from the reserve, it changes w accordingly.
+func (q *queue) acquire(ctx context.Context, w *core.Weight) error {
 	if err := q.count.Acquire(ctx, w.Count); err != nil {
 		return err
+	}
+	if w.Bytes == 0 { // a barrier, which the semaphores would put behind the waiting writes
+		return nil
+	}
+	if w.Bytes < memory.LargeMessage && q.reserve.TryAcquire(w.Bytes) {
+		w.Reserve = w.Bytes
+		w.Bytes = 0
+		return nil
 	}
 	if err := q.bytes.Acquire(ctx, w.Bytes); err != nil {
 		q.count.Release(w.Count)
@@ -93,6 +108,7 @@ func (q *queue) length() queueLength {
 func (q *queue) release(w core.Weight) {
 	q.count.Release(w.Count)
 	q.bytes.Release(w.Bytes)
+	q.reserve.Release(w.Reserve)
 }
 
 // take returns all waiting proposals in their order. The slice is valid until the next take. The caller clears

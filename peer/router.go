@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -126,9 +127,15 @@ func (r *router) flush(b *outbox) {
 		rest = nil
 	}
 	for len(rest) > 0 {
-		body, taken, err := b.encoder.Append(r.body[:0], rest)
+		// A large message has a frame of its own, so that no other one waits for its bytes.
+		sharing := slices.IndexFunc(rest, isLarge)
+		isBulk := sharing == 0
+		if sharing < 0 {
+			sharing = len(rest)
+		}
+		body, taken, err := b.encoder.Append(r.body[:0], rest[:max(sharing, 1)])
 		if err == nil || len(body) > 0 {
-			r.deliver(b.id, body)
+			r.deliver(b.id, body, isBulk)
 		} else if !errors.Is(err, codec.ErrPermit) { // usual until the handshake, and consensus repeats the message
 			r.log.Error("a message cannot be sent", "to", b.id, "err", err)
 		}
@@ -137,8 +144,38 @@ func (r *router) flush(b *outbox) {
 	b.messages = memory.Emptied(b.messages)
 }
 
-func (r *router) deliver(to string, body []byte) {
-	r.links.Send(link.Peer{ID: to, Addr: r.addrs[to]}, body)
+// isLarge reports whether m has so many bytes of mutations that it takes the bulk connection.
+func isLarge(m consensus.Message) bool {
+	size := 0
+	add := func(b *consensus.Batch) {
+		for _, mutation := range b.Mutations {
+			size += len(mutation)
+		}
+	}
+	add(&m.Batch)
+	for k := range m.Votes {
+		add(&m.Votes[k].Batch)
+	}
+	for k := range m.Batches {
+		add(&m.Batches[k])
+	}
+	return size >= memory.LargeMessage
+}
+
+// bulkLinks are [Links] with a second connection for data: see [link.Transport.SendBulk].
+type bulkLinks interface {
+	SendBulk(to link.Peer, body []byte)
+}
+
+var _ bulkLinks = (*link.Transport)(nil)
+
+func (r *router) deliver(id string, body []byte, isBulk bool) {
+	to := link.Peer{ID: id, Addr: r.addrs[id]}
+	if bulk, ok := r.links.(bulkLinks); ok && isBulk {
+		bulk.SendBulk(to, body)
+	} else {
+		r.links.Send(to, body)
+	}
 	if r.body = body; cap(body) > maxKept {
 		r.body = nil
 	}
@@ -186,5 +223,5 @@ func (r *router) note(n codec.Note) {
 		r.log.Error("a note cannot be sent", "to", n.To, "err", err)
 		return
 	}
-	r.deliver(n.To, body)
+	r.deliver(n.To, body, n.Kind == codec.PartOf) // also the small ones: the parts of a transfer must keep their order
 }

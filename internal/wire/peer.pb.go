@@ -50,7 +50,8 @@ const (
 	PeerMessage_LOG           PeerMessage_Kind = 10
 	PeerMessage_TAKE_SNAPSHOT PeerMessage_Kind = 11
 	PeerMessage_STATUS        PeerMessage_Kind = 12
-	PeerMessage_BY_NAME       PeerMessage_Kind = 13 // the kind is in named_kind, and batch has no mutations
+	PeerMessage_BY_NAME       PeerMessage_Kind = 13 // the kind is in named_kind, and the batch has no mutations
+	PeerMessage_OFFER         PeerMessage_Kind = 14
 )
 
 // Enum value maps for PeerMessage_Kind.
@@ -70,6 +71,7 @@ var (
 		11: "TAKE_SNAPSHOT",
 		12: "STATUS",
 		13: "BY_NAME",
+		14: "OFFER",
 	}
 	PeerMessage_Kind_value = map[string]int32{
 		"NONE":          0,
@@ -86,6 +88,7 @@ var (
 		"TAKE_SNAPSHOT": 11,
 		"STATUS":        12,
 		"BY_NAME":       13,
+		"OFFER":         14,
 	}
 )
 
@@ -236,7 +239,9 @@ type PeerMessage struct {
 	// The seq of each batch of the receiver that the sender keeps: eight bytes,
 	// the most significant first.
 	Kept          []byte           `protobuf:"bytes,17,opt,name=kept,proto3" json:"kept,omitempty"`
-	NamedKind     PeerMessage_Kind `protobuf:"varint,18,opt,name=named_kind,json=namedKind,proto3,enum=doozer.peer.PeerMessage_Kind" json:"named_kind,omitempty"` // of a BY_NAME: SUGGEST, ACCEPT or DECIDED
+	NamedKind     PeerMessage_Kind `protobuf:"varint,18,opt,name=named_kind,json=namedKind,proto3,enum=doozer.peer.PeerMessage_Kind" json:"named_kind,omitempty"` // of a BY_NAME: SUGGEST, ACCEPT, DECIDED, or a PROMISE with one vote
+	Receiving     bool             `protobuf:"varint,19,opt,name=receiving,proto3" json:"receiving,omitempty"`                                                    // of a STATUS: a large message of the receiver is arriving at the sender
+	Short         bool             `protobuf:"varint,20,opt,name=short,proto3" json:"short,omitempty"`                                                            // of a PULL: the answer must not be large
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +402,20 @@ func (x *PeerMessage) GetNamedKind() PeerMessage_Kind {
 	return PeerMessage_NONE
 }
 
+func (x *PeerMessage) GetReceiving() bool {
+	if x != nil {
+		return x.Receiving
+	}
+	return false
+}
+
+func (x *PeerMessage) GetShort() bool {
+	if x != nil {
+		return x.Short
+	}
+	return false
+}
+
 // PeerBatch is what one instance decides.
 type PeerBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -532,7 +551,7 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x03(\v2\x18.doozer.peer.PeerMessageR\bmessages\x12+\n" +
 	"\x05notes\x18\x06 \x03(\v2\x15.doozer.peer.PeerNoteR\x05notes\x12\x1d\n" +
 	"\n" +
-	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xea\x05\n" +
+	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xa9\x06\n" +
 	"\vPeerMessage\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\x04kind\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x04R\x05owner\x12\x0e\n" +
@@ -554,7 +573,9 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"round_trip\x18\x10 \x01(\x04R\troundTrip\x12\x12\n" +
 	"\x04kept\x18\x11 \x01(\fR\x04kept\x12<\n" +
 	"\n" +
-	"named_kind\x18\x12 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\tnamedKind\"\xb3\x01\n" +
+	"named_kind\x18\x12 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\tnamedKind\x12\x1c\n" +
+	"\treceiving\x18\x13 \x01(\bR\treceiving\x12\x14\n" +
+	"\x05short\x18\x14 \x01(\bR\x05short\"\xbe\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aSUGGEST\x10\x01\x12\b\n" +
@@ -573,7 +594,8 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\rTAKE_SNAPSHOT\x10\v\x12\n" +
 	"\n" +
 	"\x06STATUS\x10\f\x12\v\n" +
-	"\aBY_NAME\x10\r\"W\n" +
+	"\aBY_NAME\x10\r\x12\t\n" +
+	"\x05OFFER\x10\x0e\"W\n" +
 	"\tPeerBatch\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1c\n" +

@@ -132,6 +132,8 @@ func (d *messageDecoder) message(w *wire.PeerMessage) consensus.Message {
 
 		RoundTrip: time.Duration(w.GetRoundTrip()),
 		Kept:      seqs(w.GetKept()),
+		Receiving: w.GetReceiving(),
+		Short:     w.GetShort(),
 	}
 }
 

@@ -152,6 +152,8 @@ func (e *Encoder) message(m *consensus.Message) *wire.PeerMessage {
 	w.Held = uint64(m.Held)
 	w.RoundTrip = uint64(m.RoundTrip)
 	w.Answer = m.Answer
+	w.Receiving = m.Receiving
+	w.Short = m.Short
 	for _, seq := range m.Kept {
 		w.Kept = binary.BigEndian.AppendUint64(w.Kept, seq)
 	}
@@ -194,7 +196,7 @@ type cost struct {
 // mutations. They assume that every id is named for the first time.
 const (
 	frameBytes    = wire.PeerOverhead + 3*idBytesMax
-	messageBytes  = 18*fieldBytes + idBytesMax
+	messageBytes  = 20*fieldBytes + idBytesMax
 	batchBytes    = 6*fieldBytes + idBytesMax
 	mutationBytes = 6
 	fieldBytes    = 12 // a tag and a number of 64 bits

@@ -71,6 +71,7 @@ var wireKinds = [...]wire.PeerMessage_Kind{
 	consensus.Log:          wire.PeerMessage_LOG,
 	consensus.TakeSnapshot: wire.PeerMessage_TAKE_SNAPSHOT,
 	consensus.Status:       wire.PeerMessage_STATUS,
+	consensus.Offer:        wire.PeerMessage_OFFER,
 }
 
 // kindOf returns the kind of a message in a frame, or 0.
@@ -98,7 +99,7 @@ func check(m *consensus.Message) error {
 		{votesOK(m.Votes), "votes"},
 		{batchesOK(m.Batches), "batches"},
 		{len(m.Kept) <= wire.MaxPeerKept, "kept batches"},
-		{!m.ByName || isName(&m.Batch), "name"},
+		{!m.ByName || hasName(m), "name"},
 	} {
 		if !rule.ok {
 			return fmt.Errorf("%w: its %s", ErrImpossible, rule.name)
@@ -107,7 +108,14 @@ func check(m *consensus.Message) error {
 	return nil
 }
 
-func isName(b *consensus.Batch) bool { return !b.Noop() && len(b.Mutations) == 0 }
+// hasName reports whether the batch of m, or that of its only vote, is no more than a name.
+func hasName(m *consensus.Message) bool {
+	b := &m.Batch
+	if len(m.Votes) == 1 {
+		b = &m.Votes[0].Batch
+	}
+	return !b.Noop() && len(b.Mutations) == 0
+}
 
 func rangeOK(r consensus.Range) bool {
 	return r == consensus.Range{} || 0 < r.Lo && r.Lo < r.Hi && r.Hi <= consensus.MaxInstance

@@ -51,6 +51,7 @@ func oneOfEach() []consensus.Message {
 		{Kind: consensus.TakeSnapshot, Applied: 1255},
 		{Kind: consensus.Status, Applied: 1255, Answer: true,
 			Sent: 3 * time.Hour, Echo: 2 * time.Hour, Held: 5 * time.Millisecond, RoundTrip: time.Millisecond},
+		{Kind: consensus.Offer, Batch: writes},
 	}
 	for k := range messages {
 		messages[k].From, messages[k].To = a, b
@@ -110,6 +111,7 @@ func TestMessageByNameHasAKindOfItsOwn(t *testing.T) {
 	_, _, err := mustEncoder(t, testLink).Append(nil, []consensus.Message{suggest})
 	assert.T(t, errors.Is(err, ErrImpossible), err)
 	suggest.Batch.Mutations = nil
+	status.Receiving, status.Short = true, true
 	status.Kept = make([]uint64, consensus.MaxKept)
 	status.Kept[1] = math.MaxUint64
 	body := encode(t, testLink, suggest, status)

@@ -149,7 +149,8 @@ func (c *checker) addTree(n *node) {
 }
 
 func (c *checker) checkSent(n *node, m *consensus.Message) {
-	if m.Kind == consensus.Suggest && n.history != nil {
+	isProposal := m.Kind == consensus.Suggest || (m.Kind == consensus.Offer && m.Batch.Proposer == n.id)
+	if isProposal && n.history != nil {
 		c.checkSuggest(n, m)
 	}
 	c.checkNoLaterVote(n, m)
@@ -264,6 +265,7 @@ func (c *checker) membersNotRecovered(alive []*node) string {
 func (c *checker) checkRun() {
 	for _, check := range []func(){
 		c.checkStores, c.checkRollingRestart, c.checkAcknowledged, c.checkEscape, c.checkGuards, c.checkCounters, c.checkPromptness, c.checkBursts,
+		c.w.siteLoad.check,
 		c.checkUndisturbed, c.checkWatches, c.checkTrees, c.checkLinearizable,
 	} {
 		if !c.w.failed() {

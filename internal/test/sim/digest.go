@@ -53,6 +53,10 @@ func (d *digest) addFrame(now time.Duration, f *frame) {
 		d.appendNumbers(v.Instance, v.Ballot)
 		d.appendBatches(v.Batch)
 	}
+	d.appendNumbers(m.Kept...)
+	if m.Receiving || m.Short {
+		d.appendText("no large answer")
+	}
 	if m.Answer {
 		d.appendText("answer")
 	}

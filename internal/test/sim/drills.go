@@ -34,6 +34,8 @@ var drills = map[string]func(*world){
 	"unregistered":       (*world).unregisterVoters,
 	"slot-doubled":       (*world).doubleSlot,
 	"full-window":        (*world).startBursts,
+	"large-writes":       (*world).startLargeWrites,
+	"promised-batch":     (*world).losePromisedBatch,
 
 	"restart-in-turn":  (*world).restartInTurn,
 	"restart-together": (*world).restartTogether,

@@ -40,6 +40,7 @@ type frame struct {
 	level   uint64 // LevelFrom of the sender
 	message consensus.Message
 	note    *codec.Note // or nil
+	isBulk  bool        // it takes the second connection
 	body    []byte      // nil if the message is not encoded
 }
 

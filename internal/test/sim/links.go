@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/codec"
 	peerlink "github.com/ha/doozerd/peer/link"
@@ -56,6 +57,7 @@ const (
 	linkHeartbeat  = peerlink.DefaultSilence / 4
 	connectEvery   = 250 * time.Millisecond
 	handshakeTrips = 3
+	bulkVersion    = 7 // of links: from this one on, a link has a second connection
 )
 
 func (l *links) Want(peers []peerlink.Peer) {
@@ -305,12 +307,20 @@ func (l *links) sendMessages(to peerlink.Peer, cluster string, level uint64, mes
 	}
 	for _, m := range messages {
 		m.Votes, m.Batches = slices.Clone(m.Votes), slices.Clone(m.Batches) // the sender may use its memory again
-		l.n.sendMessage(&frame{route: r, to: r.to, cluster: cluster, level: level, message: m}, true)
+		f := &frame{route: r, to: r.to, cluster: cluster, level: level, message: m}
+		f.isBulk = r.hasBulk() && f.size()-frameOverhead >= memory.LargeMessage
+		l.n.sendMessage(f, true)
 	}
 }
 
-// Send sends each message and each note in a frame of its own.
-func (l *links) Send(to peerlink.Peer, body []byte) {
+// hasBulk reports whether the link, which is up, has a second connection.
+func (r *route) hasBulk() bool { return r.n.remote(r.to).Version >= bulkVersion }
+
+func (l *links) Send(to peerlink.Peer, body []byte)     { l.send(to, body, false) }
+func (l *links) SendBulk(to peerlink.Peer, body []byte) { l.send(to, body, true) }
+
+// send sends each message and each note in a frame of its own.
+func (l *links) send(to peerlink.Peer, body []byte, isBulk bool) {
 	r := l.linkTo(to)
 	if r == nil {
 		return
@@ -321,11 +331,12 @@ func (l *links) Send(to peerlink.Peer, body []byte) {
 		l.n.w.fail("%s sends to %s what cannot be decoded: %v", l.n.id, p.id, err)
 		return
 	}
+	isBulk = isBulk && r.hasBulk()
 	alone := len(received.Messages)+len(received.Notes) == 1
 	for _, m := range received.Messages {
-		l.n.sendMessage(&frame{route: r, to: p, cluster: cluster, level: received.LevelFrom, message: m, body: body}, alone)
+		l.n.sendMessage(&frame{route: r, to: p, cluster: cluster, level: received.LevelFrom, message: m, body: body, isBulk: isBulk}, alone)
 	}
 	for k := range received.Notes {
-		l.n.sendNote(&frame{route: r, to: p, cluster: cluster, level: received.LevelFrom, note: &received.Notes[k], body: body}, alone)
+		l.n.sendNote(&frame{route: r, to: p, cluster: cluster, level: received.LevelFrom, note: &received.Notes[k], body: body, isBulk: isBulk}, alone)
 	}
 }

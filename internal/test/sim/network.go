@@ -26,7 +26,7 @@ type linkState struct {
 	cut                bool
 	cutAt              time.Duration // the last time
 	kept               []func()      // deliver what was sent since the link was cut
-	stream             stream        // if one end is behind a slow link
+	stream, bulk       stream        // the two connections, if the link is slow
 }
 
 func (n *network) link(from, to string) *linkState {

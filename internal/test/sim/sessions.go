@@ -60,6 +60,8 @@ func (p *plan) load() time.Duration {
 	switch {
 	case p.comesBack():
 		return comebackLoad
+	case p.drill == "large-writes":
+		return largeWritesLoad
 	case p.drill == "lost-locks":
 		return lostLocksLoad
 	case p.lockers > 0 || p.drill == "power-cut":

@@ -2,13 +2,14 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/ha/doozerd/consensus"
 	peerlink "github.com/ha/doozerd/peer/link"
 )
 
-// A host may be behind a slow link, which all its connections share. They behave as TCP does: each keeps the order of
+// A host may be behind a slow link, which all its connections share, or at a site whose hosts share one. They behave as TCP does: each keeps the order of
 // its frames, repeats lost packets, and keeps the queue before the link full while it has something to send.
 
 const (
@@ -19,6 +20,7 @@ const (
 	frameOverhead  = 100     // bytes of a frame without its mutations
 	retransmission = 200 * time.Millisecond
 	megabit        = 1e6 / 8 // in bytes
+	megabyte       = 1_000_000
 )
 
 // A slowLink connects a host to all others. Each direction has the rate.
@@ -79,11 +81,19 @@ func (w *world) endSlowLinks() {
 
 // passSlowLinks calls passed when f has passed the slow links of its sender and its receiver.
 func (n *node) passSlowLinks(f *frame, passed func()) {
-	if n.slowLink == nil && f.to.slowLink == nil {
+	shared := n.w.siteLoad.linkBetween(n, f.to)
+	if n.slowLink == nil && f.to.slowLink == nil && shared == nil {
 		passed()
 		return
 	}
-	s := &n.w.network.link(n.id, f.to.id).stream
+	l := n.w.network.link(n.id, f.to.id)
+	s := &l.stream
+	if f.isBulk {
+		s = &l.bulk
+	}
+	if f.isBulk && shared != nil {
+		n.w.siteLoad.carried += f.size()
+	}
 	s.frames = append(s.frames, &queuedFrame{rest: f.size(), arriving: f.arriving, passed: passed})
 	if len(s.frames) == 1 {
 		n.sendPacket(s, f.to)
@@ -92,9 +102,24 @@ func (n *node) passSlowLinks(f *frame, passed func()) {
 
 // sendPacket sends the next packet of s, and plans the one after it for when the queues have room.
 func (n *node) sendPacket(s *stream, to *node) {
-	w, f := n.w, s.frames[0]
-	size := min(f.rest, packetBytes/2+w.linksRand.IntN(packetBytes)) // connections do not get equal shares
-	f.rest -= size
+	w := n.w
+	if n.dead && s == &w.network.link(n.id, to.id).bulk { // an upload ends with its process
+		s.frames = nil
+		return
+	}
+	room := packetBytes/2 + w.linksRand.IntN(packetBytes) // connections do not get equal shares
+	size := 0
+	var events []func()
+	for _, f := range s.frames { // small frames share a packet
+		part := min(f.rest, room-size)
+		f.rest -= part
+		size += part
+		if f.rest > 0 {
+			events = append(events, f.arriving)
+			break
+		}
+		events = append(events, f.passed)
+	}
 	sentAt, nextAt, delay := w.now, w.now, time.Duration(0)
 	pass := func(l *slowLink, freeAt *time.Duration) {
 		if l.rate > 0 {
@@ -113,16 +138,15 @@ func (n *node) sendPacket(s *stream, to *node) {
 	if l := to.slowLink; l != nil {
 		pass(l, &l.downFreeAt)
 	}
+	if l := w.siteLoad.linkBetween(n, to); l != nil {
+		pass(l, &l.upFreeAt)
+	}
 	s.lastArrival = max(s.lastArrival, sentAt+delay)
-	if f.rest > 0 {
-		w.after(s.lastArrival-w.now, f.arriving)
-	} else {
-		w.after(s.lastArrival-w.now, f.passed)
+	for _, event := range events {
+		w.after(s.lastArrival-w.now, event)
 	}
 	w.after(nextAt-w.now, func() {
-		if f.rest == 0 {
-			s.frames = s.frames[1:]
-		}
+		s.frames = slices.DeleteFunc(s.frames, func(f *queuedFrame) bool { return f.rest == 0 })
 		if len(s.frames) > 0 {
 			n.sendPacket(s, to)
 		}
@@ -153,7 +177,8 @@ func bytesOf(b consensus.Batch) (n int) {
 
 // arriving tells the receiver that a part of f has arrived, as package link does.
 func (f *frame) arriving() {
-	if !f.to.dead && !f.route.n.w.network.disconnected(f.route.n.id, f.to.id) {
+	isReported := f.isBulk || f.from().Version < bulkVersion
+	if isReported && !f.to.dead && !f.route.n.w.network.disconnected(f.route.n.id, f.to.id) {
 		f.to.links.events.(interface{ Arriving(peerlink.Remote) }).Arriving(f.from())
 	}
 }

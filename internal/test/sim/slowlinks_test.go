@@ -12,10 +12,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-const (
-	megabyte = 1_000_000
-	msec     = time.Millisecond
-)
+const msec = time.Millisecond
 
 // A slowCluster has slow links before its last hosts. A client writes small values at the first host.
 type slowCluster struct {
@@ -36,15 +33,16 @@ var (
 	bloated = slowLink{rate: 10 * megabit, queue: time.Second}
 )
 
-// A megabyte takes 0.8 s on a thin link. Its write may take 1.5 times as long as one copy for each other voter.
+// A megabyte takes 0.8 s on a thin link. Its write may take 1.5 times as long as its copies on that link, because the owner
+// waits until each live voter has the bytes.
 var slowClusters = []slowCluster{
 	{"far, idle", 5, 1, far, 0, 0, 50 * msec, 0},
 	{"far, writes", 5, 1, far, 10, 0, 50 * msec, 400 * msec},
 	{"far, writes, loss", 5, 1, lossy, 10, 0, 150 * msec, 2 * time.Second},
 	{"two far, write", 5, 2, far, 10, 0, 250 * msec, time.Second}, // one timeout and one round trip
 	{"very far, writes", 3, 1, slowLink{delay: 400 * msec}, 10, 0, 150 * msec, 4 * time.Second},
-	{"thin, idle", 5, 1, thin, 0, megabyte, 150 * msec, 150 * msec},
-	{"full queue, idle", 5, 1, bloated, 0, megabyte, 150 * msec, 150 * msec},
+	{"thin, idle", 5, 1, thin, 0, megabyte, 150 * msec, 1200 * msec},
+	{"full queue, idle", 5, 1, bloated, 0, megabyte, 150 * msec, 1200 * msec},
 	{"thin, writes, 3 hosts", 3, 1, thin, megabyte, 0, 150 * msec, 2400 * msec},
 	{"thin, writes", 5, 1, thin, megabyte, 0, 150 * msec, 4800 * msec},
 	{"full queue, writes", 5, 1, bloated, megabyte, 0, 150 * msec, 4800 * msec},

@@ -136,7 +136,7 @@ func (n *node) linkVersion() int {
 	case n.withoutLimit:
 		return 2
 	}
-	return 6
+	return bulkVersion
 }
 
 // levelRaised reports whether the cluster refuses processes of the first release.

@@ -61,6 +61,7 @@ type world struct {
 	interceptMessage func(m *consensus.Message, post func()) // decides when and whether a message is posted; or nil
 	interceptNote    func(n *codec.Note, post func())        // the same for notes of assemblies
 	bursts           []time.Duration                         // how long each took
+	siteLoad         *siteLoad
 	foundingDrill    *foundingDrill
 	lostMajority     *lostMajority
 	powerCuts        *powerCuts
@@ -171,6 +172,7 @@ func newWorld(seed uint64, out io.Writer) *world {
 		w.plan.planSalvage(source(salvageTopic))
 		w.plan.planPartial(source(partialTopic))
 		w.plan.planWrongValue(source(wrongValueTopic))
+		w.plan.planLargeWrites(source(largeWritesTopic))
 	}
 	w.plan.planSlowLinks(source(slowLinksTopic))
 	w.haveDisks()

@@ -119,11 +119,15 @@ func (c *Core) Tick(now time.Duration) {
 	if now <= c.raw {
 		return
 	}
-	c.now += min(now-c.raw, c.config.FillDelay)
+	step := min(now-c.raw, c.config.FillDelay)
+	c.now += step
 	c.raw = now
 	c.disks.SetTime(c.now, c.raw)
 	c.members.Tick(c.now, c.raw)
-	c.proposals.tick(c.now)
+	if c.engine == nil || !c.engine.Uploading() {
+		c.proposals.now += step
+	}
+	c.proposals.tick(c.proposals.now)
 	c.fetcher.Tick()
 	if c.engine == nil {
 		return

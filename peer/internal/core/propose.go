@@ -49,6 +49,7 @@ type Proposal struct {
 	confirms bool   // the answer may need one; false for the changes of /ctl that members make
 	ViaVoter bool   // a barrier that an observer passes through its voter
 	renews   bool   // a barrier for the renewal of sessions
+	isUrgent bool   // see urgency
 	Growth   int64  // what the change adds to the size of the store; 0 if that is unknown
 	Held     Weight // what it occupies in the queue; 0 for proposals of the node itself
 
@@ -63,12 +64,13 @@ func (p Proposal) Answer(e store.Event, err error) (answered Weight) {
 	return p.Held
 }
 
-// A Weight is a number of proposals and the size of their mutations.
-type Weight struct{ Count, Bytes int64 }
+// A Weight is a number of proposals and the size of their mutations. Those in the reserve of the queue count apart.
+type Weight struct{ Count, Bytes, Reserve int64 }
 
 func (w *Weight) add(v Weight) {
 	w.Count += v.Count
 	w.Bytes += v.Bytes
+	w.Reserve += v.Reserve
 }
 
 // proposals are the proposals under way, by tag. Tags ascend.
@@ -81,6 +83,12 @@ type proposals struct {
 	waiting map[uint64]Proposal
 	marks   []mark
 	apart   time.Duration // minimum time between two marks
+
+	// now is the clock of the write timeout. It stands still during an upload. Otherwise each write in a long queue would time out
+	// while its bytes are on their way, and a thin link would carry nothing that takes effect.
+	now time.Duration
+
+	urgency urgency
 }
 
 // marksKept is the maximum number of marks. So a proposal may be answered 1/64 of the write timeout late.
@@ -154,17 +162,21 @@ func (c *Core) ProposeWith(p Proposal) {
 func (c *Core) Submit(p Proposal) {
 	c.proposals.lastTag++
 	tag := c.proposals.lastTag
+	c.proposals.urgency.admit(&p)
 	c.proposals.waiting[tag] = p
-	if err := c.proposeToEngine(tag, p.Mutation); err != nil {
+	if err := c.proposeToEngine(tag, &p); err != nil {
 		c.answer(tag, store.Event{}, failureOf(err))
 	}
 }
 
-func (c *Core) proposeToEngine(tag uint64, mutation []byte) error {
-	if mutation == nil {
+func (c *Core) proposeToEngine(tag uint64, p *Proposal) error {
+	switch {
+	case p.isUrgent:
+		return c.engine.ProposeUrgent(tag, p.Mutation)
+	case p.Mutation == nil:
 		return c.engine.Barrier(tag)
 	}
-	return c.engine.Propose(tag, mutation)
+	return c.engine.Propose(tag, p.Mutation)
 }
 
 // answer answers the proposal with this tag, unless it was answered before.
@@ -174,6 +186,7 @@ func (c *Core) answer(tag uint64, e store.Event, err error) {
 		return
 	}
 	delete(c.proposals.waiting, tag)
+	c.proposals.urgency.release(&p)
 	if err != nil {
 		c.out.Answered.add(p.Answer(e, err))
 		return
@@ -228,7 +241,7 @@ func failureOf(err error) error {
 // endOverdue answers the proposals that have waited for the write timeout. Those that were not sent to other
 // voters yet are withdrawn; the outcome of the others is unknown.
 func (c *Core) endOverdue() {
-	tag := c.proposals.overdue(c.now - c.config.WriteTimeout)
+	tag := c.proposals.overdue(c.proposals.now - c.config.WriteTimeout)
 	if tag == 0 {
 		return
 	}

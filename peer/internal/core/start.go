@@ -155,7 +155,7 @@ func (c *Core) begin(start consensus.Snapshot) (err error) {
 	if err != nil {
 		return err
 	}
-	c.engine.AllowNames(func(id string) bool { return c.level.supported[id] >= linkversion.Release15 })
+	c.engine.AllowNames(func(id string) bool { return c.level.supported[id] >= linkversion.Bulk })
 	c.members.Begin(c.engine)
 	return nil
 }
