@@ -42,6 +42,14 @@ func TestEtcdTrafficCountsInTheMetrics(t *testing.T) {
 		} {
 			assert.T(t, strings.Contains(metrics, "\ndoozerd_"+want+"\n"), want)
 		}
+
+		foreign, err := http.NewRequestWithContext(t.Context(), "POST", string(url.Body)+"/v3beta/kv/put", nil)
+		assert.Equal(t, nil, err)
+		foreign.Header.Set("Origin", "http://other.example")
+		resp, err := browser.Do(foreign)
+		assert.Equal(t, nil, err)
+		defer resp.Body.Close()
+		assert.Equal(t, http.StatusForbidden, resp.StatusCode)
 	})
 }
 
