@@ -24,14 +24,15 @@ func FirewallForgets(ttl time.Duration) Fault {
 	return Fault{Name: "a firewall drops its state", Inject: inject, Heal: All.step(reconnect), Needs: hasNetwork}
 }
 
-// forgetScript first lists the connections of all hosts, so that it drops none that has replaced another.
+// forgetScript first lists the connections of all hosts, so that it drops none that has replaced another. Packets
+// among hosts are dropped where they arrive, because the sender must not learn of the loss from its own kernel.
 const forgetScript = `
 for n in %[1]s; do
 	open[n]=$(on $n ss -Htn4 state established | awk '{ sub(/.*:/, "", $3); sub(/:/, " . ", $4); printf "%%s . %%s, ", $4, $3 }')
 done
 for n in %[1]s; do
 	block $n "add rule inet drill in ip saddr . tcp sport . tcp dport { ${open[n]} } drop
-		add rule inet drill out ip daddr . tcp dport . tcp sport { ${open[n]} } drop" &
+		add rule inet drill out ip daddr $net.254 ip daddr . tcp dport . tcp sport { ${open[n]} } drop" &
 	blocks+=($!)
 done
 for pid in "${blocks[@]}"; do wait $pid; done`

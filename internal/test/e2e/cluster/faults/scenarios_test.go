@@ -67,6 +67,19 @@ func routine(spec Spec, ttl time.Duration, all ...Fault) Scenario {
 	}
 }
 
+// The ttl is below the default, with which a pause of 5 seconds costs only some locks. Whether a lock lasts
+// depends on the moment of its renewals, which each client draws.
+func TestMasterSurvivesAFirewall(t *testing.T) {
+	need.Namespaces(t, "--net")
+	need.Programs(t, "flock", "ss", "nft")
+	const ttl = 8 * time.Second
+	sc := routine(Spec{Balancer: true}, ttl, FirewallForgets(ttl))
+	for range 7 {
+		sc.Workloads = append(sc.Workloads, (&Election{TTL: ttl}).Start)
+	}
+	play(t, 1, sc)
+}
+
 func TestMasterSurvivesARollout(t *testing.T) {
 	need.Namespaces(t, "--net")
 	need.Programs(t, "flock", "nft")
