@@ -41,7 +41,7 @@ MIGRATION = ./internal/test/compare/migration
 # These tests inject faults into whole clusters. make test has the basic drills, and the scenarios in FAILOVER.
 SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
 DRILLS    = '^TestFurtherDrills$$'
-FAILOVER  = '^TestApplicationsDoNotNoticeRestarts$$/^killed ^TestClientsSurviveTheFaultOfTheirServer$$/^killed'
+FAILOVER  = '^TestApplicationsDoNotNoticeRestarts$$ ^TestClientsSurviveTheFaultOfTheirServer$$/^killed'
 
 # The tests of these simulate seeds. make test takes only the first ones.
 SIMULATION = ./internal/test/sim
