@@ -35,8 +35,8 @@ const (
 	MaxProposals = 16 << 10
 
 	// MaxProposalBytes is the maximum size of their encoded mutations. A larger mutation is accepted when
-	// nothing else waits. Small mutations may use an eighth more. The limit is lower if [Config.Memory] is small.
-	MaxProposalBytes = 8 << 20
+	// nothing else waits. Small mutations may use a sixteenth more. The limit is lower if [Config.Memory] is small.
+	MaxProposalBytes = 64 << 20
 )
 
 // Config describes a node. Only Addr is required.

@@ -26,7 +26,7 @@ func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.
 		}
 		done(e.KeyResult())
 	}}
-	if err := quota.AwaitBacklog(ctx, n.store, SyncTimeout); err != nil {
+	if err := quota.AwaitBacklog(ctx, n.store, quota.BacklogTimeout); err != nil {
 		return err
 	}
 	room, err := n.quota.ReserveKeys(by, n.store, t, len(p.Mutation))

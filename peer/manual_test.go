@@ -5,6 +5,7 @@ import (
 
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/peer/bootstrap"
+	"github.com/ha/doozerd/peer/internal/quota"
 	"github.com/ha/doozerd/peer/internal/transfer"
 )
 
@@ -15,7 +16,7 @@ func TestManualTimes(t *testing.T) {
 	doc.States("attaching", manual.Time(attachTimeout))
 	doc.States("snapshot transfer", manual.Time(transfer.FetchPatience))
 	doc.States("durable write", manual.Time(SyncTimeout))
-	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(SyncTimeout))
+	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(quota.BacklogTimeout))
 	doc.States("session requests", manual.Number(maxSessionRequests))
 	doc.States("group commit", manual.Number(minGroup), manual.Time(GroupDelay))
 	manual.Section(t, "journal.md#durable-writes").States("fails", manual.Time(SyncTimeout))

@@ -138,7 +138,7 @@ func (n *Node) Transact(ctx context.Context, t store.Transaction, done func(stor
 
 // write queues a client's mutation, which makes these changes, if the quota allows it.
 func (n *Node) write(ctx context.Context, p core.Proposal, changes ...store.Change) error {
-	if err := quota.AwaitBacklog(ctx, n.store, SyncTimeout); err != nil {
+	if err := quota.AwaitBacklog(ctx, n.store, quota.BacklogTimeout); err != nil {
 		return err
 	}
 	if err := n.checkKeyGuards(ctx, changes); err != nil {

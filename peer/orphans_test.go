@@ -111,3 +111,23 @@ func TestLargeWriteOnASlowLinkIsNotWithdrawn(t *testing.T) {
 	assert.Equal(t, nil, result)
 	assert.Equal(t, uint64(0), a.Counters().Lost)
 }
+
+// A write that its client has given up must not take effect long after the write timeout.
+func TestOrphanTimesOutDuringAnUpload(t *testing.T) {
+	r := newRig(t)
+	r.timeout = time.Minute
+	r.tune = func(c *Config) {
+		c.Attach, c.Engine.Window = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, 1024
+		c.WriteTimeout = time.Second
+	}
+	r.settle(3, 3)
+	r.delays = map[string]time.Duration{"A B": 2 * time.Second, "A C": 2 * time.Second}
+	gone := make(chan struct{})
+	close(gone)
+	result := errPending
+	large := setting("/large", strings.Repeat("x", 64<<10)).Append(nil)
+	done := func(_ store.Event, err error) { result = err }
+	r.cores["A"].ProposeWith(core.Proposal{Mutation: large, Held: core.Weight{Count: 1}, Gone: gone, Done: done})
+	r.run(1500*time.Millisecond, func() { r.cores["B"].Engine().Arriving("A") })
+	assert.Equal(t, ErrNoMajority, result)
+}

@@ -32,7 +32,7 @@ type queue struct {
 }
 
 // reserveFraction says how much smaller the reserve is than the other room.
-const reserveFraction = 8
+const reserveFraction = 16
 
 func newQueue(maxBytes int64) *queue {
 	return &queue{

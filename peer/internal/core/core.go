@@ -119,15 +119,11 @@ func (c *Core) Tick(now time.Duration) {
 	if now <= c.raw {
 		return
 	}
-	step := min(now-c.raw, c.config.FillDelay)
-	c.now += step
+	c.now += min(now-c.raw, c.config.FillDelay)
 	c.raw = now
 	c.disks.SetTime(c.now, c.raw)
 	c.members.Tick(c.now, c.raw)
-	if c.engine == nil || !c.engine.Uploading() {
-		c.proposals.now += step
-	}
-	c.proposals.tick(c.proposals.now)
+	c.proposals.tick(c.now)
 	c.fetcher.Tick()
 	if c.engine == nil {
 		return

@@ -84,9 +84,8 @@ type proposals struct {
 	marks   []mark
 	apart   time.Duration // minimum time between two marks
 
-	// now is the clock of the write timeout. It stands still during an upload. Otherwise each write in a long queue would time out
-	// while its bytes are on their way, and a thin link would carry nothing that takes effect.
-	now time.Duration
+	overdueUpTo uint64        // all proposals up to this tag have waited for the write timeout
+	uploadUntil time.Duration // before then, the write timeout only ends orphans: see endOverdue
 
 	urgency urgency
 }
@@ -121,6 +120,16 @@ func (p *proposals) overdue(since time.Duration) (tag uint64) {
 		p.marks = p.marks[1:]
 	}
 	return tag
+}
+
+// lastOverdueOrphan returns the highest overdue tag up to which nobody waits for an answer.
+func (p *proposals) lastOverdueOrphan() uint64 {
+	for tag := p.ended; tag < p.overdueUpTo; tag++ {
+		if next, ok := p.waiting[tag+1]; ok && !next.IsOrphan() {
+			return tag
+		}
+	}
+	return p.overdueUpTo
 }
 
 // Propose proposes an encoded mutation, or a barrier if mutation is nil. When a barrier is answered, everything
@@ -240,9 +249,20 @@ func failureOf(err error) error {
 
 // endOverdue answers the proposals that have waited for the write timeout. Those that were not sent to other
 // voters yet are withdrawn; the outcome of the others is unknown.
+//
+// While large batches are arriving at other voters, only orphans end. Otherwise each write in a long queue would time out during
+// its transfer, and a thin link would carry nothing that takes effect.
 func (c *Core) endOverdue() {
-	tag := c.proposals.overdue(c.proposals.now - c.config.WriteTimeout)
-	if tag == 0 {
+	p := &c.proposals
+	p.overdueUpTo = max(p.overdueUpTo, p.overdue(c.now-c.config.WriteTimeout))
+	if c.engine.Uploading() {
+		p.uploadUntil = c.now + min(afterUpload, c.config.WriteTimeout)
+	}
+	tag := p.overdueUpTo
+	if c.now < p.uploadUntil {
+		tag = p.lastOverdueOrphan()
+	}
+	if tag <= p.ended {
 		return
 	}
 	c.withdraw(tag)

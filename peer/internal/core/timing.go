@@ -13,3 +13,6 @@ const (
 
 // readIndexRetry is after how many fill delays an observer asks again for a barrier.
 const readIndexRetry = 2
+
+// afterUpload is how long the last batches of an upload have for their decision, if their write timeout has passed.
+const afterUpload = 5 * time.Second

@@ -21,6 +21,10 @@ func IsBacklogFull(s *store.Store) bool {
 // errBacklog reports a write that was not proposed, because earlier ones still wait for the disks.
 var errBacklog error = backend.OverloadError(wire.DetailBacklog)
 
+// BacklogTimeout is how long a write waits for room. Its connection answers nothing meanwhile. After 3 seconds of that, the client
+// would give up its server, and could not know that the write was never proposed.
+const BacklogTimeout = 2 * time.Second
+
 // AwaitBacklog returns when s has room for another uncommitted change, or fails after the timeout.
 func AwaitBacklog(ctx context.Context, s *store.Store, timeout time.Duration) error {
 	if !IsBacklogFull(s) {
