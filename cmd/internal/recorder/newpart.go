@@ -27,29 +27,45 @@ func (n *newPart) discard() {
 	}
 }
 
-// maxRest is how many bytes of changes may be left to copy when a new part takes the place of another one. Meanwhile no changes are
-// written.
-const maxRest = 4 << 20
-
 // takeState makes a new part from the files of the cluster as of one rev, and from the changes that the part from has behind mark.
-// Before mark, that one has everything up to seen.
-func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark, seen int64) *newPart {
+// Before mark, that one has everything up to seen. isAwaited says that clients may wait for its syncs.
+func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark, seen int64, isAwaited bool) *newPart {
 	n := &newPart{mark: mark}
-	if n.part, n.err = createPart(f.File+newSuffix, f.header()); n.err == nil {
-		n.err = f.writeState(ctx, n)
+	n.part, n.err = createPart(f.File+newSuffix, f.header())
+	if n.err != nil {
+		return n
 	}
+	if isAwaited {
+		n.pacer.begin(from)
+	}
+	n.err = f.writeState(ctx, n)
 	if n.err == nil && n.stateRev < seen {
 		n.err = fmt.Errorf("the server is behind: it has rev %d, and the journal has %d", n.stateRev, seen)
 	}
-	for n.err == nil {
-		size := from.storedSize()
-		if size-n.mark.Offset <= maxRest {
-			n.err = n.sync()
-			break
-		}
-		n.mark, n.err = n.copyFrom(from, n.mark, size)
+	for n.err == nil && from.storedSize()-n.mark.Offset > n.restLimit() {
+		n.mark, n.err = n.copyFrom(from, n.mark, from.storedSize())
+	}
+	n.pacer.current = nil
+	if n.err == nil && isAwaited { // the last turn, after which only the changes of one sync are left
+		from.syncing.Lock()
+		defer from.syncing.Unlock()
+		n.mark, n.err = n.copyFrom(from, n.mark, max(from.storedSize(), n.mark.Offset))
+	}
+	if n.err == nil {
+		n.err = n.sync()
 	}
 	return n
+}
+
+// maxRest is how many bytes of changes may be left to copy at once. Meanwhile no changes are stored.
+const maxRest = 4 << 20
+
+// restLimit is less than maxRest on a slow disk that clients wait for.
+func (n *newPart) restLimit() int64 {
+	if n.pacer.current == nil {
+		return maxRest
+	}
+	return min(n.pacer.piece/2, maxRest)
 }
 
 // writeState writes the files as of one rev.

@@ -20,6 +20,7 @@ type part struct {
 	file      *os.File
 	out       *localfile.Appender
 	w         *journal.Writer // writes to out
+	pacer     pacer           // is between the two while the part is new
 	stateSize int64           // with the state alone
 	stateRev  int64           // 0 if another process has written the state
 	began     time.Time       // of the header
@@ -61,7 +62,8 @@ func createPart(name string, header journal.Record) (*part, error) {
 	p := &part{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
 	p.scope = header.Scope
 	p.began = header.Time
-	if p.w, err = journal.NewWriter(p.out, header); err != nil {
+	p.pacer = pacer{to: p.out, sync: p.syncFile}
+	if p.w, err = journal.NewWriter(&p.pacer, header); err != nil {
 		p.close()
 		return nil, err
 	}
@@ -191,18 +193,24 @@ func (p *part) close() {
 // syncTo stores the part up to a place. What is behind it may be written meanwhile.
 func (p *part) syncTo(end journal.Place) error {
 	begin := time.Now()
-	err := p.syncFile()
+	p.syncing.Lock()
+	defer p.syncing.Unlock()
+	err := p.syncLocked()
 	p.took = time.Since(begin)
 	if err == nil {
-		p.stored.Store(&end)
+		p.stored.Store(&end) // before a pacer gets its turn
 	}
 	return err
 }
 
-// syncFile fails for good after the first failure. The kernel reports that only once, and two goroutines may sync.
 func (p *part) syncFile() error {
 	p.syncing.Lock()
 	defer p.syncing.Unlock()
+	return p.syncLocked()
+}
+
+// syncLocked fails for good after the first failure. The kernel reports that only once, and two goroutines may sync.
+func (p *part) syncLocked() error {
 	if p.doubtful.Load() {
 		return errDoubtful
 	}

@@ -1,10 +1,13 @@
 package recorder
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -101,4 +104,34 @@ func TestNoSpaceIsReservedForBulkData(t *testing.T) {
 		return p.reserved > 0
 	}
 	assert.Equal(t, []bool{false, true}, []bool{reservesAfter(2 * largeMutation), reservesAfter(100)})
+}
+
+// On a slow disk, a sync of the whole state stopped all writes until they failed.
+func TestNewPartIsStoredInPieces(t *testing.T) {
+	current := new(part)
+	var file bytes.Buffer
+	var pieces []int
+	grows := int64(0) // the current part, between two pieces
+	p := pacer{to: &file, sync: func() error {
+		assert.T(t, !current.syncing.TryLock(), "the two parts take turns")
+		pieces = append(pieces, file.Len())
+		time.Sleep(time.Duration(file.Len()) * time.Second / 2e6) // the disk stores 2 MB/s
+		file.Reset()
+		current.stored.Store(&journal.Place{Mark: journal.Mark{Offset: current.storedSize() + grows}})
+		return nil
+	}}
+	write := func(size int) {
+		synctest.Test(t, func(t *testing.T) {
+			n, err := p.Write(make([]byte, size))
+			assert.Equal(t, []any{size, nil}, []any{n, err})
+		})
+	}
+	p.begin(current)
+	write(2e6)
+	assert.Equal(t, 200_000, slices.Max(pieces))
+
+	grows = 1e6
+	write(50e6)
+	last := pieces[len(pieces)-1]
+	assert.T(t, 1.2e6 < last && last <= 1.25e6, "the new part must get ahead of the changes", last)
 }

@@ -237,7 +237,8 @@ func (f *follower) tend(ctx context.Context, jobs *sync.WaitGroup, disk diskmark
 	}
 	if begin {
 		f.isBuilding = true
-		jobs.Go(func() { f.built <- f.takeState(ctx, p, mark, seen) })
+		isAwaited := f.phase == recording
+		jobs.Go(func() { f.built <- f.takeState(ctx, p, mark, seen, isAwaited) })
 	}
 	if f.phase == recording && now.Sub(f.cleaned) > min(cleanInterval, f.MaxAge/ageShare) {
 		f.cleaned = now
