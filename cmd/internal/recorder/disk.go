@@ -21,9 +21,23 @@ var errRefused = errors.New("the disk takes no data of this cluster any more, be
 
 // withDisk stores something while the node beside the journal does not read it.
 func (f *follower) withDisk(ctx context.Context, store func(diskmark.Mark) error) error {
+	for {
+		if err := f.tryWithDisk(ctx, store); !errors.Is(err, errStillLocked) {
+			return err
+		}
+	}
+}
+
+// errStillLocked ends one wait for the lock of the mark. The node may hold it for long, which is no fault of the disk.
+var errStillLocked = errors.New("the disk is still held")
+
+// tryWithDisk is one attempt of withDisk. Any call in it may hang, as on a mount whose server is gone.
+func (f *follower) tryWithDisk(ctx context.Context, store func(diskmark.Mark) error) (err error) {
+	defer f.warnIfSlow()()
 	if !f.marked.Relock() {
 		f.closeMark()
-		var err error
+		ctx, cancel := context.WithTimeoutCause(ctx, SlowDisk/4, errStillLocked)
+		defer cancel()
 		if f.marked, err = diskmark.Lock(ctx, f.File, false); err != nil {
 			return err
 		}

@@ -202,7 +202,7 @@ func (f *follower) run(ctx context.Context) error {
 		f.finish()
 		stop(nil)
 	})()
-	f.wanted.Store(f.Durable || f.cluster.Quorum.Commits()) // clients wait for the beginning of an epoch
+	f.wanted.Store(f.isAwaited) // clients wait for the beginning of an epoch
 	var jobs sync.WaitGroup
 	var storeErr error
 	jobs.Go(func() {

@@ -92,7 +92,6 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	if n == nil {
 		return nil
 	}
-	defer f.warnIfSlow()()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if n.err == nil {

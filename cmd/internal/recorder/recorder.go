@@ -61,7 +61,7 @@ const (
 	minPause = 100 * time.Millisecond // after a failure; it doubles with each failure in a row
 	maxPause = 30 * time.Second
 
-	// maxServerPause is maxPause while no server answers. After a power cut, nothing is on a disk before the journals are back.
+	// maxServerPause is maxPause while no server answers, and in a durable cluster: writes may wait for this journal.
 	maxServerPause = time.Second
 )
 
@@ -129,6 +129,7 @@ type recorder struct {
 	retention retention
 
 	connected   bool // the present attempt has reached a server
+	isAwaited   bool // the disks of its cluster commit the writes
 	endReported bool // a server knows that the journal was asked to end
 
 	durable atomic.Int64           // everything up to this rev is in the current part, and on the disk; 0 if that is unknown
@@ -194,14 +195,18 @@ func Run(ctx context.Context, c Config) error {
 		}
 		select {
 		case <-time.After(r.pause):
-			r.pause = min(2*r.pause, maxPause)
-			if !r.connected {
-				r.pause = min(r.pause, maxServerPause)
-			}
+			r.pause = min(2*r.pause, r.longestPause())
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+func (r *recorder) longestPause() time.Duration {
+	if !r.connected || r.isAwaited {
+		return maxServerPause
+	}
+	return maxPause
 }
 
 // untilBegun returns a context that ends after ctx: see Config.StartPatience.
@@ -326,6 +331,7 @@ func (r *recorder) follow(ctx context.Context) error {
 		return ignoreEnd(ctx, err)
 	}
 	r.connected = true
+	r.isAwaited = r.Durable || now.Quorum.Commits()
 	near, isNear := s.(*nodeSource)
 	if err := r.acquireLock(isNear); err != nil {
 		return r.reportFailure(ctx, s, err)

@@ -226,6 +226,17 @@ func TestJournalWaitsForDisk(t *testing.T) {
 	c.expectSame(file)
 }
 
+// After the errors of the disks have ended, the writes of a durable cluster wait for the next attempt.
+func TestDurableJournalRetriesSoon(t *testing.T) {
+	c := startCluster(t, 100)
+	for isDurable, want := range map[bool]time.Duration{true: maxServerPause, false: maxPause} {
+		config := Config{File: filepath.Join(t.TempDir(), "missing", "journal"), Open: c.source(), Durable: isDurable}
+		r := &recorder{Config: config.withDefaults()}
+		assert.T(t, errors.Is(r.follow(t.Context()), os.ErrNotExist))
+		assert.Equal(t, want, r.longestPause())
+	}
+}
+
 // A journal that somebody moves or deletes begins again: nobody would find what is written to the old file.
 func TestMovedJournal(t *testing.T) {
 	defer setTendInterval(time.Millisecond)()

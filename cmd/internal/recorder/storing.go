@@ -44,7 +44,9 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 		case f.successor = <-f.built:
 			err = f.withDisk(patient, f.trySwitch)
 		case <-ticker.C:
+			answered := f.warnIfSlow()
 			f.closeMark()
+			answered()
 			err = f.withDisk(patient, tend)
 		case d := <-f.damaged:
 			f.noteDamage(d)
@@ -95,7 +97,6 @@ func (f *follower) store(mark diskmark.Mark) error {
 	if _, err := f.takeNear(); err != nil {
 		return err
 	}
-	defer f.warnIfSlow()()
 	f.mu.Lock()
 	p, seen, dirty := f.part, f.seen, f.dirty
 	var err error
@@ -180,16 +181,22 @@ func (f *follower) reportNow() {
 	}
 }
 
-// warnIfSlow logs if the disk does not answer before the returned function is called.
+// warnIfSlow logs and reports if the disk does not answer before the returned function is called.
 func (f *follower) warnIfSlow() (done func()) {
 	begin := time.Now()
+	var problem *string
+	var warned sync.WaitGroup
+	warned.Add(1)
 	timer := time.AfterFunc(SlowDisk, func() {
-		text := fmt.Sprintf("the disk has stored nothing for %v", SlowDisk)
-		f.setProblem(text)
-		f.warnf("%s: the journal falls behind", text)
+		defer warned.Done()
+		problem = new(fmt.Sprintf("the disk has stored nothing for %v", SlowDisk))
+		f.problem.Store(problem)
+		f.warnf("%s: %s: the journal falls behind", f.File, *problem)
 	})
 	return func() {
 		if !timer.Stop() {
+			warned.Wait()
+			f.problem.CompareAndSwap(problem, nil)
 			f.logf("the disk answers again, after %v", time.Since(begin).Round(time.Second))
 		}
 	}
