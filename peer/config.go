@@ -138,6 +138,9 @@ type Config struct {
 	// Advice are hints about how this process was started. Status repeats them.
 	Advice []string
 
+	// CurrentAdvice returns further hints, which may change. It must not block. It may be nil.
+	CurrentAdvice func() []string
+
 	// FirstRelease makes a Core apply the log like release 1.0.0, which knows no transactions. It is for simulations of
 	// clusters with several releases.
 	FirstRelease bool

@@ -213,6 +213,7 @@ type assembling struct {
 	recovery *Recovery            // the data of this host; nil if it has none, or before it was read
 	read     <-chan JournalResult // the result of reading it; nil before that begins
 	hasRead  bool
+	unusable error         // why the journal could not be read, or nil
 	memory   *Recovery     // what this process has in memory, while the journal is read, too
 	votes    *missingVotes // what is to be added to the journal; nil if that is nothing
 	storing  *storing      // what the disk of this host is to store; nil if that is nothing
@@ -350,6 +351,13 @@ func (s *assembling) tick(now time.Duration) {
 // statusBetween returns the status after a cluster was lost, and before the next one. This node hears nothing of the lost one any more.
 func (s *assembling) statusBetween() *membership.Status {
 	step := cmp.Or(s.assembly.Remedy(membership.Printable), "wait a moment; if this lasts, the log of this node says what it waits for")
+	if s.unusable != nil {
+		step = fmt.Sprintf("the journal of this host cannot be used (%s): %s, and restart doozerd",
+			membership.Printable(s.unusable.Error()), journalRemedy(s.unusable))
+		for _, addr := range s.assembly.Missing() {
+			step += "; no answer from " + membership.Printable(addr)
+		}
+	}
 	const text = "nothing can be written until the hosts have created the next cluster, which goes on with the newest data"
 	return s.statusWithout(text, step)
 }
@@ -402,10 +410,11 @@ func (s *assembling) takeJournal(done JournalResult) {
 		s.release(s.recovery) // of an earlier look
 	}
 	s.recovery, s.hasRead, s.epochs.stepAt = done.Recovery, true, 0
+	s.unusable = done.Err
 	s.assembly.SetSuccessors(nil)
 	switch {
 	case done.Err != nil:
-		s.log.Error("the journal of this host cannot be used", "cause", done.Err)
+		s.log.Error("the journal of this host cannot be used", "cause", done.Err, "remedy", journalRemedy(done.Err))
 		s.assembly.SetJournal(codec.Journal{Damaged: true})
 	case done.Recovery == nil:
 		s.assembly.SetJournal(codec.Journal{})

@@ -102,6 +102,9 @@ func (s *running) addMismatches(status *membership.Status) {
 			{Text: fmt.Sprintf("keep %s.corrupt-REV for a bug report, and restart doozerd here to clear this problem", s.config.Journal)},
 		}})
 	}
+	if cause, remedy := s.describeDispute(); cause != "" && status.WriteProblem() != nil {
+		status.Add(membership.Problem{Text: cause, Urgent: true, Steps: []membership.Step{{Text: cause + ": " + remedy}}})
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.epochs.differing)) {
 		if !membership.IsRegistered(s.store.Snapshot(), id) {
 			continue
@@ -113,21 +116,18 @@ func (s *running) addMismatches(status *membership.Status) {
 	}
 }
 
-// describeDispute says why this host stays out, or returns "" if its data differs from nobody's.
-func (s *seeking) describeDispute() (cause, remedy string) {
-	var hosts []string
-	for _, r := range s.epochs.machine.Rivals() {
-		if r.Conflict == epoch.Mismatch {
-			hosts = append(hosts, r.Addr)
-		}
-	}
+// describeDispute says why this host has no quorum, or returns "" if its data differs from nobody's.
+func (e *environment) describeDispute() (cause, remedy string) {
+	hosts := e.epochs.machine.Disputants()
 	if len(hosts) == 0 {
 		return "", ""
 	}
-	slices.Sort(hosts)
 	cause = fmt.Sprintf("the data of %s differs from that of %s, and no quorum of the disks agrees on either",
-		s.config.Addr, membership.Printable(strings.Join(hosts, ", ")))
-	remedy = "start the other hosts, which decide that. If there are none: stop all hosts, compare their journals with " +
-		"'doozer inspect', run 'doozer salvage' on the right one, move the others away, and start the hosts again"
-	return cause, remedy
+		e.config.Addr, membership.Printable(strings.Join(hosts, ", ")))
+	if silent := e.epochs.machine.Shortage().Silent; len(silent) > 0 {
+		return cause, "bring back " + membership.Printable(strings.Join(silent, ", ")) +
+			", whose disk decides that. Only if it is gone for good, see repair.md"
+	}
+	return cause, "if that lasts, stop all hosts, compare their journals with 'doozer inspect', run 'doozer salvage' on " +
+		"the right one, move the others away, and start the hosts again"
 }

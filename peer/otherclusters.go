@@ -62,6 +62,10 @@ func (s *running) absentHosts(dialled []link.Peer) (absent []link.Peer) {
 	return absent
 }
 
+// chooseSide is the remedy for two histories. No node can tell which one is right.
+const chooseSide = "back up both clusters, and compare their data. Then stop the nodes of the wrong one, move the " +
+	"directories of their journals away, and start them with a host of the right one in -a"
+
 // addOtherClusters reports a split brain.
 func (s *running) addOtherClusters(status *membership.Status) {
 	for _, addr := range slices.Sorted(maps.Keys(s.sightings)) {
@@ -74,9 +78,7 @@ func (s *running) addOtherClusters(status *membership.Status) {
 			continue
 		}
 		status.OtherClusters++
-		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + membership.Printable(addr), For: s.now - seen.first, Steps: []membership.Step{
-			{Text: "back up both clusters, and compare their data. Then restart the nodes of the wrong one without their journals, and with a host of the right one in -a"},
-		}})
+		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + membership.Printable(addr), For: s.now - seen.first, Steps: []membership.Step{{Text: chooseSide}}})
 	}
 }
 
@@ -86,9 +88,7 @@ func (s *running) addRivals(status *membership.Status) {
 		switch {
 		case r.For < otherClusterDelay:
 		case r.Expected:
-			status.Add(membership.Problem{Text: describeRival(r), For: r.For, Steps: []membership.Step{
-				{Text: "compare the data of both. Then restart the nodes with the wrong history, with empty directories for their journals"},
-			}})
+			status.Add(membership.Problem{Text: describeRival(r), For: r.For, Steps: []membership.Step{{Text: chooseSide}}})
 		default:
 			status.Advice = append(status.Advice, describeRival(r)+": it is ignored")
 		}

@@ -232,6 +232,9 @@ func (s *running) status() *membership.Status {
 	if s.journalAdvice != "" {
 		status.Advice = append(status.Advice, s.journalAdvice)
 	}
+	if s.config.CurrentAdvice != nil {
+		status.Advice = append(status.Advice, s.config.CurrentAdvice()...)
+	}
 	s.quota.Review(status, s.store.Snapshot().Size())
 	adviseOfVoters(status)
 	return status
@@ -247,6 +250,7 @@ func (s *running) propose(p core.Proposal) {
 
 func (s *running) unreachable(addr string, err error) {
 	s.loseSeedsAt(addr, "")
+	s.core.NoteDialFailure(addr, err)
 	if errors.Is(err, link.ErrNobody) {
 		s.core.Refused(addr)
 		s.founderEnded(addr)

@@ -1,9 +1,7 @@
 package peer
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"time"
 
@@ -36,17 +34,17 @@ type seeking struct {
 	baseFor string // the cluster for which base was found
 	dispute dispute
 
-	reportAt   time.Duration
-	reminder   bootstrap.Reminder
-	refusals   bootstrap.Reminder
-	refusedBy  map[string]*link.Refusal // of the last attempt to connect, by address
-	unresolved map[string]error         // likewise: why the name has no address
+	reportAt  time.Duration
+	reminder  bootstrap.Reminder
+	refusals  bootstrap.Reminder
+	refusedBy map[string]*link.Refusal // of the last attempt to connect, by address
+	failures  map[string]error         // likewise: why it has failed
 }
 
 func newSeeking(e *environment, assembly *assembling) *seeking {
 	s := &seeking{
 		withoutCluster: withoutCluster{e}, assembly: assembly, since: e.now,
-		refusedBy: map[string]*link.Refusal{}, unresolved: map[string]error{},
+		refusedBy: map[string]*link.Refusal{}, failures: map[string]error{},
 	}
 	if e.surroundings.Storage == nil {
 		s.journal = &HeldJournal{}
@@ -239,8 +237,8 @@ func (s *seeking) next() (stage, error) {
 		if s.isDeleted() {
 			return nil, fmt.Errorf("%w: %s", s.journal.Damage, s.deletedAdvice())
 		}
-		if errors.As(s.journal.Damage, new(*fs.PathError)) { // the content may be intact
-			return nil, fmt.Errorf("%w: check the disk, and the owner and permissions of the journal's files", s.journal.Damage)
+		if isInaccessible(s.journal.Damage) {
+			return nil, fmt.Errorf("%w: %s", s.journal.Damage, journalRemedy(s.journal.Damage))
 		}
 		return nil, fmt.Errorf("%w: %s", s.journal.Damage, s.salvageAdvice())
 	}

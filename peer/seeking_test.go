@@ -37,12 +37,12 @@ func TestNodeThatAttachesWaitsForANameServer(t *testing.T) {
 func TestFailedLookupNeedsNoSalvage(t *testing.T) {
 	e := newEnvironment(Config{ID: "A", Addr: "db1:1"}.withDefaults())
 	s := &seeking{
-		withoutCluster: withoutCluster{e}, hosts: []link.Peer{{Addr: "db2:1"}}, unresolved: map[string]error{},
+		withoutCluster: withoutCluster{e}, hosts: []link.Peer{{Addr: "db2:1"}}, failures: map[string]error{},
 		journal: &HeldJournal{Cluster: "C", Rev: 9, Quorum: "mode on\nidentity C\nsince 1\ndisk D1 db1:1\ndisk D2 db2:1\n"},
 	}
 	e.epochs.machine.Tick(0, s.local())
 	s.unreachable("db2:1", &net.DNSError{Name: "db2", Err: "i/o timeout", IsTimeout: true})
 	cause, remedy := s.shortage()
 	assert.T(t, strings.HasPrefix(cause, "lookup db2: i/o timeout"), cause)
-	assert.Equal(t, "check the name servers of this host", remedy)
+	assert.Equal(t, "the name of db2:1 cannot be looked up here: check the name servers and /etc/hosts", remedy)
 }

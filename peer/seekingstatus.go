@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/reach"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -29,7 +29,19 @@ func (s *seeking) deletedAdvice() string {
 	return fmt.Sprintf("put the journal back, or copy a backup there. To start empty on purpose, stop doozerd and delete %s.disk on each host", s.config.Journal)
 }
 
-const joinAdvice = "to join the other cluster, stop doozerd here and move the directory of its journal away"
+// isInaccessible reports whether the system has refused a journal. Its content may be intact.
+func isInaccessible(err error) bool { return errors.As(err, new(*fs.PathError)) }
+
+// journalRemedy returns what helps against an error of the own journal, and loses nothing.
+func journalRemedy(err error) string {
+	if isInaccessible(err) {
+		return "check the disk, and the owner and permissions of the journal's files and directory"
+	}
+	return "check it with 'doozer inspect'"
+}
+
+const joinAdvice = "to join the other cluster, compare the data with 'doozer inspect', stop doozerd here, " +
+	"and move the directory of its journal away"
 
 // report tells the operator what this host waits for.
 func (s *seeking) report() {
@@ -50,7 +62,10 @@ func (s *seeking) shortage() (cause, remedy string) {
 		return cause, remedy
 	}
 	short := s.epochs.machine.Shortage()
-	if s.journal == nil || short.HasQuorum && len(short.Foreign) == 0 {
+	if s.journal == nil {
+		return "", "wait until this host has read " + s.config.Journal + ". If that lasts, check its disk"
+	}
+	if short.HasQuorum && len(short.Foreign) == 0 {
 		if len(short.Busy) > 0 {
 			return "", "wait until the journal has been read at " + membership.Printable(strings.Join(short.Busy, ", "))
 		}
@@ -74,12 +89,10 @@ func (s *seeking) shortage() (cause, remedy string) {
 		causes = append(causes, describeRival(r))
 	}
 	var silent []string
-	awaitsLookup := false
 	for _, addr := range short.Silent {
-		switch err := s.unresolved[addr]; {
-		case err != nil:
+		switch err := s.failures[addr]; {
+		case reach.IsLookup(err):
 			causes = append(causes, membership.Printable(err.Error()))
-			awaitsLookup = awaitsLookup || lacksNameServer(err)
 		case s.refusedBy[addr] == nil:
 			silent = append(silent, addr)
 		}
@@ -96,25 +109,44 @@ func (s *seeking) shortage() (cause, remedy string) {
 		remedy = "to continue this cluster, start its other hosts with their disks. Or, " + joinAdvice
 	case len(short.Foreign) > 0:
 		remedy = joinAdvice
-	case awaitsLookup:
-		remedy = "check the name servers of this host"
-	case s.isDeleted():
-		remedy = "start the hosts that have their journals. If none has: " + s.deletedAdvice()
 	default:
-		remedy = "start the hosts with their disks. If these are gone for good: " + s.salvageAdvice()
+		remedy = s.diskRemedy(short)
 	}
 	return strings.Join(causes, "; "), remedy
 }
 
+// diskRemedy says how to bring back the missing disks. It spells out a step that loses data only if all hosts answer,
+// and this one has seen the loss on its own disk.
+func (s *seeking) diskRemedy(short epoch.Shortage) string {
+	var steps []string
+	for _, addr := range short.Silent {
+		steps = append(steps, reach.Remedy(membership.Printable(addr), s.failures[addr]))
+	}
+	if others := slices.DeleteFunc(slices.Clone(short.Lost), func(addr string) bool { return addr == s.config.Addr }); len(others) > 0 {
+		steps = append(steps, "look for the disks of "+membership.Printable(strings.Join(others, ", "))+", whose logs name the cause")
+	}
+	switch damage := s.journal.Damage; {
+	case isInaccessible(damage):
+		return strings.Join(append(steps, journalRemedy(damage)), "; ")
+	case slices.ContainsFunc(short.Silent, func(addr string) bool { return reach.IsLookup(s.failures[addr]) }):
+	case damage == nil || len(short.Silent) > 0:
+		steps = append(steps, "only if a quorum of the disks is gone for good, see 'doozer help salvage'")
+	case s.isDeleted():
+		steps = append(steps, "if no host has its journal: "+s.deletedAdvice())
+	default:
+		steps = append(steps, "if a quorum of the disks is gone for good: "+s.salvageAdvice())
+	}
+	return strings.Join(steps, "; ")
+}
+
 func (s *seeking) met(addr string, _ link.Remote) {
 	delete(s.refusedBy, addr)
-	delete(s.unresolved, addr)
+	delete(s.failures, addr)
 }
 
 func (s *seeking) unreachable(addr string, err error) {
-	delete(s.unresolved, addr)
-	if errors.As(err, new(*net.DNSError)) && slices.Contains(s.hosts, link.Peer{Addr: addr}) {
-		s.unresolved[addr] = err
+	if slices.Contains(s.hosts, link.Peer{Addr: addr}) {
+		s.failures[addr] = err
 	}
 	r, isRefusal := errors.AsType[*link.Refusal](err)
 	if !isRefusal || errors.Is(r, link.ErrCluster) || errors.Is(r, link.ErrSelf) || errors.Is(r, link.ErrOther) {

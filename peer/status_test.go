@@ -215,7 +215,7 @@ func TestStatusSaysThatHostIsRefused(t *testing.T) {
 	e := newEnvironment(r.configs["A"])
 	e.connect(noLinks{})
 	step := func() string { return a.Status().Problems[0].Steps[0].Text }
-	usual := "start doozerd on " + addr + ", or repair its network if it runs"
+	usual := addr + " is silent: check that host, its doozerd, and the network and firewalls on the way"
 	assert.Equal(t, usual, step())
 	refusal := &link.Refusal{Err: link.ErrSecret, Other: link.Remote{ID: "D", Addr: addr}, Member: link.NoMember}
 	(&running{environment: e, core: a}).unreachable(addr, refusal)

@@ -206,11 +206,27 @@ func (c *conn) serveRequest(body []byte) error {
 // identify finds out whether another member made this connection.
 func (c *conn) identify() {
 	c.setReadDeadline(time.Now().Add(identifyTimeout))
-	_, err := c.in.Next()
+	body, err := c.in.Next()
 	c.peer = c.isPeer(err)
 	c.setReadDeadline(time.Time{})
-	if !c.peer {
-		c.srv.countRefused(c)
+	if c.peer {
+		return
+	}
+	c.srv.countRefused(c)
+	if err == nil {
+		c.explainRefusal(body)
+	}
+}
+
+// explainRefusal answers a client that asks why the server closes connections. Any other request gets no answer: a
+// client moves on to another server only when its connection is closed.
+func (c *conn) explainRefusal(body []byte) {
+	if len(body) > maxUncheckedChanges {
+		return
+	}
+	m, err := c.decoder.Decode(body)
+	if err == nil && m.GetApplied() && m.GetPath() == wire.StatusPath {
+		c.respond(errorResponse(newRequest(m).tag, otherError(wire.DetailTooManyConns+strconv.Itoa(c.config().MaxConns))))
 	}
 }
 

@@ -91,10 +91,11 @@ func (c *call) dialAnd(ctx context.Context, f func(context.Context, *client.Clie
 		}
 		defer c.warnIfOld(ctx, cl)()
 		defer c.explainWait(ctx, cl)()
-		if err := c.awaitBarrier(ctx, cl); err != nil {
-			return err
+		err := c.awaitBarrier(ctx, cl)
+		if err == nil {
+			err = f(ctx, cl)
 		}
-		return f(ctx, cl)
+		return explainByDisks(ctx, cl, err)
 	})
 	if err != nil && cl != nil {
 		cl.Close()
@@ -113,9 +114,10 @@ func (c *call) dial(ctx context.Context) (*client.Client, error) {
 	if config.TLS, err = c.tlsFiles.load(c.tls); err != nil {
 		return nil, err
 	}
+	config.TLS = c.warningOfExpiry(config.TLS)
 	config.CurrentTLS = func() *tls.Config {
 		current, _ := c.tlsFiles.load(c.tls) // it has succeeded once
-		return current
+		return c.warningOfExpiry(current)
 	}
 	cl, err := c.dialWithSecret(ctx, config)
 	if mistake := c.secretMistake(); errors.Is(err, client.ErrPermission) && mistake != "" {
@@ -145,7 +147,7 @@ func (c *call) explainClosed(ctx context.Context, config client.Config, err erro
 		case usesTLS && !waits && config.TLS == nil:
 			return console.Advise(err, "The server uses TLS. Give the certificate of its authority, or set "+variableOf("tlsca")+": "+c.lineWithAuthority())
 		case usesTLS || config.TLS == nil:
-			why := "doozerd runs at " + failed.Addr + ", and waits for its cluster: " + c.whyWaiting(ctx, failed.Addr, config.TLS)
+			why := "doozerd runs at " + failed.Addr + ", and " + c.whyClosed(ctx, failed.Addr, config.TLS)
 			return console.Advise(startingError{err, why}, why+".")
 		}
 	}

@@ -253,7 +253,9 @@ func connectionHint(err error) string {
 		return "Is that the client port of doozerd (8046 by default)? A firewall may also block it."
 	case errors.As(err, &dial) && socket.ClosedByServer(err):
 		return "The server may still be joining its cluster, or it does not use TLS."
-	case errors.Is(err, syscall.ECONNREFUSED), errors.As(err, &resolve):
+	case errors.As(err, &resolve):
+		return "Check the name, the name servers and /etc/hosts. To reach another cluster, give -a or " + uriVariable + "."
+	case errors.Is(err, syscall.ECONNREFUSED):
 		return "Is doozerd running there? To reach another cluster, give -a or " + uriVariable + "."
 	}
 	return ""

@@ -14,6 +14,7 @@ import (
 	"context"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
@@ -55,6 +56,8 @@ type call struct {
 
 	dialConfig client.Config // of the connection, without addresses, secret and TLS
 	outage     *outageLog    // nil unless the command runs for long
+
+	expiryWarning *sync.Once // shared by the copies of the call; nil if it must not warn
 
 	refusedSecret string // why the server has refused the secret in the environment
 }
@@ -109,7 +112,10 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	run := func(ctx context.Context, c *call) error {
 		return console.WithPath(cmd.subject(args), c.explainAccess(cmd.run(ctx, c)))
 	}
-	return &call{env: e, options: o, command: cmd.name, args: args, barrier: cmd.barrierFor(o), run: run}, nil
+	return &call{
+		env: e, options: o, command: cmd.name, args: args, barrier: cmd.barrierFor(o), run: run,
+		expiryWarning: new(sync.Once),
+	}, nil
 }
 
 // isRecursive reports whether the words behind ls can only ask for all that is below a directory: -r has no REV behind it.

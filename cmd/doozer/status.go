@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,7 +31,7 @@ func statusCommand() command {
   ROLE        voter or observer; gone, if nobody has taken the slot of a former voter
   SLOT        the slot of a voter
   REV         the newest rev that the member has reported
-  BEHIND      how many decisions the member is behind this server
+  BEHIND      how many decisions the member is behind this server, or this server behind the others
   ROUND TRIP  the network latency to the member and back
   HEARD       when the last message came from the member
 
@@ -151,9 +152,19 @@ func diskLines(w io.Writer, s *membership.Status) {
 		}
 		fmt.Fprintf(w, "disk of %s: %s\n", console.Printable(d.Host), state)
 	}
-	if s.OnDisks > 0 {
-		fmt.Fprintf(w, "most disks have everything up to rev %d\n", s.OnDisks)
+	// The server may have heard of a commit before it has got the reports of the disks.
+	if rev := min(s.OnDisks, reportedByMost(s.Disks)); rev > 0 {
+		fmt.Fprintf(w, "most disks have everything up to rev %d\n", rev)
 	}
+}
+
+// reportedByMost returns the highest rev that a majority of the disks has reported.
+func reportedByMost(disks []membership.DiskStatus) int64 {
+	if len(disks) == 0 {
+		return 0
+	}
+	byRev := func(a, b membership.DiskStatus) int { return cmp.Compare(a.Stored, b.Stored) }
+	return slices.SortedFunc(slices.Values(disks), byRev)[(len(disks)-1)/2].Stored
 }
 
 // statusTable returns the status as text.
@@ -185,9 +196,13 @@ func statusTable(s *membership.Status) []byte {
 	for _, t := range s.Trouble {
 		fmt.Fprintln(&b, console.Printable(t))
 	}
+	isWritten := map[membership.Step]bool{} // several problems may have one remedy
 	for _, p := range s.Problems {
 		for _, step := range p.Steps {
-			writeStep(&b, step)
+			if !isWritten[step] {
+				writeStep(&b, step)
+			}
+			isWritten[step] = true
 		}
 	}
 	for _, t := range s.Advice {
@@ -282,6 +297,43 @@ func isolationOf(ctx context.Context, cl *client.Client) *isolation {
 	return i
 }
 
+// stalledDisks returns an error that names the disks if the voters answer, and a quorum of the disks does not store.
+func stalledDisks(ctx context.Context, cl *client.Client) error {
+	s, _, err := readStatus(ctx, cl)
+	if err != nil || !s.Durable || !s.Majority || s.WriteProblem() == nil {
+		return nil
+	}
+	var hosts []string
+	for _, d := range s.Disks {
+		if d.Problem != "" {
+			hosts = append(hosts, console.Printable(d.Host))
+		}
+	}
+	if 2*len(hosts) < len(s.Disks) || len(hosts) == 0 {
+		return nil
+	}
+	return fmt.Errorf("no quorum of the disks stores changes: missing is %s", strings.Join(hosts, ", "))
+}
+
+// explainByDisks corrects an error that blames the voters for the disks. Servers have one text for both causes, because
+// released clients compare it.
+func explainByDisks(ctx context.Context, cl *client.Client, err error) error {
+	answer, ok := errors.AsType[*client.Error](err)
+	if !ok || answer.Detail != wire.DetailNotRead && answer.Detail != wire.DetailNoMajority {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, agePatience)
+	defer cancel()
+	cause := stalledDisks(ctx, cl)
+	if cause == nil {
+		return err
+	}
+	outcome, _, _ := strings.Cut(answer.Detail, ": ")
+	corrected := *answer
+	corrected.Detail = outcome + ": " + cause.Error()
+	return console.Advise(&corrected, "doozer status says what is wrong with each disk.")
+}
+
 // answerPatience is after what time without an answer doozer says why there is none. A test replaces it.
 var answerPatience = 3 * time.Second
 
@@ -290,6 +342,8 @@ func (c *call) explainWait(ctx context.Context, cl *client.Client) (finish func(
 	timer := time.AfterFunc(answerPatience, func() {
 		if i := isolationOf(ctx, cl); i != nil {
 			c.Warn("no answer yet: %v. %s status says what helps", i, c.Name)
+		} else if cause := stalledDisks(ctx, cl); cause != nil {
+			c.Warn("no answer yet: %v. %s status says what helps", cause, c.Name)
 		}
 	})
 	return func() { timer.Stop() }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -17,11 +18,23 @@ import (
 // maxWaitingStatus limits the status of a node without a cluster, in bytes.
 const maxWaitingStatus = 1 << 20
 
-// whyWaiting returns what the node at addr waits for before it serves clients.
-func (c *call) whyWaiting(ctx context.Context, addr string, secure *tls.Config) string {
+// whyClosed returns why the node at addr closes the connections of clients, as the predicate of a sentence.
+func (c *call) whyClosed(ctx context.Context, addr string, secure *tls.Config) string {
+	answer := c.earlyStatus(ctx, addr, secure)
+	if answer == nil {
+		return "closes each connection: its log says whether it waits for its cluster or has too many connections"
+	}
+	if detail := answer.GetErrDetail(); strings.HasPrefix(detail, wire.DetailTooManyConns) {
+		return "has " + console.Printable(detail) + ". End idle clients, or raise -max-conns and the limit of open files"
+	}
+	return "waits for its cluster: " + stepsOf(answer.Value)
+}
+
+// stepsOf returns the remedies in a status.
+func stepsOf(text []byte) string {
 	var status membership.Status
 	var steps []string
-	_ = json.Unmarshal(c.earlyStatus(ctx, addr, secure), &status) // without one, there are no steps
+	_ = json.Unmarshal(text, &status) // without one, there are no steps
 	for _, p := range status.Problems {
 		for _, step := range p.Steps {
 			steps = append(steps, step.Text)
@@ -33,8 +46,9 @@ func (c *call) whyWaiting(ctx context.Context, addr string, secure *tls.Config) 
 	return console.Printable(strings.Join(steps, "; "))
 }
 
-// earlyStatus returns the status of a node, or nil. It does without package client, whose handshake needs a cluster.
-func (c *call) earlyStatus(ctx context.Context, addr string, secure *tls.Config) []byte {
+// earlyStatus returns the answer of a node to a request for its status, or nil. It does without package client, whose
+// handshake needs a cluster.
+func (c *call) earlyStatus(ctx context.Context, addr string, secure *tls.Config) *wire.Response {
 	dialer := &net.Dialer{Timeout: probePatience}
 	dial := dialer.DialContext
 	if secure != nil {
@@ -47,7 +61,7 @@ func (c *call) earlyStatus(ctx context.Context, addr string, secure *tls.Config)
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(probePatience)) // it fails only if the connection is broken
 	in := wire.NewReader(conn, maxWaitingStatus)
-	ask := func(r *wire.Request) []byte {
+	ask := func(r *wire.Request) *wire.Response {
 		r.Applied = new(true)
 		frame, _ := wire.AppendFrame(nil, r) // it is small
 		_, _ = conn.Write(frame)             // after an error, no response comes
@@ -55,10 +69,15 @@ func (c *call) earlyStatus(ctx context.Context, addr string, secure *tls.Config)
 		if body, err := in.Next(); err != nil || wire.Decode(body, &response) != nil {
 			return nil
 		}
-		return response.Value
+		return &response
 	}
-	if u, err := client.ParseURI(c.uri); err == nil && u.Secret != nil && u.Name == "" { // with a name, addr may be the DzNS
-		ask(&wire.Request{Verb: wire.Request_ACCESS.Enum(), Value: []byte(*u.Secret)})
+	status := &wire.Request{Verb: wire.Request_GET.Enum(), Path: new(wire.StatusPath)}
+	answer := ask(status) // a full node answers only this, and only as the first request
+	u, err := client.ParseURI(c.uri)
+	hasSecret := err == nil && u.Secret != nil && u.Name == "" // with a name, addr may be the DzNS
+	if !hasSecret {
+		return answer
 	}
-	return ask(&wire.Request{Verb: wire.Request_GET.Enum(), Path: new(wire.StatusPath)})
+	ask(&wire.Request{Verb: wire.Request_ACCESS.Enum(), Value: []byte(*u.Secret)})
+	return cmp.Or(ask(status), answer)
 }

@@ -1594,19 +1594,21 @@ type PeerEpoch struct {
 	Number *uint64                `protobuf:"varint,1,opt,name=number" json:"number,omitempty"` // of this message; the highest one of a process counts
 	Disk   *string                `protobuf:"bytes,2,opt,name=disk" json:"disk,omitempty"`      // identity of its disk; absent if it has none that counts
 	// The tree of a member, or the journal of any other host.
-	Cluster       *string `protobuf:"bytes,3,opt,name=cluster" json:"cluster,omitempty"`
-	Rev           *uint64 `protobuf:"varint,4,opt,name=rev" json:"rev,omitempty"`
-	Origin        *string `protobuf:"bytes,5,opt,name=origin" json:"origin,omitempty"`         // the content of /ctl/origin
-	Quorum        *string `protobuf:"bytes,6,opt,name=quorum" json:"quorum,omitempty"`         // the content of /ctl/quorum
-	Committed     *uint64 `protobuf:"varint,15,opt,name=committed" json:"committed,omitempty"` // the rev of a change in this data that a quorum of the disks has
-	Asks          *bool   `protobuf:"varint,7,opt,name=asks" json:"asks,omitempty"`            // it wants an answer
-	Ready         *bool   `protobuf:"varint,8,opt,name=ready" json:"ready,omitempty"`          // it has no working cluster, and could promise now
-	Member        *bool   `protobuf:"varint,9,opt,name=member" json:"member,omitempty"`
-	Open          *bool   `protobuf:"varint,10,opt,name=open" json:"open,omitempty"`         // others can join it
-	Promised      *uint64 `protobuf:"varint,11,opt,name=promised" json:"promised,omitempty"` // it takes part in no lower epoch
-	Leader        *string `protobuf:"bytes,12,opt,name=leader" json:"leader,omitempty"`      // the process to which it has promised that
-	Shown         *bool   `protobuf:"varint,13,opt,name=shown" json:"shown,omitempty"`       // its disk has stored the promise, and the journal was read after that
-	Source        *string `protobuf:"bytes,14,opt,name=source" json:"source,omitempty"`      // the process that the leader has chosen to begin the epoch
+	Cluster   *string `protobuf:"bytes,3,opt,name=cluster" json:"cluster,omitempty"`
+	Rev       *uint64 `protobuf:"varint,4,opt,name=rev" json:"rev,omitempty"`
+	Origin    *string `protobuf:"bytes,5,opt,name=origin" json:"origin,omitempty"`         // the content of /ctl/origin
+	Quorum    *string `protobuf:"bytes,6,opt,name=quorum" json:"quorum,omitempty"`         // the content of /ctl/quorum
+	Committed *uint64 `protobuf:"varint,15,opt,name=committed" json:"committed,omitempty"` // the rev of a change in this data that a quorum of the disks has
+	Asks      *bool   `protobuf:"varint,7,opt,name=asks" json:"asks,omitempty"`            // it wants an answer
+	Ready     *bool   `protobuf:"varint,8,opt,name=ready" json:"ready,omitempty"`          // it has no working cluster, and could promise now
+	Member    *bool   `protobuf:"varint,9,opt,name=member" json:"member,omitempty"`
+	Open      *bool   `protobuf:"varint,10,opt,name=open" json:"open,omitempty"`         // others can join it
+	Promised  *uint64 `protobuf:"varint,11,opt,name=promised" json:"promised,omitempty"` // it takes part in no lower epoch
+	Leader    *string `protobuf:"bytes,12,opt,name=leader" json:"leader,omitempty"`      // the process to which it has promised that
+	Shown     *bool   `protobuf:"varint,13,opt,name=shown" json:"shown,omitempty"`       // its disk has stored the promise, and the journal was read after that
+	Source    *string `protobuf:"bytes,14,opt,name=source" json:"source,omitempty"`      // the process that the leader has chosen to begin the epoch
+	// The ids of the processes whose data has differed from its own, separated by spaces. It only serves their status.
+	Differing     *string `protobuf:"bytes,16,opt,name=differing" json:"differing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1742,6 +1744,13 @@ func (x *PeerEpoch) GetShown() bool {
 func (x *PeerEpoch) GetSource() string {
 	if x != nil && x.Source != nil {
 		return *x.Source
+	}
+	return ""
+}
+
+func (x *PeerEpoch) GetDiffering() string {
+	if x != nil && x.Differing != nil {
+		return *x.Differing
 	}
 	return ""
 }
@@ -1919,7 +1928,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05disks\x18\a \x03(\tR\x05disks\"/\n" +
 	"\tPeerVoter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\tR\x04addr\"\xe9\x02\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\"\x87\x03\n" +
 	"\tPeerEpoch\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x18\n" +
@@ -1936,7 +1945,8 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\bpromised\x18\v \x01(\x04R\bpromised\x12\x16\n" +
 	"\x06leader\x18\f \x01(\tR\x06leader\x12\x14\n" +
 	"\x05shown\x18\r \x01(\bR\x05shown\x12\x16\n" +
-	"\x06source\x18\x0e \x01(\tR\x06sourceB%Z#github.com/ha/doozerd/internal/wire"
+	"\x06source\x18\x0e \x01(\tR\x06source\x12\x1c\n" +
+	"\tdiffering\x18\x10 \x01(\tR\tdifferingB%Z#github.com/ha/doozerd/internal/wire"
 
 var (
 	file_internal_wire_note_proto_rawDescOnce sync.Once

@@ -200,6 +200,7 @@ var (
 		6:  {name: "quorum", times: 1, bytes: MaxPeerList},
 		12: {name: "leader", times: 1, bytes: MaxPeerID},
 		14: {name: "source", times: 1, bytes: MaxPeerID},
+		16: {name: "differing", times: 1, bytes: MaxPeerList},
 	}
 	peerVotesParts = []part{
 		1: {name: "cluster", times: 1, bytes: MaxPeerID},

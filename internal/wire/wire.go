@@ -70,6 +70,9 @@ const (
 	// DetailNotWorking refuses a request that asks for a working server. Nothing was done. The cause follows.
 	DetailNotWorking = "try another server: "
 
+	// DetailTooManyConns is followed by the limit. It answers only a request for the status with the field applied.
+	DetailTooManyConns = "too many connections: the limit is "
+
 	// DetailNotRead is like DetailNoMajority, for a read that needs a majority.
 	DetailNotRead = "not read: no majority of the voters answered in time"
 )

@@ -40,7 +40,7 @@ func (a *Assembly) unusableJournal(show func(string) string) string {
 	if k < 0 || slices.ContainsFunc(a.candidates, mayHaveData) {
 		return ""
 	}
-	return fmt.Sprintf("the journal of %s is damaged, or its directory is missing: do what the log of that node says, and restart it",
+	return fmt.Sprintf("the journal of %s cannot be used: do what the log of that node says, and restart it",
 		show(a.candidates[k].addr))
 }
 

@@ -53,5 +53,5 @@ func TestRemedyNamesAnUnusableJournal(t *testing.T) {
 	a.SetJournal(codec.Journal{})
 	assert.Equal(t, "", a.Remedy(strings.Clone))
 	a.SetJournal(codec.Journal{Damaged: true})
-	assert.T(t, strings.Contains(a.Remedy(strings.Clone), "the journal of a:1 is damaged, or its directory is missing"))
+	assert.T(t, strings.Contains(a.Remedy(strings.Clone), "the journal of a:1 cannot be used"))
 }

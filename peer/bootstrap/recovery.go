@@ -143,7 +143,8 @@ func (a *Assembly) chooseJournal(f *codec.Founding) bool {
 	case newest == nil && damaged == nil:
 		return true
 	case newest == nil:
-		a.logOnce(slog.LevelError, "damaged "+damaged.addr, "the journal of a host is damaged, and no other host has one, so no cluster is created: put back a good file, or move it away to begin without data",
+		a.logOnce(slog.LevelError, "damaged "+damaged.addr,
+			"the journal of a host cannot be used, and no other host has one, so no cluster is created: the log of that host names the cause",
 			"addr", damaged.addr)
 		return false
 	case a.lacksVotes(newest.journal):

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/peer/internal/reach"
 	"github.com/ha/doozerd/peer/internal/recovery"
+	"github.com/ha/doozerd/peer/link"
 )
 
 // A host that has left a running cluster knows from its journal who the voters were then: its successors. They need no
@@ -51,12 +53,29 @@ func (a *Assembly) Remedy(show func(string) string) string {
 	_, reported := a.waits(reportedBlocker)
 	isSuccessor := func(w wait) bool { return a.at(w.addr) != nil && slices.Contains(missing, w.addr) }
 	if !a.mustWait(silentSuccessor) && !slices.ContainsFunc(reported, isSuccessor) {
-		return fmt.Sprintf("start doozerd on %s, or wait: after %v, the others go on if they are the majority", hosts, a.config.Patience)
+		return fmt.Sprintf("%s. Or wait: after %v, the others go on if they are the majority", a.reach(missing, show), a.config.Patience)
 	}
 	rest := slices.DeleteFunc(slices.Clone(a.Addrs()), func(addr string) bool { return slices.Contains(missing, addr) })
 	for i := range rest {
 		rest[i] = show(rest[i])
 	}
-	return fmt.Sprintf("the cluster may still run on %s: repair the network, or start doozerd there. If that is gone for good, "+
-		"accept the loss of its writes: restart the other hosts with doozerd -a %s", hosts, strings.Join(rest, ","))
+	return fmt.Sprintf("the cluster may still run on %s: %s. If that is gone for good, "+
+		"accept the loss of its writes: restart the other hosts with doozerd -a %s", hosts, a.reach(missing, show), strings.Join(rest, ","))
+}
+
+// reach says what to do about each of some missing hosts.
+func (a *Assembly) reach(missing []string, show func(string) string) string {
+	var remedies []string
+	for _, addr := range missing {
+		var failure error
+		switch l := a.at(addr); {
+		case l == nil:
+		case l.presence == vacant:
+			failure = link.ErrNobody
+		case l.presence == silent:
+			failure = l.cause
+		}
+		remedies = append(remedies, reach.Remedy(show(addr), failure))
+	}
+	return strings.Join(remedies, "; ")
 }

@@ -14,6 +14,8 @@ type EpochState struct {
 	Disk   string // identity of its disk; "" if it has none that counts
 	EpochData
 	EpochStance
+
+	Differing string // ids of the processes whose data has differed from its own, separated by spaces
 }
 
 // EpochData describes the tree of a member, or the journal of any other host. The zero value means no data.
@@ -42,7 +44,7 @@ const MaxEpoch = math.MaxInt64/2/store.LeapSize - 1
 
 func epochOK(s *EpochState) bool {
 	idsFit := max(len(s.Disk), len(s.Cluster), len(s.Leader), len(s.Source)) <= wire.MaxPeerID
-	filesFit := len(s.Origin) <= wire.MaxPeerList && len(s.Quorum) <= ctl.MaxQuorumBytes
+	filesFit := max(len(s.Origin), len(s.Differing)) <= wire.MaxPeerList && len(s.Quorum) <= ctl.MaxQuorumBytes
 	inRange := min(s.Rev, s.Promised, s.Committed) >= 0 && max(s.Rev/store.LeapSize, s.Promised) <= MaxEpoch
 	return idsFit && filesFit && inRange
 }
@@ -54,8 +56,8 @@ func wireEpoch(s *EpochState) *wire.PeerEpoch {
 	return &wire.PeerEpoch{
 		Number: optional(s.Number), Disk: optionalText(s.Disk),
 		Cluster: optionalText(s.Cluster), Rev: optional(uint64(s.Rev)), Origin: optionalText(s.Origin), Quorum: optionalText(s.Quorum),
-		Committed: optional(uint64(s.Committed)),
-		Asks:      optionalFlag(s.Asks), Ready: optionalFlag(s.Ready), Member: optionalFlag(s.Member), Open: optionalFlag(s.Open),
+		Committed: optional(uint64(s.Committed)), Differing: optionalText(s.Differing),
+		Asks: optionalFlag(s.Asks), Ready: optionalFlag(s.Ready), Member: optionalFlag(s.Member), Open: optionalFlag(s.Open),
 		Promised: optional(uint64(s.Promised)), Leader: optionalText(s.Leader), Shown: optionalFlag(s.Shown), Source: optionalText(s.Source),
 	}
 }
@@ -65,7 +67,7 @@ func epochOf(w *wire.PeerEpoch) *EpochState {
 		return nil
 	}
 	return &EpochState{
-		Number: w.GetNumber(), Disk: w.GetDisk(),
+		Number: w.GetNumber(), Disk: w.GetDisk(), Differing: w.GetDiffering(),
 		EpochData: EpochData{Cluster: w.GetCluster(), Rev: int64(w.GetRev()), Origin: w.GetOrigin(), Quorum: w.GetQuorum(), Committed: int64(w.GetCommitted())},
 		EpochStance: EpochStance{
 			Asks: w.GetAsks(), Ready: w.GetReady(), Member: w.GetMember(), Open: w.GetOpen(),

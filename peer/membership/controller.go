@@ -33,6 +33,9 @@ type Config struct {
 	Send func(codec.Note)
 	// HasEnded reports whether a voter has ended, as far as this node knows. nil means that none has.
 	HasEnded func(id string) bool
+
+	// DialFailure returns why the last attempt to connect to an address has failed, or nil. It may be nil itself.
+	DialFailure func(addr string) error
 	// OthersStay reports whether another member has the data and stays longer than this node, which was asked to stop. nil
 	// means that none does.
 	OthersStay func() bool
@@ -101,6 +104,9 @@ type Controller struct {
 
 // New returns the controller of a member whose tree is s.
 func New(c Config, s *store.Store) *Controller {
+	if c.DialFailure == nil {
+		c.DialFailure = func(string) error { return nil }
+	}
 	if c.HasEnded == nil {
 		c.HasEnded = func(string) bool { return false }
 	}

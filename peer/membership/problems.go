@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/reach"
 )
 
 // A Problem is something that an operator should repair. Its texts do not change while it lasts.
@@ -64,7 +65,7 @@ func (c *Controller) findProblems(s *Status) {
 		}
 		if ago := c.unreportedFor(m.ID); !m.Voter && ago >= c.unreportedLimit() && !IsRemoved(c.store.Snapshot(), m.ID) {
 			s.report(fmt.Sprintf("observer %s at %s has been heard by no voter for %v", m.ID, Printable(m.Addr), ago.Round(time.Second)),
-				Problem{Text: "observer " + c.hostOf(m.ID) + " does not answer", Member: m.ID, For: ago, Steps: c.steps(m.Addr, startOrConnect(c.hostOf(m.ID)))})
+				Problem{Text: "observer " + c.hostOf(m.ID) + " does not answer", Member: m.ID, For: ago, Steps: c.steps(m.Addr, false)})
 		}
 		if m.Voter {
 			voters++
@@ -140,15 +141,18 @@ func count(yes bool) int {
 func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
 	host := c.hostOf(m.ID)
 	p := Problem{Text: "voter " + host + " does not answer", Member: m.ID, For: m.Silence}
-	step := startOrConnect(host)
-	if _, closed := c.linkClosedAt[m.ID]; closed {
-		p.Text, step = "voter "+host+" has ended", "start doozerd on "+host
+	_, isClosed := c.linkClosedAt[m.ID]
+	if isClosed {
+		p.Text = "voter " + host + " has ended"
 	}
-	if next := c.waitingObserver(s); s.Majority && next != "" && !c.isDurable() { // its disk would not count
-		step = "wait: " + next + " takes its place by itself"
-	}
-	if s.Majority || c.refusals[m.Addr] != "" {
-		p.Steps = c.steps(m.Addr, step)
+	next := c.waitingObserver(s)
+	switch {
+	case c.refusals[m.Addr] != "":
+		p.Steps = c.steps(m.Addr, isClosed)
+	case s.Majority && next != "" && !c.isDurable(): // its disk would not count
+		p.Steps = []Step{{Text: "wait: " + next + " takes its place by itself"}}
+	case s.Majority, reach.IsLookup(c.config.DialFailure(m.Addr)):
+		p.Steps = c.steps(m.Addr, isClosed)
 	}
 	return p
 }
@@ -163,39 +167,44 @@ func (c *Controller) waitingObserver(s *Status) string {
 	return ""
 }
 
-// steps returns what brings the process at addr back: usual, unless this node and that process refuse each other.
-func (c *Controller) steps(addr, usual string) []Step {
-	if remedy := c.refusals[addr]; remedy != "" {
-		usual = "doozerd runs on " + Printable(addr) + ", but it and the others refuse each other: " + remedy
+// steps returns what brings the process at addr back. hasEnded says what is known if no attempt to connect has failed.
+func (c *Controller) steps(addr string, hasEnded bool) []Step {
+	host, failure := Printable(addr), c.config.DialFailure(addr)
+	switch {
+	case c.refusals[addr] != "":
+		return []Step{{Text: "doozerd runs on " + host + ", but it and the others refuse each other: " + c.refusals[addr]}}
+	case failure == nil && hasEnded:
+		return []Step{{Text: "start doozerd on " + host}}
 	}
-	return []Step{{Text: usual}}
-}
-
-func startOrConnect(host string) string {
-	return "start doozerd on " + host + ", or repair its network if it runs"
+	return []Step{{Text: reach.Remedy(host, failure)}}
 }
 
 // lostMajority describes the loss of a majority of voters that includes this node, or of all voters.
 func (c *Controller) lostMajority(voters []string) Problem {
 	heard := c.heardOf(voters)
 	var silent, ended []string
+	var forEach []Step
 	for _, id := range voters {
 		switch {
 		case slices.Contains(heard, id):
+			continue
 		case c.config.HasEnded(id):
 			ended = append(ended, c.hostOf(id))
 		default:
 			silent = append(silent, c.hostOf(id))
 		}
+		addr := cmp.Or(bodyOf(c.store.Snapshot(), nodePath(id, addrFile)), id)
+		forEach = append(forEach, c.steps(addr, c.config.HasEnded(id))...)
 	}
 	missing := slices.Concat(silent, ended)
 	p := Problem{Text: "nothing can be written: no answer from " + list(missing), For: c.engine.MajoritySilence(), Urgent: true}
 	p.Steps = []Step{{Text: bringBack(majority(len(voters))-len(heard), silent, ended)}}
 	for _, g := range c.goneVoters() {
 		missing = append(missing, Printable(g.Addr))
+		forEach = append(forEach, c.steps(g.Addr, true)...)
 	}
 	if c.isDurable() { // any quorum of the disks is enough, and their status has the last resort
-		p.Steps = []Step{{Text: "start doozerd on " + list(missing) + ", or repair the network"}}
+		p.Steps = forEach
 		return p
 	}
 	survivor := cmp.Or(c.newestOf(heard), c.config.ID)
@@ -348,7 +357,7 @@ func (c *Controller) findFreeSlots(s *Status) {
 		p := Problem{Text: "voter " + Printable(g.Addr) + " is gone", Member: g.ID, For: g.For}
 		if s.Majority {
 			path := calDir + g.Slot
-			p.Steps = append(c.steps(g.Addr, "start doozerd on "+Printable(g.Addr)),
+			p.Steps = append(c.steps(g.Addr, true),
 				Step{Text: "or, if you do not replace it, close its slot", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", path, revOf(c.store.Snapshot(), path)))})
 			if c.isDurable() { // its disk must go, too
 				p.Steps[1] = Step{Text: "or, if you do not replace it, remove it", Command: c.MemberCommand("remove", g.Addr)}

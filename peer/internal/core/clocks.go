@@ -14,15 +14,22 @@ const (
 	// MaxClockOffset is the difference between two clocks from which on the status advises of it.
 	MaxClockOffset = 5 * time.Second
 
+	// clockJitter is how much the offset of a clock may seem to vary.
+	clockJitter = time.Second
+
 	// clockMemory is how long the offset of a batch counts.
 	clockMemory = time.Minute
 )
 
 // A clockOffset compares the clock of a proposer with that of this node.
 type clockOffset struct {
-	offset      time.Duration // the time of its last batch, minus the time when that was applied
-	at          time.Time
-	behindSince time.Time // all of its batches have seemed old since then; zero if the last one has not
+	offset time.Duration // the time of its last batch, minus the time when that was applied
+	at     time.Time
+
+	// Since then, all of its batches have seemed old by about the offset steady. The time is zero if the last one has not.
+	// A wrong clock keeps its offset, and the delay of a bad link varies.
+	behindSince time.Time
+	steady      time.Duration
 }
 
 // clockOffsets has the offset of each proposer, by its id.
@@ -39,9 +46,9 @@ func (o clockOffsets) record(proposer string, proposed, now time.Time) {
 	}
 	next := clockOffset{offset: proposed.Sub(now), at: now}
 	if next.offset <= -MaxClockOffset {
-		next.behindSince = last.behindSince
-		if next.behindSince.IsZero() {
-			next.behindSince = now
+		next.behindSince, next.steady = last.behindSince, last.steady
+		if next.behindSince.IsZero() || (next.offset-last.steady).Abs() > clockJitter {
+			next.behindSince, next.steady = now, next.offset
 		}
 	}
 	o[proposer] = next

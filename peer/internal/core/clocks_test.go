@@ -28,3 +28,15 @@ func TestStatusAdvisesOfWrongClock(t *testing.T) {
 		assert.Equal(t, want, got)
 	}
 }
+
+// Behind a thin link, the batches of a host arrive later and later.
+func TestGrowingDelayIsNoWrongClock(t *testing.T) {
+	o, now := clockOffsets{}, time.Unix(1e9, 0)
+	for delay := 7 * time.Second; delay <= 37*time.Second; delay += 2 * time.Second {
+		now = now.Add(3 * time.Second)
+		o.record("B", now.Add(-delay), now)
+		status := &membership.Status{ID: "A", Members: []membership.MemberStatus{{ID: "A", Self: true}, {ID: "B"}}}
+		o.advise(status, now)
+		assert.Equal(t, 0, len(status.Advice), status.Advice)
+	}
+}

@@ -60,6 +60,8 @@ type Core struct {
 	compacting bool // a proposal of compactKeys is under way
 
 	protectionRecorded bool // see recordProtection
+
+	dialFailures map[string]error // of the last attempt, by address
 }
 
 // Output is what the caller of a Core has to send. Its slices are valid until the next call of Ready.
@@ -211,7 +213,18 @@ func (c *Core) TakeClassified(n codec.Note, m recovery.Message) bool {
 func (c *Core) Met(addr, id string) {
 	c.members.Met(addr, id)
 	c.regroup.Met(addr, id)
+	delete(c.dialFailures, addr)
 }
+
+// NoteDialFailure says why this node could not connect to addr. It only serves the status.
+func (c *Core) NoteDialFailure(addr string, err error) {
+	if c.dialFailures == nil || len(c.dialFailures) >= membership.MaxMembers {
+		c.dialFailures = map[string]error{}
+	}
+	c.dialFailures[addr] = err
+}
+
+func (c *Core) dialFailure(addr string) error { return c.dialFailures[addr] }
 
 // Refused says that this node dialled addr and the host answered that nobody listens there.
 func (c *Core) Refused(addr string) {
@@ -331,6 +344,7 @@ func (c *Core) Status() *membership.Status {
 		if words := c.level.describe(); words != "" {
 			s.Advice = append(s.Advice, words)
 		}
+		c.addOwnLag(s)
 		if !s.Majority && c.engine.Uploading() {
 			s.Advice = append(s.Advice, uploadAdvice)
 		}

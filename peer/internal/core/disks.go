@@ -58,6 +58,19 @@ func (v diskView) RoundTrip(id string) time.Duration {
 	return 0
 }
 
+func (v diskView) Instance() uint64 { return v.c.engine.LastApplied() }
+
+func (v diskView) InstanceAt(addr string) uint64 {
+	for p := range v.c.engine.Peers() {
+		if v.AddrOf(p.ID) == addr {
+			return p.Applied
+		}
+	}
+	return 0
+}
+
+func (v diskView) DialFailure(addr string) error { return v.c.dialFailure(addr) }
+
 func (v diskView) Propose(m store.Mutation) {
 	v.c.Submit(Proposal{Mutation: m.Append(nil), Done: func(store.Event, error) {}})
 }

@@ -92,15 +92,16 @@ func newCore(config Config, cluster string) *Core {
 		Propose: func(mutation []byte, done func(store.Event, error)) {
 			c.Submit(Proposal{Mutation: mutation, Done: done})
 		},
-		Send:       func(n codec.Note) { c.out.Notes = append(c.out.Notes, n) },
-		HasEnded:   func(id string) bool { return !c.regroup.Lives(id) },
-		OthersStay: c.regroup.OthersStay,
-		IsLeaving:  c.regroup.IsLeaving,
-		IsDurable:  func() bool { return c.disks.Record().Continues() && c.disks.Committed() > 0 },
-		HasJournal: func() bool { return c.disks.HasOwnJournal() },
-		MayVote:    func() bool { return c.disks.MayVote() },
-		RaiseNew:   c.level.raiseNew,
-		Fetch:      func(from string) bool { return c.fetcher.FetchFrom(from, transfer.IsolatedTries) },
+		Send:        func(n codec.Note) { c.out.Notes = append(c.out.Notes, n) },
+		HasEnded:    func(id string) bool { return !c.regroup.Lives(id) },
+		OthersStay:  c.regroup.OthersStay,
+		DialFailure: c.dialFailure,
+		IsLeaving:   c.regroup.IsLeaving,
+		IsDurable:   func() bool { return c.disks.Record().Continues() && c.disks.Committed() > 0 },
+		HasJournal:  func() bool { return c.disks.HasOwnJournal() },
+		MayVote:     func() bool { return c.disks.MayVote() },
+		RaiseNew:    c.level.raiseNew,
+		Fetch:       func(from string) bool { return c.fetcher.FetchFrom(from, transfer.IsolatedTries) },
 	}, c.store)
 	c.disks = disks.New(diskConfig(&config), diskView{c}, c.members)
 	c.sessions = session.New(session.Config{

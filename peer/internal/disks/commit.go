@@ -47,6 +47,7 @@ type diskReport struct {
 	stored int64
 	at     time.Duration
 	since  time.Duration // when this disk first reported from the address
+	grewAt time.Duration // when stored last grew
 }
 
 // maxDiskReports is for how many hosts a member keeps a report.
@@ -254,10 +255,14 @@ func (t *Tracker) takeReport(r *codec.Confirmation) {
 		return
 	}
 	if before.disk == r.Disk {
-		p.reports[r.Host] = diskReport{r.Disk, max(r.Stored, before.stored), t.now, before.since}
+		if r.Stored > before.stored {
+			before.stored, before.grewAt = r.Stored, t.now
+		}
+		before.at = t.now
+		p.reports[r.Host] = before
 		return
 	}
-	p.reports[r.Host] = diskReport{r.Disk, r.Stored, t.now, t.now}
+	p.reports[r.Host] = diskReport{r.Disk, r.Stored, t.now, t.now, t.now}
 	t.findMoved()
 	t.changes++
 	t.review.at, t.journals.sharedAt = 0, -ShareInterval

@@ -245,7 +245,7 @@ func (t *journalTable) longestList(cluster string, now time.Duration) (longest s
 }
 
 // addTo adds the journals that follow this node to the status, and what is wrong with any journal of the cluster.
-func (t *journalTable) addTo(s *membership.Status, now time.Duration) {
+func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf func(*journalProgress) journalRole) {
 	s.Volatile = len(t.marks) == 0 && t.hasHeardAll(now)
 	for _, name := range slices.Sorted(maps.Keys(t.marks)) {
 		m := t.marks[name]
@@ -269,13 +269,17 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration) {
 				{Text: "if the data is missing, run 'doozer restore' with that file, on that host. Then move the file away"},
 			}})
 		}
-		switch {
-		case m.ended:
+		switch role := roleOf(m); {
+		case m.ended, role == obsoleteJournal:
 		case m.problem != "":
-			text := fmt.Sprintf("the journal %s stores nothing: %s", host, membership.Printable(m.problem))
-			s.Add(membership.Problem{Text: text, For: behind, Steps: []membership.Step{
-				{Text: "remove the cause on that host, such as a full disk: the journal then goes on by itself. Until then, a power cut of all hosts can lose changes"},
-			}})
+			p := membership.Problem{Text: fmt.Sprintf("the journal %s stores nothing: %s", host, membership.Printable(m.problem)), For: behind}
+			if role != quorumJournal {
+				p.Steps = []membership.Step{
+					{Text: "remove the cause on that host, such as a full disk: the journal then goes on by itself. Until then, a power cut of all hosts can lose changes"},
+				}
+			}
+			s.Add(p)
+		case role == quorumJournal:
 		case behind > JournalPatience:
 			s.Advice = append(s.Advice, fmt.Sprintf("the journal %s is %v behind, at rev %d: look at the log of doozerd on that host, or of doozer journal if that runs there", host, behind.Round(time.Second), m.stored))
 		}

@@ -14,7 +14,7 @@ import (
 
 func journalStatus(t *journalTable, now time.Duration) *membership.Status {
 	s := &membership.Status{ID: "A"}
-	t.addTo(s, now)
+	t.addTo(s, now, func(*journalProgress) journalRole { return otherJournal })
 	return s
 }
 

@@ -19,8 +19,9 @@ type review struct {
 	changeAt time.Duration // when this node may change a list; 0 if there is nothing to change
 
 	// The last change as of recentAt, and as of the look before, which comes first.
-	recent   [2]int64
-	recentAt time.Duration
+	recent         [2]int64
+	recentInstance [2]uint64 // the last one that was applied at the same times
+	recentAt       time.Duration
 }
 
 // reviewLists changes a list if that is due, and notes how far a disk should be by now.
@@ -34,6 +35,7 @@ func (t *Tracker) reviewLists() {
 	t.findMoved()
 	if t.now-r.recentAt >= ConfirmSilence {
 		r.recent, r.recentAt = [2]int64{r.recent[1], t.progress.lastChange}, t.now
+		r.recentInstance = [2]uint64{r.recentInstance[1], t.node.Instance()}
 	}
 	if t.syncs.isWanted {
 		t.keepLists()

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -89,12 +90,39 @@ func (t *Tracker) shareJournals() {
 
 // forgetJournals forgets the journals of hosts that are gone for good: they are silent, no member is there, and no list names them.
 func (t *Tracker) forgetJournals() {
-	lists, _ := t.lists()
-	known := slices.Concat(lists.Hosts().All(), t.Attach)
-	for _, m := range t.members.Hosts() {
-		known = append(known, m.Addr)
-	}
 	maps.DeleteFunc(t.journals.marks, func(_ string, m *journalProgress) bool {
-		return m.host != "" && t.raw-m.reportedAt > JournalPatience && !slices.Contains(known, m.host)
+		return m.host != "" && t.raw-m.reportedAt > JournalPatience && !t.expectsJournalAt(m.host) && !t.members.HasMemberAt(m.host)
 	})
+}
+
+// expectsJournalAt reports whether a list names a host. Once there is a record, the list of -a may be outdated.
+func (t *Tracker) expectsJournalAt(host string) bool {
+	lists, _ := t.lists()
+	isInRecord := slices.ContainsFunc(lists.All(), func(d ctl.Disk) bool { return d.Addr == host || t.addrOf(d) == host })
+	return isInRecord || !t.Commits() && slices.Contains(t.Attach, host)
+}
+
+// A journalRole says what the status tells of a journal.
+type journalRole int
+
+const (
+	otherJournal    journalRole = iota
+	quorumJournal               // the status of its disk has the remedy
+	obsoleteJournal             // its host was replaced, or has another journal now
+)
+
+func (t *Tracker) roleOf(m *journalProgress) journalRole {
+	if m.host == "" {
+		return otherJournal
+	}
+	isExpected, newest := t.expectsJournalAt(m.host), t.journalOf(m.host)
+	hasLeft := !isExpected && (!t.members.HasMemberAt(m.host) || t.members.IsRemovedAt(m.host))
+	isSuperseded := newest != nil && newest.reportedAt-m.reportedAt > ShareInterval
+	switch {
+	case hasLeft, isSuperseded:
+		return obsoleteJournal
+	case isExpected && t.Commits():
+		return quorumJournal
+	}
+	return otherJournal
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/reach"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -14,11 +15,12 @@ const (
 	diskSilent   = "its host does not answer"
 	diskReplaced = "its host has another disk, or none"
 	diskBehind   = "it does not keep up"
+	hostBehind   = "its host has not got the latest changes"
 	diskSlow     = "slow"
 )
 
 // AddJournals adds the journals that follow this node to the status, and what is wrong with any journal of the cluster.
-func (t *Tracker) AddJournals(s *membership.Status) { t.journals.addTo(s, t.raw) }
+func (t *Tracker) AddJournals(s *membership.Status) { t.journals.addTo(s, t.raw, t.roleOf) }
 
 // AddDisks adds the disks and their problems, and lowers the number of hosts that may fail.
 func (t *Tracker) AddDisks(s *membership.Status) {
@@ -59,10 +61,42 @@ func (t *Tracker) problemOf(d ctl.Disk) string {
 		return membership.Printable(report.problem)
 	case !t.confirmsLately(d):
 		return diskReplaced
-	case !t.keepsUp(d):
-		return diskBehind
+	case t.keepsUp(d):
+		return ""
+	case t.hostLags(addr):
+		return hostBehind
 	}
-	return ""
+	return diskBehind
+}
+
+// hostLags reports whether a host has not applied what its disk should have by now. Then the disk is not at fault.
+func (t *Tracker) hostLags(addr string) bool {
+	wanted := t.review.recent[0]
+	if addr == t.Addr || t.rounds.answers[addr].Committed >= wanted {
+		return false
+	}
+	if instance := t.node.InstanceAt(addr); instance > 0 {
+		return instance < t.review.recentInstance[0]
+	}
+	return t.progress.committed >= wanted // a host that had applied the change would have seen its commit
+}
+
+// isSpare reports whether a disk can be lost without a loss of data: a quorum of the others has no problem, has all of
+// its changes, and has gone on storing after it has stopped. Disks on shared storage stop together, and their reports
+// of that arrive one by one.
+func (t *Tracker) isSpare(d ctl.Disk) bool {
+	own := t.progress.reports[t.addrOf(d)]
+	return t.record.HasQuorum(func(other ctl.Disk) bool {
+		hasGoneOn := t.progress.reports[t.addrOf(other)].grewAt > own.grewAt+ConfirmSilence
+		hasAll := t.storedOn(other) >= min(own.stored, t.progress.lastChange)
+		return other.ID != d.ID && t.hasNoProblem(other) && hasGoneOn && hasAll
+	})
+}
+
+// onDisks returns the rev up to which a quorum of the disks has everything. Pulses are committed without the disks, so
+// they count only as far as the disks have reported them.
+func (t *Tracker) onDisks() int64 {
+	return min(t.Stored(), max(t.record.Reached(t.storedOn), t.progress.lastChange))
 }
 
 func (t *Tracker) problemOfJournal(report *journalProgress) string {
@@ -100,7 +134,7 @@ func (t *Tracker) addReadOnlyJournals(s *membership.Status) {
 }
 
 func (t *Tracker) addByIdentity(s *membership.Status) {
-	s.Durable, s.OnDisks = true, t.Stored()
+	s.Durable, s.OnDisks = true, t.onDisks()
 	t.addReadOnlyJournals(s)
 	for _, d := range t.record.All() {
 		t.addListedDisk(s, d)
@@ -116,10 +150,16 @@ func (t *Tracker) addByIdentity(s *membership.Status) {
 	if spare >= 0 {
 		return
 	}
-	s.Add(membership.Problem{Text: "nothing can be written or locked: no quorum of the disk hosts stores changes", Urgent: true, Steps: []membership.Step{
-		{Text: "start the hosts with their disks, or repair these or the network: writes then resume by themselves"},
-		{Text: "last resort, if the disks are gone for good: accept the loss", Command: "doozer help salvage"},
-	}})
+	lacking := printable(hostsWhere(&t.record.Quorum, func(d ctl.Disk) bool { return !t.hasNoProblem(d) }))
+	steps := []membership.Step{{Text: "writes resume by themselves when enough of these disks are back: " + lacking}}
+	isPresent := func(d ctl.Disk) bool { return !slices.Contains([]string{diskSilent, diskReplaced}, t.problemOf(d)) }
+	if !t.record.HasQuorum(isPresent) { // otherwise running nodes have all data
+		steps = append(steps, membership.Step{
+			Text: "only if a quorum of the disks is gone for good, read what a recovery loses", Command: "doozer help salvage",
+		})
+	}
+	const text = "nothing can be written or locked: no quorum of the disk hosts stores changes"
+	s.Add(membership.Problem{Text: text, Urgent: true, Steps: steps})
 }
 
 // addListedDisk adds a disk of the record. While a host's new disk replaces its old one, only the old one is shown.
@@ -132,9 +172,9 @@ func (t *Tracker) addListedDisk(s *membership.Status, d ctl.Disk) {
 	switch ofHost := problemOfHost(s, t.addrOf(d)); {
 	case disk.Problem == diskSilent && ofHost != nil: // one dead host is one problem
 		s.Trouble = append(s.Trouble, text)
-		ofHost.Steps = append(ofHost.Steps, t.remedy(s, t.addrOf(d), disk.Problem)...)
+		ofHost.Steps = append(ofHost.Steps, t.replacement(s, t.addrOf(d))...)
 	case disk.Problem != "":
-		s.Add(membership.Problem{Text: text, Steps: t.remedy(s, t.addrOf(d), disk.Problem)})
+		s.Add(membership.Problem{Text: text, Steps: t.remedy(s, d, disk.Problem)})
 	case disk.Sync > slowSync:
 		disk.Problem = diskSlow
 	}
@@ -153,12 +193,40 @@ func problemOfHost(s *membership.Status, addr string) *membership.Problem {
 	return nil
 }
 
-func (t *Tracker) remedy(s *membership.Status, addr, problem string) []membership.Step {
+// remedy returns the steps for the problem of a listed disk. Only an error that its journal has reported is evidence
+// against the disk itself.
+func (t *Tracker) remedy(s *membership.Status, d ctl.Disk, problem string) []membership.Step {
+	addr := t.addrOf(d)
 	host := membership.Printable(addr)
-	if problem != diskSilent {
-		return []membership.Step{{Text: "read the log of doozerd on " + host + ", and repair or replace the disk: an empty one is filled automatically"}}
+	var text string
+	switch problem {
+	case diskSilent:
+		if t.answersLately(addr) || t.node.DialFailure(addr) == nil && !t.members.HasMemberAt(addr) {
+			return []membership.Step{{Text: "ask " + host + " why it is no member: run doozer status there"}}
+		}
+		return append([]membership.Step{{Text: reach.Remedy(host, t.node.DialFailure(addr))}}, t.replacement(s, addr)...)
+	case hostBehind:
+		text = reach.Lagging(host)
+	case diskReplaced:
+		text = "if the disk of " + host + " is new, wait until it is filled. Otherwise mount the right one, and read the log there"
+	case diskBehind:
+		text = "check the load and the latency of the disk of " + host
+	default:
+		text = "repair the disk of " + host + ": its journal then goes on by itself"
+		if t.isSpare(d) {
+			text += ". Or restart that node with an empty disk: the others have all data, and fill it"
+		}
 	}
+	return []membership.Step{{Text: text}}
+}
+
+// replacement returns the step for a silent host, if there is one.
+func (t *Tracker) replacement(s *membership.Status, addr string) []membership.Step {
+	host := membership.Printable(addr)
 	if !t.IsConfirmedLately() { // the list cannot change
+		return nil
+	}
+	if failure := t.node.DialFailure(addr); failure == nil || reach.IsLookup(failure) { // the host may well be there
 		return nil
 	}
 	successor := "NEW"
@@ -257,11 +325,20 @@ func (t *Tracker) addFirstRecord(s *membership.Status) {
 	if !t.AwaitsFirstRecord() || s.WriteProblem() != nil {
 		return
 	}
-	step := "wait a moment"
-	if missing := slices.DeleteFunc(slices.Clone(t.Hosts), func(host string) bool { return t.diskAt(host) != "" }); len(missing) > 0 {
-		step = "start doozerd with the same list of -a, or read its log, on " + printable(missing)
+	var steps []membership.Step
+	for _, addr := range t.Hosts {
+		switch host, failure := membership.Printable(addr), t.node.DialFailure(addr); {
+		case t.diskAt(addr) != "":
+		case failure != nil:
+			steps = append(steps, membership.Step{Text: reach.Remedy(host, failure)})
+		default:
+			steps = append(steps, membership.Step{Text: "start doozerd with the same list of -a, or read its log, on " + host})
+		}
 	}
-	s.Add(membership.Problem{Text: "nothing can be written or locked until the disks of all hosts count", Urgent: true, Steps: []membership.Step{{Text: step}}})
+	if steps == nil {
+		steps = []membership.Step{{Text: "wait a moment"}}
+	}
+	s.Add(membership.Problem{Text: "nothing can be written or locked until the disks of all hosts count", Urgent: true, Steps: steps})
 }
 
 // addConfirmations reports that there is no confirmation, or which disk hosts do not answer. Their disks count toward
@@ -271,7 +348,7 @@ func (t *Tracker) addConfirmations(s *membership.Status) {
 	if t.LacksQuorum() {
 		const text = "writes, locks and linearizable reads fail, because no quorum of the disk hosts is in this cluster"
 		s.Add(membership.Problem{Text: text, Urgent: true, For: t.now - t.rounds.confirmedAt, Steps: []membership.Step{
-			{Text: "start doozerd on these hosts, with their disks, or repair the network: " + printable(lists.Hosts().All())},
+			{Text: "bring back a quorum of these hosts, with their disks: " + printable(lists.Hosts().All())},
 		}})
 		return
 	}
@@ -284,7 +361,7 @@ func (t *Tracker) addConfirmations(s *membership.Status) {
 			ofHost.Steps = append(ofHost.Steps, membership.Step{Text: "if " + ifReplaced})
 			return
 		}
-		s.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: "start doozerd there. If " + ifReplaced}}})
+		s.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: reach.Remedy(printable(missing[:1]), t.node.DialFailure(missing[0]))}, {Text: "if " + ifReplaced}}})
 	}
 }
 

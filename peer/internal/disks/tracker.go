@@ -39,6 +39,9 @@ type Node interface {
 	LinkVersion(id string) int
 	RoundTrip(id string) time.Duration // to a voter; 0 if it is unknown
 	AddrOf(id string) string
+	Instance() uint64              // the last one that it has applied
+	InstanceAt(addr string) uint64 // the same of another member; 0 if it is unknown
+	DialFailure(addr string) error // of the last attempt to connect, or nil
 	Send(codec.Note)
 
 	// Propose and ProposeRecord give no answer. A later tree shows what has become of the change.

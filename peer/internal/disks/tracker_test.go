@@ -44,6 +44,9 @@ func (v *voter) Hosts() []codec.Voter           { return nil }
 func (v *voter) LinkVersion(string) int         { return linkversion.Level3 }
 func (v *voter) RoundTrip(string) time.Duration { return 0 }
 func (v *voter) AddrOf(string) string           { return "" }
+func (v *voter) Instance() uint64               { return 0 }
+func (v *voter) InstanceAt(string) uint64       { return 0 }
+func (v *voter) DialFailure(string) error       { return nil }
 func (v *voter) Send(n codec.Note)              { v.sent = append(v.sent, n) }
 func (v *voter) Propose(store.Mutation)         {}
 

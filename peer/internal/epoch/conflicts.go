@@ -2,9 +2,11 @@ package epoch
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 // The view change assumes that each disk exists once. Operators copy disks, and start clusters from backups. This file
@@ -56,6 +58,28 @@ func (m *Machine) NoteMismatch(member *Host) {
 		m.mismatches[member.ID] = Of(member.Rev)
 	}
 	m.local.Role = Seeker // the member has answered, so the next one may be asked at once
+}
+
+// Disputants returns the addresses of the hosts whose data differs from that of this one. Only the host that joins
+// compares, so the other one learns it from that host.
+func (m *Machine) Disputants() (addrs []string) {
+	for _, h := range m.others {
+		if h.conflict == Mismatch || slices.Contains(strings.Fields(h.Differing), m.self.ID) {
+			addrs = append(addrs, h.Addr)
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
+}
+
+// differing returns [codec.EpochState.Differing].
+func (m *Machine) differing() (ids string) {
+	for _, h := range m.others {
+		if h.conflict == Mismatch && len(ids)+len(h.ID) < wire.MaxPeerList {
+			ids += " " + h.ID
+		}
+	}
+	return strings.TrimSpace(ids)
 }
 
 // ForgetMismatches says that this host has given up its data.

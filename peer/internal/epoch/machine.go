@@ -299,5 +299,6 @@ func (m *Machine) Output() (state *codec.EpochState, to []codec.Voter, toAll boo
 		return nil, nil, false
 	}
 	s.Number++
+	s.Differing = m.differing()
 	return new(s.EpochState), to, toAll
 }

@@ -10,18 +10,13 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozerd/internal/certs"
+	"github.com/ha/doozerd/cmd/internal/expiry"
 	"github.com/ha/doozerd/internal/sys/logbuf"
 )
 
-const (
-	// reloadInterval is the time between two checks of the files of -tlscert, -tlskey and -tlsca.
-	// New files are used after the second check that finds them.
-	reloadInterval = 5 * time.Second
-
-	// expiryWarning is the remaining time from which on a certificate expires soon, if that is also
-	// less than a quarter of its whole time.
-	expiryWarning = 14 * 24 * time.Hour
-)
+// reloadInterval is the time between two checks of the files of -tlscert, -tlskey and -tlsca.
+// New files are used after the second check that finds them.
+const reloadInterval = 5 * time.Second
 
 // tlsConfigs are the configurations for TLS. Without TLS they are nil.
 type tlsConfigs struct {
@@ -124,7 +119,7 @@ func (d *daemon) checkCertificate() {
 	case now.Before(cert.NotBefore) || now.After(cert.NotAfter):
 		warn("the certificate is not valid now, so clients and members may refuse this node: give -tlscert a valid one, or set the clock",
 			"tlscert", d.TLSCert, "from", cert.NotBefore, "until", cert.NotAfter)
-	case expiresSoon(cert, now):
+	case expiry.IsNear(cert, now):
 		warn("the certificate expires soon: replace the files of -tlscert and -tlskey", "tlscert", d.TLSCert, "until", cert.NotAfter)
 	}
 	if ca := d.tls.Authority(); ca != nil {
@@ -149,7 +144,7 @@ func (d *daemon) checkIntroduction() error {
 }
 
 func (d *daemon) checkAuthority(ca *x509.Certificate, now time.Time, warn func(string, ...any)) {
-	if now.After(ca.NotAfter) || expiresSoon(ca, now) {
+	if expiry.IsNear(ca, now) {
 		warn("an authority in -tlsca expires soon, or has expired: replace or remove it",
 			"tlsca", d.TLSCA, "authority", ca.Subject, "until", ca.NotAfter)
 	}
@@ -160,7 +155,19 @@ func (d *daemon) checkAuthority(ca *x509.Certificate, now time.Time, warn func(s
 	}
 }
 
-func expiresSoon(c *x509.Certificate, now time.Time) bool {
-	left := c.NotAfter.Sub(now)
-	return left < expiryWarning && left < c.NotAfter.Sub(c.NotBefore)/4
+// certificateAdvice repeats the warnings of the log about expiry, for the status.
+func (d *daemon) certificateAdvice() (advice []string) {
+	if d.tls.Keeper == nil {
+		return nil
+	}
+	now := time.Now()
+	if cert := d.tls.Certificate(); expiry.IsNear(cert, now) {
+		advice = append(advice, "the certificate of "+d.addr+" "+expiry.Describe(cert, now)+
+			": renew it, and check those of the other hosts")
+	}
+	if ca := d.tls.Authority(); ca != nil && expiry.IsNear(ca, now) {
+		advice = append(advice, "the certificate of a CA in -tlsca of "+d.addr+" "+expiry.Describe(ca, now)+
+			": change the CA, as security.md describes")
+	}
+	return advice
 }

@@ -239,6 +239,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		Logger:       d.log,
 
 		MaxHandshakes: d.limits.handshakes,
+		CurrentAdvice: d.certificateAdvice,
 	})
 }
 

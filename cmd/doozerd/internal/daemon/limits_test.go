@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/internal/expiry"
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/internal/wire"
@@ -62,7 +63,7 @@ func TestManualLimits(t *testing.T) {
 
 // The manual says when a certificate that was replaced is used, and when the log warns of one.
 func TestManualCertificates(t *testing.T) {
-	manual.Section(t, "security.md#tls").States("SIGHUP", manual.Time(2*reloadInterval), manual.Time(expiryWarning))
+	manual.Section(t, "security.md#tls").States("SIGHUP", manual.Time(2*reloadInterval), manual.Time(expiry.Notice))
 	manual.Section(t, "reference.md#metrics").States("wrong_secrets", manual.Time(wrongSecretsLogInterval))
 	manual.Section(t, "reference.md#health-checks").States("/livez", manual.Time(stuckAfter))
 }

@@ -118,7 +118,7 @@ func memberOf(m peer.MemberStatus, s *peer.Status) web.Member {
 	}
 	switch {
 	case m.Self:
-		member.Applied, member.Lag, member.Silence = s.Rev, 0, 0
+		member.Applied, member.Lag, member.Silence = s.Rev, int64(m.Lag), 0
 	case m.Known:
 		member.Lag, member.RoundTrip, member.Silence = int64(m.Lag), m.RoundTrip, m.Silence
 	}
