@@ -40,7 +40,7 @@ MIGRATION = ./internal/test/compare/migration
 
 # These tests inject faults into whole clusters. make test has the basic drills, and the scenarios in FAILOVER.
 SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
-DRILLS    = '^TestFurtherDrills$$'
+DRILLS    = '^Test(FurtherDrills|StatusAdvice)$$'
 FAILOVER  = '^TestApplicationsDoNotNoticeRestarts$$ ^TestClientsSurviveTheFaultOfTheirServer$$/^killed'
 
 # The tests of these simulate seeds. make test takes only the first ones.
