@@ -27,10 +27,11 @@ type libraryClient struct {
 // connection is one connection of a client library.
 type connection struct {
 	set   func(ctx context.Context, key string, value []byte) error
-	get   func(ctx context.Context, key string) error   // what the server has
-	last  func(ctx context.Context, key string) error   // linearizable
-	watch func(ctx context.Context, event func()) error // calls event for each change from now on, until ctx ends
-	lock  func(ctx context.Context, name string) error  // with a new session
+	get   func(ctx context.Context, key string) error                              // what the server has
+	last  func(ctx context.Context, key string) error                              // linearizable
+	watch func(ctx context.Context, event func()) error                            // calls event for each change from now on, until ctx ends
+	lock  func(ctx context.Context, name string) error                             // with a new session
+	hold  func(ctx context.Context, name string) (lost <-chan struct{}, err error) // as doozer lock does
 	close func()
 }
 
@@ -99,6 +100,17 @@ func openDoozer(ctx context.Context, addr string) (connection, error) {
 			}
 			return err
 		},
+		hold: func(ctx context.Context, name string) (<-chan struct{}, error) {
+			s, err := c.OpenSession(ctx, client.SessionConfig{TTL: ttl, Grace: ttl / 5})
+			if err != nil {
+				return nil, err
+			}
+			l, err := s.Lock(ctx, name)
+			if err != nil {
+				return nil, err
+			}
+			return l.Context().Done(), nil
+		},
 		watch: func(ctx context.Context, event func()) error {
 			for _, err := range c.Watch(ctx, "/load/**", client.Now) {
 				if err != nil {
@@ -136,6 +148,13 @@ func openEtcd(_ context.Context, addr string) (connection, error) {
 				return err
 			}
 			return concurrency.NewMutex(s, name).Lock(ctx)
+		},
+		hold: func(ctx context.Context, name string) (<-chan struct{}, error) {
+			s, err := concurrency.NewSession(c, concurrency.WithContext(ctx), concurrency.WithTTL(int(ttl.Seconds())))
+			if err != nil {
+				return nil, err
+			}
+			return s.Done(), concurrency.NewMutex(s, name).Lock(ctx)
 		},
 		watch: func(ctx context.Context, event func()) error {
 			for changes := range c.Watch(ctx, "f", etcd.WithPrefix()) {

@@ -40,6 +40,8 @@ var parts = []report.Part{
 	{Name: "sites", Title: "Clusters: latency with 20 ms between the hosts, beside etcd", Measure: measureSites},
 	{Name: "far", Title: "Clusters: what a distant voter costs the others, beside etcd", Measure: measureFarVoters},
 	{Name: "thin", Title: "Clusters: what a voter behind a thin link costs the others, beside etcd", Measure: measureThinVoters},
+	{Name: "large", Title: "Clusters: locks beside large writes on thin links, beside etcd", Measure: measureLargeWrites},
+	{Name: "segment", Title: "Clusters: a new segment on slow volumes, beside etcd", Measure: measureSegment},
 	{Name: "healthy", Title: "Clusters: small and large writes beside another commit", Measure: measureHealthy},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
 	{Name: "failover", Title: "Clusters: what clients of a node notice of its fault", Measure: measureFailover},

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,49 @@ func (c *Cluster) SetDistance(roundTrip time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.between = between
+}
+
+// SetSites puts hosts at sites, with a link of a rate in bits per second from each site to each other one. All hosts of a site
+// share its links. The result counts the bytes on all links. No sites end that. The cluster needs [Options.Lines].
+func (c *Cluster) SetSites(rate float64, sites ...[]int) (carried func() int64) {
+	return c.shareLinks(rate, sites, func(from, to int) [2]int { return [2]int{from, to} })
+}
+
+// SetUplinks is SetSites for hosts that each have one link to all others.
+func (c *Cluster) SetUplinks(rate float64, hosts ...int) (carried func() int64) {
+	sites := slices.Collect(slices.Chunk(hosts, 1))
+	return c.shareLinks(rate, sites, func(from, _ int) [2]int { return [2]int{from} })
+}
+
+// shareLinks lets the packets between two sites take the link that linkOf names for their indexes.
+func (c *Cluster) shareLinks(rate float64, sites [][]int, linkOf func(from, to int) [2]int) (carried func() int64) {
+	w := c.emulator
+	links, shared := map[[2]int]*direction{}, map[[2]byte]*direction{}
+	for from, senders := range sites {
+		for to, receivers := range sites {
+			if from == to {
+				continue
+			}
+			link := linkOf(from, to)
+			if links[link] == nil {
+				links[link] = w.newDirection(rate, 0)
+			}
+			for _, sender := range senders {
+				for _, receiver := range receivers {
+					shared[[2]byte{byte(sender), byte(receiver)}] = links[link]
+				}
+			}
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.shared = shared
+	return func() (bytes int64) {
+		for _, d := range links {
+			bytes += d.bytes.Load()
+		}
+		return bytes
+	}
 }
 
 // SetLag delays the packets that host n gets from other hosts, but not those of its clients. 0 ends that. The cluster

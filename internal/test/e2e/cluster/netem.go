@@ -36,11 +36,12 @@ func hasNetem() bool {
 type emulator struct {
 	dir      string
 	mu       sync.Mutex
-	ends     map[[4]byte]*os.File // by the address of a host; this machine has one, too
-	impaired map[[4]byte]bool     // hosts of which what they send is lost or late
-	lines    map[byte]*Line       // by the last byte of the address of a host
-	lags     map[byte]*direction  // for packets from other hosts, by the same byte
-	between  *direction           // for packets from one host to another, or nil
+	ends     map[[4]byte]*os.File   // by the address of a host; this machine has one, too
+	impaired map[[4]byte]bool       // hosts of which what they send is lost or late
+	lines    map[byte]*Line         // by the last byte of the address of a host
+	lags     map[byte]*direction    // for packets from other hosts, by the same byte
+	shared   map[[2]byte]*direction // from one host to another, by the same bytes: see [Cluster.SetSites]
+	between  *direction             // for packets from one host to another, or nil
 	closed   chan struct{}
 	work     sync.WaitGroup
 	commands *os.File
@@ -148,12 +149,15 @@ func (w *emulator) forward(from [4]byte, end *os.File) {
 		w.mu.Lock()
 		rough, fromLine, toLine := w.impaired[from], w.lines[from[3]], w.lines[packet[destination+3]]
 		between, lag := w.between, w.lags[packet[destination+3]]
+		shared := w.shared[[2]byte{from[3], packet[destination+3]}]
 		w.mu.Unlock()
 		isAmongHosts := from[3] != thisMachine && packet[destination+3] != thisMachine
 		passes := func(l *Line) bool { return l != nil && (isAmongHosts || !l.isAmongHosts) }
 		switch {
 		case lag != nil && from[3] != thisMachine:
 			lag.send(packet, to)
+		case shared != nil:
+			shared.send(packet, to)
 		case between != nil && isAmongHosts:
 			between.send(packet, to)
 		case passes(fromLine):

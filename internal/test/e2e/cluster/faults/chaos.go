@@ -123,6 +123,7 @@ func chaosFaults(m *Model, e *Election, action Fault) (all []Fault) {
 		Restarted(All), m.Rebuilt(), Salvaged(),
 		FirewallForgets(e.TTL), RolloutWithCachedNames(), CertificateRenewed(),
 	)
+	all = append(all, LargeWrites()...)
 	for _, f := range []Fault{
 		Frozen(Quorum), Killed(Quorum), Killed(All), PowerCut(Quorum), PowerCut(All), silently(PowerCut(All)),
 		Stopped(All).If(hasJournals), DiskStalls(Quorum),
