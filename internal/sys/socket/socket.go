@@ -35,7 +35,10 @@ func Underlying(conn net.Conn) net.Conn {
 
 // TCP returns the TCP connection that conn is or runs over, nil if none.
 func TCP(conn net.Conn) *net.TCPConn {
-	tcp, _ := Underlying(conn).(*net.TCPConn)
+	if upper, ok := conn.(interface{ NetConn() net.Conn }); ok { // TLS may run over a direct connection
+		return TCP(upper.NetConn())
+	}
+	tcp, _ := conn.(*net.TCPConn)
 	return tcp
 }
 
@@ -45,7 +48,8 @@ func PlainTCP(conn net.Conn) *net.TCPConn {
 	case *tls.Conn, *eitherConn:
 		return nil
 	}
-	return TCP(conn)
+	tcp, _ := Underlying(conn).(*net.TCPConn)
+	return tcp
 }
 
 // Abort closes conn without the closing message of TLS, for which Close waits
