@@ -20,7 +20,7 @@ const (
 	MaxMessageSize = 1 << 20  // of the batches in a Log or the votes in a Promise (see Batch.size), unless there is only one
 	MaxReplies     = 256      // messages in reply to one
 	MaxReplySize   = 16 << 20 // of the contents of these messages, unless it is a single batch
-	MaxKept        = 8        // large batches of one voter that another one keeps until they are decided
+	MaxKept        = 8        // kept batches that one Status lists
 	MaxWaiting     = 1 << 16  // proposals and barriers that are in no batch yet
 )
 

@@ -13,6 +13,10 @@ import (
 // votes, and a majority has the bytes of every chosen batch.
 
 const (
+	// maxKeptBatches is how many batches of one owner are kept. Most are decided at once, but the window of a voter that has stood
+	// still may end before their instances.
+	maxKeptBatches = 64
+
 	// keepFor is how long a batch is kept at most, since its owner may have withdrawn it. The owner may wait for maxRoundTrip
 	// for each offered batch.
 	keepFor = (maxOffered + 2) * maxRoundTrip
@@ -54,7 +58,7 @@ func (e *Engine) onOffer(m *Message) {
 	}
 }
 
-// keep keeps a large batch of another voter. It drops older ones if they are more than a correct owner has undecided.
+// keep keeps a large batch of another voter. It drops older ones if they are too many.
 func (e *Engine) keep(b *Batch) {
 	p := e.peer(b.Proposer)
 	if p == nil || !b.isLarge() {
@@ -62,7 +66,7 @@ func (e *Engine) keep(b *Batch) {
 	}
 	p.release(b)
 	p.kept = append(p.kept, keptBatch{*b, e.now + keepFor})
-	for len(p.kept) > MaxKept || (len(p.kept) > 1 && !e.fitsShare(p.keptBytes())) {
+	for len(p.kept) > maxKeptBatches || (len(p.kept) > 1 && !e.fitsShare(p.keptBytes())) {
 		p.kept = slices.Delete(p.kept, 0, 1)
 	}
 }
@@ -80,11 +84,11 @@ func (p *peer) keptBytes() int {
 	return n
 }
 
-// keptForStatus drops the batches of p that were kept for long enough, and returns the Seq of each other one.
+// keptForStatus drops the batches of p that were kept for long enough, and returns the Seq of the newest other ones.
 func (p *peer) keptForStatus(now time.Duration) []uint64 {
 	p.kept = slices.DeleteFunc(p.kept, func(k keptBatch) bool { return k.until <= now })
 	var seqs []uint64
-	for _, k := range p.kept {
+	for _, k := range p.kept[max(len(p.kept)-MaxKept, 0):] {
 		seqs = append(seqs, k.batch.Seq)
 	}
 	return seqs

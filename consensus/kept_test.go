@@ -142,13 +142,14 @@ func TestNameIsForOneInstance(t *testing.T) {
 
 func TestKeptBatchesAreBounded(t *testing.T) {
 	e := newKeepingEngine(t)
-	for k := range uint64(MaxKept + 1) {
+	for k := range uint64(maxKeptBatches + 1) {
 		offerTo(e, "b", largeBatch("b", 1+k))
 	}
-	assert.Equal(t, []uint64{2, 3, 4, 5, 6, 7, 8, 9}, keptFor(e, "b"))
+	assert.Equal(t, maxKeptBatches, len(e.peer("b").kept))
+	assert.Equal(t, []uint64{58, 59, 60, 61, 62, 63, 64, 65}, keptFor(e, "b"))
 	e.cfg.WindowBytes = 8 * largeMessage // each of two other voters may have two batches undecided
-	offerTo(e, "b", largeBatch("b", 10))
-	assert.Equal(t, []uint64{9, 10}, keptFor(e, "b"))
+	offerTo(e, "b", largeBatch("b", 66))
+	assert.Equal(t, []uint64{65, 66}, keptFor(e, "b"))
 	sentDuring(e, 0, keepFor+delay, Status)
 	assert.Equal(t, 0, len(keptFor(e, "b")))
 }

@@ -145,7 +145,7 @@ type Message struct {
 	Answer  bool          // Status: this is the reply to one, and must not be replied to
 
 	RoundTrip time.Duration // Status: the sender's usual round trip to the nearest majority; 0 if unknown or if no majority answers
-	Kept      []uint64      // Status: the Seq of each large batch of the receiver that the sender keeps
+	Kept      []uint64      // Status: the Seq of the newest large batches of the receiver that the sender keeps
 	Receiving bool          // Status: a large message of the receiver is arriving at the sender
 	Short     bool          // Pull: the answer must not be large
 }

@@ -12,8 +12,11 @@ const (
 	// largeMessage is in bytes of mutations. At 10 Mbit/s, four such messages take the default fill delay.
 	largeMessage = 32 << 10
 
-	// maxOffered is how many of our batches may wait for their bytes to arrive. As many more may be kept while they are decided.
-	maxOffered = MaxKept / 2
+	// maxOffered is how many of our batches may wait for their bytes to arrive at a majority.
+	maxOffered = 4
+
+	// maxUploadBytes is how much may be on its way to one voter. That is what the queue of a link takes.
+	maxUploadBytes = 16 << 20
 
 	// maxLagBytes is how much a live voter may still have to receive when we suggest a batch. It can apply nothing meanwhile, so
 	// its clients wait.
@@ -97,7 +100,8 @@ func (e *Engine) sendOffers(p *peer) {
 		if slices.Contains(s.keptBy, p.id) || u.find(s.batch.Seq) >= 0 {
 			continue
 		}
-		hasRoom := len(u.offers) < MaxKept && e.fitsShare(u.bytesUntil(&s.batch))
+		bytes := u.bytesUntil(&s.batch)
+		hasRoom := len(u.offers) < maxKeptBatches && bytes <= maxUploadBytes && e.fitsShare(bytes)
 		if len(u.offers) > 0 && !hasRoom {
 			return
 		}
@@ -184,7 +188,9 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 
 // isAwaited reports whether p is live and would lag if we suggested s now.
 func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
-	isLive := !e.timedOut(p) || e.isReceivingAt(p, arrivalGap) // a full link loses heartbeats, too
+	// A busy host stands still for moments. If it missed further offers then, it could fall behind all logs on a fast network.
+	hasPaused := p.upload.find(s.batch.Seq) < 0 && e.now-p.lastAck < arrivalGap*e.cfg.FillDelay && !p.linkClosed()
+	isLive := !e.timedOut(p) || hasPaused || e.isReceivingAt(p, arrivalGap) // a full link loses heartbeats, too
 	return isLive && !p.isLagging() && !e.hasInTime(p, s) && p.upload.bytesUntil(&s.batch) > maxLagBytes
 }
 

@@ -149,20 +149,38 @@ func TestPullGetsNoCopyOfAnOfferOnItsWay(t *testing.T) {
 	assert.Equal(t, 1, copies())
 }
 
-func TestSilentVoterGetsFewOffers(t *testing.T) {
-	e := newKeepingEngine(t)
-	e.cfg.MaxInFlight = 3 * MaxKept
-	during(e, time.Second, Status, "b")
-	toSilent := 0
-	for seq := range uint64(3 * MaxKept) {
-		if form(proposeLarge(t, e, largeMessage))["c"] != "" {
-			toSilent++
-		}
-		acknowledge(e, "b", seq+1)
+// fillLinkToC proposes batches of a size that only b acknowledges, until c gets no offer. It returns how many c has got.
+func fillLinkToC(t *testing.T, e *Engine, size int) (offers int) {
+	e.cfg.MaxInFlight = 2 * maxKeptBatches
+	for {
+		isOffered := form(proposeLarge(t, e, size))["c"] != ""
+		acknowledge(e, "b", e.proposer.count)
 		e.Ready()
+		if !isOffered || offers > maxKeptBatches {
+			return offers
+		}
+		offers++
+	}
+}
+
+func TestSilentVoterGetsFewOffers(t *testing.T) {
+	for size, offers := range map[int]int{largeMessage: maxKeptBatches, maxUploadBytes / 4: 4} {
+		e := newKeepingEngine(t)
+		during(e, time.Second, Status, "b")
+		assert.Equal(t, offers, fillLinkToC(t, e, size))
 		assert.Equal(t, 0, len(e.proposer.offered))
 	}
-	assert.Equal(t, MaxKept, toSilent)
+}
+
+// Under a burst on a fast network, a host that stood still for 0.3 s missed more than the logs had, and needed a snapshot.
+func TestOwnerWaitsLongerForAVoterThatWouldMissOffers(t *testing.T) {
+	e := newKeepingEngine(t)
+	e.require(1) // so that it does not hibernate
+	during(e, 2*delay, Status, "b")
+	fillLinkToC(t, e, maxUploadBytes/4)
+	assert.Equal(t, 1, len(e.proposer.offered))
+	during(e, arrivalGap*delay, Status, "b")
+	assert.Equal(t, 0, len(e.proposer.offered))
 }
 
 func TestFewBatchesAreOfferedAtATime(t *testing.T) {

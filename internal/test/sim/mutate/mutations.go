@@ -70,6 +70,7 @@ var mutations = []mutation{
 	drill("large-writes", "a large batch waits until a majority has its bytes", in("consensus", "Engine.maySuggest", always("e.hasInTime(p, s)"))),
 	drill("large-writes", "a large batch waits for a live voter that would lag", in("consensus", "Engine.isAwaited", never("isLive").after("return"))),
 	drill("large-writes", "a large batch does not wait for a silent voter", in("consensus", "Engine.isAwaited", always("!e.timedOut(p)"))),
+	drill("large-writes", "a voter that has paused misses no offer", in("consensus", "Engine.isAwaited", never("p.upload.find(s.batch.Seq) < 0"))),
 	drill("large-writes", "the wait for a slow voter has a limit", in("consensus", "Engine.maySuggest", never("e.now >= s.waitsUntil"))),
 	drill("large-writes", "a voter that lags gets no offers", in("consensus", "Engine.noteMissed", skip("p.upload.missed = s.instance"))),
 	drill("large-writes", "a fast link pays no round trip for an offer", in("consensus", "Engine.hasInTime", always("k < 0"))),
