@@ -126,9 +126,9 @@ func (m *mirror) expect(f sourceFile) {
 // two at once could otherwise both succeed, and leave a mixture that neither source has.
 func (m *mirror) verify(ctx context.Context, cl *client.Client, dir string) error {
 	differs := func(path string) error {
-		const why = "it differs from the source, because somebody has changed one of them during the import"
-		err := console.Explain(&client.Error{Code: client.RevMismatch}, path, why)
-		return console.Advise(err, "Repeat the command. If several jobs import this directory, run them under doozer lock.")
+		const why = "it differs from the source, because somebody has changed one of them during the import. " +
+			"Repeat the command. If several jobs import this directory, run them under doozer lock"
+		return console.Explain(&client.Error{Code: client.RevMismatch}, path, why)
 	}
 	found := 0
 	for file, err := range filesBelow(ctx, cl, dir) {

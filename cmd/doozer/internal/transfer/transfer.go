@@ -91,20 +91,25 @@ func (t Transfer) print(p plan) error {
 func (t Transfer) count(p plan, err error) error {
 	hasPruned := t.Mirror && len(p.del) > 0
 	if err == nil && (t.Console.Terminal.Stderr || hasPruned) {
-		n, done := len(p.set), "written"
-		if len(p.del) > 0 {
-			n, done = len(p.del), "deleted"
-		}
-		files := "files"
-		if n == 1 {
-			files = "file"
-		}
-		if len(p.del) > 0 && len(p.set) > 0 {
-			done += fmt.Sprintf(", %d written", len(p.set))
-		}
-		fmt.Fprintf(t.Console.Stderr, "%d %s %s.\n", n, files, done)
+		fmt.Fprintln(t.Console.Stderr, p.counts())
 	}
 	return err
+}
+
+// counts returns a sentence that says how many files a plan has written and deleted.
+func (p plan) counts() string {
+	n, done := len(p.set), "written"
+	if len(p.del) > 0 {
+		n, done = len(p.del), "deleted"
+	}
+	files := "files"
+	if n == 1 {
+		files = "file"
+	}
+	if len(p.del) > 0 && len(p.set) > 0 {
+		done += fmt.Sprintf(", %d written", len(p.set))
+	}
+	return fmt.Sprintf("%d %s %s.", n, files, done)
 }
 
 // change makes all changes in one transaction, or one by one if there are too many or the cluster refuses such a transaction.
@@ -172,7 +177,7 @@ func (t Transfer) changeEach(ctx context.Context, cl *client.Client, p plan) err
 	if err != nil || len(p.set) == 0 {
 		return err
 	}
-	return t.inParallel(len(p.set), func(yield func(storedFile, func() error) bool) {
+	err = t.inParallel(len(p.set), func(yield func(storedFile, func() error) bool) {
 		left := p.set
 		for body, err := range p.bodies {
 			if err != nil {
@@ -186,6 +191,10 @@ func (t Transfer) changeEach(ctx context.Context, cl *client.Client, p plan) err
 			left = left[1:]
 		}
 	})
+	if err != nil && len(p.del) > 0 {
+		t.Console.Warn("before that, %s", plan{del: p.del}.counts())
+	}
+	return err
 }
 
 // write sets the file. An earlier attempt may have done that, without an answer.

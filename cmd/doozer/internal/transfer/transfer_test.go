@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -219,5 +220,25 @@ func TestMirrorFailsUnlessTheDirectoryHasEqualledItsSource(t *testing.T) {
 		mirror := Transfer{Console: console.Console{Stderr: io.Discard}, Connect: connect, Mirror: true}
 		err = mirror.Import(t.Context(), "/in", source)
 		assert.T(t, errors.Is(err, c.want), c.path, err)
+		if known := console.Known(err); err != nil {
+			shown := cmp.Or(known.Advice, known.Path+": "+known.Why) // an advice takes the place of the reason
+			assert.T(t, strings.HasPrefix(shown, "/in") && strings.Contains(shown, "differs from the source"), shown)
+		}
 	}
+}
+
+// A large import deletes first. If a write fails afterwards, the files are gone all the same.
+func TestFailedImportCountsItsDeletions(t *testing.T) {
+	f := startForgetful(t)
+	err := f.Connect(t.Context(), func(ctx context.Context, cl *client.Client) error {
+		rev, err := cl.Set(ctx, "/in/old", client.Missing, nil)
+		assert.Equal(t, nil, err)
+		return f.changeEach(ctx, cl, plan{
+			del:    []storedFile{{path: "/in/old", rev: rev}},
+			set:    []storedFile{{path: "/in/new", rev: client.Clobber}},
+			bodies: func(yield func([]byte, error) bool) { yield(nil, os.ErrNotExist) },
+		})
+	})
+	assert.T(t, errors.Is(err, os.ErrNotExist), err)
+	assert.T(t, strings.Contains(f.stderr.String(), "1 file deleted."), f.stderr.String())
 }
