@@ -39,12 +39,14 @@ type Command struct {
 	Bound                     int // how many of these files belong to sessions or leases
 
 	transactions int
+	latest       int64 // the first rev of its last transaction
 	onlyDeletes  bool
 	isMixed      bool        // others have changed the selection in between
 	earlier      predecessor // of which it may be the rest
 	follows      bool        // another command is known to be before it
 	isFirst      bool        // of its connection, as far as the replay knows
 	isNearEdge   bool        // it began so soon after an edge that it may be the rest of an unknown one
+	isInCycle    bool        // its connection has rewritten files since an edge, so an earlier edge could move First
 }
 
 // A predecessor is what a command must know of an earlier one. The zero value is none.
@@ -117,6 +119,8 @@ func (s *splitter) add(first int64, at time.Time, changes []Change) *Command {
 		c.isMixed = c.isMixed || c != last
 	case endedWithin(own, doubtGap):
 		c = s.begin(first, at, author, own)
+		dependsOnOwn := endedWithin(own, CommandGap) && !s.overlaps(own.latest, changes)
+		c.isInCycle = dependsOnOwn && (own.isNearEdge || own.isInCycle)
 	case endedWithin(last, doubtGap) && isSameHost(last.Author, author):
 		c = s.begin(first, at, author, last)
 	default:
@@ -126,6 +130,7 @@ func (s *splitter) add(first int64, at time.Time, changes []Change) *Command {
 		c.earlier = predecessor{}
 	}
 	c.Ended = at
+	c.latest = first
 	c.onlyDeletes = c.onlyDeletes && onlyDeletes
 	c.transactions++
 	s.last = c
@@ -265,6 +270,8 @@ func (q *question) sinceLastCommand(segments int, isAll bool) (*Difference, erro
 	switch {
 	case err != nil:
 		return nil, err
+	case f.last != nil && f.last.isInCycle: // the page may read further back, and show another command
+		return nil, &Refusal{Reason: Uncertain, Rev: f.last.First - 1}
 	case needsEarlier && !isAll && f.since.After == 0 && !f.since.IsBeginning():
 		if f.last == nil {
 			q.stopRev = min(q.stopRev, f.since.Rev)

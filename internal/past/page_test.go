@@ -168,12 +168,21 @@ func comparePageWithUndo(t *testing.T, h *host, reader *Reader, before map[strin
 	case refusal.Reason == NoChange:
 		assert.T(t, newest == nil || newest.Last <= refusal.Edge.Rev, where)
 		return ""
+	case refusal.Edge == Edge{} && (details.IsCut || followsOwnCommand(page, newest)): // see Command.isInCycle
+		return ""
 	}
 	assert.Equal(t, []any{refusal.Rev, refusal.Edge != Edge{}}, []any{newest.First - 1, details.IsCut}, where)
 	if details.IsCut {
 		return "cut"
 	}
 	return ""
+}
+
+// followsOwnCommand reports whether the connection of c has made another command just before.
+func followsOwnCommand(page *Page, c *Summary) bool {
+	return slices.ContainsFunc(page.Commands, func(earlier *Summary) bool {
+		return earlier.First < c.First && earlier.Author == c.Author && c.Began.Sub(earlier.Ended) <= CommandGap
+	})
 }
 
 func TestDetailsSayWhatTheyLeaveOut(t *testing.T) {
@@ -202,4 +211,25 @@ func TestDeletesOfTwoHostsAreTwoCommands(t *testing.T) {
 	h.write("two:1", "/a/2")
 	commands := must(New(h.config()).Page(t.Context(), Selection{Path: "/a"}, PageQuery{Limit: 9})).Commands
 	assert.Equal(t, []int{3, 1, 2}, []int{len(commands), commands[0].Deleted, commands[1].Deleted})
+}
+
+// A program rewrites two files in turn. Which writes form its last command depends on where a replay begins, and the
+// page may read further back than undo.
+func TestUndoDoesNotGuessWhereACycleBegins(t *testing.T) {
+	for history := 60; history < 64; history++ {
+		h := newHost(t, history)
+		h.pass(time.Minute)
+		for i := range 100 {
+			h.pass(100 * time.Millisecond)
+			h.write("one:1", fmt.Sprintf("/a/%d=%d", i%2, i))
+		}
+		reader := New(h.config())
+		_, err := reader.Since(t.Context(), Selection{Path: "/a"}, Moment{})
+		refusal, isRefused := errors.AsType[*Refusal](err)
+		assert.T(t, isRefused && refusal.Reason == Uncertain, history, err)
+
+		h.write("one:1", "/a/1=again") // no command has this write and the one before it
+		d := must(reader.Since(t.Context(), Selection{Path: "/a"}, Moment{}))
+		assert.Equal(t, 1, len(d.Now), history)
+	}
 }
