@@ -73,7 +73,8 @@ func (v *View) log(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	view := logPage{Commands: []commandView{}, Gaps: page.Gaps, More: page.HasMore, End: page.End, Settled: page.Settled}
+	view := logPage{Gaps: page.Gaps, More: page.HasMore, End: page.End, Settled: page.Settled}
+	view.Commands = make([]commandView, 0, len(page.Commands))
 	view.HasGrants = dir == "/" && v.hasGrants()
 	breakers := v.breakersOf(r.Context(), page.Commands)
 	for _, c := range page.Commands {

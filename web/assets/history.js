@@ -100,6 +100,7 @@ export class HistoryPage {
     Object.assign(this, {commands: [], gaps: [], more: false, end: null, settled: null, opened: new Map()});
     Object.assign(this, {grants: new Map(), grantsKnown: 0, grantsFailure: null});
     this.newer.hidden = !filter?.entry;
+    this.newer.parentElement.classList.toggle("steady", Boolean(filter?.entry));
     if (filter === null) return;
     this.query = {dir, ...filter.user && {user: filter.user}, ...filter.locks && {locks: 1}};
     for (const name of ["since", "until"]) {

@@ -171,6 +171,8 @@ func TestBrowserHistoryForDailyUse(t *testing.T) {
 	s.wait(`location.search.includes("entry")`)
 	s.show(eval[string](s, `location.pathname + location.search`))
 	s.says(".commit .diff", "5ms")
+	const belowButton = `document.querySelector(".day").getBoundingClientRect().top >= document.querySelector("#newer").getBoundingClientRect().bottom`
+	assert.T(t, eval[bool](s, belowButton), "the button for newer changes covers the day of the entry")
 	s.must(s.page.Click(entry + `[data-key="before"]`))
 	s.wait(rowOf("/app/timeout") + `.querySelector(".value").textContent === "5s"`)
 
