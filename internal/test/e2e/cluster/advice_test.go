@@ -82,6 +82,21 @@ var adviceCases = []adviceCase{
 		heal: `rm $dir/disk.?/filler`,
 	},
 	{
+		name: "the queue for hanging disks is full", flags: "-timeout 60",
+		prepare: script(`for n in 1 2 3; do remote $n; done`),
+		fault: `hang 1 2 3
+			for round in $(seq 6); do # the limit counts the values that were overwritten
+				for k in $(seq 40); do head -c 1000000 /dev/zero | ask 1 set /large -1 2>>$dir/errors & done
+				wait
+				if grep 'not written' $dir/errors; then break; fi
+			done
+			! ask 1 put /refused 1 2>$dir/said
+			grep 'not written: too many changes wait for a quorum of the disks' $dir/said
+			! grep 'connection lost' $dir/errors`,
+		says: map[string][]string{"123": {`no quorum of the disk hosts stores changes`}}, never: `salvage`,
+		heal: `wake 1 2 3; well 1; [ -z "$(ask 1 get /refused)" ]`,
+	},
+	{
 		name: "large packets are dropped", flags: "-timeout 60",
 		fault: `block 3 'add rule inet drill in iifname != lo meta length gt 1420 drop'
 			head -c 3000 /dev/zero | ask 1 set /large -1`,
