@@ -253,3 +253,13 @@ func TestOwnerSkipsAheadDuringItsUpload(t *testing.T) {
 	}
 	assert.T(t, e.skipAhead() > 0)
 }
+
+// The large batch was suggested without an offer, so its instance blocked the log until the voters had pulled it.
+func TestLargeBatchBehindASharedOneIsOffered(t *testing.T) {
+	e := newKeepingEngine(t)
+	assert.Equal(t, nil, e.ProposeUrgent(1, make([]byte, 1)))
+	assert.Equal(t, nil, e.Propose(2, make([]byte, 2)))
+	assert.Equal(t, nil, e.Propose(3, make([]byte, DefaultBatchBytes)))
+	assert.Equal(t, []int{3}, suggestedToB(e))
+	assert.Equal(t, 1, len(e.proposer.offered))
+}

@@ -96,7 +96,6 @@ func (e *Engine) suggestPending() {
 		e.failPending()
 		return
 	}
-	e.offerPending()
 	limit, suggested := e.maxInFlight(), false
 	for len(p.inFlight) < limit && len(p.toRepropose)+len(p.urgent) > 0 && e.suggestAhead() {
 		suggested = true
@@ -104,6 +103,7 @@ func (e *Engine) suggestPending() {
 	if suggested && len(p.pending)+len(p.offered) > 0 {
 		limit = max(limit, len(p.inFlight)+1) // urgent proposals can follow each other without end
 	}
+	e.offerPending()
 	for len(p.inFlight) < limit && len(p.toRepropose)+len(p.urgent) == 0 && e.suggestNext() {
 		suggested = true
 		e.offerPending()

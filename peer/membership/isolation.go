@@ -23,8 +23,7 @@ func (c *Controller) findCurrentMembers(v *view) {
 		s.isolated = on
 		c.changes++ // so that the node dials all of them
 	}
-	// During an upload, all requests would arrive at its end, and each voter would answer with a snapshot.
-	if !s.isolated || c.now < s.askAt || c.engine.Uploading() {
+	if !s.isolated || c.now < s.askAt {
 		return
 	}
 	if ids := c.others(v); len(ids) > 0 {
