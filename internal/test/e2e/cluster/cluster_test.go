@@ -132,8 +132,14 @@ func TestSurvivorRejectsGuardsOfLostMajority(t *testing.T) {
 		has() { [ "$(ask $1 get /f)" = "$2" ]; }
 		printf one | ask 1 set /f 0
 		from 3 eventually has 3 one
-		kill -STOP $(pid 3)
-		for n in $(seq 40); do head -c 1000000 /dev/zero | ask 1 set /big/$n 0; done # more than its sockets hold
+		kill -STOP $(pid 3)`)
+	filler := c.connect(t, 1)
+	for range 1000 { // more than the sockets of host 3 hold; larger values would take another connection than the next write
+		_, err := filler.Set(patient(t), "/filler", client.Clobber, make([]byte, 30_000))
+		assert.Equal(t, nil, err)
+	}
+	c.sh(t, `
+		has() { [ "$(ask $1 get /f)" = "$2" ]; }
 		printf two | ask 1 set /f -1 >lost
 		kill -9 $(pid 1) $(pid 2)
 		ended 1 2
