@@ -53,7 +53,7 @@ func (o *outgoing) runBulk(main *session, fallback *queue) {
 			continue
 		}
 		signal(o.queue.ready)
-		err = o.carry(conn, s, nil)
+		err = o.carry(conn, s)
 		socket.Abort(conn)
 		o.t.config.Logger.Debug("bulk connection down", "to", o.addr, "cause", err)
 		o.queue.close()

@@ -133,11 +133,11 @@ func (o *outgoing) serve(conn net.Conn, s *session) (connection, error) {
 	o.queue.open(s.other.ID, s.seals.size())
 	o.t.reportComparison(s)
 	o.t.handler.Met(o.addr, s.other)
-	r := &redial{o: o, conn: conn}
-	err := explain(o.carry(conn, s, r))
+	replacement := o.replaceIfStalled(conn)
+	err := explain(o.carry(conn, s))
 	o.queue.close()
 	closeBulk()
-	next := r.wait()
+	next := replacement()
 	if next.conn == nil && errors.Is(err, ErrGone) {
 		o.t.handler.Lost(s.other.ID)
 	}
@@ -232,12 +232,12 @@ func (o *outgoing) handshake(conn net.Conn, secret string, again bool) (net.Conn
 	return conn, s, err
 }
 
-// carry writes frames until the link ends, and returns why it ended. r may be nil.
-func (o *outgoing) carry(conn net.Conn, s *session, r *redial) error {
+// carry writes frames until the link ends, and returns why it ended.
+func (o *outgoing) carry(conn net.Conn, s *session) error {
 	stop := context.AfterFunc(o.ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(farewellTimeout)) })
 	defer stop()
 	w := watch(conn)
-	err := o.write(conn, s, w, r)
+	err := o.write(conn, s, w)
 	socket.Abort(conn)
 	<-w.done
 	if errors.Is(err, net.ErrClosed) {
@@ -247,7 +247,7 @@ func (o *outgoing) carry(conn net.Conn, s *session, r *redial) error {
 }
 
 // write writes what comes into the queue until the link ends, and returns why it ended.
-func (o *outgoing) write(conn net.Conn, s *session, w *watcher, r *redial) error {
+func (o *outgoing) write(conn net.Conn, s *session, w *watcher) error {
 	wr := writer{outgoing: o, conn: conn, session: s}
 	tick := time.NewTicker(o.t.config.Silence / heartbeatsPerSilence)
 	defer tick.Stop()
@@ -272,9 +272,6 @@ func (o *outgoing) write(conn net.Conn, s *session, w *watcher, r *redial) error
 		}
 		if err != nil {
 			return err
-		}
-		if r != nil {
-			r.check()
 		}
 	}
 }

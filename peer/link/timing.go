@@ -17,7 +17,7 @@ import (
 //	lookupTimeout              30 s      for a lookup; a resolver waits 5 s for each silent name server
 //	nextAddrDelay              0.25 s    an IP address is dialled beside one that does not answer
 //	stallTime                  1 s       without an acknowledgement of TCP; then a link dials beside its connection
-//	stallCheckInterval         0.1 s     between two checks of that, while the link sends
+//	stallCheckInterval         0.25 s    between two checks of that
 //	minBackoff                 20 ms     the first pause between two attempts
 //	arrivingInterval           20 ms     between two reports that a frame is arriving
 //	heartbeatsPerSilence       4         a link without frames carries a heartbeat every 2.5 s, so three of them may be late
@@ -34,7 +34,7 @@ const (
 	lookupTimeout        = 30 * time.Second
 	nextAddrDelay        = 250 * time.Millisecond
 	stallTime            = time.Second
-	stallCheckInterval   = 100 * time.Millisecond
+	stallCheckInterval   = 250 * time.Millisecond
 	minBackoff           = 20 * time.Millisecond
 	arrivingInterval     = 20 * time.Millisecond
 	heartbeatsPerSilence = 4
