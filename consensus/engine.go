@@ -250,7 +250,13 @@ func (e *Engine) drop() { e.counters.Dropped++ }
 
 func (e *Engine) send(m Message) {
 	must(m.To != e.id, "a message is addressed to its sender")
-	e.shorten(&m)
+	switch {
+	case m.Kind == Offer || !m.batch().isLarge():
+	case e.knowsNames(m.To): // only an Offer and a Log have the bytes of a large batch
+		m.shorten()
+	case !e.adaptForEarlier(&m):
+		return
+	}
 	m.From = e.id
 	e.out.messages = append(e.out.messages, m)
 }

@@ -108,12 +108,11 @@ func (m *Message) setBatch(b Batch) {
 	*m.batch() = b
 }
 
-// shorten leaves out the mutations of a large batch. Only an Offer and a Log have them.
-func (e *Engine) shorten(m *Message) {
-	if b := m.batch(); m.Kind != Offer && b.isLarge() && e.knowsNames(m.To) {
-		m.ByName = true
-		m.setBatch(Batch{Proposer: b.Proposer, Seq: b.Seq})
-	}
+// shorten leaves out the mutations of the batch.
+func (m *Message) shorten() {
+	b := m.batch()
+	m.ByName = true
+	m.setBatch(Batch{Proposer: b.Proposer, Seq: b.Seq})
 }
 
 // restore puts the mutations back into a message that has its batch by name. If we lack them, it returns false, and the message

@@ -126,6 +126,7 @@ func (e *Engine) sendOffer(to string, b *Batch) {
 
 // noteKept handles what a Status of p says about our offers.
 func (e *Engine) noteKept(p *peer, m *Message) {
+	p.earlier.keeps = m.Kept
 	u := &p.upload
 	if m.Receiving {
 		u.progressAt = e.now
@@ -173,7 +174,10 @@ func (e *Engine) maySuggest(s *suggestion) bool {
 // hasInTime reports whether p has the batch of s, or will have it before a Suggest would time out. So a fast link pays no round
 // trip for an offer. An earlier release gets the bytes with the Suggest.
 func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
-	if !e.knowsNames(p.id) || slices.Contains(s.keptBy, p.id) {
+	if !e.knowsNames(p.id) {
+		return !p.awaitsWhole(&s.batch)
+	}
+	if slices.Contains(s.keptBy, p.id) {
 		return true
 	}
 	u := &p.upload
@@ -212,7 +216,8 @@ func (e *Engine) isReceivingAt(p *peer, fillDelays time.Duration) bool {
 // Uploading reports whether proposals wait for large batches that are arriving at other voters. Such a wait ends by itself, however
 // long it is. Our heartbeats may wait in the queue of a router meanwhile, so the others may seem silent although they are not gone.
 func (e *Engine) Uploading() bool {
-	return len(e.proposer.offered) > 0 && slices.ContainsFunc(e.peers, func(p *peer) bool {
-		return len(p.upload.offers) > 0 && e.isReceivingAt(p, absence)
+	return slices.ContainsFunc(e.peers, func(p *peer) bool {
+		isArriving := len(p.upload.offers) > 0 && e.isReceivingAt(p, absence)
+		return (isArriving && len(e.proposer.offered) > 0) || e.uploadsWhole(p)
 	})
 }
