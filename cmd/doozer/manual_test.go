@@ -90,6 +90,32 @@ func TestHelpOfEachCommand(t *testing.T) {
 	}
 }
 
+// The help of a command does not say what its options mean for other commands.
+func TestHelpHasOnlyOwnMeaningOfOptions(t *testing.T) {
+	helpOf := func(cmd command) string {
+		var out bytes.Buffer
+		assert.Equal(t, nil, writeHelp(env{Console: console.Console{Name: "doozer", Stdout: &out}}, cmd))
+		_, options, _ := strings.Cut(out.String(), "\n"+cmd.optionsHead()+":\n")
+		options, _, _ = strings.Cut(options, "\nExample:\n")
+		return options
+	}
+	label := regexp.MustCompile(`(?:  |; )([a-z]+)(?:(?:,| and) [a-z]+)*(?: -[a-z-]+)?: `)
+	for _, cmd := range commands() {
+		for _, found := range label.FindAllStringSubmatch(helpOf(cmd), -1) {
+			_, isCommand := lookup(found[1])
+			assert.T(t, !isCommand, cmd.name, found[0])
+		}
+	}
+	for name, foreign := range map[string]string{
+		"import": "wait", "restore": "bad files", "get": "watch", "watch": "read the state", "render": "health",
+		"hold": "local file",
+	} {
+		cmd, _ := lookup(name)
+		options := helpOf(cmd)
+		assert.T(t, options != "" && !strings.Contains(options, foreign), name, options)
+	}
+}
+
 func TestHelpFitsOnOneScreen(t *testing.T) {
 	var out bytes.Buffer
 	terminal := console.Console{Name: "doozer", Stdout: &out, Terminal: console.Terminals{Stdout: true}}

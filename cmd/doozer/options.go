@@ -164,11 +164,9 @@ func (o *options) flagsBehind(command string) *flag.FlagSet {
 	var own flag.FlagSet
 	switch command {
 	case "del":
-		own.BoolVar(&o.directory, "r", o.directory, "delete a directory with all that is in it")
-	case "lock":
-		own.BoolVar(&o.noWait, "n", o.noWait || o.dryRun, "do not wait if another host has the lock. A cron job also needs -keep")
-	case "elect":
-		own.BoolVar(&o.noWait, "n", o.noWait || o.dryRun, "do not wait")
+		own.BoolVar(&o.directory, "r", o.directory, ownMeanings["r"][command])
+	case "lock", "elect":
+		own.BoolVar(&o.noWait, "n", o.noWait || o.dryRun, ownMeanings["n"][command])
 	}
 	own.VisitAll(func(special *flag.Flag) { *f.Lookup(special.Name) = *special })
 	return f

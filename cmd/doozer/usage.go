@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -102,10 +103,57 @@ func writeOptions(w io.Writer, command string, wanted func(*flag.Flag) bool) {
 	defaultOptions(env{}).flagsBehind(command).VisitAll(func(f *flag.Flag) {
 		if wanted(f) {
 			arg, meaning := flag.UnquoteUsage(f)
+			meaning = meaningFor(command, f.Name, meaning)
 			fmt.Fprintf(columns, "  %s\t%s\n", strings.TrimSpace("-"+f.Name+" "+arg), meaning+defaultNote(f))
 		}
 	})
 	columns.Flush()
+}
+
+// ownMeanings explains the options whose meaning depends on the command. The key "" stands for the other commands.
+var ownMeanings = map[string]map[string]string{
+	"check": {
+		"render": "run CMD by sh -c to check a new local file",
+		"":       "run CMD by sh -c to check the health of the service",
+	},
+	"diff": {
+		"import": "with -n, also print how the values change",
+		"":       "print how the values change",
+	},
+	"keep-old": {"": "with -new-token, the old token stays valid for this TIME"},
+	"n": {
+		"lock":  "do not wait if another host has the lock. A cron job also needs -keep",
+		"elect": "do not wait",
+		"":      "only print what would be changed",
+	},
+	"partial": {
+		"import":  "leave out bad files",
+		"restore": "take what is intact of a damaged file",
+	},
+	"r": {
+		"del":   "delete a directory with all that is in it",
+		"undo":  "put back the state at this REV",
+		"wait":  "begin at this REV; -1: now",
+		"watch": "begin at this REV; -1: now",
+		"":      "read the state at this REV; -1: the newest",
+	},
+}
+
+// meaningFor returns what an option means for one command. The general text is for all commands, and may begin with
+// their names, as in "log, undo: ".
+func meaningFor(command, option, general string) string {
+	if command == "" {
+		return general
+	}
+	if own := cmp.Or(ownMeanings[option][command], ownMeanings[option][""]); own != "" {
+		return own
+	}
+	label, meaning, hasLabel := strings.Cut(general, ": ")
+	first, _, _ := strings.Cut(label, " ")
+	if _, isCommand := lookup(strings.TrimSuffix(first, ",")); hasLabel && isCommand {
+		return meaning
+	}
+	return general
 }
 
 // allOptions returns all flags with the defaults of an empty environment.
