@@ -107,13 +107,15 @@ func TestPagesNamedByReleases(t *testing.T) {
 	}
 }
 
-// reference.md explains messages that the programs have.
+// reference.md and journal.md explain messages that the programs have.
 func TestManualMessages(t *testing.T) {
-	texts := strings.Join(stringLiterals(t, "../../../peer", "../../../server", "../../../web", "../../../cmd/doozerd", "../../../internal"), "\n")
+	texts := strings.Join(stringLiterals(t, "../../../peer", "../../../server", "../../../web", "../../../cmd/doozerd",
+		"../../../cmd/internal", "../../../internal"), "\n")
 	_, section, _ := strings.Cut(manual(t)["../../../doc/reference.md"], "\n## Status\n")
 	section, _, _ = strings.Cut(section, "\n## Limits\n")
+	section += manual(t)["../../../doc/journal.md"]
 	checked := 0
-	for _, table := range regexp.MustCompile(`(?m)^\| (?:problem|message) \|.*\n\|.*\n((?:\|.*\n)+)`).FindAllStringSubmatch(section, -1) {
+	for _, table := range regexp.MustCompile(`(?m)^\| (?:problem|message|log message) \|.*\n\|.*\n((?:\|.*\n)+)`).FindAllStringSubmatch(section, -1) {
 		for row := range strings.Lines(table[1]) {
 			for _, message := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(strings.Split(row, " | ")[0], -1) {
 				for part := range strings.SplitSeq(message[1], "…") {

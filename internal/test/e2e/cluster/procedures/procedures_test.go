@@ -86,7 +86,7 @@ func TestEveryBlockIsUsed(t *testing.T) {
 func TestProcedures(t *testing.T) {
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
-	need.Programs(t, "ip", "openssl", "curl")
+	need.Programs(t, "ip", "openssl", "curl", "dash")
 	scripts, err := filepath.Glob("testdata/*.sh")
 	assert.T(t, len(scripts) > 0, err)
 	for _, script := range scripts {

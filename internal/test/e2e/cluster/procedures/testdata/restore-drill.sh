@@ -4,17 +4,33 @@ doozer grant billing -write /billing >/dev/null
 doozer backup users.backup
 
 # The drill needs none of the variables of the cluster, even if the backup has users.
-drill() { env -i PATH="$PATH" TMPDIR="$PWD" bash -c "$(sed "s,/var/backups/doozer,$1," restore-drill.1)"; }
-drill users.backup | grep -x /config/later
+drill() { env -i PATH="$PATH" TMPDIR="$PWD" "$1" -euc "$(sed "s,/var/backups/doozer,$2," restore-drill.1)"; }
+for shell in dash bash; do
+	drill $shell users.backup >found
+	grep -qx /config/later found
+done
 typed restore-drill.1 >found
 grep -qx /config/precious found
 fails grep -q later found
 
-# With a damaged backup, the drill fails, lists nothing, and shows the log.
-truncate -s -20 /var/backups/doozer
-fails drill /var/backups/doozer >found 2>said
-[ ! -s found ]
-grep -q journal said
+# Of two drills at once, one may find the port taken. It then fails, and never lists the files of the other backup.
+{ drill dash users.backup >found1 2>said1 && grep -qx /config/later found1 && : >passed || [ ! -s found1 ]; } &
+drill bash /var/backups/doozer >found2 2>said2 && grep -qx /config/precious found2 && : >passed || [ ! -s found2 ]
+wait $!
+[ -e passed ]
+fails grep -q later found2
+
+# With a bad backup, the drill fails, lists nothing, and names the file.
+head -c -20 /var/backups/doozer >cut.backup
+: >empty.backup
+echo 'no backup' >text.backup
+for shell in dash bash; do
+	for bad in {empty,cut,text,missing}.backup; do
+		fails drill $shell $bad >found 2>said
+		[ ! -s found ]
+		grep -qF $bad said
+	done
+done
 
 # Copies of all volumes start beside the cluster, and later than its last write.
 for n in 1 2 3; do cp -a disk$n disk$((n + 3)); done

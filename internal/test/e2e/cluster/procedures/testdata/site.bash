@@ -11,6 +11,7 @@ mkdir -p var/lib var/backups
 mount --bind var /var
 export no_proxy='*'
 
+shells=(bash dash)
 pids=()      # of the nodes, by host
 list='1 2 3' # the hosts in -a
 edit=        # a script of sed for the command of the nodes
@@ -91,7 +92,8 @@ rolling() {
 	for n in $list; do
 		stop "$n"
 		start "$n"
-		timeout "$patience" bash -c "$(sed "s/db1/db$n/g" upgrade.1)" >said 2>&1 || { tail -n 20 said; return 1; }
+		timeout "$patience" "${shells[n % 2]}" -euc "$(sed "s/db1/db$n/g" upgrade.1)" >said 2>&1 ||
+			{ tail -n 20 said; return 1; }
 	done
 }
 
