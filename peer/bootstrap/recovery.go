@@ -144,7 +144,7 @@ func (a *Assembly) chooseJournal(f *codec.Founding) bool {
 		return true
 	case newest == nil:
 		a.logOnce(slog.LevelError, "damaged "+damaged.addr,
-			"the journal of a host cannot be used, and no other host has one, so no cluster is created: the log of that host names the cause",
+			"the journal of a host cannot be used and may have data, so no cluster is created: that host logs the cause",
 			"addr", damaged.addr)
 		return false
 	case a.lacksVotes(newest.journal):

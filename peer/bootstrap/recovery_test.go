@@ -150,6 +150,16 @@ func TestDamagedJournalIsNoEmptyOne(t *testing.T) {
 	assert.Equal(t, "", m.proposed().Source)
 }
 
+// Each of these journals may have all data.
+func TestLogDoesNotDenyUnreadableJournals(t *testing.T) {
+	unread := codec.Journal{Damaged: true}
+	m := withJournals(t, unread, unread, unread, unread, unread)
+	var log strings.Builder
+	m.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	assert.Equal(t, (*codec.Founding)(nil), m.proposed())
+	assert.T(t, strings.Contains(log.String(), "may have data") && !strings.Contains(log.String(), "no other host"), log.String())
+}
+
 // A host that refuses connections may need longer to start, and have the newest journal.
 func TestRefusingHostIsAwaitedForItsJournal(t *testing.T) {
 	m := withJournals(t, journalAt(50), journalAt(40), journalAt(40), journalAt(40), journalAt(60))
