@@ -189,7 +189,7 @@ func (f *follower) warnIfSlow() (done func()) {
 	warned.Add(1)
 	timer := time.AfterFunc(SlowDisk, func() {
 		defer warned.Done()
-		problem = new(fmt.Sprintf("the disk has stored nothing for %v", SlowDisk))
+		problem = new(fmt.Sprintf("the disk has stored nothing for more than %v", SlowDisk))
 		f.problem.Store(problem)
 		f.warnf("%s: %s: the journal falls behind", f.File, *problem)
 	})
