@@ -271,7 +271,7 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 		}
 		switch role := roleOf(m); {
 		case m.ended, role == obsoleteJournal:
-		case m.problem != "":
+		case m.problem != "" && stillReports(s, m.member): // otherwise the disk may have recovered since
 			p := membership.Problem{Text: fmt.Sprintf("the journal %s stores nothing: %s", host, membership.Printable(m.problem)), For: behind}
 			if role != quorumJournal {
 				p.Steps = []membership.Step{
@@ -284,4 +284,11 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 			s.Advice = append(s.Advice, fmt.Sprintf("the journal %s is %v behind, at rev %d: look at the log of doozerd on that host, or of doozer journal if that runs there", host, behind.Round(time.Second), m.stored))
 		}
 	}
+}
+
+// stillReports reports whether a member is neither gone nor silent, so that its reports still arrive.
+func stillReports(s *membership.Status, id string) bool {
+	isHeard := func(m membership.MemberStatus) bool { return m.ID == id && m.Silence < ConfirmSilence }
+	isGone := func(g membership.GoneVoter) bool { return g.ID == id }
+	return id == s.ID || slices.ContainsFunc(s.Members, isHeard) && !slices.ContainsFunc(s.Gone, isGone)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -79,6 +80,30 @@ func TestJournalReportsProblem(t *testing.T) {
 	other.take(journals.reports(3*time.Second), "B", 8*time.Second)
 	assert.Equal(t, 0, len(journalStatus(journals, 3*time.Second).Trouble)+len(journalStatus(other, 8*time.Second).Trouble))
 }
+
+// The disk may have recovered since its host was last heard.
+func TestProblemOfAbsentHostIsNotPresent(t *testing.T) {
+	v := newVoter()
+	v.journals.note(codec.JournalReport{Name: "b:/j", Host: "b:1", Cluster: "C", Problem: "no space"}, "B", 10, v.raw)
+	for name, row := range map[string]struct {
+		status   membership.Status
+		problems int
+	}{
+		"heard":   {membership.Status{Members: []membership.MemberStatus{{ID: "B"}}}, 1},
+		"silent":  {membership.Status{Members: []membership.MemberStatus{{ID: "B", Silence: ConfirmSilence}}}, 0},
+		"evicted": {membership.Status{Members: []membership.MemberStatus{{ID: "B"}}, Gone: []membership.GoneVoter{{ID: "B"}}}, 0},
+		"removed": {membership.Status{}, 0},
+	} {
+		v.journals.addTo(&row.status, v.raw, func(*journalProgress) journalRole { return quorumJournal })
+		assert.Equal(t, row.problems, len(row.status.Problems), name)
+	}
+	v.members = noMembers{}
+	assert.Equal(t, diskSilent, v.problemOf(ctl.Disk{ID: "b:1", Addr: "b:1"}))
+}
+
+type noMembers struct{ Members }
+
+func (noMembers) HasMemberAt(string) bool { return false }
 
 // The hosts were started without the data that a journal has. Each node says so, until somebody has moved the file away.
 func TestJournalOfLostDataIsReported(t *testing.T) {

@@ -51,10 +51,11 @@ func limitTolerance(s *membership.Status, spare int) {
 func (t *Tracker) problemOf(d ctl.Disk) string {
 	addr := t.addrOf(d)
 	report := t.journalOf(addr)
-	if !t.Commits() {
-		return t.problemOfJournal(report)
-	}
 	switch {
+	case report != nil && report.problem != "" && !t.members.HasMemberAt(addr): // the report is outdated
+		return diskSilent
+	case !t.Commits():
+		return t.problemOfJournal(report)
 	case !t.answersLately(addr) || !t.members.HasMemberAt(addr):
 		return diskSilent
 	case report != nil && report.problem != "":
