@@ -47,6 +47,8 @@ host has the lock. -n still waits up to 30 seconds (-timeout) for a quorum, and 
 is 2. After a recovery that may have lost writes, such as escape or salvage, nobody can get a lock
 for up to 72 seconds. Only -t limits that wait. A restart of a durable cluster keeps its locks.
 
+However short -t is, connecting and opening a session may each take 1 second.
+
 Without -n, doozer also waits for a cluster that is still starting. If nobody listens at any
 address, it fails at once, unless -t allows more time.
 

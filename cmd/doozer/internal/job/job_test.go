@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"errors"
 	"regexp"
 	"testing"
 	"time"
@@ -42,6 +43,13 @@ func TestLostError(t *testing.T) {
 	assert.Equal(t, "/x was lost, so the program was ended: somebody has ended the session", j.lostError(client.ErrNoSession).Error())
 	refusal := &client.Error{Code: client.Other, Detail: "permission denied", Reason: "user shop has no right to do this"}
 	assert.Equal(t, "/x was lost, so the program was ended: OTHER: permission denied: user shop has no right to do this", j.lostError(refusal).Error())
+}
+
+// Without a quorum, a further request would outlast -t. This job has no client that could send one.
+func TestOutageIsExplainedWithoutARequest(t *testing.T) {
+	j := &job{Config: Config{Outage: func() error { return nil }}}
+	err := j.explainTimeout(errors.New("no quorum"))
+	assert.Equal(t, "wait timeout: nobody can get a lock: no quorum", errors.Unwrap(err).Error())
 }
 
 func TestManualLimits(t *testing.T) {

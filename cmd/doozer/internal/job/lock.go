@@ -288,8 +288,6 @@ func SuspensionLeft(ctx context.Context, cl *client.Client) (time.Duration, erro
 
 // explainSuspension returns why no session can be opened, and for how long still.
 func (j *job) explainSuspension(refusal error) string {
-	ctx, cancel := context.WithTimeout(context.Background(), MinAttempt)
-	defer cancel()
 	text := console.Simplify(refusal.Error())
 	switch answer := new(client.Error); {
 	case errors.Is(refusal, client.ErrReadOnly):
@@ -297,6 +295,11 @@ func (j *job) explainSuspension(refusal error) string {
 	case errors.As(refusal, &answer) && answer.Detail != "":
 		text = answer.Detail
 	}
+	if !errors.Is(refusal, client.ErrSuspended) { // without a quorum, a request would only prolong the wait
+		return text
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), MinAttempt)
+	defer cancel()
 	if left, err := SuspensionLeft(ctx, j.client); err == nil && left > 0 {
 		text += fmt.Sprintf(": up to %v are left", left.Round(time.Second))
 	}
