@@ -214,8 +214,8 @@ func (f *feed) lost(o Outcome) error {
 // giveUpTime is the shortest outage after which a watch may exit: that of an earlier release, or of a cluster that is not durable.
 const giveUpTime = client.DefaultRetryFor - client.DefaultMaxBackoff
 
-// noServer matches the end of what such a watch says.
-var noServer = regexp.MustCompile(`(?m)^Error: ([0-9.]+:8046: |no server).*\n(.*\n){0,3}\z`)
+// noServer matches the end of what such a watch says. The address is that of a host, or of the load balancer.
+var noServer = regexp.MustCompile(`(?m)^Error: ([0-9.]+:[0-9]+: |no server).*\n(.*\n){0,3}\z`)
 
 // followByCommand runs the watch of some doozer. If that gives up in a long outage, it is started again after its last event.
 func (f *feed) followByCommand(doozer, glob string) {
