@@ -45,6 +45,7 @@ func (c *call) needsCertificate(ctx context.Context) bool {
 	anonymous.options = &options
 	anonymous.barrier = skipBarrier
 	options.tls.on, options.tls.cert, options.tls.key = true, "", ""
+	options.tlsFiles = new(tlsFiles) // those of c have the certificate
 	cl, err := anonymous.dialLimited(ctx)
 	if err == nil {
 		cl.Close()
