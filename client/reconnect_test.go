@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"sync/atomic"
 	"context"
 	"errors"
 	"net"
@@ -115,10 +116,10 @@ func TestFailedReconnectIsNotDeadlineExceeded(t *testing.T) {
 	} {
 		runOnNetwork(t, name, func(t *testing.T, n *network) {
 			n.serve("a:1", at(1))
-			dial, dials := n.dialer(), 0
+			dial, dials := n.dialer(), new(atomic.Int32) // attempts overlap
 			cfg.Addrs = []string{"a:1"}
 			cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
-				if dials++; dials == 1 {
+				if dials.Add(1) == 1 {
 					return dial(ctx, network, addr)
 				}
 				<-ctx.Done()
