@@ -1,11 +1,11 @@
 package client_test
 
 import (
-	"sync/atomic"
 	"context"
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
