@@ -42,15 +42,18 @@ func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark,
 	if n.err == nil && n.stateRev < seen {
 		n.err = fmt.Errorf("the server is behind: it has rev %d, and the journal has %d", n.stateRev, seen)
 	}
-	for n.err == nil && from.storedSize()-n.mark.Offset > n.restLimit() {
-		n.mark, n.err = n.copyFrom(from, n.mark, from.storedSize())
-	}
-	n.pacer.current = nil
-	if n.err == nil && isAwaited { // the last turn, after which only the changes of one sync are left
+	rest := int64(maxRest)
+	if n.err == nil && isAwaited { // changes are stored only after a piece, so the last piece is no larger than the others
 		from.syncing.Lock()
 		defer from.syncing.Unlock()
-		n.mark, n.err = n.copyFrom(from, n.mark, max(from.storedSize(), n.mark.Offset))
+		n.pacer.keepsTurn = true
+		rest = 0
 	}
+	for copied := n.mark.Offset; n.err == nil && from.storedSize()-copied > rest; {
+		copied = from.storedSize()
+		n.mark, n.err = n.copyFrom(from, n.mark, copied)
+	}
+	n.pacer.current = nil
 	if n.err == nil {
 		n.err = n.sync()
 	}
@@ -59,14 +62,6 @@ func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark,
 
 // maxRest is how many bytes of changes may be left to copy at once. Meanwhile no changes are stored.
 const maxRest = 4 << 20
-
-// restLimit is less than maxRest on a slow disk that clients wait for.
-func (n *newPart) restLimit() int64 {
-	if n.pacer.current == nil {
-		return maxRest
-	}
-	return min(n.pacer.piece/2, maxRest)
-}
 
 // writeState writes the files as of one rev.
 func (f *follower) writeState(ctx context.Context, n *newPart) error {

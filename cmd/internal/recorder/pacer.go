@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"io"
+	"sync"
 	"time"
 )
 
@@ -12,7 +13,21 @@ const (
 	pieceTime = 100 * time.Millisecond // what the disk should take for a piece
 	minPiece  = 64 << 10
 	maxPiece  = 16 << 20
+
+	instalments = 4 // a debt is spread over several pieces: all at once would delay the next change
 )
+
+// A fairMutex goes to a goroutine that waits, even if the holder locks again at once.
+type fairMutex struct {
+	next sync.Mutex // held by the goroutine that is next
+	sync.Mutex
+}
+
+func (m *fairMutex) Lock() {
+	m.next.Lock()
+	defer m.next.Unlock()
+	m.Mutex.Lock()
+}
 
 // A pacer writes to a new part.
 type pacer struct {
@@ -20,11 +35,12 @@ type pacer struct {
 	sync    func() error // of the new part
 	current *part        // nil if nobody waits for its syncs; then the pacer only writes
 
-	piece      int64 // the size of the piece that is being written
-	unsynced   int64 // how much of it is written
-	isExtended bool  // it has grown for the changes of the current part
-	seen       int64 // the stored size of the current part after the last piece
-	debt       int64 // what earlier pieces have been too small by, because the current part had two turns in a row
+	keepsTurn bool // the caller holds current.syncing, and the pacer releases the lock only after each piece
+
+	piece    int64 // the size of the piece that is being written
+	unsynced int64 // how much of it is written
+	seen     int64 // the stored size of the current part after the last piece
+	debt     int64 // what the new part must still store for the turns of the current part
 }
 
 // begin makes the pacer take turns with the current part.
@@ -50,26 +66,23 @@ func (p *pacer) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// endPiece stores a piece, or extends it. The new part must also copy the changes of the current one. It would never be complete if
-// it did not get more of the disk than those do, so it gets a quarter more.
+// endPiece stores a piece, and sets the size of the next one. The new part must also copy the changes of the current one. It would
+// never be complete if it did not get more of the disk than those do, so it gets a quarter more.
 func (p *pacer) endPiece() error {
-	p.current.syncing.Lock()
-	defer p.current.syncing.Unlock()
-	grown := p.current.storedSize() - p.seen
-	owed := grown * 5 / 4
-	if due := owed + p.debt/4; due > p.piece && !p.isExtended { // all of the debt at once would delay the next change
-		p.piece = due
-		p.isExtended = true
-		return nil
+	if p.keepsTurn {
+		defer p.current.syncing.Lock()
+	} else {
+		p.current.syncing.Lock()
 	}
+	defer p.current.syncing.Unlock()
 	begin := time.Now()
 	err := p.sync()
 	took := max(time.Since(begin), time.Microsecond)
+	grown := p.current.storedSize() - p.seen
 	p.seen += grown
-	p.debt = max(p.debt+owed-p.piece, 0)
+	p.debt = max(p.debt+grown*5/4-p.piece, 0)
 	inTime := p.piece * int64(pieceTime) / int64(took)
-	p.piece = max(min(inTime, 2*p.piece, maxPiece), minPiece)
+	p.piece = max(min(inTime, 2*p.piece, maxPiece), minPiece, p.debt/instalments)
 	p.unsynced = 0
-	p.isExtended = false
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,7 +30,7 @@ type part struct {
 	version   int             // of the format
 	committed int64           // the highest Committed that this process has written
 
-	syncing  sync.Mutex
+	syncing  fairMutex
 	stored   atomic.Pointer[journal.Place] // up to where the disk has the file; nil before the first sync
 	took     time.Duration                 // of the last sync
 	doubtful atomic.Bool                   // a sync has failed, so what is read from the file may not be on the disk

@@ -134,4 +134,10 @@ func TestNewPartIsStoredInPieces(t *testing.T) {
 	write(50e6)
 	last := pieces[len(pieces)-1]
 	assert.T(t, 1.2e6 < last && last <= 1.25e6, "the new part must get ahead of the changes", last)
+
+	grows = 2e6 // a host that lags stores two changes at once
+	write(1.25e6)
+	grows = 1e6
+	write(10e6)
+	assert.T(t, slices.Max(pieces) < 1.6e6, "one long turn must not double the next wait", slices.Max(pieces))
 }
