@@ -49,6 +49,9 @@ type job struct {
 	isLate   bool                // the watchdog has told the job to end, so no renewal helps any more
 	lookedAt time.Duration       // when doozer has last looked at the lease
 	stood    time.Duration       // for how long doozer did not run when the lease was due; 0 if it did
+
+	endedFirst bool // the command had ended when the lease was taken away
+	hasWaited  bool // other processes have outlived the command, and needed the lease
 }
 
 // Run runs cmd until it ends, and passes signals on to it. If a signal or the lease has ended cmd, Run also waits for
@@ -101,6 +104,7 @@ func (j *job) serve(name string) {
 				"Let that user run doozer, too: sudo doozer ...", name)
 		case <-lost:
 			lost = nil
+			j.endedFirst = j.end != nil && j.isInTime()
 			j.cutShort()
 		case state := <-j.states:
 			j.noteState(state)
@@ -137,6 +141,7 @@ func (j *job) noteReport(report, name string) {
 	case reportLate:
 		j.isLate = true
 	case reportWaiting:
+		j.hasWaited = true
 		j.lease.Warn("%s has ended, and doozer waits for what it has started: %s", name, processes)
 	case reportKilled:
 		j.lease.Warn("the time after SIGTERM is over, so doozer kills: %s", processes)
@@ -379,8 +384,9 @@ func (j *job) lostError() error {
 func (j *job) result(state syscall.WaitStatus) error {
 	own := syscall.Getpgrp()
 	hadTerminal := moveTerminal(j.group, own)
+	wasComplete := j.endedFirst && !j.hasWaited // only the answer of the watchdog was missing
 	switch {
-	case !j.isInTime():
+	case !wasComplete && !j.isInTime():
 		return j.lostError()
 	case !state.Signaled():
 		return exitError(state.ExitStatus(), false)
