@@ -309,7 +309,8 @@ func stalledDisks(ctx context.Context, cl *client.Client) error {
 			hosts = append(hosts, console.Printable(d.Host))
 		}
 	}
-	if 2*len(hosts) < len(s.Disks) || len(hosts) == 0 {
+	allStore, quorumStores := len(hosts) == 0, 2*len(hosts) < len(s.Disks)
+	if allStore || quorumStores {
 		return nil
 	}
 	return fmt.Errorf("no quorum of the disks stores changes: missing is %s", strings.Join(hosts, ", "))
@@ -318,8 +319,12 @@ func stalledDisks(ctx context.Context, cl *client.Client) error {
 // explainByDisks corrects an error that blames the voters for the disks. Servers have one text for both causes, because
 // released clients compare it.
 func explainByDisks(ctx context.Context, cl *client.Client, err error) error {
-	answer, ok := errors.AsType[*client.Error](err)
-	if !ok || answer.Detail != wire.DetailNotRead && answer.Detail != wire.DetailNoMajority {
+	answer, isAnswer := errors.AsType[*client.Error](err)
+	if !isAnswer {
+		return err
+	}
+	blamesVoters := answer.Detail == wire.DetailNotRead || answer.Detail == wire.DetailNoMajority
+	if !blamesVoters {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, agePatience)
