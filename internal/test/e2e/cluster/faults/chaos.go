@@ -59,6 +59,9 @@ func (c Chaos) String() string {
 	if c.Balancer {
 		parts = append(parts, "a load balancer")
 	}
+	if c.SlowDisks {
+		parts = append(parts, slowVolumes)
+	}
 	if c.Rate > 0 {
 		parts = append(parts, fmt.Sprintf("a link of %.0f Mbit/s and %v", c.Rate/1e6, c.Latency))
 	}
@@ -76,7 +79,11 @@ func (c Chaos) Run(bins e2e.Binaries, seed uint64) (Summary, error) {
 	sc.Delays = c.Delays || slices.ContainsFunc(c.Only, func(only string) bool { return strings.Contains(only, "delayed") })
 	quota := int64(model.Bytes+300*model.Files)*3/2 + 4<<20 // from 80 % on, the cluster is not healthy
 	sc.Spares = 2
-	sc.Flags = slices.Concat(c.Flags, []string{"-quota", fmt.Sprint(quota), "-hist", "5000"})
+	if c.SlowDisks {
+		quota += segmentWrites * segmentValue * 3 / 2
+		sc.Flags = slices.Concat(sc.Flags, []string{"-journal-maxsize", slowJournalSize})
+	}
+	sc.Flags = slices.Concat(sc.Flags, []string{"-quota", fmt.Sprint(quota), "-hist", "5000"})
 	if c.Storage != Memory {
 		sc.DiskSize = 64<<20 + 10*quota
 	}
@@ -121,7 +128,7 @@ func chaosFaults(m *Model, e *Election, action Fault) (all []Fault) {
 		InTurn("all volumes are emptied in turn", VolumeLost, Healthy),
 		Replaced(false).And(action), Replaced(true).And(action), m.FullQuota(e), m.FullQuota(e).And(Killed(One)),
 		Restarted(All), m.Rebuilt(), Salvaged(),
-		FirewallForgets(e.TTL), RolloutWithCachedNames(), CertificateRenewed(),
+		FirewallForgets(e.TTL), RolloutWithCachedNames(), CertificateRenewed(), m.NewSegments(),
 	)
 	all = append(all, LargeWrites()...)
 	for _, f := range []Fault{
@@ -168,6 +175,10 @@ func ChaosCommand(more func() (Workload, []Fault)) Command {
 				c.Rounds, c.Patience = *rounds, *patience
 				c.Out, c.More = os.Stdout, more
 				c.Only = strings.FieldsFunc(*only, func(r rune) bool { return r == ';' })
+				c, err := c.chooseVolumes(seed)
+				if err != nil {
+					return err
+				}
 				summary, err := c.Run(bins, seed)
 				fmt.Println(" ", summary)
 				if errors.Is(err, ErrInterrupted) {

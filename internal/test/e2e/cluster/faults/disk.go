@@ -22,6 +22,7 @@ import (
 // full, and stall. Its image is on a tmpfs, which gives it room as needed.
 type disk struct {
 	dir       string // where it is mounted
+	isSlow    bool   // see [Spec.SlowDisks]
 	hasFailed bool   // since the last power cut, which may then take what was stored
 }
 
@@ -39,6 +40,9 @@ func (d *disk) format(size int64) error {
 	}
 	if err := run("mount", "-t", "tmpfs", "-o", fmt.Sprint("size=", size+16<<20), "tmpfs", d.room()); err != nil {
 		return err
+	}
+	if d.isSlow {
+		return d.formatSlow()
 	}
 	image, err := os.OpenFile(d.image(), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -70,6 +74,9 @@ func run(name string, args ...string) error {
 
 // mount mounts the disk. What its file system does not use needs no room, so that it can fail again.
 func (d *disk) mount() error {
+	if d.isSlow {
+		return d.mountSlow()
+	}
 	if err := run("mount", "-o", "loop,discard", d.image(), d.dir); err != nil {
 		return err
 	}
@@ -111,6 +118,9 @@ func (d *disk) unmount() error {
 
 func (d *disk) close() {
 	_ = run("umount", "--lazy", d.dir) // it may not be mounted
+	if d.isSlow {
+		_ = run("umount", "--lazy", d.slowDir())
+	}
 	_ = run("umount", "--lazy", d.room())
 }
 

@@ -62,7 +62,7 @@ func (s *Site) makeHosts() error {
 		s.hosts = append(s.hosts, h)
 		err = errors.Join(os.Symlink(log.Name(), s.Cluster.File("log", n)), os.Mkdir(s.volume(n), 0o700))
 		if err == nil && haveDisks {
-			h.disk = &disk{dir: s.volume(n)}
+			h.disk = &disk{dir: s.volume(n), isSlow: s.SlowDisks}
 			err = h.disk.format(s.DiskSize)
 		}
 		if err == nil && s.isLinked(n) {

@@ -48,6 +48,7 @@ type Spec struct {
 	TLS       bool
 	Secrets   bool
 	DiskSize  int64         // of a disk for each host, which can fail and lose power; 0: journals are in a directory
+	SlowDisks bool          // these disks write 2 MB/s. See [cluster.CheckSlowVolumes] for what that needs
 	Links     bool          // every second host gets a symbolic link to its journal
 	Rate      float64       // of the link of host 2, in bits per second; 0: no limit
 	Latency   time.Duration // the round trip of that link
