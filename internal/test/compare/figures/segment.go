@@ -15,15 +15,11 @@ import (
 )
 
 // slowVolumes gives each host an ext4 that writes 2 MB/s, at $data/N. A segment ends after 25 MiB of changes.
-const slowVolumes = `
+const slowVolumes = cluster.SlowVolumeFunction + `
 mkdir "$data/images"
 mount -t tmpfs tmpfs "$data/images"
 for n in 1 2 3; do
-	mkdir "$data/images/$n" "$data/slow$n" "$data/$n"
-	truncate -s 4G "$data/images/$n/volume"
-	mkfs.ext4 -q -F -N 256 -J size=8 -E lazy_itable_init=0,lazy_journal_init=0,nodiscard "$data/images/$n/volume"
-	bindfs --write-rate=2M "$data/images/$n" "$data/slow$n" </dev/null >/dev/null 2>&1
-	mount -o loop "$data/slow$n/volume" "$data/$n"
+	slowVolume "$data/images/$n" "$data/slow$n" "$data/$n"
 done
 serveOnVolumes() {
 	for n; do
