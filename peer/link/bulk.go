@@ -10,6 +10,9 @@ import (
 // A link has a second connection for large frames, the bulk connection. So heartbeats and votes never wait behind data in a
 // socket. The bulk connection is dialled for its first frame, and ends with the main one. It causes no events, because
 // the main connection alone tells whether the other process is there.
+//
+// It has no heartbeats. BBR counts a small frame as a full packet, so it would overestimate the bandwidth of a nearby host.
+// The next upload would then lose so many packets that BBR limits its rate for seconds.
 
 // SendBulk is [Transport.Send] for data that may take long on the network. Its frames keep their order, but those of Send
 // may overtake them. If the other process has no bulk connections, SendBulk is the same as Send.

@@ -96,8 +96,12 @@ func (t *Transport) remove(in *incoming) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.endHandshake(in)
-	if t.incoming[in.key] == in {
-		delete(t.incoming, in.key)
+	if t.incoming[in.key] != in {
+		return
+	}
+	delete(t.incoming, in.key)
+	if bulk := t.incoming[inKey{in.key.id, in.key.dialed, true}]; bulk != nil { // it has no timeout of its own
+		socket.Abort(bulk.conn)
 	}
 }
 
@@ -115,8 +119,9 @@ func (t *Transport) accept(in *incoming, source io.Reader) (*session, error) {
 
 // receive passes frames to the handler until the link ends, and returns why it ended.
 func (t *Transport) receive(in *incoming, s *session, source io.Reader) error {
-	reader := &idleTimeoutReader{conn: in.conn, in: source, silence: t.config.Silence}
+	reader := &idleTimeoutReader{conn: in.conn, in: source}
 	if !in.key.isBulk {
+		reader.silence = t.config.Silence
 		t.config.Logger.Debug("link from a peer up", "from", s.other.Addr, "id", s.other.ID)
 		t.wake(s.other.Addr, s.secret)
 		t.reportComparison(s)

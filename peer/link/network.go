@@ -124,8 +124,8 @@ func writeAll(ctx context.Context, conn net.Conn, b []byte, timeout time.Duratio
 // An idleTimeoutReader reads from a connection and fails when nothing has arrived for some time.
 type idleTimeoutReader struct {
 	conn    net.Conn
-	in      io.Reader // reads from conn
-	silence time.Duration
+	in      io.Reader     // reads from conn
+	silence time.Duration // 0 means no limit
 
 	arriving   func() // says that a frame has arrived in part; may be nil
 	unreported int    // how many bytes of a frame arrive before the first report
@@ -140,7 +140,9 @@ func (p *idleTimeoutReader) Read(b []byte) (int, error) {
 		p.arriving()
 		now = time.Now() // the handler may block
 	}
-	_ = p.conn.SetReadDeadline(now.Add(p.silence))
+	if p.silence > 0 {
+		_ = p.conn.SetReadDeadline(now.Add(p.silence))
+	}
 	n, err := p.in.Read(b)
 	p.ofFrame += n
 	return n, err

@@ -342,6 +342,9 @@ func (w *writer) tick() error {
 	if w.t.config.Cluster() != w.session.own {
 		return w.leave(errRenamed)
 	}
+	if w.isBulk {
+		return nil
+	}
 	return writeAll(w.ctx, w.conn, sealedFrame(wire.PeerHeartbeat, w.session.seals), w.t.config.WriteTimeout)
 }
 

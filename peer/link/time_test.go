@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -150,5 +151,56 @@ func TestRefusalLogIsRateLimited(t *testing.T) {
 		assert.T(t, b.Stats().Refused > 80, b.Stats())
 		assert.Equal(t, 2, strings.Count(b.logged(), "peer refused"), b.logged())
 		assert.Equal(t, 1, strings.Count(a.logged(), "link down"), a.logged())
+	})
+}
+
+// A countedConn counts its writes.
+type countedConn struct {
+	net.Conn
+	writes *atomic.Int32
+}
+
+func (c countedConn) Write(b []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(b)
+}
+
+func TestIdleBulkConnectionStaysUpWithoutHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := startWithout(t, "A", "a:1"), startWithout(t, "B", "b:1")
+		join(a, b, always)
+		a.connect(b)
+		var writes atomic.Int32
+		dial := a.Transport.dial
+		a.Transport.dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, addr)
+			return countedConn{conn, &writes}, err
+		}
+		a.SendBulk(b.peer(), []byte("1"))
+		b.awaitIn(&b.got, "A/ 1")
+		writes.Store(0)
+		time.Sleep(time.Hour) // on the fake clock
+		a.SendBulk(b.peer(), []byte("2"))
+		b.awaitIn(&b.got, "A/ 2")
+		assert.Equal(t, int32(1), writes.Load())
+	})
+}
+
+func TestBulkConnectionEndsWithASilentLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := startWithout(t, "A", "a:1"), startWithout(t, "B", "b:1")
+		var last net.Conn
+		for _, isBulk := range []bool{false, true} {
+			ours, theirs := net.Pipe()
+			b.take(theirs)
+			h := newHandshake(&a.config, ours, ours)
+			h.isBulk = isBulk
+			_, err := h.dial(b.peer())
+			assert.Equal(t, nil, err)
+			last = ours
+		}
+		began := time.Now()
+		awaitEnd(t, last)
+		assert.Equal(t, DefaultSilence, time.Since(began))
 	})
 }
