@@ -39,6 +39,9 @@ func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark,
 		n.pacer.begin(from)
 	}
 	n.err = f.writeState(ctx, n)
+	if n.err == nil {
+		n.err = n.w.Flush()
+	}
 	if n.err == nil && n.stateRev < seen {
 		n.err = fmt.Errorf("the server is behind: it has rev %d, and the journal has %d", n.stateRev, seen)
 	}
@@ -52,6 +55,9 @@ func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark,
 	for copied := n.mark.Offset; n.err == nil && from.storedSize()-copied > rest; {
 		copied = from.storedSize()
 		n.mark, n.err = n.copyFrom(from, n.mark, copied)
+		if n.err == nil {
+			n.err = n.w.Flush() // or the buffer would add to the last piece
+		}
 	}
 	n.pacer.current = nil
 	if n.err == nil {

@@ -15,6 +15,10 @@ const (
 	maxPiece  = 16 << 20
 
 	instalments = 4 // a debt is spread over several pieces: all at once would delay the next change
+
+	// pauseShare is by how much the pause after a piece is shorter than its sync. A sync can block other calls to the file
+	// system, so a change may be able to ask for its turn only afterwards.
+	pauseShare = 8
 )
 
 // A fairMutex goes to a goroutine that waits, even if the holder locks again at once.
@@ -69,12 +73,9 @@ func (p *pacer) Write(b []byte) (written int, err error) {
 // endPiece stores a piece, and sets the size of the next one. The new part must also copy the changes of the current one. It would
 // never be complete if it did not get more of the disk than those do, so it gets a quarter more.
 func (p *pacer) endPiece() error {
-	if p.keepsTurn {
-		defer p.current.syncing.Lock()
-	} else {
+	if !p.keepsTurn {
 		p.current.syncing.Lock()
 	}
-	defer p.current.syncing.Unlock()
 	begin := time.Now()
 	err := p.sync()
 	took := max(time.Since(begin), time.Microsecond)
@@ -84,5 +85,10 @@ func (p *pacer) endPiece() error {
 	inTime := p.piece * int64(pieceTime) / int64(took)
 	p.piece = max(min(inTime, 2*p.piece, maxPiece), minPiece, p.debt/instalments)
 	p.unsynced = 0
+	p.current.syncing.Unlock()
+	time.Sleep(took / pauseShare)
+	if p.keepsTurn {
+		p.current.syncing.Lock()
+	}
 	return err
 }

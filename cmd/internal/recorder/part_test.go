@@ -3,6 +3,7 @@ package recorder
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -140,4 +141,31 @@ func TestNewPartIsStoredInPieces(t *testing.T) {
 	grows = 1e6
 	write(10e6)
 	assert.T(t, slices.Max(pieces) < 1.6e6, "one long turn must not double the next wait", slices.Max(pieces))
+}
+
+// A change whose write had waited for the sync of a piece asked for its turn too late, and waited for the next piece, too.
+func TestChangeThatAPieceHasBlockedIsNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		current := new(part)
+		pieces := 0
+		turnAfter := make(chan int, 1)
+		p := pacer{to: io.Discard, keepsTurn: true, sync: func() error {
+			time.Sleep(pieceTime)
+			pieces++
+			if pieces == 1 {
+				time.AfterFunc(2*time.Millisecond, func() {
+					if current.syncing.TryLock() {
+						turnAfter <- pieces
+						current.syncing.Unlock()
+					}
+					close(turnAfter)
+				})
+			}
+			return nil
+		}}
+		p.begin(current)
+		current.syncing.Lock()
+		_, err := p.Write(make([]byte, 2*minPiece))
+		assert.Equal(t, []any{nil, 2, 1}, []any{err, pieces, <-turnAfter})
+	})
 }

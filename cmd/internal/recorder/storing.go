@@ -42,7 +42,7 @@ func (f *follower) storeChanges(ctx context.Context, jobs *sync.WaitGroup) error
 				err = f.withDisk(patient, f.store)
 			}
 		case f.successor = <-f.built:
-			err = f.withDisk(patient, f.trySwitch)
+			err = f.withDisk(patient, f.takeSuccessor)
 		case <-ticker.C:
 			answered := f.warnIfSlow()
 			f.closeMark()
@@ -123,6 +123,14 @@ func (f *follower) store(mark diskmark.Mark) error {
 	}
 	f.noteStored(mark, seen)
 	return f.trySwitch(mark)
+}
+
+// takeSuccessor handles a new part. Changes that have waited for its last piece are stored first, and do not wait for the switch, too.
+func (f *follower) takeSuccessor(mark diskmark.Mark) error {
+	if f.successor != nil && f.successor.err == nil {
+		return f.store(mark)
+	}
+	return f.trySwitch(mark) // the changes may need the space of a part that has failed
 }
 
 // storeLast also records the position of the last pulses.
