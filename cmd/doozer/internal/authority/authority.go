@@ -63,6 +63,11 @@ type Authority struct {
 
 // Open reads the CA in a directory. If the directory has none, Open creates it.
 func Open(dir string, now time.Time) (*Authority, error) {
+	held, err := lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer held.Close()
 	a := &Authority{dir: dir}
 	certFile, keyFile := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
 	hasCert, hasKey := exists(certFile), exists(keyFile)
@@ -92,6 +97,19 @@ func Open(dir string, now time.Time) (*Authority, error) {
 	return a, err
 }
 
+// lock creates a directory, and locks it until the result is closed. A key and its certificate are two files, so two
+// commands must not write or read them at the same time.
+func lock(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return nil, err
+	}
+	held, err := os.Open(dir)
+	if err == nil {
+		awaitLock(held)
+	}
+	return held, err
+}
+
 func exists(name string) bool {
 	_, err := os.Lstat(name)
 	return !errors.Is(err, fs.ErrNotExist)
@@ -107,10 +125,7 @@ func create(dir string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return err
-	}
-	// Of two commands at the same time, only the one that has created the key writes the certificate.
+	// Even on a file system without locks, only the command that has created the key writes the certificate.
 	file, err := os.OpenFile(filepath.Join(dir, CAKeyFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, keyMode)
 	if err != nil {
 		return err
@@ -177,9 +192,11 @@ func (a *Authority) Issue(name string, now time.Time) (dir string, until time.Ti
 		return "", until, fmt.Errorf("sign a certificate for %s: %w", name, err)
 	}
 	dir = filepath.Join(a.dir, name)
-	if err := os.MkdirAll(dir, dirMode); err != nil {
+	held, err := lock(dir)
+	if err != nil {
 		return "", until, err
 	}
+	defer held.Close()
 	if err := write(filepath.Join(dir, KeyFile), key, keyMode); err != nil {
 		return "", until, err
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,6 +32,27 @@ func read(t *testing.T, names ...string) string {
 	content, err := os.ReadFile(filepath.Join(names...))
 	assert.Equal(t, nil, err)
 	return string(content)
+}
+
+func TestConcurrentRunsLeaveMatchingFiles(t *testing.T) {
+	for range 20 {
+		dir, now := filepath.Join(t.TempDir(), "certs"), time.Now()
+		var runs sync.WaitGroup
+		for range 4 {
+			runs.Go(func() {
+				a, err := Open(dir, now)
+				if err == nil {
+					_, _, err = a.Issue("db1", now)
+				}
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		runs.Wait()
+		_, err := tls.LoadX509KeyPair(filepath.Join(dir, "db1", CertFile), filepath.Join(dir, "db1", KeyFile))
+		assert.Equal(t, nil, err)
+	}
 }
 
 func TestLaterCertificatesHaveTheFirstCA(t *testing.T) {
