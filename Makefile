@@ -40,7 +40,7 @@ MIGRATION = ./internal/test/compare/migration
 
 # These tests inject faults into whole clusters. make test has the basic drills, and the scenarios in FAILOVER.
 SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
-DRILLS    = '^Test(FurtherDrills|StatusAdvice)$$'
+DRILLS    = FurtherDrills DrillsInDash DrillsNoticeWrongResults StepsBetweenDrills StatusAdvice
 FAILOVER  = '^TestApplicationsDoNotNoticeRestarts$$ ^TestClientsSurviveTheFaultOfTheirServer$$/^killed'
 
 # The tests of these simulate seeds. make test takes only the first ones.
@@ -71,8 +71,8 @@ test: ## install what tests need, then run the linter and the tests of every fea
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages test-failover lint proto-fresh AFTER=deps
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
-SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-seeds \
-	test-full-browser
+SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-recipes \
+	test-seeds test-full-browser
 
 test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race detector, SEEDS (300) simulated clusters, a real etcd
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(SLOW) AFTER=deps
@@ -81,9 +81,9 @@ test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race d
 stress: ## repeat the tests RUN (all) of the packages PKG, COUNT (100) times, beside LOAD (4) busy processes
 	@.ci/stress $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-failover test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential test-full-browser
-STAGES = lint proto-fresh test-programs test-packages test-failover test-builders test-faults test-seeds test-etcd-suites test-differential test-full-browser
-PLAIN  = compile $(STAGES) compile-quick quick-packages quick-programs stress
+.PHONY: compile compile-race compile-quick test-programs test-packages test-failover test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential test-recipes test-full-browser
+STAGES = lint proto-fresh test-programs test-packages test-failover test-builders test-faults test-seeds test-etcd-suites test-differential test-recipes test-full-browser
+PLAIN  = compile try-etcd $(STAGES) compile-quick quick-packages quick-programs stress
 RACING = compile-race test-concurrency test-nodes
 
 # One program runs all targets that inject faults.
@@ -114,7 +114,7 @@ compile-quick:
 	@$(GO) list -export ./cmd/... >/dev/null
 
 test-programs:
-	$(TEST) -p 3 -count=1 -skip $(DRILLS) $(call without,$(PROGRAMS),$(BUILDERS) $(SCENARIOS))
+	$(TEST) -p 3 -count=1 -skip '$(subst | ,|,$(DRILLS:%=^Test%$$|) ^TestRecipes$$)' $(call without,$(PROGRAMS),$(BUILDERS) $(SCENARIOS))
 
 test-packages:
 	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SCENARIOS) $(SIMULATION) $(BOOTSTRAP))
@@ -128,7 +128,7 @@ test-builders:
 	$(TEST) -p 3 -count=1 $(BUILDERS)
 
 test-faults:
-	.ci/only $(DRILLS) $(TEST) -count=1 ./internal/test/e2e/cluster
+	.ci/only '$(DRILLS:%=^Test%$$)' $(TEST) -count=1 ./internal/test/e2e/cluster
 	$(TEST) -p 2 -count=1 $(SCENARIOS)
 
 test-full-browser: # make test prefers the headless shell, which requests no icons
@@ -160,7 +160,15 @@ test-nodes: # with the detector, too. These tests mostly wait
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
 
-test-differential: # what needs a real etcd. make differential sends more requests
+# Two stages need a real etcd. Each reports if it is missing.
+.PHONY: try-etcd
+try-etcd: compile $(AFTER)
+	@GO=$(GO) .ci/etcd bin/etcd etcd || true
+
+test-recipes: try-etcd # the shell blocks of the manual, in dash and bash
+	PATH="$(CURDIR)/bin/etcd:$$PATH" .ci/only '^TestRecipes$$' $(TEST) -count=1 ./internal/test/e2e/cluster/procedures
+
+test-differential: try-etcd # make differential sends more requests
 	@GO=$(GO) .ci/etcd bin/etcd etcd || exec .ci/missing $@ "etcd, which is built from its Go module"; \
 	export PATH="$(CURDIR)/bin/etcd:$$PATH"; $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000 && \
 	$(TEST) -count=1 $(MIGRATION)

@@ -1,4 +1,4 @@
-# Functions for the drills in firedrill.md. Load them into bash: . doc/firedrill.sh
+# Functions for the drills in firedrill.md. Load them into dash or bash: . doc/firedrill.sh
 # Each function does one thing that you can also do by hand, and shows how. The
 # variables below describe the hosts. By default these are network namespaces on
 # one machine.
@@ -17,7 +17,10 @@ export DOOZER_URI='doozer:?'
 
 # number ARG succeeds if ARG is the number of a host. Functions with the name of a system command run that command for any
 # other argument.
-number() { [[ ${1-} =~ ^[1-9][0-9]*$ ]]; }
+number() { case ${1-} in '' | 0* | *[!0-9]*) return 1 ;; esac; }
+
+# fails COMMAND... succeeds if the command fails. With "!" instead, set -e would ignore an unexpected success.
+fails() { ! "$@"; }
 
 # known N... adds hosts to those that doozer asks.
 known() {
@@ -33,7 +36,7 @@ known() {
 # hosts N creates hosts 1 to N and a bridge between them. This machine has the address $net.254 there.
 hosts() {
 	[ -n "$yard" ] || return 0
-	ip link add "${yard}0" type bridge
+	ip link add "${yard}0" type bridge || { echo "cannot create the hosts: does another drill use ${yard}0?" >&2; return 1; }
 	ip addr add "$net.254/24" dev "${yard}0"
 	ip link set "${yard}0" up
 	local n
@@ -111,7 +114,10 @@ run() {
 	local n=$1
 	shift
 	: >"$dir/pid.$n"
-	keep "$n" "$@" 3>"$dir/status.$n" >/dev/null 2>&1 &
+	(
+		exec 3>"$dir/status.$n" >/dev/null 2>&1 # without exec, dash keeps the caller's output open
+		keep "$n" "$@"
+	) &
 	echo $! >"$dir/keep.$n"
 	until [ -s "$dir/pid.$n" ]; do sleep 0.01; done
 	known "$n"
@@ -144,9 +150,9 @@ restart() {
 	gone $old || { echo "not all of these end: $*" >&2; return 1; }
 	for n; do
 		until [ -s "$dir/again.$n" ]; do sleep 0.01; done
-		case "$(<"$dir/again.$n")" in
+		case "$(cat "$dir/again.$n")" in
 		0 | 143) rm "$dir/again.$n" ;; # 143: SIGTERM came before the program had begun
-		*) echo "host $n ended with status $(<"$dir/again.$n")" >&2; return 1 ;;
+		*) echo "host $n ended with status $(cat "$dir/again.$n")" >&2; return 1 ;;
 		esac
 	done
 }
@@ -154,22 +160,23 @@ restart() {
 # serving N... waits until the logs of these hosts say that they serve.
 serving() {
 	local n
-	for n; do logs "$n" msg=serving; done
+	for n; do logs "$n" msg=serving || return; done
 }
 
 # logs N TEXT waits until host N has logged TEXT since its doozerd was started.
 logs() {
-	timeout "$patience" grep -m1 -- "$2" \
-		<(exec tail -c +$(($(<"$dir/from.$1") + 1)) -s 0.05 -f --pid="$(<"$dir/pid.$1")" "$dir/log.$1") >/dev/null ||
-		{ echo "host $1 does not log: $2" >&2; return 1; }
+	local offset process
+	read -r offset <"$dir/from.$1" && read -r process <"$dir/pid.$1" || return
+	{ tail -c +$((offset + 1)) -s 0.05 -f --pid="$process" "$dir/log.$1" & } |
+		timeout "$patience" grep -m1 -- "$2" >/dev/null || { echo "host $1 does not log: $2" >&2; return 1; }
 }
 
-pid() { echo "$(<"$dir/pid.$1")"; }
+pid() { cat "$dir/pid.$1"; }
 
 # ended N... waits until doozerd has ended on these hosts. Then status N prints its exit status: 0 after SIGTERM, 137 after SIGKILL.
 ended() {
 	local n
-	for n; do gone "$(<"$dir/keep.$n")" || { echo "host $n does not end" >&2; return 1; }; done
+	for n; do gone "$(cat "$dir/keep.$n")" || { echo "host $n does not end" >&2; return 1; }; done
 }
 status() { cat "$dir/status.$1"; }
 
@@ -186,8 +193,9 @@ certify() {
 	shift
 	[ -e "$dir/ca.pem" ] || openssl req -x509 $new -subj /CN=drill -keyout "$dir/ca-key.pem" -out "$dir/ca.pem" 2>/dev/null || return
 	for n; do
+		echo "subjectAltName=IP:$net.$n" >"$dir/names.$n"
 		openssl req -new $new -subj "/CN=host $n" -keyout "$dir/key$n.pem" |
-			openssl x509 -req -days "$days" -extfile <(echo "subjectAltName=IP:$net.$n") \
+			openssl x509 -req -days "$days" -extfile "$dir/names.$n" \
 				-CA "$dir/ca.pem" -CAkey "$dir/ca-key.pem" -CAcreateserial -out "$dir/cert$n.pem" || return
 	done 2>/dev/null
 }
@@ -211,18 +219,20 @@ from() {
 
 # eventually COMMAND... waits until the command succeeds. It tries again whenever /ctl has changed.
 eventually() {
-	local rev= until=$((SECONDS + patience))
+	local rev= event until=$(($(date +%s) + patience))
 	until "$@"; do
-		[ $SECONDS -lt $until ] || { echo "never: $*" >&2; return 1; }
-		read -r _ rev _ < <(doozer -t 5s ${rev:+-r $((rev + 1))} wait '/ctl/**') || sleep 0.2 # nobody answers
+		[ "$(date +%s)" -lt $until ] || { echo "never: $*" >&2; return 1; }
+		event=$(doozer -t 5s ${rev:+-r $((rev + 1))} wait '/ctl/**') || sleep 0.2 # nobody answers
+		event=${event#* } # it begins with the path and the rev
+		rev=${event%% *}
 	done
 }
 
 # voters N succeeds if doozer status shows N voters.
 # voter N succeeds if it shows the doozerd on host N as a voter, and that takes writes.
 # member N succeeds if doozerd on host N is registered.
-voters() { [ "$(grep -c ' voter ' <(doozer status))" = "$1" ]; }
-voter() { [[ $(doozer status) =~ " $net.$1:$port "\ *voter ]] && ask "$1" -timeout 5s nop 2>/dev/null; }
+voters() { [ "$(doozer status | grep -c ' voter ')" = "$1" ]; }
+voter() { [ -n "$(doozer status | grep " $net.$1:$port  *voter")" ] && ask "$1" -timeout 5s nop 2>/dev/null; }
 member() { [ -n "$(doozer get "/ctl/node/$(id "$1")/addr")" ]; }
 
 # voting N... waits until all of these hosts are voters.
@@ -240,7 +250,7 @@ seats() {
 # id N prints the id of the newest process on host N, even if it has ended.
 id() {
 	number "${1-}" || { command id "$@"; return; }
-	tail -c +$(($(<"$dir/from.$1") + 1)) "$dir/log.$1" | sed -n 's/.*msg=serving.* id=\([A-Z0-9]*\).*/\1/p'
+	tail -c +$(($(cat "$dir/from.$1") + 1)) "$dir/log.$1" | sed -n 's/.*msg=serving.* id=\([A-Z0-9]*\).*/\1/p'
 }
 
 # deaf N [M] drops what host N receives, from host M or from all.

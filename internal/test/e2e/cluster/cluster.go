@@ -34,6 +34,7 @@ type Options struct {
 	Hosts    int
 	Founders int    // the host list of each node has the hosts 1 to Founders; 0 means all
 	Flags    string // of each doozerd, instead of those in doc/firedrill.sh
+	Shell    string // runs the scripts: "dash", or "" for bash
 	Env      []string
 	Secret   string // of the clients, or ""
 	Netem    bool   // the wires can be made rough: see the words rough and smooth
@@ -106,7 +107,11 @@ func (c *Cluster) Sh(script string) (string, error) {
 	if c.emulator != nil {
 		words += c.emulator.functions()
 	}
-	cmd := exec.CommandContext(ctx, "bash", "-c", "set -euo pipefail\n"+words+mustFail.ReplaceAllString(script, "$0 || false"))
+	shell, options := "bash", "set -euo pipefail\n"
+	if c.Shell == "dash" {
+		shell, options = c.Shell, "set -eu\n"
+	}
+	cmd := exec.CommandContext(ctx, shell, "-c", options+words+mustFail.ReplaceAllString(script, "$0 || false"))
 	cmd.Dir = c.dir
 	cmd.Env = append(append(e2e.Environ(), c.Env...),
 		"net="+c.net, "yard="+c.prefix, "dir="+c.dir, fmt.Sprint("founders=", c.Founders), fmt.Sprint("patience=", e2e.Patience.Seconds()),

@@ -5,14 +5,17 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
-// drills are the scripts of doc/firedrill.md, by heading, and the clusters in which they are run.
-var drills = []struct {
+// A drill is a script of doc/firedrill.md, by its heading, and the cluster in which it is run.
+type drill struct {
 	name  string
 	title string
 	hosts int
@@ -24,7 +27,9 @@ var drills = []struct {
 	disks bool // the hosts are durable
 	spare bool // a further host replaces the last one
 	basic bool // make test runs it; make test-slow runs the others
-}{
+}
+
+var drills = []drill{
 	{name: "power cut", title: "A power cut", hosts: 3, disks: true, basic: true},
 	{name: "replaced host", title: "A replaced host", hosts: 3, disks: true, spare: true},
 	{name: "kill of 3", title: "A host crashes", hosts: 3, basic: true},
@@ -58,6 +63,64 @@ func TestBasicDrills(t *testing.T) { runDrills(t, true) }
 
 func TestFurtherDrills(t *testing.T) { runDrills(t, false) }
 
+// Each drill also works in dash. The runs in bash have the clients that check the cluster meanwhile.
+func TestDrillsInDash(t *testing.T) {
+	need.Programs(t, "dash")
+	t.Parallel()
+	scripts, done := drillScripts(t), map[string]bool{}
+	for _, d := range slices.Backward(drills) { // the last drill takes longest
+		if done[d.title] {
+			continue
+		}
+		done[d.title] = true
+		t.Run(d.name, func(t *testing.T) {
+			d.prepare(t, "dash").sh(t, scripts[d.title])
+		})
+	}
+}
+
+// A drill stops at its check if the cluster has lost the data, or if the failure has not happened.
+func TestDrillsNoticeWrongResults(t *testing.T) {
+	need.Programs(t, "dash")
+	t.Parallel()
+	scripts := drillScripts(t)
+	for _, v := range []struct{ title, sabotage, check string }{
+		{"A simultaneous restart", `restart() { wipe; start "$@"; }`, `[ "$(doozer get /drill/kept)" = "from before" ]`},
+		{"Quorum loss", `kill() { :; }`, `fails ask 1 put /drill/lost "nobody agrees" 2>$dir/said`},
+	} {
+		for _, shell := range []string{"dash", "bash"} {
+			t.Run(v.title+" in "+shell, func(t *testing.T) {
+				c := drill{hosts: 3}.prepare(t, shell)
+				script := strings.Replace(scripts[v.title], v.check, "echo before the check\n"+v.check+"\necho after the check", 1)
+				out, err := c.Sh(v.sabotage + "\n" + script)
+				assert.T(t, err != nil && strings.Contains(out, "before the check"), out, err)
+				assert.T(t, !strings.Contains(out, "after the check"), out)
+			})
+		}
+	}
+}
+
+// prepare makes the test parallel, and starts the cluster of the drill.
+func (d drill) prepare(t *testing.T, shell string) *Cluster {
+	if d.wires {
+		needHosts(t)
+	}
+	t.Parallel()
+	hosts := d.hosts
+	if d.spare {
+		hosts++
+	}
+	c := newCluster(t, Options{Hosts: hosts, Founders: d.hosts, Flags: testFlags + " " + d.flags, Netem: d.rough, Shell: shell})
+	if d.disks {
+		c.sh(t, fmt.Sprintf("disks $(seq %d)", hosts))
+	}
+	if d.tls {
+		c.sh(t, "certify 30 $(seq $founders)")
+	}
+	c.sh(t, "start $(seq $founders); voting $(seq $founders)")
+	return c
+}
+
 // runDrills runs the drills that are basic, or all others.
 func runDrills(t *testing.T, basic bool) {
 	t.Parallel()
@@ -69,23 +132,10 @@ func runDrills(t *testing.T, basic bool) {
 		script, ok := scripts[d.title]
 		assert.T(t, ok, "no drill "+d.title)
 		t.Run(d.name, func(t *testing.T) {
-			if d.wires {
-				needHosts(t)
-			}
-			t.Parallel()
-			hosts, remaining := d.hosts, UpTo(d.hosts)
+			c, remaining := d.prepare(t, ""), UpTo(d.hosts)
 			if d.spare {
-				hosts++
-				remaining[d.hosts-1] = hosts
+				remaining[d.hosts-1] = c.Hosts
 			}
-			c := newCluster(t, Options{Hosts: hosts, Founders: d.hosts, Flags: testFlags + " " + d.flags, Netem: d.rough})
-			if d.disks {
-				c.sh(t, fmt.Sprintf("disks $(seq %d)", hosts))
-			}
-			if d.tls {
-				c.sh(t, "certify 30 $(seq $founders)")
-			}
-			c.sh(t, "start $(seq $founders); voting $(seq $founders)")
 			w := c.work(t, d.hosts)
 			w.keepsRevs = d.disks
 			w.progress(t)
@@ -121,6 +171,34 @@ func TestDrillPreparationAndCleanUp(t *testing.T) {
 		hosts 1`)
 }
 
+// The steps between the drills work as typed. A second preparation on the same machine fails, and leaves the first intact.
+func TestStepsBetweenDrills(t *testing.T) {
+	needHosts(t)
+	need.Programs(t, "dash", "openssl")
+	t.Parallel()
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(readDoc(t, "firedrill.md"), -1)
+	prepare, cleanUp := strings.Replace(blocks[0], ". doc/firedrill.sh", "", 1), blocks[1]
+	for _, shell := range []string{"dash", "bash"} {
+		t.Run(shell, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, Options{Hosts: 1, Founders: 3, Flags: testFlags, Shell: shell})
+			c.sh(t, "nohosts 1")
+			c.Hosts = 5 // so that a failure leaves no node running
+			results := make(chan error)
+			for range 2 {
+				go func() {
+					_, err := c.Sh(prepare)
+					results <- err
+				}()
+			}
+			first, second := <-results, <-results
+			assert.T(t, (first == nil) != (second == nil), first, second)
+			assert.T(t, strings.Contains(fmt.Sprint(first, second), "does another drill use"), first, second)
+			c.sh(t, "eventually voters 3\n"+strings.Join(blocks[2:], "eventually voters $founders\neventually doozer nop\n")+"eventually doozer nop\n"+cleanUp+"hosts 5")
+		})
+	}
+}
+
 // A shell that has read the functions keeps the commands with the same names. The functions do not change the network of
 // a host without a namespace.
 func TestDrillFunctionsLeaveMachineUnchanged(t *testing.T) {
@@ -144,7 +222,7 @@ func TestDrillFunctionsLeaveMachineUnchanged(t *testing.T) {
 func TestScriptsFail(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 1})
-	for _, script := range []string{"false; true", "! true\ntrue", "for n in 1; do\n\t! true\ndone; true"} {
+	for _, script := range []string{"false; true", "fails true; true", "! true\ntrue", "for n in 1; do\n\t! true\ndone; true"} {
 		_, err := c.Sh(script)
 		assert.T(t, err != nil, script)
 	}
@@ -153,6 +231,7 @@ func TestScriptsFail(t *testing.T) {
 
 // Each drill in the document is run by a test.
 func TestDrillsAreTested(t *testing.T) {
+	assert.Equal(t, 2*len(drillScripts(t)), strings.Count(readDoc(t, "firedrill.md"), "```"), "a block is not the one script of a section")
 	for title := range drillScripts(t) {
 		run := false
 		for _, d := range drills {

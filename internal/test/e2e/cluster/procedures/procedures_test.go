@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -24,64 +23,6 @@ import (
 var bins e2e.Binaries
 
 func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 4, &bins)) }
-
-var (
-	heading   = regexp.MustCompile(`^#+ (.*)`)
-	noLetters = regexp.MustCompile(`[^a-z]+`)
-	prompted  = regexp.MustCompile(`(?m)^ *\$ (.*)$`)
-
-	emptyLineInBlock = regexp.MustCompile(`(?m)^(    .*)\n\n(    )`)
-)
-
-// pages are those of the manual whose code blocks are run here.
-var pages = []string{
-	"install.md", "scripts.md", "run.md", "security.md", "repair.md", "backup.md", "upgrade.md", "reference.md", "files.md",
-}
-
-// blocks returns the commands in the code blocks of the pages. The second block under "Log and undo" has the name
-// log-and-undo.2.
-func blocks(t *testing.T) map[string]string {
-	all := map[string]string{}
-	for _, page := range pages {
-		text, err := os.ReadFile("../../../../../doc/" + page)
-		assert.Equal(t, nil, err)
-		section, count := "", 0
-		for paragraph := range strings.SplitSeq(emptyLineInBlock.ReplaceAllString(string(text), "$1\n$2"), "\n\n") {
-			if title := heading.FindStringSubmatch(paragraph); title != nil {
-				section, count = noLetters.ReplaceAllString(strings.ToLower(title[1]), "-"), 0
-			} else if strings.HasPrefix(paragraph, "    ") {
-				count++
-				all[fmt.Sprint(section, ".", count)] = commandsIn(paragraph)
-			}
-		}
-	}
-	return all
-}
-
-// commandsIn leaves out the output of a transcript.
-func commandsIn(block string) (commands string) {
-	for _, line := range prompted.FindAllStringSubmatch(block, -1) {
-		commands += line[1] + "\n"
-	}
-	if commands == "" {
-		return block + "\n"
-	}
-	return commands
-}
-
-// These sections need systemd or a container engine. Package internal/packages tests what they install.
-var installs = regexp.MustCompile(`^(debian-package|containers-and-kubernetes)\.`)
-
-// These sections of the reference show a proxy, URIs, a DzNS and slots. Other packages test them.
-var otherSetups = regexp.MustCompile(`^(http|uris|several-clusters|slots)\.`)
-
-func TestEveryBlockIsUsed(t *testing.T) {
-	for name, commands := range blocks(t) {
-		if !installs.MatchString(name) && !otherSetups.MatchString(name) && exec.Command("grep", "-rqwF", name, "testdata").Run() != nil {
-			t.Errorf("no script runs %s:\n%s", name, commands)
-		}
-	}
-}
 
 func TestProcedures(t *testing.T) {
 	need.Root(t)
@@ -139,6 +80,27 @@ func TestSecureARunningCluster(t *testing.T) {
 	run(t, "testdata/secure.bash")
 }
 
+// Each script in testdata/recipes runs blocks of the manual with set -eu, two copies at once, and with bad input.
+// make test-slow runs this test.
+func TestRecipes(t *testing.T) {
+	need.Root(t)
+	need.Namespaces(t, "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc")
+	need.Programs(t, "ip", "openssl", "curl", "dash")
+	programs := map[string][]string{"etcd": {"etcd", "etcdctl"}, "patroni": {"patroni", "psql", "setpriv"}}
+	scripts, err := filepath.Glob("testdata/recipes/*.sh")
+	assert.T(t, len(scripts) > 0, err)
+	for _, script := range scripts {
+		name := strings.TrimSuffix(filepath.Base(script), ".sh")
+		for _, shell := range []string{"dash", "bash"} {
+			t.Run(name+" in "+shell, func(t *testing.T) {
+				need.Programs(t, programs[name]...)
+				t.Parallel()
+				run(t, "testdata/recipes.bash", script, shell)
+			})
+		}
+	}
+}
+
 // run runs a script in namespaces of its own. All its processes end with it.
 func run(t *testing.T, script string, args ...string) {
 	dir := t.TempDir()
@@ -147,7 +109,7 @@ func run(t *testing.T, script string, args ...string) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*e2e.Patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child",
+	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc", "--kill-child",
 		"bash", script, dir)
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Env = append(e2e.Environ(), "PATH="+filepath.Dir(bins.Doozerd)+":"+os.Getenv("PATH"), fmt.Sprint("patience=", e2e.Patience.Seconds()))

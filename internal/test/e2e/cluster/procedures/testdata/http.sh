@@ -12,7 +12,7 @@ done
 typed files-over-http.1
 typed files-over-http.2 '$d' | grep 8080
 typed files-over-http.2 "\$!d; s/\"12\"/\"$(ask 1 stat /config/port | cut -d ' ' -f 1)\"/"
-typed files-over-http.2 '$!d; s/"12"/"1"/; s/8081/8082/' # with an old rev
+fails typed files-over-http.2 '$!d; s/"12"/"1"/; s/8081/8082/' # with an old rev
 [ "$(doozer get -latest /config/port)" = 8081 ]
 
 rev=$(doozer put /app/replicas 3)

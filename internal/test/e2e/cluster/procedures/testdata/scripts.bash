@@ -156,7 +156,7 @@ git init -q origin
 echo 1 | tee origin/kept >origin/dropped
 commit
 git clone -q origin checkout
-typed a-directory-from-git.1 | grep 'set /config/dropped'
+twice typed a-directory-from-git.1 | grep -c 'set /config/dropped' | grep -x 2
 exits 2 exists /config
 typed a-directory-from-git.2
 echo 2 >origin/kept

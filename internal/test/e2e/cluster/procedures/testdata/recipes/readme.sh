@@ -1,0 +1,53 @@
+# The examples of the README, the WebView and the data model, at one node.
+ln -s "$(dirname "$(command -v doozerd)")" bin
+one_serves the-webview.1
+eventually curl -fsS 127.0.0.1:8080/readyz
+
+copies quick-start.2 's/doozer watch/exec &/'
+eventually printed '/app/limit [0-9]+ set 3$'
+crash "${running[@]}"
+
+both what-it-is-for.1
+[ "$(<db_host)" = db1 ]
+both what-it-is-for.2
+printed '^10.0.0.7:80$'
+both what-it-is-for.3
+printed '^the master is 10.0.0.5$'
+
+# An undo is a command, too, so the later copy may take back the earlier one. The value is always one of the two.
+either "$conflict|certain" what-it-is-for.4
+has /env/DB_PORT 5432 || has /env/DB_PORT 1
+doozer put /env/DB_PORT 5432
+once what-it-is-for.4
+has /env/DB_PORT 5432
+
+both transactions.1
+has /app/mode fast
+doozer txn 'put /app/release 2' 'put /app/mode slow'
+refused REV_MISMATCH transactions.1
+has /app/mode slow
+
+program report 'mkdir reporting && echo text'
+program upload 'read -r line && echo "$2" >>tokens && rmdir reporting'
+both fencing-tokens.1
+[ "$(wc -l <tokens)" = 2 ]
+sort -c -n -u tokens
+crash $server
+
+mkdir durable
+one_serves survive-a-power-cut.1 '2d; s,-journal ,&durable/,'
+eventually doozer nop
+both survive-a-power-cut.1 1d
+crash $server
+one_serves survive-a-power-cut.1 '2d; s,-journal ,&durable/,'
+eventually has /app/limit 100
+crash $server
+
+# The commands of go.md need only the modules that have built the programs.
+mkdir module
+sed -n '/^```go$/,/^```$/{/^```/!p}' "$source/doc/go.md" >module/main.go
+printf 'module example\ngo 1.26.0\n' >module/go.mod
+umount /var # the caches of Go may be there
+as=(env -C module GOWORK=off GOSUMDB=off GOTOOLCHAIN=local "GOPROXY=file://$(go env GOMODCACHE)/cache/download")
+either 'changed|existing contents' programs-in-go.1 "s,PATH-OF-THE-SOURCE,$source,"
+"${as[@]}" go list -deps . | grep -x github.com/ha/doozerd/client
