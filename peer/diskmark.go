@@ -89,7 +89,7 @@ func (s *running) needsIdentity() bool {
 func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
 	if err != nil {
 		if s.marking.log.Due(s.now, err.Error()) {
-			s.log.Warn("the disk of the journal cannot be marked, so it does not count", "cause", err)
+			s.log.Warn("the disk of the journal cannot be marked now: it counts only if it has its mark already", "cause", err)
 		}
 		return
 	}
