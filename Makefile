@@ -166,6 +166,7 @@ try-etcd: compile $(AFTER)
 	@GO=$(GO) .ci/etcd bin/etcd etcd || true
 
 test-recipes: try-etcd # the shell blocks of the manual, in dash and bash
+	@GOWORK=off $(GO) mod tidy -diff # it fetches the modules for the recipe of go.md, which runs without a network
 	PATH="$(CURDIR)/bin/etcd:$$PATH" .ci/only '^TestRecipes$$' $(TEST) -count=1 ./internal/test/e2e/cluster/procedures
 
 test-differential: try-etcd # make differential sends more requests

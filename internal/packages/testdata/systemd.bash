@@ -55,6 +55,22 @@ boot() {
 on() {
 	nsenter --target "${init[$1]}" --all env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin bash -ec "cd /root; $2" </dev/null
 }
+
+# twice N COMMANDS runs two copies at once with set -eu, in bash on host 2 and otherwise in dash. One may fail if it says
+# that the other was in its way.
+twice() {
+	local k shell=dash passed=0 unclear=0 copies=()
+	[ "$1" != 2 ] || shell=bash
+	for k in 0 1; do
+		on "$1" "$shell -euc ${2@Q}" >copy$k 2>&1 &
+		copies+=($!)
+	done
+	for k in 0 1; do
+		if wait "${copies[k]}"; then passed=1; else grep -qE 'Could not get lock|exists|No such file' copy$k || unclear=1; fi
+	done
+	[ $passed$unclear = 10 ] || { cat copy0 copy1; return 1; }
+}
+
 await_boot() { eventually on "$1" '[[ $(systemctl is-system-running) =~ running|degraded ]]'; }
 process() { on "$1" 'systemctl show --value -p MainPID doozerd'; }
 
@@ -89,11 +105,11 @@ done
 for n in 1 2 3; do
 	await_boot $n
 	# The page names the package for the most common processor.
-	on $n "$(block install.md 'apt install' | sed "s/_amd64/_$(dpkg --print-architecture)/")" >said 2>&1 || { cat said; false; }
+	twice $n "$(block install.md 'apt install' | sed "s/_amd64/_$(dpkg --print-architecture)/")"
 	block install.md DOOZERD_OPTIONS= |
 		sed "/^DOOZER_RWSECRET/s/…/$DOOZER_RWSECRET/; /^DOOZER_ROSECRET/s/…/$DOOZER_ROSECRET/" \
 			>>disks/root$n/etc/doozer/doozerd.conf
-	on $n "$(block install.md 'systemctl enable')" 2>/dev/null
+	twice $n "$(block install.md 'systemctl enable')"
 done
 check_cluster
 doozer put /written first >/dev/null

@@ -76,11 +76,11 @@ func blocks(t *testing.T) map[string]string {
 	return all
 }
 
-// exempt has the blocks that do not run as two copies in both shells, each with the reason.
+// exempt has the blocks that this package does not run as two copies in both shells, each with the reason.
 var exempt = map[string]string{
 	"quick-start.1":               "It runs the tests themselves. TestReadme starts the node of make run.",
-	"debian-package.1":            "It needs a host with systemd. TestServiceUnderSystemd runs it once on each host, in bash.",
-	"debian-package.3":            "It needs a host with systemd. TestServiceUnderSystemd runs it once on each host, in bash.",
+	"debian-package.1":            "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
+	"debian-package.3":            "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
 	"containers-and-kubernetes.1": "It needs a container engine and a public registry. TestDockerRunFormsCluster uses its arguments.",
 	"containers-and-kubernetes.2": "It is a Dockerfile.",
 	"debian-package.2":            "It is a file of settings. TestServiceUnderSystemd installs it.",

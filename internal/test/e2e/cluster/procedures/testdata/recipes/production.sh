@@ -45,8 +45,9 @@ for token in $tokens; do doozer -a "db1.example&sk=$token" put /billing/currency
 either 'no user|has no rule' revoke-rights.1
 for token in $tokens; do eventually fails doozer -a "db1.example&sk=$token" put /billing/currency USD; done
 
-both tls.1
-printed '^/billing/currency$'
+# One copy may read the files while the other replaces them. They match in the end.
+either 'does not match' tls.1
+once tls.1 1d | grep -x /billing/currency
 
 both 'files-over-http.1 files-over-http.2' '/If-Match/d'
 printed '"name":"port"'
