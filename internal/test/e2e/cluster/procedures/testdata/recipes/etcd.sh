@@ -42,8 +42,13 @@ old role grant-permission app --prefix read /other/
 old auth enable
 OLD_PASSWORD=wrong refused 'authentication failed' migration.1
 has /etcd/kv/:other:key ''
-either "$conflict" migration.1
+
+# If both copies write a key, its version is wrong, and both must notice that. The manual then says to repeat the import.
+copies migration.1
+for n in 1 2; do wait "${running[n]}" || grep -qE "$conflict" out$n || report migration.1; done
+once migration.1
 has /etcd/kv/:other:key moved
+new get -w json /other/key | grep '"version":1,'
 
 # Step 3 has ETCDCTL_CACERT from step 2.
 refused app-password 'migration.1 migration.2' /import/d
