@@ -227,7 +227,7 @@ func TestMirrorFailsUnlessTheDirectoryHasEqualledItsSource(t *testing.T) {
 	}
 }
 
-// A large import deletes first. If a write fails afterwards, the files are gone all the same.
+// A large import deletes first. If a write fails afterwards, the files are still gone.
 func TestFailedImportCountsItsDeletions(t *testing.T) {
 	f := startForgetful(t)
 	err := f.Connect(t.Context(), func(ctx context.Context, cl *client.Client) error {

@@ -21,8 +21,8 @@ const (
 	maxSilence   = 2 * time.Second // of a voter that counts as answering
 )
 
-// A firstContact keeps a new process from being ready until the cluster can do without another host: whoever restarts
-// the hosts in turn stops the next one then. Once the contact is made, it stays so, or one deaf voter would take all
+// A firstContact keeps a new process from being ready until the cluster can do without another host: a rollout
+// stops the next host then. Once the contact is made, it stays so, or one deaf voter would take all
 // nodes out of a load balancer.
 type firstContact struct{ isMade atomic.Bool }
 

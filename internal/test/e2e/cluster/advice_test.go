@@ -300,7 +300,7 @@ const adviceWords = `
 	fi
 `
 
-// Status says what it knows of each fault. Whoever follows its destructive advice loses no acknowledged write.
+// Status says what it knows of each fault. Its destructive advice loses no acknowledged write.
 func TestStatusAdvice(t *testing.T) {
 	t.Parallel()
 	for _, a := range adviceCases {
