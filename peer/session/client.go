@@ -61,6 +61,9 @@ func (k *Keeper) ask(number uint64, at time.Duration) {
 	switch id, _ := k.keeper(); id {
 	case "":
 	case k.config.ID:
+		if k.now-r.began >= relayAfter {
+			k.requests = append(k.requests, question)
+		}
 		k.serve(request{k.config.ID, question, at})
 	default:
 		k.requests = append(k.requests, question)

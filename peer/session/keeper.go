@@ -365,16 +365,10 @@ func (k *Keeper) NextTick() time.Duration {
 	return max(next-k.now, 0)
 }
 
-// takeCharge makes this node the voter in charge if there is none that is heard and keeps up, and this node is the first other voter.
+// takeCharge makes this node the voter in charge if there is none that is heard and keeps up.
 func (k *Keeper) takeCharge(voters []string) {
 	id, rev := k.keeper()
-	if slices.Contains(voters, id) && k.lags(id) {
-		voters = slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
-	}
-	if len(voters) == 0 || voters[0] != k.config.ID || slices.Contains(voters, id) || k.taking {
-		return
-	}
-	if at := k.last.unheard; at > 0 && k.now-at < pulsesMissed*k.config.Pulse {
+	if !k.isSuccessor(id, voters) || k.taking {
 		return
 	}
 	k.taking = true
@@ -385,6 +379,16 @@ func (k *Keeper) takeCharge(voters []string) {
 			k.config.Logger.Info("this node is in charge of the sessions", "rev", e.Rev, "before", id)
 		}
 	})
+}
+
+// isSuccessor reports whether this node must replace the voter in charge now. The first voter replaces a silent one. Any voter replaces
+// one that lags, because the first voter may not hear it. The guard of the file lets only one of them succeed.
+func (k *Keeper) isSuccessor(leader string, voters []string) bool {
+	if slices.Contains(voters, leader) {
+		return k.lags(leader) && slices.Contains(voters, k.config.ID)
+	}
+	stillWrites := k.last.unheard > 0 && k.now-k.last.unheard < pulsesMissed*k.config.Pulse
+	return len(voters) > 0 && voters[0] == k.config.ID && !stillWrites
 }
 
 // lags reports whether the voter in charge is maxLag behind this node, as behind a slow link. It can grant nothing until it has caught up.

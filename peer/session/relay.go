@@ -11,10 +11,12 @@ import (
 // A session leader with a majority stays in charge, although some voters may not reach it. These send their requests
 // through the other voters in turn. Two majorities share a voter, so one of them has a link. A relay is as safe as a slow
 // link, because the client counts the granted time from its own request.
+//
+// A leader does the same with the requests that it cannot answer in time. It may lag so much that it does not know its successor.
 
 // nextRelay returns a voter that may reach the leader, or "" if this node needs none or knows none.
 func (k *Keeper) nextRelay(leader string) string {
-	if slices.Contains(k.last.heard, leader) {
+	if leader != k.config.ID && slices.Contains(k.last.heard, leader) {
 		return ""
 	}
 	others := slices.DeleteFunc(slices.Clone(k.last.heard), func(id string) bool { return id == k.config.ID })

@@ -31,9 +31,11 @@ func (k *Keeper) Sent() { k.sent = emptied(k.sent) }
 
 func (k *Keeper) sendRequests() {
 	k.sendAt = k.now + sendInterval
-	if id, _ := k.keeper(); id != "" && id != k.config.ID {
+	if id, _ := k.keeper(); id != "" {
 		k.sent = append(k.sent, k.requests...)
-		k.send(codec.Renew, id, len(k.requests))
+		if id != k.config.ID {
+			k.send(codec.Renew, id, len(k.requests))
+		}
 		if via := k.nextRelay(id); via != "" {
 			k.send(codec.Renew, via, len(k.requests))
 		}

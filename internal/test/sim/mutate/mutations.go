@@ -297,6 +297,8 @@ var mutations = []mutation{
 	wrongValue("a host counts its snapshots", in("peer", "host.Installed", skip("h.e.snapshots++"))),
 	partial("a voter without a majority has no role", in("peer/membership", "Controller.Eligible", never("c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay"))),
 	partial("a voter without a majority writes no pulse", in("peer/internal/core", "Core.sendPulse", never("!c.Majority()"))),
+	partial("any voter replaces a session leader that lags", in("peer/session", "Keeper.isSuccessor", replace("k.lags(leader)", "$ && voters[0] == k.config.ID"))),
+	partial("a session leader that lags asks its successor", in("peer/session", "Keeper.ask", never("k.now-r.began >= relayAfter"))),
 	partial("a renewal is relayed", in("peer/session", "Keeper.sendRequests", never(`via != ""`))),
 	catchUp("an epoch counts only if all before it is intact", in("internal/journal", "Reader.next", never("sum != binary.BigEndian.Uint32(head[4:])"))),
 	catchUp("an epoch that a host has missed gets its record", in("cmd/internal/recorder", "follower.epochBegunBy", replace("epoch.Cluster", "($)[:0] + f.cluster.Cluster"))),

@@ -1,0 +1,62 @@
+package session
+
+import (
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/store"
+)
+
+// newClusterLedBy returns the voters A, B and C with a session S, and with a voter in charge.
+func newClusterLedBy(t *testing.T, leader string) *cluster {
+	c := newCluster(t, "A", "B", "C")
+	c.putInCharge(leader)
+	c.open("A", "S")
+	c.pass(time.Second, "A", "B", "C")
+	return c
+}
+
+func (c *cluster) putInCharge(id string) {
+	m := store.Mutation{Op: store.Set, Path: store.KeeperPath, Guard: store.Clobber, Body: []byte(id)}
+	assert.Equal(c.t, nil, c.apply(m.Append(nil)).Err)
+}
+
+// The link between A and C was cut during an import at A. C lagged and stayed in charge: only B saw the lag, but A was first.
+func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
+	c := newClusterLedBy(t, "C")
+	b := c.keepers["B"]
+	b.config.AppliedBy = func(string) (uint64, time.Duration) { return 0, 0 }
+	leaderAfter := func(d time.Duration) string {
+		c.pass(d, "B", "C")
+		id, _ := b.keeper()
+		return id
+	}
+	assert.Equal(t, "C", leaderAfter(maxLag-scanInterval))
+	assert.Equal(t, "B", leaderAfter(2*scanInterval))
+}
+
+// A voter that lagged did not know for many seconds that it was replaced, and its clients lost their locks.
+func TestLaggingKeeperRenewsThroughItsSuccessor(t *testing.T) {
+	c := newClusterLedBy(t, "C")
+	former := c.keepers["C"]
+	former.config.Barrier = func(func(error)) {} // the barrier waits behind the missing instances
+	former.config.Store = store.New(10)
+	m := store.Mutation{Op: store.Set, Path: store.KeeperPath, Guard: store.Clobber, Body: []byte("C")}
+	assert.Equal(t, nil, former.config.Store.Apply(m.Append(nil)).Err)
+	c.putInCharge("A")
+
+	var granted time.Duration
+	former.Renew("S", func(left time.Duration, err error) {
+		assert.Equal(t, nil, err)
+		granted = left
+	})
+	former.Flush()
+	assert.Equal(t, 0, len(c.mail), "a voter in charge first asks nobody else")
+	for range (relayAfter + 2*retryInterval) / step {
+		c.pass(step, "A", "B", "C")
+		former.Flush()
+	}
+	assert.T(t, granted > 9*time.Second, granted)
+}
