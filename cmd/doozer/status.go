@@ -259,7 +259,8 @@ type isolation struct {
 }
 
 func (i *isolation) Error() string {
-	text := fmt.Sprintf("%s has had no contact with a majority of the servers", console.Printable(i.addr))
+	who := cmp.Or(i.addr, "the server") // a node that is starting lists no members
+	text := fmt.Sprintf("%s has had no contact with a majority of the servers", console.Printable(who))
 	if i.since > 0 {
 		text += fmt.Sprintf(" since %s, %v ago", time.Now().Add(-i.since).UTC().Format(time.RFC3339), i.since.Round(time.Second))
 	}

@@ -92,3 +92,7 @@ func TestWaitIsExplained(t *testing.T) {
 	cancel()
 	<-ended
 }
+
+func TestIsolationOfAServerWithoutAnAddress(t *testing.T) {
+	assert.Equal(t, "the server has had no contact with a majority of the servers", new(isolation).Error())
+}

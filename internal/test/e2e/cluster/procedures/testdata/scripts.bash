@@ -61,7 +61,7 @@ for n in 1 2 3 4; do
 done
 for pid in "${counters[@]}"; do wait "$pid"; done
 [ "$(sort -n counts.*)" = "$(seq 12)" ]
-for bad in ten 010 'x[$(touch evaluated)]'; do
+for bad in ten 010 99999999999999999999 'x[$(touch evaluated)]'; do
 	doozer put /counter "$bad"
 	exits 2 typed read-modify-write.1
 	has /counter "$bad"
