@@ -173,6 +173,9 @@ func (s *fuzzInput) message() Message {
 	m.Applied = s.number()
 	m.Sent, m.Echo, m.Held, m.RoundTrip = time.Duration(s.number()), time.Duration(s.number()), time.Duration(s.number()), time.Duration(s.number())
 	m.Answer = s.next()%2 == 0
+	if m.Kind == Relay {
+		m.Keeper = s.id()
+	}
 	return m
 }
 

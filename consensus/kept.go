@@ -41,10 +41,12 @@ func (e *Engine) knowsNames(id string) bool {
 
 // onOffer keeps a batch, and handles the messages that have waited for it.
 func (e *Engine) onOffer(m *Message) {
+	owner := e.peer(m.Batch.Proposer)
+	isAwaited := owner != nil && (m.From == owner.id || m.From == owner.keeper)
 	e.noteArrived(m.From)
 	e.keep(&m.Batch)
-	if m.From == m.Batch.Proposer && e.peer(m.From) != nil && !e.isObserver() {
-		e.sendStatus(m.From, false) // before a decision drops the batch from the list
+	if isAwaited && !e.isObserver() {
+		e.sendStatus(owner.id, false) // before a decision drops the batch from the list
 	}
 	for inst := range e.window.owned(Range{e.decidedUpTo + 1, e.requiredUpTo + 1}, m.Batch.Proposer) {
 		if named := inst.waiting; named != nil && named.batch().Same(&m.Batch) {
@@ -139,10 +141,16 @@ func (e *Engine) findBatch(inst *instance, name *Batch) *Batch {
 		return &s.batch
 	}
 	if p := e.peer(name.Proposer); p != nil {
-		for k := range p.kept {
-			if p.kept[k].batch.Same(name) {
-				return &p.kept[k].batch
-			}
+		return p.findKept(name)
+	}
+	return nil
+}
+
+// findKept returns the kept batch of p with a name, or nil.
+func (p *peer) findKept(name *Batch) *Batch {
+	for k := range p.kept {
+		if p.kept[k].batch.Same(name) {
+			return &p.kept[k].batch
 		}
 	}
 	return nil
@@ -180,8 +188,13 @@ func (e *Engine) Arriving(id string) {
 
 // noteArrived records the end of a large message from id.
 func (e *Engine) noteArrived(id string) {
-	if p := e.peer(id); p != nil {
-		p.arrivingUntil = 0
+	for _, p := range e.peers {
+		if p.id == id {
+			p.arrivingUntil = 0
+		}
+		if p.keeper == id { // further messages of id must not hide from the owner that a request was lost
+			p.keeper = ""
+		}
 	}
 	if c := &e.catchUp; c.source == id {
 		c.sourceUntil = 0
@@ -192,6 +205,11 @@ func (e *Engine) noteArrived(id string) {
 func (e *Engine) isArriving(id string) bool {
 	p := e.peer(id)
 	return p != nil && e.now < p.arrivingUntil && !p.linkClosed()
+}
+
+// isOfferArriving reports whether a large message is arriving from owner, or from the voter that relays for it. owner may be nil.
+func (e *Engine) isOfferArriving(owner *peer) bool {
+	return owner != nil && (e.isArriving(owner.id) || e.isArriving(owner.keeper))
 }
 
 // isReceiving reports whether the batch of the first undecided instance may be on its way. Messages of other voters do not count:
@@ -206,5 +224,5 @@ func (e *Engine) isReceiving() bool {
 		}
 	}
 	inst := e.window.at(missing)
-	return (inst != nil && e.isArriving(inst.owner())) || e.isArriving(e.Upstream())
+	return (inst != nil && e.isOfferArriving(e.peer(inst.owner()))) || e.isArriving(e.Upstream())
 }

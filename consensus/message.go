@@ -42,13 +42,16 @@ const (
 	Status
 	// Offer: the bytes of a large Batch, which the messages of Paxos only name. It is no vote.
 	Offer
+	// Relay: asks Keeper for an Offer of Batch, which has no mutations here. It goes from the owner to a voter that lacks the
+	// batch, and from there to Keeper.
+	Relay
 
 	kinds
 )
 
 var kindNames = [kinds]string{
 	"?", "Suggest", "Skip", "Prepare", "Promise", "Accept", "Accepted",
-	"Reject", "Decided", "Pull", "Log", "TakeSnapshot", "Status", "Offer",
+	"Reject", "Decided", "Pull", "Log", "TakeSnapshot", "Status", "Offer", "Relay",
 }
 
 // String returns the kind's name, or "?" if there is no such kind.
@@ -132,7 +135,7 @@ type Message struct {
 	Owner   string // who owns the instances in Range
 	Range   Range
 	Ballot  uint64  // 0 is the owner's
-	Batch   Batch   // Suggest, Accept, Decided, Offer
+	Batch   Batch   // Suggest, Accept, Decided, Offer, Relay
 	ByName  bool    // Batch, or the batch of the only vote, is large and has no mutations here: see Engine.AllowNames
 	Skip    Range   // Skip, Suggest, Accepted: the sender's own instances in it are no-ops
 	Votes   []Vote  // Promise
@@ -148,6 +151,7 @@ type Message struct {
 	Kept      []uint64      // Status: the Seq of the newest large batches of the receiver that the sender keeps
 	Receiving bool          // Status: a large message of the receiver is arriving at the sender
 	Short     bool          // Pull: the answer must not be large
+	Keeper    string        // Relay: the voter that keeps Batch
 }
 
 // String formats m on one line, for traces and scenarios.
@@ -168,12 +172,14 @@ func (m Message) String() string {
 		s += fmt.Sprintf(" %v", m.Range)
 	case Offer:
 		s += fmt.Sprintf(" %v", m.Batch)
+	case Relay:
+		s += fmt.Sprintf(" %v from %s", m.Batch, m.Keeper)
 	case Log:
 		s += fmt.Sprintf(" from %d %v", m.Range.Lo, m.Batches)
 	case TakeSnapshot, Status:
 		s += fmt.Sprintf(" applied %d", m.Applied)
 	}
-	if m.ByName {
+	if m.ByName || m.Kind == Relay {
 		s = strings.Replace(s, "barrier", "by name", 1) // a batch without mutations looks like a barrier
 	}
 	if !m.Skip.empty() {

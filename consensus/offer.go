@@ -31,7 +31,7 @@ type upload struct {
 	offers      []offer       // not acknowledged yet, oldest first
 	progressAt  time.Duration // when the oldest one was sent, or when the voter last reported progress
 	receivingAt time.Duration // when the voter last reported that a large message is arriving; 0 if never
-	sample      offer         // the last one that was acknowledged; zero if none was
+	sample      offer         // the last direct one that was acknowledged; zero if none was
 	sampleTook  time.Duration // from sending it to its acknowledgement
 	missed      uint64        // the last instance that we have suggested without waiting for the voter: see isLagging
 }
@@ -42,6 +42,7 @@ type offer struct {
 	bytes  int
 	queued int // bytes of all unacknowledged offers when this one was sent, including its own
 	sentAt time.Duration
+	keeper string // the voter that relays the batch; "" if we send it
 }
 
 func (b *Batch) isLarge() bool { return b.bytes() >= largeMessage }
@@ -63,6 +64,22 @@ func (u *upload) bytesUntil(b *Batch) int {
 	return n
 }
 
+// add records that b is on its way, from us or from a keeper.
+func (u *upload) add(b *Batch, keeper string, now time.Duration) {
+	if len(u.offers) == 0 {
+		u.progressAt = now
+	}
+	u.offers = append(u.offers, offer{seq: b.Seq, bytes: b.bytes(), queued: u.bytesUntil(b), sentAt: now, keeper: keeper})
+}
+
+// expected returns how long some bytes take at the rate of the sample, or 0 without one.
+func (u *upload) expected(bytes int) time.Duration {
+	if u.sample.queued == 0 {
+		return 0
+	}
+	return time.Duration(float64(u.sampleTook) * float64(bytes) / float64(u.sample.queued))
+}
+
 // isLagging reports whether we have stopped waiting for p, and p has not caught up since. Such a voter pulls the log. Offers
 // would only take its link away from that.
 func (p *peer) isLagging() bool { return p.applied < p.upload.missed }
@@ -70,7 +87,7 @@ func (p *peer) isLagging() bool { return p.applied < p.upload.missed }
 // offerPending makes large batches of the pending proposals, as far as the voters can keep them, and sends their bytes.
 func (e *Engine) offerPending() {
 	p := &e.proposer
-	for len(p.pending) > 0 && len(p.offered) < maxOffered {
+	for len(p.pending) > 0 && len(p.offered) < maxOffered && !p.isRelaying() {
 		taken, size := fitting(p.pending, e.cfg.BatchBytes)
 		if size < largeMessage {
 			break
@@ -82,19 +99,29 @@ func (e *Engine) offerPending() {
 			break
 		}
 		p.offered = append(p.offered, e.newSuggestion(0, taken))
+		if len(p.offered) == 1 {
+			e.chooseRoute(p.offered[0])
+		}
 	}
 	if len(p.offered) == 0 {
 		return
 	}
+	if p.isRelaying() {
+		e.requestRelays(p.offered[0])
+	}
+	if p.isRelaying() { // unless it has stalled
+		return
+	}
 	for _, to := range e.peers {
-		if e.knowsNames(to.id) && !to.isLagging() {
-			e.sendOffers(to)
-		}
+		e.sendOffers(to)
 	}
 }
 
 // sendOffers sends p the offered batches that it lacks, in their order. A silent voter gets no more than it could keep.
 func (e *Engine) sendOffers(p *peer) {
+	if !e.knowsNames(p.id) || p.isLagging() {
+		return
+	}
 	u := &p.upload
 	for _, s := range e.proposer.offered {
 		if slices.Contains(s.keptBy, p.id) || u.find(s.batch.Seq) >= 0 {
@@ -112,14 +139,10 @@ func (e *Engine) sendOffers(p *peer) {
 // sendOffer sends the bytes of a large batch, unless it is ours and on its way already.
 func (e *Engine) sendOffer(to string, b *Batch) {
 	if p := e.peer(to); p != nil && b.Proposer == e.id {
-		u := &p.upload
-		if u.find(b.Seq) >= 0 {
+		if p.upload.find(b.Seq) >= 0 {
 			return
 		}
-		if len(u.offers) == 0 {
-			u.progressAt = e.now
-		}
-		u.offers = append(u.offers, offer{seq: b.Seq, bytes: b.bytes(), queued: u.bytesUntil(b), sentAt: e.now})
+		p.upload.add(b, "", e.now)
 	}
 	e.send(Message{Kind: Offer, To: to, Batch: *b})
 }
@@ -135,8 +158,10 @@ func (e *Engine) noteKept(p *peer, m *Message) {
 	for _, seq := range m.Kept {
 		e.proposer.noteKept(seq, p.id)
 		if k := u.find(seq); k >= 0 {
-			u.sample = u.offers[k]
-			u.sampleTook = e.now - u.sample.sentAt
+			if o := u.offers[k]; o.keeper == "" {
+				u.sample = o
+				u.sampleTook = e.now - o.sentAt
+			}
 			u.progressAt = e.now
 			u.offers = slices.Delete(u.offers, 0, k+1)
 		}
@@ -167,6 +192,9 @@ func (e *Engine) maySuggest(s *suggestion) bool {
 	}
 	if s.waitsUntil == 0 {
 		s.waitsUntil = e.now + maxRoundTrip
+		if e.proposer.isRelaying() { // the second hop begins only now, and may take as long as the first
+			s.waitsUntil = max(s.waitsUntil, 2*e.now-s.route.began)
+		}
 	}
 	return e.now >= s.waitsUntil || !slices.ContainsFunc(e.peers, func(p *peer) bool { return e.isAwaited(p, s) })
 }
@@ -182,18 +210,18 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 	}
 	u := &p.upload
 	k := u.find(s.batch.Seq)
-	if k < 0 || u.sample.queued == 0 {
+	if k < 0 || u.sample.queued == 0 || u.offers[k].keeper != "" {
 		return false
 	}
 	o := u.offers[k]
-	expected := time.Duration(float64(u.sampleTook) * float64(o.queued) / float64(u.sample.queued))
-	return max(expected, e.now-o.sentAt) <= e.cfg.FillDelay+p.srtt
+	return max(u.expected(o.queued), e.now-o.sentAt) <= e.cfg.FillDelay+p.srtt
 }
 
 // isAwaited reports whether p is live and would lag if we suggested s now.
 func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
 	// A busy host stands still for moments. If it missed further offers then, it could fall behind all logs on a fast network.
-	hasPaused := p.upload.find(s.batch.Seq) < 0 && e.now-p.lastAck < arrivalGap*e.cfg.FillDelay && !p.linkClosed()
+	isUnsent := p.upload.find(s.batch.Seq) < 0 || p.upload.keeper() != ""
+	hasPaused := isUnsent && e.now-p.lastAck < arrivalGap*e.cfg.FillDelay && !p.linkClosed()
 	isLive := !e.timedOut(p) || hasPaused || e.isReceivingAt(p, arrivalGap) // a full link loses heartbeats, too
 	return isLive && !p.isLagging() && !e.hasInTime(p, s) && p.upload.bytesUntil(&s.batch) > maxLagBytes
 }

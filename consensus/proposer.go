@@ -22,6 +22,7 @@ type proposer struct {
 	lastTag     uint64        // of the newest request
 	withdrawn   uint64        // batches with no higher tag are not proposed again
 	busyUntil   time.Duration // before that time we do not count as idle, because we have suggested lately
+	routeCosts  routeCosts
 }
 
 type proposal struct {
@@ -41,6 +42,7 @@ type suggestion struct {
 
 	keptBy     []string      // the voters that have acknowledged the offer of a large batch
 	waitsUntil time.Duration // for the voters beyond a majority; 0 until a majority has the batch
+	route      route
 }
 
 func (s *suggestion) lastTag() uint64 { return slices.Max(slices.Concat(s.tags, s.barriers)) }
@@ -134,7 +136,11 @@ func (e *Engine) suggestAhead() bool {
 func (e *Engine) suggestNext() bool {
 	p := &e.proposer
 	if len(p.offered) > 0 {
-		return e.maySuggest(p.offered[0]) && e.suggestFirstOf(&p.offered)
+		if !e.maySuggest(p.offered[0]) {
+			return false
+		}
+		e.endRelaying(p.offered[0])
+		return e.suggestFirstOf(&p.offered)
 	}
 	pending, size := fitting(p.pending, e.cfg.BatchBytes) // a small batch, or it would have been offered
 	return pending > 0 && e.suggestNew(0, pending, size)
@@ -276,6 +282,7 @@ func (e *Engine) suggestionDecided(inst *instance) {
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(s *suggestion) bool { return s == inst.suggested })
 	s := inst.suggested
 	if s.batch.Same(&inst.learner.batch) {
+		p.routeCosts.measure(s, e.now)
 		return
 	}
 	e.counters.Lost++

@@ -23,7 +23,8 @@ import (
 //	we revoke again, after another voter's Prepare         T/2 to 3T/2 at random
 //	we revoke again, after a Reject                        a random pause around T/2, which doubles up to maxBackoff
 //	we repeat an offer of which nothing arrives            maxBackoff
-//	we suggest a large batch that a live voter lacks       maxRoundTrip
+//	we offer a batch ourselves that nobody relays        maxBackoff
+//	we suggest a large batch that a live voter lacks       maxRoundTrip, or as long as the first hop of a relayed batch took
 //	we pull a large answer again of which nothing arrives  arrivalGap*F
 //	an observer leaves a silent upstream                   revokeEvenIfAlive*T, at most maxUpstreamTimeout*F
 //	an upstream forgets a silent observer                  observerTimeout*F

@@ -30,6 +30,7 @@ func init() {
 		TakeSnapshot: {(*Engine).onTakeSnapshot, hasValidApplied, nil},
 		Status:       {(*Engine).onStatus, isValidStatus, nil},
 		Offer:        {(*Engine).onOffer, hasLargeBatch, nil},
+		Relay:        {(*Engine).onRelay, isValidRelay, nil},
 	}
 }
 
@@ -94,6 +95,12 @@ func isValidName(m *Message) bool {
 }
 
 func hasLargeBatch(_ *Engine, m *Message) bool { return m.Batch.WellFormed() && m.Batch.isLarge() }
+
+// isValidRelay reports whether m has only a name, and comes from the owner or is for the keeper. So it is passed on at most once.
+func isValidRelay(e *Engine, m *Message) bool {
+	hasName := !m.Batch.Noop() && m.Batch.WellFormed() && len(m.Batch.Mutations) == 0
+	return hasName && m.Keeper != "" && (m.From == m.Batch.Proposer) != (m.Keeper == e.id)
+}
 
 func hasSkip(_ *Engine, m *Message) bool { return !m.Skip.empty() }
 

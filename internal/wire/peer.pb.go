@@ -52,6 +52,7 @@ const (
 	PeerMessage_STATUS        PeerMessage_Kind = 12
 	PeerMessage_BY_NAME       PeerMessage_Kind = 13 // the kind is in named_kind, and the batch has no mutations
 	PeerMessage_OFFER         PeerMessage_Kind = 14
+	PeerMessage_RELAY         PeerMessage_Kind = 15
 )
 
 // Enum value maps for PeerMessage_Kind.
@@ -72,6 +73,7 @@ var (
 		12: "STATUS",
 		13: "BY_NAME",
 		14: "OFFER",
+		15: "RELAY",
 	}
 	PeerMessage_Kind_value = map[string]int32{
 		"NONE":          0,
@@ -89,6 +91,7 @@ var (
 		"STATUS":        12,
 		"BY_NAME":       13,
 		"OFFER":         14,
+		"RELAY":         15,
 	}
 )
 
@@ -242,6 +245,7 @@ type PeerMessage struct {
 	NamedKind     PeerMessage_Kind `protobuf:"varint,18,opt,name=named_kind,json=namedKind,proto3,enum=doozer.peer.PeerMessage_Kind" json:"named_kind,omitempty"` // of a BY_NAME: SUGGEST, ACCEPT, DECIDED, or a PROMISE with one vote
 	Receiving     bool             `protobuf:"varint,19,opt,name=receiving,proto3" json:"receiving,omitempty"`                                                    // of a STATUS: a large message of the receiver is arriving at the sender
 	Short         bool             `protobuf:"varint,20,opt,name=short,proto3" json:"short,omitempty"`                                                            // of a PULL: the answer must not be large
+	Keeper        uint64           `protobuf:"varint,21,opt,name=keeper,proto3" json:"keeper,omitempty"`                                                          // of a RELAY: an id's place
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,6 +420,13 @@ func (x *PeerMessage) GetShort() bool {
 	return false
 }
 
+func (x *PeerMessage) GetKeeper() uint64 {
+	if x != nil {
+		return x.Keeper
+	}
+	return 0
+}
+
 // PeerBatch is what one instance decides.
 type PeerBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -551,7 +562,7 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x03(\v2\x18.doozer.peer.PeerMessageR\bmessages\x12+\n" +
 	"\x05notes\x18\x06 \x03(\v2\x15.doozer.peer.PeerNoteR\x05notes\x12\x1d\n" +
 	"\n" +
-	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xa9\x06\n" +
+	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xcc\x06\n" +
 	"\vPeerMessage\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\x04kind\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x04R\x05owner\x12\x0e\n" +
@@ -575,7 +586,8 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\n" +
 	"named_kind\x18\x12 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\tnamedKind\x12\x1c\n" +
 	"\treceiving\x18\x13 \x01(\bR\treceiving\x12\x14\n" +
-	"\x05short\x18\x14 \x01(\bR\x05short\"\xbe\x01\n" +
+	"\x05short\x18\x14 \x01(\bR\x05short\x12\x16\n" +
+	"\x06keeper\x18\x15 \x01(\x04R\x06keeper\"\xc9\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aSUGGEST\x10\x01\x12\b\n" +
@@ -595,7 +607,8 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\n" +
 	"\x06STATUS\x10\f\x12\v\n" +
 	"\aBY_NAME\x10\r\x12\t\n" +
-	"\x05OFFER\x10\x0e\"W\n" +
+	"\x05OFFER\x10\x0e\x12\t\n" +
+	"\x05RELAY\x10\x0f\"W\n" +
 	"\tPeerBatch\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1c\n" +

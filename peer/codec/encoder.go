@@ -154,6 +154,7 @@ func (e *Encoder) message(m *consensus.Message) *wire.PeerMessage {
 	w.Answer = m.Answer
 	w.Receiving = m.Receiving
 	w.Short = m.Short
+	w.Keeper = e.idIndex(m.Keeper)
 	for _, seq := range m.Kept {
 		w.Kept = binary.BigEndian.AppendUint64(w.Kept, seq)
 	}
@@ -196,7 +197,7 @@ type cost struct {
 // mutations. They assume that every id is named for the first time.
 const (
 	frameBytes    = wire.PeerOverhead + 3*idBytesMax
-	messageBytes  = 20*fieldBytes + idBytesMax
+	messageBytes  = 21*fieldBytes + 2*idBytesMax
 	batchBytes    = 6*fieldBytes + idBytesMax
 	mutationBytes = 6
 	fieldBytes    = 12 // a tag and a number of 64 bits
@@ -216,7 +217,7 @@ func (c cost) fits() bool {
 
 func costOf(m *consensus.Message) cost {
 	c := cost{messages: 1, parts: 1, bytes: messageBytes + len(m.Kept)*fieldBytes}
-	c.tooLong = len(m.Owner) > wire.MaxPeerID ||
+	c.tooLong = max(len(m.Owner), len(m.Keeper)) > wire.MaxPeerID ||
 		len(m.Votes) > wire.MaxPeerVotes || len(m.Batches) > wire.MaxPeerBatches
 	c.addBatch(&m.Batch)
 	for k := range m.Votes {

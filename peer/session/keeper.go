@@ -89,12 +89,19 @@ type keeperActivity struct {
 	unheard time.Duration // when it has last written one of them although this node did not hear it; 0 if it has not
 }
 
-// keeperLag says since when the voter in charge has lacked an instance that this node has applied.
+// keeperLag has the scans at which this node had applied more than the voter in charge has now, oldest first.
 type keeperLag struct {
-	id       string
-	instance uint64
-	since    time.Duration
+	id    string
+	scans []scanPosition // at most maxLagScans
 }
+
+type scanPosition struct {
+	applied uint64
+	at      time.Duration
+}
+
+// maxLagScans is far more than fit into maxLag.
+const maxLagScans = 16
 
 // A lessor is what the voter in charge knows. It lasts until the file of the keeper changes.
 type lessor struct {
@@ -397,10 +404,12 @@ func (k *Keeper) lags(id string) bool {
 		return false
 	}
 	applied, age := k.config.AppliedBy(id)
-	if id != k.lag.id || applied >= k.lag.instance {
-		k.lag = keeperLag{id, k.config.Applied(), k.now}
+	scans := slices.DeleteFunc(k.lag.scans, func(s scanPosition) bool { return id != k.lag.id || s.applied <= applied })
+	if len(scans) < maxLagScans {
+		scans = append(scans, scanPosition{k.config.Applied(), k.now})
 	}
-	return k.now-age-k.lag.since >= maxLag
+	k.lag = keeperLag{id, scans}
+	return k.now-age-scans[0].at >= maxLag
 }
 
 // noteActivity notes whether the voter in charge still writes although this node does not hear it. Then other voters hear it. Two voters that do

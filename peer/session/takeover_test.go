@@ -37,6 +37,21 @@ func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
 	assert.Equal(t, "B", leaderAfter(2*scanInterval))
 }
 
+// The lag was measured anew whenever the leader made a little progress. So it stayed in charge while it granted nothing.
+func TestLagOfTheKeeperCountsAcrossItsProgress(t *testing.T) {
+	c := newClusterLedBy(t, "C")
+	b := c.keepers["B"]
+	var ours, theirs uint64
+	b.config.Applied = func() uint64 { return ours }
+	b.config.AppliedBy = func(string) (uint64, time.Duration) { return theirs, 0 }
+	for _, theirs = range []uint64{0, 0, 1, 1, 1} { // C lacks instance 2 from the second scan on
+		ours++
+		c.pass(scanInterval, "B", "C")
+	}
+	id, _ := b.keeper()
+	assert.Equal(t, "B", id)
+}
+
 // A voter that lagged did not know for many seconds that it was replaced, and its clients lost their locks.
 func TestLaggingKeeperRenewsThroughItsSuccessor(t *testing.T) {
 	c := newClusterLedBy(t, "C")

@@ -46,10 +46,14 @@ func (p *plan) planLargeWrites(r *rand.Rand) {
 	if p.drill == "promised-batch" {
 		p.voters = 5 // two of them crash
 	}
+	if p.drill == "large-writes" && r.IntN(3) == 0 {
+		p.drill = "relayed"
+		p.voters = pick(r, 3, 5, 5, 7)
+	}
 	p.slots = p.voters
 }
 
-// A siteLoad is the state of the drill "large-writes".
+// A siteLoad is the state of the drills "large-writes" and "relayed". Only the first has sites.
 type siteLoad struct {
 	w       *world
 	siteOf  map[*node]int        // of the voters
@@ -123,7 +127,7 @@ func (l *siteLoad) write(n *node, value []byte) {
 	}
 }
 
-// keepSession opens a session at n, and renews it there as a client does.
+// keepSession opens a session at n, and renews it there as a client does, unless a link of n is cut.
 func (l *siteLoad) keepSession(n *node) {
 	const ttl = ctl.DefaultTTL
 	w, id := l.w, "at"+n.id
@@ -139,11 +143,17 @@ func (l *siteLoad) keepSession(n *node) {
 		}
 	}
 	renew = func() {
-		if askedAt := w.now; !n.dead && w.now < w.loadEnd {
-			n.turn(func() {
-				n.core.Sessions().Renew(id, func(left time.Duration, err error) { granted(askedAt, left, err) })
-			})
+		askedAt := w.now
+		if n.dead || w.now >= w.loadEnd {
+			return
 		}
+		server := n
+		if w.network.anyCut(n.id) { // it may lag behind an owner that does not wait for it, and a client would try other servers
+			server = pick(w.nodesRand, slices.DeleteFunc(votersOf(w.alive()), func(v *node) bool { return w.network.anyCut(v.id) })...)
+		}
+		server.turn(func() {
+			server.core.Sessions().Renew(id, func(left time.Duration, err error) { granted(askedAt, left, err) })
+		})
 	}
 	var check func()
 	check = func() {

@@ -71,6 +71,17 @@ func TestSlowVoterCostsTheOthersLittle(t *testing.T) {
 	}
 }
 
+// Four copies of a megabyte take 3.2 s on a thin link. From the second write on, two copies cross it, and other voters relay them.
+func TestLaterWritesOfAThinVoterAreRelayed(t *testing.T) {
+	for _, c := range []slowCluster{
+		{name: "one thin", hosts: 5, slow: 1, link: thin, atSlowHosts: megabyte, large: 1800 * msec},
+		{name: "all thin", hosts: 5, slow: 5, link: thin, atSecondHost: megabyte, large: 2700 * msec},
+	} {
+		_, took := c.run(t, 1, 20*msec)
+		assert.T(t, len(took) > 1 && slices.Max(took[1:]) < c.large, c.name, took)
+	}
+}
+
 // run returns the sorted latencies of the small writes, between which the client pauses, and those of the other writes.
 func (c slowCluster) run(t *testing.T, seed uint64, pause time.Duration) (small, other []time.Duration) {
 	const span = 6 * time.Second
