@@ -32,7 +32,7 @@ type peer struct {
 
 	arrivingUntil   time.Duration    // see Arriving
 	kept            []keptBatch      // its batches that we keep, oldest first
-	keeper          string           // the voter that we have asked to relay a batch of it; "" once a large message of that voter has arrived
+	source          string           // the voter that we have asked to relay a batch of it; "" once a large message of that voter has arrived
 	upload          upload           // our batches on their way to it
 	earlier         earlierVoter     // the same if it knows no offers
 	recentTrips     [5]time.Duration // newest first
@@ -183,7 +183,7 @@ func (e *Engine) sendStatus(to string, answer bool) {
 	}
 	if p := e.peer(to); p != nil {
 		m.Kept = p.keptForStatus(e.now)
-		m.Receiving = e.now < p.arrivingUntil || e.isArriving(p.keeper)
+		m.Receiving = e.now < p.arrivingUntil || e.isArriving(p.source)
 	}
 	e.send(m)
 }

@@ -42,7 +42,7 @@ func (e *Engine) knowsNames(id string) bool {
 // onOffer keeps a batch, and handles the messages that have waited for it.
 func (e *Engine) onOffer(m *Message) {
 	owner := e.peer(m.Batch.Proposer)
-	isAwaited := owner != nil && (m.From == owner.id || m.From == owner.keeper)
+	isAwaited := owner != nil && (m.From == owner.id || m.From == owner.source)
 	e.noteArrived(m.From)
 	e.keep(&m.Batch)
 	if isAwaited && !e.isObserver() {
@@ -192,8 +192,8 @@ func (e *Engine) noteArrived(id string) {
 		if p.id == id {
 			p.arrivingUntil = 0
 		}
-		if p.keeper == id { // further messages of id must not hide from the owner that a request was lost
-			p.keeper = ""
+		if p.source == id { // further messages of id must not hide from the owner that a request was lost
+			p.source = ""
 		}
 	}
 	if c := &e.catchUp; c.source == id {
@@ -209,7 +209,7 @@ func (e *Engine) isArriving(id string) bool {
 
 // isOfferArriving reports whether a large message is arriving from owner, or from the voter that relays for it. owner may be nil.
 func (e *Engine) isOfferArriving(owner *peer) bool {
-	return owner != nil && (e.isArriving(owner.id) || e.isArriving(owner.keeper))
+	return owner != nil && (e.isArriving(owner.id) || e.isArriving(owner.source))
 }
 
 // isReceiving reports whether the batch of the first undecided instance may be on its way. Messages of other voters do not count:

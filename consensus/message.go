@@ -42,8 +42,8 @@ const (
 	Status
 	// Offer: the bytes of a large Batch, which the messages of Paxos only name. It is no vote.
 	Offer
-	// Relay: asks Keeper for an Offer of Batch, which has no mutations here. It goes from the owner to a voter that lacks the
-	// batch, and from there to Keeper.
+	// Relay: asks Source for an Offer of Batch, which has no mutations here. It goes from the owner to a voter that lacks the
+	// batch, and from there to Source.
 	Relay
 
 	kinds
@@ -151,7 +151,7 @@ type Message struct {
 	Kept      []uint64      // Status: the Seq of the newest large batches of the receiver that the sender keeps
 	Receiving bool          // Status: a large message of the receiver is arriving at the sender
 	Short     bool          // Pull: the answer must not be large
-	Keeper    string        // Relay: the voter that keeps Batch
+	Source    string        // Relay: the voter that keeps Batch
 }
 
 // String formats m on one line, for traces and scenarios.
@@ -173,7 +173,7 @@ func (m Message) String() string {
 	case Offer:
 		s += fmt.Sprintf(" %v", m.Batch)
 	case Relay:
-		s += fmt.Sprintf(" %v from %s", m.Batch, m.Keeper)
+		s += fmt.Sprintf(" %v from %s", m.Batch, m.Source)
 	case Log:
 		s += fmt.Sprintf(" from %d %v", m.Range.Lo, m.Batches)
 	case TakeSnapshot, Status:

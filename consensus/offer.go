@@ -42,7 +42,7 @@ type offer struct {
 	bytes  int
 	queued int // bytes of all unacknowledged offers when this one was sent, including its own
 	sentAt time.Duration
-	keeper string // the voter that relays the batch; "" if we send it
+	source string // the voter that relays the batch; "" if we send it
 }
 
 func (b *Batch) isLarge() bool { return b.bytes() >= largeMessage }
@@ -64,12 +64,12 @@ func (u *upload) bytesUntil(b *Batch) int {
 	return n
 }
 
-// add records that b is on its way, from us or from a keeper.
-func (u *upload) add(b *Batch, keeper string, now time.Duration) {
+// add records that b is on its way, from us or from a source.
+func (u *upload) add(b *Batch, source string, now time.Duration) {
 	if len(u.offers) == 0 {
 		u.progressAt = now
 	}
-	u.offers = append(u.offers, offer{seq: b.Seq, bytes: b.bytes(), queued: u.bytesUntil(b), sentAt: now, keeper: keeper})
+	u.offers = append(u.offers, offer{seq: b.Seq, bytes: b.bytes(), queued: u.bytesUntil(b), sentAt: now, source: source})
 }
 
 // expected returns how long some bytes take at the rate of the sample, or 0 without one.
@@ -158,7 +158,7 @@ func (e *Engine) noteKept(p *peer, m *Message) {
 	for _, seq := range m.Kept {
 		e.proposer.noteKept(seq, p.id)
 		if k := u.find(seq); k >= 0 {
-			if o := u.offers[k]; o.keeper == "" {
+			if o := u.offers[k]; o.source == "" {
 				u.sample = o
 				u.sampleTook = e.now - o.sentAt
 			}
@@ -210,7 +210,7 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 	}
 	u := &p.upload
 	k := u.find(s.batch.Seq)
-	if k < 0 || u.sample.queued == 0 || u.offers[k].keeper != "" {
+	if k < 0 || u.sample.queued == 0 || u.offers[k].source != "" {
 		return false
 	}
 	o := u.offers[k]
@@ -220,7 +220,7 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 // isAwaited reports whether p is live and would lag if we suggested s now.
 func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
 	// A busy host stands still for moments. If it missed further offers then, it could fall behind all logs on a fast network.
-	isUnsent := p.upload.find(s.batch.Seq) < 0 || p.upload.keeper() != ""
+	isUnsent := p.upload.find(s.batch.Seq) < 0 || p.upload.source() != ""
 	hasPaused := isUnsent && e.now-p.lastAck < arrivalGap*e.cfg.FillDelay && !p.linkClosed()
 	isLive := !e.timedOut(p) || hasPaused || e.isReceivingAt(p, arrivalGap) // a full link loses heartbeats, too
 	return isLive && !p.isLagging() && !e.hasInTime(p, s) && p.upload.bytesUntil(&s.batch) > maxLagBytes

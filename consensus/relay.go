@@ -7,8 +7,8 @@ import (
 )
 
 // An owner behind a thin uplink needs a long time to send a copy to each voter. So it may offer a batch only to a majority, whose
-// members relay the batch to the other voters. That is slower if the thin links are those of the receivers. The owner cannot see
-// where the bottleneck is, so it measures both routes and takes the faster one.
+// members then are the sources for the other voters. Relaying is slower if the thin links are those of the receivers. The owner cannot
+// see where the bottleneck is, so it measures both routes and takes the faster one.
 //
 // A relayed batch is an ordinary Offer from another sender. Safety depends on nothing in this file.
 
@@ -92,7 +92,7 @@ func (e *Engine) isReadyForOffer(p *peer) bool {
 	return !e.timedOut(p) && !p.isLagging() && len(p.upload.offers) == 0
 }
 
-// requestRelays tells the voters that lack the batch of s where to get it. A keeper serves one voter at a time, since its
+// requestRelays tells the voters that lack the batch of s where to get it. A source serves one voter at a time, since its
 // uplink may be as thin as ours.
 func (e *Engine) requestRelays(s *suggestion) {
 	if e.hasStalled(s) {
@@ -103,32 +103,32 @@ func (e *Engine) requestRelays(s *suggestion) {
 		if slices.Contains(s.keptBy, p.id) || !e.isReadyForOffer(p) {
 			continue
 		}
-		keeper := e.idleKeeper(s)
-		if keeper == "" {
+		source := e.idleSource(s)
+		if source == "" {
 			return
 		}
-		p.upload.add(&s.batch, keeper, e.now)
+		p.upload.add(&s.batch, source, e.now)
 		s.route.receivers = append(s.route.receivers, p.id)
-		e.send(Message{Kind: Relay, To: p.id, Batch: Batch{Proposer: e.id, Seq: s.batch.Seq}, Keeper: keeper})
+		e.send(Message{Kind: Relay, To: p.id, Batch: Batch{Proposer: e.id, Seq: s.batch.Seq}, Source: source})
 	}
 }
 
-// idleKeeper returns a voter that keeps the batch of s and relays it to nobody, or "".
-func (e *Engine) idleKeeper(s *suggestion) string {
+// idleSource returns a voter that keeps the batch of s and relays it to nobody, or "".
+func (e *Engine) idleSource(s *suggestion) string {
 	for _, id := range s.keptBy {
-		if !slices.ContainsFunc(e.peers, func(p *peer) bool { return p.upload.keeper() == id }) {
+		if !slices.ContainsFunc(e.peers, func(p *peer) bool { return p.upload.source() == id }) {
 			return id
 		}
 	}
 	return ""
 }
 
-// keeper returns the voter that is relaying an offer of u, or "".
-func (u *upload) keeper() string {
+// source returns the voter that is relaying an offer of u, or "".
+func (u *upload) source() string {
 	if len(u.offers) == 0 {
 		return ""
 	}
-	return u.offers[0].keeper
+	return u.offers[0].source
 }
 
 // hasStalled reports whether the batch of s is lost on its way to a voter, or nothing of it has arrived for maxBackoff. A voter may
@@ -139,8 +139,8 @@ func (e *Engine) hasStalled(s *suggestion) bool {
 		if p == nil {
 			return true
 		}
-		isOnItsWay := p.upload.find(s.batch.Seq) >= 0 && e.now-p.upload.progressAt < maxBackoff
-		return !isOnItsWay && !slices.Contains(s.keptBy, id)
+		isInTransit := p.upload.find(s.batch.Seq) >= 0 && e.now-p.upload.progressAt < maxBackoff
+		return !isInTransit && !slices.Contains(s.keptBy, id)
 	})
 }
 
@@ -152,22 +152,22 @@ func (e *Engine) endRelaying(s *suggestion) {
 	}
 	s.route.receivers = nil
 	for _, p := range e.peers {
-		p.upload.offers = slices.DeleteFunc(p.upload.offers, func(o offer) bool { return o.keeper != "" })
+		p.upload.offers = slices.DeleteFunc(p.upload.offers, func(o offer) bool { return o.source != "" })
 		if !e.isAwaited(p, s) {
 			e.sendOffers(p)
 		}
 	}
 }
 
-// onRelay passes the owner's request on to the keeper, or answers it if we are the keeper. The request takes this way so that
+// onRelay passes the owner's request on to the source, or answers it if we are the source. The request takes this way so that
 // the receiver knows whose bytes it must report to the owner as arriving.
 func (e *Engine) onRelay(m *Message) {
 	owner := e.peer(m.Batch.Proposer)
 	switch {
 	case owner == nil || e.peer(m.From) == nil:
-	case m.Keeper != e.id:
-		owner.keeper = m.Keeper
-		e.send(Message{Kind: Relay, To: m.Keeper, Batch: m.Batch, Keeper: m.Keeper})
+	case m.Source != e.id:
+		owner.source = m.Source
+		e.send(Message{Kind: Relay, To: m.Source, Batch: m.Batch, Source: m.Source})
 	default:
 		if b := owner.findKept(&m.Batch); b != nil {
 			e.sendOffer(m.From, b)

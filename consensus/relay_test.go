@@ -48,8 +48,8 @@ func receiversOf(messages []Message) (ids []string) {
 	return ids
 }
 
-func relayOf(from, to string, name Batch, keeper string) Message {
-	return Message{Kind: Relay, From: from, To: to, Batch: name, Keeper: keeper}
+func relayOf(from, to string, name Batch, source string) Message {
+	return Message{Kind: Relay, From: from, To: to, Batch: name, Source: source}
 }
 
 // Four copies of 1 MB took longer on a thin uplink than release 1.5.0 had needed for its answer.
@@ -95,7 +95,7 @@ func TestSlowerRouteIsRarelyTried(t *testing.T) {
 	assert.T(t, len(tried) == 2 && tried[1] > 40, tried)
 }
 
-// A fast keeper must not make its receivers look like a fast majority, or every other batch would go to all voters.
+// A fast source must not make its receivers look like a fast majority, or every other batch would go to all voters.
 func TestRelayIsNoSampleOfOurLink(t *testing.T) {
 	e := newRelayingOwner(t)
 	for range 3 {
@@ -104,7 +104,7 @@ func TestRelayIsNoSampleOfOurLink(t *testing.T) {
 	}
 }
 
-// The rate of our own link says nothing about that of a keeper.
+// The rate of our own link says nothing about that of a source.
 func TestRelayIsNeverExpectedInTime(t *testing.T) {
 	e := newRelayingOwner(t)
 	for _, id := range []string{"b", "e"} {
@@ -128,7 +128,7 @@ func TestOwnerOffersItselfWhatIsNotRelayed(t *testing.T) {
 	acknowledge(e, "c", 2)
 	assert.Equal(t, []string{"b", "e"}, receiversOf(sent(e, Relay)))
 	acknowledge(e, "e", 2)
-	assert.Equal(t, []string{"b"}, receiversOf(during(e, maxBackoff+delay, Offer, fourOthers...)), "b does not reach its keeper")
+	assert.Equal(t, []string{"b"}, receiversOf(during(e, maxBackoff+delay, Offer, fourOthers...)), "b does not reach its source")
 
 	e = newRelayingOwner(t)
 	assert.Equal(t, []string{"b", "e"}, receiversOf(during(e, maxBackoff+delay, Offer, "b", "e")), "the first two have crashed")
@@ -158,7 +158,7 @@ func TestOwnerWaitsAsLongForTheSecondHopAsForTheFirst(t *testing.T) {
 	assert.Equal(t, 1, len(e.proposer.inFlight))
 }
 
-func TestKeeperRelaysWhatItKeeps(t *testing.T) {
+func TestSourceRelaysWhatItKeeps(t *testing.T) {
 	e, b := newKeepingEngine(t), largeBatch("b", 1)
 	offerTo(e, "b", b)
 	e.Step(relayOf("c", "a", Batch{"b", 2, nil}, "a"))
@@ -192,7 +192,7 @@ func TestReceiverReportsARelayToTheOwner(t *testing.T) {
 	assert.Equal(t, []uint64{1}, acks[0].Kept)
 }
 
-func TestOffersOfTheKeeperDoNotHideALostRequest(t *testing.T) {
+func TestOffersOfTheSourceDoNotHideALostRequest(t *testing.T) {
 	e := newRelayReceiver(t, largeBatch("b", 1))
 	offerTo(e, "c", largeBatch("c", 1))
 	e.Arriving("c")

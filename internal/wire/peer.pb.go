@@ -245,7 +245,7 @@ type PeerMessage struct {
 	NamedKind     PeerMessage_Kind `protobuf:"varint,18,opt,name=named_kind,json=namedKind,proto3,enum=doozer.peer.PeerMessage_Kind" json:"named_kind,omitempty"` // of a BY_NAME: SUGGEST, ACCEPT, DECIDED, or a PROMISE with one vote
 	Receiving     bool             `protobuf:"varint,19,opt,name=receiving,proto3" json:"receiving,omitempty"`                                                    // of a STATUS: a large message of the receiver is arriving at the sender
 	Short         bool             `protobuf:"varint,20,opt,name=short,proto3" json:"short,omitempty"`                                                            // of a PULL: the answer must not be large
-	Keeper        uint64           `protobuf:"varint,21,opt,name=keeper,proto3" json:"keeper,omitempty"`                                                          // of a RELAY: an id's place
+	Source        uint64           `protobuf:"varint,21,opt,name=source,proto3" json:"source,omitempty"`                                                          // of a RELAY: an id's place
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,9 +420,9 @@ func (x *PeerMessage) GetShort() bool {
 	return false
 }
 
-func (x *PeerMessage) GetKeeper() uint64 {
+func (x *PeerMessage) GetSource() uint64 {
 	if x != nil {
-		return x.Keeper
+		return x.Source
 	}
 	return 0
 }
@@ -587,7 +587,7 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"named_kind\x18\x12 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\tnamedKind\x12\x1c\n" +
 	"\treceiving\x18\x13 \x01(\bR\treceiving\x12\x14\n" +
 	"\x05short\x18\x14 \x01(\bR\x05short\x12\x16\n" +
-	"\x06keeper\x18\x15 \x01(\x04R\x06keeper\"\xc9\x01\n" +
+	"\x06source\x18\x15 \x01(\x04R\x06source\"\xc9\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aSUGGEST\x10\x01\x12\b\n" +

@@ -134,7 +134,7 @@ func (d *messageDecoder) message(w *wire.PeerMessage) consensus.Message {
 		Kept:      seqs(w.GetKept()),
 		Receiving: w.GetReceiving(),
 		Short:     w.GetShort(),
-		Keeper:    d.id(w.GetKeeper()),
+		Source:    d.id(w.GetSource()),
 	}
 }
 

@@ -154,7 +154,7 @@ func (e *Encoder) message(m *consensus.Message) *wire.PeerMessage {
 	w.Answer = m.Answer
 	w.Receiving = m.Receiving
 	w.Short = m.Short
-	w.Keeper = e.idIndex(m.Keeper)
+	w.Source = e.idIndex(m.Source)
 	for _, seq := range m.Kept {
 		w.Kept = binary.BigEndian.AppendUint64(w.Kept, seq)
 	}
@@ -217,7 +217,7 @@ func (c cost) fits() bool {
 
 func costOf(m *consensus.Message) cost {
 	c := cost{messages: 1, parts: 1, bytes: messageBytes + len(m.Kept)*fieldBytes}
-	c.tooLong = max(len(m.Owner), len(m.Keeper)) > wire.MaxPeerID ||
+	c.tooLong = max(len(m.Owner), len(m.Source)) > wire.MaxPeerID ||
 		len(m.Votes) > wire.MaxPeerVotes || len(m.Batches) > wire.MaxPeerBatches
 	c.addBatch(&m.Batch)
 	for k := range m.Votes {

@@ -39,12 +39,12 @@ func (w *world) startRelaying() {
 	for _, n := range voters[:writers] {
 		w.after(time.Second, func() { l.writeInTurn(n, value, pause, maxWritesInTurn) })
 	}
-	fault := pick(r, "", "is lost", "finds its link cut", "loses its keeper", "loses its receiver", "loses its owner")
+	fault := pick(r, "", "is lost", "finds its link cut", "loses its source", "loses its receiver", "loses its owner")
 	w.interceptMessage = func(m *consensus.Message, post func()) {
 		if m.Kind == consensus.Offer && m.From != m.Batch.Proposer {
 			w.traced["batches from another voter than the owner"]++
 		}
-		if m.Kind != consensus.Relay || m.To != m.Keeper || fault == "" {
+		if m.Kind != consensus.Relay || m.To != m.Source || fault == "" {
 			post()
 			return
 		}
@@ -59,10 +59,10 @@ func (w *world) startRelaying() {
 
 // disturbRelay causes a fault during the transfer that m asks for.
 func (w *world) disturbRelay(m consensus.Message, fault string) {
-	victim := map[string]string{"loses its keeper": m.Keeper, "loses its receiver": m.From, "loses its owner": m.Batch.Proposer}[fault]
+	victim := map[string]string{"loses its source": m.Source, "loses its receiver": m.From, "loses its owner": m.Batch.Proposer}[fault]
 	w.after(between(w.nodesRand, 0, 500*time.Millisecond), func() {
 		if fault == "finds its link cut" {
-			w.network.cutBoth([]string{m.From}, []string{m.Keeper}, true)
+			w.network.cutBoth([]string{m.From}, []string{m.Source}, true)
 		}
 		for _, n := range w.alive() {
 			if n.id == victim {
