@@ -174,7 +174,7 @@ func (s *fuzzInput) message() Message {
 	m.Sent, m.Echo, m.Held, m.RoundTrip = time.Duration(s.number()), time.Duration(s.number()), time.Duration(s.number()), time.Duration(s.number())
 	m.Answer = s.next()%2 == 0
 	if m.Kind == Relay {
-		m.Source = s.id()
+		m.Source, m.Receiver = s.id(), s.id()
 	}
 	return m
 }

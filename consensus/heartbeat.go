@@ -32,7 +32,7 @@ type peer struct {
 
 	arrivingUntil   time.Duration    // see Arriving
 	kept            []keptBatch      // its batches that we keep, oldest first
-	source          string           // the voter that we have asked to relay a batch of it; "" once a large message of that voter has arrived
+	source          string           // the voter that relays a batch of it to us; "" once a large message of that voter has arrived
 	upload          upload           // our batches on their way to it
 	earlier         earlierVoter     // the same if it knows no offers
 	recentTrips     [5]time.Duration // newest first

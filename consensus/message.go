@@ -42,8 +42,7 @@ const (
 	Status
 	// Offer: the bytes of a large Batch, which the messages of Paxos only name. It is no vote.
 	Offer
-	// Relay: asks Source for an Offer of Batch, which has no mutations here. It goes from the owner to a voter that lacks the
-	// batch, and from there to Source.
+	// Relay: the owner of Batch asks Source to offer it to Receiver. Both get this message. Batch has no mutations here.
 	Relay
 
 	kinds
@@ -152,6 +151,7 @@ type Message struct {
 	Receiving bool          // Status: a large message of the receiver is arriving at the sender
 	Short     bool          // Pull: the answer must not be large
 	Source    string        // Relay: the voter that keeps Batch
+	Receiver  string        // Relay: the voter that lacks Batch
 }
 
 // String formats m on one line, for traces and scenarios.
@@ -173,7 +173,7 @@ func (m Message) String() string {
 	case Offer:
 		s += fmt.Sprintf(" %v", m.Batch)
 	case Relay:
-		s += fmt.Sprintf(" %v from %s", m.Batch, m.Source)
+		s += fmt.Sprintf(" %v from %s to %s", m.Batch, m.Source, m.Receiver)
 	case Log:
 		s += fmt.Sprintf(" from %d %v", m.Range.Lo, m.Batches)
 	case TakeSnapshot, Status:

@@ -113,15 +113,14 @@ func (e *Engine) offerPending() {
 		return
 	}
 	for _, to := range e.peers {
-		e.sendOffers(to)
+		if e.knowsNames(to.id) && !to.isLagging() {
+			e.sendOffers(to)
+		}
 	}
 }
 
 // sendOffers sends p the offered batches that it lacks, in their order. A silent voter gets no more than it could keep.
 func (e *Engine) sendOffers(p *peer) {
-	if !e.knowsNames(p.id) || p.isLagging() {
-		return
-	}
 	u := &p.upload
 	for _, s := range e.proposer.offered {
 		if slices.Contains(s.keptBy, p.id) || u.find(s.batch.Seq) >= 0 {

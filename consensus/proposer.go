@@ -136,11 +136,7 @@ func (e *Engine) suggestAhead() bool {
 func (e *Engine) suggestNext() bool {
 	p := &e.proposer
 	if len(p.offered) > 0 {
-		if !e.maySuggest(p.offered[0]) {
-			return false
-		}
-		e.endRelaying(p.offered[0])
-		return e.suggestFirstOf(&p.offered)
+		return e.maySuggest(p.offered[0]) && e.suggestFirstOf(&p.offered)
 	}
 	pending, size := fitting(p.pending, e.cfg.BatchBytes) // a small batch, or it would have been offered
 	return pending > 0 && e.suggestNew(0, pending, size)
@@ -260,6 +256,7 @@ func (e *Engine) suggest(inst *instance, s *suggestion) {
 	s.instance = inst.number
 	if s.batch.isLarge() {
 		e.noteMissed(s)
+		e.endRelaying(s)
 	}
 	s.resend.start(e.now, e.timeout())
 	p.inFlight = append(p.inFlight, s)

@@ -25,7 +25,7 @@ const (
 type route struct {
 	began     time.Duration // when the batch was offered; 0 if the time until its decision is no measure of the route
 	isRelayed bool          // only a majority gets the batch from us
-	receivers []string      // got the batch from us or were told to get it; nil once all voters get it from us after all
+	receivers []string      // get the batch from us or from a source; nil once all voters get it from us after all
 }
 
 // routeCosts are the seconds per byte from the offer to the decision, of the last batch on each route. They are 0 if unknown.
@@ -92,7 +92,7 @@ func (e *Engine) isReadyForOffer(p *peer) bool {
 	return !e.timedOut(p) && !p.isLagging() && len(p.upload.offers) == 0
 }
 
-// requestRelays tells the voters that lack the batch of s where to get it. A source serves one voter at a time, since its
+// requestRelays asks the voters that keep the batch of s to offer it to those that lack it. A source serves one voter at a time, since its
 // uplink may be as thin as ours.
 func (e *Engine) requestRelays(s *suggestion) {
 	if e.hasStalled(s) {
@@ -109,7 +109,7 @@ func (e *Engine) requestRelays(s *suggestion) {
 		}
 		p.upload.add(&s.batch, source, e.now)
 		s.route.receivers = append(s.route.receivers, p.id)
-		e.send(Message{Kind: Relay, To: p.id, Batch: Batch{Proposer: e.id, Seq: s.batch.Seq}, Source: source})
+		e.sendRelay(s, source, p.id)
 	}
 }
 
@@ -144,8 +144,8 @@ func (e *Engine) hasStalled(s *suggestion) bool {
 	})
 }
 
-// endRelaying is called before s is suggested. A voter for which we have not waited may only seem silent, and our next offers would
-// delay its Pull. So such a voter gets the batch from us first.
+// endRelaying is called when s has got its instance. A silent voter may only stand still, and an earlier relay to it may have
+// failed. So the batch is relayed there now. Otherwise the voter would pull it, behind our next offers.
 func (e *Engine) endRelaying(s *suggestion) {
 	if !s.route.isRelayed {
 		return
@@ -153,24 +153,31 @@ func (e *Engine) endRelaying(s *suggestion) {
 	s.route.receivers = nil
 	for _, p := range e.peers {
 		p.upload.offers = slices.DeleteFunc(p.upload.offers, func(o offer) bool { return o.source != "" })
-		if !e.isAwaited(p, s) {
-			e.sendOffers(p)
+		isLeftOut := !slices.Contains(s.keptBy, p.id) && p.upload.find(s.batch.Seq) < 0
+		if isLeftOut && len(s.keptBy) > 0 && !p.isLagging() {
+			e.sendRelay(s, s.keptBy[len(s.keptBy)-1], p.id)
 		}
 	}
 }
 
-// onRelay passes the owner's request on to the source, or answers it if we are the source. The request takes this way so that
-// the receiver knows whose bytes it must report to the owner as arriving.
+// sendRelay asks source to offer the batch of s to receiver. It also tells receiver, which must report the progress to us.
+func (e *Engine) sendRelay(s *suggestion, source, receiver string) {
+	name := Batch{Proposer: e.id, Seq: s.batch.Seq}
+	for _, to := range [...]string{receiver, source} {
+		e.send(Message{Kind: Relay, To: to, Batch: name, Source: source, Receiver: receiver})
+	}
+}
+
+// onRelay offers the batch if we are the source, or else notes from where it comes.
 func (e *Engine) onRelay(m *Message) {
-	owner := e.peer(m.Batch.Proposer)
+	owner := e.peer(m.From)
 	switch {
-	case owner == nil || e.peer(m.From) == nil:
-	case m.Source != e.id:
+	case owner == nil:
+	case m.Receiver == e.id:
 		owner.source = m.Source
-		e.send(Message{Kind: Relay, To: m.Source, Batch: m.Batch, Source: m.Source})
-	default:
+	case e.peer(m.Receiver) != nil:
 		if b := owner.findKept(&m.Batch); b != nil {
-			e.sendOffer(m.From, b)
+			e.sendOffer(m.Receiver, b)
 		}
 	}
 }

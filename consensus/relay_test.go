@@ -48,17 +48,23 @@ func receiversOf(messages []Message) (ids []string) {
 	return ids
 }
 
-func relayOf(from, to string, name Batch, source string) Message {
-	return Message{Kind: Relay, From: from, To: to, Batch: name, Source: source}
+func relayOf(to string, name Batch, source, receiver string) Message {
+	return Message{Kind: Relay, From: name.Proposer, To: to, Batch: name, Source: source, Receiver: receiver}
+}
+
+// relaysOf returns the messages with which engine a has its batch 2 relayed.
+func relaysOf(source, receiver string) []Message {
+	name := Batch{"a", 2, nil}
+	return []Message{relayOf(receiver, name, source, receiver), relayOf(source, name, source, receiver)}
 }
 
 // Four copies of 1 MB took longer on a thin uplink than release 1.5.0 had needed for its answer.
 func TestMajorityRelaysTheBatchOfAThinOwner(t *testing.T) {
-	e, name := newRelayingOwner(t), Batch{"a", 2, nil}
+	e := newRelayingOwner(t)
 	acknowledge(e, "f", 2)
-	assert.Equal(t, []Message{relayOf("a", "b", name, "f")}, sent(e, Relay), "f serves one voter at a time")
+	assert.Equal(t, relaysOf("f", "b"), sent(e, Relay), "f serves one voter at a time")
 	acknowledge(e, "c", 2)
-	assert.Equal(t, []Message{relayOf("a", "e", name, "c")}, sent(e, Relay))
+	assert.Equal(t, relaysOf("c", "e"), sent(e, Relay))
 	assert.Equal(t, 0, len(duringUpload(e, 2*maxBackoff, Offer, "b", "e")))
 	acknowledge(e, "b", 2)
 	assert.Equal(t, 0, len(sent(e, Suggest)), "e would lag")
@@ -126,7 +132,7 @@ func TestOwnerOffersItselfWhatIsNotRelayed(t *testing.T) {
 	e := newRelayingOwner(t)
 	acknowledge(e, "f", 2)
 	acknowledge(e, "c", 2)
-	assert.Equal(t, []string{"b", "e"}, receiversOf(sent(e, Relay)))
+	assert.Equal(t, fourOthers, receiversOf(sent(e, Relay)))
 	acknowledge(e, "e", 2)
 	assert.Equal(t, []string{"b"}, receiversOf(during(e, maxBackoff+delay, Offer, fourOthers...)), "b does not reach its source")
 
@@ -134,16 +140,31 @@ func TestOwnerOffersItselfWhatIsNotRelayed(t *testing.T) {
 	assert.Equal(t, []string{"b", "e"}, receiversOf(during(e, maxBackoff+delay, Offer, "b", "e")), "the first two have crashed")
 }
 
-// Such a voter was the session leader. Its Pulls waited behind the next offers, and a session nearly ended.
-func TestSilentVoterGetsARelayedBatchBeforeTheNextOne(t *testing.T) {
+// A voter seemed silent and missed a batch. It was the session leader, and a session nearly ended.
+func TestRelayIsAwaitedAtAVoterThatLosesHeartbeats(t *testing.T) {
 	e := newRelayingOwner(t)
 	acknowledge(e, "f", 2)
 	acknowledge(e, "c", 2)
 	e.Ready()
 	acknowledge(e, "e", 2)
 	during(e, time.Second, Status, fourOthers...)
-	assert.Equal(t, 0, len(during(e, 3*delay, Suggest, "c", "e", "f")), "b may have lost a heartbeat")
-	assert.Equal(t, []string{"b"}, receiversOf(during(e, 3*delay, Offer, "c", "e", "f")))
+	assert.Equal(t, 0, len(during(e, 3*delay, Suggest, "c", "e", "f")))
+	assert.Equal(t, relaysOf("e", "b"), during(e, 3*delay, Relay, "c", "e", "f"), "its first source may have crashed")
+
+	// Its Pull must not take the relay for an offer that is still on its way.
+	e.Step(Message{Kind: Pull, From: "b", To: "a", Range: one(e.proposer.inFlight[0].instance)})
+	assert.Equal(t, []string{"b"}, receiversOf(sent(e, Offer)))
+}
+
+// After a stop of 3 seconds, a voter lagged for 3 more, because it got its batches over the thin link of their owner.
+func TestBatchIsRelayedToASilentVoter(t *testing.T) {
+	e := newRelayingOwner(t)
+	duringUpload(e, time.Second, Status, "c", "e", "f")
+	acknowledge(e, "f", 2)
+	acknowledge(e, "c", 2)
+	assert.Equal(t, relaysOf("f", "e"), sent(e, Relay))
+	acknowledge(e, "e", 2)
+	assert.Equal(t, relaysOf("e", "b"), sent(e, Relay))
 	assert.Equal(t, 1, len(e.proposer.inFlight))
 }
 
@@ -154,24 +175,23 @@ func TestOwnerWaitsAsLongForTheSecondHopAsForTheFirst(t *testing.T) {
 	acknowledge(e, "f", 2)
 	acknowledge(e, "c", 2)
 	assert.Equal(t, 0, len(duringUpload(e, hop-delay, Suggest, fourOthers...)))
-	assert.Equal(t, 0, len(duringUpload(e, 2*delay, Offer, fourOthers...)), "a copy would arrive even later")
-	assert.Equal(t, 1, len(e.proposer.inFlight))
+	assert.T(t, len(duringUpload(e, 2*delay, Suggest, fourOthers...)) > 0)
 }
 
 func TestSourceRelaysWhatItKeeps(t *testing.T) {
 	e, b := newKeepingEngine(t), largeBatch("b", 1)
 	offerTo(e, "b", b)
-	e.Step(relayOf("c", "a", Batch{"b", 2, nil}, "a"))
-	e.Step(relayOf("c", "a", nameOf(b), "a"))
+	e.Step(relayOf("a", Batch{"b", 2, nil}, "a", "c"))
+	e.Step(relayOf("a", nameOf(b), "a", "unknown"))
+	e.Step(relayOf("a", nameOf(b), "a", "c"))
 	assert.Equal(t, []Message{{Kind: Offer, From: "a", To: "c", Batch: b}}, sent(e, Offer))
 }
 
-// newRelayReceiver returns an engine that has asked c for a batch of b.
+// newRelayReceiver returns an engine to which c is to relay a batch of b.
 func newRelayReceiver(t *testing.T, b Batch) *Engine {
 	t.Helper()
 	e := newKeepingEngine(t)
-	e.Step(relayOf("b", "a", nameOf(b), "c"))
-	assert.Equal(t, []Message{relayOf("a", "c", nameOf(b), "c")}, sent(e, Relay))
+	e.Step(relayOf("a", nameOf(b), "c", "a"))
 	return e
 }
 
@@ -207,11 +227,10 @@ func TestBatchThatIsBeingRelayedIsNotPulled(t *testing.T) {
 	assert.T(t, len(pulls) > 0 && !slices.ContainsFunc(pulls, func(m Message) bool { return !m.Short }), pulls)
 }
 
-func TestRelayIsPassedOnAtMostOnce(t *testing.T) {
+func TestInvalidRelayIsDropped(t *testing.T) {
 	e, name := newKeepingEngine(t), Batch{"b", 1, nil}
-	assertDropped(t, e, relayOf("c", "a", name, "b"))
-	assertDropped(t, e, relayOf("b", "a", name, "a"))
-	assertDropped(t, e, relayOf("b", "a", name, ""))
-	assertDropped(t, e, relayOf("b", "a", largeBatch("b", 1), "c"))
-	assertDropped(t, e, relayOf("c", "a", Batch{}, "a"))
+	assertDropped(t, e, relayOf("a", name, "b", "c"))
+	assertDropped(t, e, relayOf("a", name, "a", "a"))
+	assertDropped(t, e, relayOf("a", largeBatch("b", 1), "a", "c"))
+	assertDropped(t, e, Message{Kind: Relay, From: "c", To: "a", Batch: name, Source: "a", Receiver: "c"})
 }

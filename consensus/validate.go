@@ -96,10 +96,10 @@ func isValidName(m *Message) bool {
 
 func hasLargeBatch(_ *Engine, m *Message) bool { return m.Batch.WellFormed() && m.Batch.isLarge() }
 
-// isValidRelay reports whether m has only a name, and comes from the owner or is for the source. So it is passed on at most once.
+// isValidRelay reports whether m has the name of a batch of its sender, and whether we are one of its two voters.
 func isValidRelay(e *Engine, m *Message) bool {
-	hasName := !m.Batch.Noop() && m.Batch.WellFormed() && len(m.Batch.Mutations) == 0
-	return hasName && m.Source != "" && (m.From == m.Batch.Proposer) != (m.Source == e.id)
+	hasName := m.Batch.Proposer == m.From && m.Batch.WellFormed() && len(m.Batch.Mutations) == 0
+	return hasName && (m.Source == e.id) != (m.Receiver == e.id)
 }
 
 func hasSkip(_ *Engine, m *Message) bool { return !m.Skip.empty() }

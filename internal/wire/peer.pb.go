@@ -246,6 +246,7 @@ type PeerMessage struct {
 	Receiving     bool             `protobuf:"varint,19,opt,name=receiving,proto3" json:"receiving,omitempty"`                                                    // of a STATUS: a large message of the receiver is arriving at the sender
 	Short         bool             `protobuf:"varint,20,opt,name=short,proto3" json:"short,omitempty"`                                                            // of a PULL: the answer must not be large
 	Source        uint64           `protobuf:"varint,21,opt,name=source,proto3" json:"source,omitempty"`                                                          // of a RELAY: an id's place
+	Receiver      uint64           `protobuf:"varint,22,opt,name=receiver,proto3" json:"receiver,omitempty"`                                                      // the same
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +428,13 @@ func (x *PeerMessage) GetSource() uint64 {
 	return 0
 }
 
+func (x *PeerMessage) GetReceiver() uint64 {
+	if x != nil {
+		return x.Receiver
+	}
+	return 0
+}
+
 // PeerBatch is what one instance decides.
 type PeerBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -562,7 +570,7 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x03(\v2\x18.doozer.peer.PeerMessageR\bmessages\x12+\n" +
 	"\x05notes\x18\x06 \x03(\v2\x15.doozer.peer.PeerNoteR\x05notes\x12\x1d\n" +
 	"\n" +
-	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xcc\x06\n" +
+	"level_from\x18\a \x01(\x04R\tlevelFrom\"\xe8\x06\n" +
 	"\vPeerMessage\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\x04kind\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x04R\x05owner\x12\x0e\n" +
@@ -587,7 +595,8 @@ const file_internal_wire_peer_proto_rawDesc = "" +
 	"named_kind\x18\x12 \x01(\x0e2\x1d.doozer.peer.PeerMessage.KindR\tnamedKind\x12\x1c\n" +
 	"\treceiving\x18\x13 \x01(\bR\treceiving\x12\x14\n" +
 	"\x05short\x18\x14 \x01(\bR\x05short\x12\x16\n" +
-	"\x06source\x18\x15 \x01(\x04R\x06source\"\xc9\x01\n" +
+	"\x06source\x18\x15 \x01(\x04R\x06source\x12\x1a\n" +
+	"\breceiver\x18\x16 \x01(\x04R\breceiver\"\xc9\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aSUGGEST\x10\x01\x12\b\n" +

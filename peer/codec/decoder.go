@@ -135,6 +135,7 @@ func (d *messageDecoder) message(w *wire.PeerMessage) consensus.Message {
 		Receiving: w.GetReceiving(),
 		Short:     w.GetShort(),
 		Source:    d.id(w.GetSource()),
+		Receiver:  d.id(w.GetReceiver()),
 	}
 }
 

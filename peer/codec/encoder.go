@@ -155,6 +155,7 @@ func (e *Encoder) message(m *consensus.Message) *wire.PeerMessage {
 	w.Receiving = m.Receiving
 	w.Short = m.Short
 	w.Source = e.idIndex(m.Source)
+	w.Receiver = e.idIndex(m.Receiver)
 	for _, seq := range m.Kept {
 		w.Kept = binary.BigEndian.AppendUint64(w.Kept, seq)
 	}
@@ -197,7 +198,7 @@ type cost struct {
 // mutations. They assume that every id is named for the first time.
 const (
 	frameBytes    = wire.PeerOverhead + 3*idBytesMax
-	messageBytes  = 21*fieldBytes + 2*idBytesMax
+	messageBytes  = 22*fieldBytes + 3*idBytesMax
 	batchBytes    = 6*fieldBytes + idBytesMax
 	mutationBytes = 6
 	fieldBytes    = 12 // a tag and a number of 64 bits
@@ -217,7 +218,7 @@ func (c cost) fits() bool {
 
 func costOf(m *consensus.Message) cost {
 	c := cost{messages: 1, parts: 1, bytes: messageBytes + len(m.Kept)*fieldBytes}
-	c.tooLong = max(len(m.Owner), len(m.Source)) > wire.MaxPeerID ||
+	c.tooLong = max(len(m.Owner), len(m.Source), len(m.Receiver)) > wire.MaxPeerID ||
 		len(m.Votes) > wire.MaxPeerVotes || len(m.Batches) > wire.MaxPeerBatches
 	c.addBatch(&m.Batch)
 	for k := range m.Votes {

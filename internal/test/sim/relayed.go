@@ -59,10 +59,10 @@ func (w *world) startRelaying() {
 
 // disturbRelay causes a fault during the transfer that m asks for.
 func (w *world) disturbRelay(m consensus.Message, fault string) {
-	victim := map[string]string{"loses its source": m.Source, "loses its receiver": m.From, "loses its owner": m.Batch.Proposer}[fault]
+	victim := map[string]string{"loses its source": m.Source, "loses its receiver": m.Receiver, "loses its owner": m.From}[fault]
 	w.after(between(w.nodesRand, 0, 500*time.Millisecond), func() {
 		if fault == "finds its link cut" {
-			w.network.cutBoth([]string{m.From}, []string{m.Source}, true)
+			w.network.cutBoth([]string{m.Receiver}, []string{m.Source}, true)
 		}
 		for _, n := range w.alive() {
 			if n.id == victim {
