@@ -92,7 +92,7 @@ func (e *Engine) isReadyForOffer(p *peer) bool {
 	return !e.timedOut(p) && !p.isLagging() && len(p.upload.offers) == 0
 }
 
-// requestRelays asks the voters that keep the batch of s to offer it to those that lack it. A source serves one voter at a time, since its
+// requestRelays assigns a source to each voter that lacks the batch of s. A source serves one voter at a time, because its
 // uplink may be as thin as ours.
 func (e *Engine) requestRelays(s *suggestion) {
 	if e.hasStalled(s) {

@@ -100,7 +100,7 @@ type scanPosition struct {
 	at      time.Duration
 }
 
-// maxLagScans is far more than fit into maxLag.
+// maxLagScans limits the memory of a node that cannot replace the leader. maxLag needs only three scans.
 const maxLagScans = 16
 
 // A lessor is what the voter in charge knows. It lasts until the file of the keeper changes.

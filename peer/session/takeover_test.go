@@ -37,7 +37,7 @@ func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
 	assert.Equal(t, "B", leaderAfter(2*scanInterval))
 }
 
-// The lag was measured anew whenever the leader made a little progress. So it stayed in charge while it granted nothing.
+// Any progress of the session leader reset its measured lag. So a leader that granted no renewals was not replaced.
 func TestLagOfTheKeeperCountsAcrossItsProgress(t *testing.T) {
 	c := newClusterLedBy(t, "C")
 	b := c.keepers["B"]
