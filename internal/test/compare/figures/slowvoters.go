@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -15,13 +16,13 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/report"
+	"github.com/ha/doozerd/peer"
 )
 
 const (
 	largeValue = 1_000_000
 
 	slowSpan      = 3 * time.Second       // of a round; it ends when the last write that has begun by then is answered
-	slowSettle    = time.Second           // before each round
 	uploadSpan    = 9 * time.Second       // the same if slow hosts write large values: a round must have several of them
 	smallInterval = 10 * time.Millisecond // between two small writes at the healthy host
 	smallPause    = 5 * time.Millisecond  // after a write at another host
@@ -213,7 +214,7 @@ func (c slowCase) measure(s *etcdSystem) (small, other latencies, err error) {
 		defer s.SetSlowLink(n, cluster.SlowLink{})
 		sizes[n-1] += c.atSlowHosts
 	}
-	time.Sleep(slowSettle)
+	time.Sleep(settlingTime())
 	end := time.Now().Add(slowSpan)
 	if c.atSlowHosts == largeValue {
 		end = time.Now().Add(uploadSpan)
@@ -240,6 +241,10 @@ func (c slowCase) measure(s *etcdSystem) (small, other latencies, err error) {
 	}
 	return small, other, nil
 }
+
+// settlingTime returns how long the cluster is quiet before a round. Within two pulses, the voters have measured the new
+// round trips, and used up what they have skipped ahead before. A round must begin at any time between two pulses.
+func settlingTime() time.Duration { return 2*peer.DefaultPulse + rand.N(peer.DefaultPulse) }
 
 func (l *latencies) add(took time.Duration, err error) {
 	l.took = append(l.took, milliseconds(took))
