@@ -42,10 +42,10 @@ func (e *Engine) knowsNames(id string) bool {
 // onOffer keeps a batch, and handles the messages that have waited for it.
 func (e *Engine) onOffer(m *Message) {
 	owner := e.peer(m.Batch.Proposer)
-	isAwaited := owner != nil && (m.From == owner.id || m.From == owner.source)
+	ownerWaits := owner != nil && (m.From == owner.id || m.From == owner.source)
 	e.noteArrived(m.From)
 	e.keep(&m.Batch)
-	if isAwaited && !e.isObserver() {
+	if ownerWaits && !e.isObserver() {
 		e.sendStatus(owner.id, false) // before a decision drops the batch from the list
 	}
 	for inst := range e.window.owned(Range{e.decidedUpTo + 1, e.requiredUpTo + 1}, m.Batch.Proposer) {

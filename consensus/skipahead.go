@@ -47,7 +47,7 @@ func (e *Engine) skipAhead() uint64 {
 	switch {
 	case e.slow:
 		n := uint64(len(e.current().ids))
-		return min(2*e.idleSkipAhead()+4*n, e.maxSkipAhead())
+		return min(max(2*e.idleSkipAhead(), e.burstSkipAhead())+4*n, e.maxSkipAhead())
 	case e.idle():
 		return e.idleSkipAhead()
 	}
@@ -56,6 +56,16 @@ func (e *Engine) skipAhead() uint64 {
 
 // idleSkipAhead returns how far an idle voter skips ahead.
 func (e *Engine) idleSkipAhead() uint64 { return e.skipAheadFor(2 * e.timeout()) }
+
+// burstBatches is how many batches a slow voter expects in each fill delay when a burst of writes begins.
+const burstBatches = 40
+
+// burstSkipAhead returns how many instances a burst may use up in our round trip. The suggest rate of a quiet cluster
+// does not predict a burst, and our first skip after its start takes a round trip.
+func (e *Engine) burstSkipAhead() uint64 {
+	n := uint64(len(e.current().ids))
+	return n * uint64(burstBatches*e.roundTrip/e.cfg.FillDelay)
+}
 
 // skipAheadFor returns twice the number of instances that the others may use up in the time d, at most
 // maxSkipAhead.

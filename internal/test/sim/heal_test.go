@@ -18,12 +18,14 @@ import (
 const healTime = 400 * time.Millisecond
 
 // steadyWorld returns a cluster in which each message takes half a millisecond.
-func steadyWorld(voters int) *world {
+func steadyWorld(voters int) *world { return steadyWorldWithPulse(voters, time.Hour) }
+
+func steadyWorldWithPulse(voters int, pulse time.Duration) *world {
 	w := emptyWorld(rand.New(rand.NewPCG(1, 1)), nil)
 	w.nodesRand, w.linksRand = w.rand, w.rand
 	w.plan = plan{
 		voters: voters, slots: voters, window: consensus.DefaultWindow, retain: consensus.DefaultRetain, inFlight: 8, fillDelay: consensus.DefaultFillDelay,
-		history: 100, pulse: time.Hour, timeout: peer.DefaultTimeout, writeTimeout: peer.DefaultWriteTimeout,
+		history: 100, pulse: pulse, timeout: peer.DefaultTimeout, writeTimeout: peer.DefaultWriteTimeout,
 	}
 	w.network.clean, w.network.fixed = true, time.Millisecond/2
 	w.startFounded()

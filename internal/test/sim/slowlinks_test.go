@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
 
@@ -68,6 +69,33 @@ func TestSlowVoterCostsTheOthersLittle(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A distant voter hears of a burst of writes only after half a round trip. What it has skipped ahead in the quiet time before
+// must last until its answer arrives.
+func TestBurstDoesNotWaitForADistantVoter(t *testing.T) {
+	const writes, interval = 50, 10 * msec
+	for distant := 1; distant <= 2; distant++ {
+		w := steadyWorldWithPulse(5, peer.DefaultPulse)
+		w.run(2*time.Second, w.failed) // there is a cluster by then
+		for _, n := range w.nodes[5-distant:] {
+			n.slowLink = new(far)
+		}
+		for quiet := 3 * time.Second; quiet < 4*time.Second; quiet += 130 * msec { // the bursts begin at any time between two pulses
+			w.runFor(quiet)
+			var took []time.Duration
+			for range writes {
+				began := w.now
+				w.nodes[0].propose(store.Mutation{Op: store.Set, Path: "/burst", Guard: store.Clobber}, func(a answer) {
+					assert.Equal(t, nil, a.err)
+					took = append(took, w.now-began)
+				})
+				w.runFor(interval)
+			}
+			assert.Equal(t, nil, w.failure)
+			assert.T(t, len(took) == writes && slices.Max(took) < interval, distant, quiet, took)
+		}
 	}
 }
 

@@ -123,6 +123,7 @@ var mutations = []mutation{
 	drill("slow-links", "a lost batch is proposed twice as far ahead", in("consensus", "Engine.suggestionDecided", replace("2*s.lead", "s.lead"))),
 	drill("slow-links", "the nearest majority sets the timeout", in("consensus", "Engine.measureAnswerTime", replace("trips[others-1]", "trips[len(trips)-1]"))),
 	drill("slow-links", "a slow voter skips far ahead while it writes", in("consensus", "Engine.skipAhead", replace("e.slow", "$ && e.idle()"))),
+	drill("slow-links", "a slow voter skips ahead for a burst", in("consensus", "Engine.skipAhead", replace("e.burstSkipAhead()", "0*$"))),
 	drill("slow-links", "a voter does not withdraw the write that it uploads", in("peer/internal/core", "Core.Tick", always("!c.engine.Uploading()"))),
 	one("promises above a snapshot stay", in("consensus", "Engine.restart", never("kept.number == i"))),
 	one("a batch that a snapshot jumped over is not proposed again", in("consensus", "Engine.failCovered", replace("e.fail(s, ErrUnknown)", "e.proposer.toRepropose = append(e.proposer.toRepropose, s)"))),
