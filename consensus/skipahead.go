@@ -61,10 +61,11 @@ func (e *Engine) idleSkipAhead() uint64 { return e.skipAheadFor(2 * e.timeout())
 const burstBatches = 40
 
 // burstSkipAhead returns how many instances a burst may use up in our round trip. The suggest rate of a quiet cluster
-// does not predict a burst, and our first skip after its start takes a round trip.
+// does not predict a burst, and our first skip after its start takes a round trip. We lag by the result after each
+// batch of ours, which must not look like catching up.
 func (e *Engine) burstSkipAhead() uint64 {
 	n := uint64(len(e.current().ids))
-	return n * uint64(burstBatches*e.roundTrip/e.cfg.FillDelay)
+	return min(n*uint64(burstBatches*e.roundTrip/e.cfg.FillDelay), farBehind/2)
 }
 
 // skipAheadFor returns twice the number of instances that the others may use up in the time d, at most

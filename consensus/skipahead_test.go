@@ -96,6 +96,13 @@ func TestSlowIdleVoterSkipsFurthest(t *testing.T) {
 	}
 }
 
+// In a quiet cluster, a very distant voter does not skip so far that it seems to be catching up.
+func TestQuietDistantVoterIsNotFarBehind(t *testing.T) {
+	e := newEngineWith(t, Config{})
+	setRoundTrips(e, 10*delay, delay/20)
+	assert.T(t, e.slow && !isFarBehind(0, e.skipAhead()), e.skipAhead())
+}
+
 // How far our own batches jump ahead depends on the suggest rate. If they counted, it would keep rising.
 func TestOwnSuggestionsDoNotRaiseSuggestRate(t *testing.T) {
 	e := newEngineWith(t, Config{})
