@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -252,12 +253,26 @@ func (s *assembling) resume() stage {
 	if o := s.outcome; o != nil && s.router.addrs[o.Via] != "" { // the assembly may ask it once more
 		s.router.markActive(link.Remote{ID: o.Via, Addr: s.router.addrs[o.Via]})
 	}
+	if s.outcome != nil {
+		s.giveUpHailer(s.outcome.Via)
+	}
 	s.outcome, s.recovery, s.read, s.memory, s.votes, s.storing = nil, nil, nil, nil, nil, nil
 	s.hasRead = false
 	s.assembly.Resume()
+	s.repeatHails()
 	s.redial(s.assembly.Addrs())
 	s.dialled = nil // the next tick also dials processes that are not in the list
 	return s
+}
+
+// repeatHails tells the resumed assembly of the members whose links to this node are still open. An assembly that does not know of them
+// would found a second cluster.
+func (s *assembling) repeatHails() {
+	for _, addr := range slices.Sorted(maps.Keys(s.hailers)) {
+		if h := s.hailers[addr]; !h.isGivenUp {
+			s.hailed(h.Remote)
+		}
+	}
 }
 
 func (s *assembling) next() (stage, error) {

@@ -118,8 +118,8 @@ type environment struct {
 	unread []<-chan JournalResult // of journals that were still being read when the node had found its cluster
 
 	// Known from before this node was a member.
-	hailers map[string]link.Remote // members that have dialled this node, by address
-	dialled map[string]string      // ids of the processes that this node has links to, by address
+	hailers map[string]hailer // members that have dialled this node, by address
+	dialled map[string]string // ids of the processes that this node has links to, by address
 
 	// The loop writes these, and anybody may read them.
 	cluster       atomic.Pointer[string] // id of the cluster in frames
@@ -212,6 +212,12 @@ func (e *environment) setVersion(p link.Remote) {
 	e.linkVersions[p.ID] = p.Version
 }
 
+// A hailer is a member that has dialled this node. It does not dial again while its link is open.
+type hailer struct {
+	link.Remote
+	isGivenUp bool // its link was closed, or a join through it has failed
+}
+
 // noteHail keeps a member that dials this node. The data that the node joins with may be too old to name it, though it may be the last voter.
 func (e *environment) noteHail(from link.Remote) {
 	e.epochs.met(from.Addr, from.ID)
@@ -219,9 +225,18 @@ func (e *environment) noteHail(from link.Remote) {
 		return
 	}
 	if e.hailers == nil || len(e.hailers) >= recovery.MaxContacts {
-		e.hailers = map[string]link.Remote{}
+		e.hailers = map[string]hailer{}
 	}
-	e.hailers[from.Addr] = from
+	e.hailers[from.Addr] = hailer{Remote: from}
+}
+
+// giveUpHailer records that this node cannot join through the member id, unless the member dials again.
+func (e *environment) giveUpHailer(id string) {
+	for addr, h := range e.hailers {
+		if h.ID == id {
+			e.hailers[addr] = hailer{Remote: h.Remote, isGivenUp: true}
+		}
+	}
 }
 
 // noteMet keeps the id of a process that this node has dialled. Links stay as they are when the node joins, so the member would not hear of
@@ -240,6 +255,7 @@ func (e *environment) noteMet(addr, id string) {
 // noteLost forgets a process whose link was closed.
 func (e *environment) noteLost(id string) {
 	e.epochs.machine.Forget(id)
+	e.giveUpHailer(id)
 	maps.DeleteFunc(e.dialled, func(_, met string) bool { return met == id })
 }
 
