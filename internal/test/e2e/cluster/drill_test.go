@@ -24,6 +24,7 @@ type drill struct {
 	rough bool // it makes them rough
 	tls   bool // the hosts have certificates
 	fatal bool // there is no cluster any more in the end
+	alone bool // only host 1 survives
 	disks bool // the hosts are durable
 	spare bool // a further host replaces the last one
 	basic bool // make test runs it; make test-slow runs the others
@@ -51,8 +52,8 @@ var drills = []drill{
 	{name: "restart of 3 at once", title: "A simultaneous restart", hosts: 3},
 	{name: "new secret", title: "Secret rotation", hosts: 3},
 	{name: "expired", title: "All certificates have expired", hosts: 3, tls: true},
-	{name: "majority lost", title: "Quorum loss", hosts: 3, flags: "-write-timeout 2", fatal: true},
-	{name: "escape", title: "The survivor escapes", hosts: 3},
+	{name: "majority lost", title: "Quorum loss", hosts: 3, flags: "-write-timeout 2", fatal: true, alone: true},
+	{name: "escape", title: "The survivor escapes", hosts: 3, alone: true},
 	{name: "all end", title: "A full shutdown", hosts: 3, fatal: true},
 }
 
@@ -121,6 +122,15 @@ func (d drill) prepare(t *testing.T, shell string) *Cluster {
 	return c
 }
 
+// hostsOfClients returns how many hosts the workload uses. The workload accepts no loss of a write that a client has seen. If a
+// quorum without disks crashes, that holds only for the clients of the survivor.
+func (d drill) hostsOfClients() int {
+	if d.alone {
+		return 1
+	}
+	return d.hosts
+}
+
 // runDrills runs the drills that are basic, or all others.
 func runDrills(t *testing.T, basic bool) {
 	t.Parallel()
@@ -136,7 +146,7 @@ func runDrills(t *testing.T, basic bool) {
 			if d.spare {
 				remaining[d.hosts-1] = c.Hosts
 			}
-			w := c.work(t, d.hosts)
+			w := c.work(t, d.hostsOfClients())
 			w.keepsRevs = d.disks
 			w.progress(t)
 			c.sh(t, script)
