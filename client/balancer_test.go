@@ -44,6 +44,14 @@ func TestNewConnectionByBalancerPassesSilentServer(t *testing.T) {
 	})
 }
 
+// A node that has no data yet accepts a connection, and closes it at the first request.
+func TestNewConnectionByBalancerPassesServerThatIsNotReady(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{hangUp: addr != "c:1"} })
+		assert.Equal(t, "c:1", cl.serverOf(cl.connectByBalancer(cl.addrs...)))
+	})
+}
+
 // With two servers in turn, the connection after the one that has found b leads to a again.
 func TestIdleWatchBehindBalancerLeavesServerWithoutQuorum(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {

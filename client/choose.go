@@ -46,6 +46,7 @@ type attempt struct {
 	took      time.Duration
 	barrier   *call // not answered yet; nil if there is none
 	isSecond  bool  // it is the second result for this server, that of the barrier
+	wasClosed bool  // the server has closed the connection in the handshake, as a node without data does
 	err       error
 }
 
@@ -97,7 +98,7 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 			if a.cn != nil && errors.Is(a.cn.barrierErr, errBarrierTimeout) {
 				return ch.settle()
 			}
-			if a.condition != health.Working {
+			if a.condition != health.Working || a.wasClosed {
 				ch.allowRedial()
 			}
 			next.Reset(0)
@@ -188,6 +189,8 @@ func (ch *choice) decides(a attempt) bool {
 // keep records an attempt that is not the result, or not yet.
 func (ch *choice) keep(a attempt) {
 	switch {
+	case a.wasClosed && ch.redials > 0 && len(ch.failures) > 0: // the error need not list both an EOF and a reset
+		ch.isOurs = true
 	case a.err != nil:
 		ch.isOurs = ch.isOurs || !errors.Is(a.err, ErrNewCluster)
 		if !slices.ContainsFunc(ch.failures, func(err error) bool { return err.Error() == a.err.Error() }) { // of one name

@@ -63,7 +63,7 @@ type Config struct {
 	DialTimeout time.Duration
 
 	// RetryFor is how long a client that has lost its connection looks for a server before its
-	// requests and watches fail. (For the first connection it tries each address once.) Default: 10
+	// requests and watches fail. (For the first connection it tries each server once.) Default: 10
 	// s, but then waits and watches on a durable cluster keep looking until their context ends.
 	RetryFor time.Duration
 

@@ -309,6 +309,15 @@ func (cn *conn) fail(err error) {
 	}
 }
 
+func (cn *conn) isBroken() bool {
+	select {
+	case <-cn.broken:
+		return true
+	default:
+		return false
+	}
+}
+
 // connError adds the address to the reason why the connection broke, unless the client was closed.
 func (cn *conn) connError(err error) error {
 	if errors.Is(err, ErrClosed) {

@@ -24,6 +24,7 @@ func (c *Client) dial(ctx context.Context, s endpoint, withBarrier bool) attempt
 		}
 		a.id, a.rev, err = c.handshake(ctx, cn, a.barrier)
 		a.condition = cn.condition()
+		a.wasClosed = err != nil && cn.isBroken()
 		return err
 	})
 	a.took = time.Since(begun)
