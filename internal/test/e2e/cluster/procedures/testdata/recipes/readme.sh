@@ -9,8 +9,14 @@ crash "${running[@]}"
 
 both what-it-is-for.1
 [ "$(<db_host)" = db1 ]
-both what-it-is-for.2
-printed '^10.0.0.7:80$'
+
+# Each server has its own address. If two held the same file, it would be missing for a moment after the first has exited.
+both what-it-is-for.2 's/0.7:80/0.7:8$copy/'
+grep -qx 10.0.0.7:81 out1
+grep -qx 10.0.0.7:82 out2
+listed=$(once what-it-is-for.2)
+[ "$listed" = 10.0.0.7:80 ]
+
 both what-it-is-for.3
 printed '^the master is 10.0.0.5$'
 
