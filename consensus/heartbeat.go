@@ -307,6 +307,18 @@ func (e *Engine) WithoutMajority(id string) time.Duration {
 	return 0
 }
 
+// MajorityRoundTrip returns how long the nearest majority usually takes to answer the voter id, which may be this engine. For another
+// voter, the time is that of its newest heartbeat. The result is 0 if the time is unknown, or if no majority answers the voter.
+func (e *Engine) MajorityRoundTrip(id string) time.Duration {
+	if id == e.id {
+		return e.roundTrip
+	}
+	if p := e.peer(id); p != nil {
+		return p.majorityTrip
+	}
+	return 0
+}
+
 // Suspect reports that the remote kernel closed the link to the voter id, so its process has probably ended. The
 // voter counts as silent from now on and its instances are revoked without a delay, until it echoes a Status sent
 // after this call. That is safe even if it is alive. Silence does not change, because it is the evidence for an

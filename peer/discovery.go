@@ -250,11 +250,11 @@ func assemble(e *environment, addrs []string) (stage, error) {
 
 // resume continues after the outcome could not be reached. The assembly remembers what this node has promised and accepted.
 func (s *assembling) resume() stage {
-	if o := s.outcome; o != nil && s.router.addrs[o.Via] != "" { // the assembly may ask it once more
-		s.router.markActive(link.Remote{ID: o.Via, Addr: s.router.addrs[o.Via]})
-	}
-	if s.outcome != nil {
-		s.giveUpHailer(s.outcome.Via)
+	if o := s.outcome; o != nil {
+		if addr := s.router.addrs[o.Via]; addr != "" { // the assembly may ask it once more
+			s.router.markActive(link.Remote{ID: o.Via, Addr: addr})
+		}
+		s.giveUpHailer(o.Via)
 	}
 	s.outcome, s.recovery, s.read, s.memory, s.votes, s.storing = nil, nil, nil, nil, nil, nil
 	s.hasRead = false

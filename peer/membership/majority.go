@@ -36,8 +36,10 @@ func (c *Controller) MajorityHeard() (heard []string) {
 	if !c.isWritable() || !c.Majority() {
 		return nil
 	}
+	// A silence includes the round trip. Without this allowance, a distant voter would take live voters for silent.
+	limit := liveSilence*c.config.FillDelay + c.engine.MajorityRoundTrip(c.config.ID)
 	for _, id := range c.engine.Voters() {
-		if id == c.config.ID || c.engine.Silence(id) < liveSilence*c.config.FillDelay {
+		if id == c.config.ID || c.engine.Silence(id) < limit {
 			heard = append(heard, id)
 		}
 	}
@@ -53,6 +55,14 @@ func (c *Controller) Eligible() []string {
 		}
 		return c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay
 	})
+}
+
+// IsDistant reports whether a voter is much further from its majority than this node is, so that it fills a role much more slowly.
+// The margin keeps two voters from finding each other distant in turn.
+func (c *Controller) IsDistant(id string) bool {
+	own := c.engine.MajorityRoundTrip(c.config.ID)
+	isKnown := own > 0 && c.engine.Silence(id) < c.silenceLimit() // the round trip of a silent voter is out of date
+	return isKnown && c.engine.MajorityRoundTrip(id) > distantFactor*max(own, c.config.FillDelay)
 }
 
 // HasLostQuorumByExit reports whether this node is a voter, another one has exited, and the rest that it hears are no quorum.

@@ -45,6 +45,9 @@ const (
 	maxLeaveWhileJoining = 60 * time.Second
 	lastCopyKept         = 60 * time.Second
 
+	// A voter is distant if its round trip to a majority is distantFactor times that of this node, and as many fill delays.
+	distantFactor = 3
+
 	// upstreamSwitches is how many times an observer may have to look for another voter to follow before it hears
 	// one that has a majority. Each switch takes up to silenceLimit.
 	upstreamSwitches = 2

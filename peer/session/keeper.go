@@ -2,7 +2,6 @@ package session
 
 import (
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +22,8 @@ type Config struct {
 	// Voters returns the current voters that this node hears and that have a majority, itself included if it is one, or nil
 	// if it hears no majority. All members should return them in the same order.
 	Voters func() []string
+	// IsDistant reports whether a voter is much further from its majority than this node is. It may be nil.
+	IsDistant func(id string) bool
 	// PulseOf returns the rev of the last pulse of a voter, which writes one every Pulse. It returns 0 if there is none.
 	PulseOf func(id string) int64
 	Pulse   time.Duration
@@ -81,27 +82,6 @@ type keeperFiles struct {
 	rev       int64  // of the file that names it
 	suspended bool
 }
-
-// keeperActivity is what this node knew of the voter in charge at the last scan.
-type keeperActivity struct {
-	heard   []string      // voters
-	written int64         // revs of its file and its pulse, added up
-	unheard time.Duration // when it has last written one of them although this node did not hear it; 0 if it has not
-}
-
-// keeperLag has the scans at which this node had applied more than the voter in charge has now, oldest first.
-type keeperLag struct {
-	id    string
-	scans []scanPosition // at most maxLagScans
-}
-
-type scanPosition struct {
-	applied uint64
-	at      time.Duration
-}
-
-// maxLagScans limits the memory of a node that cannot replace the leader. maxLag needs only three scans.
-const maxLagScans = 16
 
 // A lessor is what the voter in charge knows. It lasts until the file of the keeper changes.
 type lessor struct {
@@ -370,59 +350,4 @@ func (k *Keeper) NextTick() time.Duration {
 		next = min(next, k.sendAt)
 	}
 	return max(next-k.now, 0)
-}
-
-// takeCharge makes this node the voter in charge if there is none that is heard and keeps up.
-func (k *Keeper) takeCharge(voters []string) {
-	id, rev := k.keeper()
-	if !k.isSuccessor(id, voters) || k.taking {
-		return
-	}
-	k.taking = true
-	m := store.Mutation{Op: store.Set, Path: store.KeeperPath, Guard: rev, Body: []byte(k.config.ID)}
-	k.config.Propose(m.Append(nil), func(e store.Event, err error) {
-		k.taking = false
-		if err == nil && e.Err == nil {
-			k.config.Logger.Info("this node is in charge of the sessions", "rev", e.Rev, "before", id)
-		}
-	})
-}
-
-// isSuccessor reports whether this node must replace the voter in charge now. The first voter replaces a silent one. Any voter replaces
-// one that lags, because the first voter may not hear it. The guard of the file lets only one of them succeed.
-func (k *Keeper) isSuccessor(leader string, voters []string) bool {
-	if slices.Contains(voters, leader) {
-		return k.lags(leader) && slices.Contains(voters, k.config.ID)
-	}
-	stillWrites := k.last.unheard > 0 && k.now-k.last.unheard < pulsesMissed*k.config.Pulse
-	return len(voters) > 0 && voters[0] == k.config.ID && !stillWrites
-}
-
-// lags reports whether the voter in charge is maxLag behind this node, as behind a slow link. It can grant nothing until it has caught up.
-func (k *Keeper) lags(id string) bool {
-	if k.config.AppliedBy == nil {
-		return false
-	}
-	applied, age := k.config.AppliedBy(id)
-	scans := slices.DeleteFunc(k.lag.scans, func(s scanPosition) bool { return id != k.lag.id || s.applied <= applied })
-	if len(scans) < maxLagScans {
-		scans = append(scans, scanPosition{k.config.Applied(), k.now})
-	}
-	k.lag = keeperLag{id, scans}
-	return k.now-age-scans[0].at >= maxLag
-}
-
-// noteActivity notes whether the voter in charge still writes although this node does not hear it. Then other voters hear it. Two voters that do
-// not hear each other would otherwise take over from each other again and again, and no session would ever end.
-func (k *Keeper) noteActivity(voters []string) {
-	id, rev := k.keeper()
-	pulse := k.config.PulseOf(id)
-	before := k.last
-	k.last.heard, k.last.written = voters, rev+pulse
-	switch {
-	case pulse <= 0 || slices.Contains(voters, id):
-		k.last.unheard = 0
-	case before.written != 0 && before.written != k.last.written && !slices.Contains(before.heard, id):
-		k.last.unheard = k.now
-	}
 }

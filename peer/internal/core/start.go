@@ -115,6 +115,7 @@ func newCore(config Config, cluster string) *Core {
 			}
 			return c.members.Eligible()
 		},
+		IsDistant: c.members.IsDistant,
 		PulseOf: func(id string) int64 {
 			rev, _ := c.store.Snapshot().Stat(membership.AppliedPath(id))
 			return rev

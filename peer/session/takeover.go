@@ -1,0 +1,99 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ha/doozerd/store"
+)
+
+// keeperActivity is what this node knew of the voter in charge at the last scan.
+type keeperActivity struct {
+	heard   []string      // voters
+	written int64         // revs of its file and its pulse, added up
+	unheard time.Duration // when it has last written one of them although this node did not hear it; 0 if it has not
+}
+
+// keeperLag has the scans at which this node had applied more than the voter in charge has now, oldest first.
+type keeperLag struct {
+	id    string
+	scans []scanPosition // at most maxLagScans
+}
+
+type scanPosition struct {
+	applied uint64
+	at      time.Duration
+}
+
+// maxLagScans limits the memory of a node that cannot replace the leader. maxLag needs only three scans.
+const maxLagScans = 16
+
+// takeCharge makes this node the voter in charge if there is none that is heard and keeps up.
+func (k *Keeper) takeCharge(voters []string) {
+	id, rev := k.keeper()
+	if !k.isSuccessor(id, voters) || k.taking {
+		return
+	}
+	k.taking = true
+	m := store.Mutation{Op: store.Set, Path: store.KeeperPath, Guard: rev, Body: []byte(k.config.ID)}
+	k.config.Propose(m.Append(nil), func(e store.Event, err error) {
+		k.taking = false
+		if err == nil && e.Err == nil {
+			k.config.Logger.Info("this node is in charge of the sessions", "rev", e.Rev, "before", id)
+		}
+	})
+}
+
+// isSuccessor reports whether this node must replace the voter in charge now. The first voter that is not distant replaces a silent one.
+// Any voter replaces one that is distant or lags, because the first voter may not hear it. The guard of the file lets only one of them
+// succeed.
+//
+// A voter is never distant from its own view. So the first voter always acts, and members of earlier releases do not wait for it in vain.
+func (k *Keeper) isSuccessor(leader string, voters []string) bool {
+	own := slices.Index(voters, k.config.ID)
+	switch {
+	case own < 0:
+		return false
+	case k.isDistant(leader):
+		return true
+	case slices.Contains(voters, leader):
+		return k.lags(leader)
+	}
+	isFirst := !slices.ContainsFunc(voters[:own], func(id string) bool { return !k.isDistant(id) })
+	stillWrites := k.last.unheard > 0 && k.now-k.last.unheard < pulsesMissed*k.config.Pulse
+	return isFirst && !stillWrites
+}
+
+// isDistant reports whether a voter would answer renewals much later than this node.
+func (k *Keeper) isDistant(id string) bool {
+	return k.config.IsDistant != nil && k.config.IsDistant(id)
+}
+
+// lags reports whether the voter in charge is maxLag behind this node, as behind a slow link. It can grant nothing until it has caught up.
+func (k *Keeper) lags(id string) bool {
+	if k.config.AppliedBy == nil {
+		return false
+	}
+	applied, age := k.config.AppliedBy(id)
+	scans := slices.DeleteFunc(k.lag.scans, func(s scanPosition) bool { return id != k.lag.id || s.applied <= applied })
+	if len(scans) < maxLagScans {
+		scans = append(scans, scanPosition{k.config.Applied(), k.now})
+	}
+	k.lag = keeperLag{id, scans}
+	return k.now-age-scans[0].at >= maxLag
+}
+
+// noteActivity notes whether the voter in charge still writes although this node does not hear it. Then other voters hear it. Two voters that do
+// not hear each other would otherwise take over from each other again and again, and no session would ever end.
+func (k *Keeper) noteActivity(voters []string) {
+	id, rev := k.keeper()
+	pulse := k.config.PulseOf(id)
+	before := k.last
+	k.last.heard, k.last.written = voters, rev+pulse
+	switch {
+	case pulse <= 0 || slices.Contains(voters, id):
+		k.last.unheard = 0
+	case before.written != 0 && before.written != k.last.written && !slices.Contains(before.heard, id):
+		k.last.unheard = k.now
+	}
+}
