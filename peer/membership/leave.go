@@ -300,9 +300,14 @@ func (c *Controller) isGone(id string) bool {
 	return gone
 }
 
-// isQuiet reports whether id has been silent for longer than a live voter may be.
+// isQuiet reports whether id has been silent for longer than a live voter may be. A silence includes the round trip.
 func (c *Controller) isQuiet(id string) bool {
-	return c.engine.Silence(id) >= liveSilence*c.config.FillDelay
+	for p := range c.engine.Peers() {
+		if p.ID == id && p.Voter {
+			return p.Silence >= liveSilence*c.config.FillDelay+p.RoundTrip
+		}
+	}
+	return false
 }
 
 // successorsApplied returns how many of the voters have applied all instances that this node voted on.

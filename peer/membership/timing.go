@@ -7,7 +7,7 @@ import "time"
 // is asked to stop. The last column holds for F = 100 ms and T = 60 s.
 //
 //	idleSilence            4 F              0.4 s   a live voter without work is silent for no longer than this
-//	liveSilence            10 F             1 s     a voter that is silent for longer is not expected to answer
+//	liveSilence            10 F             1 s     a voter that is silent for this and a round trip is not expected to answer
 //	silenceLimit           10 F, min. 2 s   2 s     then it no longer counts for a majority, and Status reports it
 //	reportInterval         T/8              7.5 s   voters tell each other whom they hear
 //	freshReport            2 reports        15 s    a report is valid for this long, so one may get lost

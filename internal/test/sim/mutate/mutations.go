@@ -128,6 +128,7 @@ var mutations = []mutation{
 	drill("slow-links", "nobody waits for a distant voter to be the session leader", in("peer/session", "Keeper.isSuccessor", always("!k.isDistant(id)"))),
 	drill("slow-links", "a voter that is a little further is not distant", in("peer/membership", "Controller.IsDistant", replace("distantFactor", "1"))),
 	drill("slow-links", "the round trip of a silent voter does not count", in("peer/membership", "Controller.IsDistant", always("c.engine.Silence(id) < c.silenceLimit()"))),
+	drill("slow-links", "a distant voter keeps its slot when another one stops", in("peer/membership", "Controller.isQuiet", replace("p.RoundTrip", "0*$"))),
 	drill("slow-links", "a slow voter skips ahead for a burst", in("consensus", "Engine.skipAhead", replace("e.burstSkipAhead()", "0*$"))),
 	drill("slow-links", "the skip for a burst does not look like catching up", in("consensus", "Engine.burstSkipAhead", replace("farBehind/2", "2*farBehind"))),
 	drill("slow-links", "a voter does not withdraw the write that it uploads", in("peer/internal/core", "Core.Tick", always("!c.engine.Uploading()"))),

@@ -76,6 +76,25 @@ func TestOldRoundTripDoesNotMakeAVoterDistant(t *testing.T) {
 	assert.Equal(t, 1, len(leaders), leaders)
 }
 
+// A voter that was asked to stop took a distant one for silent, and emptied its slot. That left a single voter.
+func TestDistantVoterKeepsItsSlotWhenAnotherOneStops(t *testing.T) {
+	for _, roundTrip := range []time.Duration{600 * msec, 950 * msec, 1200 * msec} {
+		w := steadyWorldWithPulse(3, peer.DefaultPulse)
+		w.runFor(5 * time.Second)
+		leaving, distant := w.nodes[0], w.nodes[2]
+		distant.slowLink = &slowLink{delay: roundTrip / 2}
+		w.runFor(5 * time.Second) // the voters measure their round trips
+		leaving.askToLeave()
+		w.run(w.now+10*time.Second, func() bool {
+			assert.T(t, distant.writable(), roundTrip)
+			return w.failed()
+		})
+		assert.Equal(t, nil, w.failure)
+		assert.T(t, leaving.mayEnd, roundTrip)
+		assert.Equal(t, idsOf(w.nodes[1:]), idsOf(votersOf(w.alive())), roundTrip)
+	}
+}
+
 // fiveVoters returns a cluster that has sessions, and its voters sorted by id.
 func fiveVoters() (*world, []*node) {
 	w := steadyWorldWithPulse(5, peer.DefaultPulse)
