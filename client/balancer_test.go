@@ -52,6 +52,30 @@ func TestNewConnectionByBalancerPassesServerThatIsNotReady(t *testing.T) {
 	})
 }
 
+// A server may close the connection after its answer. The answer is still the result.
+func TestServerThatAnswersAndClosesIsNotDialledAgain(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.serve("balancer:1", func(p *remote) {
+			p.send(p.want(wire.Request_ACCESS), errorResponse(wire.Response_OTHER, "out of order"))
+		})
+		cfg := n.config("balancer:1")
+		cfg.Secret = new("s")
+		_, err := client.DialConfig(t.Context(), cfg)
+		assert.T(t, strings.Contains(fmt.Sprint(err), "out of order"), err)
+		assert.Equal(t, []string{"balancer:1"}, n.dialedAddrs())
+	})
+}
+
+func TestErrorListsOneClosedConnectionOfABalancer(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		closes := func(p *remote) { p.read() }
+		sendsGarbage := func(p *remote) { p.raw([]byte("HTTP/1.1 503 Service Unavailable")) }
+		n.serve("balancer:1", closes, sendsGarbage, closes)
+		_, err := client.DialConfig(t.Context(), n.config("balancer:1"))
+		assert.Equal(t, 1, strings.Count(fmt.Sprint(err), "connection lost"), err)
+	})
+}
+
 // With two servers in turn, the connection after the one that has found b leads to a again.
 func TestIdleWatchBehindBalancerLeavesServerWithoutQuorum(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {

@@ -309,13 +309,11 @@ func (cn *conn) fail(err error) {
 	}
 }
 
-func (cn *conn) isBroken() bool {
-	select {
-	case <-cn.broken:
-		return true
-	default:
-		return false
-	}
+// brokeWith reports whether err is due to the end of the connection, and not to an answer before the end.
+func (cn *conn) brokeWith(err error) bool {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	return cn.err != nil && (errors.Is(err, cn.err) || errors.Is(err, errConnClosed))
 }
 
 // connError adds the address to the reason why the connection broke, unless the client was closed.

@@ -24,7 +24,7 @@ func (c *Client) dial(ctx context.Context, s endpoint, withBarrier bool) attempt
 		}
 		a.id, a.rev, err = c.handshake(ctx, cn, a.barrier)
 		a.condition = cn.condition()
-		a.wasClosed = err != nil && cn.isBroken()
+		a.wasClosed = cn.brokeWith(err)
 		return err
 	})
 	a.took = time.Since(begun)
