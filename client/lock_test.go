@@ -437,6 +437,30 @@ func TestRefusedUnlockIsRepeated(t *testing.T) {
 	}
 }
 
+// The server has deleted the file, and its answer is lost. Before the client asks again, another session has the lock.
+func TestLostAnswerToUnlockWhileAnotherTakesTheLock(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		s, other := cl.open(cl.connect()), cl.open(cl.connect())
+		l := lock(t, s)
+		taken := make(chan error, 1)
+		cl.wg.Go(func() { taken <- errorOf(other.Lock(t.Context(), "/lock")) })
+		synctest.Wait()
+		deletes := 0
+		cl.decide(func(_ string, r *wire.Request) fate {
+			if r.GetVerb() != wire.Request_DEL || r.GetPath() != "/lock" {
+				return fate{}
+			}
+			if deletes++; deletes == 1 {
+				return fate{hangUp: true}
+			}
+			return fate{delay: time.Second}
+		})
+		assert.Equal(t, nil, l.Unlock(t.Context()))
+		assert.Equal(t, nil, <-taken)
+		assert.Equal(t, "/lock", cl.paths())
+	})
+}
+
 func TestFailedUnlockIsRepeated(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
 		s, other := cl.open(cl.connect()), cl.open(cl.connect())

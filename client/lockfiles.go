@@ -206,8 +206,8 @@ func (f *ownFile) find(ctx context.Context, body []byte) (rev int64, err error) 
 func (f *ownFile) remove(ctx context.Context, rev int64) error {
 	f.removed, f.left = max(f.removed, rev), true
 	err := f.s.c.Del(ctx, f.path, rev)
-	if errors.Is(err, ErrRevMismatch) && !errors.Is(err, ErrUnknownOutcome) {
-		return nil // clean finds out whose file it is now
+	if errors.Is(err, ErrRevMismatch) {
+		return nil // the file with this rev is gone; clean finds out whose file the newer one is
 	}
 	f.left = err != nil
 	return err
