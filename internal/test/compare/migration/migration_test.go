@@ -2,11 +2,13 @@
 package migration
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -165,6 +167,13 @@ func (s *site) proxy(before func(read int64)) string {
 		if r.URL.Path == "/v3/kv/range" {
 			before(reads.Add(1))
 		}
+		// The server closes the request's body when the response begins. If the transport still reads
+		// the body then, it breaks the connection to etcd. So the transport gets a copy.
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		pass.ServeHTTP(w, r)
 	}))
 	front.TLS = s.tls.Clone()
