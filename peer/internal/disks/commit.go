@@ -193,9 +193,10 @@ func (t *Tracker) findMoved() {
 }
 
 // awaitsOriginal reports whether a disk at another address may be a copy of one whose host is only restarting. That is
-// likely if the list of -a still has the old address.
+// likely if the list of -a still has the old address. A member at an unlisted address may be a copy, with the list of
+// the copies, so its list proves nothing.
 func (t *Tracker) awaitsOriginal(d ctl.Disk) bool {
-	if !slices.Contains(t.Hosts, d.Addr) {
+	if t.record.HasHost(t.Addr) && !slices.Contains(t.Hosts, d.Addr) {
 		return false
 	}
 	wait := neededCopyWait

@@ -188,6 +188,26 @@ func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
 	assert.Equal(t, "d:1", addrAfter(spareCopyWait))
 }
 
+// Copies of all disks have a list of their own, and join the cluster while an original is restarting. The copy trusted
+// its list, and put its address into the record. The original then gave up its identity.
+func TestCopyWithItsOwnListWaitsForItsOriginal(t *testing.T) {
+	for addr, wait := range map[string]time.Duration{"f:1": spareCopyWait, "a:1": copyWait} {
+		v := newVoter()
+		v.Config.Addr, v.Config.Hosts = addr, []string{addr, "d:1", "e:1"}
+		rev := v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
+		addrAt := func(now time.Duration) string {
+			v.SetTime(now, now)
+			for host, disk := range map[string]string{"a:1": "a", "b:1": "b", "f:1": "c"} {
+				v.takeReport(&codec.Confirmation{Host: host, Disk: disk, Stored: rev})
+			}
+			v.findMoved()
+			return v.addrOf(ctl.Disk{ID: "c", Addr: "c:1"})
+		}
+		assert.Equal(t, "c:1", addrAt(wait-1), addr)
+		assert.Equal(t, "f:1", addrAt(wait), addr)
+	}
+}
+
 // Two new hosts have the same disk, of which the list knows nothing yet. No list could name both.
 func TestClonesOfAnUnlistedDiskGetIdentities(t *testing.T) {
 	for addr, want := range map[string]string{"d:1": "", "e:1": "d"} {
