@@ -120,6 +120,7 @@ func (c *Core) ChangeDisks(add, remove []string) error {
 type DiskQuorum struct {
 	On        bool  // the disks commit the writes. Otherwise the other fields are zero
 	Changing  bool  // a change of the list is not complete
+	Moving    bool  // the list has the disk of this host at another address
 	Serving   bool  // a quorum has the beginning of the epoch, and confirms it
 	Committed int64 // the newest rev that clients see here
 	Tolerates int   // how many more disks may fail; negative if writes cannot succeed
@@ -141,7 +142,9 @@ func (c *Core) DiskQuorum() DiskQuorum {
 	if !t.Commits() {
 		return DiskQuorum{}
 	}
-	q := DiskQuorum{On: true, Changing: t.IsChanging(), Serving: t.CanServe(), Committed: t.Committed(), Tolerates: t.Tolerates()}
+	q := DiskQuorum{
+		On: true, Changing: t.IsChanging(), Moving: t.IsMoving(), Serving: t.CanServe(), Committed: t.Committed(), Tolerates: t.Tolerates(),
+	}
 	for _, d := range t.Disks() {
 		q.Disks = append(q.Disks, QuorumDisk(d))
 	}

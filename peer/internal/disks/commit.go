@@ -173,6 +173,12 @@ func (t *Tracker) disksAt(hosts []string) (disks []ctl.Disk) {
 // addrOf returns where a listed disk is.
 func (t *Tracker) addrOf(d ctl.Disk) string { return cmp.Or(t.progress.moved[d.ID], d.Addr) }
 
+// IsMoving reports whether the record has the disk of this host at another address.
+func (t *Tracker) IsMoving() bool {
+	own, _ := t.Mark()
+	return t.isListedElsewhere(ctl.Disk{ID: own.ID, Addr: t.Addr})
+}
+
 // findMoved looks for the listed disks that do not report from their addresses.
 func (t *Tracker) findMoved() {
 	p := &t.progress
@@ -193,10 +199,11 @@ func (t *Tracker) findMoved() {
 }
 
 // awaitsOriginal reports whether a disk at another address may be a copy of one whose host is only restarting. That is
-// likely if the list of -a still has the old address. A member at an unlisted address may be a copy, with the list of
-// the copies, so its list proves nothing.
+// likely if the list of -a still has the old address. A list without a quorum of the listed hosts may be the list of
+// the copies, so it proves nothing.
 func (t *Tracker) awaitsOriginal(d ctl.Disk) bool {
-	if t.record.HasHost(t.Addr) && !slices.Contains(t.Hosts, d.Addr) {
+	isInOwnList := func(d ctl.Disk) bool { return slices.Contains(t.Hosts, d.Addr) }
+	if !isInOwnList(d) && t.record.HasQuorum(isInOwnList) {
 		return false
 	}
 	wait := neededCopyWait

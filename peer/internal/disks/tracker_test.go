@@ -3,6 +3,7 @@ package disks
 import (
 	"errors"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -189,11 +190,12 @@ func TestClonedNewHostWaitsForItsOriginal(t *testing.T) {
 }
 
 // Copies of all disks have a list of their own, and join the cluster while an original is restarting. The copy trusted
-// its list, and put its address into the record. The original then gave up its identity.
+// its list, and put its address into the record. The original then gave up its identity. A disk that moves alone does
+// not wait so long.
 func TestCopyWithItsOwnListWaitsForItsOriginal(t *testing.T) {
-	for addr, wait := range map[string]time.Duration{"f:1": spareCopyWait, "a:1": copyWait} {
+	for list, wait := range map[string]time.Duration{"d:1 e:1 f:1": spareCopyWait, "a:1 e:1 f:1": spareCopyWait, "a:1 b:1 f:1": copyWait} {
 		v := newVoter()
-		v.Config.Addr, v.Config.Hosts = addr, []string{addr, "d:1", "e:1"}
+		v.Config.Addr, v.Config.Hosts = "f:1", strings.Fields(list)
 		rev := v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
 		addrAt := func(now time.Duration) string {
 			v.SetTime(now, now)
@@ -203,8 +205,8 @@ func TestCopyWithItsOwnListWaitsForItsOriginal(t *testing.T) {
 			v.findMoved()
 			return v.addrOf(ctl.Disk{ID: "c", Addr: "c:1"})
 		}
-		assert.Equal(t, "c:1", addrAt(wait-1), addr)
-		assert.Equal(t, "f:1", addrAt(wait), addr)
+		assert.Equal(t, "c:1", addrAt(wait-1), list)
+		assert.Equal(t, "f:1", addrAt(wait), list)
 	}
 }
 

@@ -73,7 +73,7 @@ func (d *daemon) writeCheck(n *peer.Node) func() error {
 		isLacking := slices.ContainsFunc(q.Disks, func(disk peer.QuorumDisk) bool {
 			return disk.Addr == d.addr && disk.Listed && (q.Changing || !disk.Current)
 		})
-		if isLacking || !q.On {
+		if isLacking || q.Moving || !q.On {
 			return errDiskUncounted
 		}
 		hasCounted.Store(true)

@@ -306,7 +306,7 @@ var mutations = []mutation{
 	epochs("a stalled member answers a host at an unknown address", in("peer", "running.hailed", skip("s.router.markActive(from)"))),
 	epochs("a voter that is heard has not exited", in("peer/membership", "Controller.hasExited", always("c.isGone(id)"))),
 	epochs("a clone at a listed address waits for its original", in("peer/internal/disks", "Tracker.findMoved", replace("!t.awaitsOriginal(d)", "($ || slices.Contains(t.Hosts, addr))"))),
-	epochs("a copy does not trust its own list", in("peer/internal/disks", "Tracker.awaitsOriginal", always("t.record.HasHost(t.Addr)"))),
+	epochs("a copy does not trust its own list", in("peer/internal/disks", "Tracker.awaitsOriginal", always("t.record.HasQuorum(isInOwnList)"))),
 	epochs("clones of an unlisted disk get identities of their own", in("peer/internal/disks", "Tracker.CopiedDisk", never("!t.record.Lists(own.ID)"))),
 	epochs("a running host stores its promise", in("peer", "seeking.promiseFromMemory", skip("m.Least = max(m.Least, epoch.First(promise))"))),
 	epochs("memory stands only for a journal that has no more", in("peer", "seeking.showsMemory", replace("c != nil && c.Disks().Commits() && 0 < stored && stored <= c.Disks().Applied()", "c != nil && stored > 0"))),
