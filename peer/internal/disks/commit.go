@@ -199,8 +199,8 @@ func (t *Tracker) findMoved() {
 }
 
 // awaitsOriginal reports whether a disk at another address may be a copy of one whose host is only restarting. That is
-// likely if the list of -a still has the old address. A list without a quorum of the listed hosts may be the list of
-// the copies, so it proves nothing.
+// likely if the list of -a still has the old address. Copies run with a list of their own, so a list counts only if it
+// has a quorum of the record's hosts.
 func (t *Tracker) awaitsOriginal(d ctl.Disk) bool {
 	isInOwnList := func(d ctl.Disk) bool { return slices.Contains(t.Hosts, d.Addr) }
 	if !isInOwnList(d) && t.record.HasQuorum(isInOwnList) {
