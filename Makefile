@@ -57,7 +57,8 @@ quick: ## the tests for every day: only Go is needed, and about two minutes
 	@MAKE="$(MAKE)" .ci/side-by-side 2 quick-packages quick-programs
 
 .PHONY: quick-packages quick-programs
-quick-packages quick-programs: export TEST_GO_ONLY = 1
+export TEST_SUITE = all
+quick-packages quick-programs: export TEST_SUITE =
 quick-packages: compile-quick # package peer mostly waits, so it starts first
 	@$(TEST) -p 3 -short ./peer ./internal/test/compare/etcdclient $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
 		grep -vE '/(cmd/doozerd?|internal/packages|internal/test/sim/mutate|internal/test/e2e(/cluster.*)?)$$')

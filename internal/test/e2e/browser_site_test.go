@@ -31,7 +31,7 @@ var closeBrowser = func() {}
 // needBrowser requires Chromium.
 func needBrowser(t *testing.T) {
 	t.Helper()
-	need.MoreThanGo(t)
+	need.Long(t)
 	if browser.Find() == "" {
 		need.Missing(t, "Chromium, which make deps installs")
 	}

@@ -1,6 +1,8 @@
-// Package need skips a test if this machine lacks something that the test needs. It is the only package that may skip.
+// Package need skips a test if it belongs to a longer suite, or if this machine lacks something that the test needs.
+// It is the only package that may skip.
 //
-// Where the variable CI is set, such a test fails instead: a green run there means that every test has run.
+// Where the variable CI is set, a test that lacks something fails instead: a green run there means that every test of
+// the suite has run.
 package need
 
 import (
@@ -12,9 +14,8 @@ import (
 
 // Variables of the environment.
 const (
-	ciVariable     = "CI"
-	skipsVariable  = "TEST_SKIPS"   // a file that gets a line for each skip, because go test shows skips only with -v
-	goOnlyVariable = "TEST_GO_ONLY" // set by make quick
+	ciVariable    = "CI"
+	skipsVariable = "TEST_SKIPS" // a file that gets a line for each skip, because go test shows skips only with -v
 )
 
 // T is the part of testing.TB that this package uses. The test of a transcript has it, too.
@@ -52,16 +53,9 @@ func Report(what string) error {
 	return err
 }
 
-// MoreThanGo leaves the test out of make quick, which runs the same tests on every machine.
-func MoreThanGo(t T) {
-	if os.Getenv(goOnlyVariable) != "" {
-		t.Skip("needs more than Go: make test runs it")
-	}
-}
-
 // Programs requires programs in PATH.
 func Programs(t T, names ...string) {
-	MoreThanGo(t)
+	Long(t)
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err != nil {
 			Missing(t, "the program "+name+", which make deps installs")
@@ -73,7 +67,7 @@ const rootPrivileges = "the privileges of root"
 
 // Root requires the privileges of root.
 func Root(t T) {
-	MoreThanGo(t)
+	Long(t)
 	if os.Geteuid() != 0 {
 		Missing(t, rootPrivileges)
 	}
@@ -82,7 +76,7 @@ func Root(t T) {
 // IsRoot is Root for a test that leaves out only some of its steps.
 func IsRoot() (bool, error) {
 	switch {
-	case os.Getenv(goOnlyVariable) != "":
+	case !LongTestsRun():
 		return false, nil
 	case os.Geteuid() == 0:
 		return true, nil

@@ -31,7 +31,7 @@ func (t fakeT) Fatal(args ...any) { t <- "fail: " + fmt.Sprint(args...); runtime
 func TestSkipIsReportedAndFailsInCI(t *testing.T) {
 	skips := filepath.Join(t.TempDir(), "skips")
 	t.Setenv(skipsVariable, skips)
-	t.Setenv(goOnlyVariable, "")
+	t.Setenv(suiteVariable, longSuite)
 	present := func(t T) { Programs(t, os.Args[0]) }
 	absent := func(t T) { Programs(t, os.Args[0], "no-such-program") }
 	const what = "the program no-such-program, which make deps installs"
@@ -46,9 +46,16 @@ func TestSkipIsReportedAndFailsInCI(t *testing.T) {
 	t.Setenv(ciVariable, "true")
 	assert.Equal(t, "runs", outcome(present))
 	assert.Equal(t, "fail: missing: "+what+" (CI is set, so no test may be skipped)", outcome(absent))
+}
 
-	t.Setenv(goOnlyVariable, "1")
-	assert.Equal(t, "skip: needs more than Go: make test runs it", outcome(present))
+func TestEachSuiteIncludesTheShorterOnes(t *testing.T) {
+	program := func(t T) { Programs(t, os.Args[0]) }
+	for name, want := range map[string]string{"": "skip skip skip", longSuite: "runs runs skip", allSuite: "runs runs runs"} {
+		t.Setenv(suiteVariable, name)
+		assert.Equal(t, want, fmt.Sprintf("%.4s %.4s %.4s", outcome(program), outcome(Long), outcome(Slow)), name)
+	}
+	t.Setenv(suiteVariable, "al")
+	assert.Panic(t, `TEST_SUITE is "al", but must be long, all or empty`, func() { Slow(t) })
 }
 
 // A test that skips by itself would pass in CI without having run.
