@@ -45,8 +45,8 @@ Advice for the operator may follow, which does not change the exit status. From 
 quota on, an administrator also sees the largest directories.`,
 		example: `$ doozer status
    ID                ADDR            ROLE      SLOT  REV  BEHIND  ROUND TRIP  HEARD     VERSION
-*  4ANWTLXGE3OCDTQP  10.0.0.1:8046   voter     0     87   0       -           -         1.6.0
-   6L4BQO6GQLAMWEGO  10.0.0.2:8046   voter     1     85   0       0.31ms      12ms ago  1.6.0`,
+*  4ANWTLXGE3OCDTQP  10.0.0.1:8046   voter     0     87   0       -           -         1.7.0
+   6L4BQO6GQLAMWEGO  10.0.0.2:8046   voter     1     85   0       0.31ms      12ms ago  1.7.0`,
 		options: []string{"json"},
 		barrier: skipBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.status) },

@@ -24,6 +24,7 @@ const (
 	level3Release = "1a2544dc89816319eacb37682ccdba24fd12809d" // 1.3.0
 	release140    = "632b79b282d5abccdb20b88250115f5435fc7f7b"
 	release150    = "efa277bf40b24b70ac5b6f9cce4dd66f0195b5ea"
+	release160    = "e1bc7eff6fa9ae1448adc63307187e168d637adf"
 )
 
 // released, level2 and level3 are the programs of the first three of these releases, and present those of this one.
@@ -31,7 +32,7 @@ var released, level2, level3, present e2e.Binaries
 
 // recent has the programs of the releases from which users upgrade today, by version. Each release adds the one
 // before it.
-var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}}
+var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}, "1.6.0": {}}
 
 // releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
 var releases = map[string]*e2e.Binaries{
@@ -40,6 +41,7 @@ var releases = map[string]*e2e.Binaries{
 	level3Release: &level3,
 	release140:    recent["1.4.0"],
 	release150:    recent["1.5.0"],
+	release160:    recent["1.6.0"],
 }
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
