@@ -136,6 +136,9 @@ func (w *watchdog) serve(orders <-chan order, release []string) {
 			w.name(reportKilled, w.processes().Kill())
 			return
 		}
+		if endsJob(w.last) && !w.isLate {
+			w.found.StopOrphans()
+		}
 		isAllGone := endsJob(w.last) && len(w.found.Left()) == 0
 		if w.awaits && isAllGone {
 			w.finish(w.found.Kill())
@@ -186,7 +189,8 @@ func (w *watchdog) obey(o order) {
 	case o.hasEnded:
 		w.noteEnd(o.signal)
 	case endsJob(o.signal):
-		w.processes().Signal(o.signal)
+		w.processes().BeginStop(w.plan.pid)
+		signalJob(w.group, w.plan.pid, o.signal)
 		w.record(o.signal)
 	case o.signal != 0:
 		w.collect(o.signal)
@@ -205,7 +209,7 @@ func (w *watchdog) noteSignal(s syscall.Signal) {
 // collect remembers the processes for a signal that the watchdog does not send to all of them.
 func (w *watchdog) collect(s syscall.Signal) {
 	if !endsJob(w.last) {
-		w.processes().Collect()
+		w.processes().BeginStop(w.plan.pid)
 	}
 	w.record(s)
 }
@@ -220,7 +224,7 @@ func (w *watchdog) record(s syscall.Signal) {
 func (w *watchdog) noteEnd(diedOf syscall.Signal) {
 	w.plan.pid = 0 // another process may get the id
 	if !endsJob(w.last) && diedOf != 0 && diedOf == w.last {
-		w.found.Signal(syscall.SIGTERM) // a shell dies of SIGHUP, and its server only reloads
+		signalJob(w.group, 0, syscall.SIGTERM) // a shell dies of SIGHUP, and its server only reloads
 		w.last = syscall.SIGTERM
 	}
 	if !endsJob(w.last) {

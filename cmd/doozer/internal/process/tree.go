@@ -26,11 +26,14 @@ type Tree struct {
 	command int          // belongs to the tree even if it has left the group; 0 once it was looked for
 	found   []Info       // the oldest first, so a parent comes before its children
 	groups  map[int]bool // that a process of the tree has led
+
+	signalled map[int]bool // the processes that an orderly stop has reached
+	inGroups  []Info       // the last result of InGroups
 }
 
 // NewTree returns the tree of a group and of the command that was started in it. The command may be 0.
 func NewTree(group, command int) *Tree {
-	return &Tree{group: group, command: command, groups: map[int]bool{}}
+	return &Tree{group: group, command: command, groups: map[int]bool{}, signalled: map[int]bool{}}
 }
 
 // Collect finds the processes that run now.
@@ -78,6 +81,22 @@ func (t *Tree) Left() []Info {
 	maps.DeleteFunc(t.groups, func(group int, _ bool) bool { return syscall.Kill(-group, 0) == syscall.ESRCH })
 	t.found = slices.DeleteFunc(t.found, func(p Info) bool { return HasEnded(p.PID, p.Started) })
 	return slices.Clone(t.found)
+}
+
+// InGroups returns processes that are now in the group, or in a group that a collected process has led. The result is
+// empty only if there is none. It does not collect them, so each may still leave and become a daemon.
+func (t *Tree) InGroups() []Info {
+	t.Left() // forgets empty groups
+	self := os.Getpid()
+	isOutside := func(p Info) bool { return p.Ended || p.PID == self || p.Group != t.group && !t.groups[p.Group] }
+	t.inGroups = slices.DeleteFunc(t.inGroups, func(p Info) bool {
+		now, err := Read(p.PID)
+		return err != nil || isOutside(now)
+	})
+	if len(t.inGroups) == 0 { // reading the whole table is slow
+		t.inGroups = slices.DeleteFunc(list(), isOutside)
+	}
+	return slices.Clone(t.inGroups)
 }
 
 // Signal collects the processes, and sends each signal once to each of them. The caller gets it, too, if it is in the

@@ -16,28 +16,32 @@ import (
 // exitPulse is how often doozer looks whether the processes of a cancelled command have ended.
 const exitPulse = 20 * time.Millisecond
 
-// runSession runs cmd in a session of its own. When its context ends, all its processes get SIGTERM, and SIGKILL after
-// the grace. They have no terminal: a prompt for input fails. In the background of our own session, the terminal would
-// stop them forever.
+// runSession runs cmd in a session of its own, and stops its processes when its context ends. They have no terminal: a
+// prompt for input fails. In the background of our own session, the terminal would stop them forever.
 func runSession(cmd *exec.Cmd) error {
-	var told *process.Tree
-	var deadline time.Time
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { // it returns before cmd.Run does
-		deadline = time.Now().Add(grace)
-		told = process.NewTree(cmd.Process.Pid, 0)
-		told.Signal(syscall.SIGTERM)
+		stopGroup(cmd.Process.Pid)
 		return nil
 	}
-	err := runChild(cmd)
-	if told == nil {
-		return err
-	}
-	for len(told.Left()) > 0 && time.Now().Before(deadline) {
+	return runChild(cmd)
+}
+
+// stopGroup sends SIGTERM to the process group of a leader, and to each other descendant when its parent has ended.
+// After the grace, it kills all that are left.
+func stopGroup(leader int) {
+	deadline := time.Now().Add(grace)
+	tree := process.NewTree(leader, 0)
+	tree.BeginStop(0)
+	_ = syscall.Kill(-leader, syscall.SIGTERM) // fails if the group is empty
+	for time.Now().Before(deadline) {
+		left := tree.StopOrphans()
+		if len(left) == 0 && len(tree.InGroups()) == 0 && process.HasEnded(leader, 0) {
+			break
+		}
 		time.Sleep(exitPulse)
 	}
-	told.Kill()
-	return err
+	tree.Kill()
 }
 
 // childMutex is held while runChild waits for its child. The ends of all other children belong to
