@@ -51,6 +51,10 @@ func (o *Config) listenClients(k *tls.Config, log *slog.Logger) (net.Listener, s
 	if o.further != nil {
 		log.Info("found this host in -a", "addr", o.Name, "listening", strings.Join(served, " "))
 	}
+	if len(o.leftOut) > 0 {
+		log.Info("public addresses are not served, because a private one leads to the other hosts: "+
+			"to serve all addresses, add -listen :"+boundPort(l), "public", o.leftOut)
+	}
 	host, port, _ := net.SplitHostPort(o.Name) // validated
 	if strings.Trim(port, "0") == "" {
 		port = boundPort(l)

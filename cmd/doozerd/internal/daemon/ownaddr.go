@@ -192,12 +192,13 @@ func (o *Config) findOwnAddress(ctx context.Context, m machine) error {
 			"correct its host name, or give its entry with -l", own, m.hostname)
 	}
 	if o.Listen == "" {
-		served, err := m.addrsToServe(own[0], others)
+		served, leftOut, err := m.addrsToServe(own[0], others)
 		if err != nil {
 			return err
 		}
 		o.Listen = net.JoinHostPort(served[0].String(), own[0].port)
 		o.further = served[1:]
+		o.leftOut = leftOut
 	}
 	o.Name = own[0].String()
 	return nil
@@ -219,10 +220,11 @@ func (m machine) notListed(hosts []listedHost) error {
 
 // addrsToServe returns the addresses of the own entry, if interfaces have them. But Debian resolves the name of the
 // host to 127.0.1.1, and behind NAT no interface has its address. Then the others may know the host by any address of
-// the interfaces that lead to them. No further interface is served, because one may be public.
+// the interfaces that lead to them. No further interface is served, because one may be public. Nor is a
+// public address beside a private one that leads to the others: leftOut has those.
 //
-// The result is not empty, and begins with an IPv4 address if it has one.
-func (m machine) addrsToServe(own listedHost, others []listedHost) (served []netip.Addr, err error) {
+// served is not empty, and begins with an IPv4 address if it has one.
+func (m machine) addrsToServe(own listedHost, others []listedHost) (served, leftOut []netip.Addr, err error) {
 	var loopback []netip.Addr // so that the name reaches the node from its own host, too
 	for _, addr := range own.addrs {
 		if addr.IsLoopback() {
@@ -233,18 +235,27 @@ func (m machine) addrsToServe(own listedHost, others []listedHost) (served []net
 	}
 	if len(served) == 0 || len(loopback) > 0 {
 		var toward []netip.Addr
-		toward, err = m.addrsToward(others)
+		toward, leftOut, err = m.addrsToward(others)
 		served = append(served, toward...)
 	}
 	if len(served) == 0 {
-		return nil, fmt.Errorf("%w: it reaches none of the others: %w", errSearchAgain, err)
+		return nil, nil, fmt.Errorf("%w: it reaches none of the others: %w", errSearchAgain, err)
 	}
 	slices.SortFunc(served, netip.Addr.Compare)
-	return append(slices.Compact(served), loopback...), nil
+	slices.SortFunc(leftOut, netip.Addr.Compare)
+	leftOut = slices.DeleteFunc(leftOut, func(addr netip.Addr) bool { return slices.Contains(served, addr) })
+	return append(slices.Compact(served), loopback...), slices.Compact(leftOut), nil
+}
+
+// sharedAddrs is the range of carrier-grade NAT and of many VPNs (RFC 6598).
+var sharedAddrs = netip.MustParsePrefix("100.64.0.0/10")
+
+func isPublic(addr netip.Addr) bool {
+	return addr.IsGlobalUnicast() && !addr.IsPrivate() && !sharedAddrs.Contains(addr)
 }
 
 // addrsToward returns the addresses of the interfaces by which the machine reaches the hosts, and the last failure.
-func (m machine) addrsToward(hosts []listedHost) (addrs []netip.Addr, failure error) {
+func (m machine) addrsToward(hosts []listedHost) (addrs, leftOut []netip.Addr, failure error) {
 	for _, h := range hosts {
 		if h.lookupErr != nil {
 			failure = h.lookupErr
@@ -257,13 +268,15 @@ func (m machine) addrsToward(hosts []listedHost) (addrs []netip.Addr, failure er
 			}
 			addrs = append(addrs, source)
 			for _, sibling := range m.interfaceWith(source) {
-				if sibling.IsGlobalUnicast() { // which private addresses are, too
+				if isPublic(sibling) && !isPublic(source) {
+					leftOut = append(leftOut, sibling)
+				} else if sibling.IsGlobalUnicast() { // which private addresses are, too
 					addrs = append(addrs, sibling)
 				}
 			}
 		}
 	}
-	return addrs, failure
+	return addrs, leftOut, failure
 }
 
 // otherSpelling returns the entry of -a that has the address of -l under another name, or "".

@@ -49,7 +49,7 @@ func machineDB1(names map[string]string) machine {
 }
 
 func TestNodeFindsItselfInTheList(t *testing.T) {
-	const first, unchanged = "10.0.0.1:8046 [10.0.0.51 2001:db8::1", defaultListen + "  []"
+	const first, unchanged = "10.0.0.1:8046 [10.0.0.51", defaultListen + "  []"
 	for _, c := range []struct {
 		what, list string
 		own        string // the addresses to which db1 resolves
@@ -62,8 +62,8 @@ func TestNodeFindsItselfInTheList(t *testing.T) {
 		{"listed twice", "db1,db2,db1:8046", "10.0.0.1", "db1:8046 10.0.0.1:8046 []"},
 		{"only its own name is known", "db1,db8,db9", "10.0.0.1", "db1:8046 10.0.0.1:8046 []"},
 		{"Debian", "db1,db2,db3", "127.0.1.1", "db1:8046 " + first + " 127.0.1.1]"},
-		{"the others have IPv6", "db1,2001:db8::2", "127.0.1.1", "db1:8046 " + first + " 127.0.1.1]"},
-		{"two networks", "db1,db2,10.0.1.3", "127.0.1.1", "[10.0.0.51 10.0.1.1 2001:db8::1 127.0.1.1]"},
+		{"the others have IPv6", "db1,2001:db8::2", "127.0.1.1", "db1:8046 " + first + " 2001:db8::1 127.0.1.1]"},
+		{"two networks", "db1,db2,10.0.1.3", "127.0.1.1", "[10.0.0.51 10.0.1.1 127.0.1.1]"},
 		{"behind NAT", "db1,db2,db3", "192.0.2.1", "db1:8046 " + first + "]"},
 		{"its own name is unknown", "DB1.example.,db2", "", "DB1.example.:8046 " + first + "]"},
 		{"the others are unknown", "db1,db8,db9", "127.0.1.1", "yet: it reaches none of the others: lookup db9"},
@@ -87,6 +87,24 @@ func TestNodeFindsItselfInTheList(t *testing.T) {
 		}
 		assert.T(t, strings.Contains(got, c.want), c.what, got)
 		assert.Equal(t, strings.HasPrefix(c.want, "yet"), errors.Is(err, errSearchAgain), c.what)
+	}
+}
+
+// Release 1.6.0 served all addresses of the interface, so anybody could write to a cluster without secrets.
+func TestPrivateClusterServesNoPublicAddress(t *testing.T) {
+	const private = "10.0.0.1:8046 [100.64.0.1 fd00::1 127.0.1.1] [203.0.113.1 2001:db8::1]"
+	for source, want := range map[string]string{
+		"10.0.0.1": private, "100.64.0.1": private, "fd00::1": private,
+		"203.0.113.1": "10.0.0.1:8046 [100.64.0.1 203.0.113.1 2001:db8::1 fd00::1 127.0.1.1] []",
+	} {
+		own := netip.MustParseAddr(source)
+		m := machineDB1(map[string]string{"db1": "127.0.1.1", "db2": own.Next().String(), "db3": own.Next().Next().String()})
+		m.interfaces = [][]netip.Addr{parseAddrs("10.0.0.1 100.64.0.1 203.0.113.1 fd00::1 2001:db8::1 fe80::1")}
+		m.sourceFor = func(netip.Addr) (netip.Addr, error) { return own, nil }
+		o := Defaults()
+		o.Attach = []string{"db1", "db2", "db3"}
+		assert.Equal(t, nil, o.findOwnAddress(t.Context(), m))
+		assert.Equal(t, want, fmt.Sprint(o.Listen, " ", o.further, " ", o.leftOut), source)
 	}
 }
 
