@@ -83,7 +83,7 @@ func report(ctx context.Context, e env, err error) int {
 		return bad.status
 	case errors.As(err, &own) && own.error == nil:
 		if own.interrupted {
-			leased.DieOfInterrupt()
+			e.endByInterrupt()
 		}
 		return own.status
 	case own.error == nil && errors.As(context.Cause(ctx), &signaled):

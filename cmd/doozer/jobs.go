@@ -30,17 +30,23 @@ environment:
   DOOZER_LOCK_SESSIONS         the ids of its session, and of those of all locks around it
   DOOZER_URI and so on         the cluster, for a doozer in PROGRAM
 
-Signals reach PROGRAM, and the exit status is that of PROGRAM, or 128 + the number of the
-signal that has killed it. SIGTERM and SIGINT reach all of its processes, and doozer keeps PATH
-until these have ended. If doozer is killed, they are killed, too. If PROGRAM exits by itself,
-doozer kills what is left in its process group.`
+The exit status is that of PROGRAM, or 128 + the number of the signal that has killed it.
+
+  SIGTERM, SIGINT              reach PROGRAM's process group, and any other of its processes gets
+                               SIGTERM when its parent has ended. doozer waits for all
+  SIGHUP, SIGQUIT, SIGUSR1/2   reach only PROGRAM. If it dies of one, the rest is stopped as above
+  PROGRAM exits                the rest of its group has 10 seconds, and is then killed
+  PROGRAM or doozer is killed  its processes are killed at once
+
+A daemon that has left its parent and its session stays. scripts.md has the details, and units
+for systemd.`
 
 const lockHelp = `If the lock is lost, all processes of PROGRAM get SIGTERM, and SIGKILL before another host can
 have the lock. That is so if no quorum of the voters answers for too long, if somebody ends the
 session (see unlock), or deletes PATH. Then the exit status is 124.
 
-If PROGRAM needs another user, write "sudo doozer lock", not "doozer lock ... sudo": doozer cannot
-kill a program of another user, so two hosts could run it at once.
+If PROGRAM needs another user, write "sudo -E doozer lock", not "doozer lock ... sudo": doozer
+cannot kill a program of another user, so two hosts could run it at once. -E keeps DOOZER_URI.
 
 -t limits the whole wait, and then the exit status is 75. With -n, it is 75 at once if another
 host has the lock. -n still waits up to 30 seconds (-timeout) for a quorum, and then the status
@@ -99,6 +105,9 @@ content BODY, for example the address of the master. wait and watch tell others 
 changes. It may also be the TEXT of -body. If only a program follows PATH, BODY is the name of this
 host. In all other ways, elect is like lock.
 
+The term ends when PROGRAM exits. So a script that promotes a server must then wait, and must
+demote the server when it gets SIGTERM. scripts.md has such a promote.sh.
+
 With -check, this host is a candidate only while the health check CMD passes (see hold). If the
 master becomes unhealthy, it resigns: PROGRAM is stopped as for a lost lock, and another host takes
 over. If CMD tests PROGRAM itself, add -startup TIME. Then the checks begin with PROGRAM, and the
@@ -146,7 +155,7 @@ can move away while it still serves. A second SIGTERM reaches it at once. Under 
 KillMode=mixed: otherwise PROGRAM gets the signal from there.
 
 If the cluster is still starting or has no quorum, PROGRAM starts after 5 seconds, with the
-fencing token 0.
+fencing token 0. If nobody listens at any address, doozer fails at once, unless -t allows more time.
 
 The file excludes nobody, so PROGRAM continues if the cluster is down. Then, or if somebody deletes
 the file, doozer creates it again as soon as possible. If somebody ends the session (see unlock),
@@ -157,7 +166,7 @@ PROGRAM gets SIGTERM, and later SIGKILL, and the exit status is 124.
 $ doozer hold -check 'curl -fsS localhost:8080/health' /service/web/10.0.0.7:8080 ./web
 $ doozer hold /service/web/7 10.0.0.7:8080 ./web
 $ doozer hold /service/db/10.0.0.7:5432 $(pgrep -o postgres)`,
-		options: []string{"body", "ttl", "check", "interval", "drain"},
+		options: []string{"body", "t", "ttl", "check", "interval", "drain"},
 		run: func(ctx context.Context, c *call) error {
 			program := c.args[1:]
 			if !c.given["body"] && startsWithText(program) {
@@ -255,7 +264,7 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 	if cl != nil {
 		defer cl.Close()
 	}
-	return withStatus(run(ctx, cl, job.Config{
+	err = run(ctx, cl, job.Config{
 		Path:     c.args[0],
 		Body:     body,
 		Program:  c.prepare(program),
@@ -270,7 +279,9 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		Keep:     c.keep,
 		Drain:    c.drain,
 		Dial:     dial,
-	}))
+	})
+	c.hasRunProgram = err == nil || errors.As(err, new(leased.ExitError))
+	return withStatus(err)
 }
 
 // validateCheck returns an error if the options of a health check do not fit together.

@@ -30,10 +30,14 @@ func main() {
 // run does what e.args ask for and returns the exit status.
 func run(ctx context.Context, e env) int {
 	c, err := parse(e)
-	if err == nil {
-		err = c.run(ctx, c)
+	if err != nil {
+		return report(ctx, e, err)
 	}
-	return report(ctx, e, err)
+	status := report(ctx, e, c.run(ctx, c))
+	if leased.IsInterrupted(ctx) && !c.hasRunProgram {
+		e.endByInterrupt()
+	}
+	return status
 }
 
 // An env is the part of the process that doozer uses, so that tests can replace it.
@@ -41,9 +45,18 @@ type env struct {
 	console.Console
 	args    []string // its arguments, without its name
 	environ []string // NAME=value; the last one of a name counts
+
+	isProcess bool // false in a test, which must survive the command
 }
 
-func processEnv() env { return env{console.OfProcess(), os.Args[1:], os.Environ()} }
+func processEnv() env { return env{console.OfProcess(), os.Args[1:], os.Environ(), true} }
+
+// endByInterrupt is called when SIGINT has ended the command. It may not return.
+func (e env) endByInterrupt() {
+	if e.isProcess {
+		leased.DieOfInterrupt()
+	}
+}
 
 // A call is one run of a command: the process, the options and the arguments.
 type call struct {
@@ -60,6 +73,7 @@ type call struct {
 	expiryWarning *sync.Once // shared by the copies of the call; nil if it must not warn
 
 	refusedSecret string // why the server has refused the secret in the environment
+	hasRunProgram bool   // to its end. The program decides what Ctrl-C means
 }
 
 // parse turns the arguments of e into a call. Its error is a *callError.

@@ -36,7 +36,8 @@ func runScript(t *testing.T, script string, args ...string) {
 	}
 }
 
-// Three hosts with a real systemd follow install.md. Then they restart, reboot, upgrade the package and remove it.
+// Three hosts with a real systemd follow install.md, and run the units of scripts.md. Then they restart, reboot, upgrade
+// the package and remove it.
 func TestServiceUnderSystemd(t *testing.T) {
 	t.Parallel()
 	runScript(t, "systemd.bash", t.TempDir(), string(newDebian(t)), deb, nextRelease(t))

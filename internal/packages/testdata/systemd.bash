@@ -1,5 +1,6 @@
 # Usage: systemd.bash DIR DEBIAN PACKAGE NEXT
 # Boots three hosts from the root directory DEBIAN, and follows install.md with the PACKAGE. NEXT is a later package.
+units=$PWD/testdata/units.bash
 . testdata/network.bash
 debian=$2 package=$3 next=$4 init=() machine=()
 
@@ -11,7 +12,7 @@ mount -t tmpfs tmpfs disks
 finish() {
 	local status=$? n
 	for n in 1 2 3; do
-		[ $status = 0 ] || on $n 'journalctl --no-pager -n 15 -u doozerd' || :
+		[ $status = 0 ] || on $n 'journalctl --no-pager -n 30 -u doozerd -u scheduler -u web -u upstream' || :
 		kill -KILL "${init[n]-}" 2>/dev/null || :
 	done
 	eventually find "$groups" -depth -type d -delete
@@ -118,6 +119,9 @@ echo 'An ordinary user of a host reaches the cluster, and cannot read the key.'
 as_nobody='setpriv --reuid nobody --regid nogroup --clear-groups'
 [ "$(on 1 "DOOZER_ROSECRET=$DOOZER_ROSECRET $as_nobody doozer -tlsca /etc/doozer/ca.pem -a db1.example get /written")" = first ]
 on 1 "$as_nobody test ! -r /etc/doozer/key.pem"
+
+echo 'The units of scripts.md work as printed.'
+. "$units"
 
 echo 'Each host restarts its service.'
 for n in 1 2 3; do

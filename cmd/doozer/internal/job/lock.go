@@ -72,12 +72,7 @@ func (j *job) serve(ctx context.Context, t term, healthy phase) error {
 		go j.superviseStartup(serving, m, resign)
 	}
 	taken := time.Now()
-	defer func() {
-		if held.Err() == nil {
-			j.keepUntil(ctx, taken.Add(j.Keep), held.Done())
-		}
-	}()
-	return j.run(ctx, t.lock.Token(), t.session, leased.Lease{
+	err := j.run(ctx, t.lock.Token(), t.session, leased.Lease{
 		Remaining: t.session.Remaining,
 		Lost:      serving.Done(),
 		Cause: func() error {
@@ -88,6 +83,16 @@ func (j *job) serve(ctx context.Context, t term, healthy phase) error {
 		},
 		Watchdog: append(j.Watchdog, t.session.ID()),
 	})
+	if held.Err() != nil || ctx.Err() != nil {
+		return err
+	}
+	j.keepUntil(ctx, taken.Add(j.Keep), held.Done())
+	exit, hasStatus := errors.AsType[leased.ExitError](err)
+	if j.Keep > 0 && leased.IsInterrupted(ctx) && (err == nil || hasStatus) {
+		exit.Interrupted = true
+		return exit
+	}
+	return err
 }
 
 // keepUntil waits until a time, unless a signal comes or the lock is lost.

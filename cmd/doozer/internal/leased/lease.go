@@ -24,6 +24,9 @@ type Lease struct {
 	// Drain, if it is not nil, is called for the first SIGTERM, on a goroutine of its own. The program gets the signal when
 	// it returns.
 	Drain func()
+
+	// Ended, if it is not nil, is called when the program has ended. Its other processes may still run.
+	Ended func()
 }
 
 // The program gets SIGTERM before the lease ends, and SIGKILL a little later. The rest of the time is for a machine that is busy.
@@ -35,7 +38,8 @@ const (
 // SameTerm is the time within which doozer and its watchdog get a SIGTERM that was sent to both. Tests change it.
 var SameTerm = 100 * time.Millisecond
 
-// ExitPatience is the time after which doozer names the processes that have outlived a command which was told to end.
+// ExitPatience is the time after which doozer names the processes that have outlived a command. It also kills them,
+// unless they were told to end.
 const ExitPatience = 10 * time.Second
 
 // times returns when the program gets SIGTERM and SIGKILL if the lease is not renewed, by the clock of [boottime].
@@ -54,7 +58,7 @@ func (l Lease) checkInterval() time.Duration { return l.TTL / 10 }
 // An ExitError has the status with which a command has ended, or 128 + the number of the signal that has ended it.
 type ExitError struct {
 	Status      int
-	Interrupted bool // by Ctrl-C, which was also meant for this process: see [DieOfInterrupt]
+	Interrupted bool // SIGINT has ended the command, or a wait after it: see [DieOfInterrupt]
 }
 
 func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }

@@ -15,5 +15,10 @@ func TestManualLimits(t *testing.T) {
 	doc.States("SIGKILL", manual.Time(ttl/killShare))
 	doc.States("killed", manual.Time(process.KillPatience))
 	doc.States("outlive", manual.Time(ExitPatience), manual.Number(maxNamed))
+	doc.States("process group", manual.Time(ExitPatience))
 	doc.States("systemd", manual.Time(SameTerm))
+
+	signals := manual.Section(t, "scripts.md#signals")
+	signals.States("the program exits", manual.Time(ExitPatience))
+	signals.States("the lock is lost", manual.Time(Lease{TTL: ttl}.grace()))
 }

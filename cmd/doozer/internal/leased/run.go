@@ -28,7 +28,7 @@ var jobSignals = []os.Signal{
 // A job is a command that may run only as long as its lease.
 //
 // The command has a process group of its own. So doozer can find all processes that the command has started, and no
-// others. A terminal lets only one process group read from it. The command becomes that group when it first tries to read.
+// others. terminal.go says when that group has the terminal.
 //
 // The leader of the group is a watchdog. It is there before the command, and ends the command even if doozer cannot.
 type job struct {
@@ -43,7 +43,7 @@ type job struct {
 	states   chan syscall.WaitStatus // how the command was stopped, or has ended
 	done     chan struct{}           // closed when nobody receives from states and reports any more
 	drained  chan struct{}           // closed when the SIGTERM is due that Lease.Drain holds back; nil if there is none
-	suspend  bool                    // Ctrl-Z was passed on, and has not stopped the command yet
+	terminal terminalState
 
 	end      *syscall.WaitStatus // of the command; nil while it runs
 	isLate   bool                // the watchdog has told the job to end, so no renewal helps any more
@@ -54,9 +54,9 @@ type job struct {
 	hasWaited  bool // other processes have outlived the command, and needed the lease
 }
 
-// Run runs cmd until it ends, and passes signals on to it. If a signal or the lease has ended cmd, Run also waits for
-// the other processes that have got the signal. When it returns, all processes of the group are dead. The error is an
-// ExitError if cmd has ended with another status than 0, and a LostError if the lease has ended first.
+// Run runs cmd until it ends, and passes signals on to it. It then waits for the other processes, as [phase] says. When
+// it returns, all processes of the group are dead. The error is an ExitError if cmd has ended with another status than
+// 0, and a LostError if the lease has ended first.
 func Run(ctx context.Context, cmd *exec.Cmd, l Lease) error {
 	j := job{
 		lease:   l,
@@ -87,13 +87,14 @@ func (j *job) serve(name string) {
 	for j.end == nil || reports != nil {
 		select {
 		case s := <-j.signals:
-			j.suspend = s == syscall.SIGTSTP || j.suspend && s != syscall.SIGCONT
+			j.terminal.noteSignal(s)
 			j.passOn(s.(syscall.Signal))
 		case <-j.drained:
 			j.drained = nil
-			j.order(order{signal: syscall.SIGTERM})
+			j.order(order{verb: signalGroup, signal: syscall.SIGTERM})
 		case <-renewal:
 			j.extend()
+			j.offerTerminal() // fg sends no signal to a doozer that runs
 			renewal = time.After(j.untilLook())
 		case <-check:
 			if !isOfOtherUser(j.plan.pid) {
@@ -101,7 +102,7 @@ func (j *job) serve(name string) {
 				continue
 			}
 			j.lease.Warn("%s runs as another user, so doozer cannot end it if the lock is lost. "+
-				"Let that user run doozer, too: sudo doozer ...", name)
+				"Let that user run doozer, too: sudo -E doozer ...", name)
 		case <-lost:
 			lost = nil
 			j.endedFirst = j.end != nil && j.isInTime()
@@ -128,11 +129,23 @@ func (j *job) noteState(state syscall.WaitStatus) {
 	}
 	j.end = &state
 	j.plan.pid = 0 // another process may get the id
-	o := order{hasEnded: true}
-	if state.Signaled() {
-		o.signal = state.Signal()
+	j.order(endOrder(state))
+	if j.lease.Ended != nil {
+		j.lease.Ended()
 	}
-	j.order(o)
+}
+
+// endOrder returns the order that tells the watchdog how the command has ended.
+func endOrder(state syscall.WaitStatus) order {
+	if state.Signaled() {
+		return order{verb: commandDied, signal: state.Signal()}
+	}
+	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		if state.ExitStatus() == (SignalError{s}).Status() {
+			return order{verb: commandExited, signal: s}
+		}
+	}
+	return order{verb: commandExited}
 }
 
 // noteReport tells the user what the watchdog does with the processes of the command with this name.
@@ -140,8 +153,14 @@ func (j *job) noteReport(report, name string) {
 	switch word, processes, _ := strings.Cut(report, " "); word {
 	case reportLate:
 		j.isLate = true
-	case reportWaiting:
+	case reportInterrupt:
+		j.terminal.jobGotInterrupt = true
+	case reportTerminal:
+		j.terminal.isWanted = true
+		j.offerTerminal()
+	case reportOutlived:
 		j.hasWaited = true
+	case reportWaiting:
 		j.lease.Warn("%s has ended, and doozer waits for what it has started: %s", name, processes)
 	case reportKilled:
 		j.lease.Warn("the time after SIGTERM is over, so doozer kills: %s", processes)
@@ -160,7 +179,10 @@ func (j *job) start(cmd *exec.Cmd) error {
 	if err := j.startWatchdog(cmd.Env); err != nil {
 		return fmt.Errorf("cannot start the watchdog: %w", err)
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group}
+	process.AdoptOrphans()
+	j.terminal = findTerminal()
+	inForeground := j.terminal.isInteractive && hasTerminal(syscall.Getpgrp())
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group, Foreground: inForeground}
 	err := cmd.Start()
 	if errors.Is(err, syscall.ENOEXEC) { // a script without #!, which other programs leave to sh as well
 		asScript := exec.Command("/bin/sh", append([]string{cmd.Path}, cmd.Args[1:]...)...)
@@ -169,7 +191,11 @@ func (j *job) start(cmd *exec.Cmd) error {
 		err = asScript.Start()
 		cmd.Process = asScript.Process
 	}
+	if inForeground {
+		signal.Ignore(syscall.SIGTTOU) // a warning must not stop doozer. Any sooner, the command would inherit this
+	}
 	if err != nil {
+		moveTerminal(j.group, syscall.Getpgrp())
 		_ = syscall.Kill(-j.group, syscall.SIGKILL) // the watchdog, which is there
 		return err
 	}
@@ -243,7 +269,11 @@ func (j *job) passOn(s syscall.Signal) {
 	case syscall.SIGTERM:
 		j.passOnTerm()
 	default:
-		j.order(order{signal: s})
+		to := signalCommand // a server takes the signal as an order, and its workers would die of it
+		if s == syscall.SIGINT || j.terminal.hasSent(s) {
+			to = signalGroup
+		}
+		j.order(order{verb: to, signal: s})
 	}
 }
 
@@ -257,7 +287,7 @@ func (j *job) passOnTerm() {
 	case drained != nil:
 		j.drained = drained
 	default:
-		j.order(order{signal: syscall.SIGTERM})
+		j.order(order{verb: signalGroup, signal: syscall.SIGTERM})
 		if mayHaveIt {
 			j.watchdogGotTerm() // this one
 		}
@@ -293,7 +323,7 @@ func (j *job) watchdogGotTerm() bool {
 	}
 }
 
-// reap waits for the command with this id. It also reaps the watchdog and, as process 1 of a container, all orphans.
+// reap waits for the command with this id. It also reaps the watchdog and all orphans.
 func (j *job) reap(command int) {
 	for {
 		var state syscall.WaitStatus
@@ -382,8 +412,8 @@ func (j *job) lostError() error {
 
 // result returns an error with the exit status.
 func (j *job) result(state syscall.WaitStatus) error {
-	own := syscall.Getpgrp()
-	hadTerminal := moveTerminal(j.group, own)
+	diedOfInterrupt := state.Signaled() && state.Signal() == syscall.SIGINT
+	j.takeTerminalBack(diedOfInterrupt)
 	wasComplete := j.endedFirst && !j.hasWaited // only the answer of the watchdog was missing
 	switch {
 	case !wasComplete && !j.isInTime():
@@ -391,15 +421,7 @@ func (j *job) result(state syscall.WaitStatus) error {
 	case !state.Signaled():
 		return exitError(state.ExitStatus(), false)
 	}
-	status := SignalError{state.Signal()}.Status()
-	if state.Signal() != syscall.SIGINT || !moveTerminal(own, own) {
-		return exitError(status, false)
-	}
-	if hadTerminal {
-		_ = syscall.Kill(0, syscall.SIGINT) // Ctrl-C was meant for the rest of our group, too, such as a script
-		<-j.signals                         // and this process is part of it
-	}
-	return exitError(status, true)
+	return exitError(SignalError{state.Signal()}.Status(), diedOfInterrupt)
 }
 
 // userCheckDelay is the time after which doozer looks for the first time whether the command has become another user's, as sudo does.

@@ -66,8 +66,8 @@ func TestLostLeaseCountsIfAProcessStillNeededIt(t *testing.T) {
 	for name, events := range map[string][]event{
 		"the program runs":              {losesLease, exits(0)},
 		"the lease was already over":    {reports(reportLate), exits(0), losesLease},
-		"a child outlives the program":  {exits(0), reports(reportWaiting + " child"), losesLease},
-		"a child outlives the lock too": {exits(0), losesLease, reports(reportWaiting + " child")},
+		"a child outlives the program":  {exits(0), reports(reportOutlived), losesLease},
+		"a child outlives the lock too": {exits(0), losesLease, reports(reportOutlived)},
 	} {
 		assert.Equal(t, LostError{errTakenAway}, resultAfter(t, events...), name)
 	}

@@ -2,6 +2,7 @@ package leased
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -16,6 +17,11 @@ func (e SignalError) Error() string { return fmt.Sprintf("ended by signal: %v", 
 
 // Status returns the exit status that a shell reports for this signal.
 func (e SignalError) Status() int { return 128 + int(e.Signal) }
+
+// IsInterrupted reports whether SIGINT has cancelled a context of [UntilSignal].
+func IsInterrupted(ctx context.Context) bool {
+	return errors.Is(context.Cause(ctx), SignalError{syscall.SIGINT})
+}
 
 // UntilSignal returns a context that the first SIGINT, SIGTERM, SIGHUP or SIGQUIT cancels, with a SignalError as
 // its cause. So waits end, and children too. A second signal has its default effect.

@@ -5,11 +5,13 @@ package leased
 import (
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
 	"github.com/ha/doozerd/internal/sys/boottime"
 )
 
@@ -17,31 +19,103 @@ import (
 // their terminal.
 const stopPatience = time.Second
 
+// terminalSignals are the signals that a terminal sends to the process group in its foreground.
+var terminalSignals = []os.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGTSTP, syscall.SIGWINCH}
+
+func isTerminalSignal(s os.Signal) bool { return slices.Contains(terminalSignals, s) }
+
+// A terminalState is what a job knows about its terminal, from which only one process group can read.
+//
+// An interactive job has the terminal whenever the shell gives it to doozer. Any other job gets it only when it tries
+// to use it, because a pager in doozer's own group may need it.
+type terminalState struct {
+	existed       bool // doozer had a terminal when the job began
+	isInteractive bool // standard input and output are that terminal
+	isWanted      bool // a process of the job waits for it
+	suspends      bool // Ctrl-Z was passed on, and has not stopped the command yet
+
+	doozerGotInterrupt, jobGotInterrupt bool
+}
+
+func findTerminal() terminalState {
+	_, inputErr := unix.IoctlGetInt(syscall.Stdin, unix.TIOCGPGRP)
+	_, outputErr := unix.IoctlGetInt(syscall.Stdout, unix.TIOCGPGRP)
+	_, err := foregroundGroup()
+	return terminalState{existed: err == nil, isInteractive: err == nil && inputErr == nil && outputErr == nil}
+}
+
+// noteSignal is called when doozer has got a signal.
+func (t *terminalState) noteSignal(s os.Signal) {
+	switch s {
+	case syscall.SIGTSTP:
+		t.suspends = true
+	case syscall.SIGCONT:
+		t.suspends = false
+	case syscall.SIGINT:
+		t.doozerGotInterrupt = true
+	}
+}
+
+// hasSent reports whether a signal stands for a closed terminal or for Ctrl-\. Without doozer, the whole group would
+// have got it.
+func (t *terminalState) hasSent(s syscall.Signal) bool {
+	_, err := foregroundGroup()
+	isClosed := t.existed && err != nil
+	return s == syscall.SIGHUP && isClosed || s == syscall.SIGQUIT && hasTerminal(syscall.Getpgrp())
+}
+
 // stopped does what has to follow when a signal has stopped the command.
 func (j *job) stopped(by syscall.Signal) {
+	command, err := process.Read(j.plan.pid)
+	if err == nil && !command.Stopped { // the command has got the terminal meanwhile
+		return
+	}
 	own := syscall.Getpgrp()
-	if j.suspend { // the command was stopped already, because it wanted to use the terminal: continuing it would undo Ctrl-Z
-		by, j.suspend = syscall.SIGTSTP, false
-	}
-	switch by {
-	case syscall.SIGTTIN, syscall.SIGTTOU:
-		// The command wants to use the terminal. It may if doozer itself may. Otherwise the shell has to know. The news may be older
-		// than the last time when the command got the terminal.
-		if !moveTerminal(own, j.group) && !moveTerminal(j.group, j.group) {
-			stopSelf(os.Getpid())
-		}
-	case syscall.SIGTSTP:
-		// If the command had the terminal, Ctrl-Z has stopped only the command, and not the rest of our group.
-		if moveTerminal(j.group, own) {
-			stopSelf(0)
-		} else {
-			stopSelf(os.Getpid())
-		}
+	switch {
+	case hasTerminal(j.group): // any signal counts: top and runuser answer Ctrl-Z with SIGSTOP
+		moveTerminal(j.group, own)
+		stopSelf(0) // Ctrl-Z has not reached the rest of our group
+	case j.terminal.suspends || by == syscall.SIGTSTP:
+		stopSelf(os.Getpid())
+	case by == syscall.SIGSTOP: // it was meant for the command alone
+		return
 	default:
-		return // SIGSTOP was meant for the command alone
+		j.terminal.isWanted = true
+		if !hasTerminal(own) { // the shell has to know
+			stopSelf(os.Getpid())
+		}
 	}
+	j.terminal.suspends = false
+	if !j.offerTerminal() {
+		j.resume()
+	}
+}
+
+// offerTerminal gives the terminal to the job and continues it, if the job needs the terminal and doozer has it.
+func (j *job) offerTerminal() bool {
+	isDue := j.terminal.isWanted || j.terminal.isInteractive
+	if !isDue || j.terminal.suspends || !moveTerminal(syscall.Getpgrp(), j.group) {
+		return false
+	}
+	j.terminal.isWanted = false
+	j.resume()
+	return true
+}
+
+// resume continues the job, unless its time is over.
+func (j *job) resume() {
 	if boottime.Now() < j.plan.kill {
 		signalJob(j.group, j.plan.pid, syscall.SIGCONT)
+	}
+}
+
+// takeTerminalBack is called when the job has ended. A Ctrl-C that only the job has got was meant for the rest of
+// doozer's group, too, such as a script.
+func (j *job) takeTerminalBack(diedOfInterrupt bool) {
+	hadTerminal := moveTerminal(j.group, syscall.Getpgrp())
+	if hadTerminal && (diedOfInterrupt || j.terminal.jobGotInterrupt) && !j.terminal.doozerGotInterrupt {
+		_ = syscall.Kill(0, syscall.SIGINT)
+		<-j.signals // this process is part of the group
 	}
 }
 
@@ -57,11 +131,33 @@ func stopSelf(target int) {
 	}
 }
 
-// DieOfInterrupt ends this process by SIGINT. Otherwise a script of bash would go on after Ctrl-C.
+// survivesInterrupt is true if SIGINT cannot end this process: it is in the background of a script, or is process 1.
+var survivesInterrupt = signal.Ignored(syscall.SIGINT) || os.Getpid() == 1
+
+// DieOfInterrupt ends this process by SIGINT if it is in the foreground of a terminal. Otherwise a script of bash would
+// go on after Ctrl-C. Elsewhere it returns, because callers that are no shells expect the exit status 130.
 func DieOfInterrupt() {
+	if survivesInterrupt || !hasTerminal(syscall.Getpgrp()) {
+		return
+	}
 	signal.Reset(syscall.SIGINT)
 	_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
 	time.Sleep(time.Second) // another thread may get it
+}
+
+// foregroundGroup returns the process group that has the terminal. It fails if there is no terminal.
+func foregroundGroup() (int, error) {
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return 0, err
+	}
+	defer tty.Close()
+	return unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
+}
+
+func hasTerminal(group int) bool {
+	now, err := foregroundGroup()
+	return err == nil && now == group
 }
 
 // moveTerminal gives the terminal from one process group to another. It returns false if there is no terminal, or if the

@@ -4,18 +4,15 @@ package leased
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/process"
 	"github.com/ha/doozerd/internal/sys/boottime"
 )
@@ -29,64 +26,24 @@ const (
 	exitPulse = 20 * time.Millisecond
 )
 
-// An order is a line from doozer to the watchdog.
-type order struct {
-	endPlan
-	signal   syscall.Signal // for all processes, or 0. With hasEnded, the one of which the command has died
-	hasEnded bool           // the command has
-}
-
-// An endPlan says when a command has to end, by the clock of [boottime].
-type endPlan struct {
-	pid  int           // of the command, 0 if it was not started yet
-	term time.Duration // it gets SIGTERM
-	kill time.Duration // it gets SIGKILL
-}
-
-const orderFormat = "%d %d %d %d %t\n"
-
-func (o order) write(w io.Writer) error {
-	_, err := fmt.Fprintf(w, orderFormat, o.pid, o.term, o.kill, o.signal, o.hasEnded)
-	return err
-}
-
-func readOrder(r io.Reader) (o order, err error) {
-	_, err = fmt.Fscanf(r, orderFormat, &o.pid, &o.term, &o.kill, &o.signal, &o.hasEnded)
-	return o, err
-}
-
-// A report is a line from the watchdog to doozer: one of these words, and for some the names of processes.
-const (
-	reportReady     = "ready"
-	reportTerm      = "term"      // the watchdog has got SIGTERM
-	reportLate      = "late"      // the lease was not renewed in time, so the processes get SIGTERM
-	reportWaiting   = "waiting"   // for these processes, which have outlived the command for long
-	reportKilled    = "killed"    // these processes, because their time was over
-	reportLeftovers = "leftovers" // these processes were left in the background
-	reportDone      = "done"      // the command has ended, and no process needs more time
-)
-
-// maxNamed is how many processes a report names.
-const maxNamed = 20
-
 // A watchdog passes all signals on that may end a process, because it must remember the processes that lose their
-// parent by one.
+// parent by one. phases.go has its rules.
 type watchdog struct {
 	group   int
+	caller  int // the process group of doozer
 	plan    endPlan
-	signals chan os.Signal // SIGINT and SIGTERM
+	signals chan os.Signal // that the group gets
 	reports io.Writer
 
-	found  *process.Tree  // the processes from before the last signal
-	last   syscall.Signal // that signal, or 0. Once it ends the job, only SIGTERM replaces it
-	isLate bool           // the time of plan.term has come
+	phase    phase
+	hasEnded bool             // the command has
+	patience <-chan time.Time // fires when the other processes have had ExitPatience in this phase
 
-	awaits bool             // the command has ended, and the other processes have their time
-	isSlow <-chan time.Time // fires when they have had ExitPatience
+	tree     *process.Tree  // while the job is running, the processes from before the last signal
+	children []int          // of the command, at the last look while it lived
+	sent     syscall.Signal // the last signal that the watchdog has sent, after it had collected the tree
+	received syscall.Signal // the last signal that the group has got from anybody, and that may end a process
 }
-
-// endsJob reports whether a signal tells a job to end. Programs take the others as an order to reload or to report.
-func endsJob(s syscall.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
 
 // Watch makes this process the watchdog of a job, which [Run] starts beside its command. It leads the process group of
 // the command and ends all of its processes in time, also if doozer itself is stopped. If doozer was killed, stdin ends,
@@ -95,12 +52,15 @@ func endsJob(s syscall.Signal) bool { return s == syscall.SIGTERM || s == syscal
 //
 // Each line of stdin is an [order], and each line of stdout a report.
 func Watch(stdin io.Reader, stdout io.Writer, release []string) error {
-	w := watchdog{group: syscall.Getpgrp(), signals: make(chan os.Signal, 2), reports: stdout}
+	w := watchdog{group: syscall.Getpgrp(), signals: make(chan os.Signal, 16), reports: stdout}
 	if w.group != os.Getpid() {
 		return errors.New("the watchdog must lead a process group")
 	}
-	signal.Ignore(append(jobSignals, syscall.SIGTTIN, syscall.SIGTTOU)...) // the group gets them for the command
-	signal.Notify(w.signals, syscall.SIGINT, syscall.SIGTERM)
+	w.caller, _ = syscall.Getpgid(os.Getppid())
+	w.tree = process.NewTree(w.group, 0)
+	signal.Ignore(jobSignals...) // the group gets them for the command
+	signal.Notify(w.signals, syscall.SIGTERM, syscall.SIGTTIN, syscall.SIGTTOU)
+	signal.Notify(w.signals, terminalSignals...)
 	first, err := readOrder(stdin)
 	if err != nil {
 		return err
@@ -126,26 +86,18 @@ func Watch(stdin io.Reader, stdout io.Writer, release []string) error {
 func (w *watchdog) serve(orders <-chan order, release []string) {
 	for {
 		now := boottime.Now()
-		if now >= w.plan.term && !w.isLate {
-			w.isLate = true
-			w.report(reportLate)
-			w.processes().Signal(syscall.SIGTERM, syscall.SIGCONT) // a process that is stopped handles no signal
-			w.last = syscall.SIGTERM
+		if now >= w.plan.term && w.phase < expiring {
+			w.expire()
 		}
 		if now >= w.plan.kill {
 			w.name(reportKilled, w.processes().Kill())
 			return
 		}
-		if endsJob(w.last) && !w.isLate {
-			w.found.StopOrphans()
-		}
-		isAllGone := endsJob(w.last) && len(w.found.Left()) == 0
-		if w.awaits && isAllGone {
-			w.finish(w.found.Kill())
-		}
+		w.look()
 		select {
 		case o, isOpen := <-orders:
 			if !isOpen {
+				moveTerminal(w.group, w.caller) // a script around doozer goes on
 				w.processes().Kill()
 				startRelease(release, w.group)
 				return
@@ -153,8 +105,8 @@ func (w *watchdog) serve(orders <-chan order, release []string) {
 			w.obey(o)
 		case s := <-w.signals:
 			w.noteSignal(s.(syscall.Signal))
-		case <-w.isSlow:
-			w.name(reportWaiting, w.found.Left())
+		case <-w.patience:
+			w.losePatience()
 		case <-time.After(w.pause()):
 		}
 	}
@@ -163,121 +115,67 @@ func (w *watchdog) serve(orders <-chan order, release []string) {
 // pause returns the time until the next look.
 func (w *watchdog) pause() time.Duration {
 	next, pulse := w.plan.term, watchdogPulse
-	if w.isLate {
+	if w.phase >= expiring {
 		next = w.plan.kill
 	}
-	if w.awaits {
+	if w.hasEnded {
 		pulse = exitPulse
 	}
 	return min(next-boottime.Now(), pulse)
 }
 
-// processes returns the processes of the job. While the job goes on, those from before the last signal do not count:
+// processes returns the processes of the job. While the job is running, those from before the last signal do not count:
 // one of them may have become a daemon since.
 func (w *watchdog) processes() *process.Tree {
-	if !endsJob(w.last) {
-		w.found = process.NewTree(w.group, w.plan.pid)
+	if w.phase == running {
+		w.tree = process.NewTree(w.group, w.plan.pid)
 	}
-	return w.found
+	return w.tree
 }
 
 func (w *watchdog) obey(o order) {
-	if !w.isLate || o.kill < w.plan.kill { // a command that was told to end gets no more time
+	if w.phase < expiring || o.kill < w.plan.kill { // a command that was told to end gets no more time
 		w.plan = o.endPlan
 	}
-	switch {
-	case o.hasEnded:
-		w.noteEnd(o.signal)
-	case endsJob(o.signal):
-		w.processes().BeginStop(w.plan.pid)
-		signalJob(w.group, w.plan.pid, o.signal)
-		w.record(o.signal)
-	case o.signal != 0:
-		w.collect(o.signal)
-		signalJob(w.group, w.plan.pid, o.signal)
+	switch o.verb {
+	case signalGroup, signalCommand:
+		w.send(o.verb, o.signal)
+	case commandExited, commandDied:
+		w.noteEnd(o)
 	}
 }
 
-// noteSignal is called when the group has got a signal: from the watchdog itself, from a terminal or from systemd.
+// noteSignal is called when the group has got a signal: from doozer, from a terminal or from systemd.
 func (w *watchdog) noteSignal(s syscall.Signal) {
-	if s == syscall.SIGTERM {
+	switch s {
+	case syscall.SIGTTIN, syscall.SIGTTOU:
+		w.report(reportTerminal)
+	case syscall.SIGHUP, syscall.SIGQUIT:
+		w.received = s
+	case syscall.SIGINT:
+		w.report(reportInterrupt)
+		w.noteStop(s)
+	case syscall.SIGTERM:
 		w.report(reportTerm)
+		w.noteStop(s)
 	}
-	w.collect(s)
-}
-
-// collect remembers the processes for a signal that the watchdog does not send to all of them.
-func (w *watchdog) collect(s syscall.Signal) {
-	if !endsJob(w.last) {
-		w.processes().BeginStop(w.plan.pid)
-	}
-	w.record(s)
-}
-
-func (w *watchdog) record(s syscall.Signal) {
-	if s == syscall.SIGTERM || !endsJob(w.last) {
-		w.last = s
+	if isTerminalSignal(s) {
+		signalIfOutside(w.group, w.plan.pid, s)
 	}
 }
 
-// noteEnd is called when the command has exited, or has died of a signal.
-func (w *watchdog) noteEnd(diedOf syscall.Signal) {
-	w.plan.pid = 0 // another process may get the id
-	if !endsJob(w.last) && diedOf != 0 && diedOf == w.last {
-		signalJob(w.group, 0, syscall.SIGTERM) // a shell dies of SIGHUP, and its server only reloads
-		w.last = syscall.SIGTERM
+// awaitSignal waits briefly for a signal to the group. The news of the command's death may be faster than the signal.
+func (w *watchdog) awaitSignal(s syscall.Signal) {
+	if s != syscall.SIGTERM && !isTerminalSignal(s) {
+		return
 	}
-	if !endsJob(w.last) {
-		left := process.NewTree(w.group, 0).Collect()
-		left = slices.DeleteFunc(left, func(p process.Info) bool { return p.Group != w.group })
-		if len(left) == 0 || !w.getsSignal() {
-			w.finish(left)
+	for timeout := time.After(SameTerm); w.received != s; {
+		select {
+		case got := <-w.signals:
+			w.noteSignal(got.(syscall.Signal))
+		case <-timeout:
 			return
 		}
-	}
-	for _, p := range w.found.Left() {
-		if w.last == syscall.SIGINT && p.Ignores(syscall.SIGINT) { // as all that a shell starts in the background
-			_ = syscall.Kill(p.PID, syscall.SIGTERM)
-		}
-	}
-	w.awaits = true
-	w.isSlow = time.After(ExitPatience)
-}
-
-// getsSignal reports whether the group gets a signal now. The news of the command's death may be faster than the signal.
-func (w *watchdog) getsSignal() bool {
-	select {
-	case s := <-w.signals:
-		w.noteSignal(s.(syscall.Signal))
-		return true
-	case <-time.After(SameTerm):
-		return false
-	}
-}
-
-// finish tells doozer to kill the group, with the processes that are left in the background.
-func (w *watchdog) finish(leftovers []process.Info) {
-	w.awaits = false
-	w.isSlow = nil
-	w.name(reportLeftovers, leftovers)
-	w.report(reportDone)
-}
-
-func (w *watchdog) report(line string) {
-	_, _ = fmt.Fprintln(w.reports, line) // fails if doozer was killed
-}
-
-// name reports some processes, unless there are none.
-func (w *watchdog) name(report string, processes []process.Info) {
-	var names []string
-	for _, p := range processes[:min(len(processes), maxNamed)] {
-		names = append(names, fmt.Sprintf("%s (pid %d)", console.Printable(p.Name), p.PID))
-	}
-	if len(processes) > maxNamed {
-		names = append(names, fmt.Sprintf("and %d more", len(processes)-maxNamed))
-	}
-	if len(names) > 0 {
-		w.report(report + " " + strings.Join(names, ", "))
 	}
 }
 
@@ -293,10 +191,18 @@ func startRelease(args []string, group int) {
 	_ = cmd.Start()
 }
 
-// signalJob sends a signal to a process group, and to the process pid if it has left the group, as an interactive shell does.
-func signalJob(group, pid int, s syscall.Signal) {
-	if now, err := syscall.Getpgid(pid); pid != 0 && err == nil && now != group {
-		_ = syscall.Kill(pid, s) // fails if it has just ended
+// signalJob sends a signal to a process group, and to the command if it has left the group, as timeout does.
+func signalJob(group, command int, s syscall.Signal) {
+	if !isTerminalSignal(s) { // the watchdog passes these on when it gets them
+		signalIfOutside(group, command, s)
 	}
 	_ = syscall.Kill(-group, s)
+}
+
+// signalIfOutside sends a signal to the command if it has left the group. The command may be 0.
+func signalIfOutside(group, command int, s syscall.Signal) {
+	now, err := syscall.Getpgid(command)
+	if command != 0 && err == nil && now != group {
+		_ = syscall.Kill(command, s) // fails if it has just ended
+	}
 }

@@ -15,6 +15,7 @@ type Info struct {
 	Name               string // of its program
 	Started            uint64 // by a clock of the system. It tells two processes with the same id apart
 	Ended              bool   // only its parent has not noticed that yet
+	Stopped            bool   // by a signal
 
 	ignored uint64 // bit n-1 stands for signal n
 }

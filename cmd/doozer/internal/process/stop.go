@@ -4,11 +4,12 @@ package process
 
 import "syscall"
 
-// BeginStop collects the processes for an orderly stop. The caller then signals the group and the command, which may
-// be 0, and calls [Tree.StopOrphans] until no process is left.
+// BeginStop begins an orderly stop. The caller has collected the processes, and has then signalled the group and the
+// command, which may be 0. It calls [Tree.StopOrphans] until no process is left.
 func (t *Tree) BeginStop(command int) {
-	for _, p := range t.Collect() {
-		if p.Group == t.group || p.PID == command {
+	for _, p := range t.found {
+		group, _ := syscall.Getpgid(p.PID) // the process may have left just before the signal
+		if group == t.group || p.PID == command {
 			t.signalled[p.PID] = true
 		}
 	}

@@ -21,7 +21,10 @@ func list() (all []Info) {
 }
 
 func infoOf(p *unix.KinfoProc) Info {
-	const zombie = 5 // SZOMB
+	const (
+		stopped = 4 // SSTOP
+		zombie  = 5 // SZOMB
+	)
 	return Info{
 		PID:     int(p.Proc.P_pid),
 		Parent:  int(p.Eproc.Ppid),
@@ -29,6 +32,7 @@ func infoOf(p *unix.KinfoProc) Info {
 		Name:    unix.ByteSliceToString(p.Proc.P_comm[:]),
 		Started: uint64(p.Proc.P_starttime.Nano()),
 		Ended:   p.Proc.P_stat == zombie,
+		Stopped: p.Proc.P_stat == stopped,
 		ignored: uint64(p.Proc.P_sigignore),
 	}
 }

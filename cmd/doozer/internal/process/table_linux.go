@@ -36,6 +36,7 @@ func Read(pid int) (Info, error) {
 	p.Session, _ = strconv.Atoi(fields[3])
 	threads, _ := strconv.Atoi(fields[17])
 	p.Ended = strings.Contains("ZX", fields[0]) && threads <= 1 // the first thread may have ended alone
+	p.Stopped = strings.Contains("Tt", fields[0])
 	p.ignored, _ = strconv.ParseUint(fields[30], 10, 64)
 	p.Started, err = strconv.ParseUint(fields[19], 10, 64)
 	return p, err

@@ -68,6 +68,33 @@ func (t *Tree) Collect() []Info {
 	return slices.Clone(t.found)
 }
 
+// CollectOrphans is Collect for a time when parents may have died already. The caller's parent must have called
+// [AdoptOrphans], and must have started the caller before the command.
+//
+// An orphan belongs to the tree if it has stayed in the caller's session, which a daemon leaves. It also belongs to the
+// tree if it is among the command's children: each backend of PostgreSQL has a session of its own.
+func (t *Tree) CollectOrphans(children []int) []Info {
+	found := t.Collect() // first, so that a parent cannot die unnoticed between the two searches
+	self, err := Read(os.Getpid())
+	if err != nil || !canAdopt {
+		return found
+	}
+	adopter, err := Read(self.Parent)
+	if err != nil || adopter.PID != firstParent {
+		return found
+	}
+	for _, p := range list() {
+		isAdopted := p.Parent == adopter.PID && p.Group != adopter.Group && p.Started >= self.Started
+		if isAdopted && p.PID != self.PID && (p.Session == self.Session || slices.Contains(children, p.PID)) {
+			t.add(p)
+		}
+	}
+	return t.Collect()
+}
+
+// firstParent has started this process. The children of a later parent, such as process 1, are strangers.
+var firstParent = os.Getppid()
+
 func (t *Tree) add(p Info) {
 	t.found = append(t.found, p)
 	if p.Group == p.PID {

@@ -32,8 +32,9 @@ func runSession(cmd *exec.Cmd) error {
 func stopGroup(leader int) {
 	deadline := time.Now().Add(grace)
 	tree := process.NewTree(leader, 0)
-	tree.BeginStop(0)
+	tree.Collect()
 	_ = syscall.Kill(-leader, syscall.SIGTERM) // fails if the group is empty
+	tree.BeginStop(0)
 	for time.Now().Before(deadline) {
 		left := tree.StopOrphans()
 		if len(left) == 0 && len(tree.InGroups()) == 0 && process.HasEnded(leader, 0) {

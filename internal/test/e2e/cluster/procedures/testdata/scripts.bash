@@ -106,6 +106,7 @@ both_have '^del /flags/dark' changes
 restarts() {
 	mkdir host-bin
 	PATH=$PWD/host-bin:$PATH
+	program host-bin/app '! grep invalid "$2"'
 	program host-bin/uname 'echo host$copy'
 	program host-bin/systemctl 'mkdir ../away || [ -e ../away/$copy ] || : >../overlap; : >../away/$copy; cp app.conf running'
 	program host-bin/curl '! grep -q bad running && sleep 0.2 && rm -r ../away'
@@ -120,6 +121,9 @@ run_with() { prints "$1$1" cat host[12]/running && ! exists /restarting; }
 doozer put /app/settings first
 (restarts)
 eventually run_with first
+doozer put /app/settings invalid
+for n in 1 2; do eventually grep 'check failed' host$n/log; done
+prints firstfirst cat host[12]/app.conf
 doozer put /app/settings bad
 eventually grep 'has not come back' host1/log host2/log
 prints 1 eval 'cat host[12]/running | grep -o bad | wc -l'
@@ -209,14 +213,21 @@ nominate() {
 	ADDRESS=127.0.0.1$1 "$shell" -euc "exec $(grep elect a-master-for-a-database.2)" &
 	candidates[$1]=$!
 }
+start_redis() {
+	redis-server --bind "127.0.0.1$1" --dir "redis$1" --protected-mode no --repl-diskless-sync-delay 0 \
+		--replicaof 127.0.0.1 0 >"redis$1/log" &
+	eventually is_replica "$1"
+}
 for n in 1 2; do
 	mkdir "redis$n"
-	redis-server --bind "127.0.0.1$n" --dir "redis$n" --protected-mode no --repl-diskless-sync-delay 0 \
-		--replicaof 127.0.0.1 0 >"redis$n/log" &
-	ADDRESS=127.0.0.1$n typed a-master-for-a-database.2 /elect/d &
-	eventually is_replica $n
+	(cd "redis$n" && ADDRESS=127.0.0.1$n typed ../a-master-for-a-database.2 /elect/d 2>follower) &
 done
+start_redis 1
 nominate 1
+
+# A Redis that does not answer at first follows later.
+eventually grep 'reload failed' redis2/follower
+start_redis 2
 eventually leads 1 first
 nominate 2
 eventually exists /db/master.line

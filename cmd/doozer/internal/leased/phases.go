@@ -1,0 +1,176 @@
+//go:build linux || darwin
+
+package leased
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/ha/doozerd/cmd/doozer/internal/process"
+)
+
+// A phase says how far a job is from its end. doc/scripts.md has this table for users.
+//
+//	event                                who gets what                             next phase
+//	SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2    the command                               the same
+//	the command dies of one of these     the group gets SIGTERM                    stopping
+//	SIGTERM, SIGINT                      the group                                 stopping
+//	the command exits while running      nobody                                    finishing
+//	it dies of another signal            all get SIGKILL                           done
+//	the lease is about to end            all get SIGTERM                           expiring
+//
+// In every phase, all processes get SIGKILL at the time plan.kill, or when doozer is killed. No phase before expiring
+// follows that one.
+type phase int
+
+const (
+	// running: the command lives, and nobody has told the job to end.
+	running phase = iota
+
+	// stopping: a process outside the group gets SIGTERM when its parent has ended. There is no time limit. When the
+	// processes from before the signal have ended, the job is finishing.
+	stopping
+
+	// finishing: the rest of the group, such as a filter of the command's output, has ExitPatience. Then it is killed.
+	finishing
+
+	// expiring: all processes have got SIGTERM, and no renewal helps any more.
+	expiring
+
+	// done: no process needs the lease.
+	done
+)
+
+// enter begins a phase, or begins it again.
+func (w *watchdog) enter(next phase) {
+	w.phase = next
+	if w.hasEnded {
+		w.patience = time.After(ExitPatience)
+	}
+}
+
+// look does the regular work of the phase, and ends the phase when its processes have ended.
+func (w *watchdog) look() {
+	children, isAlive := process.Children(w.plan.pid)
+	if isAlive {
+		w.children = children
+	}
+	switch w.phase {
+	case stopping:
+		left := w.tree.StopOrphans()
+		if w.hasEnded && len(left) == 0 {
+			w.enter(finishing)
+			w.look()
+		}
+	case finishing:
+		if len(w.tree.InGroups()) == 0 && len(w.signals) == 0 { // doozer must learn of a Ctrl-C
+			w.finish(nil)
+		}
+	case expiring:
+		left := w.tree.Left()
+		if w.hasEnded && len(left) == 0 {
+			w.finish(w.tree.Kill())
+		}
+	}
+}
+
+// losePatience is called when processes have outlived the command for ExitPatience.
+func (w *watchdog) losePatience() {
+	switch w.phase {
+	case stopping, expiring:
+		w.name(reportWaiting, w.tree.Left())
+	case finishing:
+		w.finish(w.tree.Kill())
+	}
+}
+
+// send passes a signal on. It first collects the processes, while each still has its parent.
+func (w *watchdog) send(to verb, s syscall.Signal) {
+	stops := w.phase < expiring && (s == syscall.SIGTERM || s == syscall.SIGINT)
+	if stops || w.phase == running {
+		w.processes().Collect()
+	}
+	w.sent = s
+	switch {
+	case to == signalGroup:
+		signalJob(w.group, w.plan.pid, s)
+	case w.plan.pid != 0:
+		_ = syscall.Kill(w.plan.pid, s) // fails if the command has just ended
+	}
+	if stops {
+		w.tree.BeginStop(w.plan.pid)
+		w.enter(stopping)
+	}
+}
+
+// noteStop is called when the group has got SIGTERM or SIGINT.
+func (w *watchdog) noteStop(s syscall.Signal) {
+	w.received = s
+	if w.phase == running || w.phase == finishing && s != w.sent { // from outside, so parents may be dead already
+		w.processes().CollectOrphans(w.children)
+		w.tree.BeginStop(w.plan.pid)
+		w.enter(stopping)
+	}
+	w.stopBackground()
+}
+
+// stopBackground sends SIGTERM to the processes of the group that have ignored SIGINT and outlived the command. All
+// that a shell starts in the background ignore SIGINT.
+func (w *watchdog) stopBackground() {
+	if w.phase != stopping || !w.hasEnded || w.received != syscall.SIGINT {
+		return
+	}
+	for _, p := range w.tree.Left() {
+		if p.Group == w.group && p.Ignores(syscall.SIGINT) {
+			_ = syscall.Kill(p.PID, syscall.SIGTERM) // fails if it has just ended
+		}
+	}
+}
+
+// noteEnd is called when the command has exited, or has died of a signal.
+func (w *watchdog) noteEnd(o order) {
+	w.plan.pid = 0 // another process may get the id
+	isSurprise := o.verb == commandDied && o.signal != w.sent
+	if isSurprise {
+		left := w.processes().CollectOrphans(w.children)
+		if w.phase == running && len(left) > 0 {
+			w.awaitSignal(o.signal)
+		}
+	}
+	w.hasEnded = true
+	switch {
+	case w.phase != running:
+		w.enter(w.phase)
+		w.stopBackground()
+	case o.verb == commandExited:
+		w.tree = process.NewTree(w.group, 0)
+		if o.signal != 0 { // the command may be a shell around a script that somebody has killed
+			w.tree.CollectOrphans(nil)
+		}
+		w.enter(finishing)
+	case o.signal == w.sent || o.signal == w.received: // a shell dies of SIGHUP, and its server must save its data
+		w.enter(stopping)
+		w.send(signalGroup, syscall.SIGTERM)
+	default:
+		w.finish(w.tree.Kill())
+	}
+	w.look()
+	if w.phase != done {
+		w.report(reportOutlived)
+	}
+}
+
+// expire tells all processes to end. There is no time for an orderly stop.
+func (w *watchdog) expire() {
+	w.report(reportLate)
+	w.sent = syscall.SIGTERM
+	w.processes().Signal(syscall.SIGTERM, syscall.SIGCONT) // a process that is stopped handles no signal
+	w.enter(expiring)
+}
+
+// finish names the processes that were killed, and tells doozer that it may release the lease.
+func (w *watchdog) finish(killed []process.Info) {
+	w.enter(done)
+	w.name(reportLeftovers, killed)
+	w.report(reportDone)
+}
