@@ -123,6 +123,7 @@ func (h *linkHandler) Met(addr string, found link.Remote) {
 		h.quota.Met(found)
 		h.noteMet(addr, found.ID)
 		s.met(addr, found)
+		h.router.noteDialled(addr, found)
 	})
 }
 func (h *linkHandler) Hailed(from link.Remote) {
@@ -144,6 +145,7 @@ func (h *linkHandler) Unreachable(addr string, err error) {
 	h.pass(func(s stage) {
 		h.noteUnreachable(addr)
 		s.unreachable(addr, err)
+		h.router.noteDialled(addr, link.Remote{})
 	})
 }
 

@@ -23,6 +23,7 @@ type router struct {
 	log     *slog.Logger
 
 	addrs      map[string]string        // by id; as registered, or as the process itself said
+	aliases    map[string]link.Remote   // the processes that answer at another address than their own, by that address
 	now        time.Duration            // when the current turn of the loop began
 	active     map[string]time.Duration // when a process last sent something, by id
 	changed    bool                     // active has new processes
@@ -45,7 +46,10 @@ type outbox struct {
 }
 
 func newRouter(id string, cluster *atomic.Pointer[string], links Links, log *slog.Logger) *router {
-	return &router{id: id, cluster: cluster, links: links, log: log, addrs: map[string]string{}, active: map[string]time.Duration{}, outboxes: map[string]*outbox{}}
+	return &router{
+		id: id, cluster: cluster, links: links, log: log, addrs: map[string]string{}, aliases: map[string]link.Remote{},
+		active: map[string]time.Duration{}, outboxes: map[string]*outbox{},
+	}
 }
 
 // maxUnregistered is how many processes that are no members are answered.
@@ -53,6 +57,19 @@ const maxUnregistered = 256
 
 // setAddr records the address of a process.
 func (r *router) setAddr(p link.Remote) { r.addrs[p.ID] = p.Addr }
+
+// noteDialled records which process answers at an address, or the zero value if none does. A name may have led to the
+// wrong host before. The process there gets its own address back, because nothing would reach it any more.
+func (r *router) noteDialled(addr string, found link.Remote) {
+	if before, ok := r.aliases[addr]; ok && before.ID != found.ID && r.addrs[before.ID] == addr {
+		r.setAddr(before)
+		r.changed = true
+	}
+	delete(r.aliases, addr)
+	if found.ID != "" && found.Addr != addr && len(r.aliases) < maxUnregistered {
+		r.aliases[addr] = found
+	}
+}
 
 // keepOnly forgets all other addresses. If an id occurs twice, the last one counts.
 func (r *router) keepOnly(peers []link.Peer) {

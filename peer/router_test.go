@@ -48,3 +48,15 @@ func TestDataTakesTheBulkConnection(t *testing.T) {
 	r.note(codec.Note{Kind: codec.PartOf, From: "A", To: "B", Sequence: flow.Sequence{Attempt: 1}})
 	assert.Equal(t, []string{"main Status Status", "bulk Offer", "bulk Offer", "main Status", "bulk"}, links.frames)
 }
+
+// After hosts had swapped their IP addresses, the name a led to B for a while. All later notes for B went to a.
+func TestWrongNameDoesNotOutlastItsLink(t *testing.T) {
+	b := link.Remote{ID: "B", Addr: "b:1"}
+	for next, want := range map[link.Remote]string{{ID: "A", Addr: "a:1"}: "b:1", {}: "b:1", b: "a:1"} {
+		r := newRouter("C", nil, nil, nil)
+		r.markActive(link.Remote{ID: b.ID, Addr: "a:1"})
+		r.noteDialled("a:1", b)
+		r.noteDialled("a:1", next)
+		assert.Equal(t, []link.Peer{{ID: b.ID, Addr: want}}, r.unregistered(), next)
+	}
+}
