@@ -470,6 +470,8 @@ func (a *Assembly) takeMember(m recovery.Message) {
 		a.metFormerCluster(m)
 	case a.at(m.Addr) == nil && !a.isSurvivor() && m.Journal.HasData():
 		a.unlistedAnswered(m)
+	case a.at(m.Addr) != nil && !a.isSurvivor() && !a.hasAccepted(m.Cluster):
+		a.listedAnswered(m)
 	case a.mayJoin(m):
 		a.member(m.From, m.Cluster)
 	}

@@ -25,6 +25,9 @@ type membership struct {
 	waits   bool          // it has no majority
 	lacks   bool          // its cluster does not have the data of this process
 
+	hasQuorum bool     // as it has answered
+	hosts     []string // those of the list that it counts to its cluster; none before release 1.7.0
+
 	// goesOnSince is since when the process there has reported a majority of the cluster that this process has left; 0 if it does not.
 	goesOnSince time.Duration
 }
@@ -46,7 +49,7 @@ func (a *Assembly) waitsFor(l *candidate, m recovery.Message) bool {
 		return true
 	case m.Role == recovery.StrandedMember:
 		a.setMember(l, m.Journal.Cluster)
-		l.goesOnSince = 0
+		l.goesOnSince, l.hasQuorum = 0, false
 		if !l.waits {
 			l.waits, l.metAt = true, a.now
 			a.logOnce(slog.LevelInfo, "waits "+l.id, "a member has the data, and its cluster has no majority: waiting for it", "addr", l.addr)
@@ -58,13 +61,44 @@ func (a *Assembly) waitsFor(l *candidate, m recovery.Message) bool {
 	return l.cluster != ""
 }
 
-// joinsMember ends the assembly if there is a member of the list to join.
+// listedAnswered handles a member of the list that has a quorum.
+func (a *Assembly) listedAnswered(m recovery.Message) {
+	l := a.at(m.Addr)
+	a.processAt(l, m.From)
+	a.setMember(l, m.Cluster)
+	l.waits, l.hasQuorum, l.hosts = false, true, m.Hosts()
+	a.joinsMember()
+}
+
+// joinsMember ends the assembly if there is a member of the list to join. Another cluster may have taken an address of
+// the list, so the cluster with most of its hosts comes first.
 func (a *Assembly) joinsMember() bool {
-	k := slices.IndexFunc(a.candidates, a.isJoinable)
-	if k >= 0 {
-		a.member(a.candidates[k].id, a.candidates[k].cluster)
+	joinable := slices.DeleteFunc(slices.Clone(a.candidates), func(l candidate) bool { return !a.isJoinable(l) })
+	if len(joinable) == 0 {
+		return false
 	}
-	return k >= 0
+	best := slices.MaxFunc(joinable, func(x, y candidate) int { return a.shareOf(x) - a.shareOf(y) })
+	a.member(best.id, best.cluster)
+	return true
+}
+
+// shareOf returns how many hosts of the list belong to the cluster of a member, or 0 unless it has reported a quorum.
+func (a *Assembly) shareOf(member candidate) (share int) {
+	for _, l := range a.candidates {
+		isClaimed := l.cluster == "" && slices.Contains(member.hosts, l.addr)
+		if member.hasQuorum && (l.cluster == member.cluster || isClaimed) {
+			share++
+		}
+	}
+	return share
+}
+
+// mayHaveRival reports whether another cluster than that of a member may still turn out to have more hosts of the list.
+func (a *Assembly) mayHaveRival(member candidate) bool {
+	return 2*a.shareOf(member) <= len(a.candidates) && slices.ContainsFunc(a.candidates, func(l candidate) bool {
+		owesAnswer := l.cluster != "" && l.cluster != member.cluster && !l.hasQuorum && !l.waits
+		return l.presence == untried || owesAnswer
+	})
 }
 
 // isJoinable reports whether l is a member that has not said that this process should wait, or for which it has waited
@@ -73,6 +107,8 @@ func (a *Assembly) isJoinable(l candidate) bool {
 	switch {
 	case l.cluster == "" || l.cluster == a.config.Left || l.lacks:
 		return false
+	case l.hasQuorum && !a.mayHaveRival(l):
+		return true
 	case !l.waits:
 		return a.now-l.metAt >= answerTime
 	}

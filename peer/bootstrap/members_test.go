@@ -399,3 +399,18 @@ func TestMemberIsAskedAgainWhenItHasDialled(t *testing.T) {
 	m.Hailed("b:1", "B", "CLUSTER")
 	assert.T(t, asks())
 }
+
+// Another cluster has taken an address of the list, and its member answers first.
+func TestClusterOfMostListedHostsIsJoined(t *testing.T) {
+	m := newMeeting(t)
+	answer := func(addr, cluster, hosts string) {
+		m.Take(codec.Note{Kind: codec.Assembling, From: strings.ToUpper(addr[:1]), To: m.config.ID, Assemble: &codec.Assemble{
+			Kind: codec.AssembleMember, Addr: addr, Cluster: cluster, List: hosts,
+		}})
+	}
+	m.Met("c:1", "C", "OURS")
+	answer("b:1", "OTHER", "b:1")
+	assert.Equal(t, (*Outcome)(nil), m.Result())
+	answer("c:1", "OURS", "a:1 c:1")
+	assert.Equal(t, &Outcome{Cluster: "OURS", Via: "C"}, m.Result())
+}

@@ -199,7 +199,7 @@ type Renewal struct {
 type Assemble struct {
 	Kind      AssembleKind
 	Addr      string    // of the sender
-	List      string    // addresses in the sender's list; "" if the sender has none and only attaches to a cluster
+	List      string    // the sender's list; "" if it only attaches. Of AssembleMember: its hosts in the receiver's list
 	Ballot    uint64    // in a greeting and its answer: the sender learns no founding by this ballot or a lower one; 0 if it does not say
 	Accepted  uint64    // AssemblePromise: the ballot at which Value was accepted; 0 if none was
 	Value     *Founding // AssembleAccept, AssemblePromise

@@ -107,5 +107,15 @@ func (m *Machine) answer(g Message) {
 		m.tellQuorum(g.From, codec.AssembleGreeted)
 		return
 	}
-	m.tell(g.From, codec.Assemble{Kind: codec.AssembleMember, Cluster: m.view.Cluster(), Leaving: m.view.Members().IsLeaving(), Journal: m.data(false)})
+	m.tell(g.From, codec.Assemble{
+		Kind: codec.AssembleMember, Cluster: m.view.Cluster(), List: strings.Join(m.ownHostsAmong(g.Hosts()), " "),
+		Leaving: m.view.Members().IsLeaving(), Journal: m.data(false),
+	})
+}
+
+// ownHostsAmong returns the hosts of a list that have a member of this cluster, or are in the -a of this node. By these,
+// a process whose list leads to two clusters finds its own.
+func (m *Machine) ownHostsAmong(list []string) []string {
+	own := append(m.OtherHosts(), m.config.Addr)
+	return slices.DeleteFunc(list, func(addr string) bool { return !slices.Contains(own, addr) })
 }
