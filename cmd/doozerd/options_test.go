@@ -65,3 +65,8 @@ func TestAgeOfJournalNeedsAUnit(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "such as 30d"), err)
 	assert.Equal(t, 30.0*24, optionsOf(t, "-journal", "j", "-journal-maxage", "30d").JournalMaxAge.Hours())
 }
+
+func TestBlanksInListsAreIgnored(t *testing.T) {
+	o := optionsOf(t, "-a", "db1, db2 ,\tdb3", "-web-name", " a, b")
+	assert.Equal(t, [][]string{{"db1", "db2", "db3"}, {"a", "b"}}, [][]string{o.Attach, o.WebName})
+}

@@ -27,9 +27,11 @@ type repeated []string
 
 func (r *repeated) String() string { return strings.Join(*r, " ") }
 
-// Set adds one value or several.
+// Set adds one value or several, without the blanks around them.
 func (r *repeated) Set(s string) error {
-	*r = append(*r, strings.Split(s, ",")...)
+	for value := range strings.SplitSeq(s, ",") {
+		*r = append(*r, strings.TrimSpace(value))
+	}
 	return nil
 }
 

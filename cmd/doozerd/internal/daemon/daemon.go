@@ -76,12 +76,23 @@ func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) 
 			return err
 		}
 	}
+	var warnings logbuf.Limiter
 	for {
-		err := runNode(ctx, o, manager, log, logs)
-		if !errors.Is(err, peer.ErrUnfounded) {
+		switch err := runNode(ctx, o, manager, log, logs); {
+		case errors.Is(err, peer.ErrUnfounded):
+			log.Warn("starting again with a new id", "cause", err)
+		case isTentative(err):
+			if warnings.AllowEvery(time.Minute, "tentative") {
+				log.Warn("trying again to listen", "cause", err)
+			}
+			select {
+			case <-time.After(ownSearchInterval):
+			case <-ctx.Done():
+				return nil
+			}
+		default:
 			return err
 		}
-		log.Warn("starting again with a new id", "cause", err)
 	}
 }
 
@@ -110,6 +121,9 @@ func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.L
 	}
 	if d.pages, err = o.listenWeb(log); err != nil {
 		return err
+	}
+	if d.pages != nil {
+		defer d.pages.Close() // also if its server is never started
 	}
 	if err := d.listenEtcd(); err != nil {
 		return err
@@ -271,7 +285,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 	c := web.Config{
 		Node:      d.backendOf(node),
 		Request:   node.Request,
-		Members:   clusterStatus{node},
+		Members:   clusterStatus{node, d.Config},
 		Server:    serverCounters{port, d.etcdPort.server},
 		Consensus: consensusCounters{node},
 		Latencies: times,
@@ -346,6 +360,9 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 	if err == nil && ctx.Err() == nil {
 		d.etcdPort.metrics.switchTo(d.requireCertificate(view))
 		d.startup.switchTo(d.requireCertificate(view))
+		if d.isAlone(node.Status()) {
+			d.log.Info(aloneAdvice)
+		}
 		d.logServing()
 		stopAnnouncing := d.announceReady(ctx, node)
 		defer stopAnnouncing()

@@ -23,6 +23,8 @@ func (e listenError) Error() string {
 	switch {
 	case errors.Is(e.error, syscall.EADDRINUSE):
 		return "address already in use: end the program that listens there, or give another address"
+	case isTentative(e.error):
+		return "the address is still tentative: if that lasts, check that no other host has it"
 	case errors.Is(e.error, syscall.EADDRNOTAVAIL):
 		return "not an address of this machine: give one that it has"
 	case errors.Is(e.error, syscall.EACCES):
@@ -73,7 +75,7 @@ func joinError(err error) error {
 		return fmt.Errorf("-a: %w: if the members there speak TLS, give -tlscert, or else the address of one that runs", err)
 	case errors.Is(err, peer.ErrNoMember):
 		return fmt.Errorf("-a: %w: start one there first, or give the address of one that runs; "+
-			"if these are the hosts of a new cluster, spell this one's as in -l", err)
+			"for a new cluster, give every host the whole list, such as -a db1,db2,db3, with the same spelling as any -l", err)
 	}
 	return err
 }

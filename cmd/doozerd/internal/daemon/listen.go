@@ -33,6 +33,17 @@ func listen(flag, addr string, patience time.Duration) (net.Listener, error) {
 	return l, nil
 }
 
+// isTentative reports whether err says that an address cannot be bound although an interface has it. That is so for
+// the first seconds of an IPv6 address, while the system looks for duplicates.
+func isTentative(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "listen" || !errors.Is(op, syscall.EADDRNOTAVAIL) {
+		return false
+	}
+	addr, ok := op.Addr.(*net.TCPAddr)
+	return ok && thisMachine().hasInterface(addr.AddrPort().Addr())
+}
+
 // listenClients listens on the client port, with TLS if k is not nil. It also returns the address
 // by which others reach the port: -l, where port 0 is replaced by the one that was chosen.
 func (o *Config) listenClients(k *tls.Config, log *slog.Logger) (net.Listener, string, error) {

@@ -1,10 +1,10 @@
 package daemon
 
 import (
-	"errors"
 	"log/slog"
 	"net"
 	"sync"
+	"time"
 )
 
 // withFurtherAddrs makes l accept at the further addresses of this host, too, and returns all that it serves. An address
@@ -13,16 +13,19 @@ func (o *Config) withFurtherAddrs(l net.Listener, log *slog.Logger) (_ net.Liste
 	all := &listeners{Listener: l, results: make(chan acceptResult), closed: make(chan struct{})}
 	served = append(served, l.Addr().String())
 	for _, addr := range o.further {
-		further, err := net.Listen("tcp", net.JoinHostPort(addr.String(), boundPort(l)))
-		if err != nil {
+		hostPort := net.JoinHostPort(addr.String(), boundPort(l))
+		switch further, err := net.Listen("tcp", hostPort); {
+		case isTentative(err):
+			log.Info("an address of this host is tentative, and is served when it becomes valid", "addr", hostPort)
+			all.further.Go(func() { all.serveLater(hostPort, log) })
+		case err != nil:
 			log.Warn("an address of this host is not served", "err", err)
-			continue
+		default:
+			served = append(served, further.Addr().String())
+			all.further.Go(func() { all.serve(further) })
 		}
-		all.further = append(all.further, further)
-		served = append(served, further.Addr().String())
-		go all.forward(further)
 	}
-	if all.further == nil {
+	if len(o.further) == 0 {
 		return l, served
 	}
 	go all.forward(l)
@@ -32,7 +35,7 @@ func (o *Config) withFurtherAddrs(l net.Listener, log *slog.Logger) (_ net.Liste
 // listeners accepts the connections of several listeners, and has the address of the first.
 type listeners struct {
 	net.Listener
-	further []net.Listener
+	further sync.WaitGroup // until the other listeners are closed
 
 	results   chan acceptResult
 	closeOnce sync.Once
@@ -42,6 +45,33 @@ type listeners struct {
 type acceptResult struct {
 	conn net.Conn
 	err  error
+}
+
+// serve accepts the connections of a further listener until t is closed.
+func (t *listeners) serve(l net.Listener) {
+	defer l.Close()
+	go t.forward(l)
+	<-t.closed
+}
+
+// serveLater is serve for an address that is still tentative.
+func (t *listeners) serveLater(addr string, log *slog.Logger) {
+	for {
+		select {
+		case <-time.After(ownSearchInterval):
+		case <-t.closed:
+			return
+		}
+		l, err := net.Listen("tcp", addr)
+		if err == nil {
+			t.serve(l)
+			return
+		}
+		if !isTentative(err) {
+			log.Warn("an address of this host is not served", "err", err)
+			return
+		}
+	}
 }
 
 func (t *listeners) forward(l net.Listener) {
@@ -69,9 +99,6 @@ func (t *listeners) Accept() (net.Conn, error) {
 
 func (t *listeners) Close() error {
 	t.closeOnce.Do(func() { close(t.closed) })
-	err := t.Listener.Close()
-	for _, l := range t.further {
-		err = errors.Join(err, l.Close())
-	}
-	return err
+	t.further.Wait()
+	return t.Listener.Close()
 }

@@ -262,6 +262,9 @@ func (m machine) addrsToward(hosts []listedHost) (addrs, leftOut []netip.Addr, f
 		}
 		for _, addr := range h.addrs {
 			source, err := m.sourceFor(addr)
+			if err == nil && addr.Is6() && addr.IsGlobalUnicast() && !source.IsGlobalUnicast() {
+				err = fmt.Errorf("only %s leads to %s, as while an address is tentative", source, addr)
+			}
 			if err != nil {
 				failure = err
 				continue

@@ -69,7 +69,18 @@ func (a consensusCounters) Agreement() web.Agreement {
 	}
 }
 
-type clusterStatus struct{ *peer.Node }
+const aloneAdvice = "this node is alone, and shares its data with no other host: " +
+	"for one cluster, start each host with the list of all, such as -a db1,db2,db3"
+
+// isAlone reports whether the node was given no other host, and none has joined it.
+func (o *Config) isAlone(s *peer.Status) bool {
+	return len(o.Attach) == 0 && o.Boot == "" && len(s.Members)+len(s.Gone) <= 1 && len(s.Disks) <= 1
+}
+
+type clusterStatus struct {
+	*peer.Node
+	config *Config
+}
 
 // Status implements web.Cluster.
 func (n clusterStatus) Status() web.Status {
@@ -90,6 +101,9 @@ func (n clusterStatus) Status() web.Status {
 	status.Problems = problemsOf(s)
 	for _, g := range s.Gone {
 		status.Former = append(status.Former, web.Member{ID: g.ID, Addr: g.Addr, Role: web.Gone, Slot: g.Slot, Lag: -1, Silence: g.For})
+	}
+	if n.config.isAlone(s) {
+		status.Advice = append(status.Advice, sentence(aloneAdvice))
 	}
 	for _, words := range s.Advice {
 		repeats := func(p web.Problem) bool { return strings.HasPrefix(sentence(words), strings.TrimSuffix(p.Text, ".")) }
