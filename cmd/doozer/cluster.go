@@ -84,7 +84,7 @@ func escapeCommand() command {
 to which doozer must be connected, becomes a cluster of one with the data that it has.
 The other servers join it.
 
-"doozer status" shows this command for the voter with the newest data. Writes that only the
+Choose the voter with the highest rev in "doozer status". Writes that only the
 lost voters had are lost.
 
 First make sure that doozerd is stopped on the missing hosts. If a quorum of the voters

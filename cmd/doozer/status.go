@@ -42,7 +42,10 @@ Below the table are the journals that follow this server (see journal). If write
 (see set -sync), each disk follows, with the time of its last fsync. A voter says how many more
 hosts may fail. Then come the problems, and what helps. If there are any, the exit status is 2.
 Advice for the operator may follow, which does not change the exit status. From 80 % of the
-quota on, an administrator also sees the largest directories.`,
+quota on, an administrator also sees the largest directories.
+
+status also asks each listed address for up to a second. It is a problem if they belong to
+different clusters.`,
 		example: `$ doozer status
    ID                ADDR            ROLE      SLOT  REV  BEHIND  ROUND TRIP  HEARD     VERSION
 *  4ANWTLXGE3OCDTQP  10.0.0.1:8046   voter     0     87   0       -           -         1.7.0
@@ -60,6 +63,13 @@ func (c *call) status(ctx context.Context, cl *client.Client) error {
 	s, text, err := readStatus(ctx, cl)
 	if err != nil {
 		return err
+	}
+	if clusters := c.listedClusters(ctx); len(clusters) > 1 {
+		s.Add(mixedListProblem(clusters))
+		text, err = json.Marshal(s)
+		if err != nil {
+			return err
+		}
 	}
 	c.completeCommands(&s)
 	table, text := addLargest(ctx, cl, &s, statusTable(&s), text)

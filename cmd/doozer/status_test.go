@@ -96,3 +96,11 @@ func TestWaitIsExplained(t *testing.T) {
 func TestIsolationOfAServerWithoutAnAddress(t *testing.T) {
 	assert.Equal(t, "the server has had no contact with a majority of the servers", new(isolation).Error())
 }
+
+func TestCloneIsAnotherClusterDespiteItsID(t *testing.T) {
+	at := func(a, b string) *membership.Status {
+		return &membership.Status{Cluster: "C", Members: []membership.MemberStatus{{Addr: a}, {Addr: b}}}
+	}
+	assert.T(t, areApart(at("a:1", "b:1"), at("x:1", "y:1")))
+	assert.T(t, !areApart(at("a:1", "b:1"), at("b:1", "c:1")))
+}
