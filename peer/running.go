@@ -228,6 +228,7 @@ func (s *running) status() *membership.Status {
 	addSuspension(status, s.store.Snapshot())
 	s.addOtherClusters(status)
 	s.addRivals(status)
+	s.addMoves(status)
 	s.addMismatches(status)
 	if s.journalAdvice != "" {
 		status.Advice = append(status.Advice, s.journalAdvice)

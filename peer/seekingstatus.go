@@ -65,11 +65,14 @@ func (s *seeking) shortage() (cause, remedy string) {
 	if s.journal == nil {
 		return "", "wait until this host has read " + s.config.Journal + ". If that lasts, check its disk"
 	}
+	moved, moveRemedy := s.describeMoves()
 	if short.HasQuorum && len(short.Foreign) == 0 {
 		if len(short.Busy) > 0 {
 			return "", "wait until the journal has been read at " + membership.Printable(strings.Join(short.Busy, ", "))
 		}
-		return "", "wait a moment"
+		if moved == "" {
+			return "", "wait a moment"
+		}
 	}
 	var causes []string
 	add := func(text string, hosts []string) {
@@ -79,6 +82,9 @@ func (s *seeking) shortage() (cause, remedy string) {
 	}
 	if s.journal.Damage != nil {
 		causes = append(causes, s.journal.Damage.Error())
+	}
+	if moved != "" {
+		causes = append(causes, moved)
 	}
 	refusing := slices.Sorted(maps.Keys(s.refusedBy))
 	for _, addr := range refusing {
@@ -93,7 +99,7 @@ func (s *seeking) shortage() (cause, remedy string) {
 		switch err := s.failures[addr]; {
 		case reach.IsLookup(err):
 			causes = append(causes, membership.Printable(err.Error()))
-		case s.refusedBy[addr] == nil:
+		case s.refusedBy[addr] == nil && !s.epochs.machine.IsApart():
 			silent = append(silent, addr)
 		}
 	}
@@ -105,6 +111,8 @@ func (s *seeking) shortage() (cause, remedy string) {
 		remedy = "start doozerd with the release and the name (-c) that have written the journal"
 	case len(refusing) > 0:
 		remedy = link.Remedy(s.refusedBy[refusing[0]])
+	case moved != "" && len(short.Foreign) == 0:
+		remedy = moveRemedy
 	case len(rivals) > 0:
 		remedy = "to continue this cluster, start its other hosts with their disks. Or, " + joinAdvice
 	case len(short.Foreign) > 0:

@@ -71,6 +71,9 @@ func (s *Stepper) runningCore() *core.Core {
 	return nil
 }
 
+// Status is [Node.Status].
+func (s *Stepper) Status() *Status { return s.lastStatus.Load() }
+
 // Store returns the store of the node, which is the same in all stages.
 func (s *Stepper) Store() *store.Store { return s.store }
 

@@ -18,6 +18,7 @@ func (d *epochs) drillOnCopies() {
 		return
 	}
 	d.w.trace("the operator copies all disks")
+	d.hasMoved = false
 	for _, h := range d.hosts {
 		d.copies = append(d.copies, &host{addr: d.w.newAddr(), disk: new(*h.disk), isCopy: true})
 	}

@@ -17,7 +17,7 @@ import (
 //  2. Any faults happen, to any number of hosts, but a quorum of the disks keeps its data: see epochfaults.go.
 //  3. A bare quorum works again, and the other hosts are dead or cut off. Writes and locks must resume.
 //  4. All hosts return. Each disk must count again, without an operator.
-//  5. In some runs, other hosts start on copies of the disks: see epochcopies.go.
+//  5. In some runs, other hosts start on copies of the disks: see epochcopies.go and epochclones.go.
 //
 // All the time, the ledger checks that nothing is taken back that a client could see.
 
@@ -37,7 +37,7 @@ func (p *plan) planEpochs(r *rand.Rand) {
 // journaledDrills have hosts whose journals are in the real format, and a ledger as their checker. The values are their stages.
 var journaledDrills = map[string]func(*epochs) []func(){
 	"epochs": func(d *epochs) []func() {
-		return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.drillOnCopies, d.checkRun}
+		return []func(){d.found, d.suffer, d.resumeWithQuorum, d.resumeWithAll, d.drillOnCopies, d.drillOnClones, d.checkRun}
 	},
 	"salvage": func(d *epochs) []func() {
 		return []func(){d.found, d.suffer, d.endFaults, d.resumeWithAll, d.loseQuorum, d.salvage, d.checkRun}
@@ -73,6 +73,10 @@ type epochs struct {
 	guests  []*host // that have no disk, and may get a slot
 	copies  []*host // that run on copies of the disks: see epochcopies.go
 
+	images     [][]disk      // of the disks of all hosts, each as of one moment
+	hasMoved   bool          // the operator has moved disks, and follows the advice of the status
+	readStatus time.Duration // when the operator last did so
+
 	calm      bool    // no further fault begins, and those under way are over
 	lostDisks int     // since all disks last counted
 	changing  bool    // the operator changes the hosts
@@ -97,6 +101,8 @@ type host struct {
 	process     *process
 	off         bool // nothing starts a process
 	withoutFlag bool // its next processes lack -durable, and must take the mode from the log
+
+	list []string // its -a, if that is not the usual one
 
 	isCopy        bool
 	hasOwnHistory bool // of a copy: it has shown a change that the cluster does not have
@@ -127,10 +133,12 @@ func (d *epochs) start(h *host) {
 		return
 	}
 	list := addrsOf(slices.Concat(d.hosts, d.removing))
-	if slices.Contains(d.retired, h) {
+	switch {
+	case h.list != nil:
+		list = h.list
+	case slices.Contains(d.retired, h):
 		list = h.process.attach
-	}
-	if h.isCopy {
+	case h.isCopy:
 		list = addrsOf(d.copies)
 	}
 	d.w.startWith(h.addr, list, clusterSecret)
@@ -170,7 +178,9 @@ func (d *epochs) exited(p *process) {
 // await runs until missing returns "", and fails if that takes too long.
 func (d *epochs) await(goal string, missing func() string) {
 	w := d.w
+	d.readStatus = w.now
 	for end := w.now + resumeWithin; !w.failed() && missing() != ""; d.runFor(lookEvery) {
+		d.followMoveAdvice()
 		if w.now > end {
 			w.fail("%s: %s", goal, missing())
 		}

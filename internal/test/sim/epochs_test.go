@@ -18,6 +18,7 @@ func TestEpochs(t *testing.T) {
 		"an applied change is not adopted", "a rev of a former epoch is read", "a transaction of keys succeeds", "lock held",
 		"an epoch begins from memory", "a segment has several epochs", "the journal of %v is cut", "the copies reach the cluster",
 		"%v gets a clone of the disk of %v", "a part of an unsynced write is on the disk of %v",
+		"clones start with the list %v", "a clone was adopted", "%v gets the advised list %v",
 	} {
 		assert.T(t, happened[what] > 0, what)
 	}

@@ -93,7 +93,6 @@ func (t *Tracker) ReadRecord(tree *store.Snapshot) {
 	}
 	t.byAddress.rev = -1 // the tree may be of another cluster
 	t.review.at = 0
-	t.findMoved()
 	t.changes++
 }
 

@@ -22,13 +22,15 @@ type Host struct {
 	// See findConflicts.
 	conflict   Conflict
 	conflictAt time.Duration
-	isCopy     bool // the listed address of its disk answers with that disk, too
+	mayBeCopy  bool // its disk counts for nothing, and nobody follows it
 }
 
 func (h *Host) compareID(id string) int { return strings.Compare(h.ID, id) }
 
+func (h *Host) disk() ctl.Disk { return ctl.Disk{ID: h.Disk, Addr: h.Addr} }
+
 // counts reports whether the disk of h counts for a ballot.
-func (h *Host) counts() bool { return h.Disk != "" && !h.isCopy }
+func (h *Host) counts() bool { return h.Disk != "" && !h.mayBeCopy }
 
 func (h *Host) setData(d codec.EpochData) {
 	if d.Quorum != h.Quorum {
@@ -98,7 +100,10 @@ func (m *Machine) HearsRecord() bool {
 
 // Addrs returns where the disks were last, by the own record and by the newest one.
 func (m *Machine) Addrs() []string {
-	return slices.Concat(m.self.record.Hosts().All(), m.newest().record.Hosts().All())
+	if m.IsApart() {
+		return nil
+	}
+	return slices.Concat(m.self.record.Hosts().All(), m.hostsToAsk(m.newest().record))
 }
 
 // A Shortage says why no epoch begins. Its fields are addresses.

@@ -16,8 +16,9 @@ import (
 type host struct {
 	*Machine
 	Local
-	hangs bool     // its disk never stores a promise
-	did   StepKind // the last of Begin, Join and Assemble
+	hangs bool              // its disk never stores a promise
+	did   StepKind          // the last of Begin, Join and Assemble
+	moves map[string]string // with which it has begun an epoch
 
 	loadTime, loadedAt time.Duration // of its journal
 	loaded             int64         // for this epoch
@@ -62,6 +63,7 @@ func (h *host) do(step Step) {
 			h.Least, h.Stored, h.Shown = step.Epoch, step.Epoch, step.Epoch
 		}
 	case Begin:
+		h.moves = h.Moves()
 		h.Role, h.Open, h.Works, h.Data.Rev, h.did = Member, true, true, First(step.Epoch), Begin
 	case Join:
 		h.Role, h.Open, h.Works, h.Data, h.did = Member, true, true, step.Via.EpochData, Join

@@ -1,5 +1,6 @@
 ask 3 nop
 crash 1 2
+eventually prints 'doozer .*help escape' ask 3 status
 eventually typed force-a-new-cluster.1
 rm -r disk1 disk2
 start 1 2

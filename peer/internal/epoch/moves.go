@@ -1,0 +1,106 @@
+package epoch
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/ctl"
+)
+
+// Quorums intersect only if each disk exists once. A disk at another address than the listed one has been moved or
+// copied, and no wait can tell which. Only the operator knows, and says so by the list of -a.
+
+// standsFor reports whether h has a disk of a record. At another address, the -a of this host must have the new address,
+// and the old one only if another disk is there.
+func (m *Machine) standsFor(h *Host, d ctl.Disk, record ctl.Quorum) bool {
+	switch {
+	case h.Disk != d.ID:
+		return false
+	case h.Addr == d.Addr:
+		return true
+	case h != m.self && !slices.Contains(m.local.Hosts, h.Addr):
+		return false
+	case slices.Contains(m.local.Hosts, d.Addr):
+		return m.hasOtherDisk(d)
+	}
+	return !m.mayBeOutdated(h.Addr, record)
+}
+
+// hasOtherDisk reports whether the host at the address of d has looked at its disk, and has another one or none.
+func (m *Machine) hasOtherDisk(d ctl.Disk) bool {
+	return slices.ContainsFunc(m.all(), func(h *Host) bool {
+		return h.Addr == d.Addr && h.Disk != d.ID && (h.Disk != "" || h.Ready)
+	})
+}
+
+// mayBeOutdated reports whether -a may have an address only because this host was started before a disk has left that
+// address. What answers there is then an old copy.
+func (m *Machine) mayBeOutdated(addr string, record ctl.Quorum) bool {
+	wasLeft := slices.Contains(strings.Fields(record.Started), addr) && !record.HasHost(addr)
+	return wasLeft && record.Has(m.self.disk())
+}
+
+// isInPlace reports whether h stands for each entry of its disk in a record. Without an entry, its address must be known,
+// because a copy may have given up its identity.
+func (m *Machine) isInPlace(h *Host, record ctl.Quorum) bool {
+	if !record.Lists(h.Disk) {
+		return m.expects(h) || record.HasHost(h.Addr)
+	}
+	return !slices.ContainsFunc(record.All(), func(d ctl.Disk) bool { return d.ID == h.Disk && !m.standsFor(h, d, record) })
+}
+
+// hasOriginalAmong reports whether another host has the disk of h, at its address in a record.
+func (h *Host) hasOriginalAmong(hosts []*Host, record ctl.Quorum) bool {
+	return slices.ContainsFunc(hosts, func(other *Host) bool {
+		return other.Disk == h.Disk && other.Addr != h.Addr && record.Has(other.disk())
+	})
+}
+
+// Moves returns the new addresses of the disks in the present ballot, by id. The epoch begins with them in its record.
+func (m *Machine) Moves() map[string]string {
+	moves, record := map[string]string{}, m.self.record
+	for _, h := range m.hostsIf(m.self.sharesBallot) {
+		for _, d := range record.All() {
+			if h.Addr != d.Addr && h.counts() && m.standsFor(h, d, record) {
+				moves[d.ID] = h.Addr
+			}
+		}
+	}
+	return moves
+}
+
+// BlockedMoves returns the newest record, and the addresses, by id, of its disks that answer only elsewhere. There are
+// none if the other disks are a quorum.
+func (m *Machine) BlockedMoves() (ctl.Quorum, map[string]string) {
+	record := m.newest().record
+	hosts := only(m.all(), m.isInLine)
+	isThere := func(d ctl.Disk) bool { return slices.ContainsFunc(hosts, func(h *Host) bool { return h.disk() == d }) }
+	if record.HasQuorum(isThere) {
+		return record, nil
+	}
+	moves := map[string]string{}
+	for _, d := range slices.DeleteFunc(record.All(), isThere) {
+		for _, h := range hosts {
+			if h.Disk == d.ID {
+				moves[d.ID] = h.Addr
+			}
+		}
+	}
+	return record, moves
+}
+
+// IsApart reports whether this host was started for other hosts than those in its record, as a clone for staging is.
+func (m *Machine) IsApart() bool {
+	return m.self.record.Continues() && m.hostsToAsk(m.self.record) == nil
+}
+
+// hostsToAsk returns the hosts of a record, or nil if this host was started as one of other hosts. So a clone does not
+// contact the original cluster. The list of an observer lacks its own address, and may spell the hosts differently.
+func (m *Machine) hostsToAsk(record ctl.Quorum) []string {
+	hosts := m.local.Hosts
+	isObserver := len(hosts) > 0 && !slices.Contains(hosts, m.self.Addr)
+	if isObserver || record.HasHost(m.self.Addr) || slices.ContainsFunc(hosts, record.HasHost) {
+		return record.Hosts().All()
+	}
+	return nil
+}
