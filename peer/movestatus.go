@@ -55,9 +55,15 @@ func (s *running) addMoves(status *membership.Status) {
 	if s.epochs.machine.Asks() {
 		record, moves = s.epochs.machine.BlockedMoves()
 	}
-	if cause, remedy := describeMoves(record, moves); cause != "" {
-		status.Add(membership.Problem{Text: cause, Steps: []membership.Step{{Text: remedy}}})
+	cause, remedy := describeMoves(record, moves)
+	if cause == "" {
+		return
 	}
+	steps := []membership.Step{{Text: remedy}}
+	if outage := status.WriteProblem(); outage != nil { // the remedy must come before the last resort
+		outage.Steps = slices.Concat(steps, outage.Steps)
+	}
+	status.Add(membership.Problem{Text: cause, Steps: steps})
 }
 
 // describeMoves is addMoves between two epochs.
