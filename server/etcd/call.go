@@ -40,6 +40,23 @@ func asStreams(s grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &s
 }
 
+// guard returns a service whose calls all pass handleCall. An interceptor would not do: gRPC leaves that out for a
+// stream with one request and one answer.
+func (s *service) guard(d grpc.ServiceDesc) *grpc.ServiceDesc {
+	guarded := asStreams(d)
+	for i, method := range guarded.Streams {
+		info := &grpc.StreamServerInfo{
+			FullMethod:     "/" + d.ServiceName + "/" + method.StreamName,
+			IsClientStream: method.ClientStreams,
+			IsServerStream: method.ServerStreams,
+		}
+		guarded.Streams[i].Handler = func(impl any, stream grpc.ServerStream) error {
+			return s.handleCall(impl, stream, info, method.Handler)
+		}
+	}
+	return guarded
+}
+
 var errNoRequest = status.Error(codes.InvalidArgument,
 	"doozerd: the stream has no valid request: check the JSON, in which keys and values must be base64")
 

@@ -154,14 +154,14 @@ func New(c Config) (*Server, error) {
 }
 
 func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
-	g := grpc.NewServer(append(options, grpc.MaxRecvMsgSize(s.config.maxRequest()+messageSlack), grpc.StreamInterceptor(s.service.handleCall))...)
+	g := grpc.NewServer(append(options, grpc.MaxRecvMsgSize(s.config.maxRequest()+messageSlack))...)
 	for _, d := range services {
-		g.RegisterService(asStreams(*d), s.service)
+		g.RegisterService(s.service.guard(*d), s.service)
 	}
 	for _, r := range recipeServices {
-		g.RegisterService(r.describe(), s.service)
+		g.RegisterService(s.service.guard(*r.describe()), s.service)
 	}
-	g.RegisterService(asStreams(healthpb.Health_ServiceDesc), s.health)
+	g.RegisterService(s.service.guard(healthpb.Health_ServiceDesc), s.health)
 	return g
 }
 
