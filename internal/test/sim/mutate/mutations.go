@@ -281,7 +281,7 @@ var mutations = []mutation{
 	epochs("a renewal needs a confirmation", in("peer/internal/core", "Core.answerCommitted", replace("isRead || !c.disks.IsFresh()", "!p.renews && ($)"))),
 	epochs("a disk stores its promise", in("peer", "seeking.hold", replace("j, err := s.surroundings.Storage.Hold(epoch.First(promise))", "j, err := s.surroundings.Storage.Hold(0)"))),
 	epochs("a journal counts only as read after the promise", in("peer/internal/epoch", "Machine.takePart",
-		replace("s.Source = m.findSource(only(hosts, s.sharesBallot))", "s.Source = m.findSource(hosts); if h := chooseSource(hosts); s.Leader == s.ID && h != nil { s.Source = h.ID }"))),
+		replace("s.Source = m.findSource(only(hosts, s.sharesBallot))", "s.Source = m.findSource(hosts); if h := m.chooseSource(hosts); s.Leader == s.ID && h != nil { s.Source = h.ID }"))),
 	epochs("one number belongs to one leader", in("peer/internal/epoch", "Host.sharesBallot", replace("h.Promised == other.Promised && h.Leader == other.Leader", "h.Promised == other.Promised"))),
 	epochs("the source has the newest journal of a quorum", in("peer/internal/epoch", "Machine.mayBegin", replace("h.counts() && h.record.Continues() && h.record.HasQuorum(isCovered)", "h.counts() && h.record.Continues() && h.record.Spare(isCovered) >= -1"))),
 	epochs("an empty disk is no part of a quorum", in("peer", "HeldJournal.disk", never(`j.Cluster == ""`))),
