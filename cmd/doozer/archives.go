@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/cmd/doozer/internal/transfer"
 	"github.com/ha/doozerd/cmd/internal/recorder"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/store"
 )
 
@@ -27,6 +28,15 @@ import (
 func (c *call) transfer() transfer.Transfer {
 	runtime.SetDefaultGOMAXPROCS()
 	return transfer.Transfer{Console: c.Console, Connect: c.withClient, Rev: c.rev, DryRun: c.dryRun, Partial: c.partial, Format: c.format, Document: c.document}
+}
+
+// outputArgument is fileArgument for a file that is written. It takes each name of standard output for -.
+func (c *call) outputArgument(i int) string {
+	name := c.fileArgument(i)
+	if fd, ok := localfile.Descriptor(name); ok && fd == 1 {
+		return input.Stdio
+	}
+	return name
 }
 
 func backupCommand() command {
@@ -50,7 +60,7 @@ host would empty the last backup when no server answers.`,
 12 files with 3410 bytes, as of rev 1207.`,
 		options: []string{"r", "stale"},
 		barrier: warnWithoutBarrier,
-		run:     func(ctx context.Context, c *call) error { return c.transfer().Backup(ctx, c.fileArgument(0)) },
+		run:     func(ctx context.Context, c *call) error { return c.transfer().Backup(ctx, c.outputArgument(0)) },
 	}
 }
 
@@ -95,7 +105,7 @@ GREETING='good morning'`,
 				err := fmt.Errorf("%s would become a directory, with a slash at its end as its name", target)
 				return console.Advise(err, "For one file: "+shell.Line([]string{c.Name, "export", "-json", c.args[0], target}))
 			}
-			return c.transfer().Export(ctx, c.args[0], c.fileArgument(1), c.json)
+			return c.transfer().Export(ctx, c.args[0], c.outputArgument(1), c.json)
 		},
 	}
 }
@@ -268,7 +278,7 @@ SIGTERM stores what has arrived, and ends the command with status 0.`,
 }
 
 func (c *call) journal(ctx context.Context) error {
-	if c.args[0] == input.Stdio {
+	if _, isOpen := localfile.Descriptor(c.args[0]); isOpen || c.args[0] == input.Stdio {
 		return errors.New("a journal has several files, so it cannot go to standard output: name a FILE")
 	}
 	file, err := filepath.Abs(c.args[0])

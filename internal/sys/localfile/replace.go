@@ -87,6 +87,9 @@ func WriteBytes(body []byte) func(io.Writer) error {
 
 // replaceable returns the file to replace, which is the target if name is a link, and its attributes, nil if it does not exist.
 func replaceable(name string) (target string, old fs.FileInfo, err error) {
+	if err := refuseDescriptor(name); err != nil {
+		return "", nil, err
+	}
 	if target, err = Resolve(name); err != nil {
 		return "", nil, err
 	}
@@ -118,7 +121,7 @@ func (r Replacement) writeTemp(file string, old fs.FileInfo) (temp string, err e
 	}
 	err = r.Write(f)
 	if err == nil && old != nil {
-		err = copyAttributes(f, old)
+		err = copyAttributes(f, file, old)
 	}
 	if err == nil {
 		err = Sync(f)
@@ -126,9 +129,12 @@ func (r Replacement) writeTemp(file string, old fs.FileInfo) (temp string, err e
 	return temp, errors.Join(err, f.Close())
 }
 
-// copyAttributes gives f the owner and the mode of old.
-func copyAttributes(f *os.File, old fs.FileInfo) error {
+// copyAttributes gives f the owner, the ACL, the security label and the mode of file, which old describes.
+func copyAttributes(f *os.File, file string, old fs.FileInfo) error {
 	if err := keepOwner(f, old); err != nil {
+		return err
+	}
+	if err := keepAccess(f, file); err != nil {
 		return err
 	}
 	return f.Chmod(old.Mode()) // last, since changing the owner clears some bits

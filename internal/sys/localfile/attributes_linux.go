@@ -1,0 +1,60 @@
+package localfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	posixACL     = "system.posix_acl_access"
+	maxAttribute = 64 << 10 // the kernel's limit, in bytes
+)
+
+// accessAttributes are the extended attributes that decide who may use a file. Others may describe the old content.
+var accessAttributes = []string{posixACL, "system.nfs4_acl", "security.selinux", "security.SMACK64"}
+
+// keepAccess gives f the ACL and the security label of the file old.
+func keepAccess(f *os.File, old string) error {
+	for _, name := range accessAttributes {
+		if err := keepAttribute(f, old, name); err != nil {
+			return fmt.Errorf("cannot keep the attribute %s of %s: %w", name, old, err)
+		}
+	}
+	return nil
+}
+
+func keepAttribute(f *os.File, old, name string) error {
+	want, err := attribute(old, name)
+	if err != nil {
+		return err
+	}
+	have, err := attribute(f.Name(), name)
+	switch {
+	case err != nil:
+		return err
+	case bytes.Equal(want, have): // setting even the same label needs a permission
+		return nil
+	case want != nil:
+		return unix.Fsetxattr(int(f.Fd()), name, want, 0)
+	case name == posixACL: // f has inherited it from the directory
+		return unix.Fremovexattr(int(f.Fd()), name)
+	}
+	return nil
+}
+
+// attribute returns nil if the file or its file system has no such attribute.
+func attribute(file, name string) ([]byte, error) {
+	value := make([]byte, maxAttribute)
+	n, err := unix.Getxattr(file, name, value)
+	switch {
+	case errors.Is(err, unix.ENODATA), errors.Is(err, unix.ENOENT), errors.Is(err, errors.ErrUnsupported):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return value[:n], nil
+}

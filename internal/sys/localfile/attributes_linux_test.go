@@ -1,0 +1,41 @@
+package localfile
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+func TestReplacementKeepsTheACL(t *testing.T) {
+	need.Programs(t, "setfacl", "getfacl")
+	for _, setUp := range []string{"chmod 600 key; setfacl -m u:0:r key", "chmod 640 key; setfacl -d -m u:0:r ."} {
+		t.Chdir(t.TempDir())
+		sh := func(line string) string {
+			out, err := exec.Command("sh", "-ec", line).CombinedOutput()
+			assert.Equal(t, nil, err, string(out))
+			return string(out)
+		}
+		before := sh(": >key; " + setUp + "; getfacl key")
+		assert.Equal(t, nil, Replacement{Write: WriteBytes([]byte("new"))}.Replace("key"))
+		assert.Equal(t, "new"+before, sh("cat key; getfacl key"), setUp)
+	}
+}
+
+func TestReplacementKeepsTheLabel(t *testing.T) {
+	need.Root(t)
+	const name, label = "security.selinux", "system_u:object_r:cert_t:s0\x00"
+	file := filepath.Join(t.TempDir(), "key")
+	assert.Equal(t, nil, os.WriteFile(file, nil, 0o600))
+	if err := unix.Setxattr(file, name, []byte(label), 0); err != nil {
+		need.Missing(t, "a file system with security labels")
+	}
+	assert.Equal(t, nil, Replacement{Write: WriteBytes([]byte("new"))}.Replace(file))
+	kept, err := attribute(file, name)
+	assert.Equal(t, []any{label, nil}, []any{string(kept), err})
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package localfile
+
+import "os"
+
+// keepAccess does nothing here: macOS shows its ACLs only to its C library.
+func keepAccess(*os.File, string) error { return nil }
