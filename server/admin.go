@@ -36,6 +36,7 @@ var adminHandlers = map[adminRequest]*handler{
 	{wire.Request_SET, wire.EscapePath}:  {[]precondition{adminAccess, givenRev}, escapeCluster},
 	{wire.Request_GET, wire.PastPath}:    {[]precondition{readAccess}, readPast},
 	{wire.Request_GET, wire.ScopePath}:   {[]precondition{readAccess}, describeScope},
+	{wire.Request_GET, wire.RightsPath}:  {[]precondition{readAccess}, describeScope},
 	{wire.Request_GET, wire.UsersPath}:   {[]precondition{adminAccess}, describeUsers},
 	{wire.Request_SET, wire.RolesPath}:   {[]precondition{adminAccess, writable, validValue}, addRole},
 	{wire.Request_SET, wire.UsersPath}:   {[]precondition{adminAccess, writable, givenRev, validValue}, putUser},
@@ -79,7 +80,11 @@ func nodeStatus(c *conn, r *request) error {
 
 func describeScope(c *conn, r *request) error {
 	tree := c.node.Store().Snapshot()
-	value, _ := json.Marshal(r.rights.Scope(tree)) // cannot fail for plain values
+	var scope any = r.rights.Scope(tree)
+	if r.path == wire.RightsPath {
+		scope = r.rights.VersionedScope(tree)
+	}
+	value, _ := json.Marshal(scope) // cannot fail for plain values
 	c.respond(response{tag: r.tag, fields: hasRev | hasValue, rev: tree.Rev(), value: value})
 	return nil
 }

@@ -14,8 +14,9 @@ func renderCommand() command {
 		args:    []string{"GLOB", "FILE"},
 		summary: "keep a local file up to date with files of the store",
 		help: `Keeps the local FILE equal to the file of the store that GLOB names. Each change replaces
-FILE as a whole, with the same mode and owner. With -, each new content goes to standard output.
-FILE stays as it is, and standard error says why, if
+FILE as a whole, with the same mode and owner, and on Linux the same ACL and security label. With -
+or /dev/stdout, each new content goes to standard output. FILE stays as it is, and standard error
+says why, if
 
   - no file of the store matches (-empty renders the template then, or else an empty FILE),
   - the template or -check fails, or
@@ -28,6 +29,7 @@ below that directory, as of one rev. Line ends at the end of a body are left out
   {{range files "/web/hosts"}}   the files of a directory or a GLOB, in order, until {{end}}:
                                  {{.Path}}, {{.Name}}, {{.Body}}, {{.Rev}}
                                  The queues of locks are left out, unless you name one
+  {{range dirs "/service"}}      the directories in a directory: {{.Path}}, {{.Name}}
   {{env "HOME"}}                 a variable of doozer's environment; empty if it is not set
   {{.Body | default "none"}}     a default for an empty text, or for null
   {{split ":" .Body}}            a list of the parts; {{join "," LIST}} makes a text again
@@ -35,6 +37,10 @@ below that directory, as of one rev. Line ends at the end of a body are left out
   {{index (parseJSON .Body) "weight" | default 1}}    a field that may be missing
   {{toJSON .Body}}               a value as JSON
   {{sh .Body}}                   quotes a text as one word for sh
+  {{.Body | subtract 1}}         the body minus 1; likewise add, multiply and divide. Numbers may
+                                 be texts. Two integers give an integer: 7 | divide 2 is 3
+  {{.Body | replaceAll "a" "b"}} the body with b for each a
+  {{.Body | toUpper}}            likewise toLower, trimSpace and base64Decode
   key, keyOrDefault, ls, .Key and .Value work as in consul-template.
 
 null is printed as nothing. It is an error if a default or an empty list would stand for files that
@@ -46,11 +52,14 @@ standard input and in the file $DOOZER_FILE, which has the extension of FILE. -r
 start, and after each replacement. Either is killed after 10 minutes. After a failure, doozer tries
 again every 10 seconds.
 
+$DOOZER_FILE of -check is beside FILE. A server that watches that directory may load it, even if
+the check fails. Then render to another directory, and let -reload put a copy in place.
+
 With -collect 5s, FILE is replaced at most every 5 seconds, however many services register.`,
 		example: `$ cat hosts.tmpl
 {{range files "/web/hosts"}}server {{.Body}};
 {{end}}
-$ doozer render -template hosts.tmpl -reload 'nginx -s reload' /web /etc/nginx/hosts.conf
+$ doozer render -template hosts.tmpl -reload 'nginx -s reload' /web/hosts /etc/nginx/hosts.conf
 $ doozer render -check 'nginx -t -c "$DOOZER_FILE"' -reload 'nginx -s reload' \
     /web/nginx.conf /etc/nginx/nginx.conf`,
 		options: []string{"template", "check", "reload", "once", "collect", "empty", "stale"},
@@ -79,7 +88,7 @@ func (cmd command) takeTemplate(o *options, args []string) []string {
 func (c *call) render(ctx context.Context) error {
 	r, err := render.New(ctx, render.Config{
 		Glob:     c.args[0],
-		File:     c.args[1],
+		File:     c.outputArgument(1),
 		Template: c.template,
 		Check:    c.check,
 		Reload:   c.reload,

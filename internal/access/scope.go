@@ -30,6 +30,29 @@ func (r *Rights) Scope(tree *store.Snapshot) *Scope {
 	return s
 }
 
+// A VersionedScope also shows that a user has lost a right and got it back. Its watches have left out events meanwhile.
+type VersionedScope struct {
+	*Scope
+	Rev int64 `json:"rev,omitempty"` // of the last change of the user or its roles; 0 before release 1.7.0
+}
+
+// VersionedScope returns [Rights.Scope] with its version.
+func (r *Rights) VersionedScope(tree *store.Snapshot) VersionedScope {
+	v := VersionedScope{Scope: r.Scope(tree)}
+	if r.user != nil {
+		for _, s := range r.user.sources {
+			_, rev, _ := tree.Get(s.path)
+			v.Rev = max(v.Rev, rev)
+		}
+	}
+	return v
+}
+
+// ShowsEachChange reports whether the rights have not changed between two equal results. Those of a secret never do.
+func (v VersionedScope) ShowsEachChange() bool {
+	return v.Scope == nil || v.Rev > 0 || v.User == "" && !v.IsUnknown()
+}
+
 // IsUnknown reports whether s is a part of the cluster, and nothing says which.
 func (s *Scope) IsUnknown() bool { return s != nil && s.User == "" && len(s.Rules) == 0 }
 

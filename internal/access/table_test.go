@@ -179,6 +179,7 @@ func (w *world) verbs() []row {
 		w.verb(anyToken, wire.Request_GET, wire.StatusPath),
 		w.verb(anyToken, wire.Request_GET, wire.ClusterPath),
 		w.verb("--.BB..", wire.Request_GET, wire.ScopePath),
+		w.verb("--.BB..", wire.Request_GET, wire.RightsPath),
 		w.past(filtered, `{"path":"/","span":{"before":true}}`),
 		w.past(readsOnly, `{"path":"/billing","span":{}}`),
 		w.past(filtered, `{"keys":"Lw==","span":{}}`),

@@ -109,6 +109,9 @@ const (
 	// ScopePath is for GET. The value of the answer is the access.Scope of the client, as JSON.
 	ScopePath = "@scope"
 
+	// RightsPath is ScopePath for an access.VersionedScope. Journals store the text of ScopePath, so that must not change.
+	RightsPath = "@rights"
+
 	// MemberPath is for SET, with a MemberChange as JSON. The value of the answer is what the change waits for.
 	MemberPath = "@member"
 

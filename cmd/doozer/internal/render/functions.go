@@ -1,8 +1,10 @@
 package render
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"reflect"
 	"strings"
 	"text/template"
@@ -17,6 +19,22 @@ var valueFunctions = template.FuncMap{
 	"join":    join,
 	"toJSON":  toJSON,
 	"default": orDefault,
+
+	"add":      arithmetic((*big.Rat).Add),
+	"subtract": arithmetic((*big.Rat).Sub),
+	"multiply": arithmetic((*big.Rat).Mul),
+	"divide":   divide,
+
+	"toUpper":      strings.ToUpper,
+	"toLower":      strings.ToLower,
+	"trimSpace":    strings.TrimSpace,
+	"replaceAll":   func(old, with, text string) string { return strings.ReplaceAll(text, old, with) },
+	"base64Decode": base64Decode,
+}
+
+func base64Decode(text string) (string, error) {
+	decoded, err := base64.StdEncoding.DecodeString(text)
+	return string(decoded), err
 }
 
 // split returns no part for an empty text, so that a range over an empty list writes nothing.

@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
-	"github.com/ha/doozerd/cmd/doozer/internal/rights"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/sys/localfile"
@@ -59,8 +58,10 @@ type Renderer struct {
 	glob string // of the files that may match
 	has  func(path string) bool
 
-	scope  *access.Scope // of the user, when the sources were read
-	unseen []string      // see noteMissing
+	scope  access.VersionedScope // of the user, when the sources were read
+	unseen []string              // see noteMissing
+
+	nextChange int64 // no source has changed before this rev since it was read; 0 if that is not known
 }
 
 // New checks the configuration, and reads the template.
@@ -100,35 +101,6 @@ func (r *Renderer) follow(ctx context.Context) error {
 	}
 }
 
-// readSources reads the matching files, as of the rev that it returns.
-func (r *Renderer) readSources(ctx context.Context) (rev int64, err error) {
-	err = r.Limited(ctx, func(ctx context.Context) error {
-		if r.template != nil {
-			if r.scope, err = rights.Scope(ctx, r.client); err != nil {
-				return err
-			}
-		}
-		if rev, err = r.client.Rev(ctx); err != nil {
-			return err
-		}
-		r.sources = r.sources[:0]
-		for ev, err := range r.client.Walk(ctx, r.glob, rev) {
-			if err != nil {
-				return err
-			}
-			if r.has(ev.Path) {
-				r.sources = append(r.sources, ev)
-			}
-		}
-		if r.isDirectory = false; len(r.sources) == 0 {
-			kind, _, statErr := r.client.Stat(ctx, r.Glob, rev) // fails for a GLOB that is no path
-			r.isDirectory = statErr == nil && kind == client.Dir
-		}
-		return nil
-	})
-	return rev, err
-}
-
 // waitForChange returns when a matching file has changed after rev. With retries, it also returns when it is
 // time to try again.
 func (r *Renderer) waitForChange(ctx context.Context, rev int64, retries bool) error {
@@ -143,7 +115,11 @@ func (r *Renderer) waitForChange(ctx context.Context, rev int64, retries bool) e
 		ev, err = r.client.Wait(waiting, r.glob, ev.Rev+1)
 	}
 	if waiting.Err() != nil && ctx.Err() == nil {
+		r.nextChange = rev + 1
 		return nil
+	}
+	if err == nil {
+		r.nextChange = ev.Rev
 	}
 	return err
 }

@@ -74,11 +74,23 @@ func (r *Renderer) parseTemplate(ctx context.Context) (*template.Template, error
 		found, err := r.sources.files(glob)
 		return noteEmpty(found, glob), err
 	}
+	dirs := func(dir string) ([]directory, error) {
+		dir = path.Clean(absolute(dir))
+		if err := store.CheckPath(dir); err != nil {
+			return nil, fmt.Errorf("%s: %w", dir, err)
+		}
+		found := r.sources.dirs(dir)
+		if len(found) == 0 {
+			r.noteMissing(path.Join(dir, "*/**"))
+		}
+		return found, nil
+	}
 	t, err := template.New(path.Base(r.Template)).Option("missingkey=error").Funcs(valueFunctions).Funcs(template.FuncMap{
 		"get":       get,
 		"env":       os.Getenv,
 		"sh":        shell.Quote,
 		"files":     files,
+		"dirs":      dirs,
 		"parseJSON": func(text string) (any, error) { return r.sources.parseJSON(text) },
 
 		// consul-template has these.
@@ -115,6 +127,21 @@ func absolute(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 func (s sources) from(path string) sources {
 	i, _ := slices.BinarySearchFunc(s, path, func(ev client.Event, path string) int { return store.ComparePaths(ev.Path, path) })
 	return s[i:]
+}
+
+// with returns the sources after some changes, which are given by path. It reuses the memory of s.
+func (s sources) with(changes map[string]client.Event) sources {
+	s = slices.DeleteFunc(s, func(ev client.Event) bool {
+		_, isChanged := changes[ev.Path]
+		return isChanged
+	})
+	for _, ev := range changes {
+		if ev.IsSet() {
+			s = append(s, ev)
+		}
+	}
+	slices.SortFunc(s, func(a, b client.Event) int { return store.ComparePaths(a.Path, b.Path) })
+	return s
 }
 
 // withPrefix returns the sources whose paths begin with a prefix. They are next to each other.
@@ -207,6 +234,24 @@ func (s sources) in(dir string) (found []source) {
 		} else {
 			found, s = append(found, sourceOf(s[0])), s[1:]
 		}
+	}
+	return found
+}
+
+// A directory is one with sources, as the template sees it.
+type directory struct{ Path, Name string }
+
+// dirs returns the directories in a directory, except for the queues of locks.
+func (s sources) dirs(dir string) (found []directory) {
+	prefix := paths.Join(dir, "")
+	for s = s.withPrefix(prefix); len(s) > 0; {
+		name, _, isDir := strings.Cut(s[0].Path[len(prefix):], "/")
+		if !isDir || isInQueue(s[0]) {
+			s = s[1:]
+			continue
+		}
+		found = append(found, directory{prefix + name, name})
+		s = s[len(s.withPrefix(prefix+name+"/")):]
 	}
 	return found
 }

@@ -79,7 +79,7 @@ func (r *Renderer) checkNoneOutside(ctx context.Context, glob string, rev int64)
 // untilNewRights returns a context that ends when the rights of the user change. No event tells of files that it gains.
 func (r *Renderer) untilNewRights(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	if r.scope == nil || r.scope.User == "" {
+	if r.scope.Scope == nil || r.scope.User == "" {
 		return ctx, cancel
 	}
 	before, cl := r.scope, r.client
@@ -92,7 +92,7 @@ func (r *Renderer) untilNewRights(ctx context.Context) (context.Context, context
 				return
 			case <-ticker.C:
 			}
-			if now, err := rights.Scope(ctx, cl); err == nil && !reflect.DeepEqual(now, before) {
+			if now, err := rights.Versioned(ctx, cl); err == nil && !reflect.DeepEqual(now, before) {
 				cancel()
 			}
 		}

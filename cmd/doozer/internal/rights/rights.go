@@ -29,6 +29,18 @@ func Scope(ctx context.Context, cl *client.Client) (scope *access.Scope, err err
 	return scope, nil
 }
 
+// Versioned returns the scope of the client, with its version if the server tells that.
+func Versioned(ctx context.Context, cl *client.Client) (v access.VersionedScope, err error) {
+	text, _, err := cl.Get(ctx, wire.RightsPath, client.Now)
+	switch {
+	case errors.Is(err, client.ErrBadPath), errors.Is(err, client.ErrPermission):
+		v.Scope, err = Scope(ctx, cl)
+	case err == nil:
+		err = json.Unmarshal(text, &v)
+	}
+	return v, err
+}
+
 // scopeAtOldServer tells a user from a secret by a file that no user may read.
 func scopeAtOldServer(ctx context.Context, cl *client.Client) (*access.Scope, error) {
 	_, _, err := cl.Stat(ctx, store.LevelPath, client.Now)

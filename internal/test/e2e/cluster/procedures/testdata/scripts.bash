@@ -102,6 +102,36 @@ both_have '^set /flags/dark: on$' changes
 doozer del /flags/dark -1
 both_have '^del /flags/dark' changes
 
+# The check records all that a server could see in its directory at that moment.
+mkdir -p traefik{1,2}/dynamic
+program bin/yamllint 'grep -rh "" dynamic >>../watched$copy; ! grep bad "$1" >>../linted$copy'
+doozer put /web/routes.yml first
+for n in 1 2; do copy=$n typed a-watched-directory.1 "s,/etc/traefik,traefik$n," & done
+eventually prints firstfirst cat traefik{1,2}/dynamic/routes.yml
+doozer put /web/routes.yml bad
+both_have bad linted
+doozer put /web/routes.yml second
+eventually prints secondsecond cat traefik{1,2}/dynamic/routes.yml
+prints first sort -u watched1 watched2
+
+# Each reload sees a certificate with its own key, and no value runs as a command.
+mkdir pair-bin pair1 pair2
+program pair-bin/nginx 'paste tls/cert.pem tls/key.pem >>../pairs$copy'
+pair() { echo "$1" >pem && doozer txn 'set /tls/cert -1 < pem' 'set /tls/key -1 < pem'; }
+pair "'\$(touch ../evaluated)"
+for n in 1 2; do
+	copy=$n PATH=$PWD/pair-bin:$PATH typed several-files-with-one-reload.1 "s/^    //; s/cd nginx/cd pair$n/" 2>pair-log$n &
+done
+both_have evaluated pairs
+for n in 1 2 3 4 last; do pair $n; done
+both_have last pairs
+doozer del /tls/key -1
+both_have 'stays as it is' pair-log
+prints "$(cut -f1 pairs1 pairs2)" cut -f2 pairs1 pairs2
+prints last cat pair1/tls.*/key.pem
+prints '' find pair1 -type f -perm /077
+[ ! -e evaluated ]
+
 # The service of a host is away from systemctl until curl has passed. It never comes back with the settings "bad".
 restarts() {
 	mkdir host-bin

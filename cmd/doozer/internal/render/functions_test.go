@@ -1,0 +1,65 @@
+package render
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func execute(t *testing.T, action string) (string, error) {
+	r, err := newRenderer("{{"+action+"}}", io.Discard)
+	assert.Equal(t, nil, err)
+	r.sources = sources{
+		{Path: "/s/db/1"}, {Path: "/s/db/2/x"}, {Path: "/s/l.line/1", Session: "A"},
+		{Path: "/s/port", Body: []byte("80\n")}, {Path: "/s/web/1"},
+	}
+	text, err := r.sources.render(r.template)
+	return string(text), err
+}
+
+func TestFunctions(t *testing.T) {
+	for action, want := range map[string]string{
+		`get "/s/port" | add 1`:                  "81",
+		`subtract 2 5`:                           "3",
+		`divide 2 -7`:                            "-3",
+		`divide 2.0 7`:                           "3.5",
+		`add 0.1 "0.2"`:                          "0.3",
+		`add " 010 " "+08"`:                      "18",
+		`multiply 1.5 2000000000`:                "3000000000",
+		`multiply 0.5 6 | divide 2`:              "1.5",
+		`add 1 "9007199254740992"`:               "9007199254740993",
+		`add (parseJSON "1.5") (parseJSON "2")`:  "3.5",
+		`eq (add 1 "2") 3`:                       "true",
+		`lt (add 1 ".5") 2.0`:                    "true",
+		`" aB " | trimSpace | toUpper`:           "AB",
+		`"A.B.C" | toLower | replaceAll "." "_"`: "a_b_c",
+		`base64Decode "AP+\nA"`:                  "\x00\xff\x80",
+
+		`range dirs "s/"}}{{.Name}}:{{len (files .Path)}} {{end`: "db:2 web:1 ",
+		`range dirs "/"}}{{.Path}}{{end`:                         "/s",
+		`len (dirs "/s/port")`:                                   "0",
+	} {
+		text, err := execute(t, action)
+		assert.Equal(t, []any{want, nil}, []any{text, err}, action)
+	}
+}
+
+func TestFunctionsRefuseBadArguments(t *testing.T) {
+	for want, actions := range map[string][]string{
+		"not a number": {
+			`add 1 ""`, `add "ten" 1`, `add 1 "NaN"`, `add 1 "0x10"`, `add 1 "1/2"`, `add 1 true`, `add 1 nil`,
+			`add 1 (parseJSON "null")`, `add 1 "1e999999999"`,
+		},
+		"by zero":        {`divide 0 1`, `divide "0.0" 1.5`},
+		"64 bits":        {`add 1 9223372036854775807`, `multiply 2 "1e999"`},
+		"illegal base64": {`base64Decode "!"`},
+		"/s/*":           {`dirs "/s/*"`},
+	} {
+		for _, action := range actions {
+			_, err := execute(t, action)
+			assert.T(t, err != nil && strings.Contains(err.Error(), want), action, err)
+		}
+	}
+}
