@@ -87,12 +87,16 @@ func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(co
 		defer func() { c.waitTimeout = max(c.waitTimeout-time.Since(begun), min(c.waitTimeout, job.MinAttempt)) }()
 	}
 	cl, uri, err := c.dialCopy(waiting)
-	if cause, isStarting := outageCause(err); !c.noWait && cause != nil && (c.waitTimeout > 0 || isStarting) && ctx.Err() == nil {
+	switch cause, isStarting := outageCause(err); {
+	case cause == nil, ctx.Err() != nil:
+	case !c.noWait && (c.waitTimeout > 0 || isStarting):
 		c.outage.tell(cause)
 		if isHold && isStarting {
 			return nil, c.dialLater, nil
 		}
 		cl, uri, err = c.awaitCluster(waiting, err)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		cl, uri, err = c.awaitSlowServers(waiting, begun, err)
 	}
 	starting := new(startingError)
 	switch {
@@ -104,6 +108,24 @@ func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(co
 	}
 	c.uri = uri
 	return cl, nil, console.EndOf(ctx, err)
+}
+
+// awaitSlowServers connects again and again after the servers have not answered in time. A cron job waits for only half
+// of -keep: another host may have run it meanwhile, and must still have the lock when this one asks.
+func (c *call) awaitSlowServers(ctx context.Context, begun time.Time, last error) (*client.Client, string, error) {
+	limit := c.timeout
+	if c.noWait && c.keep > 0 && (limit == 0 || c.keep/2 < limit) {
+		limit = max(c.keep/2, 1)
+	}
+	if limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, begun.Add(limit))
+		defer cancel()
+	}
+	if !c.noWait && ctx.Err() == nil { // cron would send a mail from every host
+		c.outage.tell(last)
+	}
+	return c.awaitCluster(ctx, last)
 }
 
 // dialLater connects for hold, while its program runs.
