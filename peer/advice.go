@@ -24,3 +24,14 @@ func adviseOfVoters(s *membership.Status) {
 		s.Advice = append(s.Advice, fmt.Sprintf("%d voters tolerate no more failures than %d would: an odd number is better", voters, voters-1))
 	}
 }
+
+// overload returns the report of [Config.Overload], if there is one.
+func (c *Config) overload() []string {
+	if c.Overload == nil {
+		return nil
+	}
+	if text := c.Overload(); text != "" {
+		return []string{text}
+	}
+	return nil
+}

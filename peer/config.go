@@ -141,6 +141,9 @@ type Config struct {
 	// CurrentAdvice returns further hints, which may change. It must not block. It may be nil.
 	CurrentAdvice func() []string
 
+	// Overload describes a recent lack of CPU time with its remedy, or returns "". It must not block. It may be nil.
+	Overload func() string
+
 	// FirstRelease makes a Core apply the log like release 1.0.0, which knows no transactions. It is for simulations of
 	// clusters with several releases.
 	FirstRelease bool

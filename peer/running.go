@@ -236,6 +236,7 @@ func (s *running) status() *membership.Status {
 	if s.config.CurrentAdvice != nil {
 		status.Advice = append(status.Advice, s.config.CurrentAdvice()...)
 	}
+	status.Advice = append(status.Advice, s.config.overload()...)
 	s.quota.Review(status, s.store.Snapshot().Size())
 	adviseOfVoters(status)
 	return status

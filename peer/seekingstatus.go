@@ -126,7 +126,8 @@ func (s *seeking) shortage() (cause, remedy string) {
 // diskRemedy says how to bring back the missing disks. It spells out a step that loses data only if all hosts answer,
 // and this one has seen the loss on its own disk.
 func (s *seeking) diskRemedy(short epoch.Shortage) string {
-	var steps []string
+	steps := s.config.overload()
+	isOverloaded := len(steps) > 0
 	for _, addr := range short.Silent {
 		steps = append(steps, reach.Remedy(membership.Printable(addr), s.failures[addr]))
 	}
@@ -137,6 +138,7 @@ func (s *seeking) diskRemedy(short epoch.Shortage) string {
 	case isInaccessible(damage):
 		return strings.Join(append(steps, journalRemedy(damage)), "; ")
 	case slices.ContainsFunc(short.Silent, func(addr string) bool { return reach.IsLookup(s.failures[addr]) }):
+	case isOverloaded && len(short.Silent) > 0: // the other hosts may only be slow
 	case damage == nil || len(short.Silent) > 0:
 		steps = append(steps, "only if a quorum of the disks is gone for good, see 'doozer help salvage'")
 	case s.isDeleted():

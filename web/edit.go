@@ -82,8 +82,8 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	}
 	defer pass.Release()
 	var e editRequest
-	body := http.MaxBytesReader(w, r.Body, maxBody)
-	if err := json.NewDecoder(body).Decode(&e); err != nil {
+	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+	if err := json.NewDecoder(v.decoding.Body(r)).Decode(&e); err != nil {
 		return fail(http.StatusBadRequest, "the body is malformed: "+err.Error())
 	}
 	if plans := e.Op != "set" && e.Op != "del"; plans {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/sys/turns"
 	"github.com/ha/doozerd/internal/wire/recipepb"
 )
 
@@ -34,6 +35,7 @@ type admission struct {
 	requests, answers *memory.Gate
 	maxRequest        int64
 	maxJSONAnswer     int64
+	decoding          turns.Queue // of large requests with JSON
 
 	lastID    atomic.Uint64
 	exchanges sync.Map // of the HTTP requests in progress, by id
@@ -120,6 +122,7 @@ func (a *admission) handler(h http.Handler) http.Handler {
 			return // the client is gone
 		}
 		defer pass.Release()
+		r.Body = a.decoding.Body(r)
 		id := strconv.FormatUint(a.lastID.Add(1), 10)
 		r.Header.Set(header, id)
 		a.exchanges.Store(id, exchange{r.Context(), evict})

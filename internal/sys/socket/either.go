@@ -105,6 +105,9 @@ func (c *replayConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
+// NetConn returns the connection below, for [TCP].
+func (c *replayConn) NetConn() net.Conn { return c.Conn }
+
 // TLS returns the TLS connection that conn is, nil if it does not use TLS, or if it is not known yet.
 func TLS(conn net.Conn) *tls.Conn {
 	switch c := conn.(type) {

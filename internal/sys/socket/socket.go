@@ -8,6 +8,7 @@
 //	DetectDeadPeer           end a connection when the machine at the other end is gone
 //	Past, Abort              end reads and writes, or the connection, without waiting
 //	ResetOnClose             keep the system from sending after the connection was closed
+//	HasEnded                 find out without reading that a connection was closed
 //	ClosedByServer           recognize the errors of a connection that the server has closed
 //
 // Build tags choose between two files where systems differ: one named after the system that has the calls, and one *_other.go that

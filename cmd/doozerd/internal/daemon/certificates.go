@@ -30,7 +30,9 @@ func (k tlsConfigs) members() *tls.Config {
 	if k.Keeper == nil {
 		return nil
 	}
-	return k.Client()
+	c := k.Client()
+	c.NextProtos = []string{memberProtocol}
+	return c
 }
 
 // loadCertificates reads the files of -tlscert, -tlskey and -tlsca. With -tlsca, clients may show

@@ -45,6 +45,7 @@ type daemon struct {
 
 	limits       connLimits
 	wrongSecrets wrongSecrets
+	handshakes   handshakes
 
 	clients net.Listener
 	pages   net.Listener // nil if there is no WebView
@@ -101,12 +102,13 @@ func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.L
 	d := &daemon{
 		Config: o, log: log, logs: logs, manager: manager, id: peer.NewID(), marked: make(chan struct{}, 1),
 		limits: divideFiles(maxFiles(), o.MaxConns, o.Etcd != ""), wrongSecrets: wrongSecrets{log: log},
+		handshakes: handshakes{log: log},
 	}
 	var err error
 	if d.tls, err = o.loadCertificates(); err != nil {
 		return err
 	}
-	if d.clients, d.addr, err = o.listenClients(d.tls.clients, log); err != nil {
+	if d.clients, d.addr, err = o.listenClients(d.handshakes.inTurns(d.tls.clients), log); err != nil {
 		return err
 	}
 	defer d.clients.Close()
@@ -129,7 +131,7 @@ func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.L
 		return err
 	}
 	defer d.etcdPort.close()
-	d.web = newWebServer(&d.startup, d.tls.browsers, d.limits.web, log)
+	d.web = newWebServer(&d.startup, d.handshakes.inTurns(d.tls.browsers), d.limits.web, log)
 	defer d.web.close()
 	if d.pages != nil {
 		if addr, asked := d.WebAddr(); asked {
@@ -175,7 +177,7 @@ func (d *daemon) dzns() client.Config {
 	uri, _ := client.ParseURI(d.Boot) // validated
 	c := client.Config{Addrs: uri.Addrs, Secret: uri.Secret}
 	if d.TLSBoot {
-		c.TLS = d.tls.members()
+		c.TLS = d.tls.Client()
 	}
 	return c
 }
@@ -254,6 +256,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 
 		MaxHandshakes: d.limits.handshakes,
 		CurrentAdvice: d.certificateAdvice,
+		Overload:      func() string { return d.handshakes.overload(d.addr) },
 	})
 }
 

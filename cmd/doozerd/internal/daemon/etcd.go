@@ -44,7 +44,7 @@ func (d *daemon) listenEtcd() error {
 		if d.TLSClients {
 			auth = tls.RequireAndVerifyClientCert
 		}
-		l = etcd.ListenTLS(l, d.tls.Server(auth, etcd.Protocols()...), d.listenTLS)
+		l = etcd.ListenTLS(l, d.handshakes.inTurns(d.tls.Server(auth, etcd.Protocols()...)), d.listenTLS)
 	} else {
 		l = socket.DirectListener(l)
 	}
