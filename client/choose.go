@@ -18,6 +18,7 @@ type choice struct {
 	refuser  endpoint // has refused a request, so any other one that answers is better
 	takesAny bool     // a server that answers is good enough
 	barrier  bool     // a server wins only if it has passed a barrier
+	oneByOne bool     // the next server is tried only after the dial timeout
 
 	c        *Client
 	running  sync.WaitGroup
@@ -67,14 +68,14 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 			switch {
 			case ch.beginNext(ctx):
 				enough = nil
-				next.Reset(nextAddrDelay)
+				next.Reset(ch.nextDelay())
 			case ch.pending == 0:
 				return ch.settle()
 			case ch.fallback != nil && enough == nil:
 				enough = time.After(nextAddrDelay + 2*ch.fallback.took)
 			}
 		case <-silence.C:
-			if ch.inBarrier == 0 && ch.allowRedial() {
+			if ch.inBarrier == 0 && !ch.oneByOne && ch.allowRedial() {
 				next.Reset(0)
 			}
 		case <-enough:
@@ -104,6 +105,25 @@ func (c *Client) choose(ctx context.Context, ch *choice) (attempt, error) {
 			next.Reset(0)
 		}
 	}
+}
+
+// nextDelay returns how long an attempt runs before the next one begins beside it.
+func (ch *choice) nextDelay() time.Duration {
+	if ch.oneByOne && ch.fallback == nil {
+		return ch.c.cfg.DialTimeout + nextAddrDelay
+	}
+	return nextAddrDelay
+}
+
+// suggestsOverload reports whether most servers of a failed round have accepted a connection, and not done its handshake.
+func (ch *choice) suggestsOverload() bool {
+	slow := 0
+	for _, err := range ch.failures {
+		if errors.Is(err, errSlowHandshake) {
+			slow++
+		}
+	}
+	return 2*slow > len(ch.failures)
 }
 
 // beginNext begins the next attempt. It returns false if there is none at the moment.
@@ -244,20 +264,30 @@ func (ch *choice) end(cancel context.CancelFunc) {
 	}
 }
 
-// connectToBest chooses a server for the requests of the program. A journal takes any: a node that waits for its
-// journal has no quorum yet.
+// connectToBest returns a connection for the requests of the program.
 func (c *Client) connectToBest(ctx context.Context, ch *choice) (*conn, error) {
-	ch.takesAny = c.cfg.Uncommitted
-	ch.barrier = c.needsBarrier.Load()
-	a, err := c.choose(ctx, ch)
+	a, err := c.chooseBest(ctx, ch)
 	if err != nil {
 		return nil, err
 	}
+	return c.adopt(a), nil
+}
+
+// chooseBest chooses a server for the requests of the program. A journal takes any: a node that waits for its
+// journal has no quorum yet.
+func (c *Client) chooseBest(ctx context.Context, ch *choice) (attempt, error) {
+	ch.takesAny = c.cfg.Uncommitted
+	ch.barrier = c.needsBarrier.Load()
+	return c.choose(ctx, ch)
+}
+
+// adopt prepares the result of chooseBest to become the current connection.
+func (c *Client) adopt(a attempt) *conn {
 	c.joinCluster(a.id, a.rev)
 	a.cn.hang.c = c
 	a.cn.sameCluster.Store(true)
-	if ch.barrier {
+	if a.isSecond {
 		c.adoptBarrier(a.cn)
 	}
-	return a.cn, nil
+	return a.cn
 }

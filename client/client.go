@@ -58,7 +58,8 @@ type Client struct {
 	current atomic.Pointer[conn] // nil while there is none; set with mu held
 
 	// Used only by the goroutine of reconnect.
-	failures int // rounds in a row that found no server
+	failures     int  // rounds in a row that found no server
+	isOverloaded bool // the last round suggests that the servers are
 }
 
 // Dial connects to one address, host:port (by default port 8046), with the defaults of [Config].

@@ -37,7 +37,7 @@ func (c *Client) connect(ctx context.Context, s endpoint, handshake func(context
 	defer cancel()
 	nc, err := c.dialNet(ctx, s)
 	if err != nil {
-		return nil, &ConnError{Addr: s.name, Err: dialCause(ctx, err)}
+		return nil, &ConnError{Addr: s.name, Err: err}
 	}
 	cn := newConn(s, nc, c.cfg.Heartbeat, c.noteRev)
 	if c.cfg.Uncommitted {
@@ -54,7 +54,7 @@ func (c *Client) connect(ctx context.Context, s endpoint, handshake func(context
 func (c *Client) dialNet(ctx context.Context, s endpoint) (net.Conn, error) {
 	nc, err := c.cfg.DialFunc(ctx, "tcp", s.addr)
 	if err != nil {
-		return nil, err
+		return nil, dialCause(ctx, err)
 	}
 	socket.Unblock(nc)
 	secure := c.cfg.TLS
@@ -66,7 +66,11 @@ func (c *Client) dialNet(ctx context.Context, s endpoint) (net.Conn, error) {
 	}
 	t := tls.Client(nc, tlsConfig(secure, s.name))
 	if err := t.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("tls: %w", err), nc.Close())
+		err = dialCause(ctx, errors.Join(fmt.Errorf("tls: %w", err), nc.Close()))
+		if err == errDialTimeout {
+			err = errSlowHandshake
+		}
+		return nil, err
 	}
 	return t, nil
 }
@@ -88,6 +92,9 @@ func tlsConfig(cfg *tls.Config, addr string) *tls.Config {
 // errDialTimeout is os.ErrDeadlineExceeded for errors.Is, and not context.DeadlineExceeded: no
 // context of the caller has ended.
 var errDialTimeout = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
+
+// errSlowHandshake is errDialTimeout at a host that has accepted the connection. Its server may be overloaded.
+var errSlowHandshake = fmt.Errorf("%w", errDialTimeout)
 
 // dialCause returns the reason of a failed dial without address and network, which ConnError adds.
 // If a deadline passed, it returns the cause of ctx. The dialer may notice a deadline a moment

@@ -16,8 +16,8 @@ import (
 const (
 	silenceInterval = 250 * time.Millisecond
 	probeAfter      = 2  // the client asks for the rev
-	leaveAfter      = 4  // 1 s: it connects to another server, and asks that one what it wants to read
-	failAfter       = 12 // 3 s: writes end with ErrUnknownOutcome
+	leaveAfter      = 4  // 1 s: it moves to another server as soon as one answers
+	failAfter       = 12 // 3 s: it closes the connection, and writes end with ErrUnknownOutcome
 
 	probeEvery = 4 // the client also asks a server that is never silent, because that may lag
 	maxSlack   = 4 // further looks for a server that is far away
@@ -29,6 +29,8 @@ type hangCheck struct {
 	cn       *conn
 	slack    int         // further looks before the client gives the server up; set before conn.sameCluster
 	isActive atomic.Bool // the timer runs
+
+	suspicion atomic.Pointer[suspicion] // nil while the client looks for no other server
 
 	// Only the goroutine that has set isActive uses these, and then the timer that it starts.
 	reads    uint64 // conn.reads at the last look
@@ -53,6 +55,7 @@ func (h *hangCheck) look() {
 	probesWaits := h.c.probesWaits()
 	isDue, mayBeBusy := h.cn.needsLook(probesWaits)
 	if !isDue {
+		h.endSuspicion()
 		h.isActive.Store(false)
 		if isDue, _ = h.cn.needsLook(h.c.probesWaits()); isDue { // for a request that was sent just now
 			h.start()
@@ -62,6 +65,7 @@ func (h *hangCheck) look() {
 	reads := h.cn.reads.Load()
 	if h.silent++; reads != h.reads || mayBeBusy {
 		h.reads, h.silent = reads, 0
+		h.endSuspicion()
 	}
 	h.unprobed++
 	switch {
@@ -69,8 +73,10 @@ func (h *hangCheck) look() {
 		h.unprobed = 0
 		h.cn.sendAndForget(conditionRequest())
 	case h.silent == leaveAfter+h.slack:
-		h.c.leave(&reconnect{old: h.cn, hangs: true})
+		h.suspect()
 	case h.silent == failAfter+h.slack:
+		h.c.leave(&reconnect{old: h.cn, hangs: true})
+		h.endSuspicion()
 		h.cn.fail(errNotResponding)
 	}
 	time.AfterFunc(silenceInterval, h.look)

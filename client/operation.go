@@ -89,6 +89,9 @@ func (c *Client) send(ctx context.Context, r *wire.Request) (*call, error) {
 		if err != nil {
 			return nil, err
 		}
+		if isWrite(r) && cn.hang.awaitVerdict(ctx) {
+			continue
+		}
 		r.Working = nil
 		if c.asksForWorking(cn, r) {
 			r.Working = new(true)

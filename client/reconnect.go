@@ -15,6 +15,9 @@ type reconnect struct {
 	hangs bool     // old does not answer or has no quorum, but that may change: its writes wait for that meanwhile
 	first endpoint // to try first; zero if none is known to be better
 
+	found       attempt // has a connection to first, unless it is zero
+	oldReceived int64   // the bytes that old had received before that connection was made
+
 	done chan struct{}
 	cn   *conn
 	err  error
@@ -60,13 +63,15 @@ func (c *Client) replace(cn *conn, drain bool) { c.leave(&reconnect{old: cn, dra
 // moveTo replaces cn, whose server does not answer in time, by a connection to s. Writes in progress on cn fail.
 func (c *Client) moveTo(s endpoint, cn *conn) { c.leave(&reconnect{old: cn, first: s}) }
 
-// leave starts r unless the connection that it replaces has already been replaced.
-func (c *Client) leave(r *reconnect) {
+// leave starts r unless the connection that it replaces has already been replaced. It reports whether it does.
+func (c *Client) leave(r *reconnect) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.closed && c.current.CompareAndSwap(r.old, nil) {
-		c.startReconnect(r)
+	if c.closed || !c.current.CompareAndSwap(r.old, nil) {
+		return false
 	}
+	c.startReconnect(r)
+	return true
 }
 
 // startReconnect must be called with c.mu held.
@@ -75,7 +80,10 @@ func (c *Client) startReconnect(r *reconnect) {
 	c.reconnect = r
 	c.wg.Go(func() {
 		c.closeOld(r)
-		c.findServer(r)
+		r.cn = c.takeFound(r)
+		if r.cn == nil {
+			c.findServer(r)
+		}
 		c.publish(r)
 	})
 }
@@ -149,14 +157,21 @@ func (c *Client) findServer(r *reconnect) {
 	defer cancel()
 	c.outage.begin()
 	for {
-		if !sleep(ctx, c.backoff()) {
+		pause := c.backoff(c.failures)
+		if c.isOverloaded {
+			pause = c.randomTime(min(c.cfg.MaxBackoff, limit/2))
+		}
+		if !sleep(ctx, pause) {
 			break
 		}
-		round := choice{first: r.first}
+		round := choice{first: r.first, oneByOne: c.isOverloaded}
 		if r.drain {
 			round.refuser = r.old.endpoint
 		}
 		cn, err := c.connectToBest(ctx, &round)
+		if err == nil || ctx.Err() == nil { // a round that was cut short says little
+			c.isOverloaded = err != nil && round.suggestsOverload()
+		}
 		if err == nil {
 			r.cn, r.err = cn, nil
 			return
@@ -220,13 +235,13 @@ func (c *Client) beginToUse(cn *conn) {
 	c.followMembers(cn)
 }
 
-// backoff returns the delay before the next round.
-func (c *Client) backoff() time.Duration {
-	if c.failures == 0 {
+// backoff returns the delay before the next round, after so many have failed.
+func (c *Client) backoff(failures int) time.Duration {
+	if failures == 0 {
 		return 0
 	}
 	d := c.cfg.MinBackoff
-	for n := 1; n < c.failures && d < c.cfg.MaxBackoff; n++ {
+	for n := 1; n < failures && d < c.cfg.MaxBackoff; n++ {
 		d *= 2
 	}
 	d = min(d, c.cfg.MaxBackoff)
