@@ -15,7 +15,7 @@ func FuzzStep(f *testing.F) {
 	f.Add([]byte{})
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 20 {
-		b := make([]byte, 600)
+		b := make([]byte, 3000)
 		for k := range b {
 			b[k] = byte(r.IntN(256))
 		}
@@ -25,6 +25,7 @@ func FuzzStep(f *testing.F) {
 		in := fuzzInput(input)
 		e, err := New(Config{ID: "b", Rand: rand.New(rand.NewPCG(1, 2)), Window: 8, Retain: 4, MaxInFlight: 3}, Founding("a", "b", "c"))
 		assert.Equal(t, nil, err)
+		e.AllowNames(func(id string) bool { return id != "d" })
 		h := fuzzCaller{engine: e, withdrawn: map[uint64]bool{}}
 		for len(in) > 0 {
 			h.act(t, &in)
@@ -49,7 +50,7 @@ func (h *fuzzCaller) act(t *testing.T, in *fuzzInput) {
 		e.Tick(h.now)
 	case 1:
 		h.tag++
-		_ = e.Propose(h.tag, []byte{in.next()})
+		_ = e.Propose(h.tag, in.mutation())
 	case 2:
 		h.tag++
 		_ = e.Barrier(h.tag)
@@ -62,8 +63,10 @@ func (h *fuzzCaller) act(t *testing.T, in *fuzzInput) {
 		}
 	case 5:
 		h.rareAct(in)
-	default:
+	case 6:
 		e.Step(in.message())
+	default:
+		e.Step(in.plausibleMessage(h.engine))
 	}
 }
 
@@ -85,6 +88,11 @@ func (h *fuzzCaller) rareAct(in *fuzzInput) {
 		e.Trim()
 	case 5:
 		e.Linger()
+	case 6:
+		e.Arriving(in.id())
+	case 7:
+		h.tag++
+		_ = e.ProposeUrgent(h.tag, in.mutation())
 	}
 }
 
@@ -148,6 +156,12 @@ func (s *fuzzInput) span() Range {
 	return Range{lo, s.number()}
 }
 
+// mutation returns a small or a large one, or one for which an owner may await a slow voter.
+func (s *fuzzInput) mutation() []byte {
+	b := s.next()
+	return [][]byte{{b}, {b}, zeros[:largeMessage], zeros[:maxLagBytes+1]}[b%4]
+}
+
 func (s *fuzzInput) batch() Batch {
 	switch s.next() % 4 {
 	case 0:
@@ -155,7 +169,7 @@ func (s *fuzzInput) batch() Batch {
 	case 1:
 		return Batch{Proposer: s.id(), Seq: s.number()}
 	}
-	return Batch{Proposer: s.id(), Seq: uint64(s.next() % 4), Mutations: [][]byte{{s.next()}}}
+	return Batch{Proposer: s.id(), Seq: uint64(s.next() % 4), Mutations: [][]byte{s.mutation()}}
 }
 
 func (s *fuzzInput) message() Message {
@@ -172,9 +186,38 @@ func (s *fuzzInput) message() Message {
 	}
 	m.Applied = s.number()
 	m.Sent, m.Echo, m.Held, m.RoundTrip = time.Duration(s.number()), time.Duration(s.number()), time.Duration(s.number()), time.Duration(s.number())
-	m.Answer = s.next()%2 == 0
+	flags := s.next()
+	m.Answer = flags&1 == 0
+	m.Short = flags&2 != 0
+	m.Receiving = flags&4 != 0
+	m.Kept = []uint64{uint64(flags >> 3 & 3)}
+	if flags>>5 >= 6 {
+		m.shorten()
+	}
 	if m.Kind == Relay {
 		m.Source, m.Receiver = s.id(), s.id()
+	}
+	return m
+}
+
+// plausibleMessage returns a message about a large batch and an instance of its owner. Arbitrary messages rarely pass
+// the validation, and an offer hardly ever has the batch that another message names.
+func (s *fuzzInput) plausibleMessage(e *Engine) Message {
+	m := s.message()
+	inst := e.window.at(e.window.applied + 1 + m.Range.Lo%8)
+	if inst == nil || m.Answer {
+		return m
+	}
+	m.Kind = []Kind{Offer, Suggest, Decided, Pull, Status}[m.Kind%5]
+	m.From = inst.owner()
+	m.Owner = m.From
+	m.Range = one(inst.number)
+	m.Batch = Batch{Proposer: m.From, Seq: 1 + m.Ballot%2, Mutations: [][]byte{zeros[:largeMessage]}}
+	m.Ballot = 0
+	m.Votes = nil
+	m.ByName = false
+	if m.Kind == Suggest || m.Kind == Decided {
+		m.shorten()
 	}
 	return m
 }

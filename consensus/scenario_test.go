@@ -147,14 +147,19 @@ func (s *scenario) cluster(args []string) {
 func (s *scenario) start(id string, from Snapshot, voters []string) {
 	e, err := New(Config{ID: id, Rand: rand.New(rand.NewPCG(1, uint64(id[0]))), Window: s.window, Retain: 16}, from)
 	assert.Equal(s.t, nil, err)
+	e.AllowNames(func(string) bool { return true })
 	s.engines[id], s.voters[id] = e, voters
 	s.ids = append(s.ids, id)
 	slices.Sort(s.ids)
 }
 
-// propose ID MUTATION... proposes mutations. "voters=a,b" changes the voters when it is applied.
+// propose ID MUTATION... proposes mutations. "voters=a,b" changes the voters when it is applied. "large" makes a
+// large batch.
 func (s *scenario) propose(args []string) {
 	for _, m := range args[1:] {
+		if m == "large" {
+			m = string(zeros[:largeMessage])
+		}
 		s.tag++
 		if err := s.engines[args[0]].Propose(s.tag, []byte(m)); err != nil {
 			fmt.Fprintf(&s.out, "%s: %v\n", args[0], err)
