@@ -14,6 +14,8 @@ import (
 // busyCluster runs engines on simulated hosts whose work takes time. So a host that has stood still is busy for a while
 // with the messages that have arrived meanwhile.
 type busyCluster struct {
+	largeSize int // of a write with largeTag
+
 	now     time.Duration
 	events  busyEvents
 	planned int
@@ -128,7 +130,7 @@ func (h *busyHost) turn() {
 	for _, tag := range h.proposals {
 		mutation := []byte("x")
 		if tag == largeTag {
-			mutation = make([]byte, largeWrite)
+			mutation = make([]byte, h.largeSize)
 		}
 		must(h.engine.Propose(tag, mutation) == nil, "a voter refuses a proposal")
 	}

@@ -10,7 +10,6 @@ type catchUp struct {
 	instance       uint64
 	tries          int
 	retry          backoff
-	askedLast      string        // the voter that got our last request
 	pullNowFrom    string        // has more for us: it sent a part of its log, or suggested beyond our window
 	beyondWindowAt time.Duration // when a suggestion beyond our window last did that
 	pendingLog     []Batch       // the rest of a log that was sent to us, beyond our window
@@ -63,10 +62,7 @@ func (e *Engine) requestAfter(i uint64) time.Duration {
 func (e *Engine) requestFrom(i uint64) string {
 	inst := e.window.at(i)
 	if e.catchUp.tries == 0 && inst != nil {
-		// Only the owner knows whether its offer is on its way, so a short silence must not make us ask another voter for a copy.
-		p := e.peer(inst.owner())
-		hasOffer := p != nil && inst.waiting != nil && !e.timedOut(p)
-		if hasOffer || (p != nil && !e.isQuiet(p)) {
+		if p := e.peer(inst.owner()); p != nil && !e.isQuiet(p) {
 			return p.id
 		}
 	}
@@ -111,7 +107,6 @@ func (e *Engine) sendPull(to string) {
 	}
 	e.counters.Pulls++
 	c := &e.catchUp
-	c.askedLast = to
 	needsBytes := c.hasMore || e.lackingBatch() != nil
 	short := e.knowsNames(to) && (!needsBytes || e.isReceiving())
 	if !short {

@@ -29,7 +29,6 @@
 //   - proposer.go, skip.go, skipahead.go: what an owner does with its instances
 //   - heartbeat.go, owners.go, revocation.go: detecting a silent owner and revoking its instances
 //   - offer.go, kept.go: large batches, whose bytes travel beside the log; earlier.go: the same for earlier releases
-//   - relay.go: how the bytes leave an owner behind a thin uplink
 //   - log.go, catchup.go, observers.go, snapshot.go: bringing engines up to date that missed decisions
 //   - voters.go, departed.go, escape.go: changing the voters, and recovering from a lost majority
 //   - timing.go: all timeouts, and how they fit together

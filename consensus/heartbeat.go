@@ -13,7 +13,8 @@ type heartbeat struct {
 	lastHibernating time.Duration
 }
 
-// peer is what we know about another voter.
+// peer is what we know about another voter. Its fields decide when we send, wait and revoke, and never how we vote. So a
+// wrong one costs time, and no safety. applied, statusSent and lastAck never fall.
 type peer struct {
 	id           string
 	applied      uint64        // highest instance that it is known to have applied
@@ -32,7 +33,6 @@ type peer struct {
 
 	arrivingUntil   time.Duration    // see Arriving
 	kept            []keptBatch      // its batches that we keep, oldest first
-	source          string           // the voter that relays a batch of it to us; "" once a large message of that voter has arrived
 	upload          upload           // our batches on their way to it
 	earlier         earlierVoter     // the same if it knows no offers
 	recentTrips     [5]time.Duration // newest first
@@ -183,7 +183,7 @@ func (e *Engine) sendStatus(to string, answer bool) {
 	}
 	if p := e.peer(to); p != nil {
 		m.Kept = p.keptForStatus(e.now)
-		m.Receiving = e.now < p.arrivingUntil || e.isArriving(p.source)
+		m.Receiving = e.now < p.arrivingUntil
 	}
 	e.send(m)
 }
@@ -330,10 +330,7 @@ func (e *Engine) Suspect(id string) {
 	}
 	p.linkClosedAt = e.now + 1
 	p.upload.offers = nil
-	p.suggestedAt = 0                       // presumed dead until another voter tells of a new suggestion
-	if c := &e.catchUp; c.askedLast == id { // it will not answer
-		c.retry.at = min(c.retry.at, e.now+e.timeout()/8)
-	}
+	p.suggestedAt = 0 // presumed dead until another voter tells of a new suggestion
 	e.checkOwners()
 }
 

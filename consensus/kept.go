@@ -41,22 +41,17 @@ func (e *Engine) knowsNames(id string) bool {
 
 // onOffer keeps a batch, and handles the messages that have waited for it.
 func (e *Engine) onOffer(m *Message) {
-	owner := e.peer(m.Batch.Proposer)
-	ownerWaits := owner != nil && (m.From == owner.id || m.From == owner.source)
+	ownerWaits := m.From == m.Batch.Proposer && e.peer(m.From) != nil
 	e.noteArrived(m.From)
 	e.keep(&m.Batch)
 	if ownerWaits && !e.isObserver() {
-		e.sendStatus(owner.id, false) // before a decision drops the batch from the list
+		e.sendStatus(m.From, false) // before a decision drops the batch from the list
 	}
 	for inst := range e.window.owned(Range{e.decidedUpTo + 1, e.requiredUpTo + 1}, m.Batch.Proposer) {
 		if named := inst.waiting; named != nil && named.batch().Same(&m.Batch) {
 			inst.waiting = nil
 			e.handle(named)
 		}
-	}
-	// Offers arrive in order. If the next one is not the missing batch, nothing else tells us that before the stream of offers ends.
-	if inst := e.lackingBatch(); inst != nil && inst.owner() == m.From {
-		e.catchUp.pullNowFrom = m.From
 	}
 }
 
@@ -188,13 +183,8 @@ func (e *Engine) Arriving(id string) {
 
 // noteArrived records the end of a large message from id.
 func (e *Engine) noteArrived(id string) {
-	for _, p := range e.peers {
-		if p.id == id {
-			p.arrivingUntil = 0
-		}
-		if p.source == id { // further messages of id must not hide from the owner that a request was lost
-			p.source = ""
-		}
+	if p := e.peer(id); p != nil {
+		p.arrivingUntil = 0
 	}
 	if c := &e.catchUp; c.source == id {
 		c.sourceUntil = 0
@@ -205,11 +195,6 @@ func (e *Engine) noteArrived(id string) {
 func (e *Engine) isArriving(id string) bool {
 	p := e.peer(id)
 	return p != nil && e.now < p.arrivingUntil && !p.linkClosed()
-}
-
-// isOfferArriving reports whether a large message is arriving from owner, or from the voter that relays for it. owner may be nil.
-func (e *Engine) isOfferArriving(owner *peer) bool {
-	return owner != nil && (e.isArriving(owner.id) || e.isArriving(owner.source))
 }
 
 // isReceiving reports whether the batch of the first undecided instance may be on its way. Messages of other voters do not count:
@@ -224,5 +209,5 @@ func (e *Engine) isReceiving() bool {
 		}
 	}
 	inst := e.window.at(missing)
-	return (inst != nil && e.isOfferArriving(e.peer(inst.owner()))) || e.isArriving(e.Upstream())
+	return (inst != nil && e.isArriving(inst.owner())) || e.isArriving(e.Upstream())
 }

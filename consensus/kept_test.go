@@ -208,7 +208,7 @@ func TestOfferThatIsArrivingIsNotPulled(t *testing.T) {
 	suggestByName(e, 1, 1)
 	assert.Equal(t, 0, len(longPulls(e, 10*time.Second, "b")))
 	offerTo(e, "b", largeBatch("b", 2)) // so the first one is lost
-	assert.Equal(t, []Message{{Kind: Pull, From: "a", To: "b", Range: one(1)}}, sent(e, Pull))
+	assert.Equal(t, 1, len(longPulls(e, maxBackoff)))
 }
 
 func TestOffersOfAnotherVoterDelayNoPull(t *testing.T) {

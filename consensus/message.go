@@ -43,6 +43,7 @@ const (
 	// Offer: the bytes of a large Batch, which the messages of Paxos only name. It is no vote.
 	Offer
 	// Relay: the owner of Batch asks Source to offer it to Receiver. Both get this message. Batch has no mutations here.
+	// Only release 1.6.0 sends it. Later engines ignore it, and the owner then offers the batch itself.
 	Relay
 
 	kinds

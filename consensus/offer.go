@@ -18,8 +18,8 @@ const (
 	// maxUploadBytes is how much may be on its way to one voter. That is what the queue of a link takes.
 	maxUploadBytes = 16 << 20
 
-	// maxLagBytes is how much a live voter may still have to receive when we suggest a batch. It can apply nothing meanwhile, so
-	// its clients wait.
+	// maxLagBytes is how much a live voter may still have to receive when we suggest a batch without a fast majority.
+	// The voter can apply nothing meanwhile, so its clients wait.
 	maxLagBytes = 256 << 10
 )
 
@@ -31,7 +31,7 @@ type upload struct {
 	offers      []offer       // not acknowledged yet, oldest first
 	progressAt  time.Duration // when the oldest one was sent, or when the voter last reported progress
 	receivingAt time.Duration // when the voter last reported that a large message is arriving; 0 if never
-	sample      offer         // the last direct one that was acknowledged; zero if none was
+	sample      offer         // the last one that was acknowledged; zero if none was
 	sampleTook  time.Duration // from sending it to its acknowledgement
 	missed      uint64        // the last instance that we have suggested without waiting for the voter: see isLagging
 }
@@ -42,7 +42,6 @@ type offer struct {
 	bytes  int
 	queued int // bytes of all unacknowledged offers when this one was sent, including its own
 	sentAt time.Duration
-	source string // the voter that relays the batch; "" if we send it
 }
 
 func (b *Batch) isLarge() bool { return b.bytes() >= largeMessage }
@@ -64,12 +63,12 @@ func (u *upload) bytesUntil(b *Batch) int {
 	return n
 }
 
-// add records that b is on its way, from us or from a source.
-func (u *upload) add(b *Batch, source string, now time.Duration) {
+// add records that b is on its way.
+func (u *upload) add(b *Batch, now time.Duration) {
 	if len(u.offers) == 0 {
 		u.progressAt = now
 	}
-	u.offers = append(u.offers, offer{seq: b.Seq, bytes: b.bytes(), queued: u.bytesUntil(b), sentAt: now, source: source})
+	u.offers = append(u.offers, offer{seq: b.Seq, bytes: b.bytes(), queued: u.bytesUntil(b), sentAt: now})
 }
 
 // expected returns how long some bytes take at the rate of the sample, or 0 without one.
@@ -87,7 +86,7 @@ func (p *peer) isLagging() bool { return p.applied < p.upload.missed }
 // offerPending makes large batches of the pending proposals, as far as the voters can keep them, and sends their bytes.
 func (e *Engine) offerPending() {
 	p := &e.proposer
-	for len(p.pending) > 0 && len(p.offered) < maxOffered && !p.isRelaying() {
+	for len(p.pending) > 0 && len(p.offered) < maxOffered {
 		taken, size := fitting(p.pending, e.cfg.BatchBytes)
 		if size < largeMessage {
 			break
@@ -99,17 +98,8 @@ func (e *Engine) offerPending() {
 			break
 		}
 		p.offered = append(p.offered, e.newSuggestion(0, taken))
-		if len(p.offered) == 1 {
-			e.chooseRoute(p.offered[0])
-		}
 	}
 	if len(p.offered) == 0 {
-		return
-	}
-	if p.isRelaying() {
-		e.requestRelays(p.offered[0])
-	}
-	if p.isRelaying() { // unless it has stalled
 		return
 	}
 	for _, to := range e.peers {
@@ -141,7 +131,7 @@ func (e *Engine) sendOffer(to string, b *Batch) {
 		if p.upload.find(b.Seq) >= 0 {
 			return
 		}
-		p.upload.add(b, "", e.now)
+		p.upload.add(b, e.now)
 	}
 	e.send(Message{Kind: Offer, To: to, Batch: *b})
 }
@@ -157,10 +147,8 @@ func (e *Engine) noteKept(p *peer, m *Message) {
 	for _, seq := range m.Kept {
 		e.proposer.noteKept(seq, p.id)
 		if k := u.find(seq); k >= 0 {
-			if o := u.offers[k]; o.source == "" {
-				u.sample = o
-				u.sampleTook = e.now - o.sentAt
-			}
+			u.sample = u.offers[k]
+			u.sampleTook = e.now - u.sample.sentAt
 			u.progressAt = e.now
 			u.offers = slices.Delete(u.offers, 0, k+1)
 		}
@@ -184,16 +172,13 @@ func (p *proposer) noteKept(seq uint64, voter string) {
 }
 
 // maySuggest reports whether the time has come to suggest s, which is the first offered batch. A majority must have the bytes, or
-// the instance would block the log. We also wait for each live voter that would lag, because it may serve the renewals of sessions.
+// the instance would block the log. See isAwaited for the other voters.
 func (e *Engine) maySuggest(s *suggestion) bool {
 	if !e.isMajority(e.current(), func(p *peer) bool { return e.hasInTime(p, s) }) {
 		return false
 	}
 	if s.waitsUntil == 0 {
 		s.waitsUntil = e.now + maxRoundTrip
-		if e.proposer.isRelaying() { // the second hop begins only now, and may take as long as the first
-			s.waitsUntil = max(s.waitsUntil, 2*e.now-s.route.began)
-		}
 	}
 	return e.now >= s.waitsUntil || !slices.ContainsFunc(e.peers, func(p *peer) bool { return e.isAwaited(p, s) })
 }
@@ -209,17 +194,27 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 	}
 	u := &p.upload
 	k := u.find(s.batch.Seq)
-	if k < 0 || u.sample.queued == 0 || u.offers[k].source != "" {
+	if k < 0 || u.sample.queued == 0 {
 		return false
 	}
 	o := u.offers[k]
 	return max(u.expected(o.queued), e.now-o.sentAt) <= e.cfg.FillDelay+p.srtt
 }
 
-// isAwaited reports whether p is live and would lag if we suggested s now.
+// hasFastMajority reports whether a majority has the batch of s, and has got its last offer within the fill delay.
+func (e *Engine) hasFastMajority(s *suggestion) bool {
+	isFast := func(p *peer) bool { return e.hasInTime(p, s) && p.upload.sampleTook < e.cfg.FillDelay }
+	return e.isMajority(e.current(), isFast)
+}
+
+// isAwaited reports whether s waits for p, which is live and would lag. A fast majority keeps up with the log, so it
+// waits for nobody. Without one, each owner could leave other voters behind, until no majority is up to date.
 func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
+	if e.hasFastMajority(s) {
+		return false
+	}
 	// A busy host stands still for moments. If it missed further offers then, it could fall behind all logs on a fast network.
-	isUnsent := p.upload.find(s.batch.Seq) < 0 || p.upload.source() != ""
+	isUnsent := p.upload.find(s.batch.Seq) < 0
 	hasPaused := isUnsent && e.now-p.lastAck < arrivalGap*e.cfg.FillDelay && !p.linkClosed()
 	isLive := !e.timedOut(p) || hasPaused || e.isReceivingAt(p, arrivalGap) // a full link loses heartbeats, too
 	return isLive && !p.isLagging() && !e.hasInTime(p, s) && p.upload.bytesUntil(&s.batch) > maxLagBytes
@@ -228,7 +223,9 @@ func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
 // noteMissed records the voters that will have to pull the large batch of s, which has its instance now.
 func (e *Engine) noteMissed(s *suggestion) {
 	for _, p := range e.peers {
-		if p.isLagging() || e.isAwaited(p, s) {
+		hasOffer := p.upload.find(s.batch.Seq) >= 0 || slices.Contains(s.keptBy, p.id)
+		isLeftOut := e.knowsNames(p.id) && !hasOffer
+		if p.isLagging() || isLeftOut || e.isAwaited(p, s) {
 			p.upload.missed = s.instance
 		}
 	}

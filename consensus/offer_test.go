@@ -83,10 +83,38 @@ func TestLateBatchGoesToAnEarlierReleaseOnce(t *testing.T) {
 	assert.Equal(t, map[string]string{"b": "by name", "c": "whole"}, form(sent(e, Suggest)))
 }
 
-func TestOwnerWaitsForALiveVoterThatWouldLag(t *testing.T) {
+// offerToSlowMajority proposes a batch, which takes the fill delay to arrive at b. It is still arriving at c.
+func offerToSlowMajority(t *testing.T, e *Engine) {
+	t.Helper()
+	proposeLarge(t, e, lagging)
+	duringUpload(e, delay, Status, "b", "c")
+	acknowledge(e, "b", 1)
+}
+
+// In release 1.6.0, a distant third host set the pace of two near ones.
+func TestFastMajorityWaitsForNobody(t *testing.T) {
 	e := newKeepingEngine(t)
 	proposeLarge(t, e, lagging)
+	duringUpload(e, delay/2, Status, "b", "c")
 	acknowledge(e, "b", 1)
+	assert.Equal(t, 2, len(sent(e, Suggest)))
+	assert.Equal(t, 2, len(proposeLarge(t, e, lagging)), "c still gets offers")
+}
+
+// An owner of release 1.6.0 asks for relays, and a source of that release performs them.
+func TestRelayIsIgnoredAndItsOfferIsKept(t *testing.T) {
+	e := newKeepingEngine(t)
+	offerTo(e, "c", largeBatch("b", 1))
+	e.Step(Message{Kind: Relay, From: "b", To: "a", Batch: Batch{Proposer: "b", Seq: 1}, Source: "a", Receiver: "c"})
+	assert.Equal(t, 0, len(sent(e, Offer)))
+	assert.Equal(t, uint64(0), e.counters.Dropped)
+	tellsOwner := func(m Message) bool { return m.To == "b" && slices.Contains(m.Kept, 1) }
+	assert.T(t, slices.ContainsFunc(during(e, delay, Status, "b", "c"), tellsOwner))
+}
+
+func TestOwnerWaitsForALiveVoterThatWouldLag(t *testing.T) {
+	e := newKeepingEngine(t)
+	offerToSlowMajority(t, e)
 	assert.Equal(t, 0, len(duringUpload(e, time.Second, Suggest, "c")))
 	acknowledge(e, "c", 1)
 	assert.Equal(t, 2, len(sent(e, Suggest)))
@@ -95,14 +123,14 @@ func TestOwnerWaitsForALiveVoterThatWouldLag(t *testing.T) {
 func TestOwnerDoesNotWaitForASilentVoter(t *testing.T) {
 	e := newKeepingEngine(t)
 	proposeLarge(t, e, lagging)
+	during(e, delay, Status, "b", "c")
 	acknowledge(e, "b", 1)
 	assert.T(t, len(during(e, delay+delay/4, Suggest, "b")) > 0)
 }
 
 func TestOwnerStopsWaitingUntilTheVoterHasCaughtUp(t *testing.T) {
 	e := newKeepingEngine(t)
-	proposeLarge(t, e, lagging)
-	acknowledge(e, "b", 1)
+	offerToSlowMajority(t, e)
 	assert.T(t, len(duringUpload(e, maxRoundTrip+delay/2, Suggest, "c")) > 0)
 
 	assert.Equal(t, map[string]string{"b": "whole"}, form(proposeLarge(t, e, lagging)), "c pulls the log")
@@ -204,7 +232,12 @@ func TestOwnerWaitsLongerForAVoterThatWouldMissOffers(t *testing.T) {
 	e := newKeepingEngine(t)
 	e.require(1) // so that it does not hibernate
 	during(e, 2*delay, Status, "b")
-	fillLinkToC(t, e, maxUploadBytes/4)
+	for range 2 { // the first batch fills the link to c
+		proposeLarge(t, e, maxUploadBytes)
+		during(e, delay*5/4, Status, "b") // b is busy, too
+		acknowledge(e, "b", e.proposer.count)
+		e.Ready()
+	}
 	assert.Equal(t, 1, len(e.proposer.offered))
 	during(e, arrivalGap*delay, Status, "b")
 	assert.Equal(t, 0, len(e.proposer.offered))
@@ -240,7 +273,13 @@ func TestOnlyUrgentProposalsPassALargeBatch(t *testing.T) {
 	assert.Equal(t, []int{3}, suggestedToB(e))
 	assert.Equal(t, []uint64{4}, e.proposer.inFlight[0].barriers)
 	acknowledge(e, "b", 1)
-	assert.Equal(t, []int{largeMessage, 2}, suggestedToB(e))
+	assert.Equal(t, []int{largeMessage}, suggestedToB(e))
+
+	large := e.proposer.inFlight[1]
+	e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "a", Range: one(large.instance)})
+	assert.Equal(t, []int{largeMessage}, suggestedToB(e), "the large batch has lost its instance, and is still first")
+	e.Step(Message{Kind: Accepted, From: "b", To: "a", Owner: "a", Range: one(large.instance)})
+	assert.Equal(t, []int{2}, suggestedToB(e))
 }
 
 func TestUrgentProposalsShareOnlyASmallBatch(t *testing.T) {

@@ -92,9 +92,6 @@ func (e *Engine) revocationDue(w *ownerWatch, inst *instance) bool {
 	}
 	order := time.Duration(e.revocationOrder(inst))
 	ifAlive := revokeEvenIfAlive * timeout
-	if w.peer == nil {
-		ifAlive /= 2 // we know that our suggestion was sent and not decided
-	}
 	delay := order * timeout / 2
 	stalled := quiet >= (order+1)*stall
 	overdue := silent && waited >= timeout+delay || waited >= ifAlive+delay

@@ -22,7 +22,6 @@ type proposer struct {
 	lastTag     uint64        // of the newest request
 	withdrawn   uint64        // batches with no higher tag are not proposed again
 	busyUntil   time.Duration // before that time we do not count as idle, because we have suggested lately
-	routeCosts  routeCosts
 }
 
 type proposal struct {
@@ -42,7 +41,6 @@ type suggestion struct {
 
 	keptBy     []string      // the voters that have acknowledged the offer of a large batch
 	waitsUntil time.Duration // for the voters beyond a majority; 0 until a majority has the batch
-	route      route
 }
 
 func (s *suggestion) lastTag() uint64 { return slices.Max(slices.Concat(s.tags, s.barriers)) }
@@ -125,7 +123,7 @@ func (e *Engine) suggestAhead() bool {
 	urgent, size := fitting(p.urgent, maxBytes)
 	// Pending proposals share the batch if it stays small, and if they pass nothing.
 	pending, more := fitting(p.pending, maxBytes)
-	passes := urgent < len(p.urgent) || len(p.offered) > 0
+	passes := urgent < len(p.urgent) || p.hasLargeUndecided()
 	if passes || size+more > maxBytes || urgent+pending > MaxBatch {
 		pending, more = 0, 0
 	}
@@ -139,7 +137,12 @@ func (e *Engine) suggestNext() bool {
 		return e.maySuggest(p.offered[0]) && e.suggestFirstOf(&p.offered)
 	}
 	pending, size := fitting(p.pending, e.cfg.BatchBytes) // a small batch, or it would have been offered
-	return pending > 0 && e.suggestNew(0, pending, size)
+	return pending > 0 && !p.hasLargeUndecided() && e.suggestNew(0, pending, size)
+}
+
+// hasLargeUndecided reports whether a small batch could pass a large one, which loses its instance if its bytes are late.
+func (p *proposer) hasLargeUndecided() bool {
+	return len(p.offered) > 0 || slices.ContainsFunc(p.inFlight, func(s *suggestion) bool { return s.batch.isLarge() })
 }
 
 // suggestFirstOf suggests the first batch of a queue and removes it, if the window has room.
@@ -256,7 +259,6 @@ func (e *Engine) suggest(inst *instance, s *suggestion) {
 	s.instance = inst.number
 	if s.batch.isLarge() {
 		e.noteMissed(s)
-		e.endRelaying(s)
 	}
 	s.resend.start(e.now, e.timeout())
 	p.inFlight = append(p.inFlight, s)
@@ -279,7 +281,6 @@ func (e *Engine) suggestionDecided(inst *instance) {
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(s *suggestion) bool { return s == inst.suggested })
 	s := inst.suggested
 	if s.batch.Same(&inst.learner.batch) {
-		p.routeCosts.measure(s, e.now)
 		return
 	}
 	e.counters.Lost++

@@ -91,6 +91,7 @@ func (l *slowLink) sendPacket() {
 func newSlowCluster(size int, pause time.Duration) (c *busyCluster, up, down *slowLink) {
 	c = newBusyCluster(size, size)
 	c.pause = pause
+	c.largeSize = largeWrite
 	for _, h := range c.hosts {
 		h.engine.AllowNames(func(string) bool { return true })
 	}
@@ -183,20 +184,46 @@ func TestVoterBehindASlowLinkCatchesUp(t *testing.T) {
 	}
 }
 
-// Others write faster than the link of a voter can carry. They wait for it, so it needs no further copies.
+// Others write faster than the link of a voter can carry. They do not wait for it. It follows at the rate of its
+// link, and needs no further copies.
 func TestVoterBehindASlowLinkKeepsUp(t *testing.T) {
 	for _, size := range []int{3, 7} {
 		const writes = 24
 		c, _, down := newSlowCluster(size, time.Second)
-		received := down.bytes
+		received, began := down.bytes, c.now
 		for k := range writes {
 			c.hosts[1+k%(size-1)].writeLarge(t)
 		}
 		written := c.hosts[1].engine.LastApplied()
-		c.run(3 * delay)
+		const transfer = writes * largeWrite * slowByte
+		assert.T(t, c.now-began < transfer/4, size, c.now-began)
+		c.run(transfer*5/4 - (c.now - began))
 		assert.T(t, c.hosts[0].engine.LastApplied() >= written, size)
 		c.run(5 * time.Second)
 		copies := float64(down.bytes-received) / (writes * largeWrite)
 		assert.T(t, copies < 1.25, size, copies)
+	}
+}
+
+// A burst is more than may be on its way to the voter, so the voter misses offers. Later writes take half of its link.
+func TestVoterThatHasMissedOffersCatchesUpBesideFurtherWrites(t *testing.T) {
+	for size, burst := range map[int]int{largeWrite: 48, largeMessage: 1000} {
+		c, _, down := newSlowCluster(3, time.Second)
+		c.largeSize = size
+		slow, writer := c.hosts[0], c.hosts[1]
+		for range burst {
+			writer.writeLarge(t)
+		}
+		var applied []uint64 // by the writer, after each further write
+		interval := 2 * time.Duration(size) * slowByte
+		maxLag := int(time.Second / interval)
+		for len(applied) < maxLag || slow.engine.LastApplied() < applied[len(applied)-maxLag] {
+			assert.T(t, len(applied) < 3*burst, size, " it never catches up")
+			writer.propose(largeTag)
+			c.run(interval)
+			applied = append(applied, writer.engine.LastApplied())
+		}
+		copies := float64(down.bytes) / float64((burst+len(applied))*size)
+		assert.T(t, copies < 1.1, size, copies)
 	}
 }

@@ -11,20 +11,18 @@ import (
 //	event                                                  happens after
 //	heartbeat                                              F/4; F/3 if quiescent; F if hibernating
 //	a quiescent engine hibernates                          F
-//	we pull a missing instance                             T/2; T/8 if its owner is silent, or the link to the voter that we asked was closed
+//	we pull a missing instance                             T/2; T/8 if its owner is silent
 //	we ask the next voter for it                           T/2, then pauses that double up to maxBackoff
 //	we repeat a Suggest, Prepare or Accept                 T, then pauses that double up to maxBackoff
 //	we revoke an instance that we wait for:
 //	  nothing at all comes from its owner                  0.4 F or two round trips, and as much for each voter before us
 //	  its owner is silent or slow                          T, and T/2 more for each voter whose turn is before ours
 //	  the link to its owner was closed                     0, and the same for each voter before us
-//	  its owner answers                                    revokeEvenIfAlive*T, and the same for each voter before us
-//	  we are its owner                                     revokeEvenIfAlive*T/2, and the same for each voter before us
+//	  its owner answers, or we are its owner               revokeEvenIfAlive*T, and the same for each voter before us
 //	we revoke again, after another voter's Prepare         T/2 to 3T/2 at random
 //	we revoke again, after a Reject                        a random pause around T/2, which doubles up to maxBackoff
 //	we repeat an offer of which nothing arrives            maxBackoff
-//	we offer a batch ourselves that nobody relays        maxBackoff
-//	we suggest a large batch that a live voter lacks       maxRoundTrip, or as long as the first hop of a relayed batch took
+//	we suggest a large batch that a live voter lacks       maxRoundTrip; 0 beside a fast majority
 //	we pull a large answer again of which nothing arrives  arrivalGap*F
 //	an observer leaves a silent upstream                   revokeEvenIfAlive*T, at most maxUpstreamTimeout*F
 //	an upstream forgets a silent observer                  observerTimeout*F

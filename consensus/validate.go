@@ -30,7 +30,7 @@ func init() {
 		TakeSnapshot: {(*Engine).onTakeSnapshot, hasValidApplied, nil},
 		Status:       {(*Engine).onStatus, isValidStatus, nil},
 		Offer:        {(*Engine).onOffer, hasLargeBatch, nil},
-		Relay:        {(*Engine).onRelay, isValidRelay, nil},
+		Relay:        {ignore, noCheck, nil},
 	}
 }
 
@@ -78,6 +78,8 @@ func (e *Engine) maySkip(id string, r Range) bool {
 	return false
 }
 
+func ignore(*Engine, *Message) {}
+
 func noCheck(*Engine, *Message) bool { return true }
 
 // isOwnersSuggestion reports whether the sender suggests its own batch at its own instance, and does not skip that.
@@ -95,12 +97,6 @@ func isValidName(m *Message) bool {
 }
 
 func hasLargeBatch(_ *Engine, m *Message) bool { return m.Batch.WellFormed() && m.Batch.isLarge() }
-
-// isValidRelay reports whether m has the name of a batch of its sender, and whether we are one of its two voters.
-func isValidRelay(e *Engine, m *Message) bool {
-	hasName := m.Batch.Proposer == m.From && m.Batch.WellFormed() && len(m.Batch.Mutations) == 0
-	return hasName && (m.Source == e.id) != (m.Receiver == e.id)
-}
 
 func hasSkip(_ *Engine, m *Message) bool { return !m.Skip.empty() }
 

@@ -59,6 +59,22 @@ func TestSmallRequestsPassTheLargeWritesOfOtherConnections(t *testing.T) {
 	assert.Equal(t, []string{"later", "second"}, o.order()[6:])
 }
 
+// In release 1.6.0, the abandoned value replaced the acknowledged one.
+func TestNoWriteOfAClientPassesAnAbandonedOne(t *testing.T) {
+	o := &orderTest{rig: founded(t, 3, 3)}
+	first := make(chan struct{})
+	o.propose("abandoned", first, memory.LargeMessage)
+	close(first)
+	o.propose("next", make(chan struct{}), 1)
+	o.propose("read", make(chan struct{}), 0)
+	o.propose("renewal", nil, 0)
+	assert.Equal(t, []string{"read", "renewal", "abandoned", "next"}, o.order())
+
+	o.propose("awaited", make(chan struct{}), memory.LargeMessage)
+	o.propose("later", make(chan struct{}), 1)
+	assert.Equal(t, []string{"later", "awaited"}, o.order()[4:])
+}
+
 func TestManySmallWritesDoNotDelayARenewal(t *testing.T) {
 	const size = memory.LargeMessage / 4
 	o := &orderTest{rig: founded(t, 3, 3)}

@@ -157,8 +157,8 @@ func (c *call) explainRefusal(r *past.Refusal, at past.Moment, source string) er
 	case r.Reason == past.NoSuchRev:
 		return fmt.Errorf("there is no rev %d: a recovery has left it out", at.Rev)
 	case r.Reason == past.Unordered:
-		err := fmt.Errorf("a clock was wrong: the changes in %s after rev %d are not in the order of their times, "+
-			"so nothing was changed: give a rev", c.args[0], r.Rev)
+		err := fmt.Errorf("a clock was wrong, or a large write was under way: the changes in %s after rev %d "+
+			"are not in the order of their times, so nothing was changed: give a rev", c.args[0], r.Rev)
 		return console.Advise(err, c.pastLine("log", "-who", c.args[0])+" shows the changes, with their revs in the second column.")
 	case r.Reason == past.Uncertain:
 		err := fmt.Errorf("it is not certain where the last command in %s began, so nothing was changed: give a rev or a time", c.args[0])

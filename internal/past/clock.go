@@ -3,15 +3,34 @@ package past
 import (
 	"time"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/store"
 )
 
 // This file finds the rev of a time. The time of a change is that of its proposer, whose clock may be wrong. So only the
-// selected changes decide, and only if their times are in order.
+// selected changes decide, and only if their times are in order around the moment.
 
 // MaxSkew is by how much the clocks of two hosts may differ before that counts as a wrong clock.
 const MaxSkew = 5 * time.Second
+
+// A large batch has the time at which its upload began, and small writes pass it. That shows no wrong clock.
+const (
+	maxUpload   = 5 * time.Minute
+	uploadBytes = memory.LargeMessage / 2 // of paths and values, which are only a part of a batch
+)
+
+// A batchOrder says how the time of the newest batch fits the earlier ones. The changes of a batch have the same time.
+type batchOrder struct {
+	at    time.Time
+	bytes int           // of its selected changes so far
+	lag   time.Duration // by how much at is before the time of an earlier change that matters for the moment
+}
+
+func (b *batchOrder) showsWrongClock() bool {
+	mayBeUpload := b.bytes >= uploadBytes && b.lag <= maxUpload
+	return b.lag > MaxSkew && !mayBeUpload
+}
 
 // A timeFinder follows a whole replay, and knows the rev of a time at its end.
 type timeFinder struct {
@@ -21,9 +40,9 @@ type timeFinder struct {
 	isFound bool
 	rev     int64 // the last one before the first change after the moment
 
-	latest       time.Time // of all selected changes so far
+	latest       time.Time // of the selected changes up to the first one after the moment
 	beforeLatest int64     // the last rev before the change with the latest time before the moment
-	isInDoubt    bool      // the last change before the moment is out of order, so it may have been made after the moment
+	batch        batchOrder
 }
 
 func (f *timeFinder) edge(e Edge, lastKnown time.Time) error {
@@ -47,23 +66,40 @@ func (f *timeFinder) transaction(first int64, at time.Time, changes []Change) er
 		return nil
 	}
 	isLater := at.After(f.at.Time)
-	isInOrder := f.latest.Sub(at) <= MaxSkew
-	switch {
-	case f.isFound && !(isLater && isInOrder):
+	if f.isFound && !isLater {
 		return &Refusal{Reason: Unordered, Rev: f.rev}
-	case !isLater:
-		f.isInDoubt = !isInOrder
-	case !f.isFound:
-		f.isFound = true
-		f.rev = first - 1
 	}
-	if at.After(f.latest) {
+	if !at.Equal(f.batch.at) {
+		if err := f.checkOrder(); isLater && err != nil {
+			return err
+		}
+		f.batch = batchOrder{at: at, lag: f.latest.Sub(at)}
+	}
+	for i := range changes {
+		f.batch.bytes += len(changes[i].Path) + len(changes[i].Body)
+	}
+	if at.After(f.latest) && !f.latest.After(f.at.Time) {
 		f.latest = at
 		if !isLater {
 			f.beforeLatest = first - 1
 		}
 	}
+	if isLater && !f.isFound {
+		f.isFound = true
+		f.rev = first - 1
+	}
 	return nil
+}
+
+// checkOrder judges the last batch before the moment, and each one after it.
+func (f *timeFinder) checkOrder() error {
+	switch {
+	case !f.batch.showsWrongClock():
+		return nil
+	case f.batch.at.After(f.at.Time): // the first change after the moment may have been made before the moment
+		return &Refusal{Reason: Unordered, Rev: f.rev}
+	}
+	return &Refusal{Reason: Unordered, Rev: f.beforeLatest} // the batch may have been made after the moment
 }
 
 // hasPlainFile reports whether one of the changes finds or leaves a file that undo may change.
@@ -88,8 +124,8 @@ func (q *question) sinceTime(at Moment, segments int, isAll bool) (*Difference, 
 	if err != nil {
 		return nil, err
 	}
-	if f.isInDoubt {
-		return nil, &Refusal{Reason: Unordered, Rev: f.beforeLatest}
+	if err := f.checkOrder(); err != nil {
+		return nil, err
 	}
 	if !f.isFound {
 		f.rev = q.history.Rev

@@ -161,7 +161,8 @@ func (r *Refusal) Error() string {
 	case Uncertain:
 		return fmt.Sprintf("it is not certain whether the last command began after rev %d: give a rev or a time", r.Rev)
 	case Unordered:
-		return fmt.Sprintf("the changes after rev %d are not in the order of their times, because a clock was wrong: give a rev", r.Rev)
+		return fmt.Sprintf("the changes after rev %d are not in the order of their times, "+
+			"because a clock was wrong or a large write was under way: give a rev", r.Rev)
 	case NoSuchRev:
 		return fmt.Sprintf("this cluster does not have that rev: its newest is %d", r.Rev)
 	}

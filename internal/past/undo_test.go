@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -139,6 +140,36 @@ func TestUndoToATimeBesideAClockThatIsBehind(t *testing.T) {
 	d, err := source.Since(t.Context(), files, Moment{Time: start.Add(210 * time.Second)})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, map[string]string{"/a/x": "2"}, afterUndo(h, files, d))
+}
+
+// A small write passes a large one, which keeps the time at which its upload began.
+func TestUndoToATimeBesideAWriteThatWasPassed(t *testing.T) {
+	value := strings.Repeat("x", uploadBytes/2)
+	for upload, isPlausible := range map[time.Duration]bool{20 * time.Second: true, time.Hour: false} {
+		h, files := newHost(t, 100), Selection{Path: "/a"}
+		h.write("host:1", "/a/mode=good")
+		h.pass(2 * time.Hour)
+		passed := h.now
+		h.write("host:2", "/a/mode=bad")
+		h.pass(-upload)
+		h.write("host:3", "/a/1="+value)
+		h.write("host:3", "/a/2="+value)
+		h.pass(2 * time.Hour)
+		h.write("host:4", "/a/mode=last")
+		modeAt := func(sincePassed time.Duration) string {
+			d, err := remote(New(h.config())).Since(t.Context(), files, Moment{Time: passed.Add(sincePassed)})
+			if refusal, ok := errors.AsType[*Refusal](err); ok {
+				return string(refusal.Reason)
+			}
+			assert.Equal(t, nil, err)
+			return afterUndo(h, files, d)["/a/mode"]
+		}
+		want := []string{"good", "unordered", "bad"}
+		if !isPlausible {
+			want = []string{"unordered", "unordered", "unordered"}
+		}
+		assert.Equal(t, want, []string{modeAt(-upload - time.Second), modeAt(-time.Second), modeAt(time.Second)})
+	}
 }
 
 // checkLastCommand checks that an undo takes back the command of the client at addr, or names it and changes nothing.

@@ -41,6 +41,8 @@ type pacer struct {
 
 	keepsTurn bool // the caller holds current.syncing, and the pacer releases the lock only after each piece
 
+	latency time.Duration // of the fastest sync since the last piece of minPiece
+
 	piece    int64 // the size of the piece that is being written
 	unsynced int64 // how much of it is written
 	seen     int64 // the stored size of the current part after the last piece
@@ -82,7 +84,11 @@ func (p *pacer) endPiece() error {
 	grown := p.current.storedSize() - p.seen
 	p.seen += grown
 	p.debt = max(p.debt+grown*5/4-p.piece, 0)
-	inTime := p.piece * int64(pieceTime) / int64(took)
+	if p.piece == minPiece || took < p.latency {
+		p.latency = took
+	}
+	// No smaller piece lowers the latency of a sync. So a piece may always spend as long again on its bytes.
+	inTime := p.piece * int64(max(pieceTime, 2*p.latency)) / int64(took)
 	p.piece = max(min(inTime, 2*p.piece, maxPiece), minPiece, p.debt/instalments)
 	p.unsynced = 0
 	p.current.syncing.Unlock()

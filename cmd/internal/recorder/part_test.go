@@ -143,6 +143,23 @@ func TestNewPartIsStoredInPieces(t *testing.T) {
 	assert.T(t, slices.Max(pieces) < 1.6e6, "one long turn must not double the next wait", slices.Max(pieces))
 }
 
+// In release 1.6.0, a sync that took longer than pieceTime kept all pieces at their least size: 458 of them for 30 MB.
+func TestLatencyIsNotTakenForBandwidth(t *testing.T) {
+	for name, latencies := range map[string][]time.Duration{"steady": {110}, "long": {2000}, "varying": {110, 150, 90, 130}} {
+		synctest.Test(t, func(t *testing.T) {
+			syncs := 0
+			p := pacer{to: io.Discard, sync: func() error {
+				time.Sleep(latencies[syncs%len(latencies)] * time.Millisecond)
+				syncs++
+				return nil
+			}}
+			p.begin(new(part))
+			_, err := p.Write(make([]byte, 30e6))
+			assert.T(t, err == nil && syncs < 15, name, syncs, err)
+		})
+	}
+}
+
 // A change whose write had waited for the sync of a piece asked for its turn too late, and waited for the next piece, too.
 func TestChangeThatAPieceHasBlockedIsNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -165,7 +182,7 @@ func TestChangeThatAPieceHasBlockedIsNext(t *testing.T) {
 		}}
 		p.begin(current)
 		current.syncing.Lock()
-		_, err := p.Write(make([]byte, 2*minPiece))
+		_, err := p.Write(make([]byte, 3*minPiece)) // the second piece is twice as large
 		assert.Equal(t, []any{nil, 2, 1}, []any{err, pieces, <-turnAfter})
 	})
 }

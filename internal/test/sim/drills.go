@@ -35,7 +35,7 @@ var drills = map[string]func(*world){
 	"slot-doubled":       (*world).doubleSlot,
 	"full-window":        (*world).startBursts,
 	"large-writes":       (*world).startLargeWrites,
-	"relayed":            (*world).startRelaying,
+	"thin-links":         (*world).startThinLinks,
 	"promised-batch":     (*world).losePromisedBatch,
 
 	"restart-in-turn":  (*world).restartInTurn,

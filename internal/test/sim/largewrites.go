@@ -47,13 +47,13 @@ func (p *plan) planLargeWrites(r *rand.Rand) {
 		p.voters = 5 // two of them crash
 	}
 	if p.drill == "large-writes" && r.IntN(3) == 0 {
-		p.drill = "relayed"
+		p.drill = "thin-links"
 		p.voters = pick(r, 3, 5, 5, 7)
 	}
 	p.slots = p.voters
 }
 
-// A siteLoad is the state of the drills "large-writes" and "relayed". Only the first has sites.
+// A siteLoad is the state of the drills "large-writes" and "thin-links". Only the first has sites.
 type siteLoad struct {
 	w       *world
 	siteOf  map[*node]int        // of the voters

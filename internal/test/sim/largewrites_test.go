@@ -13,10 +13,9 @@ func TestSessionsStayBesideLargeWrites(t *testing.T) {
 	assert.T(t, happened["an owner crashes during its upload"] > 0)
 }
 
-func TestSessionsStayBesideRelayedBatches(t *testing.T) {
-	happened := runDrill(t, "relayed", 8)
-	assert.T(t, happened["batches from another voter than the owner"] > 0)
-	assert.T(t, happened["a request to relay %s"] > 0)
+func TestSessionsStayOnThinLinks(t *testing.T) {
+	happened := runDrill(t, "thin-links", 8)
+	assert.T(t, happened["an offer %s"] > 0)
 }
 
 func TestRevocationOutlastsTheVoterThatPromisedABatch(t *testing.T) {

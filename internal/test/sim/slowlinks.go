@@ -68,7 +68,7 @@ func (w *world) maySlowDown(n *node) {
 
 // endSlowLinks makes all links fast.
 func (w *world) endSlowLinks() {
-	if w.plan.slowHosts == 0 && w.plan.drill != "relayed" {
+	if w.plan.slowHosts == 0 && w.plan.drill != "thin-links" {
 		return
 	}
 	w.lastFault = w.now

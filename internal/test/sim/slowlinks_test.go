@@ -34,16 +34,16 @@ var (
 	bloated = slowLink{rate: 10 * megabit, queue: time.Second}
 )
 
-// A megabyte takes 0.8 s on a thin link. Its write may take 1.5 times as long as its copies on that link, because the owner
-// waits until each live voter has the bytes.
+// A megabyte takes 0.8 s on a thin link. Its write may take 1.5 times as long as its copies on that link, unless a fast
+// majority has the bytes.
 var slowClusters = []slowCluster{
 	{"far, idle", 5, 1, far, 0, 0, 50 * msec, 0},
 	{"far, writes", 5, 1, far, 10, 0, 50 * msec, 400 * msec},
 	{"far, writes, loss", 5, 1, lossy, 10, 0, 150 * msec, 2 * time.Second},
 	{"two far, write", 5, 2, far, 10, 0, 250 * msec, time.Second}, // one timeout and one round trip
 	{"very far, writes", 3, 1, slowLink{delay: 400 * msec}, 10, 0, 150 * msec, 4 * time.Second},
-	{"thin, idle", 5, 1, thin, 0, megabyte, 150 * msec, 1200 * msec},
-	{"full queue, idle", 5, 1, bloated, 0, megabyte, 150 * msec, 1200 * msec},
+	{"thin, idle", 5, 1, thin, 0, megabyte, 150 * msec, 150 * msec},
+	{"full queue, idle", 5, 1, bloated, 0, megabyte, 150 * msec, 150 * msec},
 	{"thin, writes, 3 hosts", 3, 1, thin, megabyte, 0, 150 * msec, 2400 * msec},
 	{"thin, writes", 5, 1, thin, megabyte, 0, 150 * msec, 4800 * msec},
 	{"full queue, writes", 5, 1, bloated, megabyte, 0, 150 * msec, 4800 * msec},
@@ -96,17 +96,6 @@ func TestBurstDoesNotWaitForADistantVoter(t *testing.T) {
 			assert.Equal(t, nil, w.failure)
 			assert.T(t, len(took) == writes && slices.Max(took) < interval, distant, quiet, took)
 		}
-	}
-}
-
-// Four copies of a megabyte take 3.2 s on a thin link. From the second write on, two copies cross it, and other voters relay them.
-func TestLaterWritesOfAThinVoterAreRelayed(t *testing.T) {
-	for _, c := range []slowCluster{
-		{name: "one thin", hosts: 5, slow: 1, link: thin, atSlowHosts: megabyte, large: 1800 * msec},
-		{name: "all thin", hosts: 5, slow: 5, link: thin, atSecondHost: megabyte, large: 2700 * msec},
-	} {
-		_, took := c.run(t, 1, 20*msec)
-		assert.T(t, len(took) > 1 && slices.Max(took[1:]) < c.large, c.name, took)
 	}
 }
 

@@ -10,9 +10,11 @@ import (
 // when it is back, that could undo later changes. So it gives up such orphans, as far as that is possible.
 
 // IsOrphan reports whether the client of p no longer waits for the answer.
-func (p *Proposal) IsOrphan() bool {
+func (p *Proposal) IsOrphan() bool { return isClosed(p.Gone) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-p.Gone:
+	case <-c:
 		return true
 	default:
 		return false

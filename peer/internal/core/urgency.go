@@ -3,9 +3,10 @@ package core
 import "github.com/ha/doozerd/internal/memory"
 
 // urgency decides which proposals pass the others, whose bytes may take many seconds on a thin link. These are the barriers and small
-// writes of the node itself, which include all that sessions need, and those of clients as far as two rules allow:
+// writes of the node itself, which include all that sessions need, and those of clients as far as three rules allow:
 //
 //   - No proposal passes an earlier one of the same connection.
+//   - No write passes an orphan. The client that gave up, or the next holder of its lock, uses another connection.
 //   - The urgent writes of all clients together are no large message. So renewals never wait for many bytes.
 //
 // The channel Proposal.Gone identifies a connection.
@@ -22,6 +23,9 @@ func (u *urgency) admit(p *Proposal) {
 		return
 	}
 	p.isUrgent = u.ordinary[p.Gone] == 0 && u.bytes+size < memory.LargeMessage
+	if p.isUrgent && p.Mutation != nil {
+		p.isUrgent = !u.hasOrphan()
+	}
 	if p.isUrgent {
 		u.bytes += size
 		return
@@ -30,6 +34,16 @@ func (u *urgency) admit(p *Proposal) {
 		u.ordinary = map[<-chan struct{}]int{}
 	}
 	u.ordinary[p.Gone]++
+}
+
+// hasOrphan reports whether the client of an ordinary proposal has left.
+func (u *urgency) hasOrphan() bool {
+	for gone := range u.ordinary {
+		if isClosed(gone) {
+			return true
+		}
+	}
+	return false
 }
 
 // release is called when an admitted proposal has left consensus.

@@ -77,6 +77,9 @@ type etcdSystem struct {
 	hasLeader bool
 }
 
+// useCubic gives the hosts the congestion control that is the default of Linux, whatever this machine has.
+const useCubic = `for n in $(seq $founders); do on $n ip route change $net.0/24 dev eth0 congctl cubic; done`
+
 // startEtcdSystem starts a durable cluster that can have lines. launch is one of [cluster.EtcdFunctions].
 func startEtcdSystem(bins e2e.Binaries, hosts int, launch string) (*etcdSystem, error) {
 	c, err := cluster.New(bins, cluster.Options{Hosts: hosts, Flags: noWeb, Lines: true, Env: []string{"durable=1", "fsync="}})
@@ -84,7 +87,7 @@ func startEtcdSystem(bins e2e.Binaries, hosts int, launch string) (*etcdSystem, 
 		return nil, err
 	}
 	s := &etcdSystem{Cluster: c, hasLeader: launch == "startEtcd"}
-	if _, err := c.Sh(cluster.EtcdFunctions + launch + " $(seq $founders)"); err != nil {
+	if _, err := c.Sh(useCubic + cluster.EtcdFunctions + launch + " $(seq $founders)"); err != nil {
 		defer s.close()
 		return nil, fmt.Errorf("%w\n%s", err, c.Logs())
 	}

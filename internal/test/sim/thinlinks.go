@@ -8,20 +8,20 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// In the drill "relayed", one or two hosts write large values one after the other. The thin links are their own, those of the
-// others, or those of all hosts. So the owners let other voters relay their batches, or at least try that. No write may fail,
-// and no session may end beside short queues. In most runs, a fault hits one request to relay.
+// In the drill "thin-links", one or two hosts write large values one after the other. The thin links are their own,
+// those of the others, or those of all hosts. No write may fail, and no session may end beside short queues. In most
+// runs, a fault hits one offer.
 
 const (
 	// maxWritesInTurn limits the memory of a run in which the last thin host has crashed, since other links have no rate.
 	maxWritesInTurn = 20
 
 	// maxSessionQueue is the longest queue beside which sessions must stay. A round trip passes four queues here, so longer ones
-	// let a barrier take seconds, with or without relays. The default ttl is too short for that.
+	// let a barrier take seconds. The default ttl is too short for that.
 	maxSessionQueue = 100 * time.Millisecond
 )
 
-func (w *world) startRelaying() {
+func (w *world) startThinLinks() {
 	r, voters := w.nodesRand, votersOf(w.alive())
 	writers := pick(r, 1, 1, 2)
 	for _, n := range pick(r, voters[:writers], voters[writers:], voters) {
@@ -39,17 +39,18 @@ func (w *world) startRelaying() {
 	for _, n := range voters[:writers] {
 		w.after(time.Second, func() { l.writeInTurn(n, value, pause, maxWritesInTurn) })
 	}
-	fault := pick(r, "", "is lost", "finds its link cut", "loses its source", "loses its receiver", "loses its owner")
+	fault := pick(r, "", "is lost", "loses its receiver", "loses its owner")
+	spared := r.IntN(2 * len(voters))
 	w.interceptMessage = func(m *consensus.Message, post func()) {
-		if m.Kind == consensus.Offer && m.From != m.Batch.Proposer {
-			w.traced["batches from another voter than the owner"]++
+		if m.Kind == consensus.Offer {
+			spared--
 		}
-		if m.Kind != consensus.Relay || m.To != m.Source || fault == "" {
+		if spared >= 0 || fault == "" {
 			post()
 			return
 		}
-		w.trace("a request to relay %s", fault)
-		w.disturbRelay(*m, fault)
+		w.trace("an offer %s", fault)
+		w.disturbOffer(*m, fault)
 		if fault != "is lost" {
 			post()
 		}
@@ -57,13 +58,10 @@ func (w *world) startRelaying() {
 	}
 }
 
-// disturbRelay causes a fault during the transfer that m asks for.
-func (w *world) disturbRelay(m consensus.Message, fault string) {
-	victim := map[string]string{"loses its source": m.Source, "loses its receiver": m.Receiver, "loses its owner": m.From}[fault]
+// disturbOffer causes a fault during the transfer of m.
+func (w *world) disturbOffer(m consensus.Message, fault string) {
+	victim := map[string]string{"loses its receiver": m.To, "loses its owner": m.From}[fault]
 	w.after(between(w.nodesRand, 0, 500*time.Millisecond), func() {
-		if fault == "finds its link cut" {
-			w.network.cutBoth([]string{m.Receiver}, []string{m.Source}, true)
-		}
 		for _, n := range w.alive() {
 			if n.id == victim {
 				w.victim = n
