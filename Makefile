@@ -34,46 +34,24 @@ run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 12
 # All other tests run again only if something has changed that they depend on. The longest come first.
 PROGRAMS = ./internal/test/e2e/... ./cmd/doozer ./cmd/doozerd
 
-# The tests of these build more than the two programs: earlier releases, packages for other systems, mutations, or etcd.
-BUILDERS  = ./internal/test/e2e/cluster/upgrade ./internal/packages ./internal/test/sim/mutate
-MIGRATION = ./internal/test/compare/migration
-
-# These tests inject faults into whole clusters. make test has the basic drills, and the scenarios in FAILOVER.
-SCENARIOS = ./internal/test/e2e/cluster/faults ./internal/test/compare/faultrun
-DRILLS    = FurtherDrills DrillsInDash DrillsNoticeWrongResults StepsBetweenDrills StatusAdvice
-FAILOVER  = '^TestApplicationsDoNotNoticeRestarts$$ ^TestClientsSurviveTheFaultOfTheirServer$$/^killed'
-
-# The tests of these simulate seeds. make test takes only the first ones.
-SIMULATION = ./internal/test/sim
-BOOTSTRAP  = ./peer/bootstrap
-
 # The packages $1, without the packages $2.
 without = $$($(GO) list $1 | grep -vxF "$$($(GO) list $2)")
 
 # lint has the checks of go vet, which go test would repeat for each package.
 TEST = $(GO) test -vet=off -timeout $(PATIENCE)
 
-quick: ## the tests for every day: only Go is needed, and about two minutes
-	@MAKE="$(MAKE)" .ci/side-by-side 2 quick-packages quick-programs
-
-.PHONY: quick-packages quick-programs
+# Each test names its own suite: see internal/test/need.
 export TEST_SUITE = all
-quick-packages quick-programs: export TEST_SUITE =
-quick-packages: compile-quick # package peer mostly waits, so it starts first
-	@$(TEST) -p 3 -short ./peer ./internal/test/compare/etcdclient $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
-		grep -vE '/(cmd/doozerd?|internal/packages|internal/test/sim/mutate|internal/test/e2e(/cluster.*)?)$$')
+test-programs test-packages: export TEST_SUITE = long
 
-quick-programs: compile-quick
-	@$(TEST) -p 1 -short -count=1 ./cmd/doozer ./cmd/doozerd
-	@.ci/only '^TestConformance$$ ^TestSmoke$$ ^TestImports ^TestManual ^TestPagesNamedByReleases$$' \
-		$(TEST) -short -count=1 ./internal/test/e2e
+quick: ## the tests for every day, which need only Go: the same as go test ./...
+	TEST_SUITE= $(GO) test ./...
 
 test: ## install what tests need, then run the linter and the tests of every feature, JOBS (3) stages at a time
-	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages test-failover lint proto-fresh AFTER=deps
+	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps test-programs test-packages lint proto-fresh AFTER=deps
 
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
-SLOW = test-builders test-faults test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-recipes \
-	test-seeds test-full-browser
+SLOW = slow-tests slow-packages test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-full-browser
 
 test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race detector, SEEDS (300) simulated clusters, a real etcd
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(SLOW) AFTER=deps
@@ -82,10 +60,10 @@ test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race d
 stress: ## repeat the tests RUN (all) of the packages PKG, COUNT (100) times, beside LOAD (4) busy processes
 	@.ci/stress $(LOAD) $(GO) test -vet=off -timeout 0 -count=$(COUNT) -failfast -run '$(value RUN)' $(or $(PKG),$(error name the packages: make stress PKG=./server))
 
-.PHONY: compile compile-race compile-quick test-programs test-packages test-failover test-builders test-faults test-seeds test-concurrency test-nodes test-etcd-suites test-differential test-recipes test-full-browser
-STAGES = lint proto-fresh test-programs test-packages test-failover test-builders test-faults test-seeds test-etcd-suites test-differential test-recipes test-full-browser
-PLAIN  = compile try-etcd $(STAGES) compile-quick quick-packages quick-programs stress
+STAGES = lint proto-fresh test-programs test-packages slow-tests slow-packages test-etcd-suites test-differential test-full-browser
+PLAIN  = compile try-etcd $(STAGES) stress
 RACING = compile-race test-concurrency test-nodes
+.PHONY: $(PLAIN) $(RACING)
 
 # One program runs all targets that inject faults.
 FAULTS   = chaos soak powercuts comebacks outages histories
@@ -111,32 +89,18 @@ compile: # the compiler needs less CPU time if it collects less often
 compile-race: $(AFTER) # it needs gcc
 	@$(GO) list -export -test -race $(CONCURRENT) ./peer ./store >/dev/null
 
-compile-quick:
-	@$(GO) list -export ./cmd/... >/dev/null
-
 test-programs:
-	$(TEST) -p 3 -count=1 -skip '$(subst | ,|,$(DRILLS:%=^Test%$$|) ^TestRecipes$$)' $(call without,$(PROGRAMS),$(BUILDERS) $(SCENARIOS))
+	$(TEST) -p 3 -count=1 $(PROGRAMS)
 
 test-packages:
-	$(TEST) -p 2 $(call without,work,$(PROGRAMS) $(BUILDERS) $(MIGRATION) $(SCENARIOS) $(SIMULATION) $(BOOTSTRAP))
-	$(TEST) -short $(BOOTSTRAP)
-	.ci/only '^TestSeeds$$' $(TEST) $(SIMULATION)
+	$(TEST) -p 2 $(call without,work,$(PROGRAMS))
 
-test-failover:
-	.ci/only $(FAILOVER) $(TEST) -count=1 ./internal/test/e2e/cluster/faults
-
-test-builders:
-	$(TEST) -p 3 -count=1 $(BUILDERS)
-
-test-faults:
-	.ci/only '$(DRILLS:%=^Test%$$)' $(TEST) -count=1 ./internal/test/e2e/cluster
-	$(TEST) -p 2 -count=1 $(SCENARIOS)
+slow-tests slow-packages: slow-%: try-etcd
+	@GOWORK=off $(GO) mod tidy -diff # it fetches the modules for the recipe of go.md, which runs without a network
+	PATH="$(CURDIR)/bin/etcd:$$PATH" SIM_SEEDS=$(SEEDS) .ci/slow $* $(TEST) -p 2 -count=1
 
 test-full-browser: # make test prefers the headless shell, which requests no icons
 	E2E_FULL_BROWSER=1 .ci/only '^TestBrowserFindsIconAfterNavigation$$' $(TEST) -count=1 ./internal/test/e2e
-
-test-seeds: # with all drills of the simulation
-	SIM_SEEDS=$(SEEDS) $(TEST) -p 1 $(SIMULATION) $(BOOTSTRAP)
 
 # These packages start goroutines. Tests of whole programs take several times as long with the race detector, so only some tests
 # of doozerd run with it; make race runs all.
@@ -161,19 +125,13 @@ test-nodes: # with the detector, too. These tests mostly wait
 test-etcd-suites: # ETCD_SUITES names a program that tests servers of etcd's protocol with the clients of other projects
 	GO=$(GO) .ci/etcd-suites $(ETCD_SUITES)
 
-# Two stages need a real etcd. Each reports if it is missing.
-.PHONY: try-etcd
+# Some tests need a real etcd. Each reports if it is missing.
 try-etcd: compile $(AFTER)
 	@GO=$(GO) .ci/etcd bin/etcd etcd || true
 
-test-recipes: try-etcd # the shell blocks of the manual, in dash and bash
-	@GOWORK=off $(GO) mod tidy -diff # it fetches the modules for the recipe of go.md, which runs without a network
-	PATH="$(CURDIR)/bin/etcd:$$PATH" .ci/only '^TestRecipes$$' $(TEST) -count=1 ./internal/test/e2e/cluster/procedures
-
 test-differential: try-etcd # make differential sends more requests
 	@GO=$(GO) .ci/etcd bin/etcd etcd || exec .ci/missing $@ "etcd, which is built from its Go module"; \
-	export PATH="$(CURDIR)/bin/etcd:$$PATH"; $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000 && \
-	$(TEST) -count=1 $(MIGRATION)
+	export PATH="$(CURDIR)/bin/etcd:$$PATH"; $(GO) run ./internal/test/compare/differential -seed 1 -requests 3000
 
 race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work

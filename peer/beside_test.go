@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // credentials are by what processes recognize each other.
@@ -65,6 +66,7 @@ const besidePatience = 2 * time.Second
 // One of three hosts has the data. The others are started with credentials that it refuses, and it has others than they
 // accept. They must not found a cluster without it, and must join it once they have the right credentials.
 func TestNoSecondClusterBesideMember(t *testing.T) {
+	need.Slow(t)
 	valid := time.Now().Add(time.Hour)
 	for name, hosts := range map[string]struct {
 		member, others credentials

@@ -15,6 +15,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/recovery"
@@ -88,6 +89,7 @@ func acceptPeers(l net.Listener, n interface{ ServePeer(net.Conn, []byte) }) {
 
 // The members cannot connect to the address of the joining node, so they cannot send it a snapshot.
 func TestJoiningNodeLogsThatNoDataArrives(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	listeners, addrs := listen(t, 2)
 	first := startAt(t, listeners[0], nil, io.Discard)
@@ -139,6 +141,7 @@ func (l *lookout) Write(b []byte) (int, error) {
 
 // All nodes start at the same time.
 func TestAttachingNodeWaitsForClusterToBeFounded(t *testing.T) {
+	need.Slow(t)
 	listeners, addrs := listen(t, 3)
 	startAt(t, listeners[0], addrs[:2], io.Discard)
 	log := &lookout{text: "link up", seen: make(chan struct{})}
@@ -328,6 +331,7 @@ func TestAssemblingNodeForgetsInactiveProcesses(t *testing.T) {
 
 // A node that only attaches has a listed address. It tells the others that it takes no part.
 func TestAttachingNodeDoesNotDelayFounding(t *testing.T) {
+	need.Slow(t)
 	listeners, addrs := listen(t, 3)
 	nodes := []*Node{startAt(t, listeners[0], addrs, io.Discard), startAt(t, listeners[1], addrs, io.Discard), startAt(t, listeners[2], addrs[:2], io.Discard)}
 	for _, n := range nodes {

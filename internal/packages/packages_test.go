@@ -32,6 +32,9 @@ var (
 func TestMain(m *testing.M) { os.Exit(runTests(m)) }
 
 func runTests(m *testing.M) int {
+	if !need.SlowTestsRun() {
+		return 0
+	}
 	reaper.Supervise()
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		if err := need.Report("the program dpkg-deb, which builds the packages"); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -199,9 +200,9 @@ func (h *network) until(limit time.Duration, ok func() bool) bool {
 	return true
 }
 
-// seeds returns the number of runs. There are fewer with the race detector or -short.
+// seeds returns the number of runs. Only make test-slow has all.
 func seeds(n uint64) uint64 {
-	if testing.Short() {
+	if !need.SlowTestsRun() {
 		return n / 6
 	}
 	return n

@@ -11,11 +11,13 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/store"
 )
 
 // A recorder in the process of its node does what one with a connection does.
 func TestInProcess(t *testing.T) {
+	need.Slow(t)
 	inProcess = true
 	defer func() { inProcess = false }()
 	for name, test := range map[string]func(*testing.T){

@@ -13,10 +13,12 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // TestBrowserAnotherSite tries what a stranger's page can do to a visitor's WebView.
 func TestBrowserAnotherSite(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit", "-web-name", browser.HostName}}, browser.Options{})
 	rev := s.rev()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

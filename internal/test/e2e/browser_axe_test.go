@@ -17,6 +17,7 @@ const axeFile = "../../../bin/axe/axe.min.js"
 
 // TestBrowserAxe lets axe-core look for what keeps people from reading or using a page: low contrast, controls without a name, and so on.
 func TestBrowserAxe(t *testing.T) {
+	need.Slow(t)
 	needBrowser(t)
 	axe, err := os.ReadFile(axeFile)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func TestBrowserTheCluster(t *testing.T) {
@@ -24,6 +25,7 @@ func TestBrowserTheCluster(t *testing.T) {
 // TestBrowserAMemberDies checks that the page lists the members, and names one that fails. Without a majority, it says that its content
 // may be out of date.
 func TestBrowserAMemberDies(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-timeout", "5"}}, browser.Options{})
 	s.show("/_/cluster")
 	s.wait(`document.querySelector("#banner").textContent === "All is well."`)

@@ -13,10 +13,12 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // TestBrowserConnectionCut checks that a page reports a lost connection, marks its content as old, and continues from its rev.
 func TestBrowserConnectionCut(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	node := strings.TrimSuffix(strings.TrimPrefix(s.node.Web, "http://"), "/")
 	p, err := NewProxy(node)
@@ -49,6 +51,7 @@ func TestBrowserConnectionCut(t *testing.T) {
 // again. A script that follows /events must learn that it has missed events, even if the new node has more revs than the
 // script has seen.
 func TestBrowserKilledAndRestarted(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", alone)
 	assert.Equal(t, nil, err)
@@ -92,6 +95,7 @@ func TestBrowserKilledAndRestarted(t *testing.T) {
 }
 
 func TestBrowserOverTLS(t *testing.T) {
+	need.Slow(t)
 	c, err := Certify(x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}, nil)
 	assert.Equal(t, nil, err)
 	cert, key := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
@@ -106,6 +110,7 @@ func TestBrowserOverTLS(t *testing.T) {
 // TestBrowserSlowLine checks that a page says how old it is if its line is too slow for all changes, and shows the newest state as soon
 // as the line can carry it.
 func TestBrowserSlowLine(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	line := newLine(t, strings.TrimSuffix(strings.TrimPrefix(s.node.Web, "http://"), "/"))
 	s.page = s.open("http://"+line.addr, browser.Options{})

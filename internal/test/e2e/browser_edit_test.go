@@ -10,11 +10,13 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // TestBrowserSessions checks that the page of a lock always shows its present owner and who waits for it. Before a reader changes or
 // deletes the file, which takes the lock away, the page warns them and names the owner.
 func TestBrowserSessions(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
 	c, err := client.Dial(t.Context(), s.node.Addr)
 	s.must(err)
@@ -95,6 +97,7 @@ func TestBrowserSessions(t *testing.T) {
 }
 
 func TestBrowserNoEditing(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/a", "1")
 	s.show("/a")
@@ -199,6 +202,7 @@ func TestBrowserEditing(t *testing.T) {
 // TestBrowserConflict checks that a reader sees what somebody else has written meanwhile, and what saving would change, and chooses.
 // Changes at other lines are kept.
 func TestBrowserConflict(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 360, Height: 740, Phone: true, Dark: true})
 	const lines = `[...document.querySelectorAll('[data-key="%s"] .diff > div')].map((e) => e.textContent).join("|")`
 	begin := func() {

@@ -9,10 +9,12 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // TestBrowserFindsFiles searches for files by a part of their path or value, and lists what has changed.
 func TestBrowserFindsFiles(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	var requests []string
 	for i := range 2000 {
@@ -68,6 +70,7 @@ func TestBrowserFindsFiles(t *testing.T) {
 
 // TestBrowserDirectories copies and deletes directories, duplicates a file, and ends a session that is stuck.
 func TestBrowserDirectories(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
 	s.set("/app/a/x", "1")
 	s.set("/app/b", "2")

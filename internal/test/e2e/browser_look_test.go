@@ -8,9 +8,11 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func TestBrowserDark(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{Dark: true})
 	s.show("/")
 	const brightness = `getComputedStyle(document.body).backgroundColor.match(/\d+/g).reduce((sum, n) => sum + Number(n), 0)`
@@ -22,6 +24,7 @@ func TestBrowserDark(t *testing.T) {
 }
 
 func TestBrowserAPhone(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit", "-c", "production-europe"}}, browser.Options{Width: 360, Height: 740, Phone: true})
 	s.set("/app/"+strings.Repeat("long-name.", 20), strings.Repeat("long value ", 50))
 	for _, path := range []string{"/", "/app/" + strings.Repeat("long-name.", 20), "/_/cluster", "/?rev=3"} {
@@ -46,6 +49,7 @@ func TestBrowserAPhone(t *testing.T) {
 // TestBrowserLeavesTheReaderAlone changes the tree while somebody points at a link, while a screen reader is on, and while the page is
 // magnified to 200 %.
 func TestBrowserLeavesTheReaderAlone(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{Width: 640, Height: 400})
 	s.set("/a", "1")
 	s.show("/")

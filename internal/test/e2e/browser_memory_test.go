@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 const (
@@ -22,6 +23,7 @@ const (
 // TestBrowserMemory shows pages while files change, and measures their memory after some changes and after ten times as many. Nothing may
 // grow: ten frames come each second, and a leak in each would be more than the test allows. With E2E_MEMORY=1h it goes on for an hour.
 func TestBrowserMemory(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	lasts, _ := time.ParseDuration(os.Getenv("E2E_MEMORY"))
 	begin := time.Now()

@@ -11,9 +11,11 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func TestBrowserOldRevs(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-hist", "30"}}, browser.Options{})
 	s.set("/app/a", "first")
 	first := s.rev()
@@ -41,6 +43,7 @@ func TestBrowserOldRevs(t *testing.T) {
 }
 
 func TestBrowserHistoryOfAFile(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/a", `{"x":1,"y":2}`)
 	s.set("/a", `{"x":1,"y":3}`)
@@ -123,6 +126,7 @@ func TestBrowserHistory(t *testing.T) {
 }
 
 func TestBrowserHistoryIsLiveAndSaysWhereItEnds(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-hist", "30"}}, browser.Options{})
 	s.show("/")
 	s.says(".welcome:not([hidden])", "put /hello world")
@@ -143,6 +147,7 @@ func TestBrowserHistoryIsLiveAndSaysWhereItEnds(t *testing.T) {
 
 // A reader without the right to write sees what has changed without a click, and learns how to take it back.
 func TestBrowserHistoryForDailyUse(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/app/timeout", "5s")
 	wrong := s.set("/app/timeout", "5ms")
@@ -186,6 +191,7 @@ func TestBrowserHistoryForDailyUse(t *testing.T) {
 }
 
 func TestBrowserHistoryHasGrantsAndBrokenLocks(t *testing.T) {
+	need.Slow(t)
 	flags := []string{"-hist", "30", "-journal", filepath.Join(t.TempDir(), "journal"), "-durable"}
 	s := newSite(t, Options{Flags: flags, Env: []string{"DOOZER_RWSECRET=w", "DOOZER_ROSECRET=r"}}, browser.Options{})
 	run := func(secret string, args ...string) string {
@@ -223,6 +229,7 @@ func TestBrowserHistoryHasGrantsAndBrokenLocks(t *testing.T) {
 
 // A large journal takes a while to read. Until then, the page must not seem to have no changes.
 func TestBrowserHistoryShowsThatItIsLoading(t *testing.T) {
+	need.Slow(t)
 	journal := filepath.Join(t.TempDir(), "journal")
 	s := newSite(t, Options{Flags: []string{"-journal", journal}}, browser.Options{})
 	s.set("/app/a", "1")
@@ -243,6 +250,7 @@ func TestBrowserHistoryShowsThatItIsLoading(t *testing.T) {
 
 // A busy neighbour has pushed all changes of a file out of the history. The journal still has them.
 func TestBrowserUndoFromTheJournal(t *testing.T) {
+	need.Slow(t)
 	journal := filepath.Join(t.TempDir(), "journal")
 	s := newSite(t, Options{Flags: []string{"-hist", "30", "-web-edit", "-journal", journal, "-durable"}}, browser.Options{})
 	s.set("/app/other", "stays")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // run runs doozer with a secret or token, and returns its output.
@@ -36,6 +37,7 @@ func (s *site) offers(selector string) bool {
 
 // TestBrowserUser checks what a team sees: its name, only the buttons that work for it, authors, and no passwords.
 func TestBrowserUser(t *testing.T) {
+	need.Slow(t)
 	journal := filepath.Join(t.TempDir(), "journal")
 	flags := []string{"-web-edit", "-hist", "20", "-journal", journal}
 	s := newSite(t, Options{Flags: flags, Env: []string{"DOOZER_RWSECRET=write", "DOOZER_ROSECRET=read"}}, browser.Options{})

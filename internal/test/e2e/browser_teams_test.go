@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // says waits until the text of an element has a part.
@@ -46,6 +47,7 @@ func TestBrowserEtcdKeys(t *testing.T) {
 
 // TestBrowserMasksAndUndo checks that a secret stays off the screen until it is clicked, also in the dialog of undo.
 func TestBrowserMasksAndUndo(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
 	isHidden := func() {
 		t.Helper()
@@ -111,6 +113,7 @@ func TestBrowserLocksPage(t *testing.T) {
 
 // TestBrowserLargeRevs checks that no rev is cut off after a recovery.
 func TestBrowserLargeRevs(t *testing.T) {
+	need.Slow(t)
 	needBrowser(t)
 	backup := filepath.Join(t.TempDir(), "backup")
 	assert.Equal(t, nil, doozer(t, startWith(t, Options{}), "backup", backup).Run())

@@ -8,9 +8,11 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func TestBrowserValuesOfAllKinds(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/json", `{"b":[1,2]}`)
 	s.set("/exact", `{"id":66110734225681139,"n":1e400,"n":"\u0041"}`)
@@ -72,6 +74,7 @@ func TestBrowserHostileNamesAndValues(t *testing.T) {
 
 // TestBrowserNamesInURLs checks that each file has one URL. Links to the file and the browser's history use it, too.
 func TestBrowserNamesInURLs(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
 	s.set("/n/__proto__/x", "")
 	urls := map[string]string{

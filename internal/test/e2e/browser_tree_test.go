@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func TestBrowserFirstPaint(t *testing.T) {
@@ -61,6 +62,7 @@ func TestBrowserSetAndDelete(t *testing.T) {
 
 // TestBrowserBurst changes a directory that is in sight much faster than history is long.
 func TestBrowserBurst(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/burst/000", "x")
 	s.show("/burst")
@@ -84,6 +86,7 @@ func TestBrowserBurst(t *testing.T) {
 
 // TestBrowserWideBurst changes more directories than a frame names.
 func TestBrowserWideBurst(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-hist", "50"}}, browser.Options{})
 	s.set("/w/d000/x", "x")
 	s.show("/w/d000")
@@ -96,6 +99,7 @@ func TestBrowserWideBurst(t *testing.T) {
 }
 
 func TestBrowserManyFiles(t *testing.T) {
+	need.Slow(t)
 	const files = 20000
 	s := newSite(t, Options{}, browser.Options{})
 	var requests []string
@@ -123,6 +127,7 @@ func TestBrowserManyFiles(t *testing.T) {
 }
 
 func TestBrowserSearch(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/app/web/config", "w")
 	s.set("/app/api/config", "a")
@@ -141,6 +146,7 @@ func TestBrowserSearch(t *testing.T) {
 }
 
 func TestBrowserFoldsAreRemembered(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/app/web/config", "w")
 	s.show("/")
@@ -155,6 +161,7 @@ func TestBrowserFoldsAreRemembered(t *testing.T) {
 }
 
 func TestBrowserKeys(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/app/config", "w")
 	s.show("/")
@@ -192,6 +199,7 @@ func TestBrowserKeys(t *testing.T) {
 // TestBrowserWhatStaysIsLeft checks that a change does not replace the elements beside it. The reader may be about to click on one, may be
 // typing into one, or may have selected its text.
 func TestBrowserWhatStaysIsLeft(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
 	s.set("/app/m", strings.Repeat("line\n", 100)+"first")
 	s.show("/app/m")

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // An authority signs certificates for the address that nodes of these tests have.
@@ -99,6 +101,7 @@ func serial(addr string, ca *authority) int64 {
 // The files are replaced while a node runs. It uses the new ones after a while, or at once after a signal. It reports
 // unusable files once.
 func TestCertificateIsReplaced(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	ca, files := newAuthority(t), newMounted(t)
 	cert, key := ca.pair(1)
@@ -138,6 +141,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 // The authority of a cluster is replaced host by host, as the manual says, without a restart. Afterwards members connect
 // by their new certificates in both directions, and the old authority is refused.
 func TestReplaceAuthorityHostByHost(t *testing.T) {
+	need.Long(t)
 	old, next := newAuthority(t), newAuthority(t)
 	both := old.pem + next.pem
 	cert, key := old.pair(1)
@@ -191,6 +195,7 @@ func TestReplaceAuthorityHostByHost(t *testing.T) {
 
 // A node keeps its entry in the DzNS over TLS by what its files hold now.
 func TestAuthorityOfTheDzNSIsReplaced(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	old, next := newAuthority(t), newAuthority(t)
 	cert, key := old.pair(1)

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ha/doozerd/internal/test/e2e/raw"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // attack is something that no decent client does.
@@ -52,6 +53,7 @@ var attacks = []attack{
 // Each attack has a node of its own. During the attack the node serves another client. Afterwards it serves new clients,
 // has a limited size, and keeps no sockets.
 func TestHostileClients(t *testing.T) {
+	need.Slow(t)
 	largest := int64(400 << 20)
 	if racedPrograms() != nil {
 		largest *= 5 // the detector's own memory

@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func putOp(key string, value []byte) *pb.RequestOp {
@@ -22,6 +24,7 @@ func putOp(key string, value []byte) *pb.RequestOp {
 // The history of keys lasts until a client compacts it, and one request may read or delete all keys. No node may die of
 // that, nor of the recovery of such data.
 func TestMemoryCapOfKeys(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	ctx, ports := t.Context(), reservePorts(t, 2)
 	c := &cappedCluster{t: t}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 )
@@ -17,6 +18,7 @@ import (
 // Each attack hits a node in this process, so that the test can count goroutines and the heap. After the attack both
 // must return to their old values while the node runs.
 func TestNothingLeaks(t *testing.T) {
+	need.Slow(t)
 	for _, a := range attacks {
 		t.Run(a.name, func(t *testing.T) {
 			addr := startInProcess(t)

@@ -27,6 +27,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -170,6 +171,7 @@ func httpCall(t *testing.T, method, url, body string) (status int, answer string
 // Clients write without end through each interface, at nodes whose memory the kernel limits. No node dies, a lock
 // stays, writes resume after a delete, and the full cluster comes back after all nodes were killed.
 func TestMemoryCap(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c, ctx := newCappedCluster(t), t.Context()
 	clients := []*client.Client{c.dial(0), c.dial(1), c.dial(2)}
@@ -365,6 +367,7 @@ func fillWatchStream(ctx context.Context, t *testing.T, conn *grpc.ClientConn) (
 
 // The data fits, but the requests and answers of all clients together would not.
 func TestManyLargeMessagesAtOnce(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
 	c := &cappedCluster{t: t, etcd: reservePorts(t, 1)[0]}

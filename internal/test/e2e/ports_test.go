@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // More idle connections than the node may have files do not keep monitors and other
 // members out, at whichever port they are.
 func TestFewFiles(t *testing.T) {
+	need.Long(t)
 	for port, addrOf := range map[string]func(*process) string{
 		"client port": func(p *process) string { return p.addr },
 		"WebView":     func(p *process) string { return p.web[len("http://"):] },

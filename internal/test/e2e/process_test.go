@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A process is a doozerd whose standard error belongs to the test.
@@ -151,6 +153,7 @@ func pipe(t *testing.T) (r, w *os.File) {
 
 // The reader of the log ends; other members make the node log nevertheless.
 func TestLogReaderEnds(t *testing.T) {
+	need.Slow(t)
 	r, w := pipe(t)
 	p := launch(t, w)
 	w.Close()

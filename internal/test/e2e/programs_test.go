@@ -17,6 +17,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozerd/internal/test/e2e/raw"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // TestSmoke uses both programs as a new user does.
@@ -65,6 +66,7 @@ func TestAddressWithoutHost(t *testing.T) {
 
 // The command watch is connected to a cluster of which each member is killed in turn. It must print each event once.
 func TestWatchGoesOn(t *testing.T) {
+	need.Long(t)
 	n := start(t)
 	members := []*Node{start(t, "-a", n.Addr, "-l", alone), start(t, "-a", n.Addr, "-l", alone)}
 	for _, m := range members {
@@ -160,6 +162,7 @@ func TestWatchOfALostNode(t *testing.T) {
 
 // A busy node logs no more than an idle one. The original of 2011 did not promise that.
 func TestLogsNothingPerChange(t *testing.T) {
+	need.Long(t)
 	var lines []int
 	for _, changes := range []int{0, 100} {
 		n, err := bins.Start(Options{})
@@ -181,6 +184,7 @@ func TestLogsNothingPerChange(t *testing.T) {
 
 // Busy nodes are stopped. Each must end cleanly and close the connections of its clients.
 func TestStopping(t *testing.T) {
+	need.Long(t)
 	busy := []struct {
 		name string
 		with func(t *testing.T, c *raw.Conn)

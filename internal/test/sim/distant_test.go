@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
@@ -16,6 +17,7 @@ import (
 // A distant voter took the session leader for silent and replaced it, again and again. As the leader it answered renewals too
 // late, so masters at the other voters lost their locks although no host had failed.
 func TestDistantVoterCostsNoSession(t *testing.T) {
+	need.Slow(t)
 	for _, roundTrip := range []time.Duration{400 * msec, 850 * msec, 950 * msec, 1500 * msec} {
 		for _, c := range []struct {
 			name     string
@@ -46,6 +48,7 @@ func TestDistantVoterCostsNoSession(t *testing.T) {
 
 // If all voters are distant, the first session leader stays.
 func TestSessionLeaderStaysAmongDistantVoters(t *testing.T) {
+	need.Slow(t)
 	w, voters := fiveVoters()
 	for k, n := range voters {
 		n.slowLink = &slowLink{delay: 220*msec - time.Duration(k)*10*msec}
@@ -59,6 +62,7 @@ func TestSessionLeaderStaysAmongDistantVoters(t *testing.T) {
 // Two voters lose each other while all links are slow. When the links are fast again, each has an old round trip of the other. If
 // they replaced each other again and again, no session would ever end.
 func TestOldRoundTripDoesNotMakeAVoterDistant(t *testing.T) {
+	need.Slow(t)
 	w, voters := fiveVoters()
 	for _, n := range voters {
 		n.slowLink = &slowLink{delay: 150 * msec}
@@ -78,6 +82,7 @@ func TestOldRoundTripDoesNotMakeAVoterDistant(t *testing.T) {
 
 // A voter that was asked to stop took a distant one for silent, and emptied its slot. That left a single voter.
 func TestDistantVoterKeepsItsSlotWhenAnotherOneStops(t *testing.T) {
+	need.Slow(t)
 	for _, roundTrip := range []time.Duration{600 * msec, 950 * msec, 1200 * msec} {
 		w := steadyWorldWithPulse(3, peer.DefaultPulse)
 		w.runFor(5 * time.Second)

@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
 func TestEpochs(t *testing.T) {
+	need.Slow(t)
 	const withClone, withLostJournal = 641, 545 // these faults are rare
 	happened := runAll(t, append(seedsOf("epochs", 40), withClone, withLostJournal))
 	for _, what := range []string{
@@ -25,6 +28,7 @@ func TestEpochs(t *testing.T) {
 }
 
 func TestEpochsAreReplayed(t *testing.T) {
+	need.Slow(t)
 	for _, seed := range seedsOf("epochs", 3) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
@@ -83,6 +84,7 @@ func pauseAfter(partitions int, lasts time.Duration, voters int) (pause time.Dur
 // The messages that a partition has held back arrive seconds late. They must not count as round trips, because then
 // voters would wait that long before they revoke.
 func TestHealedPartitionDoesNotDelayRevocation(t *testing.T) {
+	need.Slow(t)
 	for _, voters := range []int{3, 5} {
 		for _, lasts := range []time.Duration{time.Second, 3 * time.Second} {
 			for _, partitions := range []int{1, 3} {

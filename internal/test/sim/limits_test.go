@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/codec"
 )
@@ -18,6 +19,7 @@ const longest = wire.MaxFrame - wire.FrameSlack
 // No message of an engine is too long for a frame, even with the longest values: not when the batches of a dead owner
 // are revoked, nor when a voter catches up.
 func TestLargestBatchesFitFrames(t *testing.T) {
+	need.Slow(t)
 	c := newLarge(t, "a", "b", "c", "d", "e", "f", "g")
 	mutations := [][]byte{make([]byte, longest), make([]byte, consensus.MaxBatchBytes), make([]byte, consensus.MaxBatchBytes-1), {}, {}}
 	for range 3 * consensus.MaxBatch / 2 {

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/store"
 )
 
@@ -74,13 +75,14 @@ func seedsOf(drill string, count int) (seeds []uint64) {
 }
 
 func runDrill(t *testing.T, drill string, count int) map[string]int {
+	need.Slow(t)
 	return runAll(t, seedsOf(drill, count))
 }
 
 // All seeds pass. Together they have each kind of fault, and give each checker something to check.
 func TestSeeds(t *testing.T) {
 	count := uint64(someSeeds)
-	if n, err := strconv.ParseUint(os.Getenv(seedsVar), 10, 64); err == nil {
+	if n, err := strconv.ParseUint(os.Getenv(seedsVar), 10, 64); err == nil && need.SlowTestsRun() {
 		count = n
 	}
 	var seeds []uint64
@@ -157,26 +159,23 @@ func countChecked(w *world, seen map[string]int) {
 // All voters have a window of one byte, so they ignore most batches, and must get them later. These clusters never caught
 // up with their clients while a voter could suggest more than its share of the window.
 func TestClusterRecoversWithAFullWindow(t *testing.T) {
+	need.Slow(t)
 	for _, seed := range []uint64{4834, 965, 3186, 3953, 4418, 5254} {
 		w := newWorld(earlySeeds+seed, nil)
 		assert.Equal(t, 1, w.plan.windowBytes, seed)
 		w.plan.othersWindowBytes = 1
 		assert.Equal(t, nil, w.simulate().Err, seed)
-		if testing.Short() {
-			break
-		}
 	}
 }
 
 // With the real ratio of window to writes, seven or nine voters filled each other's windows. Writes took a hundred times as
 // long in a LAN, and timed out in a WAN.
 func TestVotersShareTheWindow(t *testing.T) {
+	need.Slow(t)
 	for seed, kind := range map[uint64]string{163: "5 lan", 928: "7 lan", 45: "9 lan", 906000896: "9 lan", 2721: "7 wan", 460: "9 wan"} {
 		w := newWorld(seed, nil)
 		assert.Equal(t, kind+" full-window", fmt.Sprint(w.plan.voters, " ", w.plan.kind()))
-		if !testing.Short() || kind == "7 lan" {
-			runAll(t, []uint64{seed})
-		}
+		runAll(t, []uint64{seed})
 	}
 }
 
@@ -185,10 +184,8 @@ const runsPerDrill = 2
 
 // Each drill stands for the bugs that it has found, or that made it necessary.
 func TestDrills(t *testing.T) {
+	need.Slow(t)
 	names, runs := map[string]int{}, runsPerDrill
-	if testing.Short() {
-		runs = 1
-	}
 	for seed, left := uint64(firstSeed), len(drills)+len(foundingDrills); left > 0; seed++ {
 		w := newWorld(seed, nil)
 		drill := w.plan.drill
@@ -204,6 +201,7 @@ func TestDrills(t *testing.T) {
 
 // In the last seed, several slots name no member at the same time.
 func TestSameSeedSameRun(t *testing.T) {
+	need.Slow(t)
 	for _, seed := range []uint64{1, 2, 3, 4, 5, earlySeeds + 2270} {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}

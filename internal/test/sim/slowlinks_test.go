@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
@@ -54,6 +55,7 @@ var slowClusters = []slowCluster{
 
 // A slow voter costs the other voters at most one revocation for each write, and its own writes succeed.
 func TestSlowVoterCostsTheOthersLittle(t *testing.T) {
+	need.Slow(t)
 	for _, c := range slowClusters {
 		t.Run(c.name, func(t *testing.T) {
 			for seed, pause := range []time.Duration{20 * msec, 300 * msec} {
@@ -75,6 +77,7 @@ func TestSlowVoterCostsTheOthersLittle(t *testing.T) {
 // A distant voter hears of a burst of writes only after half a round trip. What it has skipped ahead in the quiet time before
 // must last until its answer arrives.
 func TestBurstDoesNotWaitForADistantVoter(t *testing.T) {
+	need.Slow(t)
 	const writes, interval = 50, 10 * msec
 	for distant := 1; distant <= 2; distant++ {
 		w := steadyWorldWithPulse(5, peer.DefaultPulse)

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -57,6 +58,7 @@ func viewOfLock(t *testing.T, cl *client.Client) lockView {
 }
 
 func TestCleanShutdownKeepsRevsLocksAndHistory(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	c, before := stoppedWithLock(t)
 	for range 3 {

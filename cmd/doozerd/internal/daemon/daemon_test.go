@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/sys/logbuf"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // withDaemon runs a daemon in this process while use has a client of it.
@@ -84,6 +85,7 @@ func appendTo(t *testing.T, before string) func(*client.Client) {
 }
 
 func TestSingleDurableNodeMovesToAnotherPort(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	c := durableConfig(t)
 	for _, before := range []string{"", "x", "xx"} {
@@ -113,6 +115,7 @@ func TestBackupOfDurableClusterStartsOne(t *testing.T) {
 }
 
 func TestNodeThatStopsStillAnswersItsLastClients(t *testing.T) {
+	need.Long(t)
 	defer func(before time.Duration) { drainTime = before }(drainTime)
 	drainTime = time.Hour
 	first := Defaults()

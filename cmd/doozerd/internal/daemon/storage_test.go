@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/sys/logbuf"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -88,6 +89,7 @@ func errorOfStart(t *testing.T, c Config) string {
 }
 
 func TestRestartsContinueOneSegmentWithoutAGap(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	c := durableConfig(t)
 	for _, before := range []string{"", "x", "xx"} {

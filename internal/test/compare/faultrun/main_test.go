@@ -15,7 +15,12 @@ import (
 
 var bins e2e.Binaries
 
-func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 2, &bins)) }
+func TestMain(m *testing.M) {
+	if !need.SlowTestsRun() {
+		return
+	}
+	os.Exit(cluster.RunTests(m, 2, &bins))
+}
 
 // One short run at a cluster as the manual recommends it. make chaos draws others. The ttl is the longest, for busy machines.
 func TestChaos(t *testing.T) {

@@ -34,6 +34,9 @@ import (
 var bins e2e.Binaries
 
 func TestMain(m *testing.M) {
+	if !need.SlowTestsRun() {
+		return
+	}
 	flag.Parse()
 	os.Exit(e2e.RunTests(m, 2, &bins))
 }

@@ -302,6 +302,7 @@ const adviceWords = `
 
 // Status says what it knows of each fault. Its destructive advice loses no acknowledged write.
 func TestStatusAdvice(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	for _, a := range adviceCases {
 		t.Run(a.name, func(t *testing.T) {

@@ -1,9 +1,14 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ha/doozerd/internal/test/need"
+)
 
 // A node that boots by a DzNS waits while that looks for its own cluster, is an observer, or has no majority.
 func TestBootWaitsForTheDzNS(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 6, Founders: 3, Flags: testFlags})
 	c.sh(t, `
@@ -37,6 +42,7 @@ func TestBootWaitsForTheDzNS(t *testing.T) {
 // No second cluster is founded if the DzNS of the first one has lost its data, nor while other hosts are about to found
 // one.
 func TestBootFoundsNoSecondCluster(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 6, Founders: 2, Flags: testFlags})
 	c.sh(t, `

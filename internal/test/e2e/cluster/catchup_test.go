@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // durableWords are for three durable hosts whose history is short.
@@ -26,6 +27,7 @@ const durableWords = `
 // No host fetches a snapshot or begins a segment: not after the restart of one, two or three hosts, and not
 // if the changes have left the history of the others.
 func TestRestartCostsWhatWasMissed(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, durableWords+`
@@ -70,6 +72,7 @@ func TestDivergenceIsReportedAndRepaired(t *testing.T) {
 
 // The wrong host has the longest journal. Alone with one intact host it decides nothing, and with both it loses.
 func TestOneHostNeverOutvotesTwo(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c, err := New(bins, Options{Hosts: 3, Flags: testFlags})
 	assert.Equal(t, nil, err)

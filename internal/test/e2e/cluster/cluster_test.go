@@ -16,6 +16,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // connect connects to host n, and to no other, until the test ends.
@@ -37,6 +38,7 @@ func patient(t *testing.T) context.Context {
 }
 
 func TestTwentyNodesAtOnce(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 20, Founders: 5, Flags: testFlags})
 	c.sh(t, `
@@ -53,6 +55,7 @@ func TestTwentyNodesAtOnce(t *testing.T) {
 // Two clusters of one name. A node of the one turns up at an address of the other: it is not let in, and neither learns
 // anything of the other.
 func TestCrossedClusters(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 6, Founders: 3, Flags: testFlags})
 	c.sh(t, `
@@ -94,6 +97,7 @@ func TestCrossedClusters(t *testing.T) {
 // voters must find that out and go on with it, and not found an empty cluster. If nobody restarts them, the observer
 // escapes, and other processes join it by its address.
 func TestObserverKeepsDataOfDeadVoters(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 4, Founders: 3, Flags: testFlags})
 	c.sh(t, `
@@ -124,6 +128,7 @@ func TestObserverKeepsDataOfDeadVoters(t *testing.T) {
 // As a guard, that rev must not overwrite a newer file. A watch from that rev on must be told that it is in another
 // history.
 func TestSurvivorRejectsGuardsOfLostMajority(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: "-w false -hist 100000"})
 	c.sh(t, `
@@ -163,6 +168,7 @@ func TestSurvivorRejectsGuardsOfLostMajority(t *testing.T) {
 
 // Load balancers must learn that no node is ready without a majority, even if an observer still hears a voter.
 func TestNotReadyWithoutMajority(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 4, Founders: 3, Flags: testFlags + " -w true"})
 	c.sh(t, `
@@ -243,6 +249,7 @@ func everywhere(ctx context.Context, all []*client.Client, through *client.Clien
 }
 
 func TestJoiningAHundredThousandFilesUnderLoad(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	const files = 100_000
 	c := newCluster(t, Options{Hosts: 4, Founders: 3, Flags: "-w false -hist 20000"}) // no voter is to be evicted

@@ -8,6 +8,7 @@ import (
 
 // The disk takes no more bytes. The write is applied, as its error says, and appears only when the disk works again.
 func TestNoInterfaceShowsWhatTheDisksLack(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	need.Programs(t, "etcdctl", "prlimit", "curl")
 	c, err := StartForEtcdClients(bins, Options{Hosts: 1, Flags: "-w true"}, true)

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A copy of all files, those in /ctl included, is restored after the nodes were restarted, in any order of files. The
 // entries of dead processes must not become voters again, and must disappear soon.
 func TestRestoreOfCtlIsHarmless(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	for _, hosts := range []int{1, 3} {
 		for _, order := range []string{"sort", "sort -r"} {
@@ -68,6 +71,7 @@ func TestBackupOfTheManual(t *testing.T) {
 
 // The host that an import works with dies, and later the one that a delete works with. Both commands go on with another.
 func TestImportOutlivesItsServer(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, `

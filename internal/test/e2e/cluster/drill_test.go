@@ -62,10 +62,14 @@ const testFlags = "-w false -timeout 3 -hist 100000"
 
 func TestBasicDrills(t *testing.T) { runDrills(t, true) }
 
-func TestFurtherDrills(t *testing.T) { runDrills(t, false) }
+func TestFurtherDrills(t *testing.T) {
+	need.Slow(t)
+	runDrills(t, false)
+}
 
 // Each drill also works in dash. The runs in bash have the clients that check the cluster meanwhile.
 func TestDrillsInDash(t *testing.T) {
+	need.Slow(t)
 	need.Programs(t, "dash")
 	t.Parallel()
 	scripts, done := drillScripts(t), map[string]bool{}
@@ -82,6 +86,7 @@ func TestDrillsInDash(t *testing.T) {
 
 // A drill stops at its check if the cluster has lost the data, or if the failure has not happened.
 func TestDrillsNoticeWrongResults(t *testing.T) {
+	need.Slow(t)
 	need.Programs(t, "dash")
 	t.Parallel()
 	scripts := drillScripts(t)
@@ -183,6 +188,7 @@ func TestDrillPreparationAndCleanUp(t *testing.T) {
 
 // The steps between the drills work as typed. A second preparation on the same machine fails, and leaves the first intact.
 func TestStepsBetweenDrills(t *testing.T) {
+	need.Slow(t)
 	needHosts(t)
 	need.Programs(t, "dash", "openssl")
 	t.Parallel()

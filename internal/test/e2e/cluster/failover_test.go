@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A command is a doozer that runs beside a test.
@@ -57,6 +58,7 @@ func (c *command) says(t *testing.T, text string) {
 
 // After a power cut, services start before their cluster.
 func TestJobsWaitForAClusterThatIsStarting(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	start := func(args ...string) *command {
@@ -86,6 +88,7 @@ func TestJobsWaitForAClusterThatIsStarting(t *testing.T) {
 }
 
 func TestSmallObserverIsRefused(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Founders: 1, Flags: testFlags})
 	c.sh(t, `

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A trial is a workload that has ended, and the final state of its cluster.
@@ -187,6 +188,7 @@ func TestExitStatuses(t *testing.T) {
 
 // A host with a new disk has no old journal. Whichever server doozer begins with, it finds the changes.
 func TestLogAndUndoAfterADiskWasReplaced(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, durableWords+`

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
@@ -24,6 +25,7 @@ import (
 // A cluster with a secret is flooded with garbage, with frames of a process without the secret, and with recorded frames
 // of its members. Clients must be able to work.
 func TestFloodOfHostileFrames(t *testing.T) {
+	need.Slow(t)
 	needHosts(t)
 	t.Parallel()
 	const secret = "between members"
@@ -57,6 +59,7 @@ func TestFloodOfHostileFrames(t *testing.T) {
 
 // Without a secret nodes accept recorded frames, which must do no harm.
 func TestReplayWithoutSecret(t *testing.T) {
+	need.Slow(t)
 	needHosts(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
@@ -175,6 +178,7 @@ func (m meetings) put(remote link.Remote) {
 // Without a secret any process may open a link. It is no voter, so nodes drop and count its frames that only voters may
 // send.
 func TestForgedFramesWithoutSecret(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, "start 1 2 3; voting 1 2 3")

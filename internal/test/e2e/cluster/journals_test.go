@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"testing"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 const signalFunction = `
@@ -49,6 +51,7 @@ func TestCleanShutdownOfAllHostsLosesNothing(t *testing.T) {
 }
 
 func TestStatusNamesUnreachableVoterAndOverride(t *testing.T) {
+	need.Slow(t)
 	needHosts(t)
 	withJournals(t, `
 		cut 3

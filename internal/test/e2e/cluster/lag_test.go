@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A lagCase reads at a host that lags. Just before, another host has acknowledged the text "fresh" in DIR/file, and the
@@ -70,6 +71,7 @@ var lagCasesOfVoters = []lagCase{
 }
 
 func TestReadsAtAHostThatLagsSeeTheLastWrite(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	needHosts(t)
 	const voter, observer, admin = 3, 4, "admin-secret"

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // A lockHolder is a doozer lock.
@@ -63,6 +64,7 @@ func (h *lockHolder) status(t *testing.T) int {
 
 // A lock becomes free when its holder dies, or is stopped for longer than its ttl. It stays when servers die or are restarted.
 func TestLocks(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, "start 1 2 3; voting 1 2 3")

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // untilHealthy returns as soon as all of some nodes report at the same time that they are healthy.
@@ -39,6 +40,7 @@ func untilHealthy(t *testing.T, nodes []*client.Client) {
 
 // A cluster of three survives one crash. Once all nodes report that it is healthy again, it must survive the next one.
 func TestCrashRightAfterRecovery(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	for name, busy := range map[string]bool{"idle": false, "busy": true} {
 		t.Run(name, func(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // restarts are what operators and their tools do to running hosts. No script waits for the cluster, because operators
@@ -33,6 +35,7 @@ var restarts = []struct {
 }
 
 func TestRestarts(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	for _, r := range restarts {
 		t.Run(r.name, func(t *testing.T) {
@@ -86,6 +89,7 @@ func TestSingleNodeRestartsEmpty(t *testing.T) {
 
 // The only voter has died. All other nodes restart, at once or in turn. The data must stay, and writes must go on.
 func TestRestartsWithoutAVoter(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, `
@@ -106,6 +110,7 @@ func TestRestartsWithoutAVoter(t *testing.T) {
 
 // The cluster has grown from doozerd -l A, so it has one slot. Each host is started again by the command that it had.
 func TestRestartsOfGrownCluster(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	needHosts(t) // at a loopback address, a process without -a creates a cluster at once
 	for name, script := range map[string]string{

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // secretWords are for nodes that ask for secrets. again N starts host N again, and waits until writes can go on and
@@ -31,6 +32,7 @@ const secretWords = `
 // The secrets of a cluster change while clients write and browsers are signed in. Each host is restarted twice, in
 // different orders. They contain a comma and a space.
 func TestChangeSecretsHostByHost(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	for name, members := range map[string]bool{"members prove the secret for writing": false, "members have their own": true} {
 		t.Run(name, func(t *testing.T) {

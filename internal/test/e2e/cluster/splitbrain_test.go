@@ -1,9 +1,14 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ha/doozerd/internal/test/need"
+)
 
 // Host 3 has never been a member, so only the list names it. On loopback, a node without -a founds a cluster at once.
 func TestSecondClusterOnListedHostIsReported(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags, Loopback: "127.57.1"})
 	c.sh(t, `

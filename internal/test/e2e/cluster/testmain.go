@@ -14,8 +14,8 @@ import (
 // RunTests is [e2e.RunTests] for a package that tests whole clusters. TestMain calls it first.
 func RunTests(m *testing.M, parallel int, bins *e2e.Binaries) (status int) {
 	flag.Parse()
-	if testing.Short() {
-		fmt.Println("whole clusters take minutes: they are not for -short")
+	if testing.Short() || !need.LongTestsRun() {
+		fmt.Println("whole clusters take minutes: make test runs them")
 		return 0
 	}
 	reaper.Supervise()

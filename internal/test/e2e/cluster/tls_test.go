@@ -1,6 +1,10 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ha/doozerd/internal/test/need"
+)
 
 // tlsWords are for a change between no TLS and TLS. ready N waits until host N takes writes and nothing is wrong. again N FLAG... starts
 // host N again with these flags, besides the list. tls N prints the flags for its certificate. Clients use TLS while there is ca.pem.
@@ -21,6 +25,7 @@ const tlsWords = `
 
 // A cluster gets TLS host by host while clients write, and gives it up in the same way.
 func TestIntroduceTLSHostByHost(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, tlsWords+`

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 const (
@@ -22,6 +23,7 @@ const (
 // A writer sets all files of a group to the next number, again and again, while hosts are killed and restarted. Nobody may
 // see different numbers: not by a walk, by reads at one rev, or by a watch, at any node.
 func TestTransactionsAreAtomic(t *testing.T) {
+	need.Slow(t)
 	t.Parallel()
 	c := newCluster(t, Options{Hosts: 3, Flags: testFlags})
 	c.sh(t, "start 1 2 3; voting 1 2 3")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/test/reaper"
 )
 
@@ -53,6 +54,7 @@ func TestSourceMustOccurOnce(t *testing.T) {
 
 // All mutations compile, and some go all the way to the failure of a simulated cluster.
 func TestMutationsAreNoticed(t *testing.T) {
+	need.Slow(t)
 	p, err := buildPrograms(top, t.TempDir())
 	assert.Equal(t, nil, err)
 	for _, m := range mutations {
@@ -70,6 +72,7 @@ func TestMutationsAreNoticed(t *testing.T) {
 }
 
 func TestFailureWithoutTheMutationDoesNotCount(t *testing.T) {
+	need.Slow(t)
 	p := &programs{top: top, work: t.TempDir()}
 	const alwaysFails = "#!/bin/sh\necho 'seed 7 lan: FAILED: a bug (1 instances'; exit 1\n"
 	assert.Equal(t, nil, os.WriteFile(p.work+"/simulate", []byte(alwaysFails), 0o700))

@@ -218,6 +218,7 @@ func (p *programs) run(m mutant, dir, program string, args ...string) (string, e
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = filepath.Join(p.top, dir)
 	cmd.Env = append(os.Environ(), fmt.Sprint(mutantVariable, "=", m), "RAPID_NOFAILFILE=1") // rapid must not keep a mutant's failure
+	cmd.Env = append(cmd.Env, "TEST_SUITE=all")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s: %w: %.300s", filepath.Base(program), err, out)

@@ -32,23 +32,38 @@ func play(t *testing.T, rounds int, sc Scenario) {
 }
 
 func TestComebackOfAKilledQuorum(t *testing.T) {
+	need.Slow(t)
 	play(t, 2, Comebacks(Spec{Size: 3}, 2, "2 of 3 hosts killed"))
 }
 
 func TestComebackFromSeparateJournals(t *testing.T) {
+	need.Slow(t)
 	play(t, 2, Comebacks(Spec{Size: 3, Storage: Journal, Recorders: true}, 2, "3 of 3 hosts killed"))
 }
 
-func TestComebackOfTwoHosts(t *testing.T) { play(t, 2, Comebacks(Spec{Size: 2}, 2, "")) }
+func TestComebackOfTwoHosts(t *testing.T) {
+	need.Slow(t)
+	play(t, 2, Comebacks(Spec{Size: 2}, 2, ""))
+}
 
-func TestComebackOfRestartsInTurn(t *testing.T) { play(t, 2, Comebacks(Spec{Size: 3}, 2, "in turn")) }
+func TestComebackOfRestartsInTurn(t *testing.T) {
+	need.Slow(t)
+	play(t, 2, Comebacks(Spec{Size: 3}, 2, "in turn"))
+}
 
-func TestPowerCuts(t *testing.T) { play(t, 4, PowerCuts(3, Journal, 4)) }
+func TestPowerCuts(t *testing.T) {
+	need.Slow(t)
+	play(t, 4, PowerCuts(3, Journal, 4))
+}
 
-func TestPowerCutsOfDurableWrites(t *testing.T) { play(t, 2, PowerCuts(3, Durable, 2)) }
+func TestPowerCutsOfDurableWrites(t *testing.T) {
+	need.Slow(t)
+	play(t, 2, PowerCuts(3, Durable, 2))
+}
 
 // One outage of each kind, without pauses. The ttl is the longest, for busy machines.
 func TestApplicationsDoNotNoticeRestarts(t *testing.T) {
+	need.Slow(t)
 	need.Programs(t, "etcdctl", "prlimit")
 	o := Outages{Hosts: 3, TTL: time.Minute}
 	o.Rounds = len(o.kinds(nil))
@@ -70,6 +85,7 @@ func routine(spec Spec, ttl time.Duration, all ...Fault) Scenario {
 // The ttl is below the default, with which a pause of 5 seconds costs only some locks. Whether a lock lasts
 // depends on the moment of its renewals, which each client draws.
 func TestMasterSurvivesAFirewall(t *testing.T) {
+	need.Slow(t)
 	need.Namespaces(t, "--net")
 	need.Programs(t, "flock", "ss", "nft")
 	const ttl = 8 * time.Second
@@ -81,18 +97,21 @@ func TestMasterSurvivesAFirewall(t *testing.T) {
 }
 
 func TestMasterSurvivesARollout(t *testing.T) {
+	need.Slow(t)
 	need.Namespaces(t, "--net")
 	need.Programs(t, "flock", "nft")
 	play(t, 1, routine(Spec{}, cacheTime, RolloutWithCachedNames()))
 }
 
 func TestMasterSurvivesItsCertificate(t *testing.T) {
+	need.Slow(t)
 	need.Programs(t, "flock", "openssl")
 	play(t, 1, routine(Spec{TLS: true}, time.Minute, CertificateRenewed()))
 }
 
 // Whichever host the programs use, it is cut off in one of the rounds.
 func TestProgramsBehindABalancerLeaveAHostThatIsCutOff(t *testing.T) {
+	need.Slow(t)
 	need.Namespaces(t, "--net")
 	need.Programs(t, "flock", "nft")
 	cut := func(n int) Fault { return Partitioned(Host(n)).Then(CheckClients) }
@@ -101,6 +120,7 @@ func TestProgramsBehindABalancerLeaveAHostThatIsCutOff(t *testing.T) {
 
 // Only -t can end the first two commands. The first has stood in line before the quorum was lost.
 func TestWaitForALockNamesTheQuorum(t *testing.T) {
+	need.Slow(t)
 	var waiter *program
 	lock := func(s *Site, args ...string) *program {
 		return s.startProgram(s.ctx, slices.Concat([]string{bins.Doozer, "lock"}, args, []string{"/lock", "sleep", "1000"})...)
@@ -157,6 +177,7 @@ func TestGuarantees(t *testing.T) {
 
 // doozer journal stays with the member to which it has turned while its own node was down. Only that one shows it then.
 func TestSeparateJournalAtAnotherMember(t *testing.T) {
+	need.Slow(t)
 	hasMoved := func(s *Site, _ []int) error {
 		return s.Await("the journal follows another member", func(ctx context.Context) error {
 			stored, err := s.stored(ctx, []int{2, 3})

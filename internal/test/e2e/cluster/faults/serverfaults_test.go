@@ -29,6 +29,9 @@ func TestClientsSurviveTheFaultOfTheirServer(t *testing.T) {
 	for _, f := range ServerFaults {
 		for _, storage := range []Storage{Memory, Durable} {
 			t.Run(fmt.Sprint(f.Name, ", ", storage), func(t *testing.T) {
+				if f.Name != "killed" {
+					need.Slow(t)
+				}
 				if !f.IsPossible(nil) {
 					need.Missing(t, "network namespaces")
 				}

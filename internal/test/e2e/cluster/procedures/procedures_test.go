@@ -25,6 +25,7 @@ var bins e2e.Binaries
 func TestMain(m *testing.M) { os.Exit(cluster.RunTests(m, 4, &bins)) }
 
 func TestProcedures(t *testing.T) {
+	need.Slow(t)
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
 	need.Programs(t, "ip", "openssl", "curl", "dash")
@@ -49,6 +50,9 @@ func TestSameCommandOnEveryHost(t *testing.T) {
 					kind = "scraped"
 				}
 				t.Run(count+" "+spelling+" "+kind, func(t *testing.T) {
+					if count != "3" || spelling != "names" {
+						need.Slow(t)
+					}
 					t.Parallel()
 					run(t, "testdata/hosts.bash", count, spelling, kind)
 				})
@@ -59,6 +63,7 @@ func TestSameCommandOnEveryHost(t *testing.T) {
 
 // The examples of scripts.md do what the page says, at one node.
 func TestShellScripts(t *testing.T) {
+	need.Slow(t)
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
 	need.Programs(t, "ip", "git", "dash", "redis-server", "redis-cli")
@@ -81,8 +86,8 @@ func TestSecureARunningCluster(t *testing.T) {
 }
 
 // Each script in testdata/recipes runs blocks of the manual with set -eu, two copies at once, and with bad input.
-// make test-slow runs this test.
 func TestRecipes(t *testing.T) {
+	need.Slow(t)
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc")
 	need.Programs(t, "ip", "openssl", "curl", "dash")

@@ -49,8 +49,8 @@ const programsVar = "E2E_UPGRADE"
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if testing.Short() {
-		fmt.Println("an upgrade takes a minute: it is not for -short")
+	if !need.SlowTestsRun() {
+		fmt.Println("an upgrade takes a minute: make test-slow runs it")
 		return
 	}
 	reaper.Supervise()
