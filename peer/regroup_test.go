@@ -447,3 +447,17 @@ func TestStalledMemberAnswersHostsThatHaveMoved(t *testing.T) {
 	s.hailed(moved)
 	assert.Equal(t, []link.Peer{{ID: moved.ID, Addr: moved.Addr}}, e.router.unregistered())
 }
+
+// By these, a process whose list leads to two clusters finds its own.
+func TestMemberNamesItsHostsInTheListOfAStarter(t *testing.T) {
+	a := founded(t, 3, 3).cores["A"]
+	greeting := codec.Assemble{Kind: codec.AssembleGreet, Addr: "10.0.0.9:1", List: "10.0.0.1:1 10.0.0.3:1 10.0.0.8:1 10.0.0.9:1"}
+	a.Take(codec.Note{Kind: codec.Assembling, From: "X", To: "A", Assemble: &greeting})
+	var lists []string
+	for _, n := range a.Ready().Notes {
+		if n.To == "X" {
+			lists = append(lists, n.Assemble.List)
+		}
+	}
+	assert.Equal(t, []string{"10.0.0.1:1 10.0.0.3:1"}, lists)
+}

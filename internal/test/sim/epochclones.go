@@ -62,8 +62,9 @@ func (d *epochs) cloneSome() {
 		d.copies = append(d.copies, &host{addr: d.w.newAddr(), disk: &image, isCopy: true})
 	}
 	_, minority := d.divide()
-	list := addrsOf(slices.Concat(d.copies, pick(d.r, nil, minority, minority, d.hosts)))
-	list = list[:min(len(list), codec.MaxAssembly)]
+	originals := pick(d.r, nil, minority, minority, d.hosts)
+	d.copies = d.copies[:min(len(d.copies), codec.MaxAssembly-len(originals))]
+	list := addrsOf(slices.Concat(d.copies, originals))
 	d.w.trace("clones start with the list %v", list)
 	for _, h := range d.copies {
 		h.list = list

@@ -30,7 +30,7 @@ func TestDiskCountsOnlyAtItsListedAddress(t *testing.T) {
 	for now := time.Second; now < time.Hour; now += time.Second {
 		v.SetTime(now, now)
 		v.answer("a@a b@d c@e", "ade")
-		assert.Equal(t, []any{int64(0), false}, []any{v.Committed(), v.IsConfirmedLately()}, now)
+		assert.Equal(t, []any{int64(0), false}, []any{v.Committed(), v.isConfirmed(1)}, now)
 	}
 }
 

@@ -132,7 +132,7 @@ func TestJournalIsShownOnlyAfterThePromiseIsStored(t *testing.T) {
 
 func TestOneNumberIsPromisedToOneLeader(t *testing.T) {
 	ask := func(h *host, leader string) {
-		h.Take(0, leader, leader+":1", &codec.EpochState{Number: 1, EpochData: h.Data, EpochStance: codec.EpochStance{Promised: 1, Leader: leader}})
+		h.Take(0, leader, leader+":1", &codec.EpochState{Number: 1, Disk: leader, EpochData: h.Data, EpochStance: codec.EpochStance{Promised: 1, Leader: leader}})
 		h.do(h.Tick(0, h.Local))
 	}
 	c := seeker("C", 5, "ABC")

@@ -37,7 +37,7 @@ func (m *Machine) hasOtherDisk(d ctl.Disk) bool {
 // address. What answers there is then an old copy.
 func (m *Machine) mayBeOutdated(addr string, record ctl.Quorum) bool {
 	wasLeft := slices.Contains(strings.Fields(record.Started), addr) && !record.HasHost(addr)
-	return wasLeft && record.Has(m.self.disk())
+	return wasLeft && !record.HasElsewhere(m.self.disk())
 }
 
 // isInPlace reports whether h stands for each entry of its disk in a record. Without an entry, its address must be known,

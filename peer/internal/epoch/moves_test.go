@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/codec"
 )
 
 // withDisk returns a seeker with a disk of the cluster ABC, and with the hosts of some letters in -a.
@@ -33,10 +34,20 @@ func TestExchangedDisksBeginAnEpoch(t *testing.T) {
 	assert.Equal(t, map[string]string{"A": "B:1", "B": "A:1"}, a.moves)
 }
 
+// Before release 1.7.0, such a host may lead.
 func TestCopyWithANewIdentityIsNotFollowed(t *testing.T) {
-	a, y := withDisk("A", "A", "ABC"), withDisk("Y", "C", "AXY")
-	assert.Equal(t, "", run(a, withDisk("X", "new", "AXY"), y))
-	assert.Equal(t, int64(0), a.Stored)
+	assert.T(t, !isFollowed("X", "new"))
+	assert.T(t, isFollowed("B", "new"))
+}
+
+// isFollowed reports whether A follows a leader with a disk.
+func isFollowed(leader, disk string) bool {
+	a := withDisk("A", "A", "ABC")
+	a.Take(0, leader, leader+":1", &codec.EpochState{
+		Number: 1, Disk: disk, EpochData: a.Data, EpochStance: codec.EpochStance{Promised: 1, Leader: leader},
+	})
+	a.Tick(0, a.Local)
+	return a.self.Leader == leader
 }
 
 // The disk of C was copied to X, which has taken its place. A still has the old -a when C starts again.
@@ -82,4 +93,17 @@ func TestCloneWithItsOwnListDialsNoOriginal(t *testing.T) {
 	empty.Data.Cluster, empty.Data.Rev, empty.Data.Quorum, empty.Role = "", 0, "", Assembler
 	run(withDisk("X", "A", "XYZ"), empty)
 	assert.Equal(t, []any{Seeker, 0}, []any{empty.Role, len(empty.Addrs())})
+}
+
+// A member that leads shows no disk while it reads its journal. The host followed it then, although it had a copy.
+func TestLeaderIsFollowedOnlyWithItsDisk(t *testing.T) {
+	assert.T(t, !isFollowed("B", ""))
+	assert.T(t, isFollowed("B", "B"))
+}
+
+// A removed host and a new one led in turn, and each was followed only by the host that had it in -a.
+func TestHostWithoutAListedDiskDoesNotLead(t *testing.T) {
+	x, a, b := withDisk("0", "new", "0AB"), withDisk("A", "A", "0AB"), withDisk("B", "B", "ABC")
+	assert.Equal(t, "A", run(x, a, b))
+	assert.Equal(t, int64(1), a.Stored)
 }
