@@ -83,7 +83,9 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	defer pass.Release()
 	var e editRequest
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	if err := json.NewDecoder(v.decoding.Body(r)).Decode(&e); err != nil {
+	decoding := v.decoding.EnterWithBody(r)
+	defer decoding.Release()
+	if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
 		return fail(http.StatusBadRequest, "the body is malformed: "+err.Error())
 	}
 	if plans := e.Op != "set" && e.Op != "del"; plans {

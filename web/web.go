@@ -51,7 +51,6 @@ import (
 	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/sys/turns"
 	"github.com/ha/doozerd/store"
 )
 
@@ -229,7 +228,7 @@ type View struct {
 	handler     http.Handler
 
 	largeEdits *memory.Gate
-	decoding   *turns.Queue // of large edits
+	decoding   *memory.Gate // of large edits
 
 	// Only in the copy that a [handler] gets: the client, and its rights when the request arrived.
 	caller *access.Caller
@@ -276,7 +275,7 @@ func New(c Config) (*View, error) {
 
 		signouts:   newSignouts(p, c.Request),
 		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),
-		decoding:   new(turns.Queue),
+		decoding:   memory.NewGate(memory.JSONAtOnce),
 	}
 	v.auth.isRevoked = v.signouts.contains
 	v.handler = v.routes()

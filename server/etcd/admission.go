@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/sys/turns"
 	"github.com/ha/doozerd/internal/wire/recipepb"
 )
 
@@ -35,7 +34,7 @@ type admission struct {
 	requests, answers *memory.Gate
 	maxRequest        int64
 	maxJSONAnswer     int64
-	decoding          turns.Queue // of large requests with JSON
+	decoding          *memory.Gate // of large requests with JSON
 
 	lastID    atomic.Uint64
 	exchanges sync.Map // of the HTTP requests in progress, by id
@@ -52,6 +51,7 @@ func newAdmission(c *Config) *admission {
 	return &admission{
 		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.Answers()),
 		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.Answers()/2, maxJSONAnswer),
+		decoding: memory.NewGate(memory.JSONAtOnce),
 	}
 }
 
@@ -122,7 +122,8 @@ func (a *admission) handler(h http.Handler) http.Handler {
 			return // the client is gone
 		}
 		defer pass.Release()
-		r.Body = a.decoding.Body(r)
+		decoding := a.decoding.EnterWithBody(r)
+		defer decoding.Release()
 		id := strconv.FormatUint(a.lastID.Add(1), 10)
 		r.Header.Set(header, id)
 		a.exchanges.Store(id, exchange{r.Context(), evict})

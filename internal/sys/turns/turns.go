@@ -17,11 +17,9 @@ const sweepInterval = time.Second
 
 // A Queue lets one waiter begin whenever a processor has served the connections that were ready. So an idle process
 // makes nobody wait, and a busy one still makes progress. The zero value is ready for use.
+//
+// The newest waiter is first. Under overload, the client of the oldest one would give up just after its work is done.
 type Queue struct {
-	// NewestFirst is for clients that give up and try again. Under overload, the oldest ones would give up just after
-	// the work for them is done.
-	NewestFirst bool
-
 	// OnBacklog, if not nil, is called each second while the queue does not become empty, with its length.
 	OnBacklog func(waiting int)
 
@@ -75,10 +73,7 @@ func (q *Queue) giveTurn() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.waiters) > 0 {
-		next := 0
-		if q.NewestFirst {
-			next = len(q.waiters) - 1
-		}
+		next := len(q.waiters) - 1
 		w := q.waiters[next]
 		q.waiters = slices.Delete(q.waiters, next, next+1)
 		if !w.refuseIfLeft() {

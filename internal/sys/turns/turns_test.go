@@ -18,13 +18,11 @@ func enqueue(q *Queue, hasLeft func() bool) chan bool {
 	return w.result
 }
 
-func TestOrderOfTurns(t *testing.T) {
-	for newestFirst, want := range map[bool][]int{false: {1, 0}, true: {0, 1}} {
-		q := &Queue{NewestFirst: newestFirst}
-		older, newer := enqueue(q, stays), enqueue(q, stays)
-		assert.T(t, q.giveTurn())
-		assert.Equal(t, want, []int{len(older), len(newer)})
-	}
+func TestNewestWaiterIsFirst(t *testing.T) {
+	q := new(Queue)
+	older, newer := enqueue(q, stays), enqueue(q, stays)
+	assert.T(t, q.giveTurn())
+	assert.Equal(t, []int{0, 1}, []int{len(older), len(newer)})
 }
 
 func TestClientThatHasLeftGetsNoTurn(t *testing.T) {
@@ -33,7 +31,7 @@ func TestClientThatHasLeftGetsNoTurn(t *testing.T) {
 	first, second, third, fourth := enqueue(q, hasLeft), enqueue(q, stays), enqueue(q, stays), enqueue(q, hasLeft)
 	assert.T(t, q.giveTurn())
 	assert.Equal(t, 1, q.sweep())
-	assert.Equal(t, []any{false, true, 0, false}, []any{<-first, <-second, len(third), <-fourth})
+	assert.Equal(t, []any{false, 0, true, false}, []any{<-first, len(second), <-third, <-fourth})
 }
 
 // No work ends before all has begun, and the only processor is never idle.

@@ -41,7 +41,6 @@ func (h *handshakes) inTurns(config *tls.Config) *tls.Config {
 	}
 	var queues [dialerKinds]turns.Queue
 	for i := range queues {
-		queues[i].NewestFirst = true
 		queues[i].OnBacklog = h.noteBacklog
 	}
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
