@@ -7,21 +7,21 @@ import (
 )
 
 // Status returns the state of the server and of its cluster as that server sees it, as JSON: see
-// doc/repair.md. The error is [ErrBadPath] if the server is too old to report it.
+// doc/repair.md.
 func (c *Client) Status(ctx context.Context) ([]byte, error) {
 	status, _, err := c.Get(ctx, wire.StatusPath, Now)
 	return status, err
 }
 
 // ReportStored tells the server that everything up to rev is on a disk, in the journal with this name. The server's status says how far
-// its journals are behind. The error is [ErrUnknownVerb] if the server is too old.
+// its journals are behind.
 func (c *Client) ReportStored(ctx context.Context, journal string, rev int64) error {
 	_, err := c.do(ctx, &wire.Request{Verb: wire.Request_STORED.Enum(), Value: []byte(journal), Rev: &rev})
 	return err
 }
 
 // ReportJournal is ReportStored for the journals of this project. It reports whether somebody waits for the disks. With await, the server
-// answers as soon as that is so, or after half a minute. An older server takes it as ReportStored.
+// answers as soon as that is so, or after half a minute.
 func (c *Client) ReportJournal(ctx context.Context, r *wire.JournalReport, await bool) (wanted bool, err error) {
 	q := r.Request()
 	if await {
@@ -33,7 +33,7 @@ func (c *Client) ReportJournal(ctx context.Context, r *wire.JournalReport, await
 
 // Sync returns when a majority of the disks of the cluster has everything up to rev. It then survives a power cut of all hosts. The disks
 // are those of the hosts with which the cluster was started; each needs a journal. The error is [ErrNotStored] if they take too long,
-// [ErrNewCluster] if the cluster has gone on without waiting for this rev, and [ErrUnknownVerb] if the server is too old.
+// and [ErrNewCluster] if the cluster has gone on without waiting for this rev.
 func (c *Client) Sync(ctx context.Context, rev int64) error {
 	_, err := c.do(ctx, &wire.Request{Verb: wire.Request_SYNC.Enum(), Rev: &rev})
 	return err

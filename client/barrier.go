@@ -14,8 +14,7 @@ import (
 // the handshake. Unlike NOP, readers and observers can use it, and it changes nothing at servers of 2011.
 
 // BarrierErr returns why reads may miss writes that were acknowledged before the client was made. It is nil if the server
-// has passed the barrier of [Config.BarrierTimeout], or if none was asked for. It is [ErrUnknownVerb] or [ErrReadOnly] if
-// the server is too old for barriers.
+// has passed the barrier of [Config.BarrierTimeout], or if none was asked for.
 func (c *Client) BarrierErr() error {
 	if err := c.barrierErr.Load(); err != nil {
 		return *err

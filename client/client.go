@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,8 +63,13 @@ type Client struct {
 	isOverloaded bool // the last round suggests that the servers are
 }
 
-// Dial connects to one address, host:port (by default port 8046), with the defaults of [Config].
+// Dial connects to a cluster, with the defaults of [Config]. addr is a URI, or its short form: addresses with commas
+// between them, and perhaps a secret, such as "db1,db2,db3:8047&sk=SECRET". The default port is 8046.
 func Dial(ctx context.Context, addr string) (*Client, error) {
+	uri := wire.ExpandURI(addr)
+	if strings.HasPrefix(uri, uriPrefix) || strings.ContainsAny(uri, ",&") { // no error may repeat a secret
+		return DialURI(ctx, uri, "", Config{})
+	}
 	return DialConfig(ctx, Config{Addrs: []string{addr}})
 }
 

@@ -157,6 +157,7 @@ func (c Config) withDefaults() Config {
 
 // withPort returns addr as host:port, with the default port if it has none.
 func withPort(addr string) (string, error) {
+	addr = strings.TrimSpace(addr)
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		host, port, err = net.SplitHostPort(bracketed(addr) + ":" + wire.DefaultPort)

@@ -76,6 +76,9 @@ type conn struct {
 	broken   chan struct{}
 }
 
+// firstTag puts a line feed into the first request. An HTTP server then answers at once, so the error can name it.
+const firstTag = '\n'
+
 func newConn(s endpoint, nc net.Conn, heartbeat time.Duration, noteRev func(rev int64)) *conn {
 	cn := &conn{
 		endpoint:  s,
@@ -90,6 +93,7 @@ func newConn(s endpoint, nc net.Conn, heartbeat time.Duration, noteRev func(rev 
 		broken:    make(chan struct{}),
 	}
 	cn.hang.cn = cn
+	cn.nextTag.Store(firstTag - 1)
 	cn.wg.Go(cn.read)
 	cn.wg.Go(cn.write)
 	return cn

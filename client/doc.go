@@ -1,6 +1,6 @@
 // Package client talks to a doozerd cluster.
 //
-//	c, err := client.Dial(ctx, "127.0.0.1:8046")
+//	c, err := client.Dial(ctx, "db1,db2,db3")
 //	if err != nil {
 //		return err
 //	}
@@ -13,6 +13,8 @@
 // The package logs nothing and has no global state. [Client.Close] ends every goroutine that a
 // client has started.
 //
+// doc/go.md has a whole service, and doc/releases.md what differs at servers of earlier releases.
+//
 // # Which server
 //
 // The client tries the addresses in [Config] in random order, and those of one name in the order of
@@ -22,7 +24,7 @@
 // The client prefers a server that works: one that has a quorum and is not far behind. It leaves its
 // server if that stops working and another one works. Reads and watches continue there. A write that
 // the old server had taken waits for 2 s more, and then fails with [ErrUnknownOutcome]. If no server
-// works, the client stays, and reads may be old. Servers before release 1.4.0 always count as working.
+// works, the client stays, and reads may be old.
 //
 // A single address may be that of a load balancer. So the client treats it as three servers: if the
 // server there is silent, does not work or refuses a request, it connects to the same address again.
@@ -95,12 +97,12 @@
 //	if err != nil {
 //		return err
 //	}
-//	defer s.Close(ctx)
+//	defer s.Close(context.WithoutCancel(ctx)) // with a cancelled context, the next holder waits for the ttl
 //	l, err := s.Lock(ctx, "/lock/nightly")
 //	if err != nil {
 //		return err
 //	}
-//	defer l.Unlock(ctx)
+//	defer l.Unlock(context.WithoutCancel(ctx))
 //
 // A program must stop its work when [Lock.Context] ends. No context can stop a write that is already on its way, or a machine that
 // sleeps in the middle of one. Therefore send [Lock.Token] with each write to another system, and let that system refuse lower

@@ -118,7 +118,7 @@ type Error struct {
 	Detail string // only with Other
 
 	// Reason explains [ErrPermission]: the secret or token is wrong, or a user lacks a right. It is meant for people.
-	// It is "" if a secret does not allow the request, or if a server before release 1.4.0 refuses one.
+	// It is "" if a secret does not allow the request.
 	Reason string
 
 	change *int32 // the index of the change in a transaction

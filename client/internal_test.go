@@ -132,7 +132,7 @@ func (s *server) answer(verb wire.Request_Verb, rev int64) {
 // FuzzResponses sends arbitrary bytes to a connection, in two writes. Each call must end with a
 // response or an error.
 func FuzzResponses(f *testing.F) {
-	tag, rev, path := int32(1), int64(7), "/a"
+	tag, rev, path := int32(firstTag), int64(7), "/a"
 	answer, err := wire.AppendFrame(nil, &wire.Response{Tag: &tag, Rev: &rev, Path: &path, Value: []byte("x")})
 	if err != nil {
 		f.Fatal(err)

@@ -420,7 +420,7 @@ func TestDialURI(t *testing.T) {
 		{"doozer:?cn=*", boot, `unknown cluster name "*": there is no address under /ctl/ns/* at the DzNS`},
 		{uri, "doozer:?sk=app&ca=" + dzns.addr, "DzNS: OTHER: permission denied"},
 		{uri, "http://x", "invalid uri"},
-		{"doozer", boot, "invalid uri"},
+		{"doozer:", boot, "invalid uri"},
 		{"doozer:?cn=app", "", "invalid uri: it has no ca, the address of a node"},
 		{uri, "doozer:?cn=other", "DzNS: invalid uri: it has no ca, the address of a node"},
 	} {

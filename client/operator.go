@@ -14,7 +14,7 @@ import (
 // the disks change, too. Hosts are named as in their option -l, and "" is none.
 //
 // It returns what the change waits for. Call it again until that is "". Repeating it is safe, also at another server
-// and after [ErrUnknownOutcome]. The error is [ErrBadPath] if the server is too old.
+// and after [ErrUnknownOutcome].
 func (c *Client) ChangeMembers(ctx context.Context, add, remove string) (awaited string, err error) {
 	value, _ := json.Marshal(wire.MemberChange{Add: add, Remove: remove}) // cannot fail for strings
 	resp, err := c.do(ctx, &wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.MemberPath), Rev: new(Clobber), Value: value})
@@ -22,7 +22,7 @@ func (c *Client) ChangeMembers(ctx context.Context, add, remove string) (awaited
 }
 
 // RaiseLevel completes an upgrade: it raises the cluster to the highest level that the server knows. Afterwards, earlier
-// releases cannot join. It fails if a member is too old, with [ErrBadPath] if that is the server.
+// releases cannot join. It fails if a member is too old.
 func (c *Client) RaiseLevel(ctx context.Context) error {
 	_, err := c.do(ctx, &wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.LevelPath), Rev: new(Clobber)})
 	return err

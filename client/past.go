@@ -8,8 +8,8 @@ import (
 )
 
 // AskPast asks the server about changes or old files, for doozer log and undo, and returns its answer. doc/proto.md
-// describes both under @past. Only one answer can be read at a time. The error of a read is [ErrBadPath] if the server is
-// too old, and [ErrRange] if the answer has broken off: then ask again.
+// describes both under @past. Only one answer can be read at a time. The error of a read is [ErrRange]
+// if the answer has broken off: then ask again.
 func (c *Client) AskPast(ctx context.Context, question []byte) io.Reader {
 	return &pastAnswer{ctx: ctx, client: c, question: question}
 }

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/ha/doozerd/internal/wire"
@@ -17,12 +19,17 @@ func (cn *conn) read() {
 		if err == nil {
 			err = cn.deliver(body)
 		}
+		if errors.Is(err, wire.ErrFrameSize) && bytes.HasPrefix(r.Rest(), []byte("HTTP")) {
+			err = errHTTP
+		}
 		if err != nil {
 			cn.fail(err)
 			return
 		}
 	}
 }
+
+var errHTTP = errors.New("this is an HTTP port, such as the WebView's: clients use port " + wire.DefaultPort + " by default")
 
 // countingReader counts successful and failed reads in conn.reads, for livenessCheck, and their bytes in conn.received.
 type countingReader struct{ cn *conn }

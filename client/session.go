@@ -80,8 +80,8 @@ type Session struct {
 // givenUp is the time of a session that the program has closed. An answer that is under way must not give it more.
 const givenUp = -1
 
-// OpenSession opens a session. ctx applies only to OpenSession. The error is [ErrUnknownVerb] if a server is older than release
-// 1.2.0, and [ErrSuspended] for a while after an escape or a recovery.
+// OpenSession opens a session. ctx applies only to OpenSession. The error is [ErrSuspended] for a while after
+// an escape or a recovery.
 func (c *Client) OpenSession(ctx context.Context, cfg SessionConfig) (*Session, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err

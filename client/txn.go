@@ -21,8 +21,7 @@ const MaxChanges = store.MaxChanges
 //		Del("/app/old.conf", client.Clobber).
 //		Commit(ctx)
 //
-// Changes must not have the same path, one must not be below another, and none may be in /ctl. All servers of the cluster
-// need release 1.2.0 or later.
+// Changes must not have the same path, one must not be below another, and none may be in /ctl.
 type Txn struct {
 	client  *Client
 	changes []*wire.Change

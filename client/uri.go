@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
 
@@ -36,7 +37,7 @@ func ParseURI(uri string) (URI, error) {
 	}
 	u := URI{Name: q.Get("cn")}
 	for _, ca := range q["ca"] {
-		addr, err := parseAddr(ca)
+		addr, err := parseAddr(strings.TrimSpace(ca))
 		if err != nil {
 			return URI{}, fmt.Errorf("%w: ca: %w", ErrInvalidURI, err)
 		}
@@ -58,7 +59,7 @@ func parseAddr(ca string) (string, error) {
 	return withPort(ca)
 }
 
-// DialURI connects to the cluster that a URI names.
+// DialURI connects to the cluster that a URI names. Both URIs may have the short form of [Dial].
 //
 // If bootURI is not empty and the URI has a cluster name (cn), DialURI looks up the addresses at
 // the DzNS that bootURI names, and ignores those in the URI. Otherwise it ignores the name.
@@ -68,7 +69,7 @@ func parseAddr(ca string) (string, error) {
 //
 // The error is [ErrInvalidURI], [ErrUnknownName], or one of [DialConfig].
 func DialURI(ctx context.Context, uri, bootURI string, base Config) (*Client, error) {
-	u, err := ParseURI(uri)
+	u, err := ParseURI(wire.ExpandURI(uri))
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +91,7 @@ func dialURI(ctx context.Context, u URI, base Config) (*Client, error) {
 
 // lookup asks the DzNS for the addresses of a cluster.
 func lookup(ctx context.Context, name, bootURI string, base Config) ([]string, error) {
-	boot, err := ParseURI(bootURI)
+	boot, err := ParseURI(wire.ExpandURI(bootURI))
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,9 @@ package client_test
 import (
 	"errors"
 	"fmt"
+	"net/http/httptest"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -98,4 +101,21 @@ func walkOfAddresses(r *wire.Request, files int32) *wire.Response {
 		return errorResponse(wire.Response_RANGE, "")
 	}
 	return event(5, "/ctl/ns/app/x", fmt.Sprintf("host-%d:1", r.GetOffset()))
+}
+
+func TestDialTakesTheShortForm(t *testing.T) {
+	_, err := client.Dial(t.Context(), "127.0.0.1:1, 127.0.0.1:2&sk=hidden")
+	_, uriErr := client.DialURI(t.Context(), "127.0.0.1:1,127.0.0.1:2", "", client.Config{})
+	for _, err := range []error{err, uriErr} {
+		assert.T(t, errors.Is(err, syscall.ECONNREFUSED) && strings.Count(err.Error(), "refused") == 2, err)
+	}
+	_, err = client.Dial(t.Context(), "127.0.0.1:1,&sk=hidden")
+	assert.Equal(t, client.ErrInvalidURI, err)
+}
+
+func TestHTTPPortIsNamed(t *testing.T) {
+	web := httptest.NewServer(nil)
+	defer web.Close()
+	_, err := client.Dial(t.Context(), web.Listener.Addr().String())
+	assert.T(t, err != nil && strings.Contains(err.Error(), "this is an HTTP port"), err)
 }

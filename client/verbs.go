@@ -43,8 +43,8 @@ type Event struct {
 	Flags int32  // FlagSet or FlagDel; WatchState also yields others
 
 	// More is set if another event of the same transaction follows that matches the glob of the
-	// watch. So a program that applies a transaction as a whole waits for an event without it. A
-	// server of the first release does not say so, nor does Wait.
+	// watch. So a program that applies a transaction as a whole waits for an event without it.
+	// Wait does not set it.
 	More bool
 
 	// Session is the id of the session to which the file that was set is bound, or "". Wait does not
@@ -59,7 +59,7 @@ type Event struct {
 	LogIndex uint64
 
 	// User and Addr are the author of the change. Only History and WatchBlocks set them. Both are empty for
-	// changes by the cluster itself or through a server of an earlier release. User is empty for an anonymous client.
+	// changes by the cluster itself. User is empty for an anonymous client.
 	User, Addr string
 
 	// Time is when the file was changed, in milliseconds, by the clock of the server that took the
@@ -122,7 +122,7 @@ func withTimes(r *wire.Request) *wire.Request {
 }
 
 // GetLatest is a linearizable Get: it sees every write that was acknowledged before the call, by whichever server. It takes as long
-// as a write, and fails like one if there is no majority. The error is [ErrUnknownVerb] if the server is of the first release.
+// as a write, and fails like one if there is no majority.
 func (c *Client) GetLatest(ctx context.Context, path string) (body []byte, fileRev int64, err error) {
 	p, err := c.do(ctx, &wire.Request{Verb: wire.Request_LATEST.Enum(), Path: &path})
 	return p.GetValue(), p.GetRev(), err

@@ -34,7 +34,7 @@ func (c *Client) Watch(ctx context.Context, glob string, rev int64) iter.Seq2[Ev
 
 // Resume is Watch for a program that continues an earlier watch, for example with a rev from a file: it has seen the rev
 // before rev. Watch waits for a rev that the cluster has not reached. Resume then ends with an error that is both
-// [ErrUnknownRev] and [ErrNewCluster], except at servers before release 1.3.0. A server that merely lags does not cause
+// [ErrUnknownRev] and [ErrNewCluster]. A server that merely lags does not cause
 // that error. A new cluster that has already passed rev is not detected.
 func (c *Client) Resume(ctx context.Context, glob string, rev int64) iter.Seq2[Event, error] {
 	return watch(ctx, watcher{c: c, glob: glob, next: rev, resumes: true})
@@ -66,7 +66,7 @@ func (c *Client) WatchBlocks(ctx context.Context, glob string, rev int64, delay 
 }
 
 // History yields the events at or after rev that match the glob, up to the present, and then ends. Its
-// errors are those of Watch, and [ErrUnknownVerb] if the server is of the first release.
+// errors are those of Watch.
 func (c *Client) History(ctx context.Context, glob string, rev int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := watcher{c: c, glob: glob, next: rev}
@@ -102,8 +102,10 @@ func (c *Client) History(ctx context.Context, glob string, rev int64) iter.Seq2[
 //	ev.IsStateEnd()   the state is complete, as of ev.Rev; there is no file in this event
 //	otherwise         an event: the file was set or deleted
 //
-// It ends like Watch. After [ErrTooLate] and [ErrNewCluster], a program can call it again, and must
-// forget the files that it has seen. If a state of more than 8 MiB is read too slowly, or its server
+// It ends like Watch. After [ErrTooLate], a program can call it again. After [ErrNewCluster], it must call
+// [Client.StartOver] first. In both cases it must forget the files that it has seen.
+//
+// If a state of more than 8 MiB is read too slowly, or its server
 // is lost, WatchState may end with ErrTooLate before the state is complete.
 func (c *Client) WatchState(ctx context.Context, glob string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 // secretVariables have the secrets of doozerd. Its clients take them, too, unless their URI has one.
@@ -46,7 +47,7 @@ func (c *call) secretOfReplacedURI(u client.URI) []string {
 
 // exportedURI returns DOOZER_URI, or the zero value if that is missing or invalid.
 func (c *call) exportedURI() client.URI {
-	u, _ := client.ParseURI(asURI(shell.Getenv(c.environ, uriVariable)))
+	u, _ := client.ParseURI(wire.ExpandURI(shell.Getenv(c.environ, uriVariable)))
 	return u
 }
 

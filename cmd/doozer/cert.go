@@ -37,7 +37,7 @@ func issueCertificates(_ context.Context, c *call) error {
 	dir := c.args[0]
 	var names []string
 	for arg := range strings.SplitSeq(strings.Join(c.args[1:], ","), ",") {
-		name, err := authority.ParseName(arg)
+		name, err := authority.ParseName(strings.TrimSpace(arg))
 		if err != nil {
 			return err
 		}

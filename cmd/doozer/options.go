@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/cmd/internal/duration"
 	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 const (
@@ -86,11 +87,11 @@ type options struct {
 
 // defaultOptions returns the options of an empty command line. The URIs come from the environment.
 func defaultOptions(e env) *options {
-	o := &options{uri: defaultURI, bootURI: asURI(shell.Getenv(e.environ, bootVariable)), rev: client.Now, ttl: defaultTTL,
+	o := &options{uri: defaultURI, bootURI: wire.ExpandURI(shell.Getenv(e.environ, bootVariable)), rev: client.Now, ttl: defaultTTL,
 		interval: job.DefaultInterval,
 		maxAge:   recorder.DefaultMaxAge, maxSize: recorder.DefaultMaxSize, given: map[string]bool{}}
 	if uri := shell.Getenv(e.environ, uriVariable); uri != "" {
-		o.uri = asURI(uri)
+		o.uri = wire.ExpandURI(uri)
 	}
 	o.tls.read(e.environ)
 	o.tlsFiles = new(tlsFiles)
@@ -103,7 +104,7 @@ func (o *options) flags() *flag.FlagSet {
 	f := flag.NewFlagSet("doozer", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	f.Usage = func() {}
-	parseURI := func(s string) (string, error) { return asURI(s), nil }
+	parseURI := func(s string) (string, error) { return wire.ExpandURI(s), nil }
 	define(f, &o.uri, "a", "the `URI` of the cluster; overrides "+uriVariable, o.uri, parseURI)
 	define(f, &o.bootURI, "b", "the `URI` of the DzNS, which finds a cluster by its name; overrides "+bootVariable, o.bootURI, parseURI)
 	define(f, &o.rev, "r", "read the state at this `REV`, or wait or watch from it on; -1: now", strconv.FormatInt(o.rev, 10), parseRev)

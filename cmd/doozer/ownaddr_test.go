@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/testnode"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 )
@@ -39,7 +40,7 @@ func TestDialHost(t *testing.T) {
 	defer func() { interfaceAddrs = net.InterfaceAddrs }()
 	for _, c := range []struct {
 		uri, found string
-	}{{defaultURI, "doozer:?ca=10.0.0.5%3A8046"}, {asURI("sk=a+b"), "doozer:?ca=10.0.0.5%3A8046&sk=a+b"}, {"doozer:?ca=127.0.0.1:8047", ""}} {
+	}{{defaultURI, "doozer:?ca=10.0.0.5%3A8046"}, {wire.ExpandURI("sk=a+b"), "doozer:?ca=10.0.0.5%3A8046&sk=a+b"}, {"doozer:?ca=127.0.0.1:8047", ""}} {
 		o := defaultOptions(env{})
 		o.uri = c.uri
 		cl, err := (&call{options: o, dialConfig: client.Config{DialFunc: func(ctx context.Context, network, addr string) (net.Conn, error) {

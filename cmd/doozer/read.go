@@ -20,7 +20,7 @@ func getCommand() command {
 		args:    []string{"PATH"},
 		summary: "print a file",
 		help: `Prints the body of the file PATH, without adding a line feed. If there is no such file,
-it prints nothing and the exit status is 0. Use stat to tell a missing file from an empty
+it prints nothing and the exit status is 0. Rev 0 in get -json tells it from an empty
 one. On a terminal, doozer ends the last line, says if there is no such file, and shows control
 characters as text, such as \u001b.
 

@@ -74,7 +74,13 @@ var (
 func (c *call) readChanges(ctx context.Context) (changes []change, err error) {
 	lines, unit := c.args, "change"
 	if len(lines) == 0 {
-		text, err := input.Text(ctx, c.Console, input.Stdio)
+		count := 0
+		text, err := input.TextUntil(ctx, c.Console, func(line string) bool {
+			if hasChange(line) {
+				count++
+			}
+			return count > client.MaxChanges
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -82,8 +88,12 @@ func (c *call) readChanges(ctx context.Context) (changes []change, err error) {
 	}
 	for i, line := range lines {
 		line = strings.TrimSuffix(line, "\r") // a script may have split a file of Windows into arguments
-		if text := strings.TrimSpace(line); text == "" || text[0] == '#' {
+		if !hasChange(line) {
 			continue
+		}
+		if len(changes) == client.MaxChanges {
+			err := fmt.Errorf("%s %d: a transaction has at most %d changes, so nothing was written", unit, i+1, client.MaxChanges)
+			return nil, console.Advise(err, c.Name+" import stores any number of files, in several transactions.")
 		}
 		ch, err := c.parseChange(ctx, line)
 		if errors.Is(err, errOpenQuote) && len(c.args) == 0 {
@@ -102,6 +112,12 @@ func (c *call) readChanges(ctx context.Context) (changes []change, err error) {
 		return nil, errors.New("there are no changes")
 	}
 	return changes, nil
+}
+
+// hasChange reports whether a line is neither empty nor a comment.
+func hasChange(line string) bool {
+	text := strings.TrimSpace(line)
+	return text != "" && text[0] != '#'
 }
 
 // joinChanges returns the changes in words that are not in quotes. Each begins with a verb, and has at least three words.

@@ -4,9 +4,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
-	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,35 +42,6 @@ func define[T any](f *flag.FlagSet, to *T, name, usage, preset string, parse fun
 		return err
 	})
 	f.Lookup(name).DefValue = preset
-}
-
-// asURI returns the URI of a cluster that is named by the addresses of members, separated by commas.
-// Each is HOST:PORT or HOST. A secret may follow, as in a URI, or stand alone for the default address. Anything else is returned as it is.
-func asURI(s string) string {
-	if strings.HasPrefix(s, "sk=") {
-		return defaultURI + "&" + s
-	}
-	list, secret, hasSecret := strings.Cut(s, "&sk=")
-	if hasSecret {
-		secret = "&sk=" + secret
-	}
-	addrs := strings.Split(list, ",")
-	if slices.ContainsFunc(addrs, func(addr string) bool { return !isAddress(addr) }) {
-		return s
-	}
-	return "doozer:?ca=" + strings.ReplaceAll(strings.Join(addrs, "&ca="), "%", "%25") + secret // the percent sign is of an IPv6 zone
-}
-
-func isAddress(s string) bool {
-	if s == "" || strings.ContainsAny(s, "/?&=+;#") {
-		return false
-	}
-	if _, noIP := netip.ParseAddr(s); noIP == nil || !strings.Contains(s, ":") {
-		return true
-	}
-	_, port, err := net.SplitHostPort(s)
-	_, noPort := strconv.ParseUint(port, 10, 16)
-	return err == nil && noPort == nil
 }
 
 const sizeUnits = "KMGT"

@@ -22,7 +22,7 @@ func putCommand() command {
 	return command{
 		name:    "put",
 		args:    []string{"PATH", "VALUE"},
-		summary: "set a file to a text, in any case",
+		summary: "set a file to a text, whatever its rev",
 		help: `Sets the file PATH to the text VALUE, whatever it was before, and prints its new rev. Other users
 can see the arguments of a process, so write a secret with set.`,
 		example: `$ doozer put /web/port 8080
@@ -32,6 +32,9 @@ can see the arguments of a process, so write a secret with set.`,
 			path, value := c.args[0], c.args[1]
 			if file := c.fileMeant(value); file != "" {
 				c.Warn("the value is the text %s. For the content of the file: %s set %s -1 %s", console.Printable(value), c.Name, shell.Quote(path), shell.Quote(file))
+			}
+			if value == input.Stdio && input.IsRedirected(c.Console) {
+				c.Warn("the value is the text -. For standard input: %s set %s -1", c.Name, shell.Quote(path))
 			}
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
 				rev, err := cl.Set(ctx, path, client.Clobber, []byte(value))
@@ -55,10 +58,14 @@ func (c *call) putLine(text string) string {
 	return fmt.Sprintf("%s put %s %s", c.Name, shell.Quote(absolute(c.args[0])), shell.Quote(text))
 }
 
-// fileMeant returns the local file that a person may have meant with a text: its name, or @ and its name. A script knows what it writes.
+// fileMeant returns the local file that a person may have meant with a text: @ and its name, as for consul, or at a
+// terminal its name. Scripts often store the names of files.
 func (c *call) fileMeant(text string) string {
-	file := strings.TrimPrefix(text, "@")
-	if info, err := os.Stat(file); !c.Terminal.Stderr || err != nil || !info.Mode().IsRegular() {
+	file, isMarked := strings.CutPrefix(text, "@")
+	if !isMarked && !c.Terminal.Stderr {
+		return ""
+	}
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return ""
 	}
 	return file

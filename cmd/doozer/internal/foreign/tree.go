@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"unicode/utf8"
 )
 
 // A node is a value in a document. A table becomes a directory, and any other value a file.
@@ -39,6 +40,9 @@ func (r *reader) addTable(prefix string, t *node) error {
 			}
 			err = r.addTable(prefix+name+"/", n)
 		case list:
+			if binary := n.findBinary(); binary != nil {
+				return errorAt(binary.line, "a list is stored as JSON, which has no binary data: leave the value in base64")
+			}
 			var body bytes.Buffer
 			n.writeJSON(&body)
 			err = r.add(prefix+name, body.Bytes(), n.line)
@@ -59,6 +63,26 @@ func (r *reader) addDocument(t *node) error {
 		err = errNoValues
 	}
 	return err
+}
+
+// findBinary returns a value in n whose text or name is not UTF-8, or nil.
+func (n *node) findBinary() *node {
+	if !utf8.ValidString(n.text) {
+		return n
+	}
+	children := n.items
+	for _, name := range slices.Sorted(maps.Keys(n.table)) {
+		if !utf8.ValidString(name) {
+			return n.table[name]
+		}
+		children = append(children, n.table[name])
+	}
+	for _, child := range children {
+		if found := child.findBinary(); found != nil {
+			return found
+		}
+	}
+	return nil
 }
 
 // writeJSON writes a list, or what is in one. Scalars stay as they are written: what is no literal of JSON, such as 010,

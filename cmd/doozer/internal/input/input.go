@@ -2,6 +2,7 @@
 package input
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -62,6 +63,10 @@ func Text(ctx context.Context, con console.Console, name string) (string, error)
 	if err != nil {
 		return "", err
 	}
+	return decodeAndWarn(con, name, raw)
+}
+
+func decodeAndWarn(con console.Console, name string, raw []byte) (string, error) {
 	text, err := Decode(raw)
 	if err != nil {
 		return "", NameError(name, err)
@@ -70,6 +75,38 @@ func Text(ctx context.Context, con console.Console, name string) (string, error)
 		con.Warn("%s is not in UTF-8: its bytes stay as they are", DisplayName(name))
 	}
 	return text, nil
+}
+
+// TextUntil is Text for standard input. It reads no further than the line for which isLast returns true.
+func TextUntil(ctx context.Context, con console.Console, isLast func(line string) bool) (string, error) {
+	announceStdin(con)
+	raw, err := console.Until(ctx, func() (raw []byte, err error) {
+		lines := bufio.NewReader(io.LimitReader(plainText(con.Stdin), maxBody+1))
+		for {
+			line, err := lines.ReadString('\n')
+			raw = append(raw, line...)
+			if err != nil || isLast(line) {
+				return raw, err
+			}
+		}
+	})
+	if len(raw) > maxBody {
+		err = tooLarge(wire.MaxFrame)
+	}
+	if err != nil && err != io.EOF {
+		return "", NameError(Stdio, err)
+	}
+	return decodeAndWarn(con, Stdio, raw)
+}
+
+// IsRedirected reports whether standard input is a pipe or a file, and not a terminal or /dev/null.
+func IsRedirected(con console.Console) bool {
+	file, ok := con.Stdin.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&fs.ModeDevice == 0
 }
 
 // announceStdin says on a terminal that doozer waits for input.

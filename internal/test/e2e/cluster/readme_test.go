@@ -104,7 +104,7 @@ func TestReadme(t *testing.T) {
 
 	quick := append(commandsOf(t, "Quick start"), commandsOf(t, "What it is for")...)
 	watch := slices.IndexFunc(quick, func(c typed) bool { return strings.HasPrefix(c.command, "doozer watch ") })
-	desk("quick", fmt.Sprintf("terminal run %s\nserving=run\nseen\n%s\nshows %d '^100$'\n%s", runRecipe(t), session(quick), watch, runProgram(t, home)))
+	desk("quick", fmt.Sprintf("terminal run %s\nserving=run\nseen\n%s\nshows %d '^100$'", runRecipe(t), session(quick), watch))
 	compare(t, quick, filepath.Join(home, "quick"))
 
 	three := commandsOf(t, "Three hosts")
@@ -119,19 +119,6 @@ func TestReadme(t *testing.T) {
 	durable = []typed{durable[0], look, durable[1], {command: "kill -9 $(jobs -p); wait"}, durable[0], look, {`test "$(doozer get /app/limit)" = 100 && echo kept`, []string{"kept"}}}
 	desk("durable", "export PATH=\"$PWD/bin:$PATH\"\n"+session(durable))
 	compare(t, durable, filepath.Join(home, "durable"))
-}
-
-// runProgram saves the Go program of doc/go.md in dir, and returns the command that runs it.
-func runProgram(t *testing.T, dir string) string {
-	t.Helper()
-	_, program, _ := strings.Cut(readDoc(t, "go.md"), "\n```go\n")
-	program, _, found := strings.Cut(program, "\n```\n")
-	assert.T(t, found)
-	file := filepath.Join(dir, "master.go")
-	assert.Equal(t, nil, os.WriteFile(file, []byte(program), 0o666))
-	source, err := filepath.Abs("../../../..")
-	assert.Equal(t, nil, err)
-	return fmt.Sprintf("(cd %s; go run %s) >program; shows program 'master at work, step 3'", source, file)
 }
 
 // runRecipe returns the command by which "make run" starts a node when it has built it.

@@ -51,7 +51,7 @@ crash $server
 
 # The commands of go.md need only the modules that have built the programs.
 mkdir module
-sed -n '/^```go$/,/^```$/{/^```/!p}' "$source/doc/go.md" >module/main.go
+awk '/^```/ { file = "" } /^\/\/ [a-z_]+\.go$/ { file = "module/" $2 } file { print >file }' "$source/doc/go.md"
 printf 'module example\ngo 1.26.0\n' >module/go.mod
 umount /var # the caches of Go may be there
 as=(env -C module GOWORK=off GOSUMDB=off GOTOOLCHAIN=local "GOPROXY=file://$(go env GOMODCACHE)/cache/download")

@@ -1,0 +1,40 @@
+package wire
+
+import (
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+)
+
+// ExpandURI returns the URI of a cluster that is named by the addresses of members, separated by commas. Each is
+// HOST:PORT or HOST, and may have blanks around it. A secret may follow, as in a URI, or stand alone for the default
+// address. Anything else is returned as it is.
+func ExpandURI(s string) string {
+	if strings.HasPrefix(s, "sk=") {
+		s = "127.0.0.1:" + DefaultPort + "&" + s
+	}
+	list, _, _ := strings.Cut(s, "&sk=")
+	secret := s[len(list):]
+	var params []string
+	for addr := range strings.SplitSeq(list, ",") {
+		addr = strings.TrimSpace(addr)
+		if !isAddress(addr) {
+			return s
+		}
+		params = append(params, "ca="+strings.ReplaceAll(addr, "%", "%25")) // the percent sign is of an IPv6 zone
+	}
+	return "doozer:?" + strings.Join(params, "&") + secret
+}
+
+func isAddress(s string) bool {
+	if s == "" || strings.ContainsAny(s, "/?&=+;#") {
+		return false
+	}
+	if _, noIP := netip.ParseAddr(s); noIP == nil || !strings.Contains(s, ":") {
+		return true
+	}
+	_, port, err := net.SplitHostPort(s)
+	_, noPort := strconv.ParseUint(port, 10, 16)
+	return err == nil && noPort == nil
+}
