@@ -104,6 +104,7 @@ func TestLeaderIsFollowedOnlyWithItsDisk(t *testing.T) {
 // A removed host and a new one led in turn, and each was followed only by the host that had it in -a.
 func TestHostWithoutAListedDiskDoesNotLead(t *testing.T) {
 	x, a, b := withDisk("0", "new", "0AB"), withDisk("A", "A", "0AB"), withDisk("B", "B", "ABC")
+	x.Moved = false // so its turn would come first
 	assert.Equal(t, "A", run(x, a, b))
 	assert.Equal(t, int64(1), a.Stored)
 }
