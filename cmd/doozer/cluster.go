@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/version"
 )
 
@@ -127,7 +128,11 @@ func sessionsCommand() command {
   OWNER  the program, its host, and the process id of doozer there
   FILES  the files that are deleted with it. PATH.line/... is a place in the queue for PATH
 
-With -json, each session is an object, which is easier to read for a script.`,
+An OWNER that begins with "failing:" is a report: a check of hold, elect or lock, or a step of
+render, keeps failing. The log of that host says why.
+
+With -json, each session is an object, which is easier to read for a script. A report also has the
+object "failing", with command, step, path, host, pid, since and, if the step has one, status.`,
 		example: `$ doozer sessions
 ID                          SINCE                 TTL  ADDR            OWNER              FILES
 ZQ4CJ3MGKW5TNDEBGKYMUJ24OX  2026-03-01T02:00:00Z  10s  10.0.0.7:40112  web on h1, pid 47  /web/1`,
@@ -165,6 +170,8 @@ type sessionObject struct {
 	Marked bool      `json:"marked"`
 	Files  []string  `json:"files"`
 	User   string    `json:"user,omitempty"`
+
+	Failing *ctl.Report `json:"failing,omitempty"`
 }
 
 func (c *call) printSessions(ctx context.Context, cl *client.Client) error {
@@ -178,7 +185,10 @@ func (c *call) printSessions(ctx context.Context, cl *client.Client) error {
 	}
 	var lines bytes.Buffer
 	for _, s := range sessions {
-		object := sessionObject{s.ID, s.Owner, s.Addr, s.Since.UTC(), s.TTL.Milliseconds(), s.Marked, append([]string{}, s.Files...), s.User}
+		object := sessionObject{s.ID, s.Owner, s.Addr, s.Since.UTC(), s.TTL.Milliseconds(), s.Marked, append([]string{}, s.Files...), s.User, nil}
+		if report, ok := ctl.ParseReport(s.Owner); ok {
+			object.Failing = &report
+		}
 		if err := c.printTo(&lines, nil, object); err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/cmd/doozer/internal/render"
+	"github.com/ha/doozerd/cmd/doozer/internal/report"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/internal/test/e2e"
@@ -44,9 +45,10 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, programs)
 }
 
-// fastRetry is doozer with a short render.RetryInterval.
+// fastRetry is doozer with a short render.RetryInterval, and short times of reports.
 func fastRetry() {
 	render.RetryInterval = time.Millisecond
+	report.Delay, report.Interval = 0, 50*time.Millisecond
 	main()
 }
 
@@ -85,7 +87,7 @@ func impatient() {
 func patient() {
 	job.MinAttempt = time.Minute
 	leased.SameTerm = 3 * time.Second
-	job.MinCheckTimeout = time.Hour
+	job.MinCheckTimeout, report.Delay = time.Hour, time.Hour
 	main()
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/cmd/doozer/internal/report"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
@@ -52,17 +53,19 @@ func (p phase) bound(ctx context.Context) (context.Context, context.CancelFunc) 
 
 // A monitor runs a check again and again.
 type monitor struct {
-	stop func() // returns when the monitor has ended
+	stop     func() // returns when the monitor has ended
+	reporter *report.Reporter
 
-	mu       sync.Mutex
-	now      phase
-	endPhase context.CancelCauseFunc
-	failures int // in a row
+	mu         sync.Mutex
+	now        phase
+	endPhase   context.CancelCauseFunc
+	failures   int  // in a row
+	isStarting bool // the check tests the program itself, and has not passed yet
 }
 
 // startMonitor begins to check the service. Its first phase is unhealthy, unless there is no check.
 func (j *job) startMonitor(check Check) *monitor {
-	m := &monitor{stop: func() {}}
+	m := &monitor{stop: func() {}, reporter: j.reporter, isStarting: check.Startup > 0}
 	m.begin(check.Line == "", nil)
 	if check.Line == "" {
 		return m
@@ -94,17 +97,25 @@ func (c Check) run(ctx context.Context, environ []string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timeout after %v", timeout))
 	defer cancel()
 	if err := shell.Probe(ctx, c.Line, environ); err != nil {
-		return fmt.Errorf("-check fails: %s", console.Printable(err.Error()))
+		return checkError{err}
 	}
 	return nil
 }
+
+type checkError struct{ cause error }
+
+func (e checkError) Error() string { return "-check fails: " + console.Printable(e.cause.Error()) }
+func (e checkError) Unwrap() error { return e.cause }
 
 // record takes the result of one check.
 func (m *monitor) record(failure error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.failures++; failure == nil {
-		m.failures = 0
+		m.failures, m.isStarting = 0, false
+	}
+	if failure == nil || m.failures >= MaxFailures && !m.isStarting {
+		m.reporter.Record("check", failure)
 	}
 	recovers := failure == nil && !m.now.isHealthy
 	breaks := m.failures == MaxFailures // also if it was never healthy: the user must learn why

@@ -30,15 +30,22 @@ type heldFile struct {
 	health  *monitor
 	ended   chan struct{} // closed when somebody has ended the session
 
-	isReported bool // standard error has said that the file is not there
+	stopReporting func() // withdraws the report of a failing check
+	isReported    bool   // standard error has said that the file is not there
 }
 
 // Hold runs a program, and sets its file whenever that is missing and the service is healthy.
 // cl is nil if the cluster is still starting. The errors are those of [leased.Run].
 func Hold(ctx context.Context, cl *client.Client, config Config) error {
-	h := heldFile{job: &job{config, cl}, FailureLog: console.FailureLog{Stderr: config.Console.Stderr}, ended: make(chan struct{})}
+	h := heldFile{
+		job:           newJob("hold", cl, config),
+		FailureLog:    console.FailureLog{Stderr: config.Console.Stderr},
+		ended:         make(chan struct{}),
+		stopReporting: func() {},
+	}
 	defer func() {
 		h.leave()
+		h.stopReporting()
 		if cl == nil && h.client != nil {
 			h.client.Close()
 		}
@@ -53,6 +60,10 @@ func Hold(ctx context.Context, cl *client.Client, config Config) error {
 	keeping, stop := context.WithCancel(context.WithoutCancel(ctx)) // signals are for the program
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
+		h.connect(keeping)
+		if h.client != nil {
+			h.stopReporting = h.reporter.Start(ctx, h.client) // until a signal: a server that shuts down fails its check
+		}
 		h.keep(keeping)
 		h.leave()
 	})
@@ -183,7 +194,6 @@ func (h *heldFile) create(ctx context.Context) (rev int64, err error) {
 
 // keep makes the file follow the health of the service, until ctx ends or somebody ends the session.
 func (h *heldFile) keep(ctx context.Context) {
-	h.connect(ctx)
 	for ctx.Err() == nil && !h.wasEnded() {
 		p := h.health.phase()
 		if p.failure != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
+	"github.com/ha/doozerd/cmd/doozer/internal/report"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
@@ -63,7 +64,12 @@ type Config struct {
 // A job is a program with its file.
 type job struct {
 	Config
-	client *client.Client
+	client   *client.Client
+	reporter *report.Reporter
+}
+
+func newJob(command string, cl *client.Client, config Config) *job {
+	return &job{config, cl, report.New(command, config.Path, config.Console.Warn)}
 }
 
 // words returns the program with its arguments, as the user has typed them.

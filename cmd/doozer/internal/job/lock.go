@@ -33,7 +33,13 @@ func (e BusyError) Unwrap() error { return e.Err }
 
 // Lock runs a program while it has a lock. The errors are those of [leased.Run], or a BusyError.
 func Lock(ctx context.Context, cl *client.Client, config Config) error {
-	j := &job{config, cl}
+	command := "elect"
+	if config.Body == nil {
+		command = "lock"
+	}
+	j := newJob(command, cl, config)
+	stopReporting := j.reporter.Start(ctx, cl)
+	defer stopReporting()
 	if j.Body == nil {
 		j.Body = []byte(j.owner())
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -63,7 +64,19 @@ func Probe(ctx context.Context, line string, environ []string) error {
 		return errors.New("it was killed")
 	}
 	_ = output.SetReadDeadline(time.Now().Add(outputTimeout))
-	return errors.New(strings.TrimSuffix(fmt.Sprintf("exit status %s: %s", strings.TrimSpace(code), <-said), ": "))
+	number, _ := strconv.Atoi(strings.TrimSpace(code)) // sh has printed $?
+	return probeError{number, <-said}
+}
+
+type probeError struct {
+	status int
+	output string
+}
+
+func (e probeError) ExitCode() int { return e.status }
+
+func (e probeError) Error() string {
+	return strings.TrimSuffix(fmt.Sprintf("exit status %d: %s", e.status, e.output), ": ")
 }
 
 // firstLine reads all of r, so that no writer blocks, and returns its beginning.
