@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: "the certificate in -{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "After that, clients and members refuse the node. Replace the file; no restart is needed. If your certificates are valid for a shorter time, lower the 14 days."
+      - alert: DoozerdClientsFailing
+        expr: max by (job, cluster) (doozerd_failure_reports * on (job, instance) group_left (cluster) doozerd_info) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} checks or renders fail at clients of {{ $labels.cluster }}"
+          description: "doozer sessions names the paths and the hosts, and the log of each host says why."
       - alert: DoozerdLogDropped
         expr: increase(doozerd_log_dropped_total[10m]) > 0
         labels: {severity: ticket}

@@ -35,6 +35,7 @@ func TestManualLimitsOfPages(t *testing.T) {
 	doc := manual.Section(t, "reference.md#http")
 	doc.States("entries", manual.Number(MaxEntries))
 	doc.States("locks", manual.Number(MaxHeld))
+	doc.States("failures on a page", manual.Number(maxReports))
 	doc.States("Put back", manual.Number(MaxChanged))
 	doc.States("a command", manual.Number(maxCommandFiles), manual.MiB(maxCommandBytes))
 	doc.States("diff of a file", manual.Number(maxDiffLines), manual.Number(maxDiffBytes>>10), manual.Number(maxDiffLine>>10))

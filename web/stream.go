@@ -113,17 +113,19 @@ type hello struct {
 	reader
 	At int64 `json:"at"` // see streamClock
 
-	Problems []Problem `json:"problems,omitempty"`
+	Problems []Problem  `json:"problems,omitempty"`
+	Reports  reportList `json:"reports,omitzero"`
 }
 
-// A beat is sent every heartbeatInterval, and when the problems of the cluster change.
+// A beat is sent every heartbeatInterval, and when the problems of the cluster or the reports change.
 type beat struct {
 	At     int64    `json:"at"`  // see streamClock
 	Rev    int64    `json:"rev"` // if the page is at another rev, it has missed a frame
 	Oldest int64    `json:"oldest"`
 	Cut    *float64 `json:"cut,omitempty"`
 
-	Problems []Problem `json:"problems,omitempty"`
+	Problems []Problem   `json:"problems,omitempty"`
+	Reports  *reportList `json:"reports,omitempty"` // only if they have changed
 }
 
 // stream sends a page the frames after its rev. If the page comes from another cluster,
@@ -165,7 +167,8 @@ type pageStream struct {
 	sent *clusterHealth // the last one that was sent
 	late bool           // the last frame was sent late, so the page is behind
 
-	reader reader
+	reader      reader
+	sentReports reportList
 }
 
 func (p *pageStream) run(ctx context.Context) error {
@@ -177,6 +180,8 @@ func (p *pageStream) run(ctx context.Context) error {
 	}
 	beats := time.NewTicker(heartbeatInterval)
 	defer beats.Stop()
+	polls := time.NewTicker(reportsInterval)
+	defer polls.Stop()
 	for greeted := p.history.Rev(); ctx.Err() == nil; {
 		f, more := p.nextFrame()
 		if f == nil && p.rev < greeted { // the page waits for this rev, and the hub does not see changes of users
@@ -198,6 +203,13 @@ func (p *pageStream) run(ctx context.Context) error {
 		select {
 		case <-more:
 		case <-changed:
+		case <-polls.C:
+			if p.visibleReports().equal(p.sentReports) {
+				continue
+			}
+			if err := p.sendBeat(); err != nil {
+				return err
+			}
 		case <-beats.C:
 			if err := p.sendBeat(); err != nil {
 				return err
@@ -209,13 +221,16 @@ func (p *pageStream) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
+func (p *pageStream) visibleReports() reportList { return p.reports.visibleTo(p.caller.Rights()) }
+
 func (p *pageStream) sendHello() error {
+	p.sentReports = p.visibleReports()
 	p.quorum.poll() // the node may have joined just now
 	p.sent, _ = p.quorum.state()
 	data, err := json.Marshal(hello{
 		ClusterID: p.config.ClusterID(), Node: p.config.Node.ID(), Addr: p.config.Addr,
 		Rev: max(p.history.Rev(), p.rev), Oldest: p.history.oldestFilesRev(), Cut: p.sent.lost(), Problems: p.sent.present(),
-		reader: p.reader, At: streamClock(),
+		reader: p.reader, At: streamClock(), Reports: p.sentReports,
 	})
 	if err != nil {
 		return err
@@ -226,7 +241,11 @@ func (p *pageStream) sendHello() error {
 func (p *pageStream) sendBeat() error {
 	p.sent, _ = p.quorum.state()
 	p.late = false
-	data, err := json.Marshal(beat{Rev: p.rev, Oldest: p.history.oldestFilesRev(), Cut: p.sent.lost(), At: streamClock(), Problems: p.sent.present()})
+	b := beat{Rev: p.rev, Oldest: p.history.oldestFilesRev(), Cut: p.sent.lost(), At: streamClock(), Problems: p.sent.present()}
+	if reports := p.visibleReports(); !reports.equal(p.sentReports) {
+		b.Reports, p.sentReports = &reports, reports
+	}
+	data, err := json.Marshal(b)
 	if err != nil {
 		return err
 	}

@@ -222,6 +222,7 @@ type View struct {
 	pastTurn    chan struct{} // see inTurn
 	rates       *rates
 	quorum      *quorumMonitor
+	reports     *reportCache
 	resumes     *resume.Checker
 	tryBarrier  func(context.Context) error
 	streams     chan struct{} // has an element for each open stream
@@ -269,6 +270,7 @@ func New(c Config) (*View, error) {
 		pastTurn:    make(chan struct{}, 1),
 		rates:       newRates(c),
 		quorum:      newQuorumMonitor(c.Members),
+		reports:     &reportCache{history: historyOf(c.Node.Store())},
 		resumes:     resume.NewChecker(c.Node.Store(), c.CatchUp),
 		tryBarrier:  backend.TryBarrier(backend.Of(c.Node, nil)),
 		streams:     make(chan struct{}, c.MaxStreams),

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/render"
+	"github.com/ha/doozerd/cmd/doozer/internal/reports"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/test/manual"
 )
@@ -61,6 +62,7 @@ func TestManualLimits(t *testing.T) {
 	doc.States("barrier", manual.Time(barrierPatience), manual.Time(latestPatience))
 	doc.States("del -r", manual.Number(maxHeldNamed))
 	doc.States("retry", "render", manual.Time(render.RetryInterval))
+	doc.States("report of a failure", manual.Time(reports.Delay), manual.Time(reports.Interval))
 	doc.States("health", manual.Time(job.DefaultInterval), manual.Time(job.MinCheckTimeout), manual.Number(job.MaxFailures))
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/cmd/doozer/internal/render"
-	"github.com/ha/doozerd/cmd/doozer/internal/report"
+	"github.com/ha/doozerd/cmd/doozer/internal/reports"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/internal/test/e2e"
@@ -32,7 +32,7 @@ import (
 // programs has the programs that the transcripts can run, besides those of the system.
 var programs = map[string]func(){
 	"doozer": main, "dz": main, "fast-retry": fastRetry, "leased": runLeased, "unsynced": unsynced, "unlinked": unlinked, "mounted": mounted,
-	"impatient": impatient, "patient": patient,
+	"impatient": impatient, "patient": patient, "fast-report": fastReport,
 }
 
 // TestMain lets more scripts run at once than there are processors, because they mostly wait. This program is also each doozer in
@@ -41,14 +41,21 @@ func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "6") // -parallel comes later, and counts
 	if programs[filepath.Base(os.Args[0])] == nil {
 		reaper.Supervise()
+	} else {
+		reports.Delay = time.Hour // otherwise the revs and the sessions in a script would depend on timing
 	}
 	testscript.Main(m, programs)
 }
 
-// fastRetry is doozer with a short render.RetryInterval, and short times of reports.
+// fastRetry is doozer with a short render.RetryInterval.
 func fastRetry() {
 	render.RetryInterval = time.Millisecond
-	report.Delay, report.Interval = 0, 50*time.Millisecond
+	main()
+}
+
+// fastReport is doozer that reports a failure at once.
+func fastReport() {
+	render.RetryInterval, reports.Delay, reports.Interval = time.Millisecond, 0, 50*time.Millisecond
 	main()
 }
 
@@ -87,7 +94,7 @@ func impatient() {
 func patient() {
 	job.MinAttempt = time.Minute
 	leased.SameTerm = 3 * time.Second
-	job.MinCheckTimeout, report.Delay = time.Hour, time.Hour
+	job.MinCheckTimeout = time.Hour
 	main()
 }
 

@@ -14,7 +14,7 @@ import (
 // A Report says that a step of a command keeps failing. It is the owner text of a session without files, so it ends with
 // its process. It must not contain the output of a step or the text of an error, which may have secrets.
 type Report struct {
-	Command string    `json:"command"`          // hold, elect, lock or render
+	Command string    `json:"command"`          // hold, elect or render
 	Step    string    `json:"step"`             // check; for render also source, template, write or reload
 	Path    string    `json:"path"`             // a path or a glob
 	Host    string    `json:"host,omitempty"`   // as it calls itself

@@ -14,6 +14,7 @@ import {newFile, copy, deleteTree} from "./edit.js";
 import {Finder} from "./find.js";
 import {revealed} from "./masks.js";
 import {placeToWrite} from "./rights.js";
+import {RenderNotice} from "./reports.js";
 
 const boot = JSON.parse(document.getElementById("boot").textContent);
 
@@ -57,11 +58,18 @@ const layout = new Layout({
   onHistory: () => go(view.history ? {history: null} : {history: filterIn(new URLSearchParams()), file: null, rev: null, find: ""}),
   onDelete: () => deleteTree(view.root, page.stream.rev, boot.name, () => go({root: parentOf(view.root), file: null})),
 });
-const banner = new Banner({boot, page, onFile: (path) => go({file: path, rev: null}), onCluster: () => go({page: "cluster"})});
+const banner = new Banner({boot, page, onFile: (path) => go({file: path, rev: null}), onCluster: () => go({page: "cluster"}), onLocks: () => go({page: "locks"})});
+const notice = new RenderNotice({
+  page, go,
+  onHistory: ([{root}]) => {
+    const dir = view.file === null ? view.root : root === view.file ? parentOf(root) : root;
+    go({root: dir, history: filterIn(new URLSearchParams()), file: null, find: ""});
+  },
+});
 const pastBar = new PastBar({page, go, hasJournal: boot.journal});
 const tree = new Tree({onOpen: (path, isDir) => isDir ? go({root: path, file: null}) : go({file: path}), onDrawn: () => banner.draw(tree.behind()), hrefRev: () => view.rev, hasJournal: boot.journal, addr: boot.addr, readsAll: () => !boot.isUser});
 const panel = new FilePanel({
-  boot, rev: () => view.rev,
+  boot, notice, rev: () => view.rev,
   onClose: () => {
     go({file: null});
     tree.box.focus({preventScroll: true});
@@ -79,7 +87,7 @@ const clusterElement = el("section", {class: "cluster", "aria-label": "Cluster",
 const locksElement = el("section", {class: "locks", "aria-label": "Locks, masters and services", tabindex: "0"});
 const historyElement = el("section", {class: "history", "aria-label": "History", hidden: true});
 let cluster = null, locks = null, historyPage = null;
-layout.place({banner, pastBar, main: el("main", {}, el("div", {class: "left"}, finder.element, historyElement, tree.element), panel.element, clusterElement, locksElement)});
+layout.place({banner, pastBar, main: el("main", {}, el("div", {class: "left"}, notice.element, finder.element, historyElement, tree.element), panel.element, clusterElement, locksElement)});
 
 // allow updates the controls to the reader's access, which may have changed in another tab.
 function allow({mayWrite, signedIn, who, isUser, rights, writes}) {
@@ -133,6 +141,7 @@ function show(before) {
   tree.shown = view.file;
   if (view.file !== null) tree.selected = view.file;
   pastBar.draw();
+  notice.draw();
   if (layout.search.value.trim() !== view.find) layout.search.value = view.find;
   finder.look(view.find, view.values);
   if (before.rev !== view.rev && finder.query !== null) finder.search();
@@ -162,12 +171,12 @@ async function showHistory(isStale) {
 }
 
 function startCluster({ClusterPage}) {
-  cluster ??= new ClusterPage(clusterElement, (text) => page.stream.problems.find((p) => p.text === text)?.since);
+  cluster ??= new ClusterPage(clusterElement, page.stream);
   if (view.page === "cluster") cluster.start();
 }
 
 function startLocks({LocksPage}) {
-  locks ??= new LocksPage(locksElement, (path) => go({file: path, rev: null}));
+  locks ??= new LocksPage(locksElement, page.stream, (path) => go({file: path, rev: null}));
   if (view.page === "locks") locks.start();
 }
 
@@ -218,6 +227,13 @@ page.stream = new Stream({
     page.oldest = Math.max(page.oldest, page.stream.oldest);
     if (page.stream.state === "live") tree.draw();
     else banner.draw(tree.behind());
+    cluster?.draw();
+  },
+  onReports: () => {
+    banner.draw(tree.behind());
+    notice.draw();
+    locks?.draw();
+    if (panel.path !== null) panel.draw();
   },
 });
 

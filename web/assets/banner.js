@@ -1,8 +1,9 @@
 // What every page says about its connection and the cluster: a short state at the top, and below it the one thing that matters most.
 import {el, renew, inPage, isPointedAt, announce} from "./dom.js";
-import {number, clock, moment} from "./text.js";
+import {number, count, clock, moment} from "./text.js";
 import {titled} from "./keys.js";
 import {hrefOf, join, urlOf, here} from "./paths.js";
+import {summaryOf} from "./reports.js";
 
 const tolerable = 3; // seconds by which the page may be behind
 const restFor = 1000; // milliseconds between two last changes
@@ -17,8 +18,8 @@ const states = {
 
 // A Banner draws both. The page has the view, the stream, and the oldest rev in history.
 export class Banner {
-  constructor({boot, page, onFile, onCluster}) {
-    Object.assign(this, {boot, page, onFile, onCluster});
+  constructor({boot, page, onFile, onCluster, onLocks}) {
+    Object.assign(this, {boot, page, onFile, onCluster, onLocks});
     this.state = el("span", {id: "state"});
     this.element = el("section", {id: "banner", "aria-label": "State"}); // always has the same height, so that nothing moves when it says something
     this.element.addEventListener("pointerleave", () => this.tellLatest());
@@ -37,15 +38,15 @@ export class Banner {
     if (this.state.textContent !== text) this.state.replaceChildren(...shortened(text));
     this.state.className = kind;
     this.state.dataset.rev = view.rev ?? stream.rev;
-    const stale = kind === "lost" && view.rev === null;
-    document.body.classList.toggle("stale", stale);
-    this.drawLine(stale);
+    this.stale = kind === "lost" && view.rev === null;
+    document.body.classList.toggle("stale", this.stale);
+    this.drawLine();
   }
 
-  drawLine(stale) {
-    const {stream, oldest} = this.page, {boot} = this;
+  drawLine() {
+    const {stream, oldest} = this.page, {boot, stale} = this;
     const connected = stream.state === "live" || stream.state === "opening";
-    const [problem] = stream.problems;
+    const [problem] = stream.problems, failures = stream.reports.count;
     let kind = "", said = [], link = null;
     if (stream.state === "refused") [kind, said] = ["urgent", ["This page is signed out. ", el("a", {href: urlOf(here())}, "Sign in"), " to continue."]];
     else if (stale && !connected) [kind, said] = ["urgent", ["Not connected since " + clock(stream.since) + ". This is rev " + number(stream.rev) + ", and may be out of date. Is doozerd running on " + boot.addr + "?"]];
@@ -54,11 +55,15 @@ export class Banner {
     else if (boot.gone) [kind, said] = ["told", ["Rev " + boot.at + " is not, or no longer, in history, which begins with rev " + number(oldest) + ". This is the tree now."]];
     else if (boot.denied) [kind, said] = ["told", ["Permission denied: " + boot.denied + "."]];
     else if (boot.bad) [kind, said] = ["told", ["Invalid path: " + boot.bad + "."]];
+    else if (failures > 0) [kind, said, link] = ["ill", summaryOf(stream.reports), this.toFailures("Show all")];
     else if (stream.state === "live") said = ["All is well.", this.lastChange()];
+    if (failures > 0 && connected && (problem || !link)) said.unshift(this.toFailures(count(failures, "failure", "failures")), ". ");
     this.element.className = kind;
     renew(this.element, el("span", {class: "said"}, ...said), link);
     announce(problem ? problem.text : stale ? "Not connected" : kind === "" && said.length > 0 ? "All is well" : this.element.textContent.replace(/\d+ s /, ""));
   }
+
+  toFailures(text) { return el("a", {class: "failures", href: urlOf("/_/locks"), onclick: inPage(this.onLocks)}, text); }
 
   remedy(others) {
     return el("a", {class: "remedy", href: urlOf("/_/cluster"), onclick: inPage(this.onCluster)}, "What to do" + (others > 0 ? " (+" + others + ")" : ""));
@@ -86,7 +91,7 @@ export class Banner {
       this.resting = 0;
       this.tellLatest();
     }, restFor);
-    this.drawLine(false);
+    this.drawLine();
   }
 
   // forget is called when the page comes to another cluster.

@@ -39,7 +39,8 @@ export const difference = (panel, v, older) => covered(panel.path, panel.file?.s
 
 function compare(panel, v, older) {
   if (!older || older.del || v.del || v.x || older.x || v.c || older.c || !v.size) return panel.box(v.rev, v);
-  const [before, after] = [older.t || "", v.t || ""].map((t) => layout(t) ?? t);
+  const texts = [older.t || "", v.t || ""], laidOut = texts.map((t) => layout(t));
+  const [before, after] = laidOut.includes(null) ? texts : laidOut; // with one side laid out, every line would differ
   const lines = diff(before, after);
   if (!lines) return panel.box(v.rev, v);
   if (lines.every(({kind}) => kind === " ")) return el("p", {class: "none"}, older.t === v.t ? "The same value again." : "The same, laid out differently.");

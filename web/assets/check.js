@@ -18,13 +18,15 @@ export function doubtOf(path, before, text) {
   return tab < 0 ? null : "This is not valid YAML: line " + (tab + 1) + " is indented by a tab.";
 }
 
-// lineOf says where a text stops being JSON: the browser's message has a position or none.
+// lineOf says where a text stops being JSON: the browser's message has a position, a line, or neither.
 function lineOf(text) {
   try {
     JSON.parse(text);
   } catch ({message}) {
     const at = /position (\d+)/.exec(message);
     if (at) return ": see line " + text.slice(0, at[1]).split("\n").length;
+    const line = / at (line \d+) column /.exec(message);
+    if (line) return ": see " + line[1];
   }
   return "";
 }

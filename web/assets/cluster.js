@@ -6,10 +6,12 @@ import {ask} from "./server.js";
 const every = 1000; // milliseconds between two requests
 
 export class ClusterPage {
-  // sinceOf returns since when a problem has lasted, as the banner says.
-  constructor(element, sinceOf) {
-    Object.assign(this, {element, sinceOf});
+  constructor(element, stream) {
+    Object.assign(this, {element, stream});
   }
+
+  // sinceOf returns since when a problem has lasted, as the banner says.
+  sinceOf(text) { return this.stream.problems.find((p) => p.text === text)?.since; }
 
   start() {
     if (this.running) return;
@@ -26,19 +28,29 @@ export class ClusterPage {
     clearTimeout(this.timer);
     const status = document.hidden ? null : await ask("/_/status", {}).catch(() => undefined);
     if (this.running) this.timer = setTimeout(() => this.look(), every);
-    this.element.classList.toggle("stale", status === undefined);
-    if (status) this.draw(status);
+    this.isStale = status === undefined;
+    this.element.classList.toggle("stale", this.isStale);
+    this.status = status ?? this.status;
+    if (status !== null) this.draw();
   }
 
-  draw(s) {
+  draw() {
+    const s = this.status;
+    if (!s || !this.running) return;
     s.disks &&= s.disks.map((d) => ({...d, problem: d.problem || hostProblem(d, s)}));
     renew(this.element, this.health(s), plots(s.rates), members(s), s.disks && disks(s), facts(s));
   }
 
   health({problems, advice, members, disks, cut, tolerates, durable}) {
+    const {state, reports} = this.stream;
+    if (this.isStale || state !== "live" && problems.length === 0) {
+      return el("div", {class: "health unknown"}, el("h2", {}, state === "opening" ? "Connecting…" : "Not connected"),
+        el("p", {class: "quiet"}, "What is shown may be out of date."));
+    }
     const blocked = cut || problems.some((p) => p.urgent);
     const well = problems.length === 0;
-    const works = disks?.some((d) => d.problem) ? "The cluster works, but not every disk keeps up" : "All is well";
+    const works = disks?.some((d) => d.problem) ? "The cluster works, but not every disk keeps up" :
+      reports.count > 0 ? "The cluster works, but its clients report " + count(reports.count, "failure", "failures") : "All is well";
     const voters = members.filter((m) => m.role === "voter").length;
     const title = cut ? "No quorum: nothing can be written" : blocked ? "Nothing can be written" : well ? works : problems.length === 1 ? "One thing is wrong" : problems.length + " things are wrong";
     return el("div", {class: "health " + (well ? "well" : "ill")},

@@ -8,6 +8,7 @@ import {difference} from "./change.js";
 import {revealed} from "./masks.js";
 import {merge} from "./merge.js";
 import {doubtOf} from "./check.js";
+import {numbered, withLineLinks} from "./lines.js";
 
 export const sessionDir = "/ctl/session/";
 export const leaseDir = "/ctl/lease/";
@@ -19,6 +20,8 @@ export const sessionPath = ({id, lease}) => (lease ? leaseDir : sessionDir) + id
 export const sessionName = ({id, owner, foreign, user}) => foreign && user ? "a session of " + user : owner || id;
 
 const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
+
+const conditionOf = ({from}) => from.rev ? "if it is still at rev " + number(from.rev) : "if there is still none";
 
 // An Editor changes the file of a panel. A draft is unsaved text: {from, text, sent, saving, problem}. From is the version on which it
 // is based, and sent is the text that was sent last.
@@ -68,17 +71,32 @@ export class Editor {
       this.typing = setTimeout(() => this.draft === draft && panel.draw(), settleFor);
     }});
     area.value = draft.text;
-    const condition = draft.from.rev ? "if it is still at rev " + number(draft.from.rev) : "if there is still none";
     return el("form", {class: "edit", onsubmit: (event) => {
       event.preventDefault();
-      if (!this.overtaken(draft)) this.save(draft);
-    }}, this.warning(draft.from), draft.problem && el("p", {class: "problem", "data-key": "problem", role: "alert"}, draft.problem), area,
-    el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, doubt),
+      if (this.overtaken(draft)) return;
+      if ([draft.from.t || "", draft.text].some((text) => text.trimEnd().includes("\n"))) this.review(draft);
+      else this.save(draft);
+    }}, this.warning(draft.from), draft.problem && el("p", {class: "problem", "data-key": "problem", role: "alert"}, draft.problem), numbered(area),
+    el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, ...withLineLinks(doubt ?? "")),
     el("div", {class: "actions"},
       el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
-      panel.action("cancel", "Cancel", () => this.discard()),
-      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : condition)),
+      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : conditionOf(draft)),
+      panel.action("cancel", "Cancel", () => this.discard(), null, "apart")),
     overtaken && this.choice(draft));
+  }
+
+  // review shows what a draft changes, and saves the draft if the reader agrees.
+  review(draft) {
+    const {panel} = this, {from, text} = draft, doubt = doubtOf(panel.path, from.t || "", text);
+    const dialog = openDialog("Save these changes?", el("p", {class: "path"}, panel.path, el("span", {class: "quiet"}, " in " + panel.boot.name)),
+      this.warning(from), difference(panel, {rev: "mine", t: text, size: text.length}, from.rev ? from : null), doubt && el("p", {class: "doubt"}, doubt),
+      el("div", {class: "actions"},
+        el("button", {class: "action main", "data-key": "confirm", autofocus: true, onclick: () => {
+          dialog.close();
+          if (this.draft === draft) this.save(draft); // the browser's Back may have led to another file
+        }}, "Save"),
+        el("span", {class: "quiet"}, conditionOf(draft)), panel.action("back", "Keep editing", () => dialog.close(), null, "apart")));
+    dialog.classList.add("review");
   }
 
   // overtaken says what has become of the file while the reader edits it, or returns null.

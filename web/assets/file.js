@@ -7,7 +7,7 @@ import {titled} from "./keys.js";
 import {covered, redacted, revealed} from "./masks.js";
 import {mayWrite} from "./rights.js";
 import {valueBox, layout, hexLines} from "./value.js";
-import {versionList} from "./versions.js";
+import {versionList, revertLast} from "./versions.js";
 import {Editor, copy, sessionDir, leaseDir, sessionPath, sessionName} from "./edit.js";
 
 const roomFor16 = 600; // pixels
@@ -15,8 +15,8 @@ const roomFor16 = 600; // pixels
 const day = (time) => new Date(time).toLocaleString("en-GB", {dateStyle: "medium", timeStyle: "medium"});
 
 export class FilePanel {
-  constructor({boot, rev, onClose, onOpen, onRev}) {
-    Object.assign(this, {boot, rev, onClose, onOpen, onRev});
+  constructor({boot, notice, rev, onClose, onOpen, onRev}) {
+    Object.assign(this, {boot, notice, rev, onClose, onOpen, onRev});
     this.path = null;
     this.tab = "value";
     this.raw = false;
@@ -144,7 +144,7 @@ export class FilePanel {
     const parts = [this.top()];
     if (this.problem) parts.push(el("p", {class: "problem"}, this.problem));
     if (file && this.editor.draft) parts.push(this.editor.form());
-    else if (file) parts.push(...this.body(file));
+    else if (file) parts.push(this.notice.ofFile(file, this.canWrite() && (() => revertLast(this))), ...this.body(file));
     renew(this.element, ...parts);
     if (focused && !this.element.contains(document.activeElement)) this.element.focus({preventScroll: true});
   }

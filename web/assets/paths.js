@@ -56,7 +56,8 @@ export function hrefOf(path, rev = null, options = {}) {
   const query = new URLSearchParams(options);
   if (rev !== null) query.set("rev", rev);
   let page = path.replaceAll("%", "%25");
-  if (changed || taken.test(path)) {
+  const isInvalid = /^\/\/|[\\?#]/.test(path); // a report may name any path, and //name would lead to another site
+  if (changed || isInvalid || taken.test(path)) {
     page = "/";
     query.set("path", path);
   }

@@ -20,10 +20,10 @@ export class Lag {
 
 // A Stream follows the tree from a rev on. State is "opening", "live", "lost", "asleep" or "refused". Cut is the time since when the node
 // has had no majority, or null. Behind is the age in seconds of the messages that arrive now. Problems are those of the cluster; since is
-// when a problem began, or null.
+// when a problem began, or null. Reports are those of failing clients.
 export class Stream {
-  constructor({cluster, rev, onFrame, onHello, onState}) {
-    Object.assign(this, {cluster, rev, onFrame, onHello, onState});
+  constructor({cluster, rev, onFrame, onHello, onState, onReports}) {
+    Object.assign(this, {cluster, rev, onFrame, onHello, onState, onReports});
     this.state = "opening";
     this.since = new Date();
     this.again = againAfter;
@@ -31,6 +31,7 @@ export class Stream {
     this.cut = null;
     this.behind = 0;
     this.problems = [];
+    this.reports = {all: [], count: 0};
     document.addEventListener("visibilitychange", () => this.seen());
     addEventListener("online", () => this.wake());
     addEventListener("pagehide", () => this.source && this.source.close());
@@ -69,6 +70,7 @@ export class Stream {
     on("beat", (beat) => {
       this.oldest = beat.oldest;
       this.setCut(beat);
+      if (beat.reports) this.setReports(beat.reports);
       if (beat.rev !== this.rev) this.restart(); // a frame is missing
       else this.onState();
     });
@@ -85,7 +87,14 @@ export class Stream {
     });
   }
 
+  setReports({all = [], count = 0} = {}) {
+    if (count === 0 && this.reports.count === 0) return;
+    this.reports = {all, count};
+    this.onReports();
+  }
+
   greet(hello) {
+    this.setReports(hello.reports);
     this.setCut(hello);
     this.again = againAfter;
     this.oldest = hello.oldest;

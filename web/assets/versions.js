@@ -33,3 +33,15 @@ function revert(panel, v) {
   const rev = v.base ? panel.history.oldest : v.rev;
   import("./undo.js").then(({undo}) => undo(panel.path, {rev}, panel.boot.name, () => panel.load()), () => note("The server cannot be reached."));
 }
+
+// revertLast offers to write the version before the current one. Without such a version, it shows the history.
+export async function revertLast(panel) {
+  const {path} = panel;
+  await panel.loadHistory();
+  if (panel.path !== path) return;
+  const [current, previous] = panel.history?.versions ?? [];
+  if (previous && !previous.del && current.rev === panel.file?.rev) return revert(panel, previous);
+  note("The file is new, or its previous version is not at hand.");
+  panel.tab = "history";
+  panel.draw();
+}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/report"
+	"github.com/ha/doozerd/cmd/doozer/internal/reports"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
@@ -54,7 +54,7 @@ func (p phase) bound(ctx context.Context) (context.Context, context.CancelFunc) 
 // A monitor runs a check again and again.
 type monitor struct {
 	stop     func() // returns when the monitor has ended
-	reporter *report.Reporter
+	reporter *reports.Reporter
 
 	mu         sync.Mutex
 	now        phase

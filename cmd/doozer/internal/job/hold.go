@@ -62,7 +62,7 @@ func Hold(ctx context.Context, cl *client.Client, config Config) error {
 	keeper.Go(func() {
 		h.connect(keeping)
 		if h.client != nil {
-			h.stopReporting = h.reporter.Start(ctx, h.client) // until a signal: a server that shuts down fails its check
+			h.stopReporting = h.reporter.Start(keeping, h.client)
 		}
 		h.keep(keeping)
 		h.leave()

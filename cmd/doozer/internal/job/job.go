@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
-	"github.com/ha/doozerd/cmd/doozer/internal/report"
+	"github.com/ha/doozerd/cmd/doozer/internal/reports"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
@@ -65,11 +65,11 @@ type Config struct {
 type job struct {
 	Config
 	client   *client.Client
-	reporter *report.Reporter
+	reporter *reports.Reporter
 }
 
 func newJob(command string, cl *client.Client, config Config) *job {
-	return &job{config, cl, report.New(command, config.Path, config.Console.Warn)}
+	return &job{config, cl, reports.New(command, config.Path, config.Console.Warn)}
 }
 
 // words returns the program with its arguments, as the user has typed them.

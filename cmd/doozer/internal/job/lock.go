@@ -33,11 +33,7 @@ func (e BusyError) Unwrap() error { return e.Err }
 
 // Lock runs a program while it has a lock. The errors are those of [leased.Run], or a BusyError.
 func Lock(ctx context.Context, cl *client.Client, config Config) error {
-	command := "elect"
-	if config.Body == nil {
-		command = "lock"
-	}
-	j := newJob(command, cl, config)
+	j := newJob("elect", cl, config) // the command lock has no check, and so no report
 	stopReporting := j.reporter.Start(ctx, cl)
 	defer stopReporting()
 	if j.Body == nil {

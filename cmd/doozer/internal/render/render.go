@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
+	"github.com/ha/doozerd/cmd/doozer/internal/reports"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/sys/localfile"
@@ -61,6 +62,9 @@ type Renderer struct {
 	scope  access.VersionedScope // of the user, when the sources were read
 	unseen []string              // see noteMissing
 
+	reporter *reports.Reporter
+	step     string // at which the last update has failed, if it has
+
 	nextChange int64 // no source has changed before this rev since it was read; 0 if that is not known
 }
 
@@ -80,12 +84,15 @@ func New(ctx context.Context, c Config) (r *Renderer, err error) {
 // Run renders the file, and again after each change. It leaves it to the client to report that no server answers.
 func (r *Renderer) Run(ctx context.Context, cl *client.Client) error {
 	r.client = cl
+	r.reporter = reports.New("render", r.Glob, r.Console.Warn)
+	stopReporting := r.reporter.Start(ctx, cl)
+	defer stopReporting()
 	return console.EndOf(ctx, r.follow(ctx))
 }
 
 // follow renders the file, and again after each change.
 func (r *Renderer) follow(ctx context.Context) error {
-	for {
+	for isFirst := true; ; {
 		rev, err := r.readSources(ctx)
 		if err == nil {
 			failure := r.updateFile(ctx, rev)
@@ -93,6 +100,10 @@ func (r *Renderer) follow(ctx context.Context) error {
 				return failure
 			}
 			r.LogFailure(failure)
+			if !isFirst { // the server that is to be reloaded may start at the same time
+				r.reporter.Record(r.step, failure)
+			}
+			isFirst = false
 			err = cmp.Or(r.waitForChange(ctx, rev, failure != nil || len(r.unseen) > 0), r.waitForMore(ctx))
 		}
 		if r.Once || ctx.Err() != nil || !r.canContinue(err) {
@@ -163,6 +174,10 @@ func (r *Renderer) templateLines() string {
 func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 	file := r.File
 	r.unseen = nil
+	r.step = "template"
+	if r.template == nil || len(r.sources) == 0 && !r.Empty {
+		r.step = "source"
+	}
 	body, err := r.sources.render(r.template)
 	if err == nil {
 		err = r.checkUnseen(ctx, rev)
@@ -178,6 +193,7 @@ func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 		return r.printOnce(body)
 	}
 	if err == nil {
+		r.step = "write"
 		err = r.replaceFile(ctx, rev, body)
 	}
 	if err != nil && !errors.As(err, new(*localfile.UnsyncedError)) {
@@ -228,6 +244,7 @@ func (r *Renderer) runReload(ctx context.Context) error {
 		return nil
 	}
 	if err := r.runCommand(ctx, r.Reload, nil, r.File); err != nil {
+		r.step = "reload"
 		return fmt.Errorf("%s is up to date, but -reload failed: %w", r.File, err)
 	}
 	r.reloaded = true
@@ -236,6 +253,7 @@ func (r *Renderer) runReload(ctx context.Context) error {
 
 func (r *Renderer) runCheck(ctx context.Context, temp string, body []byte) error {
 	if err := r.runCommand(ctx, r.Check, body, temp); err != nil {
+		r.step = "check"
 		return fmt.Errorf("-check failed: %w", err)
 	}
 	return nil

@@ -82,6 +82,7 @@ var screenshots = []screenshot{
 	{name: "undo", path: "/app?rev=20", window: laptop, flags: edit, prepare: clicks("#undo-dir", "dialog[open]")},
 	{name: "etcd", path: "/", window: laptop, prepare: keys},
 	{name: "locks", path: "/_/locks", window: laptop, prepare: locks},
+	{name: "failing", path: "/app/web/config", window: laptop, flags: edit, prepare: failing},
 	{name: "phone-locks", path: "/_/locks", window: phone, prepare: locks},
 	{name: "recovered", path: "/", window: laptop, prepare: recovered},
 	{name: "binary", path: "/keys/signing", window: laptop},

@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/e2e"
 )
 
@@ -42,6 +46,22 @@ func locks(s *scene) error {
 		s.clients = append(s.clients, job)
 	}
 	return s.page.WaitFor(`document.querySelectorAll(".waiters li").length === 3 && document.querySelectorAll(".locks tbody tr").length === 4`)
+}
+
+// failing shows the reports of three hosts that refuse a file.
+func failing(s *scene) error {
+	c, err := client.Dial(context.Background(), s.node.Addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, host := range []string{"web1", "web2", "web3"} {
+		r := ctl.Report{Command: "render", Step: "check", Path: "/app/web/config", Host: host, Status: 1, Since: time.Now()}
+		if _, err := c.OpenSession(context.Background(), client.SessionConfig{Owner: r.String()}); err != nil {
+			return err
+		}
+	}
+	return waits(".failing li:nth-child(3)")(s)
 }
 
 // recovered shows a node that has started from a backup, and so has large revs.

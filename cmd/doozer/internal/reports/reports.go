@@ -1,8 +1,8 @@
-// Package report tells the cluster that a step of a command keeps failing. A report is a session of its own, with a
+// Package reports tells the cluster that a step of a command keeps failing. A report is a session of its own, with a
 // [ctl.Report] as its owner.
 //
 // Reporting must never delay or end the work of the command, and sends nothing while the command succeeds.
-package report
+package reports
 
 import (
 	"context"

@@ -1,0 +1,71 @@
+package web
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/store"
+)
+
+func reportFile(user, path, host string) string {
+	report := ctl.Report{Command: "render", Step: "check", Path: path, Host: host}
+	return string(ctl.Session{Owner: report.String(), User: user}.Append(nil))
+}
+
+func reportsAtHello(t *testing.T, v *View, headers ...string) reportList {
+	t.Helper()
+	var h hello
+	assert.Equal(t, nil, json.Unmarshal([]byte(next(t, openStream(t, v, "/_/stream", headers...)).data), &h))
+	return h.Reports
+}
+
+func TestTeamsSeeOnlyTheirReports(t *testing.T) {
+	tr := newTree(t, 100)
+	tokens := map[string]string{"reader": "r"}
+	for _, name := range []string{"billing", "search", "shared"} {
+		rules := []access.Rule{{Path: "/" + name, Read: true, Write: true}, {Path: "/shared", Read: true}}
+		user := access.User{Name: name, Rules: rules}
+		tokens[name] = user.NewToken()
+		tr.set(access.UserPath(name), string(user.Marshal()))
+	}
+	for i, path := range []string{"/**", "/billing/a", "/search/a", "/shared/*"} {
+		tr.set(fmt.Sprint(store.SessionDir, i), reportFile("billing", path, "h1"))
+	}
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r"})
+	all := []string{"/** h1", "/billing/a h1", "/search/a h1", "/shared/* h1"}
+	for name, want := range map[string][]string{"reader": all, "billing": all, "search": nil, "shared": {"/shared/* "}} {
+		list := reportsAtHello(t, v, "Authorization", "Bearer "+tokens[name])
+		var got []string
+		for _, r := range list.All {
+			got = append(got, r.Path+" "+r.Host)
+		}
+		assert.Equal(t, []any{want, len(want)}, []any{got, list.Count}, name)
+	}
+}
+
+func TestReportsAreCountedAndLimited(t *testing.T) {
+	tr := newTree(t, 100, store.SessionDir+"other", "ttl 10s\nowner web on h1\n")
+	for i := range maxReports + 1 {
+		tr.set(fmt.Sprint(store.SessionDir, i), reportFile("", "/a", "h1"))
+	}
+	v := viewOf(t, Config{Node: tr})
+	list := reportsAtHello(t, v)
+	assert.Equal(t, []int{maxReports, maxReports + 1}, []int{len(list.All), list.Count})
+	contains(t, get(v, "/metrics").Body.String(), "\ndoozerd_failure_reports 1001\n")
+}
+
+func TestStreamSendsTheEndOfReports(t *testing.T) {
+	tr := newTree(t, 100, store.SessionDir+"S", reportFile("", "/a", "h1"))
+	r := openPageStream(t, viewOf(t, Config{Node: tr}), 1)
+	tr.del(store.SessionDir + "S")
+	m := next(t, r)
+	for m.event != "beat" {
+		m = next(t, r)
+	}
+	contains(t, m.data, `"reports":{}`)
+}
