@@ -81,7 +81,7 @@ func contentTypeOf(name string) string {
 }
 
 // onDemand are the scripts that app.js imports only when the reader needs them.
-var onDemand = []string{"cluster.js", "history.js", "locks.js", "undo.js"}
+var onDemand = []string{"check.js", "cluster.js", "form.js", "history.js", "lines.js", "locks.js", "merge.js", "undo.js"}
 
 // modules returns the scripts that app.js imports, so that the page can preload them.
 func (a *assets) modules() []string {

@@ -28,11 +28,19 @@ type reportingSession struct {
 	report  ctl.Report
 }
 
-// reportsIn returns the reports of a version, by path and host.
+// reportsIn returns the reports of a version, by path and host. After an outage, a command has its report twice until
+// the old session expires. It counts once.
 func reportsIn(snap *store.Snapshot) (all []reportingSession) {
+	seen := map[[2]string]bool{}
 	for f := range snap.All(sessionFiles) {
-		if report, ok := ctl.ReportIn(f.Body); ok {
-			all = append(all, reportingSession{base(f.Path), ctl.ParseSession(f.Body), report})
+		report, ok := ctl.ReportIn(f.Body)
+		if !ok {
+			continue
+		}
+		s := ctl.ParseSession(f.Body)
+		if key := [2]string{s.User, s.Owner}; !seen[key] {
+			seen[key] = true
+			all = append(all, reportingSession{base(f.Path), s, report})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b reportingSession) int {

@@ -51,8 +51,9 @@ func TestTeamsSeeOnlyTheirReports(t *testing.T) {
 func TestReportsAreCountedAndLimited(t *testing.T) {
 	tr := newTree(t, 100, store.SessionDir+"other", "ttl 10s\nowner web on h1\n")
 	for i := range maxReports + 1 {
-		tr.set(fmt.Sprint(store.SessionDir, i), reportFile("", "/a", "h1"))
+		tr.set(fmt.Sprint(store.SessionDir, i), reportFile("", "/a", fmt.Sprint("h", i)))
 	}
+	tr.set(store.SessionDir+"again", reportFile("", "/a", "h1"))
 	v := viewOf(t, Config{Node: tr})
 	list := reportsAtHello(t, v)
 	assert.Equal(t, []int{maxReports, maxReports + 1}, []int{len(list.All), list.Count})

@@ -1,5 +1,5 @@
 // The page: which path and rev it shows, and what happens when the reader or the tree changes that.
-import {el, note} from "./dom.js";
+import {el, note, unreachable} from "./dom.js";
 import {hrefOf, parentOf, nameOf, isBelow, urlOf} from "./paths.js";
 import {Model} from "./model.js";
 import {Dir} from "./dir.js";
@@ -44,7 +44,6 @@ const view = {
 const page = {view, stream: null, oldest: boot.oldest};
 
 // Few readers need these scripts, so they are loaded on demand: see onDemand in web/assets.go.
-const unreachable = () => note("This cannot be loaded: the server is down, or was upgraded. Reload the page.");
 const undo = (...args) => import("./undo.js").then((script) => script.undo(...args), unreachable);
 
 const folds = new Folds("folds " + boot.name);

@@ -131,6 +131,9 @@ export function note(text) {
   noteTimer = setTimeout(() => box.classList.remove("shown"), 3500);
 }
 
+// unreachable is called if a script cannot be loaded on demand.
+export const unreachable = () => note("This cannot be loaded: the server is down, or was upgraded. Reload the page.");
+
 // announce has screen readers say a text, unless it was the last one.
 export function announce(text) {
   const box = document.getElementById("announced");

@@ -1,4 +1,4 @@
-// Changing files: the form, changes of other people meanwhile, and the questions before a file is deleted or reverted. Each change has
+// Changing files: drafts, and the questions before a file is deleted or reverted. Each change has
 // the rev that the reader has seen as its guard, so it fails if the file has changed since.
 import {el, note} from "./dom.js";
 import {number, count} from "./text.js";
@@ -6,9 +6,6 @@ import {ask} from "./server.js";
 import {urlOf, stemOf} from "./paths.js";
 import {difference} from "./change.js";
 import {revealed} from "./masks.js";
-import {merge} from "./merge.js";
-import {doubtOf} from "./check.js";
-import {numbered, withLineLinks} from "./lines.js";
 
 export const sessionDir = "/ctl/session/";
 export const leaseDir = "/ctl/lease/";
@@ -18,10 +15,6 @@ export const sessionPath = ({id, lease}) => (lease ? leaseDir : sessionDir) + id
 
 // sessionName returns what a page calls a session. Of another user's, the reader knows only that user.
 export const sessionName = ({id, owner, foreign, user}) => foreign && user ? "a session of " + user : owner || id;
-
-const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
-
-const conditionOf = ({from}) => from.rev ? "if it is still at rev " + number(from.rev) : "if there is still none";
 
 // An Editor changes the file of a panel. A draft is unsaved text: {from, text, sent, saving, problem}. From is the version on which it
 // is based, and sent is the text that was sent last.
@@ -59,72 +52,6 @@ export class Editor {
     if (draft.text !== draft.sent) return;
     this.drafts.delete(file.path);
     note("Saved.");
-  }
-
-  form() {
-    const {draft, panel} = this;
-    const overtaken = this.overtaken(draft);
-    const doubt = doubtOf(panel.path, draft.from.t || "", draft.text);
-    const area = el("textarea", {"data-key": "area", spellcheck: "false", "aria-label": "Value", rows: "14", readonly: draft.saving, oninput: (event) => {
-      draft.text = event.target.value;
-      clearTimeout(this.typing);
-      this.typing = setTimeout(() => this.draft === draft && panel.draw(), settleFor);
-    }});
-    area.value = draft.text;
-    return el("form", {class: "edit", onsubmit: (event) => {
-      event.preventDefault();
-      if (this.overtaken(draft)) return;
-      if ([draft.from.t || "", draft.text].some((text) => text.trimEnd().includes("\n"))) this.review(draft);
-      else this.save(draft);
-    }}, this.warning(draft.from), draft.problem && el("p", {class: "problem", "data-key": "problem", role: "alert"}, draft.problem), numbered(area),
-    el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, ...withLineLinks(doubt ?? "")),
-    el("div", {class: "actions"},
-      el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
-      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : conditionOf(draft)),
-      panel.action("cancel", "Cancel", () => this.discard(), null, "apart")),
-    overtaken && this.choice(draft));
-  }
-
-  // review shows what a draft changes, and saves the draft if the reader agrees.
-  review(draft) {
-    const {panel} = this, {from, text} = draft, doubt = doubtOf(panel.path, from.t || "", text);
-    const dialog = openDialog("Save these changes?", el("p", {class: "path"}, panel.path, el("span", {class: "quiet"}, " in " + panel.boot.name)),
-      this.warning(from), difference(panel, {rev: "mine", t: text, size: text.length}, from.rev ? from : null), doubt && el("p", {class: "doubt"}, doubt),
-      el("div", {class: "actions"},
-        el("button", {class: "action main", "data-key": "confirm", autofocus: true, onclick: () => {
-          dialog.close();
-          if (this.draft === draft) this.save(draft); // the browser's Back may have led to another file
-        }}, "Save"),
-        el("span", {class: "quiet"}, conditionOf(draft)), panel.action("back", "Keep editing", () => dialog.close(), null, "apart")));
-    dialog.classList.add("review");
-  }
-
-  // overtaken says what has become of the file while the reader edits it, or returns null.
-  overtaken({from, saving}) {
-    const {rev} = this.panel.file;
-    if (rev === from.rev || saving) return null;
-    return rev > 0 ? "Changed at rev " + number(rev) + " meanwhile. Choose below." : rev < 0 ? "It is a directory now, and cannot be saved." : "Deleted meanwhile. Choose below.";
-  }
-
-  // choice shows what somebody else has changed, and what saving would change now. It stands below the text and its buttons, so that
-  // nothing moves when it appears.
-  choice(draft) {
-    const {panel} = this, now = panel.file;
-    if (now.rev < 0) return null;
-    const both = now.rev && now.text && !now.c ? merge(draft.from.t || "", draft.text, now.t || "") : null;
-    const {text, lost} = both ?? {text: draft.text, lost: 1};
-    return el("section", {class: "choice"},
-      el("h3", {}, lost ? "If you save yours, it replaces theirs" : "If you save both, this changes"),
-      el("div", {"data-key": "mine"}, difference(panel, {rev: "mine", t: text, size: text.length}, now.rev ? now : draft.from)),
-      el("h3", {}, now.rev ? "What they have changed, at rev " + number(now.rev) : "What they have changed"),
-      el("div", {"data-key": "theirs"}, now.rev ? difference(panel, now, draft.from) : el("p", {class: "none"}, "Deleted.")),
-      this.warning(now),
-      el("div", {class: "actions"},
-        panel.action("take-theirs", "Take theirs", () => this.discard()),
-        panel.action("save-mine", lost ? "Save mine" : "Save both", () => {
-          Object.assign(draft, {from: now, text}); // what the reader has just seen, so the guard is its rev
-          this.save(draft);
-        }, null, lost ? "danger" : "main")));
   }
 
   async save(draft) {

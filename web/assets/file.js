@@ -1,5 +1,5 @@
 // The panel with one file: its value, its history, its session, and the buttons to edit it.
-import {el, icon, renew, inPage, copyText, note} from "./dom.js";
+import {el, icon, renew, inPage, copyText, note, unreachable} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
 import {ask, Failure} from "./server.js";
 import {hrefOf, parentOf, nameOf, join, urlOf, here, isKey, keysRoot} from "./paths.js";
@@ -143,10 +143,18 @@ export class FilePanel {
     const {file} = this;
     const parts = [this.top()];
     if (this.problem) parts.push(el("p", {class: "problem"}, this.problem));
-    if (file && this.editor.draft) parts.push(this.editor.form());
+    if (file && this.editor.draft) parts.push(this.form.draw());
     else if (file) parts.push(this.notice.ofFile(file, this.canWrite() && (() => revertLast(this))), ...this.body(file));
     renew(this.element, ...parts);
     if (focused && !this.element.contains(document.activeElement)) this.element.focus({preventScroll: true});
+  }
+
+  // edit loads the form on demand, and begins a draft.
+  async edit(file) {
+    const script = await import("./form.js").catch(unreachable);
+    if (!script || this.path !== file.path || this.rev() !== null || this.editor.draft) return;
+    this.form ??= new script.Form(this.editor);
+    this.editor.begin(file);
   }
 
   top() {
@@ -167,7 +175,7 @@ export class FilePanel {
     return [
       el("p", {class: "none missing"}, "There is no such file at rev " + number(file.at) + "."),
       this.bindings(file),
-      this.canWrite() && el("div", {class: "actions"}, this.action("create", "Create it", () => this.editor.begin(file))),
+      this.canWrite() && el("div", {class: "actions"}, this.action("create", "Create it", () => this.edit(file))),
       el("div", {class: "tabs"}, el("h3", {}, "History")), this.past(),
     ].filter(Boolean);
   }
@@ -260,7 +268,7 @@ export class FilePanel {
     if (isSession) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
     const editable = file.text && !file.c && !(file.t || "").includes("\r"); // a text area would change carriage returns
     return [
-      editable && this.action("edit", "Edit", () => this.editor.begin(file)),
+      editable && this.action("edit", "Edit", () => this.edit(file)),
       this.action("duplicate", "Duplicate", () => copy(this.path, this.onOpen)),
       this.action("delete", "Delete", () => this.editor.confirmDelete(file), null, "danger"),
     ].filter(Boolean);

@@ -83,6 +83,7 @@ func TestBrowserSessions(t *testing.T) {
 	waiting("second", "third")
 	assert.Equal(t, 360, eval[int](s, `document.documentElement.scrollWidth`))
 	s.must(s.page.Click(`[data-key="edit"]`))
+	s.wait(`document.querySelector("textarea")`)
 	s.must(lock.Unlock(t.Context()))
 	s.must(<-locked)
 	warns(".choice", "second")
@@ -118,6 +119,7 @@ func TestBrowserEditing(t *testing.T) {
 
 	// Somebody is faster, and the page learns of it only when it saves.
 	s.must(s.page.Click(`[data-key="edit"]`))
+	s.wait(`document.querySelector("textarea")`)
 	eval[bool](s, `(() => {
 		const fetched = fetch;
 		window.held = new Promise((free) => window.release = free);
@@ -160,6 +162,7 @@ func TestBrowserEditing(t *testing.T) {
 
 	// The browser asks before an unsaved text is lost.
 	s.must(s.page.Click(`[data-key="edit"]`))
+	s.wait(`document.querySelector("textarea")`)
 	s.show("/a")
 	assert.Equal(t, 0, s.page.Asked())
 	s.must(s.page.Click(`[data-key="edit"]`))
@@ -210,6 +213,7 @@ func TestBrowserConflict(t *testing.T) {
 		s.set("/a", "one\ntwo")
 		s.wait(`document.querySelector(".panel .body").textContent === "one\ntwo"`)
 		s.must(s.page.Click(`[data-key="edit"]`))
+		s.wait(`document.querySelector("textarea")`)
 		eval[bool](s, `(document.querySelector("textarea").setSelectionRange(7, 7), true)`)
 		s.must(s.page.Type("textarea", "!"))
 		s.set("/a", "ONE\ntwo")
@@ -229,6 +233,7 @@ func TestBrowserConflict(t *testing.T) {
 
 	// Both have changed the same line.
 	s.must(s.page.Click(`[data-key="edit"]`))
+	s.wait(`document.querySelector("textarea")`)
 	eval[bool](s, `(document.querySelector("textarea").setSelectionRange(0, 0), true)`)
 	s.must(s.page.Type("textarea", "my "))
 	s.set("/a", "their ONE\ntwo!")

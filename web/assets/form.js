@@ -1,0 +1,83 @@
+// The form of the editor: the text, its diff before it is saved, and changes of other people meanwhile.
+import {el} from "./dom.js";
+import {number} from "./text.js";
+import {difference} from "./change.js";
+import {openDialog} from "./edit.js";
+import {merge} from "./merge.js";
+import {doubtOf} from "./check.js";
+import {numbered, withLineLinks} from "./lines.js";
+
+const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
+
+const conditionOf = ({from}) => from.rev ? "if it is still at rev " + number(from.rev) : "if there is still none";
+
+// A Form shows the draft of an Editor.
+export class Form {
+  constructor(editor) { Object.assign(this, {editor, panel: editor.panel}); }
+
+  draw() {
+    const {draft, panel} = this.editor;
+    const overtaken = this.overtaken(draft);
+    const doubt = doubtOf(panel.path, draft.from.t || "", draft.text);
+    const area = el("textarea", {"data-key": "area", spellcheck: "false", "aria-label": "Value", rows: "14", readonly: draft.saving, oninput: (event) => {
+      draft.text = event.target.value;
+      clearTimeout(this.typing);
+      this.typing = setTimeout(() => this.editor.draft === draft && panel.draw(), settleFor);
+    }});
+    area.value = draft.text;
+    return el("form", {class: "edit", onsubmit: (event) => {
+      event.preventDefault();
+      if (this.overtaken(draft)) return;
+      if ([draft.from.t || "", draft.text].some((text) => text.trimEnd().includes("\n"))) this.review(draft);
+      else this.editor.save(draft);
+    }}, this.editor.warning(draft.from), draft.problem && el("p", {class: "problem", "data-key": "problem", role: "alert"}, draft.problem), numbered(area),
+    el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, ...withLineLinks(doubt ?? "")),
+    el("div", {class: "actions"},
+      el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
+      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : conditionOf(draft)),
+      panel.action("cancel", "Cancel", () => this.editor.discard(), null, "apart")),
+    overtaken && this.choice(draft));
+  }
+
+  // review shows what a draft changes, and saves the draft if the reader agrees.
+  review(draft) {
+    const {panel} = this, {from, text} = draft, doubt = doubtOf(panel.path, from.t || "", text);
+    const dialog = openDialog("Save these changes?", el("p", {class: "path"}, panel.path, el("span", {class: "quiet"}, " in " + panel.boot.name)),
+      this.editor.warning(from), difference(panel, {rev: "mine", t: text, size: text.length}, from.rev ? from : null), doubt && el("p", {class: "doubt"}, doubt),
+      el("div", {class: "actions"},
+        el("button", {class: "action main", "data-key": "confirm", autofocus: true, onclick: () => {
+          dialog.close();
+          if (this.editor.draft === draft) this.editor.save(draft); // the browser's Back may have led to another file
+        }}, "Save"),
+        el("span", {class: "quiet"}, conditionOf(draft)), panel.action("back", "Keep editing", () => dialog.close(), null, "apart")));
+    dialog.classList.add("review");
+  }
+
+  // overtaken says what has become of the file while the reader edits it, or returns null.
+  overtaken({from, saving}) {
+    const {rev} = this.panel.file;
+    if (rev === from.rev || saving) return null;
+    return rev > 0 ? "Changed at rev " + number(rev) + " meanwhile. Choose below." : rev < 0 ? "It is a directory now, and cannot be saved." : "Deleted meanwhile. Choose below.";
+  }
+
+  // choice shows what somebody else has changed, and what saving would change now. It stands below the text and its buttons, so that
+  // nothing moves when it appears.
+  choice(draft) {
+    const {panel} = this, now = panel.file;
+    if (now.rev < 0) return null;
+    const both = now.rev && now.text && !now.c ? merge(draft.from.t || "", draft.text, now.t || "") : null;
+    const {text, lost} = both ?? {text: draft.text, lost: 1};
+    return el("section", {class: "choice"},
+      el("h3", {}, lost ? "If you save yours, it replaces theirs" : "If you save both, this changes"),
+      el("div", {"data-key": "mine"}, difference(panel, {rev: "mine", t: text, size: text.length}, now.rev ? now : draft.from)),
+      el("h3", {}, now.rev ? "What they have changed, at rev " + number(now.rev) : "What they have changed"),
+      el("div", {"data-key": "theirs"}, now.rev ? difference(panel, now, draft.from) : el("p", {class: "none"}, "Deleted.")),
+      this.editor.warning(now),
+      el("div", {class: "actions"},
+        panel.action("take-theirs", "Take theirs", () => this.editor.discard()),
+        panel.action("save-mine", lost ? "Save mine" : "Save both", () => {
+          Object.assign(draft, {from: now, text}); // what the reader has just seen, so the guard is its rev
+          this.editor.save(draft);
+        }, null, lost ? "danger" : "main")));
+  }
+}
