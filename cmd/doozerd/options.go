@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
 	"github.com/ha/doozerd/server"
 )
@@ -108,7 +107,7 @@ func (o *options) logger(w io.Writer) *slog.Logger {
 
 // hideSecret removes the secret of -b from args, the arguments of the process: profiles contain them.
 func (o *options) hideSecret(args []string) {
-	u, err := client.ParseURI(o.Boot)
+	u, err := o.BootURI()
 	if err != nil || u.Secret == nil {
 		return
 	}

@@ -49,7 +49,9 @@ func TestAttachAddressesWithCommas(t *testing.T) {
 }
 
 func TestArgumentsHideSecret(t *testing.T) {
-	for _, args := range [][]string{{"-b", "doozer:?ca=a:1&sk=s3cret&ca=b"}, {"-b=doozer:?sk=s3cret&ca=a:1&ca=b"}} {
+	for _, args := range [][]string{
+		{"-b", "doozer:?ca=a:1&sk=s3cret&ca=b"}, {"-b=doozer:?sk=s3cret&ca=a:1&ca=b"}, {"-b", "a:1, b&sk=s3cret"},
+	} {
 		o, err := parse(args, func(string) string { return "" })
 		assert.Equal(t, nil, err)
 		o.hideSecret(args)

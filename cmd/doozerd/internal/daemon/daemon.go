@@ -174,7 +174,7 @@ func (d *daemon) discovery() discovery.Config {
 
 // dzns returns how to connect to the DzNS of -b.
 func (d *daemon) dzns() client.Config {
-	uri, _ := client.ParseURI(d.Boot) // validated
+	uri, _ := d.BootURI() // validated
 	c := client.Config{Addrs: uri.Addrs, Secret: uri.Secret}
 	if d.TLSBoot {
 		c.TLS = d.tls.Client()

@@ -85,11 +85,16 @@ func withDefaultPort(addr string) string {
 	return addr
 }
 
+// BootURI parses -b. It takes the short form, because doozer reads the same variable.
+func (o *Config) BootURI() (client.URI, error) {
+	return client.ParseURI(wire.ExpandURI(o.Boot))
+}
+
 func (o *Config) checkBoot() error {
 	if o.Boot == "" {
 		return nil
 	}
-	u, err := client.ParseURI(o.Boot)
+	u, err := o.BootURI()
 	if err != nil || len(u.Addrs) == 0 {
 		return errors.New("-b (or DOOZER_BOOT_URI): invalid uri: give doozer:?ca=HOST:PORT of the DzNS")
 	}
