@@ -95,6 +95,7 @@ func patient() {
 	job.MinAttempt = time.Minute
 	leased.SameTerm = 3 * time.Second
 	job.MinCheckTimeout = time.Hour
+	listPatience = time.Minute
 	main()
 }
 

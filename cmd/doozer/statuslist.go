@@ -14,8 +14,8 @@ import (
 
 // This file finds out whether the client's list of addresses leads to several clusters. No server can know that.
 
-// listPatience limits how long status waits for the listed servers.
-const listPatience = time.Second
+// listPatience limits how long status waits for the listed servers. Tests raise it.
+var listPatience = time.Second
 
 // A listedCluster is a cluster, and the listed addresses that lead to it.
 type listedCluster struct {
