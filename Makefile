@@ -169,7 +169,9 @@ figures: $(if $(BASELINE),baseline) ## measure clusters beside etcd and BASELINE
 .PHONY: etcd baseline
 baseline:
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; git archive $(BASELINE) | tar -x -C "$$dir"; \
-	GOWORK=off CGO_ENABLED=0 $(GO) -C "$$dir" build -trimpath -o "$(CURDIR)/bin/baseline/" ./cmd/...
+	GOWORK=off CGO_ENABLED=0 $(GO) -C "$$dir" build -trimpath -o "$(CURDIR)/bin/baseline/" ./cmd/...; \
+	case "$(or $(ONLY),fleet)" in *fleet*) cp -R internal/test/compare/fleet "$$dir/internal/test/compare/"; \
+		GOWORK=off CGO_ENABLED=0 $(GO) -C "$$dir/internal/test/compare" build -trimpath -o "$(CURDIR)/bin/baseline/" ./fleet; esac
 
 etcd:
 	@GO=$(GO) .ci/$@ bin/$@

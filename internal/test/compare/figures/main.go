@@ -1,6 +1,6 @@
 // Command figures measures whole clusters, each node on a host of its own, and prints tables in Markdown.
 //
-//	go run ./figures                                  all parts, in about 30 minutes
+//	go run ./figures                                  all parts, in about an hour
 //	go run ./figures -only faults,keys                some parts
 //	go run ./figures -o ../../../doc/dev/performance.md  writes them into the document's rows as well
 //	go run ./figures -profile DIR                     CPU profiles of three nodes under load
@@ -47,6 +47,7 @@ var parts = []report.Part{
 	{Name: "healthy", Title: "Clusters: small and large writes beside another commit", Measure: measureHealthy},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
 	{Name: "failover", Title: "Clusters: what clients of a node notice of its fault", Measure: measureFailover},
+	{Name: "fleet", Title: "Clusters: many clients with TLS at small nodes, beside etcd", Measure: measureFleet},
 	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},
 	{Name: "holders", Title: "Clusters: a program has a lock, and another one waits", Measure: measureHolders},
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 )
 
@@ -46,6 +47,20 @@ func (l *Limit) Set(percent int) error {
 
 // Add moves a process, which has no children, to the cgroup.
 func (l *Limit) Add(pid int) error { return l.write("cgroup.procs", fmt.Sprint(pid)) }
+
+// Command returns a line for sh that runs in the cgroup. The arguments begin with $0.
+func (l *Limit) Command(line string, args ...string) *exec.Cmd {
+	line = "echo $$ >" + filepath.Join(l.dir, "cgroup.procs") + " && " + line
+	return exec.Command("sh", append([]string{"-c", line}, args...)...)
+}
+
+// Prefer gives the processes a high weight, so that they reach their limit beside other work on the machine.
+func (l *Limit) Prefer() error {
+	if l.quota == "cpu.max" {
+		return l.write("cpu.weight", "5000")
+	}
+	return l.write("cpu.shares", "50000")
+}
 
 // write writes to a file of the cgroup. It does not create one, because the directory may be no cgroup.
 func (l *Limit) write(name, text string) error {
