@@ -201,9 +201,11 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 	return max(u.expected(o.queued), e.now-o.sentAt) <= e.cfg.FillDelay+p.srtt
 }
 
-// hasFastMajority reports whether a majority has the batch of s, and has got its last offer within the fill delay.
+// hasFastMajority reports whether a majority has the batch of s, over links that carry it within the fill delay. A
+// batch counts as at least maxLagBytes: a thin link is fast enough for each of many small ones.
 func (e *Engine) hasFastMajority(s *suggestion) bool {
-	isFast := func(p *peer) bool { return e.hasInTime(p, s) && p.upload.sampleTook < e.cfg.FillDelay }
+	size := max(s.batch.bytes(), maxLagBytes)
+	isFast := func(p *peer) bool { return e.hasInTime(p, s) && p.upload.expected(size) < e.cfg.FillDelay }
 	return e.isMajority(e.current(), isFast)
 }
 

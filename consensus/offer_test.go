@@ -101,6 +101,18 @@ func TestFastMajorityWaitsForNobody(t *testing.T) {
 	assert.Equal(t, 2, len(proposeLarge(t, e, lagging)), "c still gets offers")
 }
 
+// Two sites imported files of 100 kB at 10 Mbit/s. Each left the other behind, and small writes waited for seconds.
+func TestSmallBatchesDoNotMakeAThinLinkFast(t *testing.T) {
+	e := newKeepingEngine(t)
+	for range 3 {
+		proposeLarge(t, e, 100_000)
+		duringUpload(e, delay*3/4, Status, "b", "c")
+		acknowledge(e, "b", e.proposer.count)
+		e.Ready()
+	}
+	assert.Equal(t, 1, len(e.proposer.offered), "the third batch would let c lag")
+}
+
 // An owner of release 1.6.0 asks for relays, and a source of that release performs them.
 func TestRelayIsIgnoredAndItsOfferIsKept(t *testing.T) {
 	e := newKeepingEngine(t)
