@@ -78,7 +78,13 @@ func (s *running) addOtherClusters(status *membership.Status) {
 			continue
 		}
 		status.OtherClusters++
-		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + membership.Printable(addr), For: s.now - seen.first, Steps: []membership.Step{{Text: chooseSide}}})
+		host, remedy := membership.Printable(addr), chooseSide
+		if slices.ContainsFunc(status.Disks, func(d membership.DiskStatus) bool { return d.Host == addr }) {
+			// When a quorum of the disks has moved, the unmoved host stays in its epoch. Emptying the moved disks loses writes.
+			remedy = "if disks have just moved, empty none: restart " + host + " with the -a that its status shows. Otherwise " + remedy
+		}
+		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + host, For: s.now - seen.first,
+			Steps: []membership.Step{{Text: remedy}}})
 	}
 }
 
