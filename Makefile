@@ -105,7 +105,7 @@ test-full-browser: # make test prefers the headless shell, which requests no ico
 # These packages start goroutines. Tests of whole programs take several times as long with the race detector, so only some tests
 # of doozerd run with it; make race runs all.
 CONCURRENT = ./client ./cmd/doozerd/internal/discovery ./cmd/doozerd/internal/certs ./internal/sys/logbuf ./cmd/internal/recorder ./peer/link ./server ./web \
-	./server/etcd ./internal/test/compare/etcdclient ./internal/past ./internal/access ./cmd/doozerd/internal/daemon
+	./server/etcd ./internal/test/compare/etcdclient ./internal/past ./internal/access ./internal/sys/turns ./cmd/doozerd/internal/daemon
 
 # Most tests of package peer use no goroutines. The others are in these files.
 NODES := $(shell grep -oh '^func Test[A-Za-z0-9]*' peer/cluster_test.go peer/peer_test.go | cut -c6-)

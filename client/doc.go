@@ -26,6 +26,10 @@
 // the old server had taken waits for 2 s more, and then fails with [ErrUnknownOutcome]. If no server
 // works, the client stays, and reads may be old.
 //
+// If its server is silent for a second, the client tries the others. It moves only if one of them answers
+// first, and new writes wait for that decision. After 3 s of silence it closes the connection. If the TLS
+// handshakes of most servers time out, it tries one address at a time, so as not to add to their load.
+//
 // A single address may be that of a load balancer. So the client treats it as three servers: if the
 // server there is silent, does not work or refuses a request, it connects to the same address again.
 //

@@ -69,5 +69,5 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: web}
             timeoutSeconds: 3 # it tries to write for up to 2 seconds
-          resources: {requests: {cpu: 100m, memory: 256Mi}}
+          resources: {requests: {cpu: 250m, memory: 256Mi}} # for 1,000 clients: see "Sizing" in run.md
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

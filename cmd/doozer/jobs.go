@@ -56,7 +56,8 @@ for up to 72 seconds. Only -t limits that wait. A restart of a durable cluster k
 However short -t is, connecting and opening a session may each take 1 second.
 
 Without -n, doozer also waits for a cluster that is still starting. If nobody listens at any
-address, it fails at once, unless -t allows more time.
+address, it fails at once, unless -t allows more time. It waits up to -timeout for servers that do
+not answer. With -n, that ends after half of -keep, because another host may have run the job.
 
 ` + programHelp
 

@@ -53,6 +53,8 @@ func TestManualLimits(t *testing.T) {
 	doc.States("dial", manual.Time(client.DefaultDialTimeout))
 	doc.States("reconnect", manual.Time(client.DefaultRetryFor))
 
+	manual.Section(t, "reference.md#connections-of-clients").States("TLS handshakes", manual.Number(overloadBacklog))
+
 	doc = manual.Section(t, "reference.md#open-files")
 	doc.States("members", manual.Number(maxMemberFiles))
 	doc.States("HTTP", manual.Number(maxWebConns))
