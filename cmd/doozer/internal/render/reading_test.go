@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
@@ -129,6 +130,7 @@ func (g *rig) compareWithFresh(r *Renderer) {
 }
 
 func TestRenderEqualsAFreshOne(t *testing.T) {
+	need.Long(t)
 	paths := rapid.SampledFrom(strings.Fields("/s/a /s/a/x /s/a/y /s/a-b /s/b/x /s/b/c/d /s/b/l.line/1 /s2/x /other"))
 	rapid.Check(t, func(t *rapid.T) {
 		g, ctx := newRig(t), t.Context()
