@@ -113,7 +113,7 @@ groups:
           summary: "the certificate in -{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "After that, clients and members refuse the node. Replace the file; no restart is needed. If your certificates are valid for a shorter time, lower the 14 days."
       - alert: DoozerdClientsFailing
-        expr: max by (job, cluster) (doozerd_failure_reports * on (job, instance) group_left (cluster) doozerd_info) > 0
+        expr: max by (job, cluster) (doozerd_info * on (job, instance) group_left doozerd_failure_reports) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:

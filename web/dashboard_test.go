@@ -83,3 +83,35 @@ func TestQueriesAndAlertsSurviveARestart(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }
+
+// Each node counts the reports of the whole cluster. Node a restarts, and has two ids for a while.
+func TestFailingClientsRaiseOneAlert(t *testing.T) {
+	need.Programs(t, "promtool")
+	rules, err := filepath.Abs("../doc/prometheus-rules.yml")
+	assert.Equal(t, nil, err)
+	test := fmt.Appendf(nil, `
+rule_files: [%q]
+tests:
+- interval: 1m
+  input_series:
+  - {series: 'doozerd_info{job="j",instance="a",cluster="n",id="OLD"}', values: 1 1 1}
+  - {series: 'doozerd_info{job="j",instance="a",cluster="n",id="NEW"}', values: _ _ _ 1 1 1 1 1}
+  - {series: 'doozerd_info{job="j",instance="b",cluster="n",id="B"}', values: 1 1 1 1 1 1 1 1}
+  - {series: 'doozerd_failure_reports{job="j",instance="a"}', values: 0 3 3 3 3 3 3 0}
+  - {series: 'doozerd_failure_reports{job="j",instance="b"}', values: 0 3 3 3 3 3 3 0}
+  alert_rule_test:
+  - {alertname: DoozerdClientsFailing, eval_time: 5m}
+  - {alertname: DoozerdClientsFailing, eval_time: 7m}
+  - alertname: DoozerdClientsFailing
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {job: j, cluster: "n", severity: ticket}
+      exp_annotations:
+        summary: 3 checks or renders fail at clients of n
+        description: doozer sessions names the paths and the hosts, and the log of each host says why.
+`, rules)
+	file := filepath.Join(t.TempDir(), "test.yml")
+	assert.Equal(t, nil, os.WriteFile(file, test, 0o600))
+	out, err := exec.Command("promtool", "test", "rules", file).CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+}
