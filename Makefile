@@ -83,8 +83,8 @@ $(STAGES): compile $(AFTER)
 test-concurrency test-nodes: compile-race
 test-concurrency: compile
 
-compile: # the compiler needs less CPU time if it collects less often
-	@GOGC=300 $(GO) list -export -test work >/dev/null
+compile: # a compiler needs less CPU time if it collects less often, and has one processor
+	@GOGC=400 GOMAXPROCS=1 $(GO) list -p $$(getconf _NPROCESSORS_ONLN) -export -test work ./.ci/lint >/dev/null
 
 compile-race: $(AFTER) # it needs gcc
 	@$(GO) list -export -test -race $(CONCURRENT) ./peer ./store >/dev/null
@@ -93,7 +93,7 @@ test-programs:
 	$(TEST) -p 3 -count=1 $(PROGRAMS)
 
 test-packages:
-	$(TEST) -p 2 $(call without,work,$(PROGRAMS))
+	$(TEST) -p 3 $(call without,work,$(PROGRAMS))
 
 slow-tests slow-packages: slow-%: try-etcd
 	@GOWORK=off $(GO) mod tidy -diff # it fetches the modules for the recipe of go.md, which runs without a network

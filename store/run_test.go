@@ -10,6 +10,8 @@ import (
 	"weak"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // randomMutations returns mutations of a few paths, so that many fail, and directories come and go. Some are transactions.
@@ -52,6 +54,7 @@ func files(s *Snapshot) string { return fmt.Sprint(s.Len(), slices.Collect(s.Fil
 
 // A store to which mutations are applied together is the same, at each rev, as one to which they are applied one by one.
 func TestApplyAllIsTheSameAsApply(t *testing.T) {
+	need.Slow(t)
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		single, together := New(400), New(400)

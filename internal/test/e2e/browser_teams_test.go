@@ -25,6 +25,7 @@ func (s *site) hasLabels(want string) {
 
 // TestBrowserEtcdKeys checks that keys form a live tree under their real names, and that search finds them.
 func TestBrowserEtcdKeys(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	const leader = "/etcd/kv/:service:pg:leader"
 	s.set(leader, "pg1")

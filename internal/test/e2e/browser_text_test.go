@@ -48,6 +48,7 @@ func TestBrowserValuesOfAllKinds(t *testing.T) {
 }
 
 func TestBrowserHostileNamesAndValues(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	const value = `<img src=x onerror="document.title='broken'"></script><script>document.title='broken'</script>`
 	paths := []string{"/h/..", "/h/.", "/h/constructor", "/h/toString", "/h/a.b-c", "/g/../x", "/events", "/metrics"}

@@ -31,6 +31,7 @@ func TestBrowserFirstPaint(t *testing.T) {
 
 // A full browser requests the icon again whenever the URL of the page changes.
 func TestBrowserFindsIconAfterNavigation(t *testing.T) {
+	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
 	s.set("/app/db/host", "db1")
 	s.show("/")

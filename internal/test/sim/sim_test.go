@@ -79,10 +79,18 @@ func runDrill(t *testing.T, drill string, count int) map[string]int {
 	return runAll(t, seedsOf(drill, count))
 }
 
+// A few seeds keep the simulation in every run of the tests.
+func TestFirstSeeds(t *testing.T) {
+	for seed := range uint64(20) {
+		runAll(t, []uint64{firstSeed + seed})
+	}
+}
+
 // All seeds pass. Together they have each kind of fault, and give each checker something to check.
 func TestSeeds(t *testing.T) {
+	need.Slow(t)
 	count := uint64(someSeeds)
-	if n, err := strconv.ParseUint(os.Getenv(seedsVar), 10, 64); err == nil && need.SlowTestsRun() {
+	if n, err := strconv.ParseUint(os.Getenv(seedsVar), 10, 64); err == nil {
 		count = n
 	}
 	var seeds []uint64

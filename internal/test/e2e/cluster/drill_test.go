@@ -38,7 +38,7 @@ var drills = []drill{
 	{name: "second death", title: "Two crashes in a row", hosts: 3},
 	{name: "stays away", title: "A host stays down", hosts: 3},
 	{name: "short pause", title: "A short stall", hosts: 3, flags: "-timeout 10"}, // on a busy machine, the second takes longer
-	{name: "long pause", title: "A long stall", hosts: 3, basic: true},
+	{name: "long pause", title: "A long stall", hosts: 3},
 	{name: "cut off", title: "A partitioned host", hosts: 3, wires: true, basic: true},
 	{name: "minority", title: "A partitioned minority", hosts: 5, wires: true},
 	{name: "one direction", title: "A one-way link", hosts: 3, wires: true},
