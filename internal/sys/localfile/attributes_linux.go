@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,10 +18,16 @@ const (
 // accessAttributes are the extended attributes that decide who may use a file. Others may describe the old content.
 var accessAttributes = []string{posixACL, "system.nfs4_acl", "security.selinux", "security.SMACK64"}
 
-// keepAccess gives f the ACL and the security label of the file old.
+// keepAccess gives f the ACL and the security label of the file old. If this process may not set the label, f keeps the
+// one that the system's policy has given it. Without its ACL, the mode could open f to the whole group.
 func keepAccess(f *os.File, old string) error {
 	for _, name := range accessAttributes {
-		if err := keepAttribute(f, old, name); err != nil {
+		err := keepAttribute(f, old, name)
+		isRefused := errors.Is(err, os.ErrPermission) || errors.Is(err, errors.ErrUnsupported)
+		if isRefused && strings.HasPrefix(name, "security.") {
+			continue
+		}
+		if err != nil {
 			return fmt.Errorf("cannot keep the attribute %s of %s: %w", name, old, err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -38,4 +39,19 @@ func TestReplacementKeepsTheLabel(t *testing.T) {
 	assert.Equal(t, nil, Replacement{Write: WriteBytes([]byte("new"))}.Replace(file))
 	kept, err := attribute(file, name)
 	assert.Equal(t, []any{label, nil}, []any{string(kept), err})
+}
+
+func TestReplacementNeedsNoRightToSetTheLabel(t *testing.T) {
+	need.Root(t)
+	file := filepath.Join(t.TempDir(), "key")
+	assert.Equal(t, nil, os.WriteFile(file, nil, 0o600))
+	if err := unix.Setxattr(file, "security.SMACK64", []byte("web"), 0); err != nil {
+		need.Missing(t, "a file system with security labels")
+	}
+	runtime.LockOSThread() // the thread without capabilities ends with the test
+	var none [2]unix.CapUserData
+	assert.Equal(t, nil, unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]))
+	assert.Equal(t, nil, Replacement{Write: WriteBytes([]byte("new"))}.Replace(file))
+	body, err := os.ReadFile(file)
+	assert.Equal(t, []any{"new", nil}, []any{string(body), err})
 }
