@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"path"
 	"path/filepath"
@@ -28,6 +29,16 @@ import (
 func (c *call) transfer() transfer.Transfer {
 	runtime.SetDefaultGOMAXPROCS()
 	return transfer.Transfer{Console: c.Console, Connect: c.withClient, Rev: c.rev, DryRun: c.dryRun, Partial: c.partial, Format: c.format, Document: c.document}
+}
+
+// transferTo is transfer for a command that writes the file of an argument. If that is a stream to which standard error
+// leads, too, the notes are left out: they would damage the file.
+func (c *call) transferTo(i int) transfer.Transfer {
+	t, name := c.transfer(), c.fileArgument(i)
+	if localfile.IsStderr(name) {
+		t.Console.Stderr = io.Discard
+	}
+	return t
 }
 
 // outputArgument is fileArgument for a file that is written. It takes each name of standard output for -.
@@ -60,7 +71,7 @@ host would empty the last backup when no server answers.`,
 12 files with 3410 bytes, as of rev 1207.`,
 		options: []string{"r", "stale"},
 		barrier: warnWithoutBarrier,
-		run:     func(ctx context.Context, c *call) error { return c.transfer().Backup(ctx, c.outputArgument(0)) },
+		run:     func(ctx context.Context, c *call) error { return c.transferTo(0).Backup(ctx, c.outputArgument(0)) },
 	}
 }
 
@@ -105,7 +116,7 @@ GREETING='good morning'`,
 				err := fmt.Errorf("%s would become a directory, with a slash at its end as its name", target)
 				return console.Advise(err, "For one file: "+shell.Line([]string{c.Name, "export", "-json", c.args[0], target}))
 			}
-			return c.transfer().Export(ctx, c.args[0], c.outputArgument(1), c.json)
+			return c.transferTo(1).Export(ctx, c.args[0], c.outputArgument(1), c.json)
 		},
 	}
 }

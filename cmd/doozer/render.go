@@ -14,9 +14,9 @@ func renderCommand() command {
 		args:    []string{"GLOB", "FILE"},
 		summary: "keep a local file up to date with files of the store",
 		help: `Keeps the local FILE equal to the file of the store that GLOB names. Each change replaces
-FILE as a whole, with the same mode and owner, and on Linux the same ACL and security label. With -
-or /dev/stdout, each new content goes to standard output. FILE stays as it is, and standard error
-says why, if
+FILE as a whole, with the same mode and owner, and on Linux the same ACL and, if doozer may set it,
+security label. With - or /dev/stdout, each new content goes to standard output, and likewise with
+/dev/stderr or /dev/fd/N. FILE stays as it is, and standard error says why, if
 
   - no file of the store matches (-empty renders the template then, or else an empty FILE),
   - the template or -check fails, or
@@ -86,9 +86,13 @@ func (cmd command) takeTemplate(o *options, args []string) []string {
 }
 
 func (c *call) render(ctx context.Context) error {
+	file := c.args[1]
+	if c.check == "" && c.reload == "" { // - allows neither
+		file = c.outputArgument(1)
+	}
 	r, err := render.New(ctx, render.Config{
 		Glob:     c.args[0],
-		File:     c.outputArgument(1),
+		File:     file,
 		Template: c.template,
 		Check:    c.check,
 		Reload:   c.reload,

@@ -36,8 +36,12 @@ func (e *UnsyncedError) Error() string {
 func (e *UnsyncedError) Unwrap() error { return e.cause }
 
 // Replace replaces a local file, or the one behind a link. When it returns nil, the new file is on the disk. After an error that is no
-// UnsyncedError, the old one is unchanged.
+// UnsyncedError, the old one is unchanged. None of this holds for a stream, which belongs to whoever has opened it: see
+// [IsStream].
 func (r Replacement) Replace(name string) error {
+	if stream := openStream(name); stream != nil {
+		return errors.Join(r.appendTo(stream), stream.Close())
+	}
 	file, old, err := replaceable(name)
 	if err != nil {
 		return err
@@ -87,9 +91,6 @@ func WriteBytes(body []byte) func(io.Writer) error {
 
 // replaceable returns the file to replace, which is the target if name is a link, and its attributes, nil if it does not exist.
 func replaceable(name string) (target string, old fs.FileInfo, err error) {
-	if err := refuseDescriptor(name); err != nil {
-		return "", nil, err
-	}
 	if target, err = Resolve(name); err != nil {
 		return "", nil, err
 	}

@@ -53,7 +53,7 @@ type Renderer struct {
 	template    *template.Template // nil: the file of the store is copied
 	sources     sources
 	reloaded    bool   // Reload has succeeded for the current content
-	printed     []byte // the current content of standard output, if File is that; nil: there is none yet
+	printed     []byte // the last content, if File is standard output or a stream; nil: there is none yet
 	isDirectory bool   // Glob is the path of a directory
 
 	glob string // of the files that may match
@@ -223,16 +223,32 @@ func (r *Renderer) printOnce(body []byte) error {
 // replaceFile replaces the local file if its content is another one.
 func (r *Renderer) replaceFile(ctx context.Context, rev int64, body []byte) error {
 	file := r.File
-	if isSame, err := localfile.HasContent(file, body); isSame || err != nil {
-		return err
-	}
 	next := localfile.Replacement{Mode: 0o666, Write: localfile.WriteBytes(body)}
 	if r.Check != "" {
 		next.Check = func(temp string) error { return r.runCheck(ctx, temp, body) }
 	}
+	if localfile.IsStream(file) {
+		return r.appendOnce(next, body)
+	}
+	if isSame, err := localfile.HasContent(file, body); isSame || err != nil {
+		return err
+	}
 	err := next.Replace(file)
 	if err == nil || errors.As(err, new(*localfile.UnsyncedError)) {
 		r.Console.Warn("%s is as of rev %d now", file, rev)
+		r.reloaded = false
+	}
+	return err
+}
+
+// appendOnce is printOnce for a stream. It logs nothing, because the stream may be standard error.
+func (r *Renderer) appendOnce(next localfile.Replacement, body []byte) error {
+	if r.printed != nil && bytes.Equal(r.printed, body) {
+		return nil
+	}
+	err := next.Replace(r.File)
+	if err == nil {
+		r.printed = append([]byte{}, body...)
 		r.reloaded = false
 	}
 	return err
