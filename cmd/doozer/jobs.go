@@ -258,7 +258,7 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		return err
 	}
 	c.runsLong(unavailable)
-	cl, dial, err := c.dialForJob(ctx)
+	cl, err := c.dialForJob(ctx)
 	if err != nil {
 		return withStatus(err)
 	}
@@ -279,7 +279,7 @@ func (c *call) runJob(ctx context.Context, run func(context.Context, *client.Cli
 		Outage:   c.outage.present,
 		Keep:     c.keep,
 		Drain:    c.drain,
-		Dial:     dial,
+		Dial:     c.dialLater,
 	})
 	c.hasRunProgram = err == nil || errors.As(err, new(leased.ExitError))
 	return withStatus(err)

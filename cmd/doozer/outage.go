@@ -76,8 +76,8 @@ func (c *call) runsLong(effect string) {
 const redialPause = 500 * time.Millisecond
 
 // dialForJob connects for lock, elect or hold, and waits as awaitCluster does. The program of hold must not wait for a
-// cluster that is starting: then there is no client, but a function that connects later.
-func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(context.Context) (*client.Client, error), err error) {
+// cluster that is starting: then there is no client, and hold calls dialLater.
+func (c *call) dialForJob(ctx context.Context) (*client.Client, error) {
 	begun, isHold := time.Now(), c.command == "hold"
 	waiting := ctx
 	if c.waitTimeout > 0 {
@@ -92,7 +92,7 @@ func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(co
 	case !c.noWait && (c.waitTimeout > 0 || isStarting):
 		c.outage.tell(cause)
 		if isHold && isStarting {
-			return nil, c.dialLater, nil
+			return nil, nil
 		}
 		cl, uri, err = c.awaitCluster(waiting, err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -102,12 +102,12 @@ func (c *call) dialForJob(ctx context.Context) (cl *client.Client, later func(co
 	switch {
 	case err == nil, !errors.As(err, starting):
 	case isHold && ctx.Err() == nil:
-		return nil, c.dialLater, nil
+		return nil, nil
 	case context.Cause(waiting) == errWaitTimeout && !c.noWait:
 		err = job.NoLockInTime(starting.why)
 	}
 	c.uri = uri
-	return cl, nil, console.EndOf(ctx, err)
+	return cl, console.EndOf(ctx, err)
 }
 
 // awaitSlowServers connects again and again after the servers have not answered in time. A cron job waits for only half
@@ -128,7 +128,7 @@ func (c *call) awaitSlowServers(ctx context.Context, begun time.Time, last error
 	return c.awaitCluster(ctx, last)
 }
 
-// dialLater connects for hold, while its program runs.
+// dialLater is job.Config.Dial.
 func (c *call) dialLater(ctx context.Context) (*client.Client, error) {
 	cl, _, err := c.awaitCluster(ctx, nil)
 	return cl, err

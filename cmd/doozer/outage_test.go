@@ -32,7 +32,7 @@ func TestJobWaitsForSlowServers(t *testing.T) {
 				return new(net.Dialer).DialContext(ctx, network, addr)
 			}
 		}
-		cl, _, err := c.dialForJob(t.Context())
+		cl, err := c.dialForJob(t.Context())
 		assert.Equal(t, connects, err == nil, keep, err)
 		if connects {
 			cl.Close()

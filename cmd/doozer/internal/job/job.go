@@ -50,9 +50,11 @@ type Config struct {
 	// Limited makes requests with the time limit of the user.
 	Limited func(context.Context, func(context.Context) error) error
 
-	// These are for Hold.
-	Drain time.Duration                                 // SIGTERM deletes the file, and reaches the program so much later; 0: at once
-	Dial  func(context.Context) (*client.Client, error) // connects later, if there is no client yet
+	// Dial connects later: for Hold if there is no client yet, and for the reports of Lock to another cluster.
+	Dial func(context.Context) (*client.Client, error)
+
+	// Drain is for Hold: SIGTERM deletes the file, and reaches the program so much later; 0: at once.
+	Drain time.Duration
 
 	// These are for locks.
 	NoWait  bool

@@ -34,7 +34,7 @@ func (e BusyError) Unwrap() error { return e.Err }
 // Lock runs a program while it has a lock. The errors are those of [leased.Run], or a BusyError.
 func Lock(ctx context.Context, cl *client.Client, config Config) error {
 	j := newJob("elect", cl, config) // the command lock has no check, and so no report
-	stopReporting := j.reporter.Start(ctx, cl)
+	stopReporting := j.reporter.StartAcrossClusters(ctx, cl, j.Dial)
 	defer stopReporting()
 	if j.Body == nil {
 		j.Body = []byte(j.owner())

@@ -81,6 +81,38 @@ func (r *Reporter) Start(ctx context.Context, cl *client.Client) (stop func()) {
 	})
 }
 
+// A Dialer connects to whichever cluster has the addresses now.
+type Dialer func(context.Context) (*client.Client, error)
+
+// StartAcrossClusters is Start for a client that must never start over in another cluster, because it is for a lock.
+// The reports then get a client of their own.
+func (r *Reporter) StartAcrossClusters(ctx context.Context, shared *client.Client, dial Dialer) (stop func()) {
+	cl := shared
+	closeOwn := func() {
+		if cl != shared {
+			cl.Close()
+		}
+	}
+	stopPublishing := r.start(ctx, func(ctx context.Context, owner string) (session, error) {
+		config := client.SessionConfig{Owner: owner}
+		s, err := cl.OpenSession(ctx, config)
+		if !errors.Is(err, client.ErrNewCluster) {
+			return s, err
+		}
+		next, err := dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		closeOwn()
+		cl = next
+		return cl.OpenSession(ctx, config)
+	})
+	return func() {
+		stopPublishing()
+		closeOwn()
+	}
+}
+
 type opener func(ctx context.Context, owner string) (session, error)
 
 func (r *Reporter) start(ctx context.Context, open opener) (stop func()) {
