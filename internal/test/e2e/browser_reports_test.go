@@ -143,6 +143,15 @@ func TestBrowserShowsFailingServices(t *testing.T) {
 		assert.T(t, eval[bool](s, `!document.querySelector("i") && [...document.links].every((a) => a.host === location.host)`))
 		s.inspect(name)
 	}
+	s.page = s.open(s.node.Web, browser.Options{Width: 1200, Height: 900})
+	s.show("/_/locks")
+	s.says(".service h3", "web: 2 of 3")
+	assert.Equal(t, 1, eval[int](s, `(() => {
+		const cell = document.querySelector(".service td.id"), lines = document.createRange();
+		cell.textContent = "192.168.100.200:60114";
+		lines.selectNodeContents(cell);
+		return lines.getClientRects().length;
+	})()`), "an address is broken")
 	s.show("/_/cluster")
 	s.says(".health h2", "its clients report 3 failures")
 	for _, report := range reports {
