@@ -77,7 +77,7 @@ func changeMember(ctx context.Context, c *call) error {
 		return errors.New("a HOST is empty")
 	case action == "list" && len(hosts) == 0:
 		c.barrier = skipBarrier
-		return c.withClient(ctx, c.status)
+		return c.statusOfList(ctx)
 	case action == "add" && len(hosts) == 1:
 		ch.Add = hosts[0]
 	case action == "remove" && len(hosts) == 1:

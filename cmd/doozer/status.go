@@ -45,27 +45,27 @@ Advice for the operator may follow, which does not change the exit status. From 
 quota on, an administrator also sees the largest directories.
 
 status also asks each listed address for up to a second. It is a problem if they belong to
-different clusters.`,
+different clusters, or if only some accept the secret.`,
 		example: `$ doozer status
    ID                ADDR            ROLE      SLOT  REV  BEHIND  ROUND TRIP  HEARD     VERSION
 *  4ANWTLXGE3OCDTQP  10.0.0.1:8046   voter     0     87   0       -           -         1.7.0
    6L4BQO6GQLAMWEGO  10.0.0.2:8046   voter     1     85   0       0.31ms      12ms ago  1.7.0`,
 		options: []string{"json"},
 		barrier: skipBarrier,
-		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.status) },
+		run:     func(ctx context.Context, c *call) error { return c.statusOfList(ctx) },
 	}
 }
 
 // errUnhealthy is the error of status for a cluster with problems.
 var errUnhealthy = errors.New("the cluster is not healthy")
 
-func (c *call) status(ctx context.Context, cl *client.Client) error {
+func (c *call) status(ctx context.Context, cl *client.Client, list client.URI) error {
 	s, text, err := readStatus(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if clusters := c.listedClusters(ctx); len(clusters) > 1 {
-		s.Add(mixedListProblem(clusters))
+	for _, problem := range c.listProblems(ctx, list) {
+		s.Add(problem)
 		text, err = json.Marshal(s)
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -23,11 +25,40 @@ type listedCluster struct {
 	addrs  []string
 }
 
-// listedClusters asks all addresses of a list. It leaves out those that do not answer.
-func (c *call) listedClusters(ctx context.Context) (clusters []listedCluster) {
-	uri, _ := client.ParseURI(c.uri) // it has led to a server
+// statusOfList runs status. If the first server refuses the secret, the error says which listed ones accept it.
+func (c *call) statusOfList(ctx context.Context) error {
+	list, _ := client.ParseURI(c.uri) // before connecting, which adds a secret and reports an invalid URI
+	err := c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return c.status(ctx, cl, list) })
+	if !errors.Is(err, client.ErrPermission) {
+		return err
+	}
+	clusters, refusers := c.listedClusters(ctx, list)
+	if len(clusters) == 0 || len(refusers) == 0 {
+		return err
+	}
+	return console.Advise(err, "The "+refusalText(clusters, refusers)+". So "+refusalRemedy+".")
+}
+
+// listProblems returns what is wrong with a list of addresses.
+func (c *call) listProblems(ctx context.Context, list client.URI) (problems []membership.Problem) {
+	clusters, refusers := c.listedClusters(ctx, list)
+	if len(clusters) > 1 {
+		problems = append(problems, mixedListProblem(clusters))
+	}
+	if len(clusters) > 0 && len(refusers) > 0 {
+		problems = append(problems, membership.Problem{
+			Text:  "the " + refusalText(clusters, refusers),
+			Steps: []membership.Step{{Text: refusalRemedy}},
+		})
+	}
+	return problems
+}
+
+// listedClusters asks all addresses of a list, and also returns those that deny access. It leaves out those that do not
+// answer.
+func (c *call) listedClusters(ctx context.Context, uri client.URI) (clusters []listedCluster, refusers []string) {
 	if len(uri.Addrs) < 2 {
-		return nil
+		return nil, nil
 	}
 	patience := listPatience
 	if deadline, ok := ctx.Deadline(); ok {
@@ -37,14 +68,23 @@ func (c *call) listedClusters(ctx context.Context) (clusters []listedCluster) {
 	defer cancel()
 	tlsConfig, _ := c.tlsFiles.load(c.tls) // it has succeeded once
 	answers := make([]*membership.Status, len(uri.Addrs))
+	failures := make([]error, len(uri.Addrs))
 	var asking sync.WaitGroup
 	for k, addr := range uri.Addrs {
 		asking.Go(func() {
-			answers[k] = statusAt(ctx, client.Config{Addrs: []string{addr}, Secret: uri.Secret, TLS: tlsConfig})
+			for _, secret := range c.secretsFor(uri) {
+				answers[k], failures[k] = statusAt(ctx, client.Config{Addrs: []string{addr}, Secret: secret, TLS: tlsConfig})
+				if !errors.Is(failures[k], client.ErrPermission) {
+					return
+				}
+			}
 		})
 	}
 	asking.Wait()
 	for k, s := range answers {
+		if errors.Is(failures[k], client.ErrPermission) {
+			refusers = append(refusers, uri.Addrs[k])
+		}
 		if s == nil {
 			continue
 		}
@@ -55,21 +95,31 @@ func (c *call) listedClusters(ctx context.Context) (clusters []listedCluster) {
 		}
 		clusters[i].addrs = append(clusters[i].addrs, uri.Addrs[k])
 	}
-	return clusters
+	return clusters, refusers
 }
 
-// statusAt returns the status of a member, or nil.
-func statusAt(ctx context.Context, config client.Config) *membership.Status {
+// secretsFor returns what dialWithSecret tries. While a secret is changed, members may accept different ones.
+func (c *call) secretsFor(uri client.URI) (secrets []*string) {
+	if uri.Secret == nil {
+		for _, secret := range append(c.secretOfReplacedURI(uri), environmentSecrets(c.environ)...) {
+			secrets = append(secrets, &secret)
+		}
+	}
+	return append(secrets, uri.Secret)
+}
+
+// statusAt returns the status of a server, or nil if the server is no member.
+func statusAt(ctx context.Context, config client.Config) (*membership.Status, error) {
 	cl, err := client.DialConfig(ctx, config)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer cl.Close()
 	s, _, err := readStatus(ctx, cl)
 	if err != nil || len(s.Members) == 0 {
-		return nil
+		return nil, err
 	}
-	return &s
+	return &s, nil
 }
 
 // areApart reports whether two servers belong to different clusters. A clone has the id of its original, but other hosts.
@@ -92,4 +142,16 @@ func mixedListProblem(clusters []listedCluster) membership.Problem {
 			{Text: "if these hosts should be one cluster, back up each, and see Split brain in the manual's repair.md"},
 		},
 	}
+}
+
+const refusalRemedy = "list only the hosts of one cluster, in -a or " + uriVariable +
+	", and give all its hosts the same secrets"
+
+func refusalText(clusters []listedCluster, refusers []string) string {
+	var accepters []string
+	for _, c := range clusters {
+		accepters = append(accepters, c.addrs...)
+	}
+	return fmt.Sprintf("listed addresses have different secrets: access is denied at %s, but not at %s",
+		strings.Join(refusers, ", "), strings.Join(accepters, ", "))
 }
