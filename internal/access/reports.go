@@ -6,7 +6,8 @@ import "github.com/ha/doozerd/internal/ctl"
 // may write the reported path may have caused the failure, and learns all but the host. For this, the reporting user must
 // be allowed to read the path: otherwise any user could raise an alarm on the pages of another team.
 func (r *Rights) SeesReport(s ctl.Session, report ctl.Report) (sees, seesHost bool) {
-	if r.level > None || r.user != nil && s.User == r.user.Name && s.UserID == r.user.ID {
+	isOwn := r.user != nil && s.User == r.user.Name && s.UserID == r.user.ID
+	if r.level > None || isOwn {
 		return true, true
 	}
 	root := report.Root()

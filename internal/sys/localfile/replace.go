@@ -36,7 +36,7 @@ func (e *UnsyncedError) Error() string {
 func (e *UnsyncedError) Unwrap() error { return e.cause }
 
 // Replace replaces a local file, or the one behind a link. When it returns nil, the new file is on the disk. After an error that is no
-// UnsyncedError, the old one is unchanged. None of this holds for a stream, which belongs to whoever has opened it: see
+// UnsyncedError, the old one is unchanged. None of this holds for a stream, which another process has opened: see
 // [IsStream].
 func (r Replacement) Replace(name string) error {
 	if stream := openStream(name); stream != nil {

@@ -114,7 +114,8 @@ func (m *monitor) record(failure error) {
 	if m.failures++; failure == nil {
 		m.failures, m.isStarting = 0, false
 	}
-	if failure == nil || m.failures >= MaxFailures && !m.isStarting {
+	isUnhealthy := m.failures >= MaxFailures && !m.isStarting
+	if failure == nil || isUnhealthy {
 		m.reporter.Record("check", failure)
 	}
 	recovers := failure == nil && !m.now.isHealthy

@@ -106,7 +106,8 @@ func (w *watchdog) send(to verb, s syscall.Signal) {
 // noteStop is called when the group has got SIGTERM or SIGINT.
 func (w *watchdog) noteStop(s syscall.Signal) {
 	w.received = s
-	if w.phase == running || w.phase == finishing && s != w.sent { // from outside, so parents may be dead already
+	isFromOutside := w.phase == running || (w.phase == finishing && s != w.sent)
+	if isFromOutside { // so parents may be dead already
 		w.processes().CollectOrphans(w.children)
 		w.tree.BeginStop(w.plan.pid)
 		w.enter(stopping)
