@@ -53,7 +53,7 @@ func measureFilling(r *report.Run) error {
 	}
 	r.Add(compare("time to write 500,000 keys", "s", func(f filling) float64 { return f.seconds }).AtMost(1))
 	r.Add(compare("CPU time of all nodes for that", "s", func(f filling) float64 { return f.cpu }).AtMost(0.9))
-	r.Add(compare("resident memory of a node afterwards", "MB", func(f filling) float64 { return f.resident }).AtMost(1.2))
+	r.Add(compare("resident memory of a node with 500,000 keys", "MB", func(f filling) float64 { return f.resident }).AtMost(1.2))
 	r.Add(compare("bytes that a node has written to disk", "MB", func(f filling) float64 { return f.written }).AtMost(1.5))
 	r.Add(compare("durable puts with 500,000 keys, 64 clients of etcd", "/s", func(f filling) float64 { return f.puts }).AtLeast(1.2))
 	return nil
