@@ -209,10 +209,17 @@ func (e *Engine) hasFastMajority(s *suggestion) bool {
 	return e.isMajority(e.current(), isFast)
 }
 
+// hasFastLink reports whether p is near, and gets a full batch within the fill delay. Such a voter lags only while it is
+// busy. A burst that left it behind would cost it a snapshot, and its clients their writes.
+func (e *Engine) hasFastLink(p *peer) bool {
+	took := p.upload.expected(e.cfg.BatchBytes)
+	return took > 0 && took < e.cfg.FillDelay && slices.Min(p.recentTrips[:]) < e.cfg.FillDelay/2
+}
+
 // isAwaited reports whether s waits for p, which is live and would lag. A fast majority keeps up with the log, so it
-// waits for nobody. Without one, each owner could leave other voters behind, until no majority is up to date.
+// waits for no slow link. Without one, each owner could leave other voters behind, until no majority is up to date.
 func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
-	if e.hasFastMajority(s) {
+	if e.hasFastMajority(s) && !e.hasFastLink(p) {
 		return false
 	}
 	// A busy host stands still for moments. If it missed further offers then, it could fall behind all logs on a fast network.

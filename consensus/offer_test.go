@@ -101,6 +101,24 @@ func TestFastMajorityWaitsForNobody(t *testing.T) {
 	assert.Equal(t, 2, len(proposeLarge(t, e, lagging)), "c still gets offers")
 }
 
+// In a LAN, bursts of 64 writes of 1 MB left a busy voter behind all logs.
+func TestBurstWaitsForABusyVoterWithAFastLink(t *testing.T) {
+	e := newKeepingEngine(t)
+	proposeLarge(t, e, DefaultBatchBytes)
+	during(e, delay/4, Status, "b", "c")
+	acknowledge(e, "b", 1)
+	acknowledge(e, "c", 1)
+	for range 6 {
+		proposeLarge(t, e, DefaultBatchBytes)
+		acknowledge(e, "b", e.proposer.count)
+		e.Ready()
+	}
+	assert.T(t, len(e.proposer.offered) > 0)
+	acknowledge(e, "c", 2, 3, 4, 5, 6, 7)
+	e.Ready()
+	assert.Equal(t, 0, len(e.proposer.offered))
+}
+
 // Two sites imported files of 100 kB at 10 Mbit/s. Each left the other behind, and small writes waited for seconds.
 func TestSmallBatchesDoNotMakeAThinLinkFast(t *testing.T) {
 	e := newKeepingEngine(t)

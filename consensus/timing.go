@@ -22,7 +22,7 @@ import (
 //	we revoke again, after another voter's Prepare         T/2 to 3T/2 at random
 //	we revoke again, after a Reject                        a random pause around T/2, which doubles up to maxBackoff
 //	we repeat an offer of which nothing arrives            maxBackoff
-//	we suggest a large batch that a live voter lacks       maxRoundTrip; 0 beside a fast majority
+//	we suggest a large batch that a live voter lacks       maxRoundTrip; 0 for a slow link beside a fast majority
 //	we pull a large answer again of which nothing arrives  arrivalGap*F
 //	an observer leaves a silent upstream                   revokeEvenIfAlive*T, at most maxUpstreamTimeout*F
 //	an upstream forgets a silent observer                  observerTimeout*F
