@@ -165,6 +165,9 @@ func (e *Engine) onPull(m *Message) {
 
 // offerPulled sends the bytes of b, if other answers to m can only name b and m allows that.
 func (e *Engine) offerPulled(m *Message, b Batch) {
+	if p := e.peer(m.From); p != nil && e.hasStalledOffers(p) {
+		return // the bytes would wait behind these offers, or would hide their loss
+	}
 	if m.Kind == Pull && !m.Short && b.isLarge() && e.knowsNames(m.From) {
 		e.sendOffer(m.From, &b)
 	}

@@ -240,6 +240,11 @@ func (e *Engine) noteMissed(s *suggestion) {
 	}
 }
 
+// hasStalledOffers reports whether p has lately got our heartbeats, but nothing of our offers.
+func (e *Engine) hasStalledOffers(p *peer) bool {
+	return len(p.upload.offers) > 0 && p.lastAck > p.upload.progressAt+arrivalGap*e.cfg.FillDelay
+}
+
 // isReceivingAt reports whether p has said within some fill delays that a large message of ours is arriving.
 func (e *Engine) isReceivingAt(p *peer, fillDelays time.Duration) bool {
 	at := p.upload.receivingAt

@@ -121,15 +121,27 @@ func (e *Engine) untilRevocation() time.Duration {
 // any voter skips ahead, because an idle voter that starts to write raises highestSuggested by that much at once.
 // It is not the end of our window: the windows of voters that have applied less end earlier, and they do not
 // promise instances above.
-func (e *Engine) revokeUpTo() uint64 {
+//
+// An owner that is only late loses fewer instances. Its next batch moves the log beyond them, and a voter that lags
+// can vote only while the log is within its window.
+func (e *Engine) revokeUpTo(p *peer) uint64 {
 	quarter := max(1, e.window.size/4)
-	return min(e.highestSuggested+e.maxSkipAhead()+quarter, e.window.applied+3*quarter)
+	ahead := e.maxSkipAhead() + quarter
+	if !e.isAbsent(p) {
+		ahead = min(ahead, 4*e.idleSkipAhead())
+	}
+	return min(e.highestSuggested+ahead, e.window.applied+3*quarter)
+}
+
+// isAbsent reports whether p has been silent for longer than a full link explains. p is nil for ourselves.
+func (e *Engine) isAbsent(p *peer) bool {
+	return p != nil && (p.linkClosed() || e.now-p.lastAck >= max(2*e.timeoutFor(p), absence*e.cfg.FillDelay))
 }
 
 // revokeAhead returns how close highestSuggested may come to an instance of p, which is silent, before we revoke
 // it. If we heard from p a moment ago, it may only be late, and it has skipped ahead itself.
 func (e *Engine) revokeAhead(p *peer) uint64 {
-	if p.linkClosed() || e.now-p.lastAck >= 2*e.timeoutFor(p) {
+	if e.isAbsent(p) {
 		return e.maxSkipAhead()
 	}
 	return e.idleSkipAhead() / 2

@@ -68,7 +68,7 @@ func (e *Engine) revoke(w *ownerWatch, inst *instance) {
 func (e *Engine) revocationEnd(w *ownerWatch, inst *instance) uint64 {
 	end := max(e.requiredUpTo, inst.number) + 1
 	if w.peer == nil || !e.isSuggesting(w.peer) {
-		end = max(end, e.revokeUpTo()+1)
+		end = max(end, e.revokeUpTo(w.peer)+1)
 	}
 	return min(end, e.window.end())
 }

@@ -163,6 +163,17 @@ func TestSuggestingOwnerIsNotRevokedAhead(t *testing.T) {
 	}
 }
 
+// A voter on a full link lost most of a window. Its next pulse moved the log so far that the voter could not vote any more.
+func TestOnlyAnAbsentOwnerIsRevokedFarAhead(t *testing.T) {
+	e, err := New(Config{ID: "a", FillDelay: delay, Rand: rand.New(rand.NewPCG(1, 1))}, Founding("a", "b", "c"))
+	assert.Equal(t, nil, err)
+	c := e.peer("c")
+	e.now = (absence - 1) * delay
+	assert.T(t, e.revokeUpTo(c) < DefaultWindow/16, e.revokeUpTo(c))
+	e.now += delay
+	assert.T(t, e.revokeUpTo(c) > DefaultWindow/2, e.revokeUpTo(c))
+}
+
 // A closed link is reason enough to revoke at once, but it is not evidence for an eviction.
 func TestSuspectIsRevokedAtOnce(t *testing.T) {
 	e := newEngine(t) // a is the next voter after c

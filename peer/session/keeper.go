@@ -65,7 +65,7 @@ type Keeper struct {
 	answers  []answer        // to be sent to other members
 	taking   bool            // this node has proposed to be in charge
 	last     keeperActivity
-	lag      keeperLag
+	scans    []scanPosition // oldest first
 	limit    limit
 	sent     []codec.Renewal // of the notes of the last Flush
 

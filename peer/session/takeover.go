@@ -14,22 +14,18 @@ type keeperActivity struct {
 	unheard time.Duration // when it has last written one of them although this node did not hear it; 0 if it has not
 }
 
-// keeperLag has the scans at which this node had applied more than the voter in charge has now, oldest first.
-type keeperLag struct {
-	id    string
-	scans []scanPosition // at most maxLagScans
-}
-
+// A scanPosition is what this node had applied at a scan.
 type scanPosition struct {
 	applied uint64
 	at      time.Duration
 }
 
-// maxLagScans limits the memory of a node that cannot replace the leader. maxLag needs only three scans.
+// maxLagScans is how many positions are kept. They must span maxLag and the silence of a voter that counts as heard.
 const maxLagScans = 16
 
 // takeCharge makes this node the voter in charge if there is none that is heard and keeps up.
 func (k *Keeper) takeCharge(voters []string) {
+	k.notePosition()
 	id, rev := k.keeper()
 	if !k.isSuccessor(id, voters) || k.taking {
 		return
@@ -44,11 +40,11 @@ func (k *Keeper) takeCharge(voters []string) {
 	})
 }
 
-// isSuccessor reports whether this node must replace the voter in charge now. The first voter that is not distant replaces a silent one.
-// Any voter replaces one that is distant or lags, because the first voter may not hear it. The guard of the file lets only one of them
-// succeed.
+// isSuccessor reports whether this node must replace the voter in charge now. The first voter that is not distant and does not
+// lag replaces a silent one. Any voter replaces one that is distant or lags, because the first voter may not hear it. The guard of the
+// file lets only one of them succeed. A voter that lags may not even know the rev for this guard.
 //
-// A voter is never distant from its own view. So the first voter always acts, and members of earlier releases do not wait for it in vain.
+// No voter finds itself distant or lagging. So the first voter always acts, and members of earlier releases do not wait for it in vain.
 func (k *Keeper) isSuccessor(leader string, voters []string) bool {
 	own := slices.Index(voters, k.config.ID)
 	switch {
@@ -59,7 +55,8 @@ func (k *Keeper) isSuccessor(leader string, voters []string) bool {
 	case slices.Contains(voters, leader):
 		return k.lags(leader)
 	}
-	isFirst := !slices.ContainsFunc(voters[:own], func(id string) bool { return !k.isDistant(id) })
+	isFit := func(id string) bool { return !k.isDistant(id) && !k.lags(id) }
+	isFirst := !slices.ContainsFunc(voters[:own], isFit)
 	stillWrites := k.last.unheard > 0 && k.now-k.last.unheard < pulsesMissed*k.config.Pulse
 	return isFirst && !stillWrites
 }
@@ -69,18 +66,21 @@ func (k *Keeper) isDistant(id string) bool {
 	return k.config.IsDistant != nil && k.config.IsDistant(id)
 }
 
-// lags reports whether the voter in charge is maxLag behind this node, as behind a slow link. It can grant nothing until it has caught up.
+func (k *Keeper) notePosition() {
+	if len(k.scans) == maxLagScans {
+		k.scans = slices.Delete(k.scans, 0, 1)
+	}
+	k.scans = append(k.scans, scanPosition{k.config.Applied(), k.now})
+}
+
+// lags reports whether another voter is maxLag behind this node, as behind a slow link. It can grant nothing until it has caught up.
 func (k *Keeper) lags(id string) bool {
 	if k.config.AppliedBy == nil {
 		return false
 	}
 	applied, age := k.config.AppliedBy(id)
-	scans := slices.DeleteFunc(k.lag.scans, func(s scanPosition) bool { return id != k.lag.id || s.applied <= applied })
-	if len(scans) < maxLagScans {
-		scans = append(scans, scanPosition{k.config.Applied(), k.now})
-	}
-	k.lag = keeperLag{id, scans}
-	return k.now-age-scans[0].at >= maxLag
+	isOverdue := func(s scanPosition) bool { return s.applied > applied && k.now-age-s.at >= maxLag }
+	return slices.ContainsFunc(k.scans, isOverdue)
 }
 
 // noteActivity notes whether the voter in charge still writes although this node does not hear it. Then other voters hear it. Two voters that do

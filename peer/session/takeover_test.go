@@ -27,7 +27,9 @@ func (c *cluster) putInCharge(id string) {
 func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
 	c := newClusterLedBy(t, "C")
 	b := c.keepers["B"]
-	b.config.AppliedBy = func(string) (uint64, time.Duration) { return 0, 0 }
+	applied := b.config.Applied()
+	b.config.AppliedBy = func(string) (uint64, time.Duration) { return applied, 0 }
+	c.bind("S", "/lock") // the lag begins
 	leaderAfter := func(d time.Duration) string {
 		c.pass(d, "B", "C")
 		id, _ := b.keeper()
@@ -37,11 +39,31 @@ func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
 	assert.Equal(t, "B", leaderAfter(2*scanInterval))
 }
 
+// The leader C was killed just after an import. A was first, but lagged, and did not even know that C was the leader.
+func TestNobodyWaitsForASuccessorThatLags(t *testing.T) {
+	for name, test := range map[string]struct {
+		appliedByA uint64
+		leader     string
+	}{"A keeps up": {7, "C"}, "A lags": {6, "B"}} {
+		c := newClusterLedBy(t, "C")
+		b := c.keepers["B"]
+		applied := map[string]uint64{"A": test.appliedByA, "C": 7}
+		b.config.Applied = func() uint64 { return 7 }
+		b.config.AppliedBy = func(id string) (uint64, time.Duration) { return applied[id], 0 }
+		c.pass(maxLag, "B", "C")
+		c.heard = []string{"A", "B"}
+		c.pass(scanInterval, "B")
+		id, _ := b.keeper()
+		assert.Equal(t, test.leader, id, name)
+	}
+}
+
 // Any progress of the session leader reset its measured lag. So a leader that granted no renewals was not replaced.
 func TestLagOfTheKeeperCountsAcrossItsProgress(t *testing.T) {
 	c := newClusterLedBy(t, "C")
 	b := c.keepers["B"]
 	var ours, theirs uint64
+	b.scans = nil
 	b.config.Applied = func() uint64 { return ours }
 	b.config.AppliedBy = func(string) (uint64, time.Duration) { return theirs, 0 }
 	for _, theirs = range []uint64{0, 0, 1, 1, 1} { // C lacks instance 2 from the second scan on

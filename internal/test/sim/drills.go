@@ -35,6 +35,7 @@ var drills = map[string]func(*world){
 	"slot-doubled":       (*world).doubleSlot,
 	"full-window":        (*world).startBursts,
 	"large-writes":       (*world).startLargeWrites,
+	"lagging-quorum":     (*world).startLaggingQuorum,
 	"thin-links":         (*world).startThinLinks,
 	"promised-batch":     (*world).losePromisedBatch,
 

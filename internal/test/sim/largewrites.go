@@ -50,10 +50,16 @@ func (p *plan) planLargeWrites(r *rand.Rand) {
 		p.drill = "thin-links"
 		p.voters = pick(r, 3, 5, 5, 7)
 	}
+	if p.voters == 3 && p.latency == "lan" && r.IntN(2) == 0 {
+		p.drill = "lagging-quorum"
+		p.window = consensus.DefaultWindow // a voter that lags by a window cannot vote
+		p.retain = consensus.DefaultRetain
+		p.slowLink.queue = min(p.slowLink.queue, maxSessionQueue)
+	}
 	p.slots = p.voters
 }
 
-// A siteLoad is the state of the drills "large-writes" and "thin-links". Only the first has sites.
+// A siteLoad is the state of the drills "large-writes", "thin-links" and "lagging-quorum". Only the first has sites.
 type siteLoad struct {
 	w       *world
 	siteOf  map[*node]int        // of the voters

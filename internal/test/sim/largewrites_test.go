@@ -18,6 +18,10 @@ func TestSessionsStayOnThinLinks(t *testing.T) {
 	assert.T(t, happened["an offer %s"] > 0)
 }
 
+func TestSessionStaysWhenTheQuorumNeedsAVoterThatLags(t *testing.T) {
+	assert.T(t, runDrill(t, "lagging-quorum", 24)["the session leader crashes beside a voter that lags"] > 0)
+}
+
 func TestRevocationOutlastsTheVoterThatPromisedABatch(t *testing.T) {
 	assert.T(t, runDrill(t, "promised-batch", 6)["a batch is promised by name"] > 0)
 }

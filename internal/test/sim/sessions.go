@@ -60,7 +60,7 @@ func (p *plan) load() time.Duration {
 	switch {
 	case p.comesBack():
 		return comebackLoad
-	case p.drill == "large-writes" || p.drill == "thin-links":
+	case p.drill == "large-writes" || p.drill == "thin-links" || p.drill == "lagging-quorum":
 		return largeWritesLoad
 	case p.drill == "lost-locks":
 		return lostLocksLoad

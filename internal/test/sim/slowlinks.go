@@ -68,7 +68,7 @@ func (w *world) maySlowDown(n *node) {
 
 // endSlowLinks makes all links fast.
 func (w *world) endSlowLinks() {
-	if w.plan.slowHosts == 0 && w.plan.drill != "thin-links" {
+	if w.plan.slowHosts == 0 && w.plan.drill != "thin-links" && w.plan.drill != "lagging-quorum" {
 		return
 	}
 	w.lastFault = w.now

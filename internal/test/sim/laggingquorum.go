@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/ha/doozerd/store"
+)
+
+// In the drill "lagging-quorum", two near voters take an import, and leave the third one behind on its thin link. Then
+// one of the two crashes. The quorum now needs a voter that lags for longer than a ttl, and the session must stay.
+
+func (w *world) startLaggingQuorum() {
+	const lag = 13 * time.Second
+	r, voters := w.nodesRand, votersOf(w.alive())
+	r.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	survivor, victim, thin := voters[0], voters[1], voters[2]
+	thin.slowLink = new(w.plan.slowLink)
+	l := &siteLoad{w: w}
+	w.siteLoad = l
+	l.keepSession(survivor)
+
+	writer := pick(r, survivor, victim)
+	value := make([]byte, pick(r, 100_000, megabyte))
+	m := store.Mutation{Op: store.Set, Path: fmt.Sprint("/large/", writer.id), Guard: store.Clobber, Body: value}
+	written := func(a answer) {
+		l.waiting--
+		if a.err != nil {
+			w.fail("a large write at %s ends with %v", writer.id, a.err)
+		}
+		if l.waiting == 0 {
+			w.after(between(r, 0, 3*time.Second), func() { w.crashBesideLaggingVoter(victim) })
+		}
+	}
+	w.after(between(r, 0, 2*time.Second), func() {
+		l.waiting = int(w.plan.slowLink.rate*lag.Seconds()) / len(value)
+		for range l.waiting {
+			writer.propose(m, written)
+		}
+	})
+}
+
+func (w *world) crashBesideLaggingVoter(victim *node) {
+	leader, _, _ := victim.core.Store().Snapshot().Get(store.KeeperPath)
+	if string(leader) == victim.id {
+		w.trace("the session leader crashes beside a voter that lags")
+	}
+	w.victim = victim
+	victim.kill()
+}
