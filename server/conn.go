@@ -54,6 +54,8 @@ type conn struct {
 	in            *wire.Reader
 	decoder       wire.RequestDecoder
 	request       request
+	begun         uint64          // how many requests
+	hasOrphan     bool            // the client has left while a write waited for a time slice
 	walker        *store.Walker   // nil before the first WALK
 	walkerRights  *access.Rights  // for which it has its positions
 	pastAnswer    *pastAnswer     // see readPast
@@ -197,6 +199,7 @@ func (c *conn) serveRequest(body []byte) error {
 		c.identifyCaller()
 	}
 	c.request = newRequest(message)
+	c.awaitSlice()
 	err = c.handle(&c.request)
 	c.decoder.Reset() // so that an idle connection holds no memory for its last request
 	c.request = request{}

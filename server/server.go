@@ -27,6 +27,7 @@ import (
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/sys/socket"
+	"github.com/ha/doozerd/internal/sys/turns"
 )
 
 // ErrReadOnly can be returned by implementations of [Node]: the node accepts no writes, and this
@@ -48,6 +49,7 @@ type Server struct {
 
 	waitMemory, unreadMemory memory.Budget // see Config.Memory
 	largeRequests            *memory.Gate
+	slices                   turns.Slices
 
 	refused, cut atomic.Uint64
 
@@ -92,6 +94,7 @@ func New(c Config) (*Server, error) {
 		listeners:     make(map[net.Listener]bool),
 		conns:         make(map[*conn]bool),
 	}
+	s.slices = turns.NewSlices()
 	s.largeRequests = memory.NewGate(memory.Total(c.Memory).Requests())
 	s.waitMemory.Limit, s.unreadMemory.Limit = memory.Total(c.Memory).Watches(), memory.Total(c.Memory).Unread()
 	s.ctx, s.cancel = context.WithCancel(context.Background())

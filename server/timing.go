@@ -24,6 +24,8 @@ const (
 	identifyTimeout = time.Second // includes the TLS handshake
 	closeTimeout    = 2 * time.Second
 
+	lookAheadDelay = 100 * time.Millisecond // a request waits for so long before renewals pass it
+
 	pinIdleTimeout   = 10 * time.Second
 	maxPinAge        = 10 * time.Minute
 	pinInUse         = time.Second // after a read, another listing cannot replace the snapshot

@@ -15,7 +15,7 @@ const staleHeader = "Doozer-Stale"
 // present returns a handler that reads after a barrier, unless the request has the parameter stale. Without a quorum,
 // it answers from memory. With the parameter latest, the handler has a stricter barrier of its own.
 func (v *View) present(h handler) http.Handler {
-	next := v.serve(h)
+	next := v.inSlice(v.serve(h)) // one barrier can end the wait of any number of requests
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		args := r.URL.Query()
 		isStrict := args.Has("latest") && strings.HasPrefix(r.URL.Path, filesRoute)

@@ -51,6 +51,7 @@ import (
 	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/internal/sys/turns"
 	"github.com/ha/doozerd/store"
 )
 
@@ -228,6 +229,7 @@ type View struct {
 	streams     chan struct{} // has an element for each open stream
 	handler     http.Handler
 
+	slices     turns.Slices
 	largeEdits *memory.Gate
 	decoding   *memory.Gate // of large edits
 
@@ -276,6 +278,7 @@ func New(c Config) (*View, error) {
 		streams:     make(chan struct{}, c.MaxStreams),
 
 		signouts:   newSignouts(p, c.Request),
+		slices:     turns.NewSlices(),
 		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),
 		decoding:   memory.NewGate(memory.JSONAtOnce),
 	}
@@ -347,7 +350,7 @@ func (v *View) routes() http.Handler {
 		read.Handle("GET /debug/pprof/", v.serve(wholeNode(profiles)))
 	}
 	named.Handle("/", v.requireRead(read))
-	open.Handle("/", v.auth.checkHost(named))
+	open.Handle("/", v.inSlice(v.auth.checkHost(named)))
 	ownPages := http.NewCrossOriginProtection()
 	ownPages.SetDenyHandler(http.HandlerFunc(refuseOtherSite))
 	return withHeaders(ownPages.Handler(checkMethod(open)))

@@ -79,6 +79,11 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 		}
 		defer release()
 	}
+	if !isUrgent(info.FullMethod) {
+		if err := s.awaitSlice(ctx); err != nil {
+			return err
+		}
+	}
 	ctx = context.WithValue(rights.Context(ctx), callKey{}, c)
 	if c.long {
 		var release func()

@@ -77,7 +77,7 @@ func (s *service) beginRead(ctx context.Context, r *pb.RangeRequest) error {
 	if err := checkRange(r); err != nil || r.Serializable {
 		return err
 	}
-	return s.barrier(ctx)
+	return s.readBarrier(ctx)
 }
 
 func checkRange(r *pb.RangeRequest) error {

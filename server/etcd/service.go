@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/backend/resume"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/sys/turns"
 	"github.com/ha/doozerd/server/etcd/internal/level2"
 	"github.com/ha/doozerd/store"
 )
@@ -45,6 +46,7 @@ type service struct {
 	watchMemory memory.Budget
 	sharedRooms sync.Map // of the HTTP requests in progress, by id: see shareWatchRoom
 	admission   *admission
+	slices      turns.Slices
 	snapshots   *semaphore.Weighted // each keeps a version of the tree in memory
 }
 
@@ -55,6 +57,7 @@ func newService(c Config) *service {
 		config: &c, store: tree, auth: newAuthority(&c), hub: newHub(tree, memory.Total(c.Memory).Unread()), member: hash(c.Addr),
 		quorum: newQuorumMonitor(c.HasQuorum), closing: make(chan struct{}), requests: newRequestCounters(),
 		watchMemory: memory.Budget{Limit: memory.Total(c.Memory).Watches()}, admission: newAdmission(&c),
+		slices:    turns.NewSlices(),
 		snapshots: semaphore.NewWeighted(maxSnapshots),
 	}
 	s.resumes = resume.NewCheckerOf(s.revision, backend.CatchUp(c.Node))

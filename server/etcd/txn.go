@@ -34,7 +34,7 @@ func (s *service) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, e
 // readTxn answers a transaction that cannot write. It is not proposed.
 func (s *service) readTxn(ctx context.Context, r *pb.TxnRequest, t *keyspace.Txn) (*pb.TxnResponse, error) {
 	if !isSerializable(r) {
-		if err := s.barrier(ctx); err != nil {
+		if err := s.readBarrier(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -99,6 +99,7 @@ func (s *service) execute(ctx context.Context, t *keyspace.Txn) (*keyspace.Resul
 	if errors.Is(err, errRaised) {
 		result, err = s.propose(ctx, t)
 	}
+	_ = s.awaitSlice(ctx) // as in readBarrier; the outcome counts even if the client has left
 	return result, nodeError(err)
 }
 

@@ -1,5 +1,6 @@
-// Package turns gives expensive work a low priority, which the Go scheduler cannot do. Without it, a message of a member
-// would wait for all TLS handshakes that have arrived before it.
+// Package turns gives work a low priority, which the Go scheduler cannot do. Without it, a message of a member
+// would wait for all TLS handshakes and requests that have arrived before it. A [Queue] is for the handshakes, and
+// [Slices] are for the requests.
 //
 // A turn is only the permission to begin. Nobody holds it, so work that waits for a slow client delays no other work.
 // The package must not know what the work is.
@@ -7,6 +8,7 @@ package turns
 
 import (
 	"os"
+	"runtime/metrics"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +16,9 @@ import (
 
 // sweepInterval is the time between two searches for waiters whose clients have left.
 const sweepInterval = time.Second
+
+// maxPolls limits the wait for other work, which may never end.
+const maxPolls = 4
 
 // A Queue lets one waiter begin whenever a processor has served the connections that were ready. So an idle process
 // makes nobody wait, and a busy one still makes progress. The zero value is ready for use.
@@ -106,7 +111,19 @@ func (w waiter) refuseIfLeft() bool {
 // millisecond even if there is nothing to do.
 type yielder struct{ in, out *os.File }
 
+// yield waits for a poll, and for further ones while the run queue is long. A busy runtime polls without emptying it.
 func (y *yielder) yield() {
+	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	for range maxPolls {
+		y.awaitPoll()
+		metrics.Read(runnable)
+		if runnable[0].Value.Uint64() == 0 {
+			return
+		}
+	}
+}
+
+func (y *yielder) awaitPoll() {
 	if y.in == nil {
 		y.in, y.out, _ = os.Pipe()
 	}

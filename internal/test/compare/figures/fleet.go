@@ -48,7 +48,7 @@ func measureFleet(r *report.Run) error {
 	if err != nil {
 		return err
 	}
-	for _, row := range slices.Concat(faultRows(usual), sizingRows(usual), beside) {
+	for _, row := range slices.Concat(faultRows(usual), floodRows(usual), sizingRows(usual), beside) {
 		if !wanted.MatchString(row.what) {
 			continue
 		}

@@ -3,6 +3,9 @@
 //
 //	lost    how many sessions are lost
 //	write   each tenth client writes once: how many have not succeeded in time
+//	get     each client reads a file for 20 s, as fast as it can: how many succeed in a second
+//	list    the same with a list of all bound files
+//	set     the same with a write
 //
 // It must import nothing of this repository but the client, because make also builds it with that of an earlier commit.
 package main
@@ -30,13 +33,19 @@ import (
 	"github.com/ha/doozerd/client"
 )
 
-const writePatience = 90 * time.Second
+const (
+	writePatience = 90 * time.Second
+	floodTime     = 20 * time.Second
+	floodDepth    = 4 // calls of each client at once
+)
 
 // An instance is one client.
 type instance struct {
-	lost  <-chan struct{}
-	write func(context.Context) error
+	lost             <-chan struct{}
+	write, get, list call
 }
+
+type call func(context.Context) error
 
 func main() {
 	count := flag.Int("n", 500, "number of clients")
@@ -66,7 +75,13 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Println(0)
-	commands := map[string]func([]instance) int{"lost": countLost, "write": write}
+	commands := map[string]func([]instance) int{
+		"lost":  countLost,
+		"write": write,
+		"get":   flood(func(in instance) call { return in.get }),
+		"list":  flood(func(in instance) call { return in.list }),
+		"set":   flood(func(in instance) call { return in.write }),
+	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		command := commands[lines.Text()]
 		if command == nil {
@@ -107,6 +122,28 @@ func write(all []instance) int {
 	return int(failed.Load())
 }
 
+func flood(callOf func(instance) call) func([]instance) int {
+	return func(all []instance) int {
+		ctx, cancel := context.WithTimeout(context.Background(), floodTime)
+		defer cancel()
+		var succeeded atomic.Int64
+		var callers sync.WaitGroup
+		for _, in := range slices.Repeat(all, floodDepth) {
+			callers.Go(func() {
+				for ctx.Err() == nil {
+					if callOf(in)(ctx) == nil {
+						succeeded.Add(1)
+					} else {
+						time.Sleep(time.Second)
+					}
+				}
+			})
+		}
+		callers.Wait()
+		return int(float64(succeeded.Load()) / floodTime.Seconds())
+	}
+}
+
 func connectDoozer(ctx context.Context, addrs []string, trust *tls.Config, path string) (instance, error) {
 	cl, err := client.DialConfig(ctx, client.Config{Addrs: addrs, TLS: trust})
 	if err != nil {
@@ -121,10 +158,25 @@ func connectDoozer(ctx context.Context, addrs []string, trust *tls.Config, path 
 		}
 	}()
 	_, err = s.Set(ctx, path, client.Clobber, nil)
-	return instance{s.Context().Done(), func(ctx context.Context) error {
-		_, err := cl.Set(ctx, "/probe", client.Clobber, nil)
-		return err
-	}}, err
+	return instance{
+		lost: s.Context().Done(),
+		write: func(ctx context.Context) error {
+			_, err := cl.Set(ctx, "/probe", client.Clobber, nil)
+			return err
+		},
+		get: func(ctx context.Context) error {
+			_, _, err := cl.Get(ctx, path, client.Now)
+			return err
+		},
+		list: func(ctx context.Context) error {
+			for _, err := range cl.Walk(ctx, "/service/*", client.Now) {
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}, err
 }
 
 func connectEtcd(ctx context.Context, addrs []string, trust *tls.Config, path string) (instance, error) {
@@ -142,8 +194,19 @@ func connectEtcd(ctx context.Context, addrs []string, trust *tls.Config, path st
 	}
 	cl.Watch(ctx, "/config")
 	_, err = cl.Put(ctx, path, "", etcd.WithLease(s.Lease()))
-	return instance{s.Done(), func(ctx context.Context) error {
-		_, err := cl.Put(ctx, "/probe", "")
-		return err
-	}}, err
+	return instance{
+		lost: s.Done(),
+		write: func(ctx context.Context) error {
+			_, err := cl.Put(ctx, "/probe", "")
+			return err
+		},
+		get: func(ctx context.Context) error {
+			_, err := cl.Get(ctx, path)
+			return err
+		},
+		list: func(ctx context.Context) error {
+			_, err := cl.Get(ctx, "/service/", etcd.WithPrefix())
+			return err
+		},
+	}, err
 }

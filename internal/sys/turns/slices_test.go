@@ -1,0 +1,51 @@
+package turns
+
+import (
+	"context"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestOnlyALongWaitOfSeveralShortensTheSlices(t *testing.T) {
+	assert.Equal(t, shortSlice, nextLength(longSlice, overloadWait, 2))
+	assert.Equal(t, longSlice, nextLength(longSlice, overloadWait, 1))
+	assert.Equal(t, 2*shortSlice, nextLength(shortSlice, overloadWait-1, 1000))
+}
+
+func TestRequestsWaitBetweenTwoSlices(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSlices().(*timeSlices)
+		s.first <- struct{}{} // the oldest waiter yields
+		assert.Equal(t, nil, s.Wait(t.Context()))
+		<-time.After(longSlice)
+
+		results := make(chan error, 3)
+		impatient, leave := context.WithTimeout(t.Context(), overloadWait)
+		defer leave()
+		for _, ctx := range []context.Context{t.Context(), impatient, t.Context()} {
+			go func() { results <- s.Wait(ctx) }()
+		}
+		assert.Equal(t, context.DeadlineExceeded, <-results)
+		<-s.first
+		assert.Equal(t, []error{nil, nil}, []error{<-results, <-results})
+		assert.T(t, !s.IsOver())
+		<-time.After(shortSlice)
+		assert.T(t, s.IsOver())
+	})
+}
+
+func TestOtherWorkRunsBetweenTwoSlices(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	s := NewSlices().(*timeSlices)
+	s.end.Store(0)
+	done := make(chan struct{}, 10)
+	for range cap(done) {
+		go func() { done <- struct{}{} }()
+	}
+	assert.Equal(t, nil, s.Wait(t.Context()))
+	assert.Equal(t, cap(done), len(done))
+}
