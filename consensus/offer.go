@@ -33,6 +33,7 @@ type upload struct {
 	receivingAt time.Duration // when the voter last reported that a large message is arriving; 0 if never
 	sample      offer         // the last one that was acknowledged; zero if none was
 	sampleTook  time.Duration // from sending it to its acknowledgement
+	fastUntil   time.Duration // see hasFastLink
 	missed      uint64        // the last instance that we have suggested without waiting for the voter: see isLagging
 }
 
@@ -151,6 +152,7 @@ func (e *Engine) noteKept(p *peer, m *Message) {
 			u.sampleTook = e.now - u.sample.sentAt
 			u.progressAt = e.now
 			u.offers = slices.Delete(u.offers, 0, k+1)
+			e.rateLink(p)
 		}
 	}
 	// The voter gets our heartbeats, and nothing large. Silence alone proves no loss: the bytes may wait in the network.
@@ -209,12 +211,17 @@ func (e *Engine) hasFastMajority(s *suggestion) bool {
 	return e.isMajority(e.current(), isFast)
 }
 
-// hasFastLink reports whether p is near, and gets a full batch within the fill delay. Such a voter lags only while it is
-// busy. A burst that left it behind would cost it a snapshot, and its clients their writes.
-func (e *Engine) hasFastLink(p *peer) bool {
-	took := p.upload.expected(e.cfg.BatchBytes)
-	return took > 0 && took < e.cfg.FillDelay && slices.Min(p.recentTrips[:]) < e.cfg.FillDelay/2
+// rateLink notes whether p is near, and gets a full batch within the fill delay at the rate of the sample.
+func (e *Engine) rateLink(p *peer) {
+	isNear := slices.Min(p.recentTrips[:]) < e.cfg.FillDelay/2
+	if isNear && p.upload.expected(e.cfg.BatchBytes) < e.cfg.FillDelay {
+		p.upload.fastUntil = e.now + maxRoundTrip
+	}
 }
+
+// hasFastLink reports whether the link to p was fast lately. Such a voter lags only while it is busy, which also makes
+// single samples slow. A burst that left it behind would cost it a snapshot, and its clients their writes.
+func (e *Engine) hasFastLink(p *peer) bool { return e.now < p.upload.fastUntil }
 
 // isAwaited reports whether s waits for p, which is live and would lag. A fast majority keeps up with the log, so it
 // waits for no slow link. Without one, each owner could leave other voters behind, until no majority is up to date.
