@@ -20,6 +20,7 @@ type peer struct {
 	applied      uint64        // highest instance that it is known to have applied
 	statusSent   time.Duration // its clock in its newest Status
 	statusAt     time.Duration // our clock when that arrived; 0 if never
+	oursAtStatus uint64        // what we had applied then
 	lastAck      time.Duration // our clock in the newest Status of ours that it has echoed
 	answeredAt   time.Duration // our clock when that echo arrived; 0 if never
 	heardAt      time.Duration // our clock when anything of it last arrived
@@ -202,6 +203,7 @@ func (e *Engine) onStatus(m *Message) {
 		return
 	}
 	p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)
+	p.oursAtStatus = e.window.applied
 	e.noteKept(p, m)
 	if p.majorityTrip > 0 {
 		p.heardMajorityAt = e.now

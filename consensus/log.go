@@ -63,6 +63,17 @@ func (e *Engine) dropSpareLog() {
 	}
 }
 
+// Backlog returns how many bytes of mutations the voter id lacked when its last heartbeat arrived, as far as our log
+// has them. It is 0 for ourselves and for nodes that are not voters.
+func (e *Engine) Backlog(id string) (bytes int) {
+	if p := e.peer(id); p != nil {
+		for i := max(p.applied+1, e.log.first); i <= p.oursAtStatus; i++ {
+			bytes += int(e.log.at(i).bytes)
+		}
+	}
+	return bytes
+}
+
 // resize changes the number of entries, and keeps the newest.
 func (l *log) resize(size int) {
 	for l.count > size {

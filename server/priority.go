@@ -10,7 +10,8 @@ import (
 )
 
 // Under overload, ordinary requests wait for a time slice, so that members and renewals do not wait for them. A renewal
-// also passes the waiting requests of its own connection.
+// also passes the waiting requests of its own connection. Writes need no slice, because a later one could pass them
+// during the wait. Their number is limited instead.
 
 const (
 	// firstRequests is how many requests of a new connection never wait. A client needs them to move its sessions here.
@@ -18,6 +19,11 @@ const (
 
 	// maxLookAhead is how many bytes of waiting requests a renewal can pass.
 	maxLookAhead = 64 << 10
+
+	// While a server has manyWrites in progress, each connection may have only fewWrites. All are in the log before the
+	// barrier of the next renewal.
+	manyWrites = 2 * DefaultMaxWrites
+	fewWrites  = 4
 )
 
 // keepsSessionAlive reports whether a verb renews a session, or shows a client that its server still works.
@@ -28,11 +34,17 @@ func keepsSessionAlive(verb wire.Request_Verb) bool {
 // isUrgent reports whether r needs no time slice. Durable writes wait for the requests of journals.
 func (r *request) isUrgent() bool {
 	isOfJournal := r.applied || r.verb == wire.Request_STORED
-	return isOfJournal || keepsSessionAlive(r.verb) || r.verb == wire.Request_ACCESS
+	return isOfJournal || isWrite(r.verb) || keepsSessionAlive(r.verb) || r.verb == wire.Request_ACCESS
 }
 
 func isWrite(verb wire.Request_Verb) bool {
 	return verb == wire.Request_SET || verb == wire.Request_DEL || verb == wire.Request_TXN
+}
+
+// mayPipeline reports whether the server has room for a further write of c. If not, c has writes whose end wakes its
+// reader. The caller holds c.mu.
+func (c *conn) mayPipeline() bool {
+	return c.writes < fewWrites || c.srv.writes.Load() < int64(max(manyWrites, c.config().MaxWrites))
 }
 
 // awaitSlice returns when the current request may begin. Its frame is not valid afterwards.
@@ -68,7 +80,6 @@ func (c *conn) awaitSlice() {
 // lookAhead takes the role of the waiting reader, and serves the later requests that keep sessions alive. It leaves an
 // error in the stream to the reader. Nothing passes an ACCESS, which changes the rights. It reports whether a write waits.
 func (c *conn) lookAhead(waiting context.Context) (hasWrite bool) {
-	hasWrite = isWrite(c.request.verb)
 	for offset := 0; waiting.Err() == nil; {
 		body, next := c.in.Peek(offset, maxLookAhead)
 		verb := wire.VerbOf(body)
@@ -93,7 +104,7 @@ func (c *conn) serveAhead(body []byte) bool {
 		return false
 	}
 	r := newRequest(m)
-	if r.tag == c.request.tag { // the client can tell the responses apart only by their order
+	if r.tag == c.request.tag { // a client without tags relies on the order
 		return false
 	}
 	_ = c.handle(&r) // both calls fail only if the connection has ended, which the reader notices

@@ -77,3 +77,29 @@ func TestWriteStopsWaitingWhenItsClientLeaves(t *testing.T) {
 	rev, _ := r.node.store.Snapshot().Stat("/a")
 	assert.Equal(t, int64(2), rev)
 }
+
+// A write that waited for its slice was passed by the next write of its client, on a new connection.
+func TestWriteNeedsNoSlice(t *testing.T) {
+	r := newRig(t)
+	c, _ := overloaded(r, r.dial)
+	assert.Equal(t, int64(2), c.call(req(SET, withPath("/a"), withRev(store.Clobber))).GetRev())
+}
+
+// 60 clients with 500 writes each filled the log for seconds, and locks were lost.
+func TestPipelinesOfAllConnectionsShareALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.node.hold = true
+		writes := framesOf(t, slices.Repeat([]*wire.Request{req(SET, withPath("/a"), withRev(store.Clobber))}, DefaultMaxWrites)...)
+		clients := []*testClient{r.pipe(), r.pipe(), r.pipe()}
+		for _, c := range clients {
+			go c.nc.Write(writes)
+			synctest.Wait()
+		}
+		assert.Equal(t, manyWrites+fewWrites, r.node.heldCount())
+		r.node.release()
+		for _, c := range slices.Repeat(clients, DefaultMaxWrites) {
+			assert.T(t, c.receive().GetRev() > 0)
+		}
+	})
+}

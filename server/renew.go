@@ -36,7 +36,7 @@ func renewSessions(c *conn, r *request) error {
 	all := &renewal{conn: c, tag: r.tag, count: count, ttl: ctl.MaxTTL, waiting: count}
 	return c.askKeeper(func() {
 		c.mu.Lock()
-		c.writes += count - 1
+		c.countWrites(count - 1)
 		c.mu.Unlock()
 		c.node.RenewSessions(r.sessions, all.done)
 	})

@@ -153,6 +153,9 @@ func (r *rig) close() {
 	if n := r.srv.Stats().Conns; n != 0 {
 		r.t.Error("connections left:", n)
 	}
+	if n := r.srv.writes.Load(); n != int64(r.node.heldCount()) {
+		r.t.Error("writes left:", n)
+	}
 	if n := r.node.store.Waits(); n != 0 {
 		r.t.Error("waits left:", n)
 	}

@@ -49,6 +49,7 @@ type Server struct {
 
 	waitMemory, unreadMemory memory.Budget // see Config.Memory
 	largeRequests            *memory.Gate
+	writes                   atomic.Int64 // in progress at all connections
 	slices                   turns.Slices
 
 	refused, cut atomic.Uint64

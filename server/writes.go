@@ -92,7 +92,7 @@ func (c *conn) submit(t tag, propose func() error) error {
 	c.flush()
 	c.disconnect.start()
 	defer c.disconnect.stop()
-	if err := c.blockUntil(c.reserveWrite); err != nil {
+	if err := c.blockUntil(func() bool { return c.mayPipeline() && c.reserveWrite() }); err != nil {
 		return err
 	}
 	if err := propose(); err != nil {
@@ -106,13 +106,22 @@ func (c *conn) reserveWrite() bool {
 	if c.writes >= c.config().MaxWrites {
 		return false
 	}
-	c.writes++
+	c.countWrites(1)
 	return true
+}
+
+// countWrites changes the number of writes in progress. The caller holds c.mu.
+func (c *conn) countWrites(n int) {
+	c.writes += n
+	c.srv.writes.Add(int64(n))
 }
 
 // proposeFailed handles an error of Node.Propose or Node.Barrier.
 func (c *conn) proposeFailed(t tag, err error) error {
 	if !backend.IsReadOnly(err) && !backend.IsForbidden(err) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.releaseWrite()
 		return err
 	}
 	c.failWrite(t, err)
@@ -146,6 +155,6 @@ func (c *conn) failWrite(t tag, err error) {
 }
 
 func (c *conn) releaseWrite() {
-	c.writes--
+	c.countWrites(-1)
 	c.unblockReader()
 }

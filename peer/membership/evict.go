@@ -226,7 +226,7 @@ func (c *Controller) replaceRestarted(v *view) {
 	for _, old := range v.roster.members {
 		id := c.idAtAddr[old.addr]
 		restarted := id != "" && id != old.id && old.id != c.config.ID
-		if !restarted || !c.isSuccessor(v, id, old) || !c.myTurn(v, 0) {
+		if !restarted || !c.isSuccessor(v, id, old) || !c.myTurn(v, 0) || c.quorumLagsWithout(v, old.id) {
 			continue
 		}
 		if l, ok := v.roster.slotOf(old.id); ok {

@@ -133,6 +133,7 @@ func (c *Controller) giveSlot(v *view) {
 	case successor.ID != "" && successor.Silence > c.now-c.leaving.askedAt: // it may have died just before
 	case successor.ID != "":
 		c.Request(store.Mutation{Op: store.Set, Path: slot.path, Guard: slot.rev, Body: []byte(successor.ID)})
+	case c.quorumLagsWithout(v, c.config.ID):
 	case others < majority(len(v.voters)-1):
 		c.dropMissing(v)
 	case len(v.roster.voters) > 1:

@@ -65,6 +65,18 @@ func (c *Controller) IsDistant(id string) bool {
 	return isKnown && c.engine.MajorityRoundTrip(id) > distantFactor*max(own, c.config.FillDelay)
 }
 
+// maxBacklog is how many bytes a voter may lack that a change of the voters needs. At 10 Mbit/s, they take 0.4 seconds.
+const maxBacklog = 512 << 10
+
+// quorumLagsWithout reports whether the voters other than id need one that lags for their quorum. Then id must keep its
+// slot for now. A change of the voters moves the log by a window, so no renewal would pass until that voter has caught up.
+func (c *Controller) quorumLagsWithout(v *view, id string) bool {
+	others := slices.DeleteFunc(c.liveOf(v.voters), func(other string) bool { return other == id })
+	live := len(others)
+	current := len(slices.DeleteFunc(others, func(other string) bool { return c.engine.Backlog(other) > maxBacklog }))
+	return current < live && current < majority(len(v.voters))
+}
+
 // HasLostQuorumByExit reports whether this node is a voter, another one has exited, and the rest that it hears are no quorum.
 func (c *Controller) HasLostQuorumByExit() bool {
 	if !c.isWritable() {

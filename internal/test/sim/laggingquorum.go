@@ -8,7 +8,8 @@ import (
 )
 
 // In the drill "lagging-quorum", two near voters take an import, and leave the third one behind on its thin link. Then
-// one of the two crashes. The quorum now needs a voter that lags for longer than a ttl, and the session must stay.
+// one of the two crashes, restarts or leaves. The quorum now needs a voter that lags for longer than a ttl, and the
+// session must stay.
 
 func (w *world) startLaggingQuorum() {
 	const lag = 13 * time.Second
@@ -29,7 +30,7 @@ func (w *world) startLaggingQuorum() {
 			w.fail("a large write at %s ends with %v", writer.id, a.err)
 		}
 		if l.waiting == 0 {
-			w.after(between(r, 0, 3*time.Second), func() { w.crashBesideLaggingVoter(victim) })
+			w.after(between(r, 0, 3*time.Second), func() { w.endBesideLaggingVoter(victim) })
 		}
 	}
 	w.after(between(r, 0, 2*time.Second), func() {
@@ -40,11 +41,21 @@ func (w *world) startLaggingQuorum() {
 	})
 }
 
-func (w *world) crashBesideLaggingVoter(victim *node) {
+func (w *world) endBesideLaggingVoter(victim *node) {
+	if w.nodesRand.IntN(4) == 0 {
+		w.trace("a voter leaves beside a voter that lags")
+		w.victim = victim
+		w.leave(victim)
+		return
+	}
 	leader, _, _ := victim.core.Store().Snapshot().Get(store.KeeperPath)
 	if string(leader) == victim.id {
 		w.trace("the session leader crashes beside a voter that lags")
 	}
 	w.victim = victim
 	victim.kill()
+	if w.nodesRand.IntN(2) == 0 {
+		w.trace("a voter restarts beside a voter that lags")
+		w.after(between(w.nodesRand, 0, 2*time.Second), func() { w.restart(victim) })
+	}
 }

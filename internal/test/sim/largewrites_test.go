@@ -19,7 +19,10 @@ func TestSessionsStayOnThinLinks(t *testing.T) {
 }
 
 func TestSessionStaysWhenTheQuorumNeedsAVoterThatLags(t *testing.T) {
-	assert.T(t, runDrill(t, "lagging-quorum", 24)["the session leader crashes beside a voter that lags"] > 0)
+	happened := runDrill(t, "lagging-quorum", 24)
+	for _, fault := range []string{"the session leader crashes", "a voter restarts", "a voter leaves"} {
+		assert.T(t, happened[fault+" beside a voter that lags"] > 0, fault)
+	}
 }
 
 func TestRevocationOutlastsTheVoterThatPromisedABatch(t *testing.T) {

@@ -319,6 +319,8 @@ var mutations = []mutation{
 	partial("a voter without a majority writes no pulse", in("peer/internal/core", "Core.sendPulse", never("!c.Majority()"))),
 	partial("any voter replaces a session leader that lags", in("peer/session", "Keeper.isSuccessor", replace("k.lags(leader)", "$ && voters[0] == k.config.ID"))),
 	partial("the lag of a session leader counts across its progress", in("peer/session", "Keeper.notePosition", replace("maxLagScans", "2"))),
+	drill("lagging-quorum", "a restarted voter waits for a quorum that lags", in("peer/membership", "Controller.replaceRestarted", never("c.quorumLagsWithout(v, old.id)"))),
+	drill("lagging-quorum", "a leaving voter waits for a quorum that lags", in("peer/membership", "Controller.giveSlot", never("c.quorumLagsWithout(v, c.config.ID)"))),
 	drill("lagging-quorum", "a late owner loses few instances", in("consensus", "Engine.revokeUpTo", always("e.isAbsent(p)"))),
 	drill("large-writes", "no answer hides the loss of offers", in("consensus", "Engine.offerPulled", never("e.hasStalledOffers(p)"))),
 	drill("lagging-quorum", "nobody waits for a successor that lags", in("peer/session", "Keeper.isSuccessor", never("k.lags(id)"))),
