@@ -278,7 +278,7 @@ func New(c Config) (*View, error) {
 		streams:     make(chan struct{}, c.MaxStreams),
 
 		signouts:   newSignouts(p, c.Request),
-		slices:     turns.NewSlices(),
+		slices:     turns.NewSlicesWithPauses(),
 		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),
 		decoding:   memory.NewGate(memory.JSONAtOnce),
 	}

@@ -15,6 +15,9 @@ const (
 
 	// longSlice is the length up to which slices double otherwise. Short slices cost a quarter of the throughput.
 	longSlice = 100 * time.Millisecond
+
+	// maxPause limits the pause after a process has stood still.
+	maxPause = 500 * time.Millisecond
 )
 
 // Slices lets small requests begin during time slices. Between two slices, a processor serves the connections that
@@ -29,6 +32,7 @@ type Slices interface {
 }
 
 type timeSlices struct {
+	pauses  bool // see NewSlicesWithPauses
 	origin  time.Time
 	end     atomic.Int64 // of the current slice, as the time since origin
 	waiting atomic.Int32
@@ -37,8 +41,14 @@ type timeSlices struct {
 }
 
 // NewSlices returns the slices of one port. They need no goroutine.
-func NewSlices() Slices {
-	s := &timeSlices{origin: time.Now(), first: make(chan struct{}, 1), length: longSlice}
+func NewSlices() Slices { return newSlices(false) }
+
+// NewSlicesWithPauses is for requests that take much longer than a short slice. Under overload, the port pauses for as
+// long as they have overrun their slice. So it takes at most half of the time.
+func NewSlicesWithPauses() Slices { return newSlices(true) }
+
+func newSlices(pauses bool) *timeSlices {
+	s := &timeSlices{pauses: pauses, origin: time.Now(), first: make(chan struct{}, 1), length: longSlice}
 	s.end.Store(int64(longSlice))
 	return s
 }
@@ -72,6 +82,10 @@ func (s *timeSlices) beginNext(arrived time.Time) {
 	y.yield()
 	y.close()
 	s.length = nextLength(s.length, time.Since(arrived), s.waiting.Load())
+	if s.pauses && s.length == shortSlice {
+		overrun := time.Since(s.origin) - time.Duration(s.end.Load())
+		<-time.After(min(overrun, time.Since(arrived), maxPause))
+	}
 	s.end.Store(int64(time.Since(s.origin) + s.length))
 }
 

@@ -18,7 +18,7 @@ func TestOnlyALongWaitOfSeveralShortensTheSlices(t *testing.T) {
 
 func TestRequestsWaitBetweenTwoSlices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := NewSlices().(*timeSlices)
+		s := newSlices(false)
 		s.first <- struct{}{} // the oldest waiter yields
 		assert.Equal(t, nil, s.Wait(t.Context()))
 		<-time.After(longSlice)
@@ -38,9 +38,23 @@ func TestRequestsWaitBetweenTwoSlices(t *testing.T) {
 	})
 }
 
+// One page took all the CPU time that a small node had for 100 ms, at each hop of a renewal.
+func TestPauseIsAsLongAsTheOverrun(t *testing.T) {
+	for overrun, pause := range map[time.Duration]time.Duration{overloadWait - 1: 0, overloadWait: overloadWait, time.Hour: maxPause} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSlices(true)
+			s.waiting.Store(2)
+			arrived := <-time.After(longSlice)
+			began := <-time.After(overrun)
+			s.beginNext(arrived)
+			assert.Equal(t, pause, time.Since(began))
+		})
+	}
+}
+
 func TestOtherWorkRunsBetweenTwoSlices(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	s := NewSlices().(*timeSlices)
+	s := newSlices(false)
 	s.end.Store(0)
 	done := make(chan struct{}, 10)
 	for range cap(done) {
