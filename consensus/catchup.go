@@ -306,6 +306,10 @@ func (e *Engine) onTakeSnapshot(m *Message) {
 		return
 	}
 	e.noteApplied(m)
+	hasMore := func(p *peer) bool { return p.applied > e.decidedUpTo && !e.timedOut(p) }
+	if e.peer(m.From) == nil && slices.ContainsFunc(e.peers, hasMore) {
+		return // a new observer has no log, but this voter may have one
+	}
 	if m.Applied > e.decidedUpTo {
 		e.out.snapshotFrom = m.From
 	}

@@ -135,7 +135,10 @@ func (e *Engine) revokeUpTo(p *peer) uint64 {
 
 // isAbsent reports whether p has been silent for longer than a full link explains. p is nil for ourselves.
 func (e *Engine) isAbsent(p *peer) bool {
-	return p != nil && (p.linkClosed() || e.now-p.lastAck >= max(2*e.timeoutFor(p), absence*e.cfg.FillDelay))
+	if p == nil || e.isArriving(p.id) {
+		return false
+	}
+	return p.linkClosed() || e.now-p.lastAck >= max(2*e.timeoutFor(p), absence*e.cfg.FillDelay)
 }
 
 // revokeAhead returns how close highestSuggested may come to an instance of p, which is silent, before we revoke

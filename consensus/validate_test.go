@@ -164,6 +164,20 @@ func TestStatusMustHaveValidTimes(t *testing.T) {
 	}
 }
 
+// A voter on a thin link fetched a snapshot from a restarted host, beside the log from another voter.
+func TestObserverWithoutALogCausesNoSnapshotWhileAVoterAnswers(t *testing.T) {
+	e := newEngine(t)
+	for _, from := range []string{"b", "z"} {
+		e.Step(Message{Kind: Status, From: from, To: "a", Applied: 100})
+	}
+	take := Message{Kind: TakeSnapshot, From: "z", To: "a", Applied: 100}
+	e.Step(take)
+	assert.Equal(t, "", e.Ready().SnapshotFrom)
+	e.Suspect("b")
+	e.Step(take)
+	assert.Equal(t, "z", e.Ready().SnapshotFrom)
+}
+
 // An observer may be asked for decisions, and no longer have them. We cannot know whether any other sender is a
 // member.
 func TestSnapshotIsTakenFromKnownNode(t *testing.T) {
