@@ -101,13 +101,9 @@ func (e *Engine) onAccepted(m *Message) {
 
 // onDecided learns a decision. Any engine that knows one may send it.
 func (e *Engine) onDecided(m *Message) {
-	before := e.decidedUpTo
 	for inst := range e.window.owned(m.Range, m.Owner) {
 		if e.admit(inst, &m.Batch) {
 			e.decide(inst, m.Batch)
 		}
-	}
-	if m.ByName && e.decidedUpTo > before { // the answer to a Pull ends at a large batch, and we may lack the next one, too
-		e.catchUp.pullNowFrom = m.From
 	}
 }

@@ -239,7 +239,9 @@ func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
 // noteMissed records the voters that will have to pull the large batch of s, which has its instance now.
 func (e *Engine) noteMissed(s *suggestion) {
 	for _, p := range e.peers {
-		if p.isLagging() || e.isAwaited(p, s) {
+		hasOffer := p.upload.find(s.batch.Seq) >= 0 || slices.Contains(s.keptBy, p.id)
+		isLeftOut := e.knowsNames(p.id) && !hasOffer
+		if p.isLagging() || isLeftOut || e.isAwaited(p, s) {
 			p.upload.missed = s.instance
 		}
 	}

@@ -130,17 +130,6 @@ func TestFastLinkOutlastsASlowSample(t *testing.T) {
 	}
 }
 
-// A voter that had rejected some chosen batches waited for a timer before each of them, and fell behind all logs.
-func TestNextDecisionIsPulledAtOnceAfterOneByName(t *testing.T) {
-	e := newKeepingEngine(t)
-	offerTo(e, "b", largeBatch("b", 1))
-	e.Step(Message{Kind: Status, From: "b", To: "a", Applied: 4})
-	e.Step(Message{Kind: Decided, From: "b", To: "a", Owner: "b", Range: one(1), Batch: Batch{Proposer: "b", Seq: 1}, ByName: true})
-	assert.Equal(t, 1, len(e.Ready().Decisions))
-	e.Applied(1, nil)
-	assert.Equal(t, 1, len(sent(e, Pull)))
-}
-
 // Two sites imported files of 100 kB at 10 Mbit/s. Each left the other behind, and small writes waited for seconds.
 func TestSmallBatchesDoNotMakeAThinLinkFast(t *testing.T) {
 	e := newKeepingEngine(t)

@@ -102,7 +102,7 @@ var mutations = []mutation{
 	drill("large-writes", "no write passes an abandoned one",
 		in("peer/internal/core", "urgency.admit", always("!u.hasOrphan()"))),
 	drill("large-writes", "small batches do not make a thin link fast", in("consensus", "Engine.hasFastMajority", replace("maxLagBytes", "0"))),
-	drill("large-writes", "a decision by name continues a catch-up", in("consensus", "Engine.onDecided", skip("e.catchUp.pullNowFrom = m.From"))),
+	drill("large-writes", "a voter that has missed an offer pulls the log", in("consensus", "Engine.noteMissed", never("!hasOffer"))),
 	drill("large-writes", "a burst waits for a busy voter", in("consensus", "Engine.isAwaited", always("!e.hasFastLink(p)"))),
 	drill("large-writes", "few small writes pass large ones", in("peer/internal/core", "urgency.admit", replace("u.bytes+size", "size"))),
 	drill("large-writes", "an upload outlasts the write timeout", in("peer/internal/core", "Core.endOverdue", never("c.engine.Uploading()"))),
