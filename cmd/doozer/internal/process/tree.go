@@ -148,6 +148,11 @@ func (t *Tree) Signal(signals ...syscall.Signal) {
 // first, or a script would go on with its next line. A process of another user stays.
 func (t *Tree) Kill() []Info {
 	first := t.Collect()
+	t.killFound(first)
+	return first
+}
+
+func (t *Tree) killFound(first []Info) {
 	if t.command != 0 {
 		_ = syscall.Kill(t.command, syscall.SIGKILL)
 	}
@@ -157,6 +162,7 @@ func (t *Tree) Kill() []Info {
 		for _, p := range left {
 			err := syscall.Kill(p.PID, syscall.SIGKILL)
 			isAnyKilled = isAnyKilled || err != syscall.EPERM
+			t.groups[p.PID] = true // p may have made a group since the search; Left forgets an empty one
 		}
 		if !isAnyKilled || time.Since(begun) > KillPatience {
 			break
@@ -166,5 +172,4 @@ func (t *Tree) Kill() []Info {
 	if t.group != syscall.Getpgrp() {
 		_ = syscall.Kill(-t.group, syscall.SIGKILL)
 	}
-	return first
 }
