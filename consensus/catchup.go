@@ -308,7 +308,7 @@ func (e *Engine) onTakeSnapshot(m *Message) {
 	e.noteApplied(m)
 	hasMore := func(p *peer) bool { return p.applied > e.decidedUpTo && !e.timedOut(p) }
 	if e.peer(m.From) == nil && slices.ContainsFunc(e.peers, hasMore) {
-		return // a new observer has no log, but this voter may have one
+		return // a new observer has no log, but a live voter may still have the instance
 	}
 	if m.Applied > e.decidedUpTo {
 		e.out.snapshotFrom = m.From

@@ -20,8 +20,8 @@ const (
 	// maxLookAhead is how many bytes of waiting requests a renewal can pass.
 	maxLookAhead = 64 << 10
 
-	// While a server has manyWrites in progress, each connection may have only fewWrites. All are in the log before the
-	// barrier of the next renewal.
+	// While a server has manyWrites in progress, each connection may have only fewWrites. The barrier of a renewal
+	// waits for all writes that are in the log.
 	manyWrites = 2 * DefaultMaxWrites
 	fewWrites  = 4
 )
@@ -31,7 +31,7 @@ func keepsSessionAlive(verb wire.Request_Verb) bool {
 	return verb == wire.Request_RENEW || verb == wire.Request_REV
 }
 
-// isUrgent reports whether r needs no time slice. Durable writes wait for the requests of journals.
+// isUrgent reports whether r needs no time slice. A journal's request is urgent because durable writes depend on it.
 func (r *request) isUrgent() bool {
 	isOfJournal := r.applied || r.verb == wire.Request_STORED
 	return isOfJournal || isWrite(r.verb) || keepsSessionAlive(r.verb) || r.verb == wire.Request_ACCESS

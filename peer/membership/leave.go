@@ -134,6 +134,7 @@ func (c *Controller) giveSlot(v *view) {
 	case successor.ID != "":
 		c.Request(store.Mutation{Op: store.Set, Path: slot.path, Guard: slot.rev, Body: []byte(successor.ID)})
 	case c.quorumLagsWithout(v, c.config.ID):
+		// The lagging voter may catch up before this node must stop.
 	case others < majority(len(v.voters)-1):
 		c.dropMissing(v)
 	case len(v.roster.voters) > 1:

@@ -65,11 +65,11 @@ func (c *Controller) IsDistant(id string) bool {
 	return isKnown && c.engine.MajorityRoundTrip(id) > distantFactor*max(own, c.config.FillDelay)
 }
 
-// maxBacklog is how many bytes a voter may lack that a change of the voters needs. At 10 Mbit/s, they take 0.4 seconds.
+// maxBacklog is how many bytes a voter may lack without lagging. At 10 Mbit/s, they take 0.4 seconds.
 const maxBacklog = 512 << 10
 
-// quorumLagsWithout reports whether the voters other than id need one that lags for their quorum. Then id must keep its
-// slot for now. A change of the voters moves the log by a window, so no renewal would pass until that voter has caught up.
+// quorumLagsWithout reports whether a quorum without id needs a lagging voter. Then id must keep its slot: a change of
+// the voters moves the log by a window, so no renewal would pass until the lagging voter has caught up.
 func (c *Controller) quorumLagsWithout(v *view, id string) bool {
 	others := slices.DeleteFunc(c.liveOf(v.voters), func(other string) bool { return other == id })
 	live := len(others)

@@ -111,7 +111,7 @@ func (w waiter) refuseIfLeft() bool {
 // millisecond even if there is nothing to do.
 type yielder struct{ in, out *os.File }
 
-// yield waits for a poll, and for further ones while the run queue is long. A busy runtime polls without emptying it.
+// yield waits for a poll, and for further ones until the run queue is empty. A busy runtime also polls before that.
 func (y *yielder) yield() {
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	for range maxPolls {

@@ -196,7 +196,7 @@ func TestUpgradeOfEpochsAndTheWayBack(t *testing.T) {
 		"down 1; up 1 $new; durable; power_cut; up 1 $new; up 2 $level3; up 3 $level3",
 		"down 2; up 2 $new; durable; power_cut; up 1 $new; up 2 $new; up 3 $level3",
 		"down 3; up 3 $new; durable; power_cut; for n in 1 2 3; do up $n $new; done",
-		`[ "$(head -n 1 $dir/journal1)" = "doozer journal 3" ]
+		`grep -qax "doozer journal 3" $dir/journal1* # a host whose own epoch has lost begins a new segment
 		for n in 1 2 3; do down $n; rm $dir/journal$n*; up $n $level3; durable; done
 		power_cut; for n in 1 2 3; do up $n $level3; done`,
 	} {
