@@ -17,6 +17,16 @@ func baselinePrograms() (e2e.Binaries, error) {
 	return e2e.Binaries{Doozerd: filepath.Join(dir, "doozerd"), Doozer: filepath.Join(dir, "doozer")}, err
 }
 
+// haveControl prints what a part compares with: the baseline if there is one, or else etcd. It returns false if both
+// are missing. The document has a column only for etcd.
+func haveControl(r *report.Run) bool {
+	if *baseline == "" {
+		return haveEtcd()
+	}
+	r.PrintOnly("the baseline takes the place of etcd, so no document gets these figures")
+	return true
+}
+
 // measureBaseline shows what a change costs native clients.
 func measureBaseline(r *report.Run) error {
 	if *baseline == "" {

@@ -117,7 +117,7 @@ func measureLargeWrites(r *report.Run) error {
 	if !cluster.HaveHosts() {
 		return errors.New("thin links need network namespaces, which this process cannot make")
 	}
-	if *baseline == "" && !haveEtcd() {
+	if !haveControl(r) {
 		return nil
 	}
 	for _, l := range largeLoads {

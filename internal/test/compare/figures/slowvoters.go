@@ -138,6 +138,9 @@ func (s *etcdSystem) prepare() error {
 
 // compareSlowCases measures cases with the same number of hosts beside etcd, or beside the baseline if there is one.
 func compareSlowCases(r *report.Run, cases []slowCase) error {
+	if !haveControl(r) {
+		return nil
+	}
 	theirBins, theirLaunch := r.Bins, "startEtcd"
 	if *baseline != "" {
 		old, err := baselinePrograms()
@@ -145,8 +148,6 @@ func compareSlowCases(r *report.Run, cases []slowCase) error {
 			return err
 		}
 		theirBins, theirLaunch = old, "serve"
-	} else if !haveEtcd() {
-		return nil
 	}
 	if !cluster.HaveHosts() {
 		return errors.New("slow links need network namespaces, which this process cannot make")

@@ -35,7 +35,7 @@ func measureThirdHost(r *report.Run) error {
 	if !cluster.HaveHosts() {
 		return errors.New("slow links need network namespaces, which this process cannot make")
 	}
-	if *baseline == "" && !haveEtcd() {
+	if !haveControl(r) {
 		return nil
 	}
 	for _, l := range thirdHostLoads {

@@ -35,6 +35,26 @@ func TestUpdate(t *testing.T) {
 	assert.Equal(t, strings.Replace(want, "something", Machine(), 1), string(text))
 }
 
+// The figures of a baseline were written into the column of etcd.
+func TestPrintOnlyKeepsOnePartOutOfTheDocument(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "doc.md")
+	rows := "| writes | 1 | `bench first` |\n| reads | 2 | `bench second` |\n"
+	assert.Equal(t, nil, os.WriteFile(file, []byte(rows), 0o644))
+	first := Part{Name: "first", Measure: func(r *Run) error {
+		r.PrintOnly("beside the baseline")
+		r.Add(Plain("writes", "8"))
+		return nil
+	}}
+	second := Part{Name: "second", Measure: func(r *Run) error {
+		r.Add(Plain("reads", "9"))
+		return nil
+	}}
+	assert.Equal(t, nil, new(Run).measure("bench", []Part{first, second}, file, ""))
+	text, err := os.ReadFile(file)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, strings.Replace(rows, "2", "9", 1), string(text))
+}
+
 // A row that no program makes would stay as it is and grow old.
 func TestUpdateNeedsEachRow(t *testing.T) {
 	_, err := update(table, "bench tcp", []Figure{{What: "writes", Figure: "3"}})

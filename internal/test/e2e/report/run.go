@@ -24,14 +24,21 @@ type Part struct {
 
 // A Run is one run of a program that measures.
 type Run struct {
-	Bins    e2e.Binaries
-	figures []Figure // of the current part
+	Bins       e2e.Binaries
+	figures    []Figure // of the current part
+	printsOnly bool     // see PrintOnly
 }
 
 // Add prints a figure, and keeps it for the document.
 func (r *Run) Add(f Figure) {
 	r.figures = append(r.figures, f)
 	fmt.Println(f.Markdown())
+}
+
+// PrintOnly keeps the figures of the current part out of the document, and prints the reason.
+func (r *Run) PrintOnly(reason string) {
+	r.printsOnly = true
+	fmt.Println(reason)
 }
 
 // Main is the main function of a program that measures. If profile is set, there is the option -profile: it calls profile, which writes
@@ -71,11 +78,12 @@ func (r *Run) measure(program string, parts []Part, out, only string) (failed er
 	for _, p := range parts {
 		fmt.Printf("\n## %s\n\n| what | figure | goal |\n|---|---|---|\n", p.Title)
 		r.figures = nil
+		r.printsOnly = out == "-"
 		err := p.Measure(r)
 		if load, err := os.ReadFile("/proc/loadavg"); err == nil {
 			fmt.Printf("\nLoad average at the end, with this part's own: %s\n", strings.Fields(string(load))[0])
 		}
-		if err == nil && out != "-" && len(r.figures) > 0 { // there are none if a program to compare with is missing
+		if err == nil && !r.printsOnly && len(r.figures) > 0 { // there are none if a program to compare with is missing
 			err = Update(out, program+" "+p.Name, r.figures)
 		}
 		if err != nil {
