@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -32,7 +31,7 @@ func (w *world) startThinLinks() {
 	w.siteLoad = l
 	for _, n := range voters {
 		if w.plan.slowLink.queue <= maxSessionQueue {
-			l.keepSession(n, ctl.DefaultTTL)
+			l.keepSession(n)
 		}
 	}
 	value := make([]byte, pick(r, 300_000, 500_000, megabyte))
