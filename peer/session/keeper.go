@@ -63,7 +63,7 @@ type Keeper struct {
 	sendAt   time.Duration   // when
 	relays   int             // counts the notes to other voters than the one in charge
 	answers  []answer        // to be sent to other members
-	taking   bool            // this node has proposed to be in charge
+	taking   map[int64]bool  // the guards of the unanswered takeovers of this node
 	last     keeperActivity
 	scans    []scanPosition // oldest first
 	limit    limit
@@ -124,7 +124,7 @@ const (
 var sessionGlob = store.MustParseGlob(store.SessionDir + "*")
 
 // New returns the keeper of a member.
-func New(c Config) *Keeper { return &Keeper{config: c} }
+func New(c Config) *Keeper { return &Keeper{config: c, taking: map[int64]bool{}} }
 
 func isSuspended(s *store.Snapshot) bool {
 	rev, _ := s.Stat(store.SuspendedPath)

@@ -24,16 +24,19 @@ type scanPosition struct {
 const maxLagScans = 16
 
 // takeCharge makes this node the voter in charge if there is none that is heard and keeps up.
+//
+// A takeover that has lost against another one must not delay the next. In a durable cluster its answer waits for a commit, which
+// may need the disk of the lagging winner.
 func (k *Keeper) takeCharge(voters []string) {
 	k.notePosition()
 	id, rev := k.keeper()
-	if !k.isSuccessor(id, voters) || k.taking {
+	if !k.isSuccessor(id, voters) || k.taking[rev] {
 		return
 	}
-	k.taking = true
+	k.taking[rev] = true
 	m := store.Mutation{Op: store.Set, Path: store.KeeperPath, Guard: rev, Body: []byte(k.config.ID)}
 	k.config.Propose(m.Append(nil), func(e store.Event, err error) {
-		k.taking = false
+		delete(k.taking, rev)
 		if err == nil && e.Err == nil {
 			k.config.Logger.Info("this node is in charge of the sessions", "rev", e.Rev, "before", id)
 		}

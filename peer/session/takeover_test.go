@@ -97,3 +97,31 @@ func TestLaggingKeeperRenewsThroughItsSuccessor(t *testing.T) {
 	}
 	assert.T(t, granted > 9*time.Second, granted)
 }
+
+// The leader C was killed just after an import. A lagged, but its takeover came before that of B. In a durable cluster, the answer
+// to B waited for the disk of A. B made no second attempt meanwhile, and all locks were lost.
+func TestLostTakeoverIsRepeatedBeforeItsCommit(t *testing.T) {
+	c := newClusterLedBy(t, "C")
+	b := c.keepers["B"]
+	var attempts [][]byte
+	var answers []func(store.Event, error)
+	b.config.Propose = func(mutation []byte, done func(store.Event, error)) {
+		attempts = append(attempts, mutation)
+		answers = append(answers, done)
+	}
+	b.config.AppliedBy = func(string) (uint64, time.Duration) { return 0, 0 }
+	c.heard = []string{"A", "B"}
+	c.pass(2*maxLag, "B")
+	assert.Equal(t, 1, len(attempts), "an attempt that can still succeed is not repeated")
+
+	c.putInCharge("A")
+	lost := c.apply(attempts[0])
+	c.pass(scanInterval, "B")
+	assert.Equal(t, 2, len(attempts))
+
+	answers[0](lost, nil)
+	c.pass(scanInterval, "B")
+	assert.Equal(t, 2, len(attempts), "the late answer does not end the second attempt")
+	c.apply(attempts[1])
+	assert.Equal(t, "10s", c.renew("B", "S"))
+}
