@@ -47,13 +47,14 @@ func (c *Controller) MajorityHeard() (heard []string) {
 }
 
 // Eligible returns those of MajorityHeard that have a majority themselves. Only these can fill a role: a voter that is
-// merely heard may be unable to write.
+// merely heard may be unable to write. A voter that has exited is left out before it counts as silent.
 func (c *Controller) Eligible() []string {
+	v := &view{tree: c.store.Snapshot()}
 	return slices.DeleteFunc(c.MajorityHeard(), func(id string) bool {
 		if id == c.config.ID { // it withdraws before it misses the others, or it would take a role from one that can fill it
 			return c.engine.MajoritySilence() >= idleSilence*c.config.FillDelay
 		}
-		return c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay
+		return c.hasExited(v, id) || c.engine.WithoutMajority(id) >= liveSilence*c.config.FillDelay
 	})
 }
 
@@ -68,12 +69,15 @@ func (c *Controller) IsDistant(id string) bool {
 // maxBacklog is how many bytes a voter may lack without lagging. At 10 Mbit/s, they take 0.4 seconds.
 const maxBacklog = 512 << 10
 
+// HasBacklog reports whether another voter lacks more than 512 KiB of the log.
+func (c *Controller) HasBacklog(id string) bool { return c.engine.Backlog(id) > maxBacklog }
+
 // quorumLagsWithout reports whether a quorum without id needs a lagging voter. Then id must keep its slot: a change of
 // the voters moves the log by a window, so no renewal would pass until the lagging voter has caught up.
 func (c *Controller) quorumLagsWithout(v *view, id string) bool {
 	others := slices.DeleteFunc(c.liveOf(v.voters), func(other string) bool { return other == id })
 	live := len(others)
-	current := len(slices.DeleteFunc(others, func(other string) bool { return c.engine.Backlog(other) > maxBacklog }))
+	current := len(slices.DeleteFunc(others, c.HasBacklog))
 	return current < live && current < majority(len(v.voters))
 }
 

@@ -38,6 +38,8 @@ type Config struct {
 	Applied func() uint64
 	// AppliedBy returns the last instance that another voter is known to have applied, and how old that knowledge may be. It may be nil.
 	AppliedBy func(id string) (instance uint64, age time.Duration)
+	// HasBacklog reports whether another voter lacks more bytes than a thin link carries in a moment. It may be nil.
+	HasBacklog func(id string) bool
 	// AllHaveApplied reports whether each process that may take itself for a voter has applied an instance. If that is not certain, it
 	// returns false.
 	AllHaveApplied func(instance uint64) bool

@@ -81,8 +81,12 @@ func (k *Keeper) lags(id string) bool {
 	if k.config.AppliedBy == nil {
 		return false
 	}
+	limit := maxLag
+	if k.config.HasBacklog != nil && k.config.HasBacklog(id) {
+		limit = maxBacklogLag
+	}
 	applied, age := k.config.AppliedBy(id)
-	isOverdue := func(s scanPosition) bool { return s.applied > applied && k.now-age-s.at >= maxLag }
+	isOverdue := func(s scanPosition) bool { return s.applied > applied && k.now-age-s.at >= limit }
 	return slices.ContainsFunc(k.scans, isOverdue)
 }
 

@@ -39,6 +39,23 @@ func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
 	assert.Equal(t, "B", leaderAfter(2*scanInterval))
 }
 
+// The leader C was behind a thin link during an import. Sessions with the shortest ttl ended before C was replaced.
+func TestKeeperWithABacklogIsReplacedSooner(t *testing.T) {
+	for hasBacklog, want := range map[bool]string{false: "C", true: "B"} {
+		c := newClusterLedBy(t, "C")
+		b := c.keepers["B"]
+		applied := b.config.Applied()
+		b.config.AppliedBy = func(string) (uint64, time.Duration) { return applied, 0 }
+		b.config.HasBacklog = func(string) bool { return hasBacklog }
+		c.bind("S", "/lock")                         // the lag begins
+		for _, leader := range []string{"C", want} { // one large write in a LAN is a backlog, too, but only for a moment
+			c.pass(scanInterval, "B", "C")
+			id, _ := b.keeper()
+			assert.Equal(t, leader, id, hasBacklog)
+		}
+	}
+}
+
 // The leader C was killed just after an import. A was first, but lagged, and did not even know that C was the leader.
 func TestNobodyWaitsForASuccessorThatLags(t *testing.T) {
 	for name, test := range map[string]struct {

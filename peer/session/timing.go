@@ -14,6 +14,7 @@ import (
 //	scanInterval      0.5 s      the voter in charge looks for sessions to end, or sooner if it knows that one is due
 //	pulsesMissed      3 pulses   a voter in charge that is not heard counts as alive for this long after it has written
 //	maxLag            1.5 s      a voter that lacks an instance for this long is replaced if in charge, and is no successor
+//	maxBacklogLag     0.25 s     the same if the voter has a backlog: the shortest ttl would not outlast maxLag
 //	relayAfter        1 s        the voter in charge relays a request that it has not answered; a barrier takes less, also far away
 //	renewPatience     2 s        a request that was not answered fails, and the client tries another server
 //	patience          1.2 T      a session ends that was not renewed for this long; two clocks may differ by this much
@@ -30,6 +31,7 @@ const (
 	scanInterval  = 500 * time.Millisecond
 	pulsesMissed  = 3
 	maxLag        = 1500 * time.Millisecond
+	maxBacklogLag = 250 * time.Millisecond
 	relayAfter    = time.Second
 	renewPatience = 2 * time.Second
 	limitPause    = 10 * time.Second

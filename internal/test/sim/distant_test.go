@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
@@ -110,7 +111,7 @@ func fiveVoters() (*world, []*node) {
 // keepSessionAt makes the run fail unless a session at n is always renewed in time.
 func keepSessionAt(w *world, n *node) {
 	w.loadEnd = time.Hour
-	(&siteLoad{w: w}).keepSession(n)
+	(&siteLoad{w: w}).keepSession(n, ctl.DefaultTTL)
 }
 
 // sessionLeaders runs the cluster, and returns the session leaders that n sees meanwhile.

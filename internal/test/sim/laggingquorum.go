@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -19,7 +20,11 @@ func (w *world) startLaggingQuorum() {
 	thin.slowLink = new(w.plan.slowLink)
 	l := &siteLoad{w: w}
 	w.siteLoad = l
-	l.keepSession(survivor)
+	ttl := ctl.DefaultTTL
+	if w.plan.closesLinks && w.plan.slowLink.loss == 0 { // a silent crash or a lost packet takes a timeout
+		ttl = ctl.MinTTL
+	}
+	l.keepSession(survivor, ttl)
 
 	writer := pick(r, survivor, victim)
 	value := make([]byte, pick(r, 100_000, megabyte))

@@ -84,7 +84,7 @@ func (w *world) startLargeWrites() {
 	w.siteLoad = l
 	for k, n := range voters {
 		l.siteOf[n] = 1 + k%sites
-		l.keepSession(n)
+		l.keepSession(n, ctl.DefaultTTL)
 	}
 	for from := 1; from <= sites; from++ {
 		for to := 1; to <= sites; to++ {
@@ -134,8 +134,7 @@ func (l *siteLoad) write(n *node, value []byte) {
 }
 
 // keepSession opens a session at n, and renews it there as a client does, unless a link of n is cut.
-func (l *siteLoad) keepSession(n *node) {
-	const ttl = ctl.DefaultTTL
+func (l *siteLoad) keepSession(n *node, ttl time.Duration) {
 	w, id := l.w, "at"+n.id
 	until := w.now + ttl
 	var renew func()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -31,7 +32,7 @@ func (w *world) startThinLinks() {
 	w.siteLoad = l
 	for _, n := range voters {
 		if w.plan.slowLink.queue <= maxSessionQueue {
-			l.keepSession(n)
+			l.keepSession(n, ctl.DefaultTTL)
 		}
 	}
 	value := make([]byte, pick(r, 300_000, 500_000, megabyte))

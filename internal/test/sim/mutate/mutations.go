@@ -323,6 +323,8 @@ var mutations = []mutation{
 	drill("lagging-quorum", "a late owner loses few instances", in("consensus", "Engine.revokeUpTo", always("e.isAbsent(p)"))),
 	drill("large-writes", "no answer hides the loss of offers", in("consensus", "Engine.offerPulled", never("e.hasStalledOffers(p)"))),
 	drill("lagging-quorum", "nobody waits for a successor that lags", in("peer/session", "Keeper.isSuccessor", never("k.lags(id)"))),
+	drill("lagging-quorum", "a backlog shortens the allowed lag", in("peer/session", "Keeper.lags", skip("limit = maxBacklogLag"))),
+	drill("lagging-quorum", "a voter that has exited has no role", in("peer/membership", "Controller.Eligible", never("c.hasExited(v, id)"))),
 	partial("a session leader that lags asks its successor", in("peer/session", "Keeper.ask", never("k.now-r.began >= relayAfter"))),
 	partial("a renewal is relayed", in("peer/session", "Keeper.sendRequests", never(`via != ""`))),
 	catchUp("an epoch counts only if all before it is intact", in("internal/journal", "Reader.next", never("sum != binary.BigEndian.Uint32(head[4:])"))),
