@@ -161,6 +161,26 @@ func TestOwnerWaitsForALiveVoterThatWouldLag(t *testing.T) {
 	assert.Equal(t, 2, len(sent(e, Suggest)))
 }
 
+// The near voter b had crashed, but counted for the majority of the next large batch. That batch blocked the log until the
+// lagging voter c had caught up, and all locks were lost.
+func TestCrashedVoterIsNotExpectedToGetAnOffer(t *testing.T) {
+	for name, crash := range map[string]func(*Engine){
+		"closed link": func(e *Engine) { e.Suspect("b") },
+		"silence":     func(e *Engine) { during(e, 2*delay, Status, "c") },
+	} {
+		e := newKeepingEngine(t)
+		proposeLarge(t, e, largeMessage)
+		during(e, delay/4, Status, "b", "c")
+		acknowledge(e, "b", 1)
+		assert.Equal(t, 2, len(sent(e, Suggest)), name)
+		crash(e)
+		proposeLarge(t, e, largeMessage)
+		assert.Equal(t, 1, len(e.proposer.offered), name)
+		acknowledge(e, "c", 1, 2)
+		assert.Equal(t, 2, len(sent(e, Suggest)), name)
+	}
+}
+
 func TestOwnerDoesNotWaitForASilentVoter(t *testing.T) {
 	e := newKeepingEngine(t)
 	proposeLarge(t, e, lagging)

@@ -10,7 +10,7 @@ import (
 
 // In the drill "lagging-quorum", two near voters take an import, and leave the third one behind on its thin link. Then
 // one of the two crashes, restarts or leaves. The quorum now needs a voter that lags for longer than a ttl, and the
-// session must stay.
+// session must stay, also if another large write follows.
 
 func (w *world) startLaggingQuorum() {
 	const lag = 13 * time.Second
@@ -29,13 +29,23 @@ func (w *world) startLaggingQuorum() {
 	writer := pick(r, survivor, victim)
 	value := make([]byte, pick(r, 100_000, megabyte))
 	m := store.Mutation{Op: store.Set, Path: fmt.Sprint("/large/", writer.id), Guard: store.Clobber, Body: value}
+	writeAgain := func() {
+		w.trace("a large write follows beside a voter that lags")
+		survivor.propose(m, func(answer) {}) // the lag may outlast the write timeout
+	}
+	fail := func() {
+		w.endBesideLaggingVoter(victim)
+		if victim.dead && r.IntN(2) == 0 {
+			w.after(between(r, time.Second, 2*time.Second), writeAgain) // a silent crash is detected by then
+		}
+	}
 	written := func(a answer) {
 		l.waiting--
 		if a.err != nil {
 			w.fail("a large write at %s ends with %v", writer.id, a.err)
 		}
 		if l.waiting == 0 {
-			w.after(between(r, 0, 3*time.Second), func() { w.endBesideLaggingVoter(victim) })
+			w.after(between(r, 0, 3*time.Second), fail)
 		}
 	}
 	w.after(between(r, 0, 2*time.Second), func() {

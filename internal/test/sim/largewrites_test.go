@@ -20,7 +20,7 @@ func TestSessionsStayOnThinLinks(t *testing.T) {
 
 func TestSessionStaysWhenTheQuorumNeedsAVoterThatLags(t *testing.T) {
 	happened := runDrill(t, "lagging-quorum", 24)
-	for _, fault := range []string{"the session leader crashes", "a voter restarts", "a voter leaves"} {
+	for _, fault := range []string{"the session leader crashes", "a voter restarts", "a voter leaves", "a large write follows"} {
 		assert.T(t, happened[fault+" beside a voter that lags"] > 0, fault)
 	}
 }
