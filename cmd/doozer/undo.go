@@ -33,8 +33,8 @@ Without WHEN, it undoes the last command: one write, one transaction, all of an 
 a del -r, or deletions within a second of each other. If it is not certain where that command began,
 nothing is changed, and undo asks for WHEN. The same holds if that command has changed only files of
 sessions or leases, or etcd keys without -etcd. Standard error gives the time and the author of what
-is taken back, and names what is left out. If a wrong clock has mixed up the times, undo asks for a
-rev.
+is taken back, and names what is left out. If a wrong clock or a slow large write has mixed up the
+times, undo asks for a rev.
 
 It prints the difference first. On a terminal, it then asks; with -n, it stops there. If one of the
 files changes after that, nothing is written, and the exit status is 1. Up to 256 files, of 1 MiB
