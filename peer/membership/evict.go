@@ -128,6 +128,9 @@ func (c *Controller) evict(v *view) {
 		if c.suspectedBy(v, id) < majority(len(v.voters)) || !c.myTurn(v, 0) {
 			continue
 		}
+		if c.quorumLagsWithout(v, id) || c.isBehindAVoter() {
+			continue
+		}
 		if l, ok := v.roster.slotOf(id); ok && c.emptySlot(l) {
 			c.log.Warn("evicting a silent voter", "id", id, "slot", l.path, "silent", c.engine.Silence(id).Round(time.Millisecond))
 		}

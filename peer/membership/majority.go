@@ -81,6 +81,17 @@ func (c *Controller) quorumLagsWithout(v *view, id string) bool {
 	return current < live && current < majority(len(v.voters))
 }
 
+// isBehindAVoter reports whether another voter has applied more than this node. A node cannot know its own backlog, so
+// quorumLagsWithout may be wrong then.
+func (c *Controller) isBehindAVoter() bool {
+	for p := range c.engine.Peers() {
+		if p.Voter && p.Applied > c.engine.LastApplied() {
+			return true
+		}
+	}
+	return false
+}
+
 // HasLostQuorumByExit reports whether this node is a voter, another one has exited, and the rest that it hears are no quorum.
 func (c *Controller) HasLostQuorumByExit() bool {
 	if !c.isWritable() {

@@ -55,6 +55,7 @@ func (p *plan) planLargeWrites(r *rand.Rand) {
 		p.window = consensus.DefaultWindow // a voter that lags by a window cannot vote
 		p.retain = consensus.DefaultRetain
 		p.slowLink.queue = min(p.slowLink.queue, maxSessionQueue)
+		p.timeout = pick(r, p.timeout, 4*time.Second) // the second one ends during the lag
 	}
 	p.slots = p.voters
 }
