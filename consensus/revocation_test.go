@@ -245,6 +245,30 @@ func TestVoterWithoutMajorityRevokesNobody(t *testing.T) {
 	assert.NotEqual(t, 0, len(sentDuring(e, 4*time.Second, 4*time.Second+delay, Prepare, "b", "c")))
 }
 
+// b crashed just after an import. The answers of c waited behind the log that it pulled, and did not count as round trips. So
+// the majority seemed lost, nobody revoked b, and all locks ended.
+func TestVoterThatCatchesUpCountsForTheMajority(t *testing.T) {
+	e := newEngineWith(t, Config{})
+	during(e, time.Second, Status, "b", "c")
+	skipUpTo(e, 2*farBehind)
+	for _, d := range e.Ready().Decisions {
+		e.Applied(d.Instance, nil)
+	}
+	answerLate := func(span time.Duration) {
+		for range span / (delay / 4) {
+			e.Tick(e.lastTick + delay/4)
+			e.Step(Message{Kind: Status, From: "c", To: "a", Sent: e.now, Echo: e.now - 2*delay})
+		}
+	}
+	e.Suspect("b")
+	e.require(2*farBehind + 3)
+	answerLate(time.Second)
+	assert.T(t, e.hearsMajority(e.current()))
+	assert.T(t, e.MajoritySilence() < delay, e.MajoritySilence())
+	during(e, absence*delay, Status)
+	assert.T(t, !e.hearsMajority(e.current()), "c is silent, too")
+}
+
 // A full queue makes the round trip to a voter seconds long. It still answers, but the others do not wait for it.
 func TestSlowOwnerIsRevokedAfterTheTimeoutOfTheMajority(t *testing.T) {
 	e := newEngine(t)

@@ -129,8 +129,15 @@ func (e *Engine) isQuiet(p *peer) bool {
 	return e.isLate(p) || e.now-p.heardAt >= e.stallTime()
 }
 
-// timedOut reports whether p has been silent for longer than its own answers usually take.
-func (e *Engine) timedOut(p *peer) bool { return e.isSilentFor(p, e.timeoutFor(p)) }
+// timedOut reports whether p has been silent for longer than its own answers usually take. That time is not measured while p
+// catches up, although the log may fill the queue of its link. A quorum that needs p must not seem lost then.
+func (e *Engine) timedOut(p *peer) bool {
+	timeout := e.timeoutFor(p)
+	if p.catchesUp {
+		timeout = max(timeout, absence*e.cfg.FillDelay)
+	}
+	return e.isSilentFor(p, timeout)
+}
 
 // isLate reports whether p has been silent for longer than the answers of a majority take. A distant voter is always
 // late.

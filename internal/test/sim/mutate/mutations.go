@@ -326,6 +326,7 @@ var mutations = []mutation{
 	drill("lagging-quorum", "a crashed voter gets no offer in time", in("consensus", "Engine.hasInTime", never("e.timedOut(p)"))),
 	drill("lagging-quorum", "an eviction waits for a quorum that lags", in("peer/membership", "Controller.evict", never("c.quorumLagsWithout(v, id)"))),
 	drill("lagging-quorum", "an eviction is left to a voter that does not lag", in("peer/membership", "Controller.evict", never("c.isBehindAVoter()"))),
+	drill("lagging-quorum", "a voter that catches up may answer late", in("consensus", "Engine.timedOut", never("p.catchesUp"))),
 	drill("lagging-quorum", "a backlog shortens the allowed lag", in("peer/session", "Keeper.lags", skip("limit = maxBacklogLag"))),
 	drill("lagging-quorum", "a voter that has exited has no role", in("peer/membership", "Controller.Eligible", never("c.hasExited(v, id)"))),
 	partial("a session leader that lags asks its successor", in("peer/session", "Keeper.ask", never("k.now-r.began >= relayAfter"))),
