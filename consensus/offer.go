@@ -196,7 +196,7 @@ func (e *Engine) hasInTime(p *peer, s *suggestion) bool {
 	}
 	u := &p.upload
 	k := u.find(s.batch.Seq)
-	if k < 0 || u.sample.queued == 0 || e.timedOut(p) { // a crashed voter still has a fast sample
+	if k < 0 || u.sample.queued == 0 || e.isAbsent(p) { // a crashed voter still has a fast sample
 		return false
 	}
 	o := u.offers[k]

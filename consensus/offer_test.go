@@ -166,7 +166,7 @@ func TestOwnerWaitsForALiveVoterThatWouldLag(t *testing.T) {
 func TestCrashedVoterIsNotExpectedToGetAnOffer(t *testing.T) {
 	for name, crash := range map[string]func(*Engine){
 		"closed link": func(e *Engine) { e.Suspect("b") },
-		"silence":     func(e *Engine) { during(e, 2*delay, Status, "c") },
+		"silence":     func(e *Engine) { during(e, absence*delay, Status, "c") },
 	} {
 		e := newKeepingEngine(t)
 		proposeLarge(t, e, largeMessage)

@@ -40,7 +40,7 @@ func (e *Engine) checkOwners() {
 // hearsMajority reports whether a majority of the voters answers us. Without one, our revocation cannot succeed. Its
 // Prepare would only take instances away from owners that the other voters hear, and delay their revocations.
 func (e *Engine) hearsMajority(voters *voterSet) bool {
-	return e.isMajority(voters, func(p *peer) bool { return !e.timedOut(p) })
+	return e.isMajority(voters, e.countsForMajority)
 }
 
 // firstUndecided returns the first undecided instance of w's owner, or nil if the window has none. It restarts the

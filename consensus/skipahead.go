@@ -120,7 +120,7 @@ func (e *Engine) roundTripTo(voters []string) time.Duration {
 	for _, v := range voters {
 		if v == e.id {
 			others--
-		} else if p := e.peer(v); p != nil && p.srtt > 0 && !e.timedOut(p) {
+		} else if p := e.peer(v); p != nil && p.srtt > 0 && e.countsForMajority(p) {
 			trips[n] = p.srtt
 			n++
 		}

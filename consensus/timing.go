@@ -129,14 +129,13 @@ func (e *Engine) isQuiet(p *peer) bool {
 	return e.isLate(p) || e.now-p.heardAt >= e.stallTime()
 }
 
-// timedOut reports whether p has been silent for longer than its own answers usually take. That time is not measured while p
-// catches up, although the log may fill the queue of its link. A quorum that needs p must not seem lost then.
-func (e *Engine) timedOut(p *peer) bool {
-	timeout := e.timeoutFor(p)
-	if p.catchesUp {
-		timeout = max(timeout, absence*e.cfg.FillDelay)
-	}
-	return e.isSilentFor(p, timeout)
+// timedOut reports whether p has been silent for longer than its own answers usually take.
+func (e *Engine) timedOut(p *peer) bool { return e.isSilentFor(p, e.timeoutFor(p)) }
+
+// countsForMajority reports whether p answers us. The round trip is not measured while p catches up, although the log may
+// fill the queue of its link. A quorum that needs p must not seem lost then.
+func (e *Engine) countsForMajority(p *peer) bool {
+	return !e.timedOut(p) || (p.catchesUp && !e.isAbsent(p))
 }
 
 // isLate reports whether p has been silent for longer than the answers of a majority take. A distant voter is always
