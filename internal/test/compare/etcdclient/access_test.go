@@ -79,9 +79,14 @@ func messageOf(err error) string {
 
 func (r *rig) post(path, body, token string) (code int, answer string) {
 	r.Helper()
+	return r.postWith(path, body, "Authorization", token)
+}
+
+func (r *rig) postWith(path, body, header, value string) (code int, answer string) {
+	r.Helper()
 	req, err := http.NewRequestWithContext(r.Context(), "POST", "http://"+r.addr+path, strings.NewReader(body))
 	r.must(err)
-	req.Header.Set("Authorization", token)
+	req.Header.Set(header, value)
 	resp, err := http.DefaultClient.Do(req)
 	r.must(err)
 	defer resp.Body.Close()
@@ -105,9 +110,11 @@ func TestAccessWithJSON(t *testing.T) {
 	_, answer = r.post("/v3/auth/authenticate", `{"name":"x","password":"write"}`, "")
 	_, token, _ := strings.Cut(answer, `"token":"`)
 	token, _, _ = strings.Cut(token, `"`)
-	code, answer = r.post("/v3/kv/put", `{"key":"YQ=="}`, token)
-	assert.Equal(t, http.StatusOK, code, answer)
-	code, _ = r.post("/v3/auth/authenticate", `{"name":"x","password":"guess"}`, "")
+	for _, header := range []string{"Authorization", "Grpc-Metadata-Token", "Grpc-Metadata-Authorization"} {
+		code, answer = r.postWith("/v3/kv/put", `{"key":"YQ=="}`, header, token)
+		assert.Equal(t, http.StatusOK, code, header, answer)
+	}
+	code, _ = r.postWith("/v3/auth/authenticate", `{"name":"x","password":"guess"}`, "Grpc-Metadata-X-Forwarded-For", "made.up")
 	assert.Equal(t, http.StatusBadRequest, code)
 	assert.Equal(t, "127.0.0.1", <-wrong)
 }

@@ -90,3 +90,22 @@ func TestPrefixOfOlderReleases(t *testing.T) {
 	_, answer := r.post("/v3beta/kv/range", `{"key":"YQ=="}`, "")
 	r.contains(answer, `"MQ=="`)
 }
+
+// The limit needs metadata that the gateway must pass on, and that a client cannot replace.
+func TestJSONAnswerMustFitIntoMemory(t *testing.T) {
+	r := newRig(t, func(c *etcd.Config) { c.Memory = 16 << 20 })
+	for _, key := range "abc" {
+		r.put(fmt.Sprintf("%c=%s", key, strings.Repeat("x", 900_000)))
+	}
+	code, answer := r.postWith("/v3/kv/range", `{"key":"YQ==","range_end":"eg=="}`, "Grpc-Metadata-Doozerd-Exchange", "0")
+	assert.Equal(t, http.StatusTooManyRequests, code)
+	r.contains(answer, "ask for fewer keys")
+}
+
+func TestTimeoutHeaderOfJSON(t *testing.T) {
+	r := newRig(t)
+	for timeout, want := range map[string]int{"5M": 200, "99999999H": 200, "0n": 504, "-1S": 400} {
+		code, answer := r.postWith("/v3/kv/range", `{"key":"YQ=="}`, "Grpc-Timeout", timeout)
+		assert.Equal(t, want, code, timeout, answer)
+	}
+}

@@ -32,6 +32,9 @@ func TestRequireLeader(t *testing.T) {
 	cutOff.Store(true)
 	_, err = pb.NewKVClient(r.client.ActiveConnection()).Put(ctx, &pb.PutRequest{Key: []byte("a")})
 	assert.Equal(t, noLeader, said(err))
+	code, answer := r.postWith("/v3/kv/put", `{"key":"YQ=="}`, "Grpc-Metadata-hasleader", "true")
+	assert.Equal(t, http.StatusServiceUnavailable, code)
+	r.contains(answer, "etcdserver: no leader")
 	resp := <-watch
 	assert.Equal(t, "etcdserver: no leader", fmt.Sprint(resp.Err()))
 	_, err = renewals.Recv()
