@@ -41,6 +41,7 @@ func runWithLease(ttl time.Duration, remaining func() time.Duration) {
 			TTL:       ttl,
 			Remaining: remaining,
 			Warn:      c.Warn,
+			Stopping:  func() {},
 			Cause:     func() error { return errors.New("time is over") },
 			Watchdog:  []string{watchdogCommand().name},
 		}))

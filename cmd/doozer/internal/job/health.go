@@ -37,7 +37,7 @@ type Check struct {
 // A phase is a time in which the verdict about a service stays the same.
 type phase struct {
 	context.Context       // ends with the phase; its cause is the failure that begins the next one
-	failure         error // why the service is unhealthy; nil if it is healthy or was not checked yet
+	failure         error // why the service is unhealthy; nil if it is healthy, was not checked yet, or is stopping
 	isHealthy       bool
 }
 
@@ -53,7 +53,8 @@ func (p phase) bound(ctx context.Context) (context.Context, context.CancelFunc) 
 
 // A monitor runs a check again and again.
 type monitor struct {
-	stop     func() // returns when the monitor has ended
+	cancel   context.CancelFunc // ends the checks; the last verdict stays
+	running  sync.WaitGroup
 	reporter *reports.Reporter
 
 	mu         sync.Mutex
@@ -61,19 +62,20 @@ type monitor struct {
 	endPhase   context.CancelCauseFunc
 	failures   int  // in a row
 	isStarting bool // the check tests the program itself, and has not passed yet
+	isMuted    bool // failures are expected, and are not reported
 }
 
 // startMonitor begins to check the service. Its first phase is unhealthy, unless there is no check.
 func (j *job) startMonitor(check Check) *monitor {
-	m := &monitor{stop: func() {}, reporter: j.reporter, isStarting: check.Startup > 0}
+	m := &monitor{cancel: func() {}, reporter: j.reporter, isStarting: check.Startup > 0}
 	m.begin(check.Line == "", nil)
 	if check.Line == "" {
 		return m
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
+	m.cancel = cancel
 	environ := slices.Clone(j.Program.Env)
-	running.Go(func() {
+	m.running.Go(func() {
 		ticks := time.NewTicker(check.Interval)
 		defer ticks.Stop()
 		for err := check.run(ctx, environ); ctx.Err() == nil; err = check.run(ctx, environ) {
@@ -85,11 +87,21 @@ func (j *job) startMonitor(check Check) *monitor {
 			}
 		}
 	})
-	m.stop = func() {
-		cancel()
-		running.Wait()
-	}
 	return m
+}
+
+// stop returns when the monitor has ended.
+func (m *monitor) stop() {
+	m.cancel()
+	m.running.Wait()
+}
+
+// mute withdraws the report of a failure, and prevents later ones. The phases still follow the checks.
+func (m *monitor) mute() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.isMuted = true
+	m.reporter.Record("check", nil)
 }
 
 func (c Check) run(ctx context.Context, environ []string) error {
@@ -114,11 +126,14 @@ func (m *monitor) record(failure error) {
 	if m.failures++; failure == nil {
 		m.failures, m.isStarting = 0, false
 	}
+	recovers := failure == nil && !m.now.isHealthy
+	if m.isMuted {
+		failure = nil
+	}
 	isUnhealthy := m.failures >= MaxFailures && !m.isStarting
 	if failure == nil || isUnhealthy {
 		m.reporter.Record("check", failure)
 	}
-	recovers := failure == nil && !m.now.isHealthy
 	breaks := m.failures == MaxFailures // also if it was never healthy: the user must learn why
 	if recovers || breaks {
 		endLast := m.endPhase

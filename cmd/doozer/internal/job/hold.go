@@ -74,7 +74,8 @@ func Hold(ctx context.Context, cl *client.Client, config Config) error {
 		Lost:      h.ended,
 		Cause:     func() error { return h.lostError(client.ErrNoSession) },
 		Watchdog:  h.Watchdog,
-		Ended:     stop, // clients must not find a server that has exited
+		Stopping:  h.health.mute, // the checks continue: clients must not find a server that refuses them
+		Ended:     stop,          // clients must not find a server that has exited
 	}
 	if session != nil {
 		lease.Watchdog = append(h.Watchdog, session.ID()) // if the keeper has opened another one, its file stays for the ttl after a kill -9

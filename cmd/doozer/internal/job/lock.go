@@ -57,26 +57,35 @@ func Lock(ctx context.Context, cl *client.Client, config Config) error {
 	if err != nil {
 		return console.EndOf(ctx, err)
 	}
-	return j.serve(ctx, t, healthy)
+	return j.serve(ctx, t, m, healthy)
 }
 
 // serve runs the program until it exits, the lock is lost, or the service is unhealthy. It frees the lock only after
 // the program has exited.
-func (j *job) serve(ctx context.Context, t term, healthy phase) error {
+//
+// A planned stop ends the checks: a server that stops refuses new clients, and must still finish its work.
+func (j *job) serve(ctx context.Context, t term, m *monitor, healthy phase) error {
 	defer j.endSession(t.session)
 	held := t.lock.Context()
 	serving, resign := context.WithCancelCause(held)
 	defer resign(nil)
 	defer context.AfterFunc(healthy, func() { resign(context.Cause(healthy)) })()
+	checking, endChecks := context.WithCancel(serving)
+	defer endChecks()
 	if j.Check.Startup > 0 {
-		m := j.startMonitor(j.Check)
+		m = j.startMonitor(j.Check)
 		defer m.stop()
-		go j.superviseStartup(serving, m, resign)
+		go j.superviseStartup(checking, m, resign)
 	}
 	taken := time.Now()
 	err := j.run(ctx, t.lock.Token(), t.session, leased.Lease{
 		Remaining: t.session.Remaining,
 		Lost:      serving.Done(),
+		Stopping: func() {
+			endChecks()
+			m.mute()
+			m.cancel()
+		},
 		Cause: func() error {
 			if held.Err() == nil && serving.Err() != nil {
 				return fmt.Errorf("this host resigns from %s, so the program was stopped: %w", j.Path, context.Cause(serving))

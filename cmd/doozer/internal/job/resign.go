@@ -60,6 +60,9 @@ func (j *job) superviseStartup(ctx context.Context, m *monitor, resign context.C
 	starting, cancel := context.WithTimeout(ctx, j.Check.Startup)
 	defer cancel()
 	p, ok := m.awaitHealth(starting, func(error) {})
+	if ctx.Err() != nil {
+		return
+	}
 	if !ok {
 		resign(fmt.Errorf("%v after the start, %w", j.Check.Startup, cmp.Or(p.failure, errNeverPassed)))
 		return

@@ -25,6 +25,9 @@ type Lease struct {
 	// it returns.
 	Drain func()
 
+	// Stopping is called when the job is told to stop by SIGTERM or SIGINT, maybe repeatedly and on any goroutine.
+	Stopping func()
+
 	// Ended, if it is not nil, is called when the program has ended. Its other processes may still run.
 	Ended func()
 }

@@ -155,6 +155,7 @@ func (j *job) noteReport(report, name string) {
 		j.isLate = true
 	case reportInterrupt:
 		j.terminal.jobGotInterrupt = true
+		j.lease.Stopping()
 	case reportTerminal:
 		j.terminal.isWanted = true
 		j.offerTerminal()
@@ -246,6 +247,7 @@ func (j *job) readReports(output io.ReadCloser) {
 	defer output.Close()
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		if lines.Text() == reportTerm {
+			j.lease.Stopping()
 			select {
 			case j.terms <- boottime.Now():
 			default: // nobody is interested
@@ -273,11 +275,15 @@ func (j *job) passOn(s syscall.Signal) {
 		if s == syscall.SIGINT || j.terminal.hasSent(s) {
 			to = signalGroup
 		}
+		if s == syscall.SIGINT {
+			j.lease.Stopping()
+		}
 		j.order(order{verb: to, signal: s})
 	}
 }
 
 func (j *job) passOnTerm() {
+	j.lease.Stopping()
 	mayHaveIt := j.lease.IsNested || os.Getenv("INVOCATION_ID") != "" // systemd sets it
 	hasIt := mayHaveIt && j.watchdogGotTerm()
 	drained := j.beginDrain()
