@@ -121,6 +121,11 @@ func (v *epochs) met(addr, id string) {
 // epochHosts returns the links that the view change needs.
 func (e *environment) epochHosts() (hosts []link.Peer) {
 	addrs := slices.Concat(e.config.Attach, e.epochs.machine.Addrs())
+	for _, addr := range e.aliases { // the certificate of a host may be valid only for its old name
+		if e.epochs.machine.HasHost(addr) {
+			addrs = append(addrs, addr)
+		}
+	}
 	slices.Sort(addrs)
 	for _, addr := range slices.Compact(addrs) {
 		if addr != e.config.Addr {

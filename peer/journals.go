@@ -52,6 +52,7 @@ func (n *Node) NoteJournal(r *wire.JournalReport) {
 			c.WarnOfFormer(&report)
 			c.Disks().NoteReadOnlyJournal(report)
 		} else {
+			report.Hosts = c.Disks().ResolveAliases(report.Hosts, n.aliases)
 			c.NoteJournal(report)
 		}
 	}, func() {})
@@ -73,6 +74,7 @@ func (n *Node) NoteOwnJournal(r *wire.JournalReport) {
 
 func (s *running) noteOwnJournal(r codec.JournalReport) {
 	s.core.WarnOfFormer(&r)
+	r.Hosts = s.core.Disks().ResolveAliases(r.Hosts, s.aliases)
 	s.core.Disks().NoteOwnJournal(r)
 	if r.Disk != "" {
 		s.epochs.ownStored = r.Stored

@@ -122,6 +122,7 @@ func (h *linkHandler) Met(addr string, found link.Remote) {
 		h.setVersion(found)
 		h.quota.Met(found)
 		h.noteMet(addr, found.ID)
+		h.noteAlias(addr, found.Addr)
 		s.met(addr, found)
 		h.router.noteDialled(addr, found)
 	})
@@ -144,6 +145,7 @@ func (h *linkHandler) Lost(id string) {
 func (h *linkHandler) Unreachable(addr string, err error) {
 	h.pass(func(s stage) {
 		h.noteUnreachable(addr)
+		h.noteAlias(addr, addrOfMisnamed(err))
 		s.unreachable(addr, err)
 		h.router.noteDialled(addr, link.Remote{})
 	})

@@ -37,7 +37,7 @@ func describeMoves(record ctl.Quorum, moves map[string]string) (cause, remedy st
 			"If that is impossible, and the disk is no copy, move it to an address that the cluster has not used"
 	}
 	return cause, fmt.Sprintf("after a move, restart doozerd with -a %s on each of these hosts that has another list, "+
-		"and start those that are down. Never list a copy: bring back %s instead",
+		"and start those that are down. Never list a copy: stop its node, and bring back %s instead",
 		printableList(hosts, ","), printableList(vacated, ", "))
 }
 

@@ -473,7 +473,7 @@ func (s *running) link() {
 			with = append(with, link.Peer{ID: id, Addr: s.router.addrs[id]})
 		}
 	}
-	if s.core.Members().Isolated() {
+	if s.core.Members().Isolated() || s.core.Disks().IsMoving() { // the latter finds aliases
 		for _, addr := range s.config.Attach {
 			if addr != s.config.Addr {
 				with = append(with, link.Peer{Addr: addr})

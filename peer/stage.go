@@ -102,6 +102,7 @@ type environment struct {
 	now          time.Duration // when the current turn began
 	router       *router
 	linkVersions map[string]uint32 // the newest version of links that other processes speak, by id
+	aliases      map[string]string // see noteAlias
 	warnedNoData bool              // the log says that a member sends no data
 
 	snapshots     int    // see journal.Fetched

@@ -170,4 +170,5 @@ var remedies = []struct {
 	{ErrWindow, "start the process without a cluster again, in the release of the other"},
 	{ErrVersion, "start the process without a cluster again, in the release of the other: a cluster that has used transactions needs release 1.2.0 or later, and one with users 1.3.0"},
 	{ErrTLS, "start the process without a cluster again: with -tlscert if the other has that, or else without. To introduce TLS host by host, add -tlsplain"},
+	{ErrProtocol, "this is not the port of members: give -a the port of that node's -l, which is 8046 by default"},
 }

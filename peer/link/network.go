@@ -169,3 +169,11 @@ func explain(err error) error {
 	}
 	return err
 }
+
+// refusesProtocol reports whether the other side of a TLS handshake serves only other protocols, such as HTTP. Package
+// tls has no type for an alert that it receives, so the texts are compared.
+func refusesProtocol(err error) bool {
+	const noApplicationProtocol = tls.AlertError(120) // RFC 7301
+	alert, ok := errors.AsType[*net.OpError](err)
+	return ok && alert.Err.Error() == noApplicationProtocol.Error()
+}

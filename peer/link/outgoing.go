@@ -215,7 +215,11 @@ func (o *outgoing) handshake(conn net.Conn, secret string, again bool) (net.Conn
 	defer cancel()
 	if o.usesTLS() {
 		var err error
-		if conn, err = secure(ctx, conn, o.addr, o.t.config.dialTLS()); err != nil {
+		conn, err = secure(ctx, conn, o.addr, o.t.config.dialTLS())
+		if refusesProtocol(err) {
+			return conn, nil, &Refusal{Err: ErrProtocol}
+		}
+		if err != nil {
 			return conn, nil, fmt.Errorf("TLS: %w", err)
 		}
 	}

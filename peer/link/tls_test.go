@@ -3,7 +3,10 @@ package link
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"io"
+	"log"
 	"net"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -122,6 +125,18 @@ func TestCertificateOfAnswererIsChecked(t *testing.T) {
 		a.await("failed", func() bool { return len(a.failed) > 0 })
 		assert.Equal(t, 0, len(a.met))
 	}
+}
+
+func TestPortForHTTPIsNoBadCertificate(t *testing.T) {
+	ca := newAuthority(t)
+	web := httptest.NewUnstartedServer(nil)
+	web.Config.ErrorLog = log.New(io.Discard, "", 0)
+	web.TLS = &tls.Config{Certificates: []tls.Certificate{ca.pair("127.0.0.1")}}
+	web.StartTLS()
+	defer web.Close()
+	a := start(t, "A", withSecret("s"), func(c *Config) { c.TLS = &tls.Config{RootCAs: ca.pool, NextProtos: []string{"member"}} })
+	remedy := Remedy(a.refusal(Peer{Addr: web.Listener.Addr().String()}, ErrProtocol))
+	assert.T(t, strings.HasPrefix(remedy, "this is not the port of members"), remedy)
 }
 
 func TestTLSOnOneSideOnly(t *testing.T) {

@@ -18,6 +18,27 @@ func (t *Tracker) IsMoving() bool {
 	return t.record.HasElsewhere(ctl.Disk{ID: own.ID, Addr: t.Addr})
 }
 
+// ResolveAliases returns the list of -a that this host reports. While its disk moves, an entry that leads to a listed
+// host stands for that host, so that hosts can be renamed in turn. aliases says where the entries lead.
+//
+// The list must have exactly one entry for each disk. A further entry may be a name of the original, which is only down.
+func (t *Tracker) ResolveAliases(list string, aliases map[string]string) string {
+	if !t.IsMoving() {
+		return list
+	}
+	hosts := strings.Fields(list)
+	if len(hosts) != len(t.record.Current) {
+		return list
+	}
+	for i, entry := range hosts {
+		isKnown := entry == t.Addr || t.record.HasHost(entry)
+		if !isKnown && t.record.HasHost(aliases[entry]) {
+			hosts[i] = aliases[entry]
+		}
+	}
+	return ctl.JoinHosts(hosts)
+}
+
 // hasFormerAddr reports whether r may be of the disk of this host, under another address. A journal takes the address
 // from the mark, so a copy reports as its original until the node has rewritten the mark.
 func (t *Tracker) hasFormerAddr(r *codec.JournalReport) bool {

@@ -79,3 +79,20 @@ func TestDiskOfEitherListKeepsItsIdentity(t *testing.T) {
 	v.noteConfirmation("d:1", codec.Confirmation{Round: 1, Disk: "a"})
 	assert.Equal(t, "", v.CopiedDisk())
 }
+
+// The disk a is on the host x. The names y and z lead to the hosts b and c, and v leads to a stranger.
+func TestMovingHostResolvesAliases(t *testing.T) {
+	aliases := map[string]string{"y:1": "b:1", "z:1": "c:1", "v:1": "w:1", "b:1": "c:1"}
+	for _, c := range []struct{ what, addr, list, want string }{
+		{"all hosts are renamed", "x:1", "x:1 y:1 z:1", "b:1 c:1 x:1"},
+		{"a listed name leads to the wrong host", "x:1", "b:1 x:1 z:1", "b:1 c:1 x:1"},
+		{"a stranger", "x:1", "v:1 x:1 y:1", "b:1 v:1 x:1"},
+		{"u may be a name of the original", "x:1", "u:1 x:1 y:1 z:1", "u:1 x:1 y:1 z:1"},
+		{"the disk is in its place", "a:1", "a:1 y:1 z:1", "a:1 y:1 z:1"},
+	} {
+		v := newVoter()
+		v.Config.Addr = c.addr
+		v.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
+		assert.Equal(t, c.want, v.ResolveAliases(c.list, aliases), c.what)
+	}
+}

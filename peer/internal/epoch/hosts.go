@@ -106,6 +106,9 @@ func (m *Machine) Addrs() []string {
 	return slices.Concat(m.self.record.Hosts().All(), m.hostsToAsk(m.newest().record))
 }
 
+// HasHost reports whether the own record has a disk at an address.
+func (m *Machine) HasHost(addr string) bool { return m.self.record.HasHost(addr) }
+
 // A Shortage says why no epoch begins. Its fields are addresses.
 type Shortage struct {
 	Silent  []string // of listed disks that no host shows; nobody answers there

@@ -71,6 +71,8 @@ func joinError(err error) error {
 		return fmt.Errorf("-a: %w: give the authority that signs the members' certificates to -tlsca, and the hosts that these are for to -a", err)
 	case errors.As(err, &plain), errors.Is(err, link.ErrTLS):
 		return fmt.Errorf("-a: %w: give -tlscert to all members, or to none", err)
+	case errors.Is(err, link.ErrProtocol):
+		return fmt.Errorf("-a: %w: %s", err, link.Remedy(link.ErrProtocol))
 	case errors.Is(err, link.ErrGone):
 		return fmt.Errorf("-a: %w: if the members there speak TLS, give -tlscert, or else the address of one that runs", err)
 	case errors.Is(err, peer.ErrNoMember):

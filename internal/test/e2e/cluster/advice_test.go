@@ -164,6 +164,21 @@ var adviceCases = []adviceCase{
 		says: map[string][]string{"124": {healthy}}, never: `the journal .* behind`, remain: "124",
 	},
 	{
+		name: "a moved disk has the list of a later move",
+		fault: `crash 3; mv $dir/disk.3 $dir/disk.4; run 4 -a $(addr 1),$(addr 4),$(addr 5); voting 4
+			sees() { ask $1 status >$dir/said 2>&1 || grep -q 'does not count at another address' $dir/said; }
+			for n in 1 2 4; do eventually sees $n; done`,
+		says: map[string][]string{"124": {`restart doozerd with -a @1,@2,@4 on`}}, lasts: 3 * time.Second,
+		never: `\n  [a-z].*\n(.*\n)*  [a-z]`, // a second remedy
+		heal:  `crash 4; run 4 -a $(addr 1),$(addr 2),$(addr 4)`, remain: "124",
+	},
+	{
+		name:  "the last disk is on a new host",
+		fault: `crash 1 2 3; mv $dir/disk.3 $dir/disk.4; run 4 -a $(addr 4)`,
+		says:  map[string][]string{"4": {`gone for good, see 'doozer help salvage'`}},
+		heal:  `crash 4; mv $dir/disk.4 $dir/disk.3; launch 1 2 3`,
+	},
+	{
 		name: "an idle cluster", lasts: 3 * time.Second, says: map[string][]string{"123": {healthy, `most disks have`}},
 		each: `ask 1 status -json | jq -e '.onDisks <= ([.disks[].stored] | sort | .[1])' >/dev/null`,
 	},

@@ -25,6 +25,7 @@ const (
 	release140    = "632b79b282d5abccdb20b88250115f5435fc7f7b"
 	release150    = "efa277bf40b24b70ac5b6f9cce4dd66f0195b5ea"
 	release160    = "e1bc7eff6fa9ae1448adc63307187e168d637adf"
+	release170    = "4a696756677e400e8ad31ab9ed750ab824a11159"
 )
 
 // released, level2 and level3 are the programs of the first three of these releases, and present those of this one.
@@ -32,7 +33,7 @@ var released, level2, level3, present e2e.Binaries
 
 // recent has the programs of the releases from which users upgrade today, by version. Each release adds the one
 // before it.
-var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}, "1.6.0": {}}
+var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}, "1.6.0": {}, "1.7.0": {}}
 
 // releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
 var releases = map[string]*e2e.Binaries{
@@ -42,6 +43,7 @@ var releases = map[string]*e2e.Binaries{
 	release140:    recent["1.4.0"],
 	release150:    recent["1.5.0"],
 	release160:    recent["1.6.0"],
+	release170:    recent["1.7.0"],
 }
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
