@@ -1,0 +1,25 @@
+package epoch
+
+import (
+	"time"
+
+	"github.com/ha/doozerd/peer/codec"
+)
+
+// This file lets package explorer continue one machine in many ways. A node does not use it.
+
+// Fork returns a copy of m that has forgotten all other hosts. If isDue is set, its wait for the lead has ended at the
+// time now. Otherwise the wait does not end.
+func (m *Machine) Fork(now time.Duration, isDue bool) *Machine {
+	c := New(m.self.ID, m.self.Addr)
+	*c.self, c.local = *m.self, m.local
+	if !isDue {
+		c.idleAt = 2 * now
+	}
+	return c
+}
+
+// State returns what m tells the other hosts.
+func (m *Machine) State() (id, addr string, s codec.EpochState) {
+	return m.self.ID, m.self.Addr, m.self.EpochState
+}
