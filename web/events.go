@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -53,8 +54,8 @@ func (t *scriptStream) lineOf(e store.Event) eventLine {
 //   - at rev, if the request has that;
 //   - with the next change otherwise.
 //
-// No change is left out, except for old pulses. If the first one is no longer in history, or the reader comes
-// from another cluster, the stream sends too-late and ends.
+// No change is left out, except for old pulses. If a matching one may have left history, or the reader comes
+// from another cluster, the stream sends too-late and ends. For a node without a quorum, see reportQuorum.
 func (v *View) events(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
 	g, err := store.ParseGlob(cmp.Or(args.Get("glob"), "/**"))
@@ -116,6 +117,7 @@ type scriptStream struct {
 	foreign       chan struct{} // closed if rev turns out to be from another cluster
 	withTime      bool          // the reader asks for the field time
 	isEventSource bool          // the reader reconnects by itself with the last id, so ids carry the cluster
+	isCutOff      bool          // the reader has been told that the node has no quorum
 }
 
 // run sends events until the reader disconnects or has missed some, or the node ends.
@@ -134,7 +136,14 @@ func (t *scriptStream) follow(ctx context.Context, beats <-chan time.Time) error
 	defer stop()
 	err := t.catchUp(ctx, now.Rev())
 	for err == nil && ctx.Err() == nil {
+		health, healthChanged := t.quorum.state()
+		if isCutOff := health.lost() != nil; isCutOff != t.isCutOff {
+			t.isCutOff = isCutOff
+			err = t.reportQuorum(live)
+			continue
+		}
 		select {
+		case <-healthChanged:
 		case events := <-live:
 			if events == nil {
 				return nil
@@ -150,6 +159,20 @@ func (t *scriptStream) follow(ctx context.Context, beats <-chan time.Time) error
 		}
 	}
 	return err
+}
+
+var errCutOff = errors.New("this node has no quorum, so changes may be missing")
+
+// reportQuorum tells the reader that the node has lost its quorum, or has one again. The stream of an EventSource ends
+// with errCutOff, so that a load balancer can give it another node. Other readers would not reconnect.
+func (t *scriptStream) reportQuorum(live <-chan []store.Event) error {
+	if !t.isCutOff {
+		return t.write(": this node has a quorum again\n\n")
+	}
+	if err := t.sendProgress(live); err != nil || !t.isEventSource {
+		return err
+	}
+	return errCutOff
 }
 
 // sendProgress sends a heartbeat with the newest rev up to which the reader has all events.
@@ -211,8 +234,12 @@ func (t *scriptStream) sendEvents(events []store.Event, next int64) error {
 
 // sendHeartbeat sends a comment, which readers ignore, and the id to resume after.
 func (t *scriptStream) sendHeartbeat() error {
-	if t.isEventSource {
-		return t.write(fmt.Sprintf(": here\nid: %v\n\n", t.positionAt(t.rev-1)))
+	comment := ": here"
+	if t.isCutOff {
+		comment += "\n: " + errCutOff.Error()
 	}
-	return t.write(fmt.Sprintf(": here\nid: %d\n\n", t.rev-1))
+	if t.isEventSource {
+		return t.write(fmt.Sprintf("%s\nid: %v\n\n", comment, t.positionAt(t.rev-1)))
+	}
+	return t.write(fmt.Sprintf("%s\nid: %d\n\n", comment, t.rev-1))
 }

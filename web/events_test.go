@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -88,4 +89,41 @@ func TestEventSourceRetriesAtStreamLimit(t *testing.T) {
 	assert.Equal(t, http.StatusOK, w.Code)
 	contains(t, w.Body.String(), "\nretry: 1000\n\n")
 	assert.Equal(t, http.StatusServiceUnavailable, get(v, "/events").Code)
+}
+
+func TestEventSourceLeavesNodeWithoutQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr, members := newTree(t, 10, "/a", "1"), new(unstableCluster)
+		v := viewOf(t, Config{Node: tr, Members: members, ClusterID: thisCluster})
+		go func() {
+			synctest.Wait()
+			tr.set("/b", "1")
+			members.cut.Store(true)
+		}()
+		for range 2 { // it may reconnect to the same node
+			w := deadlineRecorder{httptest.NewRecorder()}
+			r := httptest.NewRequest(http.MethodGet, "http://localhost/events?glob=/a", nil)
+			r.Header.Set("Accept", eventStream)
+			v.ServeHTTP(w, r)
+			contains(t, w.Body.String(), ": this node has no quorum, so changes may be missing\nid: 2@")
+		}
+	})
+}
+
+// A deadlineRecorder records a stream that ends by itself.
+type deadlineRecorder struct{ *httptest.ResponseRecorder }
+
+func (deadlineRecorder) SetWriteDeadline(time.Time) error { return nil }
+
+func TestEventsTellOtherReadersOfLostQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr, members := newTree(t, 10, "/a", "1"), new(unstableCluster)
+		w := openPipe(t, viewOf(t, Config{Node: tr, Members: members}), "/events")
+		members.cut.Store(true)
+		pass(heartbeatInterval + time.Second)
+		members.cut.Store(false)
+		pass(heartbeatInterval)
+		const beat, warning = ": here\nid: 1\n\n", ": here\n: this node has no quorum, so changes may be missing\nid: 1\n\n"
+		contains(t, w.text(), beat+warning+warning+": this node has a quorum again\n\n"+beat)
+	})
 }
