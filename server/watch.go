@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/visibility"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
@@ -75,7 +76,8 @@ type watch struct {
 
 // startWatch responds with the files that match, unless r has a rev, and with all later events.
 func startWatch(c *conn, r *request) error {
-	w := &watch{conn: c, tree: c.storeFor(r), glob: r.glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras}
+	glob := visibility.Restrict(r.glob, func(path string) bool { return c.rights().SeesAll(path) })
+	w := &watch{conn: c, tree: c.storeFor(r), glob: glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras}
 	from, hasRev := max(r.rev, 1), r.hasRev
 	c.startPending(r, func(p *pendingRequest) (canceller, error) {
 		w.request = p

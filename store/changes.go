@@ -162,21 +162,18 @@ func (c *changes) after(v *version) (*version, error) {
 	return next, nil
 }
 
-// find is like history.find for a glob that cannot match a file in /ctl.
-func (c *changes) find(g *Glob, from, to int64) (*version, error) {
-	if from > to {
-		return nil, nil
-	}
-	v, err := c.from(from)
-	for ; err == nil && v != nil && v.snapshot.rev <= to; v, err = c.after(v) {
-		switch {
-		case v.lost:
-			return nil, ErrTooLate
-		case v.hasEvent() && g.Match(v.event.Path):
-			return v, nil
+// oldestKept returns the oldest version. If the writer drops versions meanwhile, it may return a later one, or nil.
+func (c *changes) oldestKept() (oldest *version) {
+	last := c.count.Load()
+	for low, high := last-int64(len(c.ring))+1, last; low <= high; {
+		middle := low + (high-low)/2
+		if v := c.get(middle); v != nil {
+			oldest, high = v, middle-1
+		} else {
+			low = middle + 1
 		}
 	}
-	return nil, err
+	return oldest
 }
 
 // LastChanges yields the events outside /ctl up to rev, the newest first, as far as they are kept.

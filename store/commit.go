@@ -100,6 +100,6 @@ func (s *Store) addUpTo(a *addition, rev int64) {
 	last := *a.versions[n-1]
 	last.snapshot = *last.tree() // the newest version must have its tree
 	a.versions[n-1] = &last
-	s.add(addition{versions: a.versions[:n], ctl: a.ctl, historyTotal: h.garbage.total, changesTotal: h.changes.garbage.total})
+	s.add(addition{versions: a.versions[:n], ctl: a.ctl, paths: a.paths, historyTotal: h.garbage.total, changesTotal: h.changes.garbage.total})
 	a.versions = a.versions[n:]
 }

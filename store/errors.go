@@ -44,7 +44,7 @@ var (
 	// ErrRange means that the offset is negative or not less than the number of entries.
 	ErrRange = errors.New("offset out of range")
 	// ErrTooLate means that the rev is not in history any more, or that its event is unknown because it came with an
-	// installed snapshot.
+	// installed snapshot. For a wait or a watch, it means that a matching event may be lost for these reasons.
 	ErrTooLate = errors.New("rev no longer in history")
 	// ErrFuture means that the rev does not exist yet. AwaitRev waits for it.
 	ErrFuture = errors.New("rev still to come")

@@ -3,6 +3,8 @@ package store
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ha/doozerd/internal/visibility"
 )
 
 // Glob is a pattern for paths. It is immutable.
@@ -20,7 +22,11 @@ type Glob struct {
 	literalLen int    // length of the part before the first wildcard
 	wild       string // the rest, with *** reduced to **, which matches the same
 	minLen     int    // length of the shortest text that wild matches
+
+	visible // the paths that its reader may see; Match ignores this
 }
+
+type visible = visibility.Filter
 
 // ParseGlob parses a pattern of at most MaxPath bytes. An error wraps ErrBadGlob.
 func ParseGlob(pattern string) (*Glob, error) {

@@ -30,11 +30,12 @@ const versionOverhead = 256
 // A garbageMeter measures the memory that a sequence of versions keeps besides the newest tree.
 type garbageMeter struct {
 	limit int64
+	paths int64 // the memory of the path log, which counts towards the limit
 	total int64 // of all versions so far
 	mark  int64 // of the oldest version when it was last looked at, which is too slow to do for each change
 }
 
-func (m *garbageMeter) exceeded() bool { return m.total-m.mark > m.limit }
+func (m *garbageMeter) exceeded() bool { return m.total-m.mark > max(0, m.limit-m.paths) }
 
 // hasEvent reports whether this rev has an event and it is known.
 func (v *version) hasEvent() bool { return v.event.Rev != 0 }
@@ -47,7 +48,10 @@ type history struct {
 	overflow atomic.Pointer[overflow] // nil most of the time
 	changes  changes
 	ctl      atomic.Pointer[ctlLog]
+	paths    atomic.Pointer[pathLog]
 	holds    *holds // nil except in a view, which a version leaves last
+
+	ctlPathsSince int64 // up to this rev, paths lacks changes in /ctl, as did the undo log with which history began
 
 	// Only the writer uses these.
 	garbage garbageMeter
@@ -66,6 +70,7 @@ func (h *history) beginEmpty() {
 	v := &version{snapshot: Snapshot{root: emptyDir()}}
 	h.oldest = 1
 	h.ctl.Store(new(ctlLog))
+	h.paths.Store(new(pathLog))
 	h.changes.push(v)
 	h.newest.Store(v)
 }
@@ -80,6 +85,8 @@ func (h *history) forView(held *holds) *history {
 	}
 	c.slot(newest.snapshot.rev).Store(h.slot(newest.snapshot.rev).Load())
 	c.ctl.Store(h.ctl.Load())
+	c.paths.Store(h.paths.Load())
+	c.ctlPathsSince = h.ctlPathsSince
 	c.newest.Store(newest)
 	return c
 }
@@ -94,6 +101,7 @@ type addition struct {
 	transaction bool
 
 	ctl                        *ctlLog
+	paths                      *pathLog
 	historyTotal, changesTotal int64 // see garbageMeter
 }
 
@@ -101,7 +109,7 @@ func (a *addition) last() *version { return a.versions[len(a.versions)-1] }
 
 // prepare returns the addition of the next versions.
 func (h *history) prepare(versions []*version, transaction bool) addition {
-	a := addition{versions: versions, transaction: transaction, ctl: h.ctlWith(versions)}
+	a := addition{versions: versions, transaction: transaction, ctl: h.ctlWith(versions), paths: h.pathsWith(versions, transaction)}
 	a.historyTotal, a.changesTotal = h.measure(versions, transaction)
 	return a
 }
@@ -110,12 +118,18 @@ func (h *history) ctlWith(versions []*version) *ctlLog {
 	return h.ctl.Load().with(versions, len(h.ring), min(maxCtlLogBytes, h.garbage.limit/16))
 }
 
+func (h *history) pathsWith(versions []*version, transaction bool) *pathLog {
+	return h.paths.Load().with(versions, transaction, min(maxPathLogBytes, h.garbage.limit/pathLogShare))
+}
+
 // add makes the last version of a the newest one. Readers see all of them at the same moment.
 func (h *history) add(a addition) {
 	h.shrink() // before the new versions count: watchers read these and their predecessor, however large they are
 	h.extendOverflow(&a)
 	h.garbage.total, h.changes.garbage.total = a.historyTotal, a.changesTotal
+	h.garbage.paths, h.changes.garbage.paths = a.paths.size, a.paths.size
 	h.ctl.Store(a.ctl)
+	h.paths.Store(a.paths)
 	versions, transaction := a.versions, a.transaction
 	if transaction {
 		h.changes.add(versions)
@@ -189,6 +203,7 @@ func (h *history) oldestRev() int64 {
 func (h *history) begin(v *version, p *past) {
 	v.first, h.oldest = true, v.snapshot.rev
 	h.ctl.Store(&ctlLog{since: v.snapshot.rev - 1})
+	h.paths.Store(&pathLog{since: v.snapshot.rev - 1})
 	if p.isUsable() {
 		h.addPast(p.before(v), p.ctlSince)
 	}
@@ -198,6 +213,8 @@ func (h *history) begin(v *version, p *past) {
 func (h *history) addPast(versions []*version, ctlSince int64) {
 	h.ctl.Store(&ctlLog{since: ctlSince})
 	h.ctl.Store(h.ctlWith(versions))
+	h.paths.Store(h.pathsWith(versions, true))
+	h.ctlPathsSince = ctlSince
 	begin := 0 // of a transaction
 	for i, v := range versions {
 		h.changes.garbage.total += v.garbage
@@ -229,26 +246,19 @@ func (h *history) at(rev int64) (*version, error) {
 // find returns the first version between the revs from and to, both included, whose event matches g. If g is nil,
 // it returns the first version. It returns nil if there is none. The error is ErrTooLate.
 func (h *history) find(g *Glob, from, to int64) (*version, error) {
-	if g != nil && !g.MayMatchCtl() {
-		if v, err := h.changes.find(g, from, to); err == nil || h.inOverflow(from) == nil {
-			return v, err
-		}
-	}
 	if g == nil && from <= to {
 		return h.at(from)
 	}
-	for rev := from; rev <= to; rev++ {
-		v, err := h.next(rev)
-		if err != nil {
+	c := cursor{history: h, glob: g, to: to}
+	for rev := from; rev <= to; {
+		v, err := c.next(rev)
+		if v == nil || v.snapshot.rev > to {
 			return nil, err
 		}
-		switch rev = v.snapshot.rev; {
-		case rev > to:
-		case v.lost:
-			return nil, ErrTooLate
-		case v.hasEvent() && g.Match(v.event.Path):
+		if v.hasEvent() && g.Match(v.event.Path) {
 			return v, nil
 		}
+		rev = v.snapshot.rev + 1
 	}
 	return nil, nil
 }

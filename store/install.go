@@ -79,19 +79,33 @@ func (s *Store) replaceHistory(r restart, v *version) (passed []*Waiter, ended [
 	defer s.waits.mu.Unlock()
 	before, rev := s.Snapshot().rev, v.snapshot.rev
 	s.current.Store(r.history)
+	mayMatch := func(g *Glob) bool { return r.relation != descendant || !v.snapshot.isUnchanged(g, before+1) }
 	switch {
 	case r.relation == leapt:
 		return s.waits.takePassed(before, rev), nil, s.waits.endWatches(before+2, rev-1)
 	case v.lost:
-		return s.waits.takeUpTo(rev), nil, s.waits.endWatches(1, rev)
+		passed, deliveries = s.waits.passOver(rev, mayMatch)
+		return passed, nil, deliveries
 	case rev == before+1:
 	case r.relation == descendant && r.history.changes.hasAllAfter(before):
 		return s.waits.replay(r.history, before, rev)
 	default:
-		passed, deliveries = s.waits.takeUpTo(rev-1), s.waits.endWatches(1, rev-1)
+		passed, deliveries = s.waits.passOver(rev-1, mayMatch)
 	}
 	ended = s.waits.appendEnded(nil, v, 1)
 	return passed, ended, append(deliveries, s.waits.takeDeliveries(true)...)
+}
+
+// passOver ends the waits and watches that need a rev up to this one, unless none of the unknown events may match.
+func (s *waits) passOver(rev int64, mayMatch func(*Glob) bool) (passed []*Waiter, deliveries []delivery) {
+	for _, w := range s.takeUpTo(rev) {
+		if w.glob == nil || mayMatch(w.glob) {
+			passed = append(passed, w)
+		} else {
+			s.add(w, rev)
+		}
+	}
+	return passed, s.endWatchesIf(func(w *Watcher) bool { return w.rev <= rev && mayMatch(w.glob) })
 }
 
 // replay gives the waits and watches the events of h after the rev before, up to its newest rev. h has all of those

@@ -34,14 +34,38 @@ func newModel(history int) *model {
 // oldest returns the oldest rev that can be read.
 func (m *model) oldest() int64 { return max(1, m.begun, m.newest-int64(m.history)+1) }
 
-// missed reports whether a wait for events from rev on that match a glob may have missed one.
-func (m *model) missed(rev int64, glob string) bool {
-	literal := glob[:strings.IndexAny(glob+"*", "*?")]
-	oldest := min(m.oldest(), max(m.oldestChange(), m.oldestInCtl()))
-	if !strings.HasPrefix("/ctl/", literal) && !strings.HasPrefix(literal, "/ctl/") {
-		oldest = m.oldestChange()
+// isUnknown reports whether an Install or a Leap has passed over an event from rev on.
+func (m *model) isUnknown(rev int64) bool {
+	return max(rev, 1) < m.begun || m.lost && max(rev, 1) == m.begun
+}
+
+// missed reports whether a reader of a glob gets ErrTooLate at rev. That takes a matching event that is dropped, or unknown
+// events that may match. A wait needs only the first match, and a watch the matches of its whole transaction.
+func (m *model) missed(rev int64, glob string, isWatch bool) bool {
+	if m.isUnknown(rev) {
+		oldest := m.oldestChange()
+		if strings.HasPrefix(glob, "/ctl/") {
+			oldest = m.oldest()
+		}
+		return !hasOlderFile(m.revs[oldest], glob, rev)
 	}
-	return max(rev, 1) < oldest || m.lost && max(rev, 1) == m.begun
+	for _, e := range m.matching(glob, rev) {
+		if m.isDropped(e) || !isWatch || !e.More {
+			return m.isDropped(e)
+		}
+	}
+	return false
+}
+
+// hasOlderFile reports whether a glob names a file from before rev, or has its first wildcard in a name right below one.
+func hasOlderFile(files map[string]modelFile, glob string, rev int64) bool {
+	f, ok := files[regexp.MustCompile(`/[^/]*[*?].*`).ReplaceAllString(glob, "")]
+	return ok && f.rev < rev
+}
+
+func (m *model) isDropped(e Event) bool {
+	isInCtlLog := strings.HasPrefix(e.Path, "/ctl/") && e.Rev >= m.oldestInCtl()
+	return e.Rev < m.oldest() && !isInCtlLog && !slices.Contains(m.keptChanges(), e.Rev)
 }
 
 // oldestInCtl returns the oldest rev from which on all events in /ctl are kept.
@@ -58,7 +82,10 @@ func (m *model) oldestInCtl() int64 {
 }
 
 // oldestChange returns the oldest rev for which the files outside /ctl can be read.
-func (m *model) oldestChange() int64 {
+func (m *model) oldestChange() int64 { return m.keptChanges()[0] }
+
+// keptChanges returns the last revs of transactions that change a file outside /ctl.
+func (m *model) keptChanges() []int64 {
 	var kept, transaction []int64
 	outside := false
 	for _, e := range m.events {
@@ -74,7 +101,7 @@ func (m *model) oldestChange() int64 {
 			transaction, outside = nil, false
 		}
 	}
-	return kept[max(0, len(kept)-m.history)]
+	return kept[max(0, len(kept)-m.history):]
 }
 
 func (m *model) apply(mut Mutation) Event { return m.happen(eventOf(mut, m.revs[m.newest])) }

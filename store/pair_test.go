@@ -116,10 +116,13 @@ func (p *pair) guard() int64 {
 	return pick(p, Clobber, Clobber, Clobber, Missing, Dir, -3, math.MinInt64, 1, math.MaxInt64, p.model.newest, p.model.newest-2)
 }
 
-// rev returns a rev near one of the ends of history, or sometimes one from before a leap.
+// rev returns a rev near one of the ends of history, or sometimes that of any earlier event.
 func (p *pair) rev() int64 {
 	if p.choose(16) == 0 {
 		return int64(p.choose(8))
+	}
+	if p.choose(3) == 0 {
+		return pick(p, p.model.events...).Rev
 	}
 	return p.model.oldest() - 2 + int64(p.choose(p.model.history+6))
 }
@@ -195,7 +198,7 @@ func (p *pair) wait() {
 	w.waiter, err = p.store.Wait(g, w.rev, func(e Event, err error) {
 		w.fired, w.err = append(w.fired, e), err
 	})
-	p.begun(w, p.model.missed(w.rev, w.glob), err)
+	p.begun(w, p.model.missed(w.rev, w.glob, false), err)
 }
 
 func (p *pair) await() {
@@ -275,7 +278,7 @@ func (p *pair) jump() {
 	behind, behindAt := p.store, p.model.newest
 	p.store = New(1 + p.choose(3))
 	p.setChanged()
-	p.install(p.store, behind, true)
+	p.install(p.store, behind, true, (*Store).Install)
 	p.mutate()
 	for range p.choose(8) {
 		pick(p, (*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).run, (*pair).garble)(p)
@@ -286,13 +289,21 @@ func (p *pair) jump() {
 	if last := &p.model.events[len(p.model.events)-1]; last.Op == Del {
 		last.Changed = 0 // no file of the snapshot has it
 	}
-	p.install(behind, ahead, told)
+	catchesUp := p.choose(2) == 0
+	if catchesUp {
+		p.install(behind, ahead, told, (*Store).CatchUp)
+	} else {
+		p.install(behind, ahead, told, (*Store).Install)
+	}
+	misses := func(glob string, rev int64) bool { // this store has seen everything up to behindAt
+		isUnchanged := catchesUp && hasOlderFile(p.model.revs[p.model.newest], glob, behindAt+1)
+		return p.model.isUnknown(max(rev, behindAt+1)) && !isUnchanged
+	}
 	p.model.begun, p.model.lost = p.model.newest, !told && ahead.Last().Op == Del
 	for _, w := range waiting {
-		next := max(w.rev, behindAt+1) // this store has seen everything up to there
-		w.jumped = next < p.model.begun || w.glob != "" && p.model.missed(next, w.glob)
+		w.jumped = w.glob == "" && max(w.rev, behindAt+1) < p.model.begun || w.glob != "" && misses(w.glob, w.rev)
 	}
-	endWatches(func(w *pairWatch) bool { return p.model.missed(max(w.rev, behindAt+1), w.glob) })
+	endWatches(func(w *pairWatch) bool { return misses(w.glob, w.rev) || w.rev < 1 && p.model.isUnknown(behindAt+1) })
 	p.compareFiles(p.store.Snapshot())
 }
 
@@ -326,7 +337,7 @@ func (p *pair) leap() {
 
 // install transfers the newest version to another store, in parts. If told is set, it includes the path of the last
 // delete.
-func (p *pair) install(to, from *Store, told bool) {
+func (p *pair) install(to, from *Store, told bool, install func(*Store, *Builder) error) {
 	s := from.Snapshot()
 	if s.Rev() == 0 {
 		return // cannot be installed
@@ -344,7 +355,7 @@ func (p *pair) install(to, from *Store, told bool) {
 			}
 		}
 	}
-	p.same("install", nil, to.Install(b))
+	p.same("install", nil, install(to, b))
 	p.same("number of files", s.Len(), to.Snapshot().Len())
 	p.same("install again", true, errors.Is(to.Install(b), ErrOldSnapshot))
 }

@@ -22,7 +22,7 @@ func (p *pair) watch() {
 	w.watcher, s = p.store.Watch(g, w.rev, func(events []Event, err error) { w.got, w.err = append(w.got, events...), err })
 	for next := w.rev; next <= s.Rev(); {
 		events, after, err := p.store.Events(g, next, s.Rev(), 1+p.choose(8)*eventOverhead)
-		p.same("watch is too late", p.model.missed(next, w.glob), err != nil)
+		p.same("watch is too late", p.model.missed(next, w.glob, true), err != nil)
 		if err != nil {
 			p.same("watch", ErrTooLate, err)
 			w.watcher.Cancel()

@@ -82,7 +82,9 @@ func TestHistoryIsLimitedInBytes(t *testing.T) {
 		assert.Equal(t, nil, s.Check(), name)
 		_, err := s.At(s.Snapshot().Rev() - 3)
 		assert.Equal(t, nil, err, name)
-		_, _, err = s.Events(MustParseGlob("/g"), 1, s.Snapshot().Rev(), 1)
+		_, _, err = s.Events(MustParseGlob("/**"), 1, s.Snapshot().Rev(), 1)
+		assert.Equal(t, ErrTooLate, err, name)
+		_, err = s.FilesAt(1)
 		assert.Equal(t, ErrTooLate, err, name)
 	}
 }

@@ -35,7 +35,8 @@ type Store struct {
 // Limits bound the memory that a store uses besides its newest version. They never affect the result of a mutation, so
 // replicas may have different ones. 0 means no limit.
 type Limits struct {
-	// HistoryBytes is about how much memory the older versions may take. Beyond it, the oldest leave history early.
+	// HistoryBytes is about how much memory the older versions and the paths of older changes may take. Beyond it, the
+	// oldest leave history early.
 	HistoryBytes int64
 
 	// KeyHistoryBytes is the same for the history of etcd's keys, which otherwise lasts until it is compacted.
@@ -336,8 +337,8 @@ func (s *Store) FilesAt(rev int64) (*Snapshot, error) {
 // Wait calls fire once, with the first event from rev on whose path matches g. A rev below 1 means 1. If history
 // has the event, Wait calls fire before it returns. Otherwise the writer's goroutine calls it when the event is
 // applied; then fire must not block and must not call Apply, Install or Leap. If Install or Leap passes over revs
-// that the wait needs, fire gets ErrTooLate. If rev is not in history any more, Wait returns ErrTooLate and never
-// calls fire.
+// that the wait needs, fire gets ErrTooLate. If the event may have left history, Wait returns ErrTooLate and never
+// calls fire. The store remembers paths for longer than events, so rev itself need not be in history.
 func (s *Store) Wait(g *Glob, rev int64, fire func(Event, error)) (*Waiter, error) {
 	return s.wait(&Waiter{rev: max(rev, 1), glob: g, fire: func(v *version, err error) {
 		if err != nil {

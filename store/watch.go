@@ -8,6 +8,7 @@ import (
 // Watcher is a watch in progress.
 type Watcher struct {
 	waits   *waits
+	glob    *Glob
 	rev     int64
 	deliver func([]Event, error)
 
@@ -25,7 +26,7 @@ type Watcher struct {
 // A watch from rev 0 needs every version, not only the events. So Leap always ends it: that changes the rev of each file
 // without an event.
 func (s *Store) Watch(g *Glob, rev int64, deliver func([]Event, error)) (*Watcher, *Snapshot) {
-	w := &Watcher{waits: s.waits, rev: max(rev, 0), deliver: deliver}
+	w := &Watcher{waits: s.waits, glob: g, rev: max(rev, 0), deliver: deliver}
 	s.waits.mu.Lock()
 	defer s.waits.mu.Unlock()
 	s.waits.addWatcher(w, g)
@@ -51,11 +52,12 @@ func (s *Store) Delivered() int64 { return s.delivered.Load() }
 // Events returns the events from one rev up to another that match g. It reads whole transactions: the last one may end after
 // to, which must not be in the future. Events stops after the transaction with which the events reach size bytes,
 // eventOverhead included. next is the first rev that it has not looked at. More is set in an event if a further one of the
-// same transaction matches. Pulses that have left history are left out. The error is ErrTooLate; then events is empty.
+// same transaction matches. Pulses that have left history are left out. The error is ErrTooLate if a matching
+// event may be lost; then events is empty.
 //
 // Of a transaction with more than [MaxEventsAtOnce] matches it may return a part. Then the last event has More.
 func (s *Store) Events(g *Glob, from, to int64, size int) (events []Event, next int64, err error) {
-	r := eventReader{history: s.history(), glob: g, to: to, maxSize: size}
+	r := eventReader{cursor: cursor{history: s.history(), glob: g, to: to}, maxSize: size}
 	for next = max(from, 1); next <= to && r.size < size; {
 		after, err := r.readTransaction(next)
 		if err != nil && len(r.events) == 0 {
@@ -85,10 +87,7 @@ func (s *Store) OwnEvents(g *Glob, from, to int64, size int) (events []Event, ne
 
 // An eventReader collects the events up to a rev that match glob.
 type eventReader struct {
-	history *history
-	glob    *Glob
-	to      int64
-	last    *version // the one that was read last
+	cursor
 	events  []Event
 	size    int // their paths and bodies and eventOverhead, in bytes
 	maxSize int
@@ -100,15 +99,15 @@ func (r *eventReader) readTransaction(rev int64) (next int64, err error) {
 	before := len(r.events)
 	first := true
 	for more := true; more; first = false {
-		v, err := r.version(rev)
-		if err != nil || v != nil && v.lost {
+		v, err := r.next(rev)
+		if err != nil {
 			r.events = r.events[:before]
-			return 0, ErrTooLate
+			return 0, err
 		}
-		if first && (v == nil || v.snapshot.rev > r.to) {
+		if v == nil || first && v.snapshot.rev > r.to {
 			return r.to + 1, nil
 		}
-		r.last, rev = v, v.snapshot.rev+1
+		rev = v.snapshot.rev + 1
 		if more = v.event.More; v.hasEvent() && r.glob.Match(v.event.Path) {
 			if isFull := r.size >= r.maxSize && len(r.events)-before >= MaxEventsAtOnce; isFull && v.snapshot.rev <= r.to {
 				return v.snapshot.rev, nil
@@ -121,22 +120,6 @@ func (r *eventReader) readTransaction(rev int64) (next int64, err error) {
 		r.events[len(r.events)-1].More = false
 	}
 	return rev, nil
-}
-
-// version returns the version of rev, or a later one if the watcher needs none of those between. It is nil if there is
-// none yet.
-func (r *eventReader) version(rev int64) (*version, error) {
-	if v := r.history.inOverflow(rev); v != nil {
-		return v, nil
-	}
-	switch c := &r.history.changes; {
-	case r.glob.MayMatchCtl():
-		return r.history.next(rev)
-	case r.last != nil && r.last.snapshot.rev == rev-1 && r.last.number > 0:
-		return c.after(r.last)
-	default:
-		return c.from(rev)
-	}
 }
 
 // From yields the files that match g, as All does, but not those of a rank below rank. It also yields the rank of each

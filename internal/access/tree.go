@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/visibility"
 	"github.com/ha/doozerd/store"
 )
 
@@ -80,9 +81,16 @@ func (t Tree) Delivered() int64 { return t.store.Delivered() }
 // Waits returns the number of waits and watches of all callers.
 func (t Tree) Waits() int { return t.store.Waits() }
 
+// restrict returns g for a wait or a watch of the caller. The loss of a hidden change then causes no store.ErrTooLate, which
+// would reveal that its path matches. The events of the store must still be filtered.
+func (t Tree) restrict(g *store.Glob) *store.Glob {
+	return visibility.Restrict(g, func(path string) bool { return t.rights().SeesAll(path) })
+}
+
 // Events returns the visible events. There may be none although next is not beyond to.
 func (t Tree) Events(g *store.Glob, from, to int64, size int) (events []store.Event, next int64, err error) {
 	r := t.rights()
+	g = visibility.Restrict(g, r.SeesAll)
 	events, next, err = t.store.Events(g, from, to, size)
 	events = r.Filter(events)
 	// After a part of a large transaction, More is true only if a visible event follows.
@@ -111,7 +119,7 @@ func (t Tree) LastChanges(rev int64) iter.Seq[store.Event] {
 
 // Watch delivers the visible events after the returned version.
 func (t Tree) Watch(g *store.Glob, rev int64, deliver func([]store.Event, error)) (*store.Watcher, *store.Snapshot) {
-	watcher, s := t.store.Watch(g, rev, func(events []store.Event, err error) {
+	watcher, s := t.store.Watch(t.restrict(g), rev, func(events []store.Event, err error) {
 		if events = t.rights().Filter(events); len(events) > 0 || err != nil {
 			deliver(events, err)
 		}
@@ -127,7 +135,7 @@ func (t Tree) Wait(g *store.Glob, rev int64, fire func(store.Event, error)) (Wai
 	if r := t.rights(); r.bySecret == Admin || r.level == Reader && r.user == nil && !mayBeWithin(g.Prefix(), ctl.AccessDir) {
 		return t.store.Wait(g, rev, fire) // no change of the users hides any of these
 	}
-	w := &waiter{tree: t, glob: g, fire: fire}
+	w := &waiter{tree: t, glob: t.restrict(g), fire: fire}
 	return w, w.from(rev)
 }
 

@@ -186,7 +186,7 @@ var ctlFiles = store.MustParseGlob("/ctl/**")
 func (h *History) addCtl(s *store.Store, f Filter) {
 	const atOnce = 64 << 10
 	next := firstRev(max(h.Edge.Rev, 1), h.Rev, func(rev int64) bool {
-		_, _, err := s.Events(ctlFiles, rev, rev, 1)
+		_, _, err := s.Events(ctlFiles, rev, h.Rev, 1)
 		return err == nil
 	})
 	if f.HasCtl {

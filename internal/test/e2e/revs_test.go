@@ -234,7 +234,7 @@ func testHistory(t *testing.T) {
 			> WALK path=/** offset=0 rev=7    < err=TOO_LATE
 			> WAIT path=/** rev=7             < flags=4 rev=7 path="/ctl/node/$ID/writable" value="true"
 			> WAIT path=/** rev=1             < err=TOO_LATE
-			> WAIT path=/ctl/nothing rev=1    < err=TOO_LATE
+			> WAIT path=/ctl/name rev=1       < err=TOO_LATE
 			> GET path=/a rev=7               < rev=0 value=""`},
 		{name: "and so are revs of 0 and below", flags: hist, talk: `
 			> GET path=/ctl/a rev=1                  < err=TOO_LATE
@@ -257,8 +257,13 @@ func testHistory(t *testing.T) {
 			2> SET path=/a rev=-1         < rev=10
 			2> SET path=/a rev=-1         < rev=11
 			2> SET path=/a rev=-1         < rev=12
-			> tag=3 WAIT path=/z rev=9    < tag=3 err=TOO_LATE
+			> tag=3 WAIT path=/a rev=9    < tag=3 err=TOO_LATE
 			2> SET path=/z rev=-1 value=x < rev=13
 			< tag=1 flags=4 rev=13 path="/z" value="x"`},
+		{name: "the lost changes of other files do not count", flags: []string{"-hist", "1"}, talk: story + `
+			> tag=1 WAIT path=/*/z rev=1
+			> tag=2 REV                     < tag=2 rev=10
+			2> SET path=/d/z rev=-1 value=x < rev=11
+			< tag=1 flags=4 rev=11 path="/d/z" value="x"`},
 	})
 }
