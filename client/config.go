@@ -64,7 +64,8 @@ type Config struct {
 
 	// RetryFor is how long a client that has lost its connection looks for a server before its
 	// requests and watches fail. (For the first connection it tries each server once.) Default: 10
-	// s, but then waits and watches on a durable cluster keep looking until their context ends.
+	// s, but then waits and watches keep looking until their context ends, as long as the data may
+	// still exist: the cluster is durable, or one of its hosts is silent or unreachable.
 	RetryFor time.Duration
 
 	// MinBackoff and MaxBackoff limit the delay after a round in which no address answered, and

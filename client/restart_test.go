@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -26,13 +27,15 @@ type durableHost struct {
 	applied *store.Store
 	server  atomic.Pointer[server.Server]
 	isReady atomic.Bool
+
+	isInMemory atomic.Bool // it does not call itself durable
 }
 
 func (h *durableHost) Store() *store.Store   { return h.applied.Committed() }
 func (h *durableHost) Applied() *store.Store { return h.applied }
 func (*durableHost) Cluster() string         { return "identity" }
 func (*durableHost) EpochCluster() string    { return "epoch" }
-func (*durableHost) Durable() bool           { return true }
+func (h *durableHost) Durable() bool         { return !h.isInMemory.Load() }
 
 func startDurableHost(t *testing.T) *durableHost {
 	h := &durableHost{t: t, applied: store.New(100)}
@@ -58,7 +61,7 @@ func (h *durableHost) restart(after time.Duration) {
 	for e := range tree.Files(0) {
 		assert.Equal(h.t, nil, b.Add(e))
 	}
-	assert.Equal(h.t, nil, errors.Join(b.Jump(store.LeapSize), h.applied.Install(b)))
+	assert.Equal(h.t, nil, errors.Join(b.Jump((tree.Rev()/store.LeapSize+1)*store.LeapSize), h.applied.Install(b)))
 	h.serve()
 }
 
@@ -66,16 +69,20 @@ func (h *durableHost) set(path string) int64 {
 	return h.applied.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber}.Append(nil)).Rev
 }
 
+func (h *durableHost) connect(context.Context, string, string) (net.Conn, error) {
+	s := h.server.Load()
+	if s == nil {
+		return nil, syscall.ECONNREFUSED
+	}
+	near, far := net.Pipe()
+	go s.ServeConn(far)
+	return near, nil
+}
+
 func (h *durableHost) dial(c client.Config) (*client.Client, error) {
-	c.Addrs = []string{"127.0.0.1"}
-	c.DialFunc = func(context.Context, string, string) (net.Conn, error) {
-		s := h.server.Load()
-		if s == nil {
-			return nil, syscall.ECONNREFUSED
-		}
-		near, far := net.Pipe()
-		go s.ServeConn(far)
-		return near, nil
+	c.Addrs = append(c.Addrs, "127.0.0.1")
+	if c.DialFunc == nil {
+		c.DialFunc = h.connect
 	}
 	cl, err := client.DialConfig(h.t.Context(), c)
 	if err == nil {
@@ -148,4 +155,37 @@ func TestOnlyJournalsSeeUncommittedChanges(t *testing.T) {
 		h.applied.Commit(rev)
 		assert.Equal(t, rev, <-other)
 	})
+}
+
+func TestWatchOfAClusterInMemoryEndsOnlyIfAllHostsAnswer(t *testing.T) {
+	for _, test := range []struct {
+		second    error // the first host always refuses
+		continues bool
+	}{
+		{syscall.ECONNREFUSED, false}, {syscall.ECONNRESET, false},
+		{syscall.EHOSTUNREACH, true}, {syscall.ENETUNREACH, true}, {os.ErrDeadlineExceeded, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := startDurableHost(t)
+			h.isInMemory.Store(true)
+			var isAway atomic.Bool
+			result := h.firstEvent(client.Config{Addrs: []string{"127.0.0.2"}, DialFunc: func(ctx context.Context, network, addr string) (net.Conn, error) {
+				switch {
+				case addr == "127.0.0.2:8046":
+					return nil, syscall.ECONNREFUSED
+				case isAway.Load():
+					return nil, test.second
+				}
+				return h.connect(ctx, network, addr)
+			}})
+			isAway.Store(true)
+			h.unseen(func() { <-time.After(time.Minute) })
+			isAway.Store(false)
+			if rev := h.set("/quiet"); test.continues {
+				assert.Equal(t, rev, <-result)
+			} else {
+				assert.T(t, errors.Is((<-result).(error), test.second))
+			}
+		})
+	}
 }

@@ -22,10 +22,10 @@ const maxStateBytes = 8 << 20
 //
 // Watch ends when the loop does, or with an error, as the last pair:
 //   - the error of ctx;
-//   - [ErrTooLate] if an event is in no server's history any more, because the program was too slow
-//     or disconnected for too long;
+//   - [ErrTooLate] if a matching event may be in no server's history any more, because the program was too slow
+//     or disconnected for too long. [Client.Follow] continues then;
 //   - [ErrNewCluster] if another cluster answers instead of the client's;
-//   - a *[ConnError] if no address answered for [Config.RetryFor].
+//   - a *[ConnError] if the client has given up looking for a server: see [Config.RetryFor].
 //
 // If the last event before an error has More set, the program has seen only a part of a transaction.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) iter.Seq2[Event, error] {
@@ -103,7 +103,8 @@ func (c *Client) History(ctx context.Context, glob string, rev int64) iter.Seq2[
 //	otherwise         an event: the file was set or deleted
 //
 // It ends like Watch. After [ErrTooLate], a program can call it again. After [ErrNewCluster], it must call
-// [Client.StartOver] first. In both cases it must forget the files that it has seen.
+// [Client.StartOver] first. In both cases it must forget the files that it has seen. To keep a copy of the files,
+// [Client.Follow] is simpler.
 //
 // If a state of more than 8 MiB is read too slowly, or its server
 // is lost, WatchState may end with ErrTooLate before the state is complete.
