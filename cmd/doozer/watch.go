@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"time"
 
 	"github.com/ha/doozerd/client"
@@ -33,9 +32,9 @@ In a GLOB, ? stands for one byte of a name, * for any number of them, and ** for
 number of bytes, slashes included.
 
 If the server fails or loses its quorum, doozer continues at another member. If none works,
-standard error says so. doozer exits with an error if none answers for 10 seconds, or if the
-servers that answer are a new cluster without the old data. For a durable cluster, it waits as
-long as that takes to return.`,
+standard error says so. doozer exits with an error if all hosts refuse connections for 10
+seconds, or if the servers that answer are a new cluster without the old data. For a durable
+cluster, or for the network, it waits as long as that takes to return.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
@@ -52,9 +51,9 @@ func (c *call) wait(ctx context.Context) error {
 			ctx, cancel = context.WithTimeoutCause(ctx, c.waitTimeout, errWaitTimeout)
 			defer cancel()
 		}
-		for ev, err := range c.watchFiles(ctx, cl, from, false) {
+		for ev, err := range c.changesOfFiles(ctx, cl, from) {
 			if err != nil {
-				return console.EndOf(ctx, err)
+				return console.EndOf(ctx, c.explainGap(err))
 			}
 			ev.Session, ev.Time = "", time.Time{} // only watch prints them
 			return c.printEvent(ev)
@@ -73,7 +72,9 @@ Changes are printed immediately and in order, as records: see wait. If GLOB is t
 of a directory, that means all files below it. For a rev in the future, and -resume, see wait.
 
 With -state, the files that match come first, as if each had just been set. So the output
-always has what a copy of these files needs. No change is missing between the two.
+always has what a copy of these files needs. No change is missing between the two. If the watch
+falls so far behind that changes are lost, it warns, and prints how the files differ now:
+first those that are deleted, then those that are new or changed.
 
 With -exec CMD, the shell runs CMD for each change, one after the other, with the body on
 standard input and these variables:
@@ -89,8 +90,8 @@ the watch ends, so does a CMD that is running. CMD has no terminal.
 If the server fails or loses its quorum, doozer continues at another member. If none works,
 standard error says so. The watch exits with an error if
 
-  - no server answers for 10 seconds, unless the cluster is durable,
-  - it is so far behind that no server has the next change any more (TOO_LATE), or
+  - all hosts refuse connections for 10 seconds, unless the cluster is durable,
+  - without -state, no server has the next change of these files any more (TOO_LATE), or
   - the servers that answer are a new cluster without the old data.
 
 With -exec, the last case is no error: doozer runs CMD for each file that matches and
@@ -111,25 +112,34 @@ func (c *call) watch(ctx context.Context) error {
 		ctx = console.UntilReaderCloses(ctx, c.Stdout)
 	}
 	err := c.withEvents(ctx, func(cl *client.Client, from int64) error {
-		events := c.watchFiles(ctx, cl, from, c.state)
+		state := func(ctx context.Context) eventSeq { return c.stateOfFiles(ctx, cl) }
+		events := state
+		if !c.state {
+			events = func(ctx context.Context) eventSeq { return c.changesOfFiles(ctx, cl, from) }
+		}
 		if c.exec == "" {
-			return forEachFile(events, c.printEvent)
+			return c.forEachFile(readAhead(ctx, events), c.printEvent)
 		}
 		execute := func(ev client.Event) error { return c.execute(ctx, ev) }
-		err := forEachFile(events, execute)
+		err := c.forEachFile(readAhead(ctx, events), execute)
 		for errors.Is(err, client.ErrNewCluster) {
 			c.Warn("%v: going on from what is there now", err)
 			cl.StartOver()
-			err = forEachFile(c.watchFiles(ctx, cl, client.Now, true), execute)
+			err = c.forEachFile(readAhead(ctx, state), execute)
 		}
 		return err
 	})
-	return console.EndOf(ctx, err)
+	return console.EndOf(ctx, c.explainGap(err))
 }
 
-// forEachFile calls handle for each event, but the one that ends the state, until an error occurs.
-func forEachFile(events iter.Seq2[client.Event, error], handle func(client.Event) error) error {
+// forEachFile calls handle for each event of a file, until an error occurs. It warns when a further state begins.
+func (c *call) forEachFile(events eventSeq, handle func(client.Event) error) error {
+	inState := true
 	for ev, err := range events {
+		if !inState && (ev.IsState() || ev.IsStateEnd()) {
+			c.Warn("the history no longer has all changes: going on with the files that differ now")
+		}
+		inState = ev.IsState()
 		if err == nil && !ev.IsStateEnd() {
 			err = handle(ev)
 		}
@@ -155,14 +165,26 @@ func (c *call) execute(ctx context.Context, ev client.Event) error {
 	return err
 }
 
-// watchFiles yields the events of the files that the argument names: of all of them as they are now and then of each change, or of the
-// changes from a rev on.
-func (c *call) watchFiles(ctx context.Context, cl *client.Client, from int64, state bool) iter.Seq2[client.Event, error] {
-	glob, has, _ := paths.Subtree(c.args[0])
+// changesOfFiles yields the changes of the files that the argument names, from a rev on.
+func (c *call) changesOfFiles(ctx context.Context, cl *client.Client, from int64) eventSeq {
+	glob, has, isPath := paths.Subtree(c.args[0])
 	events := c.changes(ctx, cl, glob, from)
-	if state {
-		events = cl.WatchState(ctx, glob)
+	if isPath && c.args[0] != "/" {
+		events = acrossOthersGaps(ctx, cl, c.args[0], from, events)
 	}
+	return selectFiles(events, has)
+}
+
+// stateOfFiles yields these files as they are now, and then their changes. Only with -state does it continue after a gap.
+func (c *call) stateOfFiles(ctx context.Context, cl *client.Client) eventSeq {
+	glob, has, _ := paths.Subtree(c.args[0])
+	if c.state {
+		return selectFiles(cl.Follow(ctx, glob), has)
+	}
+	return selectFiles(cl.WatchState(ctx, glob), has)
+}
+
+func selectFiles(events eventSeq, has func(path string) bool) eventSeq {
 	return func(yield func(client.Event, error) bool) {
 		for ev, err := range events {
 			if (err != nil || ev.IsStateEnd() || has(ev.Path)) && !yield(ev, err) {
@@ -172,9 +194,18 @@ func (c *call) watchFiles(ctx context.Context, cl *client.Client, from int64, st
 	}
 }
 
+// explainGap says what helps if a wait or a watch has ended with TOO_LATE.
+func (c *call) explainGap(err error) error {
+	if !isGap(err) {
+		return err
+	}
+	return console.Explain(err, c.args[0], "a change may be missing, because the server's history no longer has that rev. "+
+		"watch -state begins with the present files, and continues after such a gap")
+}
+
 // changes yields the events from a rev on. Without -resume, a rev of -r may lie in the future, so a rev that looks like
 // one of another cluster causes only a warning.
-func (c *call) changes(ctx context.Context, cl *client.Client, glob string, from int64) iter.Seq2[client.Event, error] {
+func (c *call) changes(ctx context.Context, cl *client.Client, glob string, from int64) eventSeq {
 	switch {
 	case c.resume:
 		return cl.Resume(ctx, glob, from)
