@@ -60,7 +60,7 @@ func (g *gateway) handler() (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	limit := int64(g.service.config.maxRequest()+messageSlack) * 4 / 3 // base64
-	v3 := refusePages(http.MaxBytesHandler(g.service.admission.handler(calls), limit))
+	v3 := refusePages(http.MaxBytesHandler(g.service.admission.handler(fullDuplex(calls)), limit))
 	mux.Handle("/v3/", v3)
 	mux.HandleFunc("/v3/lease/keepalive", func(w http.ResponseWriter, r *http.Request) {
 		v3.ServeHTTP(renewalWriter{w, &g.isStopping}, r)
