@@ -75,7 +75,8 @@ func (c Chaos) String() string {
 func (c Chaos) Run(bins e2e.Binaries, seed uint64) (Summary, error) {
 	model, election := &Model{Bytes: c.Megabytes * 1e6, Files: c.Files}, &Election{TTL: c.TTL}
 	sc := Scenario{Spec: c.Spec, Workloads: []Workload{model.Start, Counters, Watches, Render, election.Start, Expiry}}
-	sc.Workloads = append(sc.Workloads, Scripts)
+	watchers := &bystanders{model: model}
+	sc.Workloads = append(sc.Workloads, Scripts, watchers.start)
 	sc.Delays = c.Delays || slices.ContainsFunc(c.Only, func(only string) bool { return strings.Contains(only, "delayed") })
 	quota := int64(model.Bytes+300*model.Files)*3/2 + 4<<20 // from 80 % on, the cluster is not healthy
 	sc.Spares = 2
@@ -83,11 +84,11 @@ func (c Chaos) Run(bins e2e.Binaries, seed uint64) (Summary, error) {
 		quota += segmentWrites * segmentValue * 3 / 2
 		sc.Flags = slices.Concat(sc.Flags, []string{"-journal-maxsize", slowJournalSize})
 	}
-	sc.Flags = slices.Concat(sc.Flags, []string{"-quota", fmt.Sprint(quota), "-hist", "5000"})
+	sc.Flags = slices.Concat(sc.Flags, []string{"-quota", fmt.Sprint(quota), "-hist", fmt.Sprint(chaosHistory)})
 	if c.Storage != Memory {
 		sc.DiskSize = 64<<20 + 10*quota
 	}
-	actions := model.Actions()
+	actions := append(model.Actions(), watchers.missedImports())
 	if c.More != nil {
 		workload, more := c.More()
 		sc.Workloads, actions = append(sc.Workloads, workload), append(actions, more...)

@@ -60,7 +60,11 @@ func (m *Model) source(dir string, count, size int) (name string, files tree, er
 }
 
 func (m *Model) importFiles() error {
-	name, files, err := m.source(teamDir, []int{3, 200, teamFiles}[m.s.Rand.IntN(3)], 20)
+	return m.importCount([]int{3, 200, teamFiles}[m.s.Rand.IntN(3)])
+}
+
+func (m *Model) importCount(count int) error {
+	name, files, err := m.source(teamDir, count, 20)
 	if err != nil {
 		return err
 	}

@@ -263,6 +263,18 @@ func (f *feed) follow(name string, watch func(see func(change)) error) {
 	}})
 }
 
+func (f *feed) followByClient(cl *client.Client) {
+	f.follow("Client.Watch", func(see func(change)) error {
+		for e, err := range cl.Watch(f.ctx, f.dir+"/*", f.first) {
+			if err != nil {
+				return err
+			}
+			see(change{e.Path, e.Rev})
+		}
+		return errors.New("no error")
+	})
+}
+
 // Watches is a busy feed, which doozer watch and package client follow.
 func Watches(ctx context.Context, s *Site) (Checks, error) {
 	f, err := newFeed(ctx, s)
@@ -276,15 +288,7 @@ func Watches(ctx context.Context, s *Site) (Checks, error) {
 	if err != nil {
 		return Checks{}, err
 	}
-	f.follow("Client.Watch", func(see func(change)) error {
-		for e, err := range cl.Watch(ctx, f.dir+"/*", f.first) {
-			if err != nil {
-				return err
-			}
-			see(change{e.Path, e.Rev})
-		}
-		return errors.New("no error")
-	})
+	f.followByClient(cl)
 	if err := f.keepBusy(pollInterval); err != nil {
 		return Checks{}, err
 	}
