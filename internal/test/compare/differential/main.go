@@ -5,6 +5,7 @@
 //
 // The requests are ranges, puts, deletes, nested transactions, leases, watches and compactions, valid or not. Errors must have the same
 // code and text. Revisions are counted from the start of the run. normal.go lists what is not compared.
+// headers.go then compares what the headers of the JSON interface do.
 //
 // It knows only etcd's protocol, and must not share code with the server. It needs the etcd of make etcd in PATH.
 package main
@@ -64,7 +65,11 @@ func run(ctx context.Context, bins e2e.Binaries, o options) (tally, error) {
 	}
 	defer subject.Close()
 	counts, err := compare(ctx, reference.EtcdAddrs(1), subject.EtcdAddrs(subject.Hosts), o)
-	return counts, errors.Join(err, subject.Complaints())
+	err = errors.Join(err, subject.Complaints())
+	if err != nil || o.twin {
+		return counts, err
+	}
+	return counts, compareHeaders(ctx, bins, counts)
 }
 
 func startSubject(bins e2e.Binaries, o options) (*cluster.Cluster, error) {
