@@ -75,7 +75,7 @@ func commands() []command {
 		awaitCommand(),
 		completeCommand(),
 		watchdogCommand(),
-		releaseCommand(),
+		witnessCommand(),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -35,7 +36,7 @@ The exit status is that of PROGRAM, or 128 + the number of the signal that has k
   SIGTERM, SIGINT              reach PROGRAM's process group, and any other of its processes gets
                                SIGTERM when its parent has ended. doozer waits for all
   SIGHUP, SIGQUIT, SIGUSR1/2   reach only PROGRAM. If it dies of one, the rest is stopped as above
-  PROGRAM exits                the rest of its group has 10 seconds, and is then killed
+  PROGRAM exits                its other processes have 10 seconds, and are then killed
   PROGRAM or doozer is killed  its processes are killed at once
 
 A daemon that has left its parent and its session stays. scripts.md has the details, and units
@@ -112,7 +113,7 @@ demote the server when it gets SIGTERM. scripts.md has such a promote.sh.
 With -check, this host is a candidate only while the health check CMD passes (see hold). If the
 master becomes unhealthy, it resigns: PROGRAM is stopped as for a lost lock, and another host takes
 over. If CMD tests PROGRAM itself, add -startup TIME. Then the checks begin with PROGRAM, and the
-first one must pass within TIME.
+first one must pass within TIME. SIGTERM or SIGINT ends the checks, so PROGRAM can finish its work.
 
 ` + lockHelp,
 		example: `$ doozer elect /db/master 10.0.0.5:3306 ./promote.sh
@@ -406,45 +407,41 @@ func (c *call) prepare(program []string) *exec.Cmd {
 	return cmd
 }
 
-// watchdogCommand is the process that ends the program of lock, elect or hold in time: see [leased.Watch]. If that process itself is killed
-// with doozer, a [releaseCommand] then ends SESSION.
+// watchdogCommand is the parent of the program of lock, elect or hold: see [leased.Watch]. If doozer is killed, it ends
+// SESSION, so others get the lock without waiting for the ttl.
+//
+// On macOS, a doozer that has waited through an upgrade starts the watchdog of another release. Up to 1.7.0, the orders
+// were different and there was at most one argument. So each side refuses the other, and the program does not start.
 func watchdogCommand() command {
 	return command{
 		name:    "__watchdog",
-		args:    []string{"[SESSION]"},
+		args:    []string{"SESSION", "PIPES"},
 		hidden:  true,
-		summary: "end the processes of a command in time",
-		help:    "Ends all processes of its own process group, and their descendants. Standard input says when.",
-		example: "$ doozer __watchdog",
-		run: func(_ context.Context, c *call) error {
-			var release []string
-			if len(c.args) > 0 {
-				release = slices.Concat([]string{releaseCommand().name}, c.tls.args(), c.args)
+		summary: "run a command, and end its processes in time",
+		help:    "Runs a command and ends its processes, as doozer orders through PIPES. SESSION may be empty.",
+		example: "$ doozer __watchdog ZQ4CJ3MGKW5TNDEBGKYMUJ24OX '7 10 11 12 13 14'",
+		barrier: skipBarrier,
+		run: func(ctx context.Context, c *call) error {
+			c.Stderr = io.Discard // only doozer speaks to the user
+			mayRelease := leased.Watch(c.args[1])
+			if !mayRelease || c.args[0] == "" {
+				return statusError{status: exitError}
 			}
-			return leased.Watch(c.Stdin, c.Stdout, release)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), job.ReleasePatience)
+			defer cancel()
+			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return cl.EndSession(ctx, c.args[0]) })
 		},
 	}
 }
 
-// releaseCommand is the process that a watchdog starts after doozer was killed. It outlives the process group of the job, and
-// ends the session when no process of the job is left. So others get the lock without waiting for the ttl.
-func releaseCommand() command {
+// witnessCommand leads the process group of a program: see [leased.Witness].
+func witnessCommand() command {
 	return command{
-		name:    "__release",
-		args:    []string{"SESSION", "GROUP", "SINCE"},
+		name:    leased.WitnessCommand,
 		hidden:  true,
-		summary: "end a session when its job has ended",
-		help: `Waits until no process is left of the job that was started in the process group GROUP, at the
-time SINCE of the system's clock or later. Then it ends SESSION.`,
-		example: "$ doozer __release ZQ4CJ3MGKW5TNDEBGKYMUJ24OX 4711 123456",
-		barrier: skipBarrier,
-		run: func(ctx context.Context, c *call) error {
-			if err := leased.AwaitEnd(c.args[1], c.args[2], job.ReleasePatience); err != nil {
-				return err // the session ends by itself
-			}
-			ctx, cancel := context.WithTimeout(ctx, job.ReleasePatience)
-			defer cancel()
-			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return cl.EndSession(ctx, c.args[0]) })
-		},
+		summary: "report the signals of a process group",
+		help:    "Writes each signal that it gets as a byte. Kills its process group when standard input ends.",
+		example: "$ doozer __witness",
+		run:     func(context.Context, *call) error { return leased.Witness() },
 	}
 }

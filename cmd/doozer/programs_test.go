@@ -16,7 +16,6 @@ import (
 // runLeased runs the program in its arguments with a lease that is renewed until there is a file named over.
 func runLeased() {
 	const ttl = 10 * time.Second
-	leased.SameTerm = 3 * time.Second // for a busy machine
 	var end time.Duration
 	remaining := func() time.Duration {
 		if _, err := os.Stat("over"); err != nil {
@@ -43,7 +42,7 @@ func runWithLease(ttl time.Duration, remaining func() time.Duration) {
 			Warn:      c.Warn,
 			Stopping:  func() {},
 			Cause:     func() error { return errors.New("time is over") },
-			Watchdog:  []string{watchdogCommand().name},
+			Watchdog:  []string{watchdogCommand().name, ""},
 		}))
 	}
 	os.Exit(report(ctx, e, err))

@@ -44,6 +44,9 @@ func TestMain(m *testing.M) {
 	} else {
 		reports.Delay = time.Hour // otherwise the revs and the sessions in a script would depend on timing
 	}
+	if os.Getenv("INVOCATION_ID") == "1" { // a script plays systemd, maybe on a busy machine
+		leased.SameTerm = 2 * time.Second
+	}
 	testscript.Main(m, programs)
 }
 
@@ -90,10 +93,9 @@ func impatient() {
 	main()
 }
 
-// patient is doozer with health checks, signals and requests that do not time out on a busy machine.
+// patient is doozer with health checks and requests that do not time out on a busy machine.
 func patient() {
 	job.MinAttempt = time.Minute
-	leased.SameTerm = 3 * time.Second
 	job.MinCheckTimeout = time.Hour
 	listPatience = time.Minute
 	main()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,16 +22,16 @@ func asProcess1(c *exec.Cmd) {
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 }
 
-// children returns how many children a process has, zombies included.
-func children(t *testing.T, process int) (n int) {
+// descendants returns how many descendants a process has, zombies included.
+func descendants(t *testing.T, process int) (n int) {
 	t.Helper()
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", process))
 	assert.Equal(t, nil, err)
-	assert.T(t, len(threads) > 0, "the process has ended")
 	for _, file := range threads {
-		ids, err := os.ReadFile(file)
-		if err == nil { // the thread may have ended
-			n += len(strings.Fields(string(ids)))
+		ids, _ := os.ReadFile(file) // the thread may have ended
+		for id := range strings.FieldsSeq(string(ids)) {
+			child, _ := strconv.Atoi(id)
+			n += 1 + descendants(t, child)
 		}
 	}
 	return n
@@ -47,9 +48,9 @@ func TestNodeReapsOrphans(t *testing.T) {
 	run := exec.Command("nsenter", "--pid", "--target", fmt.Sprint(p.cmd.Process.Pid), "setsid", "--fork", "cat")
 	run.Stdin = r
 	assert.Equal(t, nil, run.Run())
-	eventually(t, "the node inherits the process", func() bool { return children(t, p.cmd.Process.Pid) == 1 })
+	eventually(t, "the node inherits the process", func() bool { return descendants(t, p.cmd.Process.Pid) == 1 })
 	w.Close()
-	eventually(t, "the process is gone", func() bool { return children(t, p.cmd.Process.Pid) == 0 })
+	eventually(t, "the process is gone", func() bool { return descendants(t, p.cmd.Process.Pid) == 0 })
 	p.end(t, syscall.SIGTERM)
 }
 
@@ -65,10 +66,10 @@ func TestLockReapsOrphans(t *testing.T) {
 	assert.Equal(t, nil, lock.Start())
 	_, err = bufio.NewReader(out).ReadString('\n')
 	assert.Equal(t, nil, err)
-	const own = 2 // the command and its watchdog
-	eventually(t, "doozer inherits the process", func() bool { return children(t, lock.Process.Pid) == own+1 })
+	const own = 3 // the command, its watchdog and its witness
+	eventually(t, "the watchdog inherits the process", func() bool { return descendants(t, lock.Process.Pid) == own+1 })
 	w.Close()
-	eventually(t, "the process is gone", func() bool { return children(t, lock.Process.Pid) == own })
+	eventually(t, "the process is gone", func() bool { return descendants(t, lock.Process.Pid) == own })
 	assert.Equal(t, nil, lock.Process.Signal(syscall.SIGTERM))
 	_, err = io.Copy(io.Discard, out)
 	assert.Equal(t, nil, err)

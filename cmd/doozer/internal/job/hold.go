@@ -73,7 +73,7 @@ func Hold(ctx context.Context, cl *client.Client, config Config) error {
 		Remaining: func() time.Duration { return forever },
 		Lost:      h.ended,
 		Cause:     func() error { return h.lostError(client.ErrNoSession) },
-		Watchdog:  h.Watchdog,
+		Watchdog:  append(h.Watchdog, ""),
 		Stopping:  h.health.mute, // the checks continue: clients must not find a server that refuses them
 		Ended:     stop,          // clients must not find a server that has exited
 	}

@@ -45,7 +45,7 @@ type Config struct {
 	TTL      time.Duration
 	Check    Check
 	Console  console.Console
-	Watchdog []string // the arguments with which this program calls [leased.Watch]; the id of a session may follow
+	Watchdog []string // the arguments with which this program calls [leased.Watch]; the id of a session follows, or ""
 
 	// Limited makes requests with the time limit of the user.
 	Limited func(context.Context, func(context.Context) error) error

@@ -3,9 +3,7 @@
 package leased
 
 import (
-	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/ha/doozerd/internal/sys/boottime"
@@ -18,14 +16,14 @@ type Lease struct {
 	Lost      <-chan struct{}      // closed when the program has to end
 	Cause     func() error         // says why
 	Warn      func(format string, args ...any)
-	Watchdog  []string // the arguments with which this program calls [Watch]
+	Watchdog  []string // the arguments with which this program calls [Watch]; the argument of Watch is added
 	IsNested  bool     // this program runs under another lease
 
 	// Drain, if it is not nil, is called for the first SIGTERM, on a goroutine of its own. The program gets the signal when
 	// it returns.
 	Drain func()
 
-	// Stopping is called when the job is told to stop by SIGTERM or SIGINT, maybe repeatedly and on any goroutine.
+	// Stopping is called whenever the job is told to stop by SIGTERM or SIGINT.
 	Stopping func()
 
 	// Ended, if it is not nil, is called when the program has ended. Its other processes may still run.
@@ -38,7 +36,10 @@ const (
 	killShare = 20 // SIGKILL comes ttl/killShare before the end
 )
 
-// SameTerm is the time within which doozer and its watchdog get a SIGTERM that was sent to both. Tests change it.
+// WitnessCommand is the argument with which this program calls [Witness].
+const WitnessCommand = "__witness"
+
+// SameTerm is the time within which all processes get a signal that is sent to each of them. Tests change it.
 var SameTerm = 100 * time.Millisecond
 
 // ExitPatience is the time after which doozer names the processes that have outlived a command. It also kills them,
@@ -66,37 +67,8 @@ type ExitError struct {
 
 func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
-func exitError(status int, interrupted bool) error {
-	if status == 0 {
-		return nil
-	}
-	return ExitError{status, interrupted}
-}
-
 // A LostError reports that a command was ended because its lease was over.
 type LostError struct{ Cause error }
 
 func (e LostError) Error() string { return e.Cause.Error() }
 func (e LostError) Unwrap() error { return e.Cause }
-
-// endInterval is how often AwaitEnd looks whether a job has ended.
-const endInterval = 5 * time.Millisecond
-
-// AwaitEnd returns when no process is left of a job that was killed together with its watchdog. The arguments are those which [Watch] has
-// added: the process group, and when it was started.
-func AwaitEnd(groupText, sinceText string, patience time.Duration) error {
-	group, err := strconv.Atoi(groupText)
-	if err != nil {
-		return err
-	}
-	since, err := strconv.ParseUint(sinceText, 10, 64)
-	if err != nil {
-		return err
-	}
-	for begun := time.Now(); !jobHasEnded(group, since); time.Sleep(endInterval) {
-		if time.Since(begun) > patience {
-			return errors.New("a process of the job may be left")
-		}
-	}
-	return nil
-}

@@ -3,8 +3,8 @@
 package leased
 
 import (
+	"bufio"
 	"fmt"
-	"io"
 	"strings"
 	"syscall"
 	"time"
@@ -24,37 +24,54 @@ type order struct {
 type verb int
 
 const (
-	onlyPlan      verb = iota
-	signalGroup        // send the signal to the process group
-	signalCommand      // send the signal only to the command
-	commandExited      // the signal is 0, unless the exit status says that a signal has killed a child of the command
-	commandDied        // of the signal
+	onlyPlan        verb = iota
+	signalGroup          // send the signal to the process group
+	signalGroupOnce      // the same, unless the group gets it from somebody else now
+	signalCommand        // send the signal only to the command
 )
 
 // An endPlan says when a command has to end, by the clock of [boottime].
 type endPlan struct {
-	pid  int           // of the command, 0 if it was not started yet
 	term time.Duration // it gets SIGTERM
 	kill time.Duration // it gets SIGKILL
 }
 
-const orderFormat = "%d %d %d %d %d\n"
+// commandFormat is the line before the first order: whether the command gets the terminal, and its path and arguments,
+// separated by NUL. As arguments of the watchdog, they would make pkill -f PROGRAM kill the watchdog, too.
+const commandFormat = "%t %q\n"
 
-func (o order) write(w io.Writer) error {
-	_, err := fmt.Fprintf(w, orderFormat, o.pid, o.term, o.kill, o.verb, o.signal)
-	return err
+const orderFormat = "%d %d %d %d\n"
+
+// order sends an order with the present plan. That fails if the watchdog has ended, which its reports show.
+func (j *job) order(v verb, s syscall.Signal) {
+	_, _ = fmt.Fprintf(j.orders, orderFormat, j.plan.term, j.plan.kill, v, s)
 }
 
-func readOrder(r io.Reader) (o order, err error) {
-	_, err = fmt.Fscanf(r, orderFormat, &o.pid, &o.term, &o.kill, &o.verb, &o.signal)
+func readOrder(r *bufio.Reader) (o order, err error) {
+	_, err = fmt.Fscanf(r, orderFormat, &o.term, &o.kill, &o.verb, &o.signal)
 	return o, err
 }
 
-// A report is a line from the watchdog to doozer: one of these words, and for some the names of processes.
+// receive returns a channel with the messages from a pipe, which is closed when the writer has ended.
+func receive[T any](r *bufio.Reader, read func(*bufio.Reader) (T, error)) <-chan T {
+	messages := make(chan T)
+	go func() {
+		defer close(messages)
+		for m, err := read(r); err == nil; m, err = read(r) {
+			messages <- m
+		}
+	}()
+	return messages
+}
+
+// A report is a line from the watchdog to doozer: one of these words, and for some a number or the names of processes.
 const (
-	reportReady     = "ready"
-	reportTerm      = "term"      // the watchdog has got SIGTERM
-	reportInterrupt = "interrupt" // the watchdog has got SIGINT
+	reportReady     = "ready"     // the job has this process group
+	reportStarted   = "started"   // the command has this id
+	reportFailed    = "failed"    // the start of the command, with this errno
+	reportState     = "state"     // the command was stopped or has ended, with this status of wait(2)
+	reportTerm      = "term"      // the group has got SIGTERM
+	reportInterrupt = "interrupt" // the group has got SIGINT
 	reportTerminal  = "terminal"  // a process of the group was stopped because it needs the terminal
 	reportOutlived  = "outlived"  // the command has ended, and other processes still need the lease
 	reportLate      = "late"      // the lease was not renewed in time, so the processes get SIGTERM
@@ -67,8 +84,8 @@ const (
 // maxNamed is how many processes a report names.
 const maxNamed = 20
 
-func (w *watchdog) report(line string) {
-	_, _ = fmt.Fprintln(w.reports, line) // fails if doozer was killed
+func (w *watchdog) report(words ...any) {
+	_, _ = fmt.Fprintln(w.reports, words...) // fails if doozer was killed
 }
 
 // name reports some processes, unless there are none.
@@ -81,6 +98,6 @@ func (w *watchdog) name(report string, processes []process.Info) {
 		names = append(names, fmt.Sprintf("and %d more", len(processes)-maxNamed))
 	}
 	if len(names) > 0 {
-		w.report(report + " " + strings.Join(names, ", "))
+		w.report(report, strings.Join(names, ", "))
 	}
 }

@@ -5,7 +5,6 @@ package leased
 import (
 	"context"
 	"errors"
-	"io"
 	"os/exec"
 )
 
@@ -14,8 +13,11 @@ var errNoJobs = errors.New("on this system, doozer cannot end a command in time:
 // Run returns an error.
 func Run(context.Context, *exec.Cmd, Lease) error { return errNoJobs }
 
-// Watch returns an error.
-func Watch(io.Reader, io.Writer, []string) error { return errNoJobs }
+// Watch does nothing.
+func Watch(string) bool { return false }
+
+// Witness returns an error.
+func Witness() error { return errNoJobs }
 
 // DieOfInterrupt does nothing.
 func DieOfInterrupt() {}

@@ -31,7 +31,7 @@ const (
 	// processes from before the signal have ended, the job is finishing.
 	stopping
 
-	// finishing: the rest of the group, such as a filter of the command's output, has ExitPatience. Then it is killed.
+	// finishing: the other processes, such as a filter of the command's output, have ExitPatience. Then they are killed.
 	finishing
 
 	// expiring: all processes have got SIGTERM, and no renewal helps any more.
@@ -51,7 +51,7 @@ func (w *watchdog) enter(next phase) {
 
 // look does the regular work of the phase, and ends the phase when its processes have ended.
 func (w *watchdog) look() {
-	children, isAlive := process.Children(w.plan.pid)
+	children, isAlive := process.Children(w.pid)
 	if isAlive {
 		w.children = children
 	}
@@ -63,7 +63,7 @@ func (w *watchdog) look() {
 			w.look()
 		}
 	case finishing:
-		if len(w.tree.InGroups()) == 0 && len(w.signals) == 0 { // doozer must learn of a Ctrl-C
+		if len(w.tree.InGroups()) == 0 && len(w.signals) == 0 { // doozer must learn of a kill $PPID
 			w.finish(nil)
 		}
 	case expiring:
@@ -92,13 +92,13 @@ func (w *watchdog) send(to verb, s syscall.Signal) {
 	}
 	w.sent = s
 	switch {
-	case to == signalGroup:
-		signalJob(w.group, w.plan.pid, s)
-	case w.plan.pid != 0:
-		_ = syscall.Kill(w.plan.pid, s) // fails if the command has just ended
+	case to != signalCommand:
+		signalJob(w.group, w.pid, s)
+	case w.pid != 0:
+		_ = syscall.Kill(w.pid, s) // fails if the command has just ended
 	}
 	if stops {
-		w.tree.BeginStop(w.plan.pid)
+		w.tree.BeginStop(w.pid)
 		w.enter(stopping)
 	}
 }
@@ -108,8 +108,8 @@ func (w *watchdog) noteStop(s syscall.Signal) {
 	w.received = s
 	isFromOutside := w.phase == running || (w.phase == finishing && s != w.sent)
 	if isFromOutside { // so parents may be dead already
-		w.processes().CollectOrphans(w.children)
-		w.tree.BeginStop(w.plan.pid)
+		w.processes().Collect(w.children...)
+		w.tree.BeginStop(w.pid)
 		w.enter(stopping)
 	}
 	w.stopBackground()
@@ -129,13 +129,15 @@ func (w *watchdog) stopBackground() {
 }
 
 // noteEnd is called when the command has exited, or has died of a signal.
-func (w *watchdog) noteEnd(o order) {
-	w.plan.pid = 0 // another process may get the id
-	isSurprise := o.verb == commandDied && o.signal != w.sent
-	if isSurprise {
-		left := w.processes().CollectOrphans(w.children)
-		if w.phase == running && len(left) > 0 {
-			w.awaitSignal(o.signal)
+func (w *watchdog) noteEnd(state syscall.WaitStatus) {
+	w.pid = 0 // another process may get the id
+	w.lastWill.kill(w.group, 0)
+	w.catchUp(0) // the news of the end may be faster than that of its cause
+	s := state.Signal()
+	if state.Signaled() && s != w.sent {
+		left := w.processes().Collect(w.children...)
+		if w.phase == running && len(left) > 0 && (s == syscall.SIGTERM || isTerminalSignal(s)) {
+			w.catchUp(SameTerm) // systemd signals one process after the other
 		}
 	}
 	w.hasEnded = true
@@ -143,13 +145,10 @@ func (w *watchdog) noteEnd(o order) {
 	case w.phase != running:
 		w.enter(w.phase)
 		w.stopBackground()
-	case o.verb == commandExited:
-		w.tree = process.NewTree(w.group, 0)
-		if o.signal != 0 { // the command may be a shell around a script that somebody has killed
-			w.tree.CollectOrphans(nil)
-		}
+	case state.Exited():
+		w.tree = process.NewJob(w.group, 0, 0)
 		w.enter(finishing)
-	case o.signal == w.sent || o.signal == w.received: // a shell dies of SIGHUP, and its server must save its data
+	case s == w.sent || s == w.received: // a shell dies of SIGHUP, and its server must save its data
 		w.enter(stopping)
 		w.send(signalGroup, syscall.SIGTERM)
 	default:

@@ -2,11 +2,7 @@ package leased
 
 import "os"
 
-// A lastWill is empty, because macOS cannot kill a job when both doozer and its watchdog are dead.
-type lastWill []*os.File
-
-func newLastWill() (lastWill, error) { return nil, nil }
-
+// kill does nothing, because macOS cannot send SIGKILL for a pipe. The witness still kills its group.
 func (lastWill) kill(group, command int) {}
 
 // ownProgram returns the path of the program that runs.

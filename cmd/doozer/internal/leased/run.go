@@ -5,15 +5,19 @@ package leased
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/process"
 	"github.com/ha/doozerd/internal/sys/boottime"
@@ -27,55 +31,45 @@ var jobSignals = []os.Signal{
 
 // A job is a command that may run only as long as its lease.
 //
-// The command has a process group of its own. So doozer can find all processes that the command has started, and no
-// others. terminal.go says when that group has the terminal.
-//
-// The leader of the group is a watchdog. It is there before the command, and ends the command even if doozer cannot.
+// Its parent is a [watchdog], which ends it even if doozer cannot. It has a process group of its own, which a [Witness]
+// leads. terminal.go says when that group has the terminal.
 type job struct {
-	lease    Lease
-	plan     endPlan
-	orders   *os.File           // leads to the watchdog
-	reports  chan string        // of the watchdog; closed when it has ended
-	terms    chan time.Duration // when the watchdog got SIGTERM, by the clock of [boottime]
-	group    int                // the process group, and the id of the watchdog
-	lastWill lastWill
-	signals  chan os.Signal
-	states   chan syscall.WaitStatus // how the command was stopped, or has ended
-	done     chan struct{}           // closed when nobody receives from states and reports any more
-	drained  chan struct{}           // closed when the SIGTERM is due that Lease.Drain holds back; nil if there is none
-	terminal terminalState
+	lease      Lease
+	plan       endPlan
+	watchdog   int
+	group, pid int         // of the command; pid is 0 when it has ended
+	since      uint64      // when the watchdog was started; older children of doozer are strangers
+	orders     *os.File    // leads to the watchdog
+	reports    chan string // of the watchdog; closed when it has ended
+	lastWill   lastWill
+	signals    chan os.Signal
+	drained    chan struct{} // closed when the SIGTERM is due that Lease.Drain holds back; nil if there is none
+	terminal   terminalState
 
 	end      *syscall.WaitStatus // of the command; nil while it runs
 	isLate   bool                // the watchdog has told the job to end, so no renewal helps any more
 	lookedAt time.Duration       // when doozer has last looked at the lease
 	stood    time.Duration       // for how long doozer did not run when the lease was due; 0 if it did
 
+	hasGotTerm bool // the group has, from anybody
 	endedFirst bool // the command had ended when the lease was taken away
 	hasWaited  bool // other processes have outlived the command, and needed the lease
 }
 
-// Run runs cmd until it ends, and passes signals on to it. It then waits for the other processes, as [phase] says. When
-// it returns, all processes of the group are dead. The error is an ExitError if cmd has ended with another status than
-// 0, and a LostError if the lease has ended first.
+// Run runs cmd with the files of this process, and passes signals on to it. It then waits for the other processes, as
+// [phase] says. When it returns, all processes of the group are dead. The error is an ExitError if cmd has ended with
+// another status than 0, and a LostError if the lease has ended first.
 func Run(ctx context.Context, cmd *exec.Cmd, l Lease) error {
-	j := job{
-		lease:   l,
-		reports: make(chan string),
-		terms:   make(chan time.Duration, 16),
-		signals: make(chan os.Signal, 16),
-		states:  make(chan syscall.WaitStatus),
-		done:    make(chan struct{}),
-	}
-	defer close(j.done)
+	j := job{lease: l, reports: make(chan string), signals: make(chan os.Signal, 16)}
 	signal.Notify(j.signals, heeded(jobSignals...)...)
 	defer signal.Stop(j.signals)
 	if ctx.Err() != nil { // a signal came earlier
 		return context.Cause(ctx)
 	}
+	defer j.close()
 	if err := j.start(cmd); err != nil {
 		return err
 	}
-	defer j.killGroup()
 	j.serve(cmd.Path)
 	return j.result(*j.end)
 }
@@ -84,20 +78,21 @@ func Run(ctx context.Context, cmd *exec.Cmd, l Lease) error {
 func (j *job) serve(name string) {
 	renewal, check := time.After(j.untilLook()), time.After(userCheckDelay)
 	lost, reports := j.lease.Lost, j.reports
-	for j.end == nil || reports != nil {
+	for {
 		select {
 		case s := <-j.signals:
-			j.terminal.noteSignal(s)
 			j.passOn(s.(syscall.Signal))
 		case <-j.drained:
 			j.drained = nil
-			j.order(order{verb: signalGroup, signal: syscall.SIGTERM})
+			if !j.hasGotTerm || !j.isSupervised() {
+				j.order(signalGroup, syscall.SIGTERM)
+			}
 		case <-renewal:
 			j.extend()
 			j.offerTerminal() // fg sends no signal to a doozer that runs
 			renewal = time.After(j.untilLook())
 		case <-check:
-			if !isOfOtherUser(j.plan.pid) {
+			if !isOfOtherUser(j.pid) {
 				check = time.After(j.lease.checkInterval())
 				continue
 			}
@@ -107,55 +102,61 @@ func (j *job) serve(name string) {
 			lost = nil
 			j.endedFirst = j.end != nil && j.isInTime()
 			j.cutShort()
-		case state := <-j.states:
-			j.noteState(state)
 		case report, isOpen := <-reports:
-			if !isOpen { // without its watchdog, the job must not go on
-				process.NewTree(j.group, j.plan.pid).Kill()
-			}
-			if !isOpen || report == reportDone {
-				reports = nil
+			if !isOpen {
+				reports = j.takeOver()
+			} else if report == reportDone {
+				return
 			}
 			j.noteReport(report, name)
 		}
 	}
 }
 
-// noteState is called when the command was stopped, or has ended.
-func (j *job) noteState(state syscall.WaitStatus) {
-	if state.Stopped() {
-		j.stopped(state.StopSignal())
-		return
-	}
-	j.end = &state
-	j.plan.pid = 0 // another process may get the id
-	j.order(endOrder(state))
-	if j.lease.Ended != nil {
-		j.lease.Ended()
-	}
+// takeOver kills a job whose watchdog has ended, and makes the last reports in its place.
+func (j *job) takeOver() chan string {
+	j.watchdog = 0
+	process.NewJob(j.group, j.pid, j.since).Kill()
+	reports := make(chan string)
+	go func(pid int) {
+		if pid != 0 {
+			_ = AwaitProcess(context.Background(), pid) // the command survives if it belongs to another user
+		}
+		reports <- fmt.Sprintf("%s %d", reportState, syscall.SIGKILL)
+		reports <- reportDone
+	}(j.pid)
+	return reports
 }
 
-// endOrder returns the order that tells the watchdog how the command has ended.
-func endOrder(state syscall.WaitStatus) order {
-	if state.Signaled() {
-		return order{verb: commandDied, signal: state.Signal()}
-	}
-	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		if state.ExitStatus() == (SignalError{s}).Status() {
-			return order{verb: commandExited, signal: s}
+// noteState is called when the command was stopped, or has ended.
+func (j *job) noteState(state syscall.WaitStatus) {
+	switch {
+	case state.Continued(): // on macOS, Go gives this name to a stop by SIGSTOP
+		j.stopped(syscall.SIGSTOP)
+	case state.Stopped():
+		j.stopped(state.StopSignal())
+	case j.end == nil:
+		j.end, j.pid = &state, 0 // another process may get the id
+		if j.lease.Ended != nil {
+			j.lease.Ended()
 		}
 	}
-	return order{verb: commandExited}
 }
 
 // noteReport tells the user what the watchdog does with the processes of the command with this name.
 func (j *job) noteReport(report, name string) {
 	switch word, processes, _ := strings.Cut(report, " "); word {
+	case reportState:
+		j.noteState(syscall.WaitStatus(numberIn(report, reportState)))
 	case reportLate:
 		j.isLate = true
+	case reportTerm:
+		j.hasGotTerm = true
+		j.lease.Stopping()
 	case reportInterrupt:
 		j.terminal.jobGotInterrupt = true
 		j.lease.Stopping()
+		j.shareInterrupt()
 	case reportTerminal:
 		j.terminal.isWanted = true
 		j.offerTerminal()
@@ -177,175 +178,169 @@ func (j *job) start(cmd *exec.Cmd) error {
 	if !j.isInTime() { // doozer was stopped just before
 		return j.lostError()
 	}
-	if err := j.startWatchdog(cmd.Env); err != nil {
+	process.AdoptOrphans() // in case the watchdog is killed
+	j.terminal = findTerminal()
+	if err := j.startWatchdog(cmd.Environ()); err != nil {
 		return fmt.Errorf("cannot start the watchdog: %w", err)
 	}
-	process.AdoptOrphans()
-	j.terminal = findTerminal()
 	inForeground := j.terminal.isInteractive && hasTerminal(syscall.Getpgrp())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group, Foreground: inForeground}
-	err := cmd.Start()
-	if errors.Is(err, syscall.ENOEXEC) { // a script without #!, which other programs leave to sh as well
-		asScript := exec.Command("/bin/sh", append([]string{cmd.Path}, cmd.Args[1:]...)...)
-		asScript.Env, asScript.SysProcAttr = cmd.Env, cmd.SysProcAttr
-		asScript.Stdin, asScript.Stdout, asScript.Stderr = cmd.Stdin, cmd.Stdout, cmd.Stderr
-		err = asScript.Start()
-		cmd.Process = asScript.Process
-	}
 	if inForeground {
 		signal.Ignore(syscall.SIGTTOU) // a warning must not stop doozer. Any sooner, the command would inherit this
 	}
-	if err != nil {
+	_, _ = fmt.Fprintf(j.orders, commandFormat, inForeground, cmd.Path+"\x00"+strings.Join(cmd.Args, "\x00"))
+	j.order(onlyPlan, 0)
+	j.group = numberIn(<-j.reports, reportReady)
+	if j.group == 0 {
+		return fmt.Errorf("cannot start the watchdog: %w", io.ErrUnexpectedEOF)
+	}
+	report := <-j.reports
+	if errno := numberIn(report, reportFailed); errno != 0 {
 		moveTerminal(j.group, syscall.Getpgrp())
-		_ = syscall.Kill(-j.group, syscall.SIGKILL) // the watchdog, which is there
-		return err
+		return &os.PathError{Op: "fork/exec", Path: cmd.Path, Err: syscall.Errno(errno)}
 	}
-	j.plan.pid = cmd.Process.Pid
-	j.sendPlan()
-	j.lastWill.kill(j.group, j.plan.pid)
-	go j.reap(j.plan.pid)
+	j.pid = numberIn(report, reportStarted) // if the watchdog has ended instead, serve takes over
 	return nil
 }
 
-// startWatchdog returns when the watchdog is ready.
-func (j *job) startWatchdog(environ []string) error {
-	read, write, err := os.Pipe()
-	if err != nil {
+// numberIn returns the number in a report, or 0 if the report begins with another word.
+func numberIn(report, word string) int {
+	number, _ := strconv.Atoi(strings.TrimPrefix(report, word+" "))
+	return number
+}
+
+// A lastWill kills a job when both doozer and its watchdog are dead. It has the ends of two pipes, to which only these
+// two processes could write.
+type lastWill []*os.File
+
+// watchdogFiles is how many files the watchdog gets for itself: for orders, for reports, and the last will.
+const watchdogFiles = 6
+
+// startWatchdog starts the watchdog in a process group of its own, which kill -9 %1 does not reach.
+func (j *job) startWatchdog(environ []string) (err error) {
+	var ends [watchdogFiles + 2]*os.File
+	for k := 0; k < len(ends); k += 2 {
+		if ends[k], ends[k+1], err = os.Pipe(); err != nil {
+			return err
+		}
+	}
+	theirOrders, reports, theirReports := ends[0], ends[2], ends[3]
+	j.orders, j.lastWill = ends[1], ends[4:]
+	defer theirOrders.Close()
+	defer theirReports.Close()
+	var own []uintptr
+	for _, f := range append([]*os.File{theirOrders, theirReports}, j.lastWill...) {
+		own = append(own, f.Fd())
+	}
+	args := slices.Concat([]string{"doozer"}, j.lease.Watchdog, []string{strings.Trim(fmt.Sprint(own), "[]")})
+	attr := &syscall.ProcAttr{Env: environ, Files: withInherited(own), Sys: &syscall.SysProcAttr{Setpgid: true}}
+	if j.watchdog, err = syscall.ForkExec(ownProgram(), args, attr); err != nil {
 		return err
 	}
-	defer read.Close()
-	j.orders = write
-	j.lastWill, err = newLastWill()
-	if err != nil {
-		return err
-	}
-	watchdog := exec.Command(ownProgram(), j.lease.Watchdog...)
-	watchdog.Args[0] = "doozer"
-	watchdog.Env = environ
-	watchdog.Stdin = read
-	watchdog.ExtraFiles = j.lastWill
-	watchdog.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	output, err := watchdog.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := watchdog.Start(); err != nil {
-		return err
-	}
-	j.group = watchdog.Process.Pid
-	j.order(order{})
-	go j.readReports(output)
-	if <-j.reports != reportReady {
-		return io.ErrUnexpectedEOF
-	}
+	watchdog, _ := process.Read(j.watchdog)
+	j.since = watchdog.Started
+	go j.superviseWatchdog(j.watchdog, reports)
 	return nil
 }
 
-// readReports returns when the watchdog has ended.
-func (j *job) readReports(output io.ReadCloser) {
+// withInherited returns the table of files for a child that gets these files, and all that doozer has inherited, such as
+// the pipe of make -j. Each keeps its number.
+func withInherited(own []uintptr) (files []uintptr) {
+	isInherited := func(fd uintptr) bool {
+		flags, err := unix.FcntlInt(fd, unix.F_GETFD, 0)
+		return err == nil && flags&unix.FD_CLOEXEC == 0
+	}
+	for fd := uintptr(0); fd <= slices.Max(own) || isInherited(fd+1); fd++ { // ForkExec may overwrite len(files)+1
+		files = append(files, fd)
+		if !isInherited(fd) && !slices.Contains(own, fd) {
+			files[fd] = ^uintptr(0) // closed
+		}
+	}
+	return files
+}
+
+// superviseWatchdog reads the reports, and keeps the watchdog running. It closes j.reports only when the watchdog is
+// reaped: the pipe ends sooner, before doozer has adopted the orphans.
+func (j *job) superviseWatchdog(pid int, output io.ReadCloser) {
 	defer close(j.reports)
 	defer output.Close()
+	var reaper sync.WaitGroup
+	defer reaper.Wait()
+	reaper.Go(func() {
+		for states, _ := reap(pid); !isEnd(<-states); {
+			_ = syscall.Kill(pid, syscall.SIGCONT)
+		}
+	})
 	for lines := bufio.NewScanner(output); lines.Scan(); {
-		if lines.Text() == reportTerm {
-			j.lease.Stopping()
-			select {
-			case j.terms <- boottime.Now():
-			default: // nobody is interested
-			}
-			continue
-		}
-		select {
-		case j.reports <- lines.Text():
-		case <-j.done:
-		}
+		j.reports <- lines.Text()
 	}
 }
 
-// passOn sends a signal to the job. By default, systemd sends SIGTERM to all processes of a service, and so does a
-// doozer around this one. So if the watchdog got that, too, the command has it already, and many programs take a second
-// one as an order to end at once.
+// passOn sends a signal to the job.
 func (j *job) passOn(s syscall.Signal) {
 	switch s {
-	case syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH: // they end no process
-		signalJob(j.group, j.plan.pid, s)
+	case syscall.SIGTSTP, syscall.SIGCONT:
+		j.terminal.suspends = s == syscall.SIGTSTP
+		signalJob(j.group, j.pid, s)
+	case syscall.SIGWINCH: // like these two, it ends no process
+		signalJob(j.group, j.pid, s)
+	case syscall.SIGINT:
+		j.terminal.doozerGotInterrupt = true
+		j.order(signalGroup, s)
 	case syscall.SIGTERM:
 		j.passOnTerm()
 	default:
 		to := signalCommand // a server takes the signal as an order, and its workers would die of it
-		if s == syscall.SIGINT || j.terminal.hasSent(s) {
+		if j.terminal.hasSent(s) {
 			to = signalGroup
 		}
-		if s == syscall.SIGINT {
-			j.lease.Stopping()
-		}
-		j.order(order{verb: to, signal: s})
+		j.order(to, s)
 	}
 }
 
+// passOnTerm sends SIGTERM to the group, or first begins the drain. By default, systemd sends SIGTERM to all processes of
+// a service, and so does a doozer around this one. Many programs take a second one as an order to end at once.
 func (j *job) passOnTerm() {
-	j.lease.Stopping()
-	mayHaveIt := j.lease.IsNested || os.Getenv("INVOCATION_ID") != "" // systemd sets it
-	hasIt := mayHaveIt && j.watchdogGotTerm()
-	drained := j.beginDrain()
-	j.drained = nil
-	switch {
-	case hasIt:
-	case drained != nil:
-		j.drained = drained
-	default:
-		j.order(order{verb: signalGroup, signal: syscall.SIGTERM})
-		if mayHaveIt {
-			j.watchdogGotTerm() // this one
-		}
-	}
-}
-
-// beginDrain calls Lease.Drain, and returns a channel that is closed after that. It returns nil if there is nothing to call any more.
-func (j *job) beginDrain() chan struct{} {
 	drain := j.lease.Drain
-	if drain == nil {
-		return nil
+	j.lease.Drain, j.drained = nil, nil
+	switch {
+	case drain != nil:
+		j.drained = make(chan struct{})
+		go func(drained chan struct{}) {
+			drain()
+			close(drained)
+		}(j.drained)
+	case j.isSupervised():
+		j.order(signalGroupOnce, syscall.SIGTERM)
+	default:
+		j.order(signalGroup, syscall.SIGTERM)
 	}
-	j.lease.Drain = nil
-	drained := make(chan struct{})
+}
+
+// isSupervised reports whether doozer runs under another doozer, or under systemd.
+func (j *job) isSupervised() bool { return j.lease.IsNested || os.Getenv("INVOCATION_ID") != "" }
+
+// reap reaps all children and orphans in the background. It tells when one child is stopped or has ended, and closes the
+// second channel when no child is left.
+func reap(child int) (<-chan syscall.WaitStatus, <-chan struct{}) {
+	states, childless := make(chan syscall.WaitStatus), make(chan struct{})
 	go func() {
-		drain()
-		close(drained)
+		defer close(childless)
+		for hasEnded := false; ; {
+			var state syscall.WaitStatus
+			pid, err := syscall.Wait4(-1, &state, syscall.WUNTRACED, nil)
+			if err != nil && err != syscall.EINTR {
+				return
+			}
+			if pid == child && !hasEnded { // an orphan may get the id later
+				hasEnded = isEnd(state)
+				states <- state
+			}
+		}
 	}()
-	return drained
+	return states, childless
 }
 
-// watchdogGotTerm reports whether the watchdog gets a SIGTERM now.
-func (j *job) watchdogGotTerm() bool {
-	for timeout := time.After(SameTerm); ; {
-		select {
-		case at := <-j.terms:
-			if boottime.Now()-at <= SameTerm {
-				return true
-			}
-		case <-timeout:
-			return false
-		}
-	}
-}
-
-// reap waits for the command with this id. It also reaps the watchdog and all orphans.
-func (j *job) reap(command int) {
-	for {
-		var state syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &state, syscall.WUNTRACED, nil)
-		switch {
-		case err == syscall.EINTR:
-		case err != nil:
-			return // there are no children
-		case pid == command:
-			select {
-			case j.states <- state:
-			case <-j.done:
-			}
-		}
-	}
-}
+func isEnd(state syscall.WaitStatus) bool { return state.Exited() || state.Signaled() }
 
 // lastLook is the shortest time between two looks at the lease.
 const lastLook = 5 * time.Millisecond
@@ -364,7 +359,7 @@ func (j *job) untilLook() time.Duration {
 func (j *job) extend() {
 	if j.isInTime() {
 		j.plan.term, j.plan.kill = j.lease.times()
-		j.sendPlan()
+		j.order(onlyPlan, 0)
 	}
 }
 
@@ -390,22 +385,7 @@ func (j *job) cutShort() {
 	now := boottime.Now()
 	j.plan.term = min(j.plan.term, now)
 	j.plan.kill = min(j.plan.kill, now+j.lease.grace())
-	j.order(order{})
-}
-
-// sendPlan may fail, because the next plan comes soon.
-func (j *job) sendPlan() {
-	// If somebody has stopped the watchdog, the pipe may be full. Then the command is stopped, too.
-	_ = j.orders.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-	_ = order{endPlan: j.plan}.write(j.orders)
-}
-
-// order sends an order that must arrive, with the present plan.
-func (j *job) order(o order) {
-	o.endPlan = j.plan
-	_ = syscall.Kill(j.group, syscall.SIGCONT) // somebody may have stopped the watchdog
-	_ = j.orders.SetWriteDeadline(time.Time{})
-	_ = o.write(j.orders) // fails if the watchdog has ended, which its reports show
+	j.order(onlyPlan, 0)
 }
 
 // lostError returns why the lease has ended.
@@ -424,10 +404,12 @@ func (j *job) result(state syscall.WaitStatus) error {
 	switch {
 	case !wasComplete && !j.isInTime():
 		return j.lostError()
-	case !state.Signaled():
-		return exitError(state.ExitStatus(), false)
+	case state.Signaled():
+		return ExitError{SignalError{state.Signal()}.Status(), diedOfInterrupt}
+	case state.ExitStatus() != 0:
+		return ExitError{Status: state.ExitStatus()}
 	}
-	return exitError(SignalError{state.Signal()}.Status(), diedOfInterrupt)
+	return nil
 }
 
 // userCheckDelay is the time after which doozer looks for the first time whether the command has become another user's, as sudo does.
@@ -436,14 +418,18 @@ const userCheckDelay = 100 * time.Millisecond
 // isOfOtherUser reports whether doozer may not signal a process.
 func isOfOtherUser(pid int) bool { return syscall.Kill(pid, 0) == syscall.EPERM }
 
-// killGroup kills the watchdog and everything that the command has left behind, and waits until they are gone.
-func (j *job) killGroup() {
+// close kills the watchdog and the process group, and waits until they are gone.
+func (j *job) close() {
+	if j.watchdog != 0 {
+		_ = syscall.Kill(j.watchdog, syscall.SIGKILL)
+		for range j.reports {
+		}
+	}
 	begun := time.Now()
-	for syscall.Kill(-j.group, syscall.SIGKILL) == nil && time.Since(begun) < process.KillPatience {
+	for j.group != 0 && syscall.Kill(-j.group, syscall.SIGKILL) == nil && time.Since(begun) < process.KillPatience {
 		time.Sleep(time.Millisecond)
 	}
-	j.orders.Close()
-	for _, end := range j.lastWill {
+	for _, end := range append(j.lastWill, j.orders) {
 		end.Close()
 	}
 }

@@ -4,6 +4,7 @@ package leased
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"syscall"
 	"testing"
@@ -16,7 +17,7 @@ import (
 type event func(j *job, lost chan<- struct{})
 
 func exits(status int) event {
-	return func(j *job, _ chan<- struct{}) { j.states <- syscall.WaitStatus(status << 8) }
+	return reports(fmt.Sprint(reportState, " ", status<<8))
 }
 
 func reports(line string) event { return func(j *job, _ chan<- struct{}) { j.reports <- line } }
@@ -40,9 +41,7 @@ func resultAfter(t *testing.T, events ...event) error {
 			Warn:      t.Logf,
 		},
 		orders:  orders,
-		group:   os.Getpid(), // it only gets SIGCONT
 		reports: make(chan string),
-		states:  make(chan syscall.WaitStatus),
 	}
 	j.plan.term, j.plan.kill = j.lease.times()
 	go func() {
@@ -60,6 +59,16 @@ func TestProgramThatEndsBeforeItsLeaseIsLostKeepsItsStatus(t *testing.T) {
 	assert.Equal(t, nil, resultAfter(t, exits(0), losesLease))
 	assert.Equal(t, nil, resultAfter(t, exits(0), losesLease, reports(reportLate)))
 	assert.Equal(t, ExitError{Status: 3}, resultAfter(t, exits(3), losesLease))
+}
+
+// macOS reports SIGSTOP with a status that Go calls continued. doozer took that status for the end of the program.
+func TestPauseIsNoEnd(t *testing.T) {
+	paused := syscall.WaitStatus(0xffff)
+	if !paused.Continued() {
+		paused = syscall.WaitStatus(syscall.SIGSTOP<<8 | 0x7f)
+	}
+	assert.T(t, paused.Continued() && !isEnd(paused))
+	assert.Equal(t, ExitError{Status: 3}, resultAfter(t, reports(fmt.Sprint(reportState, " ", paused)), exits(3)))
 }
 
 func TestLostLeaseCountsIfAProcessStillNeededIt(t *testing.T) {

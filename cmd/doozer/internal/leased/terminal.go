@@ -27,33 +27,24 @@ func isTerminalSignal(s os.Signal) bool { return slices.Contains(terminalSignals
 // A terminalState is what a job knows about its terminal, from which only one process group can read.
 //
 // An interactive job has the terminal whenever the shell gives it to doozer. Any other job gets it only when it tries
-// to use it, because a pager in doozer's own group may need it.
+// to use it, because a pager or another target of make in doozer's own group may need it.
 type terminalState struct {
 	existed       bool // doozer had a terminal when the job began
-	isInteractive bool // standard input and output are that terminal
+	isInteractive bool // standard input and output are that terminal, and only its callers share doozer's group
 	isWanted      bool // a process of the job waits for it
 	suspends      bool // Ctrl-Z was passed on, and has not stopped the command yet
 
-	doozerGotInterrupt, jobGotInterrupt bool
+	doozerGotInterrupt, jobGotInterrupt, hasSharedInterrupt bool
 }
 
 func findTerminal() terminalState {
-	_, inputErr := unix.IoctlGetInt(syscall.Stdin, unix.TIOCGPGRP)
-	_, outputErr := unix.IoctlGetInt(syscall.Stdout, unix.TIOCGPGRP)
-	_, err := foregroundGroup()
-	return terminalState{existed: err == nil, isInteractive: err == nil && inputErr == nil && outputErr == nil}
-}
-
-// noteSignal is called when doozer has got a signal.
-func (t *terminalState) noteSignal(s os.Signal) {
-	switch s {
-	case syscall.SIGTSTP:
-		t.suspends = true
-	case syscall.SIGCONT:
-		t.suspends = false
-	case syscall.SIGINT:
-		t.doozerGotInterrupt = true
+	foreground, err := foregroundGroup()
+	isTerminal := func(fd int) bool {
+		group, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
+		return err == nil && group == foreground // macOS also answers for a pipe
 	}
+	isOnTerminal := err == nil && isTerminal(syscall.Stdin) && isTerminal(syscall.Stdout)
+	return terminalState{existed: err == nil, isInteractive: isOnTerminal && !process.HasNeighbour()}
 }
 
 // hasSent reports whether a signal stands for a closed terminal or for Ctrl-\. Without doozer, the whole group would
@@ -66,23 +57,27 @@ func (t *terminalState) hasSent(s syscall.Signal) bool {
 
 // stopped does what has to follow when a signal has stopped the command.
 func (j *job) stopped(by syscall.Signal) {
-	command, err := process.Read(j.plan.pid)
+	command, err := process.Read(j.pid)
 	if err == nil && !command.Stopped { // the command has got the terminal meanwhile
 		return
 	}
 	own := syscall.Getpgrp()
+	continued := make(chan os.Signal, 1)
+	signal.Notify(continued, syscall.SIGCONT)
+	defer signal.Stop(continued)
 	switch {
 	case hasTerminal(j.group): // any signal counts: top and runuser answer Ctrl-Z with SIGSTOP
 		moveTerminal(j.group, own)
-		stopSelf(0) // Ctrl-Z has not reached the rest of our group
+		j.share(syscall.SIGTSTP)
+		stopSelf(continued)
 	case j.terminal.suspends || by == syscall.SIGTSTP:
-		stopSelf(os.Getpid())
+		stopSelf(continued)
 	case by == syscall.SIGSTOP: // it was meant for the command alone
 		return
 	default:
 		j.terminal.isWanted = true
 		if !hasTerminal(own) { // the shell has to know
-			stopSelf(os.Getpid())
+			stopSelf(continued)
 		}
 	}
 	j.terminal.suspends = false
@@ -105,26 +100,48 @@ func (j *job) offerTerminal() bool {
 // resume continues the job, unless its time is over.
 func (j *job) resume() {
 	if boottime.Now() < j.plan.kill {
-		signalJob(j.group, j.plan.pid, syscall.SIGCONT)
+		signalJob(j.group, j.pid, syscall.SIGCONT)
 	}
 }
 
-// takeTerminalBack is called when the job has ended. A Ctrl-C that only the job has got was meant for the rest of
-// doozer's group, too, such as a script.
+// share sends the signal of a key, which only the job has got, to doozer's own group: to a script, or to make and its
+// other targets. doozer gets the signal, too, and must not pass it on.
+func (j *job) share(key syscall.Signal) {
+	_ = syscall.Kill(0, key)
+	for timeout := time.After(stopPatience); ; { // SIGCONT discards a pending SIGTSTP
+		select {
+		case s := <-j.signals:
+			if s == key {
+				return
+			}
+			j.passOn(s.(syscall.Signal))
+		case <-timeout:
+			return
+		}
+	}
+}
+
+// shareInterrupt shares a SIGINT of the job if it stands for Ctrl-C.
+func (j *job) shareInterrupt() {
+	if hasTerminal(j.group) && !j.terminal.doozerGotInterrupt {
+		j.terminal.hasSharedInterrupt = true
+		j.share(syscall.SIGINT)
+	}
+}
+
+// takeTerminalBack is called when the job has ended. A Ctrl-C is still unshared if an inner doozer had the terminal.
 func (j *job) takeTerminalBack(diedOfInterrupt bool) {
-	hadTerminal := moveTerminal(j.group, syscall.Getpgrp())
-	if hadTerminal && (diedOfInterrupt || j.terminal.jobGotInterrupt) && !j.terminal.doozerGotInterrupt {
-		_ = syscall.Kill(0, syscall.SIGINT)
-		<-j.signals // this process is part of the group
+	if (diedOfInterrupt || j.terminal.jobGotInterrupt) && !j.terminal.hasSharedInterrupt {
+		j.shareInterrupt()
 	}
+	moveTerminal(j.group, syscall.Getpgrp())
 }
 
-// stopSelf stops doozer, and with target 0 also the other processes of its group. It returns when the shell continues them.
-func stopSelf(target int) {
-	continued := make(chan os.Signal, 1)
-	signal.Notify(continued, syscall.SIGCONT)
-	defer signal.Stop(continued)
-	_ = syscall.Kill(target, syscall.SIGTTIN) // doozer handles SIGTSTP, and Go cannot give that its default effect back
+// stopSelf stops doozer until the shell continues it, which may have happened already.
+func stopSelf(continued <-chan os.Signal) {
+	if len(continued) == 0 {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGTTIN) // doozer handles SIGTSTP, and Go cannot give that its default effect back
+	}
 	select {
 	case <-continued:
 	case <-time.After(stopPatience):

@@ -3,13 +3,13 @@
 package leased
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
-	"slices"
-	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,14 +26,18 @@ const (
 	exitPulse = 20 * time.Millisecond
 )
 
-// A watchdog passes all signals on that may end a process, because it must remember the processes that lose their
-// parent by one. phases.go has its rules.
+// A watchdog is the parent of the command, and on Linux of all its orphans. It passes all signals on that may end a
+// process, because a worker with a session of its own looks like a daemon once its parent is dead. phases.go has its rules.
 type watchdog struct {
-	group   int
-	caller  int // the process group of doozer
-	plan    endPlan
-	signals chan os.Signal // that the group gets
-	reports io.Writer
+	doozer, caller int // the id and the process group of doozer
+	group, pid     int // of the command; pid is 0 when it has ended
+	plan           endPlan
+	reports        io.Writer
+	lastWill       lastWill
+
+	signals     chan os.Signal // that the watchdog gets
+	witnessed   <-chan byte    // that the group gets; nil when the witness has ended
+	witnessedAt map[os.Signal]time.Time
 
 	phase    phase
 	hasEnded bool             // the command has
@@ -45,45 +49,75 @@ type watchdog struct {
 	received syscall.Signal // the last signal that the group has got from anybody, and that may end a process
 }
 
-// Watch makes this process the watchdog of a job, which [Run] starts beside its command. It leads the process group of
-// the command and ends all of its processes in time, also if doozer itself is stopped. If doozer was killed, stdin ends,
-// and it kills them at once. Unless release is empty, this program is then started once more, with these arguments and
-// with those of [AwaitEnd].
+// Watch makes this process the watchdog of a job, with the files that [Run] has listed. It starts the command, and ends
+// all of its processes in time, also if doozer itself is stopped. If doozer is killed, it kills them at once.
 //
-// Each line of stdin is an [order], and each line of stdout a report.
-func Watch(stdin io.Reader, stdout io.Writer, release []string) error {
-	w := watchdog{group: syscall.Getpgrp(), signals: make(chan os.Signal, 16), reports: stdout}
-	if w.group != os.Getpid() {
-		return errors.New("the watchdog must lead a process group")
+// It returns true only if doozer was killed and certainly no process is left. The caller may then release the lease.
+func Watch(fileList string) bool {
+	var files []*os.File
+	for list, fd := strings.NewReader(fileList), 0; len(files) < watchdogFiles; {
+		if _, err := fmt.Fscan(list, &fd); err != nil {
+			return false
+		}
+		syscall.CloseOnExec(fd)
+		files = append(files, os.NewFile(uintptr(fd), "pipe"))
 	}
-	w.caller, _ = syscall.Getpgid(os.Getppid())
-	w.tree = process.NewTree(w.group, 0)
-	signal.Ignore(jobSignals...) // the group gets them for the command
-	signal.Notify(w.signals, syscall.SIGTERM, syscall.SIGTTIN, syscall.SIGTTOU)
-	signal.Notify(w.signals, terminalSignals...)
-	first, err := readOrder(stdin)
-	if err != nil {
+	w := watchdog{doozer: os.Getppid(), reports: files[1], lastWill: files[2:]}
+	w.signals, w.witnessedAt = make(chan os.Signal, 16), map[os.Signal]time.Time{}
+	w.caller, _ = syscall.Getpgid(w.doozer)
+	signal.Notify(w.signals, heeded(jobSignals...)...)
+	adopts := process.AdoptOrphans()
+	orders := bufio.NewReader(files[0])
+	if err := w.start(orders); err != nil {
+		return false
+	}
+	states, childless := reap(w.pid)
+	isAbandoned := w.serve(receive(orders, readOrder), states)
+	_ = syscall.Kill(-w.group, syscall.SIGKILL)
+	for timeout := time.After(ExitPatience); isAbandoned && adopts; {
+		select {
+		case <-states:
+		case <-childless:
+			return true
+		case <-timeout: // a daemon is left, or a process of another user
+			return false
+		}
+	}
+	return false
+}
+
+// start starts the witness, and then the command that doozer names.
+func (w *watchdog) start(orders *bufio.Reader) error {
+	sys, line := &syscall.SysProcAttr{Setpgid: true}, ""
+	_, commandErr := fmt.Fscanf(orders, commandFormat, &sys.Foreground, &line)
+	first, orderErr := readOrder(orders)
+	if err := errors.Join(commandErr, orderErr, w.startWitness()); err != nil {
 		return err
 	}
-	w.plan = first.endPlan
-	w.report(reportReady)
-	orders := make(chan order)
-	go func() {
-		defer close(orders)
-		for {
-			o, err := readOrder(stdin)
-			if err != nil {
-				return // doozer was killed
-			}
-			orders <- o
-		}
-	}()
-	w.serve(orders, release)
-	return syscall.Kill(-w.group, syscall.SIGKILL) // this process, too
+	w.plan, w.tree, sys.Pgid = first.endPlan, process.NewJob(w.group, 0, 0), w.group
+	w.report(reportReady, w.group)
+	if boottime.Now() >= w.plan.term {
+		return errors.New("the lease is over")
+	}
+	words := strings.Split(line, "\x00")
+	attr := &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: sys}
+	pid, err := syscall.ForkExec(words[0], words[1:], attr)
+	if err == syscall.ENOEXEC { // a script without #!, which other programs leave to sh as well
+		pid, err = syscall.ForkExec("/bin/sh", append([]string{"/bin/sh", words[0]}, words[2:]...), attr)
+	}
+	if err != nil {
+		w.report(reportFailed, fmt.Sprintf("%d", err))
+		return err
+	}
+	w.pid = pid
+	w.lastWill.kill(w.group, w.pid)
+	w.report(reportStarted, w.pid)
+	_ = errors.Join(os.Stdin.Close(), os.Stdout.Close(), os.Stderr.Close()) // a pipeline must not wait for the watchdog
+	return nil
 }
 
 // serve returns when it has killed the processes, because their time is over or doozer was killed.
-func (w *watchdog) serve(orders <-chan order, release []string) {
+func (w *watchdog) serve(orders <-chan order, states <-chan syscall.WaitStatus) (isAbandoned bool) {
 	for {
 		now := boottime.Now()
 		if now >= w.plan.term && w.phase < expiring {
@@ -91,7 +125,7 @@ func (w *watchdog) serve(orders <-chan order, release []string) {
 		}
 		if now >= w.plan.kill {
 			w.name(reportKilled, w.processes().Kill())
-			return
+			return false
 		}
 		w.look()
 		select {
@@ -99,12 +133,20 @@ func (w *watchdog) serve(orders <-chan order, release []string) {
 			if !isOpen {
 				moveTerminal(w.group, w.caller) // a script around doozer goes on
 				w.processes().Kill()
-				startRelease(release, w.group)
-				return
+				return true
 			}
 			w.obey(o)
-		case s := <-w.signals:
-			w.noteSignal(s.(syscall.Signal))
+		case state := <-states:
+			w.report(reportState, uint32(state))
+			if isEnd(state) {
+				w.noteEnd(state)
+			}
+		case s := <-w.witnessed:
+			w.noteSignal(syscall.Signal(s))
+		case s := <-w.signals: // kill $PPID means doozer
+			if s != syscall.SIGCONT && !w.isForAll(s) && os.Getppid() == w.doozer {
+				_ = syscall.Kill(w.doozer, s.(syscall.Signal))
+			}
 		case <-w.patience:
 			w.losePatience()
 		case <-time.After(w.pause()):
@@ -128,7 +170,7 @@ func (w *watchdog) pause() time.Duration {
 // one of them may have become a daemon since.
 func (w *watchdog) processes() *process.Tree {
 	if w.phase == running {
-		w.tree = process.NewTree(w.group, w.plan.pid)
+		w.tree = process.NewJob(w.group, w.pid, 0)
 	}
 	return w.tree
 }
@@ -137,17 +179,22 @@ func (w *watchdog) obey(o order) {
 	if w.phase < expiring || o.kill < w.plan.kill { // a command that was told to end gets no more time
 		w.plan = o.endPlan
 	}
-	switch o.verb {
-	case signalGroup, signalCommand:
-		w.send(o.verb, o.signal)
-	case commandExited, commandDied:
-		w.noteEnd(o)
+	if o.verb == onlyPlan || o.verb == signalGroupOnce && w.isForAll(o.signal) {
+		return
+	}
+	w.send(o.verb, o.signal)
+	if o.verb == signalGroupOnce { // the watchdog's own signal must not suppress the next one
+		w.catchUp(0)
+		delete(w.witnessedAt, o.signal)
 	}
 }
 
 // noteSignal is called when the group has got a signal: from doozer, from a terminal or from systemd.
 func (w *watchdog) noteSignal(s syscall.Signal) {
 	switch s {
+	case 0: // the witness was killed, so the id of the group could pass to a stranger
+		w.witnessed = nil
+		w.processes().Kill()
 	case syscall.SIGTTIN, syscall.SIGTTOU:
 		w.report(reportTerminal)
 	case syscall.SIGHUP, syscall.SIGQUIT:
@@ -160,40 +207,14 @@ func (w *watchdog) noteSignal(s syscall.Signal) {
 		w.noteStop(s)
 	}
 	if isTerminalSignal(s) {
-		signalIfOutside(w.group, w.plan.pid, s)
+		signalIfOutside(w.group, w.pid, s)
 	}
-}
-
-// awaitSignal waits briefly for a signal to the group. The news of the command's death may be faster than the signal.
-func (w *watchdog) awaitSignal(s syscall.Signal) {
-	if s != syscall.SIGTERM && !isTerminalSignal(s) {
-		return
-	}
-	for timeout := time.After(SameTerm); w.received != s; {
-		select {
-		case got := <-w.signals:
-			w.noteSignal(got.(syscall.Signal))
-		case <-timeout:
-			return
-		}
-	}
-}
-
-// startRelease starts the process that waits for the end of the group. Without it, the session ends when its time is over.
-func startRelease(args []string, group int) {
-	since, ok := startOf(group)
-	if len(args) == 0 || !ok {
-		return
-	}
-	cmd := exec.Command(ownProgram())
-	cmd.Args = slices.Concat([]string{"doozer"}, args, []string{strconv.Itoa(group), strconv.FormatUint(since, 10)})
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	_ = cmd.Start()
+	w.witnessedAt[s] = time.Now()
 }
 
 // signalJob sends a signal to a process group, and to the command if it has left the group, as timeout does.
 func signalJob(group, command int, s syscall.Signal) {
-	if !isTerminalSignal(s) { // the watchdog passes these on when it gets them
+	if !isTerminalSignal(s) { // the watchdog passes these on when the witness reports them
 		signalIfOutside(group, command, s)
 	}
 	_ = syscall.Kill(-group, s)

@@ -9,12 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const canAdopt = true
-
 // AdoptOrphans makes this process the parent of each descendant whose parent ends. The caller must reap them.
-func AdoptOrphans() {
-	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // where a sandbox refuses, orphans are not found
-}
+// It returns false if a sandbox refuses.
+func AdoptOrphans() bool { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil }
 
 // Children returns the children that the first thread of a process has started, without reading the whole table. It
 // returns false if the process has ended, or if the system does not tell.

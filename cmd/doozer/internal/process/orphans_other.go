@@ -2,10 +2,8 @@
 
 package process
 
-const canAdopt = false
-
-// AdoptOrphans does nothing: on this system, process 1 gets all orphans.
-func AdoptOrphans() {}
+// AdoptOrphans returns false: on this system, process 1 gets all orphans.
+func AdoptOrphans() bool { return false }
 
 // Children returns false.
 func Children(int) (children []int, ok bool) { return nil, false }

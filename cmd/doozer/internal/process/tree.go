@@ -15,7 +15,7 @@ import (
 const KillPatience = time.Second
 
 // A Tree is a process group with all descendants of its processes, and with the groups that these lead: timeout and su
-// make groups of their own. The calling process never belongs to it.
+// make groups of their own. The caller is outside of the group.
 //
 // A process whose parent dies is nobody's descendant any more. So a Tree remembers what it has found, and must
 // collect before the first signal. A daemon that has left its group and its parent before that is not found.
@@ -27,6 +27,11 @@ type Tree struct {
 	found   []Info       // the oldest first, so a parent comes before its children
 	groups  map[int]bool // that a process of the tree has led
 
+	adopter   Info   // the caller, in the tree of a job
+	since     uint64 // older children of the adopter are strangers
+	strangers []Info // the processes that the last search has left out
+	isKilling bool
+
 	signalled map[int]bool // the processes that an orderly stop has reached
 	inGroups  []Info       // the last result of InGroups
 }
@@ -36,8 +41,33 @@ func NewTree(group, command int) *Tree {
 	return &Tree{group: group, command: command, groups: map[int]bool{}, signalled: map[int]bool{}}
 }
 
-// Collect finds the processes that run now.
-func (t *Tree) Collect() []Info {
+// NewJob is NewTree for a caller that has called [AdoptOrphans]. Its children from the time since on belong to the tree
+// if they have stayed in its session, which a daemon leaves. The leader of the group does not belong to the tree.
+func NewJob(group, command int, since uint64) *Tree {
+	t := NewTree(group, command)
+	t.adopter, _ = Read(os.Getpid())
+	t.adopter.PID, t.since = os.Getpid(), since
+	return t
+}
+
+func (t *Tree) isJob() bool { return t.adopter.PID != 0 }
+
+func (t *Tree) isExempt(p Info) bool { return p.Ended || t.isJob() && p.PID == t.group }
+
+// isWork reports whether a process belongs to the tree whether or not its parent does. An orphan with a session of its
+// own is no daemon if it is among the workers, or if it has lost its parent by [Tree.Kill].
+func (t *Tree) isWork(p Info, workers []int) bool {
+	if p.Group == t.group || t.groups[p.Group] {
+		return true
+	}
+	isOrphan := t.isJob() && p.Parent == t.adopter.PID && p.Group != t.adopter.Group && p.Started >= t.since
+	return isOrphan && (p.Session == t.adopter.Session || slices.Contains(workers, p.PID) ||
+		t.isKilling && !slices.ContainsFunc(t.strangers, func(s Info) bool { return s.PID == p.PID }))
+}
+
+// Collect finds the processes that run now. The workers are the former children of a command that may have died: each
+// backend of PostgreSQL has a session of its own.
+func (t *Tree) Collect(workers ...int) []Info {
 	isMember := map[int]bool{}
 	for _, p := range t.Left() {
 		isMember[p.PID] = true
@@ -51,55 +81,24 @@ func (t *Tree) Collect() []Info {
 	}
 	t.command = 0 // later, another process may have its id
 	t.found = nil
-	self := os.Getpid()
-	rest := slices.DeleteFunc(all, func(p Info) bool { return p.Ended || p.PID == self })
+	rest := slices.DeleteFunc(all, t.isExempt)
 	for before := -1; len(t.found) > before; {
 		before = len(t.found)
 		rest = slices.DeleteFunc(rest, func(p Info) bool {
-			belongs := isMember[p.PID] || isMember[p.Parent] || p.Group == t.group || t.groups[p.Group]
+			belongs := isMember[p.PID] || isMember[p.Parent] || t.isWork(p, workers)
 			if belongs {
 				isMember[p.PID] = true
-				t.add(p)
+				t.found = append(t.found, p)
+			}
+			if belongs && p.Group == p.PID {
+				t.groups[p.Group] = true
 			}
 			return belongs
 		})
 	}
+	t.strangers = rest
 	slices.SortStableFunc(t.found, func(a, b Info) int { return cmp.Compare(a.Started, b.Started) })
 	return slices.Clone(t.found)
-}
-
-// CollectOrphans is Collect for a time when parents may have died already. The caller's parent must have called
-// [AdoptOrphans], and must have started the caller before the command.
-//
-// An orphan belongs to the tree if it has stayed in the caller's session, which a daemon leaves. It also belongs to the
-// tree if it is among the command's children: each backend of PostgreSQL has a session of its own.
-func (t *Tree) CollectOrphans(children []int) []Info {
-	found := t.Collect() // first, so that a parent cannot die unnoticed between the two searches
-	self, err := Read(os.Getpid())
-	if err != nil || !canAdopt {
-		return found
-	}
-	adopter, err := Read(self.Parent)
-	if err != nil || adopter.PID != firstParent {
-		return found
-	}
-	for _, p := range list() {
-		isAdopted := p.Parent == adopter.PID && p.Group != adopter.Group && p.Started >= self.Started
-		if isAdopted && p.PID != self.PID && (p.Session == self.Session || slices.Contains(children, p.PID)) {
-			t.add(p)
-		}
-	}
-	return t.Collect()
-}
-
-// firstParent has started this process. The children of a later parent, such as process 1, are strangers.
-var firstParent = os.Getppid()
-
-func (t *Tree) add(p Info) {
-	t.found = append(t.found, p)
-	if p.Group == p.PID {
-		t.groups[p.Group] = true
-	}
 }
 
 // Left returns those of the collected processes that still run. A caller that waits must call it often: the id of an
@@ -110,12 +109,11 @@ func (t *Tree) Left() []Info {
 	return slices.Clone(t.found)
 }
 
-// InGroups returns processes that are now in the group, or in a group that a collected process has led. The result is
+// InGroups returns processes that are now in a group of the tree, or are orphans in the session of a job. The result is
 // empty only if there is none. It does not collect them, so each may still leave and become a daemon.
 func (t *Tree) InGroups() []Info {
 	t.Left() // forgets empty groups
-	self := os.Getpid()
-	isOutside := func(p Info) bool { return p.Ended || p.PID == self || p.Group != t.group && !t.groups[p.Group] }
+	isOutside := func(p Info) bool { return t.isExempt(p) || !t.isWork(p, nil) }
 	t.inGroups = slices.DeleteFunc(t.inGroups, func(p Info) bool {
 		now, err := Read(p.PID)
 		return err != nil || isOutside(now)
@@ -126,8 +124,7 @@ func (t *Tree) InGroups() []Info {
 	return slices.Clone(t.inGroups)
 }
 
-// Signal collects the processes, and sends each signal once to each of them. The caller gets it, too, if it is in the
-// group.
+// Signal collects the processes, and sends each signal once to each of them.
 func (t *Tree) Signal(signals ...syscall.Signal) {
 	found := t.Collect()
 	if t.command != 0 {
@@ -153,6 +150,7 @@ func (t *Tree) Kill() []Info {
 }
 
 func (t *Tree) killFound(first []Info) {
+	t.isKilling = true
 	if t.command != 0 {
 		_ = syscall.Kill(t.command, syscall.SIGKILL)
 	}
@@ -169,7 +167,17 @@ func (t *Tree) killFound(first []Info) {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	if t.group != syscall.Getpgrp() {
+	if !t.isJob() {
 		_ = syscall.Kill(-t.group, syscall.SIGKILL)
 	}
+}
+
+// HasNeighbour reports whether the caller's group has a process besides its leader, the caller and the caller's ancestors.
+func HasNeighbour() bool {
+	isAncestor := map[int]bool{}
+	for p, err := Read(os.Getpid()); err == nil && !isAncestor[p.PID]; p, err = Read(p.Parent) {
+		isAncestor[p.PID] = true
+	}
+	own := syscall.Getpgrp()
+	return slices.ContainsFunc(list(), func(p Info) bool { return p.Group == own && p.PID != own && !p.Ended && !isAncestor[p.PID] })
 }

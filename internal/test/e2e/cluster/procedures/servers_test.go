@@ -51,7 +51,7 @@ var serverRows = []struct {
 		difference{workersDie, "client=failed status=137 orders=0"}},
 }
 
-// Real servers behave under hold and elect as they do alone.
+// Real servers behave under hold and elect as they do alone, also with the check that an operator would choose.
 func TestServersBehaveAsAlone(t *testing.T) {
 	need.Slow(t)
 	need.Root(t)
@@ -59,7 +59,11 @@ func TestServersBehaveAsAlone(t *testing.T) {
 	need.Programs(t, "ip", "curl", "setpriv", "pgrep", "pg_ctlcluster", "redis-server", "nginx", "gunicorn", "supervisord")
 	page := read(t, repository+"doc/scripts.md")
 	for _, row := range serverRows {
-		for _, starter := range []string{"alone", "hold", "elect"} {
+		starters := []string{"alone", "hold", "elect", "elect-check"}
+		if row.signal == "TERM" {
+			starters = append(starters, "hold-check")
+		}
+		for _, starter := range starters {
 			t.Run(row.server+" "+row.signal+" "+starter, func(t *testing.T) {
 				t.Parallel()
 				want := row.alone

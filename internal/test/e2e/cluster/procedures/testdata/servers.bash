@@ -1,4 +1,5 @@
-# Usage: servers.bash DIR SERVER SIGNAL STARTER SEEN, in namespaces of its own. STARTER is alone, hold or elect.
+# Usage: servers.bash DIR SERVER SIGNAL STARTER SEEN, in namespaces of its own. STARTER is alone, hold or elect,
+# or hold-check or elect-check.
 # Sends SIGNAL to a server while a client waits for it, and writes the outcome to the file SEEN. The work of the client
 # lasts until there is a file named go.
 set -eEu
@@ -22,15 +23,21 @@ prints() { [ "$("${@:2}")" = "$1" ]; }
 note() { printf '%s=%s ' "$1" "$2" >>"$seen"; }
 runs() { grep -qs '^State:.[^ZX]' "/proc/$1/status"; }
 
-# start COMMAND... starts the server, whose id is then in the file pid.
+# start CHECK COMMAND... starts the server, whose id is then in the file pid.
 start() {
-	local doozer=()
+	local doozer=() interval=5s
+	[ "$signal" != TERM ] || interval=200ms
+	local check=(-check "$1 && touch passed" -interval $interval)
+	shift
 	case $starter in
 	hold) doozer=(doozer hold -ttl 60s /service/a) ;;
 	elect) doozer=(doozer elect -ttl 60s /master a) ;;
+	hold-check) doozer=(doozer hold -ttl 60s "${check[@]}" /service/a) ;;
+	elect-check) doozer=(doozer elect -ttl 60s "${check[@]}" -startup 1h /master a) ;;
 	esac
 	"${doozer[@]}" sh -c 'echo $$ >pid; exec "$@"' sh "$@" >>log 2>&1 &
 	main=$!
+	[[ $starter != *-check ]] || eventually test -e passed
 }
 
 await_exit() {
@@ -48,6 +55,8 @@ send() {
 		kill -"$signal" $main
 		eventually "$@"
 	fi
+	# The stop lasts until a candidate with slower checks has given up.
+	[[ $signal-$starter != TERM-*-check ]] || fails doozer elect -n -check false -interval 1s /control a true 2>/dev/null
 }
 
 note_client() {
@@ -72,7 +81,7 @@ run_postgres() {
 	PATH=$(ls -dv /usr/lib/postgresql/*/bin | tail -n 1):$PATH
 	"${user[@]}" initdb -N -A trust -U admin a >init.log
 	printf '%s\n' "unix_socket_directories = ''" 'shared_buffers = 8MB' 'wal_keep_size = 1GB' >>a/postgresql.conf
-	start "${user[@]}" postgres -D a -p 5001
+	start 'pg_isready -h 127.0.0.1 -p 5001' "${user[@]}" postgres -D a -p 5001
 	eventually sql 5001 'create table orders (note text)'
 	# A backend notices the death of its parent only while it sleeps.
 	sql 5001 "do \$\$ begin
@@ -116,7 +125,7 @@ note_snapshot() { if runs "$1"; then note snapshot runs; else note snapshot ende
 # Half of the keys are not saved, a child writes a snapshot for ever, and a client waits for a list.
 run_redis() {
 	local child
-	start redis-server --save 3600 1 --enable-debug-command yes
+	start 'redis-cli -e ping' redis-server --save 3600 1 --enable-debug-command yes
 	eventually redis debug populate 1000 old
 	redis save
 	redis debug populate 1000 new
@@ -154,7 +163,7 @@ shop() {
 		    return [b'ok']
 	END
 }
-gunicorn=(gunicorn --bind 127.0.0.1:8001 --timeout 0 --graceful-timeout "$patience" shop)
+gunicorn=(gunicorn --bind 127.0.0.1:8001 --workers 2 --timeout 0 --graceful-timeout "$patience" shop)
 
 order() {
 	eventually curl -fsS "127.0.0.1:$1/"
@@ -166,7 +175,7 @@ order() {
 run_gunicorn() {
 	: >orders
 	shop 'echo >>orders'
-	start "${gunicorn[@]}"
+	start 'curl -fsS 127.0.0.1:8001/' "${gunicorn[@]}"
 	order 8001
 	send grep 'Handling signal' log
 	note_client
@@ -187,7 +196,7 @@ run_nginx() {
 			server { listen 127.0.0.1:8002; location / { proxy_pass http://127.0.0.1:8001; proxy_read_timeout 1h; } }
 		}
 	END
-	start nginx -e stderr -p "$PWD" -c nginx.conf
+	start 'curl -fsS 127.0.0.1:8002/' nginx -e stderr -p "$PWD" -c nginx.conf
 	order 8002
 	worker=$(pgrep -P "$(<pid)")
 	send grep -E 'gracefully shutting down|exited with code' log
@@ -216,7 +225,7 @@ run_supervisord() {
 		stopwaitsecs=$patience
 		stderr_logfile=shop.log
 	END
-	start supervisord -c supervisord.conf
+	start 'curl -fsS 127.0.0.1:8001/' supervisord -c supervisord.conf
 	eventually redis ping
 	order 8001
 	send grep 'Handling signal: term' shop.log
