@@ -50,9 +50,10 @@ If PROGRAM needs another user, write "sudo -E doozer lock", not "doozer lock ...
 cannot kill a program of another user, so two hosts could run it at once. -E keeps DOOZER_URI.
 
 -t limits the whole wait, and then the exit status is 75. With -n, it is 75 at once if another
-host has the lock. -n still waits up to 30 seconds (-timeout) for a quorum, and then the status
-is 2. After a recovery that may have lost writes, such as escape or salvage, nobody can get a lock
-for up to 72 seconds. Only -t limits that wait. A restart of a durable cluster keeps its locks.
+host has the lock. -n still waits for a quorum, until the server gives up after 30 seconds or
+-timeout has passed, and then the status is 2. After a recovery that may have lost writes, such as
+escape or salvage, nobody can get a lock for up to 72 seconds. Only -t limits that wait. A restart
+of a durable cluster keeps its locks.
 
 However short -t is, connecting and opening a session may each take 1 second.
 
