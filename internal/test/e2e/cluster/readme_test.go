@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -46,23 +45,11 @@ func commandsOf(t *testing.T, section string) (commands []typed) {
 	return commands
 }
 
-// goesOn matches commands that run until somebody ends them: a new user has one more terminal for each.
-var goesOn = regexp.MustCompile(`^doozer watch |^doozerd `)
-
 // session is a shell script that types commands. What the k-th prints goes to the file "k".
 func session(commands []typed) string {
 	var script strings.Builder
 	for k, c := range commands {
-		if goesOn.MatchString(c.command) {
-			fmt.Fprintf(&script, "terminal %d %s\n", k, c.command)
-		} else {
-			fmt.Fprintf(&script, "{ %s; } >%d\n", c.command, k)
-		}
-		if strings.HasPrefix(c.command, "doozerd ") {
-			fmt.Fprintf(&script, "serving=\"${serving-} %d\"\n", k)
-		} else {
-			script.WriteString("seen\n")
-		}
+		fmt.Fprintf(&script, "{ %s; } >%d\n", c.command, k)
 	}
 	return script.String()
 }
@@ -78,11 +65,6 @@ const readerFunctions = `
 		"$@" >>"$file" 2>&1 &
 	}
 	shows() { timeout "$patience" grep -q -m1 -- "$2" <(exec tail -n +1 -f "$1") || { echo "not shown: $2"; cat "$1"; return 1; }; }
-	seen() {
-		local file
-		for file in ${serving-}; do shows "$file" msg=serving; done
-		serving=
-	}
 `
 
 // The test types the commands of the README, and compares the output with what the README shows.
@@ -90,35 +72,15 @@ func TestReadme(t *testing.T) {
 	t.Parallel()
 	needHosts(t) // the user has the ports 8046 and 8080 of this machine
 	home := t.TempDir()
-	desk := func(dir string, script string) {
-		t.Helper()
-		shell := exec.Command("bash", "-c", readerFunctions+script)
-		shell.Dir = filepath.Join(home, dir)
-		shell.Env = append(e2e.Environ(), fmt.Sprint("patience=", e2e.Patience.Seconds()))
-		assert.Equal(t, nil, os.Mkdir(shell.Dir, 0o777))
-		assert.Equal(t, nil, os.Symlink(filepath.Dir(bins.Doozerd), filepath.Join(shell.Dir, "bin")))
-		if out, err := shell.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s\n%s", err, out, script)
-		}
-	}
-
-	quick := append(commandsOf(t, "Quick start"), commandsOf(t, "What it is for")...)
-	watch := slices.IndexFunc(quick, func(c typed) bool { return strings.HasPrefix(c.command, "doozer watch ") })
-	desk("quick", fmt.Sprintf("terminal run %s\nserving=run\nseen\n%s\nshows %d '^100$'", runRecipe(t), session(quick), watch))
-	compare(t, quick, filepath.Join(home, "quick"))
-
-	three := commandsOf(t, "Three hosts")
-	for _, host := range []string{"127.0.0.2", "127.0.0.3"} {
-		three = slices.Insert(three, 1, typed{command: strings.Replace(three[0].command, "127.0.0.1", host, 1)})
-	}
-	desk("three", "export PATH=\"$PWD/bin:$PATH\"\n"+session(three))
-	compare(t, three, filepath.Join(home, "three"))
-
-	durable := commandsOf(t, "Survive a power cut")
-	look := typed{command: "seen"}
-	durable = []typed{durable[0], look, durable[1], {command: "kill -9 $(jobs -p); wait"}, durable[0], look, {`test "$(doozer get /app/limit)" = 100 && echo kept`, []string{"kept"}}}
-	desk("durable", "export PATH=\"$PWD/bin:$PATH\"\n"+session(durable))
-	compare(t, durable, filepath.Join(home, "durable"))
+	assert.Equal(t, nil, os.Symlink(filepath.Dir(bins.Doozerd), filepath.Join(home, "bin")))
+	commands := append(commandsOf(t, "Quick start"), commandsOf(t, "What it is for")...)
+	script := fmt.Sprintf("terminal run %s\nshows run msg=serving\n%s", runRecipe(t), session(commands))
+	shell := exec.Command("bash", "-c", readerFunctions+script)
+	shell.Dir = home
+	shell.Env = append(e2e.Environ(), fmt.Sprint("patience=", e2e.Patience.Seconds()))
+	out, err := shell.CombinedOutput()
+	assert.Equal(t, nil, err, string(out), script)
+	compare(t, commands, home)
 }
 
 // runRecipe returns the command by which "make run" starts a node when it has built it.
@@ -148,16 +110,10 @@ func compare(t *testing.T, commands []typed, dir string) {
 	assert.T(t, compared > 0)
 }
 
-// particular matches what is another thing each time: ids, numbers, the star of the node that was asked, and what only
-// the others have, for which that node has dashes.
-var particular = regexp.MustCompile(`[A-Z2-7]{16}|[0-9.]+(ms|µs| ago)?|[*]|-`)
+// printedRev matches a revision at the end of a line, which is another one each time.
+var printedRev = regexp.MustCompile(`(?m)(^| )[0-9]+$`)
 
-// general returns the lines of text as they are every time, in order.
+// general returns text as it is every time.
 func general(text string) string {
-	lines := strings.Split(strings.TrimSpace(particular.ReplaceAllString(text, "N")), "\n")
-	for k := range lines {
-		lines[k] = strings.Join(strings.Fields(lines[k]), " ")
-	}
-	slices.Sort(lines)
-	return strings.Join(lines, "\n")
+	return printedRev.ReplaceAllString(strings.TrimSpace(text), "${1}REV")
 }

@@ -59,13 +59,14 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-// blocks returns the blocks of the users' manual. Package cluster runs and guards those of firedrill.md.
+// blocks returns the blocks of the users' manual. Package cluster runs and guards those of firedrill.md, and
+// TestTutorial runs those of tutorial.md.
 func blocks(t *testing.T) map[string]string {
 	pages, err := filepath.Glob(repository + "doc/*.md")
 	assert.T(t, len(pages) > 0, err)
 	all := map[string]string{}
 	for _, page := range append(pages, repository+"README.md") {
-		if slices.Contains([]string{"hacking.md", "firedrill.md"}, filepath.Base(page)) {
+		if slices.Contains([]string{"hacking.md", "firedrill.md", "tutorial.md"}, filepath.Base(page)) {
 			continue
 		}
 		for name, commands := range blocksOf(read(t, page)) {
@@ -91,7 +92,8 @@ var exempt = map[string]string{
 	"monitor.2":                   "It is a configuration of Prometheus. TestSameCommandOnEveryHost loads it.",
 	"http.1":                      "It is a configuration of nginx.",
 	"uris.1":                      "It is a URI.",
-	"members-and-quorum.1":        "It is a diagram.",
+
+	"how-do-i-put-the-webview-behind-a-sign-on-.1": "It is a configuration of nginx. faq.sh loads it.",
 }
 
 // A new block of the manual needs a test with two copies in dash and in bash, or a reason in exempt.

@@ -91,7 +91,7 @@ func TestRecipes(t *testing.T) {
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc")
 	need.Programs(t, "ip", "openssl", "curl", "dash")
-	programs := map[string][]string{"etcd": {"etcd", "etcdctl"}, "patroni": {"patroni", "psql", "setpriv"}}
+	programs := map[string][]string{"etcd": {"etcd", "etcdctl"}, "faq": {"nginx"}, "patroni": {"patroni", "psql", "setpriv"}}
 	scripts, err := filepath.Glob("testdata/recipes/*.sh")
 	assert.T(t, len(scripts) > 0, err)
 	for _, script := range scripts {

@@ -3,9 +3,8 @@ ln -s "$(dirname "$(command -v doozerd)")" bin
 one_serves the-webview.1
 eventually curl -fsS 127.0.0.1:8080/readyz
 
-copies quick-start.2 's/doozer watch/exec &/'
-eventually printed '/app/limit [0-9]+ set 3$'
-crash "${running[@]}"
+either REV_MISMATCH quick-start.2
+has /message 'hello, world'
 
 both what-it-is-for.1
 [ "$(<db_host)" = db1 ]
@@ -20,13 +19,6 @@ listed=$(once what-it-is-for.2)
 both what-it-is-for.3
 printed '^the master is 10.0.0.5$'
 
-# An undo is a command, too, so the later copy may take back the earlier one. The value is always one of the two.
-either "$conflict|certain" what-it-is-for.4
-has /env/DB_PORT 5432 || has /env/DB_PORT 1
-doozer put /env/DB_PORT 5432
-once what-it-is-for.4
-has /env/DB_PORT 5432
-
 both transactions.1
 has /app/mode fast
 doozer txn 'put /app/release 2' 'put /app/mode slow'
@@ -38,15 +30,6 @@ program upload 'read -r line && echo "$2" >>tokens && rmdir reporting'
 both fencing-tokens.1
 [ "$(wc -l <tokens)" = 2 ]
 sort -c -n -u tokens
-crash $server
-
-mkdir durable
-one_serves survive-a-power-cut.1 '2d; s,-journal ,&durable/,'
-eventually doozer nop
-both survive-a-power-cut.1 1d
-crash $server
-one_serves survive-a-power-cut.1 '2d; s,-journal ,&durable/,'
-eventually has /app/limit 100
 crash $server
 
 # The commands of go.md need only the modules that have built the programs.

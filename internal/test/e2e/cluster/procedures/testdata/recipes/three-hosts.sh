@@ -1,14 +1,4 @@
 # Three hosts of the README, and the slots of files.md.
-three=()
-for n in 1 2 3; do
-	one_serves three-hosts.2 "s/-l 127.0.0.1/-l 127.0.0.$n/"
-	three+=($server)
-done
-for n in 1 2 3; do eventually tolerates 127.0.0.$n; done
-eventually both three-hosts.3
-printed 'tolerates the failure of 1 more host'
-crash "${three[@]}"
-
 echo '127.0.0.11 db1' >>hosts
 echo '127.0.0.12 db2' >>hosts
 echo '127.0.0.13 db3' >>hosts
