@@ -14,9 +14,11 @@ func TestManualTimes(t *testing.T) {
 	doc := manual.Section(t, "reference.md#limits")
 	doc.States("bootstrap", manual.Time(bootstrap.DefaultPatience))
 	doc.States("attaching", manual.Time(attachTimeout))
-	doc.States("snapshot transfer", manual.Time(transfer.FetchPatience))
 	doc.States("durable write", manual.Time(SyncTimeout))
 	doc.States("changes that wait for disks", manual.Number(MaxUncommittedBytes>>20), manual.Time(quota.BacklogTimeout))
+
+	doc = manual.Section(t, "dev/limits.md")
+	doc.States("snapshot transfer", manual.Time(transfer.FetchPatience))
 	doc.States("session requests", manual.Number(maxSessionRequests))
 	doc.States("group commit", manual.Number(minGroup), manual.Time(GroupDelay))
 	manual.Section(t, "journal.md#durable-writes").States("fails", manual.Time(SyncTimeout))

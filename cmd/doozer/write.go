@@ -78,7 +78,8 @@ func setCommand() command {
 		summary: "set a file from standard input or FILE if it has not changed since REV",
 		help: `Sets the file PATH to the content of the local FILE, or else of standard input, and prints
 its new rev. If the file has changed since REV, nothing is written and the exit status is
-1. REV 0 means that the file must not exist. With REV -1, it is set in any case.
+1. REV 0 means that the file must not exist. With REV -1, it is set in any case. A missing file
+passes every REV, so a file that was deleted since REV is created again.
 
 In a script, use FILE rather than a pipe: if the program before the pipe fails, standard
 input is empty, and doozer writes an empty file. It then prints a warning, unless REV is

@@ -35,9 +35,9 @@ func TestManualLimits(t *testing.T) {
 	doc.States("slots", manual.Number(peer.MaxMembers), manual.Number(peer.MaxSlots))
 	doc.States("observers", manual.Number(consensus.MaxFollowers))
 	doc.States("service manager", manual.Time(notifyTimeout))
-	doc.States("lagging", manual.MiB(consensus.DefaultRetainBytes))
+	manual.Section(t, "dev/limits.md#replication").States("lagging", manual.MiB(consensus.DefaultRetainBytes))
 
-	doc = manual.Section(t, "reference.md#connections-between-members")
+	doc = manual.Section(t, "dev/limits.md#connections-between-members")
 	doc.States("links", manual.Number(link.DefaultMaxLinks))
 	doc.States("handshakes", manual.Number(link.DefaultMaxHandshakes), manual.Time(link.DefaultHandshakeTimeout))
 	doc.States("dial", manual.Time(link.DefaultDialTimeout))
