@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -185,10 +186,7 @@ var ctlFiles = store.MustParseGlob("/ctl/**")
 // addCtl adds the selected changes in /ctl. The oldest one there also shows since when nothing else has happened.
 func (h *History) addCtl(s *store.Store, f Filter) {
 	const atOnce = 64 << 10
-	next := firstRev(max(h.Edge.Rev, 1), h.Rev, func(rev int64) bool {
-		_, _, err := s.Events(ctlFiles, rev, h.Rev, 1)
-		return err == nil
-	})
+	next := firstCtlRev(s, max(h.Edge.Rev, 1), h.Rev)
 	if f.HasCtl {
 		h.CtlSince = next - 1
 	}
@@ -208,6 +206,19 @@ func (h *History) addCtl(s *store.Store, f Filter) {
 		}
 	}
 	slices.SortFunc(h.Changes, func(a, b Change) int { return cmp.Compare(a.Rev, b.Rev) })
+}
+
+// firstCtlRev returns the first rev between two from which on the store has all changes in /ctl. Single changes before
+// that rev may be readable, too.
+func firstCtlRev(s *store.Store, low, high int64) int64 {
+	hasAll := func(from int64) bool {
+		_, next, _ := s.Events(ctlFiles, from, high, math.MaxInt) // it stops before a lost change
+		return next > high
+	}
+	if hasAll(low) {
+		return low
+	}
+	return firstRev(low, high, hasAll)
 }
 
 // firstRev returns the first rev between two that has a property, or the last. The later ones have it, too.

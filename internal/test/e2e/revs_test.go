@@ -249,7 +249,8 @@ func testHistory(t *testing.T) {
 			> GET path=/ctl/name rev=7 < err=TOO_LATE
 			> SET path=/a rev=0        < rev=9
 			> WAIT path=/** rev=9      < flags=4 rev=9 path="/a" value=""
-			> WAIT path=/** rev=8      < err=TOO_LATE`},
+			> WAIT path=/** rev=8      < flags=4 rev=9 path="/a" value=""
+			> WAIT path=/** rev=6      < err=TOO_LATE`}, // rev 8 is a pulse
 		{name: "a wait under way never becomes too late", flags: hist, talk: `
 			> tag=1 WAIT path=/z rev=6
 			> tag=2 REV                   < tag=2 rev=8
