@@ -6,7 +6,7 @@ type acceptor struct {
 	promised    uint64 // we accept nothing below this ballot
 	hasAccepted bool
 	ballot      uint64 // the ballot of batch
-	batch       Batch  // last accepted; valid if hasAccepted
+	batch       Batch  // last accepted; the no-op unless hasAccepted
 }
 
 // promise handles a Prepare. It returns false if we have promised a higher ballot.

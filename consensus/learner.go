@@ -49,7 +49,7 @@ func (e *Engine) decide(inst *instance, batch Batch) {
 		}
 		return
 	}
-	if a := &inst.acceptor; a.hasAccepted && a.batch.Same(&batch) {
+	if a := &inst.acceptor; a.batch.Same(&batch) {
 		batch = a.batch // the window counts only one copy
 	}
 	inst.learner.decided, inst.learner.batch = true, batch

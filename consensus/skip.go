@@ -89,7 +89,7 @@ func (e *Engine) onSkip(m *Message) { e.learnSkip(m.From, m.Skip) }
 // batch: a correct owner never skips them.
 func (e *Engine) learnSkip(from string, r Range) {
 	for inst := range e.window.owned(r, from) {
-		if inst.acceptor.hasAccepted && !inst.acceptor.batch.Noop() {
+		if !inst.acceptor.batch.Noop() {
 			e.drop()
 			continue
 		}

@@ -39,3 +39,21 @@ func TestAcceptedOfAnotherVoterCausesSkip(t *testing.T) {
 	assert.Equal(t, 2, len(told))
 	assert.Equal(t, Range{1, 7}, told[0].Skip)
 }
+
+func TestSkipOfASuggestedInstanceIsDropped(t *testing.T) {
+	e := newEngine(t, "a", "b", "c", "d", "e")
+	e.Step(suggestionOfB)
+	assertDropped(t, e, Message{Kind: Skip, From: "b", Skip: one(1)})
+}
+
+// The other voters get the skip with the vote.
+func TestNextVoterGetsASkipOfItsOwn(t *testing.T) {
+	e := newEngine(t)
+	skipUpTo(e, 1)
+	e.Ready()
+	e.Applied(1, []string{"a", "b", "d"})
+	e.Ready()
+	e.sendSkipToOthers(e.window.at(7).voters, Range{})
+	e.sendSkipToOthers(e.window.at(7).voters, one(3))
+	assert.Equal(t, []Message{{Kind: Skip, From: "a", To: "d", Skip: one(3)}}, sent(e, Skip))
+}
