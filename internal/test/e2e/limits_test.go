@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -72,20 +73,31 @@ func testUnreadFlag(t *testing.T) {
 	}
 }
 
-// defaultSendTimeout is how long a client may take nothing if no flag says otherwise.
-const defaultSendTimeout = 10 * time.Second
-
-// testSendTimeoutFlag takes nothing, and sends until it cannot. Without the flag, the node cannot disconnect it
-// before the default timeout has passed since the first request. With the flag, it needs a hundredth of that.
+// testSendTimeoutFlag has clients that read nothing. If the flag had no effect, the first one would be disconnected
+// before the later ones.
 func testSendTimeoutFlag(t *testing.T) {
-	n := start(t, "-send-timeout", "0.1")
-	c := dial(t, n.Addr)
-	assert.Equal(t, "rev=9", call(t, c, "SET path=/a rev=0 value=1000000*v"))
-	begun := time.Now()
-	assert.Equal(t, nil, c.SetWriteDeadline(begun.Add(Patience)))
-	for c.Send("GET path=/a") == nil {
+	const unread = 16 // megabytes: more than the sockets hold
+	patient, hasty := start(t, "-send-timeout", "3600"), start(t, "-send-timeout", "0.1")
+	for _, n := range []*Node{patient, hasty} {
+		assert.Equal(t, "rev=9", call(t, dial(t, n.Addr), "SET path=/a rev=0 value=1000000*v"))
 	}
-	assert.T(t, time.Since(begun) < defaultSendTimeout, "as long as without the flag")
+	first := dial(t, patient.Addr)
+	for tag := range unread {
+		assert.Equal(t, nil, first.Send(fmt.Sprintf("tag=%d GET path=/a", tag)))
+	}
+	for range 2 {
+		c := dial(t, hasty.Addr)
+		err := c.SetWriteDeadline(time.Now().Add(Patience))
+		for err == nil {
+			err = c.Send("GET path=/a")
+		}
+		assert.T(t, !os.IsTimeout(err), "the client stays connected")
+	}
+	for range unread {
+		a, err := first.RecvAnswer()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 1000000, len(a.Value))
+	}
 }
 
 func receive(t *testing.T, c *raw.Conn) string {

@@ -192,17 +192,17 @@ func TestUpgradeOfEpochsAndTheWayBack(t *testing.T) {
 	c := newCluster(t, "-durable")
 	sh(t, c, diskWords+"for n in 1 2 3; do up $n $level3; done; durable")
 	l := startLoad(t, c, "all", 1, 2, 3)
-	for _, script := range []string{
-		"down 1; up 1 $new; durable; power_cut; up 1 $new; up 2 $level3; up 3 $level3",
-		"down 2; up 2 $new; durable; power_cut; up 1 $new; up 2 $new; up 3 $level3",
-		"down 3; up 3 $new; durable; power_cut; for n in 1 2 3; do up $n $new; done",
-		`grep -qax "doozer journal 3" $dir/journal1* # a host whose own epoch has lost begins a new segment
-		for n in 1 2 3; do down $n; rm $dir/journal$n*; up $n $level3; durable; done
-		power_cut; for n in 1 2 3; do up $n $level3; done`,
-	} {
+	step := func(script string) {
+		t.Helper()
 		sh(t, c, diskWords+script+"; durable")
 		l.await(t)
 	}
+	step("down 1; up 1 $new; durable; power_cut; up 1 $new; up 2 $level3; up 3 $level3")
+	step("down 2; up 2 $new; durable; power_cut; up 1 $new; up 2 $new; up 3 $level3")
+	step("down 3; up 3 $new; durable; power_cut; for n in 1 2 3; do up $n $new; done")
+	sh(t, c, `grep -qax "doozer journal 3" $dir/journal1*`) // a host whose own epoch has lost begins a new segment
+	step("for n in 1 2 3; do down $n; rm $dir/journal$n*; up $n $level3; durable; done")
+	step("power_cut; for n in 1 2 3; do up $n $level3; done")
 	l.stop()
 	checkKept(t, c, l.acked, true)
 	assert.Equal(t, nil, c.Complaints())

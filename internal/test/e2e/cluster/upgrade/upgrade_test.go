@@ -153,8 +153,8 @@ func TestTransactionsNeedThisRelease(t *testing.T) {
 
 func sh(t *testing.T, c *cluster.Cluster, script string) {
 	t.Helper()
-	if _, err := c.Sh(words + script); err != nil {
-		t.Fatal(err)
+	if out, err := c.Sh(words + script); err != nil {
+		t.Fatalf("%v\nafter this output:\n%s", err, out)
 	}
 }
 
