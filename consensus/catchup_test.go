@@ -140,3 +140,15 @@ func TestRoundTripsOfVoterThatCatchesUpAreNotMeasured(t *testing.T) {
 	e.Step(late)
 	assert.Equal(t, time.Duration(0), e.peer("b").srtt)
 }
+
+// The log fills the queue of its link, and its round trip is not measured meanwhile.
+func TestVoterThatCatchesUpMayAnswerLate(t *testing.T) {
+	for _, catchesUp := range []bool{false, true} {
+		e := newEngine(t)
+		e.require(1)
+		sentDuring(e, 0, delay, Status, "c")
+		e.peer("c").catchesUp = catchesUp
+		sentDuring(e, delay, 4*delay, Status)
+		assert.Equal(t, catchesUp, e.hearsMajority(e.current()))
+	}
+}

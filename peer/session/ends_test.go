@@ -207,3 +207,16 @@ func TestLeaderWithoutLeasesIsReplaced(t *testing.T) {
 	assert.Equal(t, "10s", c.renew("A", "S"))
 	c.assertWholeTTL()
 }
+
+// A node has no link to itself.
+func TestLeaderAnswersItsOwnClientsWithoutANote(t *testing.T) {
+	c := withSession(t)
+	c.keepers["A"].config.Send = func(codec.Note) {}
+	assert.Equal(t, "10s", c.renew("A", "S"))
+}
+
+func TestFileThatIsNoLeaseGetsNoTimer(t *testing.T) {
+	timers := &withLeases(t, 10).keepers["A"].lessor.leases
+	timers.changed(store.Event{Op: store.Set, Path: keyspace.LeaseDir + "other"}, 0)
+	assert.Equal(t, 1, len(timers.heap))
+}
