@@ -15,22 +15,22 @@ func (w *world) startAssembly() {
 		w.hostList = append(w.hostList, w.newAddr())
 	}
 	for k, addr := range w.hostList {
-		w.after(between(w.nodesRand, 0, 2*time.Second), func() { w.startListed(addr) })
+		w.after(between(w.rand, 0, 2*time.Second), func() { w.startListed(addr) })
 		if w.plan.wrongSecrets > 0 && k < len(w.hostList)/3 {
-			w.after(between(w.secretsRand, 0, 5*time.Second), func() { w.restartMistaken(addr) })
+			w.after(between(w.rand, 0, 5*time.Second), func() { w.restartMistaken(addr) })
 		}
 	}
-	for range pick(w.nodesRand, 0, 0, 1, 3) {
-		w.after(between(w.nodesRand, 0, 6*time.Second), func() {
-			n := w.at[pick(w.nodesRand, w.hostList...)]
+	for range pick(w.rand, 0, 0, 1, 3) {
+		w.after(between(w.rand, 0, 6*time.Second), func() {
+			n := w.at[pick(w.rand, w.hostList...)]
 			if n != nil && n.core == nil && !n.dead {
 				n.kill()
-				w.after(between(w.nodesRand, 0, time.Second), func() { w.startListed(n.addr) })
+				w.after(between(w.rand, 0, time.Second), func() { w.startListed(n.addr) })
 			}
 		})
 	}
-	for range pick(w.nodesRand, 0, 1, 3) {
-		w.after(between(w.nodesRand, 0, 5*time.Second), w.partition)
+	for range pick(w.rand, 0, 1, 3) {
+		w.after(between(w.rand, 0, 5*time.Second), w.partition)
 	}
 }
 
@@ -59,7 +59,7 @@ func (w *world) ended(n *node, err error) {
 		w.epochs.exited(n.process)
 		return
 	}
-	w.after(between(w.nodesRand, 100*time.Millisecond, time.Second), func() {
+	w.after(between(w.rand, 100*time.Millisecond, time.Second), func() {
 		if w.at[n.addr] != n {
 			return
 		}

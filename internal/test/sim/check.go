@@ -215,7 +215,7 @@ func (c *checker) notRecovered() string {
 			return fmt.Sprintf("%v never answered %d proposals", n, len(n.waiting))
 		}
 	}
-	if c.w.plan.drill != "" && c.w.foundingDrill == nil {
+	if !c.w.plan.hasRandomFaults && c.w.foundingDrill == nil {
 		return ""
 	}
 	return c.membersNotRecovered(healthy)
@@ -384,12 +384,10 @@ func (c *checker) checkCounters() {
 
 // checkUndisturbed checks, for some drills, that no member loses its slot or its registration.
 func (c *checker) checkUndisturbed() {
-	if !c.w.plan.undisturbed() {
-		return
-	}
 	for _, e := range c.current.since(c.w.foundedRev + 1) {
-		if e.Err == nil && (strings.HasPrefix(e.Path, calDir) || isAddrFile(e.Path) && e.Op == store.Del && c.w.plan.drill != "imposter") {
-			c.w.fail("no member may change in a drill, %s, and rev %d is %s", c.w.plan.kind(), e.Rev, eventString(e.Event))
+		changesSlot, unregisters := strings.HasPrefix(e.Path, calDir), isAddrFile(e.Path) && e.Op == store.Del
+		if e.Err == nil && (changesSlot && c.w.plan.keepsSlots || unregisters && c.w.plan.keepsMembers) {
+			c.w.fail("no member may change, and rev %d is %s", e.Rev, eventString(e.Event))
 			return
 		}
 	}
@@ -428,25 +426,7 @@ const wanTrip = 220 * time.Millisecond
 
 // promptness is the longest mean latency and the longest latency that clients of healthy nodes may see in a drill. A client that rarely writes
 // still waits once for a dead voter, so the mean has room for that.
-var promptness = map[string]struct{ mean, longest time.Duration }{
-	"lan dead":         {fill / 10, 600 * time.Millisecond},
-	"lan dead-closed":  {fill / 10, 3 * fill / 2}, // a voter that is behind promises the last instances when it is asked again
-	"lan deaf":         {fill / 10, 600 * time.Millisecond},
-	"lan mute":         {fill / 10, 600 * time.Millisecond},
-	"lan link-cut":     {80 * time.Millisecond, 1500 * time.Millisecond},
-	"lan lossy":        {200 * time.Millisecond, 1500 * time.Millisecond},
-	"lan stutter":      {40 * time.Millisecond, 1200 * time.Millisecond},
-	"lan surge":        {2 * maxSurge, 2 * time.Second}, // a write takes two messages
-	"lan suggest-lost": {2 * fill, 3 * fill},
-	"wan dead":         {3 * wanTrip, 2 * time.Second},
-	"wan dead-closed":  {3 * wanTrip, 2 * time.Second},
-	"wan deaf":         {4 * wanTrip, 2 * time.Second}, // some runs allow only one instance in flight, so clients wait for each other
-	"wan mute":         {3 * wanTrip, 2 * time.Second},
-	"wan link-cut":     {800 * time.Millisecond, 2 * time.Second},
-	"wan lossy":        {1100 * time.Millisecond, 2 * time.Second},
-	"wan stutter":      {3 * wanTrip, 2 * time.Second},
-	"wan surge":        {1500 * time.Millisecond, 2 * time.Second},
-}
+type promptness struct{ mean, longest time.Duration }
 
 // maxRejected is how many Rejects there may be for each voter in a drill. There are more if the voters that revoke do not back off.
 const maxRejected = 7
@@ -454,14 +434,14 @@ const maxRejected = 7
 // checkPromptness checks that the clients of healthy nodes hardly notice the fault of a drill, and that voters which
 // revoke the same instances do not get in each other's way for long.
 func (c *checker) checkPromptness() {
-	expect, ok := promptness[c.w.plan.kind()]
-	if !ok {
+	expect := c.w.plan.promptness
+	if expect == (promptness{}) {
 		return
 	}
 	if mean, longest := c.latency(); mean > expect.mean || longest > expect.longest {
-		c.w.fail("operations took %v, one of them %v, in a drill: %s", mean, longest, c.w.plan.kind())
+		c.w.fail("operations took %v, one of them %v", mean, longest)
 	}
 	if rejected := c.w.counters().Rejected; rejected > uint64(maxRejected*c.w.plan.voters) && c.w.interceptMessage == nil {
-		c.w.fail("voters rejected each other %d times in a drill: %s", rejected, c.w.plan.kind())
+		c.w.fail("voters rejected each other %d times", rejected)
 	}
 }

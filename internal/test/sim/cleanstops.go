@@ -19,21 +19,17 @@ import (
 // identity must still have all that a client has seen.
 
 const (
-	cleanStopTopic = 116 // of the random source
-	cleanStopShare = 32  // one seed in cleanStopShare may become such a drill
-
 	journalPatience = 5 * time.Second        // for which a daemon that stops waits for its journal
 	quietTime       = 500 * time.Millisecond // for which a daemon that starts waits before it reads its journal
 )
 
-func (p *plan) planCleanStop(r *rand.Rand) {
-	if r.IntN(cleanStopShare) > 0 || p.drill == "epochs" {
-		return
-	}
-	p.becomeJournaled("clean-stop", r)
-	p.durable, p.level3, p.observers = false, true, 0
-	p.closesLinks, p.faults, p.faultTime = true, 0, 30*time.Second
+// planCleanStop lets each node write its own journal, because a daemon records a clean stop only for that one.
+func planCleanStop(p *plan, r *rand.Rand) {
+	planJournaled(p, r)
+	p.closesLinks, p.faultTime = true, 30*time.Second
 }
+
+func cleanStopStages(d *epochs) []func() { return []func(){d.stopCleanly} }
 
 func (d *epochs) stopCleanly() {
 	d.startLoad()

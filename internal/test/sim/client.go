@@ -125,7 +125,7 @@ func (c *client) write(kind store.Op, path string, guard int64) {
 
 // writeBody returns the mark, with padding if the write is a large one.
 func (w *world) writeBody(mark string) []byte {
-	if w.plan.large == 0 || w.nodesRand.IntN(largeShare) > 0 {
+	if w.plan.large == 0 || w.rand.IntN(largeShare) > 0 {
 		return []byte(mark)
 	}
 	body := make([]byte, w.plan.large)

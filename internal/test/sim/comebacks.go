@@ -18,7 +18,6 @@ import (
 // process or a journal had.
 
 const (
-	comebackShare  = 2 // seeds to one that may become such a drill
 	comebackFaults = 25 * time.Second
 	comebackLoad   = comebackFaults + 2*time.Second
 	longestSilence = 5 * time.Second
@@ -26,64 +25,38 @@ const (
 	killAfter      = 10 * time.Second // what a supervisor does to a process that was asked to end
 )
 
-func (p *plan) planComebacks(r *rand.Rand) {
-	if r.IntN(comebackShare) > 0 || p.drill != "" || p.releases || p.wrongSecrets > 0 {
-		return
+// planUnattended plans what all drills without an operator share.
+func planUnattended(p *plan, r *rand.Rand) {
+	p.load, p.faultTime, p.recoversWithin = comebackLoad, comebackFaults, recoveryTime/2
+	p.patience = 2 * comebackFaults // no host is silent for as long
+	p.voters, p.window, p.timeout = pick(r, 2, 3, 3, 5), pick(r, 16, 1024), pick(r, shortTimeout, time.Minute)
+	p.clients, p.think, p.retries = 1+r.IntN(4), 100*time.Millisecond, true
+	p.latency, p.closesLinks = pick(r, "lan", "lan", "wan"), !oneIn(r, 4)
+}
+
+func planComeback(p *plan, r *rand.Rand) {
+	planUnattended(p, r)
+	p.loss, p.absences, p.killsSources = pick(r, 0, 0, 0.05), oneIn(r, 3), oneIn(r, 3)
+	if oneIn(r, 8) {
+		p.grow(r)
+	} else if oneIn(r, 2) {
+		p.addSpares(r)
 	}
-	p.becomeTargeted("comeback", r)
-	p.voters = pick(r, 2, 3, 3, 5)
-	p.slots, p.clients, p.keys, p.think = p.voters, 1+r.IntN(4), 1+r.IntN(4), 100*time.Millisecond
-	p.window, p.latency, p.loss, p.timeout = pick(r, 16, 1024), pick(r, "lan", "lan", "wan"), pick(r, 0, 0, 0.05), pick(r, shortTimeout, time.Minute)
-	p.closesLinks, p.retries, p.faultTime = r.IntN(4) > 0, true, comebackFaults
-	p.transactors, p.lockers, p.loseLocks, p.restarts = 0, 0, false, 0
 }
 
-// planAbsences lets hosts stay away for a while in some comeback drills, and adds observers, which may take the slots of others. These hosts
-// are not in the list. So if all of the list are started again at once, they must hear of an observer that has the data: it is never silent.
-func (p *plan) planAbsences(r *rand.Rand) {
-	switch {
-	case p.drill != "comeback":
-		return
-	case p.harsh:
-		p.absences, p.spares, p.latency = r.IntN(3) > 0, pick(r, 0, 1, 1, 2, 2), pick(r, "wan", "wan", "lan")
-		p.clients, p.think, p.moreStrikes = 1, 300*time.Millisecond, 3
-	default:
-		p.absences, p.spares = r.IntN(3) == 0, pick(r, 0, 0, 1, 2)
+// planHarshComeback has more faults, absences and observers, and less load. So it finds the bugs of a regrouping sooner.
+func planHarshComeback(p *plan, r *rand.Rand) {
+	planComeback(p, r)
+	p.absences, p.latency = !oneIn(r, 3), pick(r, "wan", "wan", "lan")
+	p.clients, p.think, p.moreStrikes = 1, 300*time.Millisecond, 3
+	if p.grownTo == 0 && oneIn(r, 2) {
+		p.addSpares(r)
 	}
-	p.closesLinks = p.closesLinks || p.spares > 0
-	p.killsSources = r.IntN(3) == 0
 }
 
-// harshSeeds is the first seed of a second series. Its comeback drills have more faults, absences and observers, and less load. So they find
-// the bugs of a regrouping many times sooner. Apart from that, seed harshSeeds+n is the run of seed n.
-const harshSeeds = 1e12
-
-// comesBack reports whether the run is a drill in which hosts end and are started again, and no operator helps.
-func (p *plan) comesBack() bool {
-	return slices.Contains([]string{"comeback", "lost-locks", "rolling-restart", "missed-writes"}, p.drill) || slices.Contains(survivorDrills, p.drill)
-}
-
-// patience is how long a process waits for hosts that do not answer before it founds a cluster without them. In a comeback drill no
-// host is silent for as long.
-func (p *plan) patience() time.Duration {
-	switch {
-	case p.drill == "rolling-restart":
-		return 0 // the default
-	case slices.Contains(survivorDrills, p.drill):
-		return shortPatience
-	case p.comesBack():
-		return 2 * comebackFaults
-	}
-	return assemblyPatience
-}
-
-// recoversWithin is how long after the load the cluster has recovered.
-func (p *plan) recoversWithin() time.Duration {
-	if p.comesBack() {
-		return recoveryTime / 2
-	}
-	return recoveryTime
-}
+// addSpares adds observers, which may take the slots of others. These hosts are not in the list. So if all of the list
+// are started again at once, they must hear of an observer that has the data: it is never silent.
+func (p *plan) addSpares(r *rand.Rand) { p.spares, p.closesLinks = 1+r.IntN(2), true }
 
 // comebacks is the state of such a drill.
 type comebacks struct {
@@ -106,7 +79,7 @@ type place struct {
 }
 
 func (w *world) startComebacks() {
-	d := &comebacks{w: w, r: w.comebackRand, cuts: map[link]int{}, places: map[string][]place{}, accepted: map[place]map[string]bool{}}
+	d := &comebacks{w: w, r: w.rand, cuts: map[link]int{}, places: map[string][]place{}, accepted: map[place]map[string]bool{}}
 	w.comebacks = d
 	if d.r.IntN(2) == 0 {
 		w.disks = newDisks(w, d.r)

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -9,15 +8,6 @@ import (
 )
 
 // These drills have the clients and disks of the drill "synced". Each arranges a sequence of faults that random ones hardly ever produce.
-
-// diskDrillShare is how many drills "synced" there are to one that becomes one of these.
-const diskDrillShare = 3
-
-func (p *plan) planDiskDrills(r *rand.Rand) {
-	if p.drill == "synced" && r.IntN(diskDrillShare) == 0 {
-		p.drill = pick(r, "synced-lost-disk", "synced-old-member", "synced-reset-clocks")
-	}
-}
 
 // loseDisk lets a bare majority of the disks store some writes. Then all processes end, and one of these disks loses its journal. Its host comes
 // back with the hosts that have missed the writes. They are a majority, and must wait for the others, which come after the patience is over.

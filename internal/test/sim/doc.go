@@ -9,8 +9,8 @@
 // The checkers know nothing of Paxos. They judge what clients saw: one history, acknowledged writes present, no write
 // applied twice, linearizable reads, watches without a gap, and a cluster that recovers when the faults stop.
 //
-// Some seeds are drills, in which one thing happens and nothing else: see drills.go, foundings.go, restarts.go, comebacks.go and epochs.go. In some
-// of them the network reads each message, and loses or delays the ones whose loss does the most harm.
+// A seed draws one row of the table in scenarios.go. The row makes a plan, and all other code asks only that plan. In some
+// scenarios the network reads each message, and loses or delays the ones whose loss does the most harm.
 //
 // The package must not read a clock or use a global source of randomness. It must not iterate over a map where the order
 // can change a run.

@@ -11,217 +11,21 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A drill is a run in which one thing happens and nothing else. Random faults can hide a broken rule for a long time,
-// because other rules make up for it.
-//
-// Each drill here starts once there is a cluster. Those about founding one are in foundings.go, and those that restart
-// all hosts in restarts.go. The drills that are not in this table are single faults that last: see startLastingFault.
-var drills = map[string]func(*world){
-	"suspended":     (*world).suspendAll,
-	"imposter":      (*world).startImposter,
-	"majority-lost": (*world).loseAllButOne,
-	"slots-wiped":   (*world).wipeSlots,
-	"list-split":    (*world).splitHostList,
-	"handover":      (*world).handOver,
-	"calm":          func(*world) {},
-	"partial":       func(*world) {}, // it has stages of its own
-
-	"suggest-lost":       (*world).loseSuggests,
-	"overruled":          (*world).overrule,
-	"all-leave":          (*world).leaveAll,
-	"observers-promoted": (*world).promoteObservers,
-	"blackout":           (*world).blackOut,
-	"unregistered":       (*world).unregisterVoters,
-	"slot-doubled":       (*world).doubleSlot,
-	"full-window":        (*world).startBursts,
-	"large-writes":       (*world).startLargeWrites,
-	"lagging-quorum":     (*world).startLaggingQuorum,
-	"thin-links":         (*world).startThinLinks,
-	"promised-batch":     (*world).losePromisedBatch,
-
-	"restart-in-turn":  (*world).restartInTurn,
-	"restart-together": (*world).restartTogether,
-	"crash-in-turn":    (*world).crashInTurn,
-	"upgrade":          (*world).upgradeInTurn,
-	"power-cut":        (*world).cutPower,
-	"synced":           (*world).startSyncs,
-	"comeback":         (*world).endAnyHosts,
-	"lost-locks":       (*world).killAllButOne,
-	"rolling-restart":  (*world).restartWithoutPauses,
-	"missed-writes":    (*world).killOthersAfterCut,
-
-	"synced-lost-disk":    (*world).loseDisk,
-	"synced-old-member":   (*world).wakeOldMember,
-	"synced-reset-clocks": (*world).resetClocks,
-
-	"synced-durable":        (*world).startSyncs,
-	"synced-two-sites":      (*world).splitSites,
-	"synced-stale-survivor": (*world).outliveDisk,
-
-	"shrunk":         (*world).shrinkUnseen,
-	"unknown-change": (*world).shrinkUndecided,
-	"split-votes":    (*world).splitVotes,
-	"last-copy":      (*world).stopAllForLong,
-	"unheard":        (*world).loseConsensusMessages,
-	"replaced":       (*world).replaceHost,
-}
-
-// memberDrills do something to the members of a cluster without faults. Their order is part of each seed.
-var memberDrills = []string{"suspended", "imposter", "majority-lost", "slots-wiped", "list-split", "handover", "calm"}
-
-// becomeFaultless leaves out of p all random faults and changes.
-func (p *plan) becomeFaultless() {
-	p.faults, p.membershipChanges, p.closedLinks, p.loss, p.duplication, p.tail = 0, 0, 0, 0, 0, 0
-	p.assembles, p.losesMajority, p.large, p.retainBytes = false, false, 0, 0
-	p.restarts = 0
-	p.retain, p.latency, p.think = 4096, "lan", 150*time.Millisecond
-}
-
-// becomeMemberDrill turns p into one of memberDrills.
-func (p *plan) becomeMemberDrill(r *rand.Rand) {
-	p.becomeFaultless()
-	p.drill = pick(r, memberDrills...)
-	p.voters, p.window = pick(r, 3, 5), pick(r, 16, 64, 1024)
-	p.slots, p.observers, p.timeout = p.voters, 1, shortTimeout
-	switch p.drill {
-	case "list-split":
-		p.observers = 0
-	case "handover":
-		p.voters, p.slots, p.observers, p.latency = 3, 3, 0, pick(r, "lan", "wan", "wan", "wan")
-	case "majority-lost": // a busy cluster that never reaches the end of its window
-		p.think, p.window = 5*time.Millisecond, 1024
-	}
-}
-
-// targetedShare is how many seeds there are to one that may become a targeted drill.
-const targetedShare = 16
-
-// planTargeted may turn p into a drill that is aimed at one rule. Each row draws, even if p is a drill by then, so that
-// the rows after it draw the same.
-func (p *plan) planTargeted(r *rand.Rand) {
-	for _, row := range []struct {
-		share, draw int // one seed of share draws this
-		drills      []string
-	}{
-		{targetedShare, 0, []string{"suggest-lost", "all-leave"}},
-		{targetedShare, targetedShare / 4, []string{"overruled", "observers-promoted"}},
-		{4 * targetedShare, targetedShare / 2, []string{"all-leave"}},
-		{targetedShare, targetedShare / 2, []string{"blackout", "unregistered", "slot-doubled"}},
-		{2 * targetedShare, targetedShare, []string{"blackout"}},
-		{2 * targetedShare, targetedShare / 2, []string{"slot-doubled"}},
-	} {
-		if r.IntN(row.share) == row.draw && p.drill == "" {
-			p.becomeTargeted(pick(r, row.drills...), r)
-		}
-	}
-	if p.drill == "deaf" || p.drill == "mute" { // an observer must not follow the victim for long
-		p.observers = r.IntN(2)
-	}
-}
-
-// becomeTargeted turns p into a run with no event but those of the drill.
-func (p *plan) becomeTargeted(drill string, r *rand.Rand) {
-	p.becomeFaultless()
-	p.drill = drill
-	p.voters = pick(r, 3, 5)
-	switch drill {
-	case "all-leave", "observers-promoted":
-		p.voters = 3
-	case "overruled": // it cuts two off, and needs a majority of the others
-		p.voters = 5
-	}
-	p.slots, p.observers = p.voters, 0
-	p.window, p.inFlight, p.closesLinks = 1024, 8, false
-	p.timeout, p.pulse, p.writeTimeout = time.Minute, 3*time.Second, 5*time.Second
-	p.faultTime = loadTime + recoveryTime
-	switch drill {
-	case "overruled": // so that each voter has something to suggest
-		p.clients, p.think = 12, 30*time.Millisecond
-	case "suggest-lost":
-		p.think = 30 * time.Millisecond
-	case "observers-promoted":
-		p.observers, p.timeout = 6, shortTimeout
-	case "blackout":
-		p.timeout = shortTimeout
-	case "unregistered":
-		p.inFlight = 1
-	case "slot-doubled":
-		p.observers = 1
-	}
-}
+// These drills are each aimed at one rule of membership or of consensus.
 
 // shortTimeout is the shortest eviction timeout of any run.
 const shortTimeout = 1500 * time.Millisecond
 
-func (w *world) startDrill() {
-	start := drills[w.plan.drill]
-	if start == nil {
-		w.startLastingFault()
-		return
-	}
-	w.trace("drill: %s", w.plan.drill)
-	if w.plan.membersOnly() {
-		w.after(between(w.nodesRand, time.Second, 3*time.Second), func() { start(w) })
-		return
-	}
-	start(w)
+// planMembers plans a cluster with an observer, which evicts silent members soon.
+func planMembers(p *plan, r *rand.Rand) {
+	p.window, p.inFlight, p.closesLinks = pick(r, 16, 64, 1024), pick(r, 1, 2, 8), oneIn(r, 2)
+	p.observers, p.timeout, p.faultTime = 1, shortTimeout, loadTime*3/4
+	p.drawShortTimes(r)
 }
 
-// startLastingFault lets one voter have a fault to the end of the run.
-func (w *world) startLastingFault() {
-	victim := w.randomNode()
-	v, all := []string{victim.id}, w.ids()
-	w.trace("drill: %s %s", victim.id, w.plan.drill)
-	switch w.plan.drill {
-	case "dead", "dead-closed":
-		victim.crash()
-	case "deaf":
-		w.network.cut(all, v, true)
-	case "mute":
-		w.network.cut(v, all, true)
-	case "link-cut": // clients of both voters must still be served
-		w.network.cutBoth(v, []string{w.randomNode().id}, true)
-		return
-	case "lossy":
-		w.plan.loss = 0.2
-		return
-	case "surge": // the others cannot tell how long to wait for an answer
-		victim.crash()
-		w.surge()
-	case "stutter": // it sends Prepares and then stops for a while
-		w.stutter(victim)
-	}
-	w.victim = victim
-}
-
-// stutter pauses and resumes a node again and again.
-func (w *world) stutter(n *node) {
-	if n.paused {
-		n.resume()
-	} else {
-		n.pause()
-	}
-	if w.now < w.loadEnd {
-		w.after(between(w.rand, 50*time.Millisecond, 600*time.Millisecond), func() { w.stutter(n) })
-	} else {
-		n.resume()
-	}
-}
-
-// maxSurge is the most that a surge adds to the time that a message takes.
-const maxSurge = 600 * time.Millisecond
-
-// surge makes the network slow and fast in turn, by far more than the round trips that the nodes have measured.
-func (w *world) surge() {
-	if w.network.surge > 0 || w.now > w.loadEnd {
-		w.network.surge = 0
-	} else {
-		w.network.surge = between(w.rand, maxSurge/3, maxSurge)
-	}
-	w.trace("surge of %v", w.network.surge)
-	if w.now <= w.loadEnd {
-		w.after(between(w.rand, 300*time.Millisecond, 1500*time.Millisecond), w.surge)
-	}
+func planUndisturbed(p *plan, r *rand.Rand) {
+	planMembers(p, r)
+	p.keepsSlots, p.keepsMembers = true, true
 }
 
 // suspendAll pauses all nodes for longer than the eviction timeout, as when their hosts are suspended.
@@ -236,12 +40,17 @@ func (w *world) suspendAll() {
 	})
 }
 
+func planImposter(p *plan, r *rand.Rand) {
+	planMembers(p, r)
+	p.keepsSlots = true
+}
+
 // startImposter starts a process that claims the address of a member.
 func (w *world) startImposter() {
-	victim := pick(w.nodesRand, w.alive()...)
+	victim := pick(w.rand, w.alive()...)
 	id := w.newID()
 	w.trace("%s starts, and says it is at %s, where %s is", id, victim.addr, victim.id)
-	other := pick(w.nodesRand, slices.DeleteFunc(w.alive(), func(n *node) bool { return n == victim })...)
+	other := pick(w.rand, slices.DeleteFunc(w.alive(), func(n *node) bool { return n == victim })...)
 	n := w.start(id, victim.addr, []string{other.addr}, clusterSecret, nil)
 	w.at[victim.addr] = victim
 	w.after(500*time.Millisecond, func() {
@@ -258,10 +67,15 @@ func (w *world) startImposter() {
 // wipeSlots empties all slots, or writes nonsense into them.
 func (w *world) wipeSlots() {
 	for _, path := range slices.Sorted(maps.Keys(w.check.current.slots)) {
-		body := pick(w.nodesRand, "", "nobody")
-		w.after(between(w.nodesRand, 0, 20*time.Millisecond), func() { w.write(setting(path, body)) })
+		body := pick(w.rand, "", "nobody")
+		w.after(between(w.rand, 0, 20*time.Millisecond), func() { w.write(setting(path, body)) })
 	}
 	w.after(5*time.Second, w.repairSlots)
+}
+
+func planSplitList(p *plan, r *rand.Rand) {
+	planMembers(p, r)
+	p.observers = 0
 }
 
 // splitHostList restarts a minority of the voters behind a partition, together with new hosts. These processes are a
@@ -296,6 +110,11 @@ func (w *world) splitHostList() {
 	})
 }
 
+func planHandover(p *plan, r *rand.Rand) {
+	planMembers(p, r)
+	p.voters, p.observers, p.latency = 3, 0, pick(r, "lan", "wan", "wan", "wan")
+}
+
 // handOver lets a voter leave just after another one was replaced. Then only the leaving voter and the remaining one
 // know what the voters before the replacement have decided.
 func (w *world) handOver() {
@@ -308,7 +127,7 @@ func (w *world) handOver() {
 		return next != replaced && slices.Contains(slices.Collect(maps.Values(w.check.current.slots)), next.id)
 	}
 	w.when(tickEvery/4, successorVotes, func() {
-		if w.nodesRand.IntN(4) > 0 {
+		if w.rand.IntN(4) > 0 {
 			w.removeMember(leaves)
 		}
 		w.leave(leaves)
@@ -323,6 +142,10 @@ func (w *world) removeMember(n *node) {
 	}
 }
 
+func planLostSuggests(p *plan, _ *rand.Rand) {
+	p.think, p.promptness = 30*time.Millisecond, promptness{2 * fill, 3 * fill}
+}
+
 // loseSuggests loses each Suggest the first time that it is sent.
 func (w *world) loseSuggests() {
 	sent := map[[4]any]bool{}
@@ -335,6 +158,8 @@ func (w *world) loseSuggests() {
 	}
 }
 
+func planAllLeave(p *plan, _ *rand.Rand) { p.voters, p.keepsLastVoter = 3, true }
+
 // leaveAll asks one voter after the other to leave. The last one has no successor.
 func (w *world) leaveAll() {
 	for k, n := range w.alive() {
@@ -344,6 +169,8 @@ func (w *world) leaveAll() {
 
 // promoteAfter is long enough for observers to have joined, and for any earlier silence to be forgotten.
 const promoteAfter = 4 * shortTimeout
+
+func planPromotions(p *plan, _ *rand.Rand) { p.voters, p.observers, p.timeout = 3, 6, shortTimeout }
 
 // promoteObservers gives all observers slots at once, so that they are the majority of the voters. Each has followed a
 // single voter until then, so it must not report the other voters as silent. Status messages are slow from then on, so
@@ -365,6 +192,10 @@ func (w *world) promoteObservers() {
 			}
 		}
 	})
+}
+
+func planBlackout(p *plan, _ *rand.Rand) {
+	p.timeout, p.keepsSlots, p.keepsMembers = shortTimeout, true, true
 }
 
 // blackOut cuts all links for longer than the eviction timeout, but for those to one voter, which hears all others and
@@ -389,13 +220,15 @@ func (w *world) blackOut() {
 // restoredWithin is how long it takes at most until the living voters are back in their slots.
 const restoredWithin = 2 * time.Second
 
+func planUnregistered(p *plan, _ *rand.Rand) { p.inFlight = 1 }
+
 // unregisterVoters lets the operator swap the slots of two voters. Then the operator empties the slot of one of them,
 // and deletes the registrations of all others, in one batch. The others are still named in their slots and only have to
 // register again. The one without a slot must not take one of theirs.
 func (w *world) unregisterVoters() {
 	slots := maps.Clone(w.check.current.slots)
 	paths := slices.Sorted(maps.Keys(slots))
-	w.nodesRand.Shuffle(len(paths), func(i, j int) { paths[i], paths[j] = paths[j], paths[i] })
+	w.rand.Shuffle(len(paths), func(i, j int) { paths[i], paths[j] = paths[j], paths[i] })
 	first, second := paths[0], paths[1]
 	slots[first], slots[second] = slots[second], slots[first]
 	voter := w.shuffled()[0]
@@ -425,11 +258,13 @@ func (w *world) writeBatch(n *node, changes ...store.Mutation) {
 	}
 }
 
+func planDoubledSlot(p *plan, _ *rand.Rand) { p.observers = 1 }
+
 // doubleSlot lets the operator open a slot for an observer, and write a voter into it that has one already.
 func (w *world) doubleSlot() {
 	w.after(time.Second, func() { // the observer has joined
 		observer, voter := w.alive()[w.plan.voters], w.shuffled()[0]
-		w.write(setting(fmt.Sprint(calDir, w.plan.slots), voter.id))
+		w.write(setting(fmt.Sprint(calDir, w.plan.slots()), voter.id))
 		w.after(restoredWithin, func() {
 			if !observer.writable() {
 				w.fail("%s waits for a slot, and %s has two", observer.id, voter.id)
@@ -448,6 +283,9 @@ type overruleDrill struct {
 	accepted        map[string]bool // the voters whose Accepted the revoker has received
 	done            bool
 }
+
+// planOverruled leaves a majority when two voters are cut off, and gives each voter something to suggest.
+func planOverruled(p *plan, _ *rand.Rand) { p.voters, p.clients, p.think = 5, 12, 30*time.Millisecond }
 
 // overrule lets a minority accept one batch and a majority another one at a higher ballot. Then the voters that know the
 // decision are cut off, and the others must find it out.
@@ -531,7 +369,7 @@ func (w *world) isolate(id string, cut bool) {
 // shuffled returns the voters in random order.
 func (w *world) shuffled() []*node {
 	nodes := votersOf(w.alive())
-	w.nodesRand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	w.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	return nodes
 }
 

@@ -12,13 +12,10 @@ import (
 // In these drills, the nodes are durable: an answer needs a quorum of the disk hosts. So no node may answer a request that
 // arrived after the next epoch had begun, even if it has a quorum of the voters.
 
-// durableShare is how many drills "synced" there are to one that becomes a durable drill.
-const durableShare = 3
-
-func (p *plan) planDurable(r *rand.Rand) {
-	if p.drill == "synced" && r.IntN(durableShare) == 0 {
-		p.drill, p.durable = pick(r, "synced-durable", "synced-two-sites", "synced-stale-survivor"), true
-	}
+// planDurableSyncs plans a durable cluster that was not upgraded to level 3 yet.
+func planDurableSyncs(p *plan, r *rand.Rand) {
+	planSyncs(p, r)
+	p.durable, p.level3 = true, false
 }
 
 // noteMark tells a node what its disk has promised, as the node itself reads it in production.

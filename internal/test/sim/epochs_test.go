@@ -11,10 +11,7 @@ import (
 
 // The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
 func TestEpochs(t *testing.T) {
-	need.Slow(t)
-	const withClone, withLostJournal = 641, 545 // these faults are rare
-	happened := runAll(t, append(seedsOf("epochs", 40), withClone, withLostJournal))
-	for _, what := range []string{
+	runDrill(t, "epochs", 40,
 		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
 		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
 		string(promiseStored), string(recordApplied),
@@ -22,24 +19,22 @@ func TestEpochs(t *testing.T) {
 		"an epoch begins from memory", "a segment has several epochs", "the journal of %v is cut", "the copies reach the cluster",
 		"%v gets a clone of the disk of %v", "a part of an unsynced write is on the disk of %v",
 		"clones start with the list %v", "a clone was adopted", "%v gets the advised list %v",
-	} {
-		assert.T(t, happened[what] > 0, what)
-	}
+	)
 }
 
 func TestEpochsAreReplayed(t *testing.T) {
 	need.Slow(t)
-	for _, seed := range seedsOf("epochs", 3) {
+	for _, seed := range first(3, seedsOf("epochs")) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
 }
 
 func TestWrongValueNeverSpreads(t *testing.T) {
-	assert.T(t, runDrill(t, "wrong-value", 4)["a mismatch"] > 0)
+	runDrill(t, "wrong-value", 4, "a mismatch")
 }
 
 func TestConnectedMajorityServesInPartialPartitions(t *testing.T) {
 	for _, drill := range []string{"partial", "partial-durable"} {
-		assert.T(t, runDrill(t, drill, 2)["%s does not reach %s"] > 0, drill)
+		runDrill(t, drill, 2, "%s does not reach %s")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -23,18 +24,18 @@ func (w *world) loseMajority() {
 	if len(voters) < 2 || w.escapedAt > 0 || slices.ContainsFunc(w.alive(), func(n *node) bool { return n.leaving }) {
 		return
 	}
-	w.nodesRand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	w.rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
 	w.trace("a majority is lost, and comes back: %v", w.plan.hostsReturn)
 	for _, n := range voters[:min(len(voters)-1, len(voters)/2+1)] {
 		n.kill()
 		if w.plan.hostsReturn {
-			w.after(between(w.nodesRand, 0, time.Second), func() { w.restart(n) })
+			w.after(between(w.rand, 0, time.Second), func() { w.restart(n) })
 		}
 	}
 	if w.plan.hostsReturn {
 		return
 	}
-	w.after(between(w.nodesRand, 0, time.Second), w.recoverMajority)
+	w.after(between(w.rand, 0, time.Second), w.recoverMajority)
 }
 
 // recoverMajority lets the operator try until a survivor has escaped.
@@ -85,8 +86,8 @@ func (w *world) letEscape(members ...*node) bool {
 		n.history.adoptedRev = n.tree().Rev()
 		w.check.addTree(n)
 		for _, dead := range w.nodes {
-			if dead.dead && w.at[dead.addr] == dead && w.nodesRand.IntN(2) == 0 {
-				w.after(between(w.nodesRand, 0, 2*time.Second), func() { w.restart(dead) })
+			if dead.dead && w.at[dead.addr] == dead && w.rand.IntN(2) == 0 {
+				w.after(between(w.rand, 0, 2*time.Second), func() { w.restart(dead) })
 			}
 		}
 		return true
@@ -116,6 +117,12 @@ type lostMajority struct {
 	lostAt     time.Duration
 }
 
+// planLostMajority plans a busy cluster that never reaches the end of its window.
+func planLostMajority(p *plan, r *rand.Rand) {
+	planMembers(p, r)
+	p.think, p.window = 5*time.Millisecond, 1024
+}
+
 // loseAllButOne ends all voters but one at once. For a moment before, the survivor has heard only one other voter, the
 // writer. So it has accepted all that the writer has acknowledged, and may not know that it was decided.
 //
@@ -138,9 +145,9 @@ func (w *world) loseAllButOne() {
 			}
 		}
 		w.addObserver()
-		w.after(between(w.nodesRand, 0, 4*time.Second), func() { // by then, the survivor may know that the others have ended
+		w.after(between(w.rand, 0, 4*time.Second), func() { // by then, the survivor may know that the others have ended
 			w.when(escapeEvery, func() bool { return w.letEscape(survivor) }, func() {
-				w.after(between(w.nodesRand, 0, time.Second), w.addObserver)
+				w.after(between(w.rand, 0, time.Second), w.addObserver)
 			})
 		})
 	})

@@ -2,11 +2,65 @@ package sim
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/ha/doozerd/consensus"
 )
+
+func planRandomFaults(p *plan, r *rand.Rand) {
+	p.hasRandomFaults, p.faults, p.faultTime = true, pick(r, 0, 3, 8, 16, 30), loadTime*3/4
+	p.voters, p.freeSlots = pick(r, 1, 2, 3, 3, 3, 3, 4, 5, 5, 7, pick(r, 6, 8, 9, 9)), pick(r, 0, 0, 1, 2)
+	p.window, p.retain, p.inFlight = pick(r, 4, 8, 16, 32, 64, 256, 1024), pick(r, 2, 16, 64, 4096), pick(r, 1, 2, 8)
+	p.timeout = pick(r, shortTimeout, 2500*time.Millisecond, 4*time.Second)
+	p.drawShortTimes(r)
+	p.think = pick[time.Duration](r, 5, 30, 100, 400) * time.Millisecond
+
+	p.latency, p.closesLinks, p.closedLinks = pick(r, "lan", "lan", "wan", "uneven"), oneIn(r, 2), pick(r, 0, 0, 3, 30)
+	p.loss, p.tail = pick(r, 0, 0, 0.01, 0.05, 0.15, 0.3), pick(r, 0, 0, 0.01, 0.1)
+	p.duplication = pick(r, 0, 0, 0, 0.02, 0.1, 0.3)
+
+	p.observers, p.membershipChanges = pick(r, 0, 0, 1, 2), pick(r, 0, 0, 3, 6, 12)
+	p.assembles, p.losesMajority = p.voters > 1 && oneIn(r, 6), p.voters > 1 && oneIn(r, 10)
+	if oneIn(r, 8) || p.assembles && oneIn(r, 2) {
+		p.wrongSecrets = 1
+	}
+	if !p.losesMajority { // an escape needs a survivor that is not leaving
+		p.restarts = pick(r, 0, 0, 0, 1, 2)
+		if oneIn(r, 4) {
+			p.mixReleases(r)
+			p.restarts = max(1, p.restarts)
+		}
+	}
+	p.drawTransactors(r)
+	if oneIn(r, 8) {
+		p.addLockers(r)
+		p.loseLocks = oneIn(r, 4) && p.voters > 2 && !p.losesMajority && p.restarts+p.wrongSecrets == 0
+	}
+	switch {
+	case p.etcdKeys && !oneIn(r, 3):
+		p.windowBytes, p.othersWindowBytes = pick(r, 1, roomyWindowBytes), roomyWindowBytes
+		p.writeTimeout = 5 * time.Second // a write may wait for several resends
+	case oneIn(r, 6):
+		p.addSlowLinks(r)
+	case oneIn(r, 12):
+		p.large, p.retainBytes = 150<<10, 400<<10
+	}
+}
+
+func (p *plan) drawShortTimes(r *rand.Rand) {
+	p.pulse = pick(r, 500*time.Millisecond, time.Second, 3*time.Second)
+	p.writeTimeout = pick(r, 700*time.Millisecond, 1500*time.Millisecond, 5*time.Second)
+}
+
+// randomStages needs no drill, because startLoad starts the faults of the plan.
+func randomStages(w *world) []func() {
+	if w.plan.assembles {
+		return w.usualStages(w.startAssembly, func(*world) {})
+	}
+	return w.usualStages(w.startFounded, func(*world) {})
+}
 
 // startFault lets one random thing go wrong.
 func (w *world) startFault() {
@@ -101,7 +155,7 @@ func (w *world) jumpClock() {
 	n.localTime += between(w.rand, 0, time.Minute)
 	n.clockRate = pick(w.rand, 0.5, 1, 1, 2)
 	if w.plan.lockers > 0 {
-		n.clockRate = wrongRate(w.sessionRand) // sessions allow for no more
+		n.clockRate = wrongRate(w.rand) // sessions allow for no more
 	}
 	w.lastFault = w.now // to n, all others may seem slow
 	n.fastestClock = max(n.fastestClock, n.clockRate)
@@ -152,7 +206,7 @@ func (w *world) restart(n *node) {
 // closeRandomLinks closes the links to a living process, as a proxy does when it restarts.
 func (w *world) closeRandomLinks() {
 	if alive := w.alive(); len(alive) > 0 {
-		w.closeLinks(pick(w.linksRand, alive...))
+		w.closeLinks(pick(w.network.rand, alive...))
 	}
 }
 
@@ -255,7 +309,7 @@ func without(ids []string, id string) []string {
 // endFaults ends all random faults.
 func (w *world) endFaults() {
 	w.endSlowLinks()
-	if w.plan.drill != "" {
+	if !w.plan.hasRandomFaults {
 		return
 	}
 	w.trace("the faults stop")
@@ -266,5 +320,7 @@ func (w *world) endFaults() {
 		n.slow, n.clockRate = 0, 1
 		n.resume()
 	}
-	w.repairSlots()
+	if w.plan.membershipChanges > 0 {
+		w.repairSlots()
+	}
 }

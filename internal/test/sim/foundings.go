@@ -9,37 +9,13 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 )
 
-// foundingDrills are about processes that know a host list and found a cluster together. The simulation sees the notes
-// that they send, and loses or delays those whose loss could lead to two clusters. Then the faults stop, and all
-// processes must be in one cluster.
-var foundingDrills = map[string]func(*foundingDrill){
-	"half-cut":           (*foundingDrill).cutHalf,
-	"proposer-silent":    (*foundingDrill).silenceProposer,
-	"founder-uninformed": (*foundingDrill).cutUninformedFounder,
-	"founder-restarted":  (*foundingDrill).restartFounder,
-	"cut-after-promise":  (*foundingDrill).cutAfterPromise,
-	"cut-before-meeting": (*foundingDrill).cutBeforeMeeting,
-	"flapping":           (*foundingDrill).flap,
-	"other-secret":       (*foundingDrill).restartWithOtherSecret,
-	"late-proposal":      (*foundingDrill).delayProposal,
-}
+// In founding drills, processes know a host list and found a cluster together. The simulation sees the notes that they
+// send, and loses or delays those whose loss could lead to two clusters. Then the faults stop, and all processes must be
+// in one cluster.
 
-// foundingShare is how many seeds there are to one that may become such a drill.
-const foundingShare = 12
-
-func (p *plan) planFounding(r *rand.Rand) {
-	if r.IntN(foundingShare) > 0 || p.drill != "" {
-		return
-	}
-	p.becomeTargeted(pick(r, "half-cut", "proposer-silent", "flapping", "flapping", "founder-uninformed", "founder-restarted", "cut-after-promise", "cut-before-meeting", "flapping"), r)
-	p.assembles = true
-	switch p.drill {
-	case "half-cut":
-		p.voters = pick(r, 2, 3, 4, 5) // half of an even number is no majority
-	case "founder-uninformed", "founder-restarted", "cut-after-promise", "cut-before-meeting":
-		p.voters = pick(r, 5, 7) // so that a minority can start late
-	}
-	p.slots = p.voters
+// planFounders draws the number of hosts. Five or more are needed if a minority starts late, and a founder is lost, too.
+func planFounders(hosts ...int) func(*plan, *rand.Rand) {
+	return func(p *plan, r *rand.Rand) { p.voters, p.assembles = pick(r, hosts...), true }
 }
 
 // foundingDrill is the state of such a drill.
@@ -55,22 +31,21 @@ type foundingDrill struct {
 // foundingFaultTime is how long the faults of a founding drill last at most.
 const foundingFaultTime = time.Minute
 
-func (w *world) startFoundingDrill() {
+func (w *world) startFoundingDrill(drill func(*foundingDrill)) {
 	for range w.plan.voters {
 		w.hostList = append(w.hostList, w.newAddr())
 	}
 	d := &foundingDrill{w: w, addrs: slices.Clone(w.hostList)}
-	w.nodesRand.Shuffle(len(d.addrs), func(i, j int) { d.addrs[i], d.addrs[j] = d.addrs[j], d.addrs[i] })
+	w.rand.Shuffle(len(d.addrs), func(i, j int) { d.addrs[i], d.addrs[j] = d.addrs[j], d.addrs[i] })
 	w.foundingDrill = d
-	w.trace("drill: %s", w.plan.drill)
-	foundingDrills[w.plan.drill](d)
+	drill(d)
 	d.endFaultsAfter(foundingFaultTime)
 }
 
 // startAll starts processes at some addresses within half a second.
 func (d *foundingDrill) startAll(addrs ...string) {
 	for _, addr := range addrs {
-		d.w.after(between(d.w.nodesRand, 0, 500*time.Millisecond), func() { d.start(addr) })
+		d.w.after(between(d.w.rand, 0, 500*time.Millisecond), func() { d.start(addr) })
 	}
 }
 
@@ -140,13 +115,13 @@ func (d *foundingDrill) addrOf(id string) string { return d.w.byID[id].addr }
 func (d *foundingDrill) cutHalf() {
 	d.partition(d.addrs[:len(d.addrs)/2]...)
 	d.startAll(d.addrs...)
-	d.endFaultsAfter(beyondPatience(d.w.nodesRand))
+	d.endFaultsAfter(beyondPatience(d.w.rand))
 }
 
 // silenceProposer loses all notes of the first proposer, from its proposal on or from the decision on. Its links are
 // cut, or they only lose the notes.
 func (d *foundingDrill) silenceProposer() {
-	from, cut := pick(d.w.nodesRand, codec.AssembleAccept, codec.AssembleMember), d.w.nodesRand.IntN(2) == 0
+	from, cut := pick(d.w.rand, codec.AssembleAccept, codec.AssembleMember), d.w.rand.IntN(2) == 0
 	d.startAll(d.addrs...)
 	d.w.interceptNote = func(n *codec.Note, post func()) {
 		if d.proposer == "" && n.Assemble.Kind == from {
@@ -154,7 +129,7 @@ func (d *foundingDrill) silenceProposer() {
 			if cut {
 				d.partition(d.addrOf(n.From))
 			}
-			d.endFaultsAfter(beyondPatience(d.w.nodesRand))
+			d.endFaultsAfter(beyondPatience(d.w.rand))
 		}
 		if n.From != d.proposer {
 			post()
@@ -221,7 +196,7 @@ func (d *foundingDrill) cutUninformedFounder() {
 		case d.side == nil && n.Assemble.Kind == codec.AssembleMember && n.From == d.proposer:
 			d.partition(append(late, uninformed)...)
 			d.startAll(late...)
-			d.endFaultsAfter(beyondPatience(d.w.nodesRand))
+			d.endFaultsAfter(beyondPatience(d.w.rand))
 		}
 		post()
 	}
@@ -238,7 +213,7 @@ func (d *foundingDrill) restartFounder() {
 		side := append(late, early[0])
 		d.partition(side...)
 		d.startAll(side...)
-		if d.w.nodesRand.IntN(2) == 0 {
+		if d.w.rand.IntN(2) == 0 {
 			d.endFaultsAfter(assemblyPatience / 2)
 			return
 		}
@@ -328,7 +303,7 @@ func (d *foundingDrill) restart(addr string, side []string) {
 
 // suspend pauses the processes at some addresses until their patience is over, as when hosts are suspended.
 func (d *foundingDrill) suspend(addrs []string) {
-	pause := beyondPatience(d.w.nodesRand)
+	pause := beyondPatience(d.w.rand)
 	for _, addr := range addrs {
 		d.w.at[addr].pauseFor(pause)
 	}
@@ -340,7 +315,7 @@ const flapTime = 30 * time.Second
 
 // flap loses and delays random notes, and makes random partitions, pauses and restarts.
 func (d *foundingDrill) flap() {
-	r := d.w.nodesRand
+	r := d.w.rand
 	lost, delayed := pick(r, 0.1, 0.3, 0.6), pick(r, 0.1, 0.5)
 	d.startAll(d.addrs...)
 	d.w.interceptNote = func(_ *codec.Note, post func()) {
@@ -362,7 +337,7 @@ func (d *foundingDrill) flap() {
 
 // strikeLater causes a fault in the first half of flapTime, unless all processes are being restarted just then.
 func (d *foundingDrill) strikeLater(fault func()) {
-	d.w.after(between(d.w.nodesRand, time.Second, flapTime/2), func() {
+	d.w.after(between(d.w.rand, time.Second, flapTime/2), func() {
 		if len(d.w.alive()) > 0 {
 			fault()
 		}
@@ -370,7 +345,7 @@ func (d *foundingDrill) strikeLater(fault func()) {
 }
 
 func (d *foundingDrill) partitionOrPause() {
-	r := d.w.nodesRand
+	r := d.w.rand
 	lasts := between(r, 100*time.Millisecond, pick(r, 2*time.Second, 6*time.Second, assemblyPatience))
 	if n := pick(r, d.w.alive()...); r.IntN(3) == 0 && !n.paused {
 		n.pauseFor(lasts)
@@ -390,12 +365,12 @@ func (d *foundingDrill) endPartition() {
 
 // restartRandom restarts a process that has not joined, unless a cluster would lose its majority by that.
 func (d *foundingDrill) restartRandom() {
-	n := pick(d.w.nodesRand, d.w.alive()...)
+	n := pick(d.w.rand, d.w.alive()...)
 	if n.paused || n.joined() || d.essential(n) {
 		return
 	}
 	n.kill()
-	d.w.after(between(d.w.nodesRand, 0, 2*time.Second), func() { d.start(n.addr) })
+	d.w.after(between(d.w.rand, 0, 2*time.Second), func() { d.start(n.addr) })
 }
 
 // essential reports whether n is a first voter of a cluster that has no majority without it.
@@ -426,7 +401,7 @@ func (d *foundingDrill) supervise() {
 // late hosts have that secret, too, and may have run out of patience already. Together they are a majority of the list,
 // which the members refuse. They must not found a second cluster.
 func (d *foundingDrill) restartWithOtherSecret() {
-	r := d.w.secretsRand
+	r := d.w.rand
 	late, early := d.split()
 	startLate := func() {
 		for _, addr := range late {

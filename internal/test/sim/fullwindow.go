@@ -15,33 +15,29 @@ import (
 // window has the share of the memory that it has in production. All sizes are divided by byteScale.
 
 const (
-	fullWindowTopic = 115 // of the random source
-	fullWindowShare = 64  // one seed in fullWindowShare may become such a drill
-	byteScale       = 256
-	burstPause      = 400 * time.Millisecond
+	byteScale  = 256
+	burstPause = 400 * time.Millisecond
 )
 
-func (p *plan) planFullWindow(r *rand.Rand) {
-	if r.IntN(fullWindowShare) > 0 || p.drill == "epochs" {
-		return
-	}
+func planFullWindow(p *plan, r *rand.Rand) {
 	total := memory.Total(pick[int64](r, 64, 128, 256, 512) << 20 / byteScale)
-	*p = plan{
-		drill: "full-window", level3: true, voters: pick(r, 5, 7, 9), faultTime: loadTime,
-		window: 1024, retain: 4096, inFlight: consensus.DefaultMaxInFlight, fillDelay: fill, history: 50,
-		windowBytes: int(total.Window()), batchBytes: consensus.DefaultBatchBytes / byteScale, burstBytes: int(total.Proposals()),
-		pulse: 3 * time.Second, timeout: time.Minute, writeTimeout: 5 * time.Second,
-		clients: 2, keys: 2, watchers: 1, think: 100 * time.Millisecond, retries: true,
-		latency: pick(r, "lan", "lan", "wan", "uneven"), closesLinks: r.IntN(2) == 0,
-	}
-	p.slots = p.voters
+	p.windowBytes, p.burstBytes = int(total.Window()), int(total.Proposals())
+	p.voters, p.batchBytes, p.faultTime = pick(r, 5, 7, 9), consensus.DefaultBatchBytes/byteScale, loadTime
+	p.latency, p.closesLinks = pick(r, "lan", "lan", "wan", "uneven"), oneIn(r, 2)
+	p.lightenLoad(100 * time.Millisecond)
+}
+
+// lightenLoad is for drills that write many bytes themselves. Encoding their frames would take most of the time.
+func (p *plan) lightenLoad(think time.Duration) {
+	p.clients, p.keys, p.watchers, p.think, p.retries = 2, 2, 1, think, true
+	p.history, p.damaged, p.etcdKeys, p.level3 = 50, 0, false, true
 }
 
 // startBursts may also crash a voter. The others can then apply nothing until they have revoked its instances.
 func (w *world) startBursts() {
-	w.burst(pick(w.nodesRand, w.plan.batchBytes, w.plan.batchBytes/2))
-	if w.nodesRand.IntN(2) == 0 {
-		w.after(between(w.nodesRand, 0, loadTime/2), func() {
+	w.burst(pick(w.rand, w.plan.batchBytes, w.plan.batchBytes/2))
+	if w.rand.IntN(2) == 0 {
+		w.after(between(w.rand, 0, loadTime/2), func() {
 			w.victim = w.randomNode()
 			w.victim.kill()
 		})
@@ -65,7 +61,7 @@ func (w *world) burst(size int) {
 				}
 				if waiting--; waiting == 0 {
 					w.bursts = append(w.bursts, w.now-begun)
-					w.after(between(w.nodesRand, 0, burstPause), func() { w.burst(size) })
+					w.after(between(w.rand, 0, burstPause), func() { w.burst(size) })
 				}
 			})
 		}

@@ -14,18 +14,7 @@ import (
 // If all list only the first host, that one founds a cluster unless a member dials it soon after its start. It cannot know of silent members, so
 // these runs have no pauses and no unnoticed ends.
 
-// grownShares says how many runs of a drill there are to one with a grown cluster.
-var grownShares = map[string]int{"rolling-restart": 3, "comeback": 8}
-
-func (p *plan) planGrown(r *rand.Rand) {
-	if share := grownShares[p.drill]; share > 0 && r.IntN(share) == 0 {
-		p.voters, p.slots, p.spares = 1, 1, 0
-		p.grownTo, p.listsOthers = pick(r, 2, 3, 3, 5), p.drill == "rolling-restart" && r.IntN(2) == 0
-		if p.listsFirst = p.drill == "rolling-restart" && !p.listsOthers && r.IntN(2) == 0; p.listsFirst {
-			p.closesLinks = true
-		}
-	}
-}
+func (p *plan) grow(r *rand.Rand) { p.voters, p.spares, p.grownTo = 1, 0, pick(r, 2, 3, 3, 5) }
 
 // gracePeriod returns how long a supervisor waits between SIGTERM and SIGKILL. Processes that list only others never found a cluster, so there it
 // waits as long as the manual asks: if the last one were killed, an operator would have to start one with another command.

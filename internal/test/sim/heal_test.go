@@ -22,10 +22,9 @@ const healTime = 400 * time.Millisecond
 func steadyWorld(voters int) *world { return steadyWorldWithPulse(voters, time.Hour) }
 
 func steadyWorldWithPulse(voters int, pulse time.Duration) *world {
-	w := emptyWorld(rand.New(rand.NewPCG(1, 1)), nil)
-	w.nodesRand, w.linksRand = w.rand, w.rand
+	w := emptyWorld(1, nil)
 	w.plan = plan{
-		voters: voters, slots: voters, window: consensus.DefaultWindow, retain: consensus.DefaultRetain, inFlight: 8, fillDelay: consensus.DefaultFillDelay,
+		voters: voters, window: consensus.DefaultWindow, retain: consensus.DefaultRetain, inFlight: 8,
 		history: 100, pulse: pulse, timeout: peer.DefaultTimeout, writeTimeout: peer.DefaultWriteTimeout,
 	}
 	w.network.clean, w.network.fixed = true, time.Millisecond/2

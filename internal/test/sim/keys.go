@@ -13,25 +13,7 @@ import (
 // Some clusters are at level 3, or are raised to it by their first transaction of keys. Each member evaluates these
 // transactions itself. All must get the same keys and history, also from a snapshot or a journal.
 
-const (
-	keysTopic = 2115812 // of the random source; it changes none of the seeds that have found other bugs
-	keysShare = 8       // one seed in keysShare may have such a cluster
-
-	roomyWindowBytes = 2000 // holds a few dozen small writes; the drill "full-window" has the real ratio
-)
-
-func (p *plan) planKeys(r *rand.Rand) {
-	if r.IntN(keysShare) == 0 && !p.releases && !p.mixesLimits {
-		p.etcdKeys, p.level3 = true, r.IntN(2) == 0
-		if p.drill == "" {
-			p.windowBytes = pick(r, 0, 1, roomyWindowBytes)
-		}
-		if p.windowBytes > 0 { // a write may wait for several resends
-			p.othersWindowBytes = roomyWindowBytes
-			p.writeTimeout = max(p.writeTimeout, 5*time.Second)
-		}
-	}
-}
+const roomyWindowBytes = 2000 // holds a few dozen small writes; the drill "full-window" has the real ratio
 
 // windowBytes returns the limit of the window of the newest process. In runs with random faults, only the first one has a
 // window of one byte. If a quorum had, many batches would wait for a resend, and clients would give up on most writes.
@@ -47,10 +29,10 @@ func (w *world) writeKeys() {
 	if !w.plan.etcdKeys || w.now > w.loadEnd {
 		return
 	}
-	w.after(between(w.keysRand, 0, time.Second), w.writeKeys)
+	w.after(between(w.rand, 0, time.Second), w.writeKeys)
 	if voters := votersOf(w.healthy()); len(voters) > 0 {
-		n := pick(w.keysRand, voters...)
-		txn := randomTxn(w.keysRand, n.tree().Keys())
+		n := pick(w.rand, voters...)
+		txn := randomTxn(w.rand, n.tree().Keys())
 		if op := txn.Then[0]; op.Kind == keyspace.Compact {
 			w.compactedTo = max(w.compactedTo, op.Revision)
 		}

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"time"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
@@ -12,9 +14,16 @@ import (
 // one of the two crashes, restarts or leaves. The quorum now needs a voter that lags for longer than a ttl, and the
 // session must stay, also if another large write follows.
 
+func planLaggingQuorum(p *plan, r *rand.Rand) {
+	planLargeWrites(p, r)
+	p.voters, p.latency, p.slowLink.queue = 3, "lan", min(p.slowLink.queue, maxSessionQueue)
+	p.window, p.retain = consensus.DefaultWindow, consensus.DefaultRetain // a voter that lags by a window cannot vote
+	p.timeout = pick(r, p.timeout, 4*time.Second)                         // the second one ends during the lag
+}
+
 func (w *world) startLaggingQuorum() {
 	const lag = 13 * time.Second
-	r, voters := w.nodesRand, votersOf(w.alive())
+	r, voters := w.rand, votersOf(w.alive())
 	r.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
 	survivor, victim, thin := voters[0], voters[1], voters[2]
 	thin.slowLink = new(w.plan.slowLink)
@@ -57,7 +66,7 @@ func (w *world) startLaggingQuorum() {
 }
 
 func (w *world) endBesideLaggingVoter(victim *node) {
-	if w.nodesRand.IntN(4) == 0 {
+	if w.rand.IntN(4) == 0 {
 		w.trace("a voter leaves beside a voter that lags")
 		w.victim = victim
 		w.leave(victim)
@@ -69,8 +78,8 @@ func (w *world) endBesideLaggingVoter(victim *node) {
 	}
 	w.victim = victim
 	victim.kill()
-	if w.nodesRand.IntN(2) == 0 {
+	if w.rand.IntN(2) == 0 {
 		w.trace("a voter restarts beside a voter that lags")
-		w.after(between(w.nodesRand, 0, 2*time.Second), func() { w.restart(victim) })
+		w.after(between(w.rand, 0, 2*time.Second), func() { w.restart(victim) })
 	}
 }

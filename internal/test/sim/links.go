@@ -142,7 +142,7 @@ func (r *route) again() {
 		r.pause = 0
 	}
 	r.pause = min(max(2*r.pause, shortestPause), peerlink.DefaultMaxBackoff)
-	r.dialIn(between(r.n.w.linksRand, r.pause/2, r.pause))
+	r.dialIn(between(r.n.w.network.rand, r.pause/2, r.pause))
 }
 
 // report reports what an attempt has found, and dials again, unless the process does not want that any more.
@@ -272,7 +272,7 @@ func (w *world) closeLinks(n *node) {
 			continue
 		}
 		to, from := other.linkTo(n), n.linkTo(other)
-		w.after(between(w.linksRand, l.minDelay, l.maxDelay), func() {
+		w.after(between(w.network.rand, l.minDelay, l.maxDelay), func() {
 			if to != nil && to.to == n && !other.dead {
 				to.lost()
 			}

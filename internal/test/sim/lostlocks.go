@@ -13,30 +13,17 @@ import (
 // been cut off before, so it may not have their locks. Some processes may be of a release that does not support the limit of ttls.
 
 const (
-	lostLocksShare = 8 // one seed in lostLocksShare may become such a drill
-	lostLocksLoad  = 80 * time.Second
-	longTTL        = 30 * time.Second
+	lostLocksLoad = 80 * time.Second
+	longTTL       = 30 * time.Second
 )
 
-func (p *plan) planLostLocks(r *rand.Rand) {
-	if r.IntN(lostLocksShare) > 0 || p.drill != "" || p.releases || p.wrongSecrets > 0 {
-		return
+func planLostLocks(p *plan, r *rand.Rand) {
+	planUnattended(p, r)
+	p.load, p.faultTime, p.pulse, p.closesLinks = lostLocksLoad, lostLocksLoad-10*time.Second, time.Second, true
+	p.clients, p.keys, p.think, p.lockers, p.keepsLock = 1, 1, sessionThink, 1+r.IntN(3), 5
+	if oneIn(r, 3) {
+		p.mixesLimits, p.level3, p.etcdKeys = true, false, false
 	}
-	p.becomeTargeted("lost-locks", r)
-	p.voters = pick(r, 2, 3, 3, 3, 5)
-	p.slots, p.clients, p.keys, p.think = p.voters, 1, 1, 400*time.Millisecond
-	p.window, p.latency, p.timeout, p.pulse = pick(r, 16, 1024), pick(r, "lan", "lan", "wan"), pick(r, shortTimeout, time.Minute), time.Second
-	p.closesLinks, p.retries, p.faultTime = true, true, lostLocksLoad-10*time.Second
-	p.lockers, p.loseLocks, p.transactors, p.restarts = 1+r.IntN(3), false, 0, 0
-	p.mixesLimits = r.IntN(3) == 0
-}
-
-// keepsLock returns how often a client does something until it gives its lock back, on average.
-func (p *plan) keepsLock() int {
-	if p.drill == "lost-locks" || p.isJournaled {
-		return 5
-	}
-	return 40
 }
 
 // killAllButOne lets the hosts fail from time to time.

@@ -57,7 +57,7 @@ func (c *checker) checkSlotChange(h *history, slot, before, after string) {
 	voter, successor := w.byID[before], w.byID[after]
 	isMember := before != "" && h.addrs[before] != ""
 	switch {
-	case w.plan.drill == "all-leave" && after == "" && !h.anyVoterBut(before):
+	case w.plan.keepsLastVoter && after == "" && !h.anyVoterBut(before):
 		w.fail("%s emptied %s, and no voter is left", before, slot)
 	case h.returnsSlot(before, w.now):
 	case before == after || len(h.slots) == 0 || h.survivor != "" && w.now < w.escapedAt+lateDecision:
@@ -96,7 +96,7 @@ func (h *history) returnsSlot(id string, now time.Duration) bool {
 func (c *checker) evictedTooSoon(h *history, id string) bool {
 	s, least := h.voters[id], c.w.plan.timeout/2
 	if c.w.someoneLeaves() {
-		least = min(least, time.Duration(float64(dropAfter*c.w.plan.fillDelay)/c.w.fastestLeavingClock()))
+		least = min(least, time.Duration(float64(dropAfter*fill)/c.w.fastestLeavingClock()))
 	}
 	wasVoter := s.lost > 0 && s.taken-s.lost < c.w.plan.timeout
 	isFirst := s.taken > 0 && (s.taken == h.foundedAt() || s.taken == h.events[0].at)

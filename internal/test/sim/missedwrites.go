@@ -9,15 +9,9 @@ import (
 // In a missed-writes drill, a host is cut off for a moment. Soon after that, all others are killed. So the host has missed writes that are in a
 // journal, and its votes have acknowledged writes that no journal has. None of them may be lost, and none may happen twice.
 
-const missedWritesShare = 8 // comeback drills to one that becomes this one
-
-func (p *plan) planMissedWrites(r *rand.Rand) {
-	if p.drill != "comeback" || r.IntN(missedWritesShare) > 0 {
-		return
-	}
-	p.drill = "missed-writes"
-	p.voters = pick(r, 3, 3, 5)
-	p.slots, p.clients, p.keys, p.think, p.loss = p.voters, 4, 8, 20*time.Millisecond, 0
+func planMissedWrites(p *plan, r *rand.Rand) {
+	planUnattended(p, r)
+	p.voters, p.clients, p.keys, p.think = pick(r, 3, 3, 5), 4, 8, 20*time.Millisecond
 }
 
 // killOthersAfterCut lets that happen from time to time.

@@ -36,7 +36,7 @@ type node struct {
 	attach  []string // the addresses that it was started with
 	stepper *peer.Stepper
 	links   *links
-	process *process // in journaledDrills; otherwise nil
+	process *process // in drills with real journals; otherwise nil
 
 	core        *peer.Core         // nil until it founds or joins a cluster
 	founding    *codec.Founding    // what it founded, or nil
@@ -91,9 +91,9 @@ type answer struct {
 
 func (w *world) config(id, addr string, attach []string) peer.Config {
 	return peer.Config{
-		ID: id, Addr: addr, Attach: attach, Patience: w.plan.patience(), Cluster: clusterID, Hostname: "host", Version: "1", NS: w.plan.ns,
+		ID: id, Addr: addr, Attach: attach, Patience: w.plan.patience, Cluster: clusterID, Hostname: "host", Version: "1", NS: w.plan.ns,
 		KeepLevel:    !w.plan.level3,
-		FirstRelease: w.firstRelease[addr], History: w.plan.history, Pulse: w.plan.pulse, FillDelay: w.plan.fillDelay, Timeout: w.plan.timeout, WriteTimeout: w.plan.writeTimeout,
+		FirstRelease: w.firstRelease[addr], History: w.plan.history, Pulse: w.plan.pulse, FillDelay: fill, Timeout: w.plan.timeout, WriteTimeout: w.plan.writeTimeout,
 		Engine: consensus.Config{
 			Rand:        rand.New(rand.NewPCG(w.rand.Uint64(), 2)),
 			Window:      w.plan.window,
@@ -146,7 +146,7 @@ func (w *world) start(id, addr string, attach []string, secret int, f *codec.Fou
 		waiting: map[uint64]func(answer){}, had: map[*history]int64{},
 	}
 	if w.plan.lockers > 0 {
-		n.bootRate = wrongRate(w.sessionRand)
+		n.bootRate = wrongRate(w.rand)
 	}
 	w.nodes = append(w.nodes, n)
 	w.byID[id], w.at[addr] = n, n
@@ -154,7 +154,7 @@ func (w *world) start(id, addr string, attach []string, secret int, f *codec.Fou
 	n.onTimer = n.tick
 	n.wake(between(w.rand, 0, tickEvery))
 	n.links = &links{n: n, routes: map[string]*route{}}
-	n.withoutLimit = w.plan.mixesLimits && w.comebackRand.IntN(4) == 0
+	n.withoutLimit = w.plan.mixesLimits && w.rand.IntN(4) == 0
 	surroundings := peer.Surroundings{Links: n.links, NewID: n.newCluster, WithoutLimit: n.withoutLimit}
 	if w.plan.damaged == 0 {
 		surroundings.SendMessages = n.links.sendMessages

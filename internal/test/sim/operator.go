@@ -16,7 +16,7 @@ func (w *world) changeMembership() {
 		w.openSlot, w.openSlot, w.emptySlot, w.emptySlot, w.closeSlot, w.spoilSlot, w.spoilSlot, w.unregisterOne,
 		w.addObserver, w.addObserver, w.leaveOne, w.leaveOne,
 	}
-	changes[w.nodesRand.IntN(len(changes))]()
+	changes[w.rand.IntN(len(changes))]()
 }
 
 // maxProcesses is how many processes live at a time at most.
@@ -58,7 +58,7 @@ func (w *world) join(addr string) {
 		})
 		return
 	}
-	w.nodesRand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	w.rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	members = without(members[:min(len(members), maxAttach)], addr)
 	n := w.start(w.newID(), addr, members, clusterSecret, nil)
 	w.trace("%s starts at %s and attaches to %v", n.id, addr, members)
@@ -86,13 +86,13 @@ func (w *world) supervise() {
 			if n.firstRelease && w.levelRaised() {
 				w.changeRelease(n.addr)
 			}
-			w.after(between(w.nodesRand, 0, time.Second), func() { w.restart(n) })
+			w.after(between(w.rand, 0, time.Second), func() { w.restart(n) })
 		}
 	}
 	isFirst := func(n *node) bool { return n.firstRelease }
 	switch mayEscape := !w.plan.hostsReturn || slices.ContainsFunc(w.alive(), isFirst); {
 	case w.foundedRev == 0 || w.now <= w.loadEnd || !mayEscape || !w.majorityLost():
-	case w.plan.drill == "upgrade": // it never ends a majority
+	case w.plan.keepsMajority:
 		w.fail("a majority lives, and cannot go on")
 	default:
 		w.letEscape(w.survivors()...)
@@ -161,7 +161,7 @@ func (w *world) write(m store.Mutation) {
 	if len(voters) == 0 {
 		return
 	}
-	n := pick(w.nodesRand, voters...)
+	n := pick(w.rand, voters...)
 	w.noteWrite(n, m)
 	if w.keepsMajority(n, m) {
 		n.propose(m, func(answer) {})
@@ -220,7 +220,7 @@ func (w *world) someSlot(match func(id string) bool) string {
 		return ""
 	}
 	slices.Sort(slots)
-	return pick(w.nodesRand, slots...)
+	return pick(w.rand, slots...)
 }
 
 func occupied(id string) bool { return id != "" }
@@ -253,8 +253,8 @@ func (w *world) spoilSlot() {
 	if slot == "" {
 		return
 	}
-	body := pick(w.nodesRand, "nobody", "../..", " ", "a/b/c")
-	if w.nodesRand.IntN(3) == 0 {
+	body := pick(w.rand, "nobody", "../..", " ", "a/b/c")
+	if w.rand.IntN(3) == 0 {
 		body = w.check.current.slots[w.someSlot(occupied)]
 	}
 	w.write(setting(slot, body))
@@ -262,9 +262,6 @@ func (w *world) spoilSlot() {
 
 // repairSlots lets the operator empty all slots but one of each voter that has several, so that others can take them.
 func (w *world) repairSlots() {
-	if w.plan.membershipChanges == 0 && w.plan.drill == "" {
-		return
-	}
 	slots, voters := w.check.current.slots, map[string]bool{}
 	for k := range consensus.MaxVoters {
 		path := fmt.Sprint(calDir, k)
@@ -279,11 +276,11 @@ func (w *world) repairSlots() {
 	}
 }
 
-func (w *world) unregisterOne() { w.write(deleting(addrFile(pick(w.nodesRand, w.alive()...).id))) }
+func (w *world) unregisterOne() { w.write(deleting(addrFile(pick(w.rand, w.alive()...).id))) }
 
 // leaveOne asks a node to leave, if the others can do without it.
 func (w *world) leaveOne() {
-	n := pick(w.nodesRand, w.alive()...)
+	n := pick(w.rand, w.alive()...)
 	if n.leaving || n.paused || !n.joined() || !w.canLose(n) || len(w.alive()) < 3 {
 		return
 	}
@@ -319,7 +316,7 @@ func (w *world) exit(n *node) {
 	w.trace("%s exits", n.id)
 	n.noteFault() // an observer that followed n hears no voter for a moment
 	n.crash()
-	if w.nodesRand.IntN(2) == 0 || n.restarts || w.plan.hostsReturn {
-		w.after(between(w.nodesRand, 0, time.Second), func() { w.restart(n) })
+	if w.rand.IntN(2) == 0 || n.restarts || w.plan.hostsReturn {
+		w.after(between(w.rand, 0, time.Second), func() { w.restart(n) })
 	}
 }

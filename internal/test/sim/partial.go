@@ -15,9 +15,7 @@ import (
 // and its session must stay. A session that nobody renews must expire.
 
 const (
-	partialTopic  = 7701 // of the random source
-	partialShare  = 24   // one seed in partialShare is such a drill
-	partialRounds = 2    // each with another majority and other cuts
+	partialRounds = 2 // each with another majority and other cuts
 	partialPath   = "/partial"
 	partialTTL    = ctl.DefaultTTL
 
@@ -26,28 +24,30 @@ const (
 	longestGap     = 8 * time.Second  // between two writes or two renewals that succeed
 )
 
-func (p *plan) planPartial(r *rand.Rand) {
-	if r.IntN(partialShare) > 0 || p.isJournaled || p.drill == "full-window" {
-		return
-	}
-	isDurable := r.IntN(3) == 0
-	p.becomeJournaled("partial-durable", r)
-	p.voters, p.level3, p.observers, p.etcdKeys = pick(r, 3, 5, 5, 7), true, 0, false
-	p.faults, p.loss, p.duplication, p.tail = 0, 0, 0, 0
-	p.pulse, p.timeout, p.faultTime = time.Second, 5*time.Minute, 5*time.Minute
-	p.slots, p.lockers = p.voters, 0
-	if !isDurable {
-		p.drill, p.isJournaled, p.durable = "partial", false, false
-	}
+func planPartial(p *plan, r *rand.Rand) {
+	planJournaled(p, r)
+	p.leaveOnlyCuts(r)
 }
 
-// partialStages are the stages of the drill without disks.
-func (w *world) partialStages() []func() {
-	startLoad := func() {
-		w.loadEnd = w.now + w.plan.faultTime
-		w.startLoad()
-	}
-	return []func(){w.startCluster, startLoad, w.cutPartially, w.awaitRecovery, w.check.checkRun}
+func planPartialDurable(p *plan, r *rand.Rand) {
+	planDurable(p, r)
+	p.leaveOnlyCuts(r)
+}
+
+// leaveOnlyCuts removes all other faults. With a small window, a voter that does not hear an owner could revoke all
+// its attempts for many seconds: see doc/dev/consensus.md.
+func (p *plan) leaveOnlyCuts(r *rand.Rand) {
+	p.voters, p.window, p.lockers, p.etcdKeys = pick(r, 3, 5, 5, 7), 1024, 0, false
+	p.faults, p.loss, p.duplication, p.tail, p.slowHosts = 0, 0, 0, 0, 0
+	p.pulse, p.timeout, p.load, p.faultTime = time.Second, 5*time.Minute, 5*time.Minute, 5*time.Minute
+}
+
+func partialStages(w *world) []func() {
+	return []func(){w.startFounded, w.awaitCluster, w.startLoad, w.cutPartially, w.awaitRecovery, w.check.checkRun}
+}
+
+func partialDurableStages(d *epochs) []func() {
+	return []func(){d.startLoad, d.resumeWithAll, d.w.cutPartially, d.resumeWithAll}
 }
 
 func (w *world) cutPartially() {
@@ -65,7 +65,7 @@ type loyalClient struct {
 }
 
 func (w *world) partialRound(round int) {
-	r := w.syncRand
+	r := w.rand
 	nodes := w.alive()
 	r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	majority := nodes[:len(nodes)/2+1]

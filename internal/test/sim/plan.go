@@ -2,8 +2,6 @@ package sim
 
 import (
 	"math/rand/v2"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/ha/doozerd/consensus"
@@ -11,11 +9,11 @@ import (
 
 // plan is what a seed decides before the run begins.
 type plan struct {
-	drill     string // "" if there are random faults; see drills
+	load      time.Duration // how long the clients work
 	faultTime time.Duration
 
 	// The cluster.
-	voters, slots     int
+	voters, freeSlots int
 	observers         int // that join later
 	window, retain    int
 	retainBytes       int
@@ -23,16 +21,16 @@ type plan struct {
 	othersWindowBytes int // of all processes but the first one; 0 means windowBytes
 	batchBytes        int
 	inFlight          int // batches of a voter at a time
-	fillDelay         time.Duration
 	history           int
 	pulse             time.Duration
 	timeout           time.Duration // after which silent members are evicted
 	writeTimeout      time.Duration
+	patience          time.Duration // for silent hosts, before a process founds a cluster without them; 0 means the default
 	ns                bool
 	assembles         bool // its first members found it, and know nothing but a host list
 	releases          bool // some hosts run the first release, and each restart changes that
 	durable           bool // an answer needs a quorum of the disk hosts
-	isJournaled       bool // see journaledDrills
+	recordsOutside    bool // some journals are written by another process than their node
 	level3            bool // it is founded at that level
 	mixesLimits       bool // some processes do not support the limit of ttls
 
@@ -45,6 +43,7 @@ type plan struct {
 	transactors             int           // other clients, whose transactions change several files
 	etcdKeys                bool          // another client writes keys of etcd
 	lockers                 int           // other clients, which take a lock in turn
+	keepsLock               int           // for how many of its actions such a client keeps the lock, on average
 	loseLocks               bool          // the survivor of a lost majority does not know all of their locks
 
 	// The network.
@@ -58,6 +57,7 @@ type plan struct {
 	slowLink    slowLink
 
 	// What happens, and how often.
+	hasRandomFaults   bool // those of faults.go, which end after faultTime
 	faults            int
 	closedLinks       int // of living processes
 	membershipChanges int
@@ -71,153 +71,63 @@ type plan struct {
 	grownTo           int  // if not 0, one host has founded the cluster with one slot, and it has this many hosts now
 	listsOthers       bool // each process is started with the addresses of the other hosts only
 	listsFirst        bool // each process is started with the address of the first host only
-	harsh             bool // see harshSeeds
 	moreStrikes       int  // than a comeback drill usually has
 	killsSources      bool // a process that has the data for the next cluster may end as soon as that begins
+
+	// What must hold, beside the checks of every run.
+	recoversWithin time.Duration // after the load
+	promptness     promptness    // the zero value demands nothing
+	keepsSlots     bool          // no slot changes
+	keepsMembers   bool          // no member loses its registration
+	keepsLastVoter bool          // the last voter does not empty its slot
+	keepsMajority  bool          // no operator has to let a survivor escape
+	handsOver      bool          // see checkRollingRestart
 }
 
 const (
 	loadTime     = 8 * time.Second
 	recoveryTime = 60 * time.Second // after the load
-	damageShare  = 8                // one seed in damageShare has damaged frames
 )
 
+// newPlan returns a run without faults, from which each scenario begins. Users found their clusters at level 3, so most
+// runs do. In the others, the first transaction raises the level.
 func newPlan(r *rand.Rand) plan {
 	p := plan{
-		voters:    pick(r, 1, 2, 3, 3, 3, 4, 5, 5, 7, 9),
-		window:    pick(r, 4, 8, 16, 32, 64, 256, 1024),
-		retain:    pick(r, 2, 16, 64, 4096),
-		inFlight:  pick(r, 1, 2, 8),
-		fillDelay: fill,
-		clients:   2 + r.IntN(7),
-		keys:      1 + r.IntN(4),
-		think:     time.Duration(pick(r, 5, 30, 100, 400)) * time.Millisecond,
-		faults:    pick(r, 0, 3, 8, 16, 30),
-		faultTime: loadTime * 3 / 4,
+		load: loadTime, faultTime: loadTime + recoveryTime, recoversWithin: recoveryTime,
+		voters: pick(r, 3, 5), latency: "lan", ns: oneIn(r, 2), history: pick(r, 10, 50, 2000),
+		window: 1024, retain: 4096, inFlight: consensus.DefaultMaxInFlight,
+		pulse: 3 * time.Second, timeout: time.Minute, writeTimeout: 5 * time.Second, patience: assemblyPatience,
+		clients: 2 + r.IntN(7), keys: 1 + r.IntN(4), watchers: 1 + r.IntN(3), think: 150 * time.Millisecond,
+		retries: !oneIn(r, 4), etcdKeys: oneIn(r, 8), hostsReturn: oneIn(r, 2),
 	}
-	if r.IntN(3) > 0 {
-		p.loss = pick(r, 0.01, 0.05, 0.15, 0.3)
-	}
-	if r.IntN(2) > 0 {
-		p.duplication = pick(r, 0.02, 0.1, 0.3)
-	}
-	if r.IntN(2) > 0 {
-		p.tail = pick(r, 0.01, 0.1)
-	}
-	p.latency = pick(r, "lan", "lan", "wan", "uneven")
-	if r.IntN(4) == 0 {
-		p.becomeLastingFault(r)
+	p.level3 = !p.etcdKeys || !oneIn(r, 4)
+	if oneIn(r, 8) {
+		p.damaged = pick(r, 0.001, 0.01, 0.05, 0.2)
 	}
 	return p
 }
 
-func (p *plan) planFrames(r *rand.Rand) {
-	if r.IntN(damageShare) == 0 {
-		p.damaged = pick(r, 0.001, 0.01, 0.05, 0.2)
-	}
-}
+func (p *plan) slots() int { return min(p.voters+p.freeSlots, consensus.MaxVoters) }
 
-func (p *plan) planLinks(r *rand.Rand) {
-	p.closesLinks = r.IntN(2) == 0 && p.drill != "surge"
-	if p.drill == "dead" && p.closesLinks {
-		p.drill = "dead-closed" // the others know at once
-	}
-	if p.drill == "" {
-		p.closedLinks = pick(r, 0, 0, 3, 30)
-	}
-}
-
-func (p *plan) planNodes(r *rand.Rand) {
-	p.slots, p.ns = p.voters, r.IntN(2) == 0
-	p.history = pick(r, 10, 50, 2000)
-	p.pulse = pick(r, 500*time.Millisecond, time.Second, 3*time.Second)
-	p.timeout = pick(r, shortTimeout, 2500*time.Millisecond, 4*time.Second)
-	p.writeTimeout = pick(r, 700*time.Millisecond, 1500*time.Millisecond, 5*time.Second)
-	p.watchers = 1 + r.IntN(3)
-	if p.drill == "" {
-		p.slots = min(consensus.MaxVoters, p.voters+pick(r, 0, 0, 1, 2))
-		p.observers = pick(r, 0, 0, 1, 2)
-		p.membershipChanges = pick(r, 0, 0, 3, 6, 12)
-		p.assembles = p.voters > 1 && r.IntN(8) == 0
-		p.losesMajority = p.voters > 1 && r.IntN(10) == 0
-		if r.IntN(12) == 0 {
-			p.large, p.retainBytes = 150<<10, 400<<10
+// kind returns the words by which people select runs: the latency, the scenario, and some options of the plan.
+func (w *world) kind() string {
+	p := &w.plan
+	kind := p.latency + " " + w.scenario.name
+	add := func(word string, applies bool) {
+		if applies {
+			kind += " " + word
 		}
-		if r.IntN(5) == 0 {
-			p.becomeMemberDrill(r)
-		}
-		return
 	}
-	p.timeout, p.pulse, p.writeTimeout = time.Minute, 3*time.Second, 5*time.Second
-	if p.drill == "link-cut" && r.IntN(2) == 0 {
-		p.timeout = 2 * time.Second
-	}
-}
-
-func (p *plan) planClients(r *rand.Rand) { p.retries = r.IntN(4) > 0 }
-
-// planSize gives some clusters an even number of voters.
-func (p *plan) planSize(r *rand.Rand) {
-	if n := r.IntN(64); (n == 6 || n == 8) && p.drill == "" {
-		p.voters, p.slots = n, min(consensus.MaxVoters, n+p.slots-p.voters)
-	}
-}
-
-func (p *plan) membersOnly() bool { return slices.Contains(memberDrills, p.drill) }
-
-// undisturbed reports whether the run is a drill in which no member may lose its slot or its registration.
-func (p *plan) undisturbed() bool {
-	return slices.Contains([]string{"suspended", "calm", "link-cut", "imposter", "blackout"}, p.drill)
-}
-
-// becomeLastingFault turns p into a drill with one fault that lasts to the end. It leaves a majority without faults, so
-// clients must get prompt answers all the time.
-func (p *plan) becomeLastingFault(r *rand.Rand) {
-	p.drill = pick(r, "dead", "deaf", "mute", "link-cut", "lossy", "stutter", "surge")
-	p.voters = pick(r, 3, 5)
-	if p.drill == "surge" {
-		p.voters = 7 // more voters can revoke the same instances
-	}
-	p.window = pick(r, 64, 256, 1024)
-	p.retain = 4096
-	p.faults, p.loss, p.duplication, p.tail = 0, 0, 0, 0
-	p.latency = pick(r, "lan", "wan")
-	p.think = 100 * time.Millisecond
-	p.faultTime = loadTime + recoveryTime
-}
-
-// kind returns the latency, and the drill if there is one.
-func (p *plan) kind() string { return strings.TrimSpace(p.latency + " " + p.drill) }
-
-// label returns the kind, and "mixed" if the level may rise in a cluster with several releases, "locks" if clients take a
-// lock, "keys" if they write keys of etcd,
-// "slow-links" if some hosts are behind them,
-// "founding" if the first members know nothing but a host list, "grown" if the cluster began with one host, and "level-1" if
-// it began at that level.
-func (p *plan) label() string {
-	label := p.kind()
-	if p.mixed() {
-		label += " mixed"
-	}
-	if p.lockers > 0 {
-		label += " locks"
-	}
-	if p.etcdKeys {
-		label += " keys"
-	}
-	if p.slowHosts > 0 {
-		label += " slow-links"
-	}
-	if p.assembles {
-		label += " founding"
-	}
-	if p.grownTo > 0 {
-		label += " grown"
-	}
-	if !p.level3 {
-		label += " level-1"
-	}
-	return label
+	add("grown", p.grownTo > 0)
+	add("mixed", p.releases && p.transactors > 0) // the level may rise among several releases
+	add("locks", p.lockers > 0)
+	add("keys", p.etcdKeys)
+	add("large-values", p.large > 0)
+	add("slow-links", p.slowHosts > 0)
+	add("default-window", p.window == consensus.DefaultWindow)
+	add("founding", p.assembles)
+	add("level-1", !p.level3)
+	return kind
 }
 
 // catchUpTime is how long a node takes at most that needs all decisions which the others retain. Each round trip brings
@@ -242,6 +152,8 @@ func (p *plan) delays(r *rand.Rand) (shortest, longest time.Duration) {
 }
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+func oneIn(r *rand.Rand, n int) bool { return r.IntN(n) == 0 }
 
 func chance(r *rand.Rand, p float64) bool { return p > 0 && r.Float64() < p }
 

@@ -15,17 +15,13 @@ import (
 // A power cut ends all processes at once. Each host has a journal, which is a little behind. Some are older, and some are lost.
 // The hosts come back in any order, found a cluster again, and must have everything that a journal has.
 
-// powerCutShare is how many seeds there are to one that has power cuts.
-const powerCutShare = 24
-
-func (p *plan) planPowerCuts(r *rand.Rand) {
-	if r.IntN(powerCutShare) > 0 || p.drill != "" || p.releases || p.wrongSecrets > 0 {
-		return
+func planPowerCuts(p *plan, r *rand.Rand) {
+	planSyncs(p, r)
+	p.closesLinks = oneIn(r, 2)
+	p.stretch()
+	if oneIn(r, 8) {
+		p.addLockers(r)
 	}
-	lockers := p.lockers
-	p.becomeTargeted("power-cut", r)
-	p.window, p.latency, p.loss = pick(r, 16, 1024), pick(r, "lan", "wan"), pick(r, 0, 0, 0.05)
-	p.closesLinks, p.lockers, p.loseLocks = r.IntN(2) == 0, lockers, false
 }
 
 // powerCuts is the state of the drill.
@@ -35,8 +31,8 @@ type powerCuts struct {
 }
 
 func (w *world) cutPower() {
-	w.disks = newDisks(w, w.powerRand)
-	d := &powerCuts{disks: w.disks, left: 1 + w.powerRand.IntN(3)}
+	w.disks = newDisks(w, w.rand)
+	d := &powerCuts{disks: w.disks, left: 1 + w.rand.IntN(3)}
 	w.powerCuts = d
 	for _, n := range w.hostsToRestart() {
 		d.keepJournal(n.addr)

@@ -14,23 +14,15 @@ import (
 // simulates both. This file has what the first release does differently while it is a member, and when it refuses a
 // process.
 
-const (
-	releaseShare = 12 // one seed in releaseShare changes releases amid other faults
-	upgradeShare = 48 // one seed in upgradeShare may become a drill about it
-)
+// mixReleases gives some hosts the first release. In most runs, transactions raise the level amid the restarts.
+func (p *plan) mixReleases(r *rand.Rand) {
+	p.releases, p.level3, p.etcdKeys, p.transactors = true, false, false, r.IntN(4)
+}
 
-func (p *plan) planReleases(r *rand.Rand) {
-	upgrade, amidFaults, amidMistakes := r.IntN(upgradeShare) == 0, r.IntN(releaseShare) == 0, r.IntN(3) == 0
-	switch {
-	case p.drill == "other-secret":
-		p.releases = amidMistakes
-	case p.drill != "" || p.losesMajority: // if it does, a node that is not leaving must survive
-	case upgrade:
-		p.becomeRestart("upgrade", r)
-		p.releases, p.wrongSecrets = true, 0
-	case amidFaults || p.wrongSecrets > 0 && amidMistakes:
-		p.releases, p.restarts = true, max(1, p.restarts)
-	}
+func planUpgrade(p *plan, r *rand.Rand) {
+	planRestarts(p, r)
+	p.mixReleases(r)
+	p.keepsMajority = true
 }
 
 // membership is what n tells a process that it refuses. The first release tells nothing.
@@ -67,7 +59,7 @@ func (n *node) leaveAsFirstRelease() {
 		return
 	}
 	voters := lastEra(n.core.Position())
-	turn := int(n.w.now/n.w.plan.fillDelay) % len(voters) // if two voters left at once, no majority might remain
+	turn := int(n.w.now/fill) % len(voters) // if two voters left at once, no majority might remain
 	switch {
 	case n.paused || !slices.Contains(voters, n.id):
 	case !n.w.majorityLives(without(voters, n.id), nil):
@@ -79,7 +71,7 @@ func (n *node) leaveAsFirstRelease() {
 			}
 		}
 	}
-	n.w.after(n.w.plan.fillDelay, n.leaveAsFirstRelease)
+	n.w.after(fill, n.leaveAsFirstRelease)
 }
 
 // reportsTrouble reports whether n's status tells an operator to wait. The first release does not report that the voters

@@ -8,37 +8,21 @@ import (
 
 // In restart drills an operator restarts all hosts, and waits only where the manual says so. Nothing else happens, so no
 // data may be lost, and clients must be able to write.
-var restartDrills = []string{"restart-in-turn", "restart-together", "crash-in-turn"}
 
-// restartShare is how many seeds there are to one that may become a restart drill.
-const restartShare = 24
-
-func (p *plan) planRestarts(r *rand.Rand) {
-	switch drill := r.IntN(restartShare) == 0; {
-	case p.drill != "":
-	case drill:
-		p.becomeRestart(pick(r, restartDrills...), r)
-	case !p.losesMajority: // if it does, a node that is not leaving must survive
-		p.restarts = pick(r, 0, 0, 0, 1, 2)
-	}
-}
-
-// becomeRestart turns p into a run in which all hosts are restarted and nothing else happens.
-func (p *plan) becomeRestart(drill string, r *rand.Rand) {
-	p.becomeTargeted(drill, r)
-	p.voters = pick(r, 2, 3, 3, 4, 5)
+func planRestarts(p *plan, r *rand.Rand) {
+	p.voters, p.observers = pick(r, 2, 3, 3, 4, 5), pick(r, 0, 0, 1)
 	p.closesLinks, p.latency = true, pick(r, "lan", "lan", "wan")
 	p.window, p.retain = pick(r, 16, 1024), pick(r, 16, 4096)
-	p.observers = pick(r, 0, 0, 1)
-	if p.drill == "crash-in-turn" {
-		p.voters = max(3, p.voters)
-	}
-	p.slots = p.voters
+}
+
+func planCrashes(p *plan, r *rand.Rand) {
+	planRestarts(p, r)
+	p.voters = max(3, p.voters)
 }
 
 // startAgain starts a process at the address of one that has ended, and calls then.
 func (w *world) startAgain(n *node, then func()) {
-	w.after(between(w.nodesRand, 0, time.Second), func() {
+	w.after(between(w.rand, 0, time.Second), func() {
 		w.startListed(n.addr)
 		then()
 	})
@@ -105,7 +89,7 @@ func (w *world) allHealthy() bool {
 // successor in time ends only if the others can do without it. One member stays, because somebody must be able to escape
 // from a lost majority.
 func (w *world) restartAmidFaults() {
-	together := w.nodesRand.IntN(2) == 0 && !w.plan.releases
+	together := w.rand.IntN(2) == 0 && !w.plan.releases
 	members := w.shuffled()
 	w.trace("all are restarted, together: %v", together)
 	inTurn(members, func(n *node, next func()) {

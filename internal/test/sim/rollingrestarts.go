@@ -13,22 +13,23 @@ import (
 // first case, the hosts are busy, so their processes stand still now and then. All time limits are those of production. Nothing that was acknowledged may be lost.
 
 const (
-	rollingShare   = 8                      // comeback drills to one that becomes a rolling restart
 	longestStutter = 700 * time.Millisecond // of a process on a busy host
 	servesWithin   = 2500 * time.Millisecond
 )
 
-func (p *plan) planRollingRestart(r *rand.Rand) {
-	if p.drill != "comeback" || r.IntN(rollingShare) > 0 {
-		return
+func planRollingRestart(p *plan, r *rand.Rand) {
+	planUnattended(p, r)
+	p.voters, p.atOnce, p.handsOver = pick(r, 3, 3, 3, 5), oneIn(r, 2), true
+	p.timeout, p.pulse, p.writeTimeout, p.patience = peer.DefaultTimeout, peer.DefaultPulse, peer.DefaultWriteTimeout, 0
+	if p.atOnce {
+		p.window, p.spares = consensus.DefaultWindow, r.IntN(3)
 	}
-	p.drill = "rolling-restart"
-	p.voters = pick(r, 3, 3, 3, 5)
-	p.slots, p.loss = p.voters, 0
-	p.timeout, p.pulse, p.writeTimeout = peer.DefaultTimeout, peer.DefaultPulse, peer.DefaultWriteTimeout
-	if p.atOnce = r.IntN(2) == 0; p.atOnce {
-		p.window, p.spares, p.closesLinks = consensus.DefaultWindow, r.IntN(3), true
+	if oneIn(r, 3) {
+		p.grow(r)
+		p.listsOthers = oneIn(r, 2)
+		p.listsFirst = !p.listsOthers && oneIn(r, 2)
 	}
+	p.closesLinks = p.closesLinks || p.atOnce || p.listsFirst
 }
 
 func (w *world) restartWithoutPauses() {
@@ -86,7 +87,7 @@ func (w *world) expectService(n *node) {
 // checkRollingRestart checks that the members have handed over to each other. If they had to found another cluster, writes stood still. That
 // may happen only if the time of a process was up.
 func (c *checker) checkRollingRestart() {
-	if w := c.w; w.plan.drill == "rolling-restart" && w.escapes > 0 && !w.comebacks.hurried {
+	if w := c.w; w.plan.handsOver && w.escapes > 0 && !w.comebacks.hurried {
 		w.fail("all hosts were restarted, and the cluster did not go on without a recovery")
 	}
 }

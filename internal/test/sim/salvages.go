@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,18 +19,13 @@ import (
 // The operator follows the manual: it stops all hosts, salvages the newest journal, and starts them again. The next
 // cluster must have the files of that journal after a revision jump, and must be durable again.
 
-const (
-	salvageTopic = 117 // of the random source
-	salvageShare = 48  // one seed in salvageShare may become such a drill
-)
+func planSalvage(p *plan, r *rand.Rand) {
+	planDurable(p, r)
+	p.voters, p.faults, p.faultTime = pick(r, 1, 3, 3, 5, 5), r.IntN(3), 4*time.Second
+}
 
-func (p *plan) planSalvage(r *rand.Rand) {
-	if r.IntN(salvageShare) > 0 || p.drill == "epochs" {
-		return
-	}
-	p.becomeJournaled("salvage", r)
-	p.voters, p.level3, p.observers = pick(r, 1, 3, 3, 5, 5), true, 0
-	p.faults, p.faultTime = r.IntN(3), 4*time.Second
+func salvageStages(d *epochs) []func() {
+	return []func(){d.suffer, d.endFaults, d.resumeWithAll, d.loseQuorum, d.salvage}
 }
 
 // loseQuorum destroys most disks. Before that, they may have begun some epochs of which the others know nothing.
@@ -77,6 +73,7 @@ func (d *epochs) salvage() {
 	hosts := slices.DeleteFunc(d.shuffled(d.hosts), func(h *host) bool { return h.disk.journal == nil })
 	h := slices.MaxFunc(hosts, func(a, b *host) int { return cmp.Compare(a.disk.journal.tree.Rev(), b.disk.journal.tree.Rev()) })
 	d.w.trace("the operator salvages the journal of %v", h)
+	d.w.traced[fmt.Sprint("a salvage beside ", len(d.hosts)-len(hosts), " empty disks")]++
 	state, err := format.ReadState(bytes.NewReader(h.disk.journal.encode(0)), format.Latest)
 	var tree *store.Snapshot
 	if err == nil {

@@ -12,21 +12,10 @@ const (
 	wrongSecret
 )
 
-const (
-	secretShare      = 16 // one seed in secretShare has such hosts amid other faults
-	secretDrillShare = 64 // one seed in secretDrillShare may become a drill about them
-)
-
-func (p *plan) planSecrets(r *rand.Rand) {
-	drill, amidFaults := r.IntN(secretDrillShare) == 0, r.IntN(secretShare) == 0
-	switch {
-	case p.drill != "":
-	case drill:
-		p.becomeTargeted("other-secret", r)
-		p.assembles, p.voters = true, pick(r, 5, 7) // so that a bare majority can lose one
-		p.slots = p.voters
-	case amidFaults || p.assembles && r.IntN(2) == 0:
-		p.wrongSecrets = 1
+func planOtherSecret(p *plan, r *rand.Rand) {
+	planFounders(5, 7)(p, r)
+	if oneIn(r, 3) {
+		p.mixReleases(r)
 	}
 }
 
@@ -49,7 +38,7 @@ func (w *world) restartMistaken(addr string) {
 	if n := w.at[addr]; n != nil && n.core == nil && !n.dead {
 		n.kill()
 		w.startMistaken(addr, w.hostList)
-		w.after(between(w.secretsRand, 0, 2*assemblyPatience), func() { w.correctSecret(addr) })
+		w.after(between(w.rand, 0, 2*assemblyPatience), func() { w.correctSecret(addr) })
 	}
 }
 
@@ -57,7 +46,7 @@ func (w *world) restartMistaken(addr string) {
 // as well. One of them may take the place of a member.
 func (w *world) startMistakenHosts() {
 	const maxMembers = 4 // a larger cluster would need too many processes
-	r := w.secretsRand
+	r := w.rand
 	var hostList []string
 	var replaced *node
 	for _, n := range w.alive() {

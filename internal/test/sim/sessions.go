@@ -19,17 +19,19 @@ const (
 	lockPath      = "/a_lock"
 	lockTTL       = ctl.MinTTL
 	clockError    = 0.08
-	sessionShare  = 8                // one seed in sessionShare has clients with sessions
 	sessionLoad   = 30 * time.Second // sessions need longer runs
 	sessionThink  = 400 * time.Millisecond
 	sessionFaults = 3 // as many faults for the longer run
 )
 
-func (p *plan) planSessions(r *rand.Rand) {
-	if r.IntN(sessionShare) == 0 && p.drill == "" {
-		p.lockers = 2 + r.IntN(3)
-		p.loseLocks = r.IntN(4) == 0 && p.voters > 2 && !p.releases && !p.losesMajority && p.restarts+p.wrongSecrets == 0
-	}
+func (p *plan) addLockers(r *rand.Rand) {
+	p.lockers, p.keepsLock = 2+r.IntN(3), 40
+	p.stretch()
+}
+
+// stretch spreads more faults over a longer run, with fewer operations of other clients.
+func (p *plan) stretch() {
+	p.load, p.faultTime, p.faults, p.think = sessionLoad, sessionLoad*3/4, p.faults*sessionFaults, sessionThink
 }
 
 // loseLocks cuts a minority off from the others, which end after a while. So the survivor may know nothing of a lock that a
@@ -44,37 +46,15 @@ func (w *world) loseLocks() {
 	w.lastFault = w.now
 	others := slices.DeleteFunc(w.ids(), func(id string) bool { return slices.Contains(idsOf(minority), id) })
 	w.network.cutBoth(idsOf(minority), others, true)
-	w.after(between(w.sessionRand, 0, 2*lockTTL), func() {
+	w.after(between(w.rand, 0, 2*lockTTL), func() {
 		if slices.ContainsFunc(minority, func(n *node) bool { return n.dead || n.leaving }) {
 			return
 		}
 		for _, n := range majority {
 			n.kill()
 		}
-		w.after(between(w.sessionRand, 0, time.Second), w.recoverMajority)
+		w.after(between(w.rand, 0, time.Second), w.recoverMajority)
 	})
-}
-
-// load returns how long the clients work.
-func (p *plan) load() time.Duration {
-	switch {
-	case p.comesBack():
-		return comebackLoad
-	case p.drill == "large-writes" || p.drill == "thin-links" || p.drill == "lagging-quorum":
-		return largeWritesLoad
-	case p.drill == "lost-locks":
-		return lostLocksLoad
-	case p.lockers > 0 || p.drill == "power-cut":
-		return sessionLoad
-	}
-	return loadTime
-}
-
-// stretch spreads more faults over a longer run, with fewer operations of other clients.
-func (p *plan) stretch() {
-	if p.lockers > 0 && p.drill != "lost-locks" || p.drill == "power-cut" {
-		p.faultTime, p.faults, p.think = sessionLoad*3/4, p.faults*sessionFaults, max(p.think, sessionThink)
-	}
 }
 
 // wrongRate returns the rate of a clock that is wrong by up to clockError.
@@ -111,14 +91,14 @@ func (w *world) startLockers() {
 		w.startLocker(lockTTL)
 	}
 	if w.plan.lockers > 0 {
-		w.after(between(w.sessionRand, 0, time.Second), w.disturbLockers)
+		w.after(between(w.rand, 0, time.Second), w.disturbLockers)
 	}
 }
 
 func (w *world) startLocker(ttl time.Duration) {
-	l := &locker{w: w, number: len(w.lockers), ttl: ttl, rate: wrongRate(w.sessionRand)}
+	l := &locker{w: w, number: len(w.lockers), ttl: ttl, rate: wrongRate(w.rand)}
 	w.lockers = append(w.lockers, l)
-	l.after(between(w.sessionRand, 0, time.Second), l.act)
+	l.after(between(w.rand, 0, time.Second), l.act)
 }
 
 // disturbLockers stops clients for a while, or ends them.
@@ -126,17 +106,17 @@ func (w *world) disturbLockers() {
 	if w.now > w.loadEnd {
 		return
 	}
-	switch l := pick(w.sessionRand, w.lockers...); {
+	switch l := pick(w.rand, w.lockers...); {
 	case l.dead:
-	case w.sessionRand.IntN(4) == 0:
+	case w.rand.IntN(4) == 0:
 		w.trace("locker %d ends", l.number)
 		l.dead = true
 		w.startLocker(lockTTL)
 	default:
-		l.stopped = w.now + between(w.sessionRand, 0, 2*l.ttl)
+		l.stopped = w.now + between(w.rand, 0, 2*l.ttl)
 		w.trace("locker %d stops until %v", l.number, l.stopped)
 	}
-	w.after(between(w.sessionRand, 0, 2*lockTTL), w.disturbLockers)
+	w.after(between(w.rand, 0, 2*lockTTL), w.disturbLockers)
 }
 
 func (l *locker) clock() time.Duration { return time.Duration(float64(l.w.now) * l.rate) }
@@ -178,10 +158,10 @@ func (l *locker) check() {
 
 // way returns how long a request or an answer takes. Some take as long as a session.
 func (l *locker) way() time.Duration {
-	if l.w.sessionRand.IntN(40) == 0 {
-		return between(l.w.sessionRand, 0, lockTTL)
+	if l.w.rand.IntN(40) == 0 {
+		return between(l.w.rand, 0, lockTTL)
 	}
-	return between(l.w.sessionRand, time.Millisecond/2, 5*time.Millisecond)
+	return between(l.w.rand, time.Millisecond/2, 5*time.Millisecond)
 }
 
 // ask sends a request to the server. do gets a function that answers it.
@@ -200,7 +180,7 @@ func (l *locker) ask(do func(n *node, answer func(left time.Duration, rev int64,
 }
 
 func (l *locker) act() {
-	r := l.w.sessionRand
+	r := l.w.rand
 	l.after(between(r, lockTTL/20, lockTTL/7), l.act)
 	now := l.clock()
 	if l.server == nil || l.server.dead || r.IntN(100) == 0 || now-l.heardAt > lockTTL/2 && r.IntN(3) == 0 {
@@ -220,7 +200,7 @@ func (l *locker) act() {
 		l.release()
 	case l.lock == 0 && now < l.until && r.IntN(3) == 0:
 		l.take()
-	case l.lock != 0 && r.IntN(l.w.plan.keepsLock()) == 0:
+	case l.lock != 0 && r.IntN(l.w.plan.keepsLock) == 0:
 		l.given, l.lock, l.giving = l.lock, 0, true
 		l.attempt++
 		l.release()
@@ -233,7 +213,7 @@ func (l *locker) anyServer() *node {
 	if len(nodes) == 0 {
 		return nil
 	}
-	return pick(l.w.sessionRand, nodes...)
+	return pick(l.w.rand, nodes...)
 }
 
 // open creates a session. Each attempt has a new id.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"hash/crc64"
 	"iter"
-	"maps"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -20,6 +20,7 @@ import (
 // The tests simulate seeds from firstSeed on: someSeeds of them, or as many as the environment says, as make test-slow does.
 const (
 	firstSeed = 1
+	lastSeed  = 1_000_000
 	someSeeds = 90
 	seedsVar  = "SIM_SEEDS"
 )
@@ -31,7 +32,6 @@ func TestMain(m *testing.M) {
 
 // A pastRun is what tests need of a run.
 type pastRun struct {
-	drill    string
 	err      error
 	happened map[string]int // by the formats of trace entries, and by the names that countChecked gives
 }
@@ -42,77 +42,90 @@ var pastRuns = map[uint64]pastRun{}
 func runOnce(seed uint64) pastRun {
 	if _, hasRun := pastRuns[seed]; !hasRun {
 		w := newWorld(seed, nil)
-		r := pastRun{drill: w.plan.drill, err: w.simulate().Err, happened: w.traced}
+		r := pastRun{err: w.simulate().Err, happened: w.traced}
 		countChecked(w, r.happened)
 		pastRuns[seed] = r
 	}
 	return pastRuns[seed]
 }
 
-// runAll checks that some seeds pass, and returns what has happened in them.
-func runAll(t *testing.T, seeds []uint64) map[string]int {
-	happened := map[string]int{}
-	for _, seed := range seeds {
+// seedsWhere yields the seeds whose worlds match.
+func seedsWhere(match func(*world) bool) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for seed := uint64(firstSeed); seed < lastSeed; seed++ {
+			if match(newWorld(seed, nil)) && !yield(seed) {
+				return
+			}
+		}
+		panic("too few seeds match")
+	}
+}
+
+func seedsOf(name string) iter.Seq[uint64] {
+	return seedsWhere(func(w *world) bool { return w.scenario.name == name })
+}
+
+func first(count int, seeds iter.Seq[uint64]) (some []uint64) {
+	for seed := range seeds {
+		some = append(some, seed)
+		if len(some) == count {
+			break
+		}
+	}
+	return some
+}
+
+// runSeeds checks that the first count seeds pass, and that some events happen in them. Any change of behaviour may
+// move a rare event to another seed, so further seeds follow while an event is missing.
+func runSeeds(t *testing.T, seeds iter.Seq[uint64], count int, events ...string) {
+	t.Helper()
+	missing, ran := slices.Clone(events), 0
+	for seed := range seeds {
 		r := runOnce(seed)
 		if r.err != nil {
 			t.Errorf("seed %d: %v", seed, r.err)
 		}
-		for what, n := range r.happened {
-			happened[what] += n
+		missing = slices.DeleteFunc(missing, func(event string) bool { return r.happened[event] > 0 })
+		ran++
+		if ran >= count && len(missing) == 0 {
+			return
 		}
+		assert.T(t, ran < 10*count, "never happens:", missing)
 	}
-	return happened
 }
 
-// seedsOf returns the first seeds of a drill.
-func seedsOf(drill string, count int) (seeds []uint64) {
-	for seed := uint64(firstSeed); len(seeds) < count; seed++ {
-		if newWorld(seed, nil).plan.drill == drill {
-			seeds = append(seeds, seed)
-		}
-	}
-	return seeds
-}
-
-func runDrill(t *testing.T, drill string, count int) map[string]int {
+func runDrill(t *testing.T, name string, count int, events ...string) {
+	t.Helper()
 	need.Slow(t)
-	return runAll(t, seedsOf(drill, count))
+	runSeeds(t, seedsOf(name), count, events...)
 }
+
+var allSeeds = seedsWhere(func(*world) bool { return true })
 
 // A few seeds keep the simulation in every run of the tests.
-func TestFirstSeeds(t *testing.T) {
-	for seed := range uint64(20) {
-		runAll(t, []uint64{firstSeed + seed})
-	}
-}
+func TestFirstSeeds(t *testing.T) { runSeeds(t, allSeeds, 20) }
 
-// All seeds pass. Together they have each kind of fault, and give each checker something to check.
 func TestSeeds(t *testing.T) {
 	need.Slow(t)
-	count := uint64(someSeeds)
-	if n, err := strconv.ParseUint(os.Getenv(seedsVar), 10, 64); err == nil {
-		count = n
+	count, err := strconv.Atoi(os.Getenv(seedsVar))
+	if err != nil {
+		count = someSeeds
 	}
-	var seeds []uint64
-	for k := range count {
-		seeds = append(seeds, firstSeed+k)
-	}
-	seen := runAll(t, seeds)
-	for _, what := range mustHappen {
-		assert.T(t, seen[what] > 0, what)
-	}
+	runSeeds(t, allSeeds, count)
 }
+
+// Each kind of fault happens, and each checker gets something to check.
+func TestRandomFaults(t *testing.T) { runDrill(t, "random", 30, mustHappen...) }
 
 // mustHappen has the formats of trace entries, and the names that countChecked gives to what the checkers get.
 var mustHappen = []string{
 	"partition %v | %v", "one way cut %v → %v", "link cut %v %v", "%s paused", "%s slow by %v", "%s's clock jumps, rate %v",
-	"%s crashes", "%s sees %s's link closed", "surge of %v", "%s starts at %s and attaches to %v", "%s links to %s at %s",
-	"%s is asked to leave", "%s exits", "all are restarted, together: %v", "%v are started with another secret", "%s has another secret", "%s gets another release, the first one: %v", "operator at %s: %v", "%s starts at %s, of %v", "%s founds %+v", "%s joins %s", "%s ends: %v", "%s looks for a cluster again",
-	"client %d has seen rev %d, and is not served by %v", "a majority is lost, and comes back: %v", "%v escapes: it is %s now", "%s hears only %s", "%s starts, and says it is at %s, where %s is",
+	"%s crashes", "%s sees %s's link closed", "%s starts at %s and attaches to %v", "%s links to %s at %s",
+	"%s is asked to leave", "%s exits", "all are restarted, together: %v", "%v are started with another secret", "%s has another secret", "%s gets another release, the first one: %v", "operator at %s: %v", "%s starts at %s, of %v", "%s founds %+v", "%s joins %s", "%s ends: %v",
+	"client %d has seen rev %d, and is not served by %v", "a majority is lost, and comes back: %v", "%v escapes: it is %s now",
 	"writes", "guards that pass", "guards that fail", "reads behind a barrier", "unknown outcomes", "refused writes",
 	"reads sent again", "deletes sent again", "guards from before an escape", "watchers from before an escape",
 	"events seen by watchers", "watchers too late", "whole versions read", "damaged frames", "large values", "lost batches", "fills that met another", "lock held", "locker %d ends", "locker %d stops until %v",
-	"the power fails", "%s goes on from rev %d of %s, in memory: %v",
 }
 
 // countChecked counts what the checkers of a run were given.
@@ -158,19 +171,18 @@ func countChecked(w *world, seen map[string]int) {
 	}
 	counters := w.result().Counters
 	seen["refused writes"] += len(w.check.refused)
-	seen["damaged frames"] += w.frames.refused
+	seen["damaged frames"] += w.refusedFrames
 	seen["large values"] += w.plan.large
 	seen["lost batches"] += int(counters.Lost)
 	seen["fills that met another"] += int(counters.Rejected)
 }
 
-// All voters have a window of one byte, so they ignore most batches, and must get them later. These clusters never caught
+// All voters have a window of one byte, so they ignore most batches, and must get them later. Such clusters never caught
 // up with their clients while a voter could suggest more than its share of the window.
 func TestClusterRecoversWithAFullWindow(t *testing.T) {
 	need.Slow(t)
-	for _, seed := range []uint64{4834, 965, 3186, 3953, 4418, 5254} {
-		w := newWorld(earlySeeds+seed, nil)
-		assert.Equal(t, 1, w.plan.windowBytes, seed)
+	for _, seed := range first(6, seedsWhere(func(w *world) bool { return w.plan.windowBytes == 1 && w.plan.voters > 2 })) {
+		w := newWorld(seed, nil)
 		w.plan.othersWindowBytes = 1
 		assert.Equal(t, nil, w.simulate().Err, seed)
 	}
@@ -180,37 +192,29 @@ func TestClusterRecoversWithAFullWindow(t *testing.T) {
 // long in a LAN, and timed out in a WAN.
 func TestVotersShareTheWindow(t *testing.T) {
 	need.Slow(t)
-	for seed, kind := range map[uint64]string{163: "5 lan", 928: "7 lan", 45: "9 lan", 906000896: "9 lan", 2721: "7 wan", 460: "9 wan"} {
-		w := newWorld(seed, nil)
-		assert.Equal(t, kind+" full-window", fmt.Sprint(w.plan.voters, " ", w.plan.kind()))
-		runAll(t, []uint64{seed})
+	for _, kind := range []string{"5 lan", "7 lan", "9 lan", "7 wan", "9 wan"} {
+		runSeeds(t, seedsWhere(func(w *world) bool { return fmt.Sprint(w.plan.voters, " ", w.kind()) == kind+" full-window" }), 1)
 	}
 }
-
-// runsPerDrill is how many seeds of each drill are simulated.
-const runsPerDrill = 2
 
 // Each drill stands for the bugs that it has found, or that made it necessary.
 func TestDrills(t *testing.T) {
-	need.Slow(t)
-	names, runs := map[string]int{}, runsPerDrill
-	for seed, left := uint64(firstSeed), len(drills)+len(foundingDrills); left > 0; seed++ {
-		w := newWorld(seed, nil)
-		drill := w.plan.drill
-		if drill == "" || names[drill] == runs {
-			continue
-		}
-		if names[drill]++; names[drill] == runs && (drills[drill] != nil || foundingDrills[drill] != nil) {
-			left--
-		}
-		runAll(t, []uint64{seed})
+	events := map[string][]string{
+		"surge":         {"surge of %v"},
+		"majority-lost": {"%s hears only %s"},
+		"imposter":      {"%s starts, and says it is at %s, where %s is"},
+		"power-cut":     {"the power fails", "%s goes on from rev %d of %s, in memory: %v"},
+		"comeback":      {"%s looks for a cluster again"},
+	}
+	for _, s := range scenarios {
+		runDrill(t, s.name, 2, events[s.name]...)
 	}
 }
 
-// In the last seed, several slots name no member at the same time.
+// In the last drill, several slots name no member at the same time.
 func TestSameSeedSameRun(t *testing.T) {
 	need.Slow(t)
-	for _, seed := range []uint64{1, 2, 3, 4, 5, earlySeeds + 2270} {
+	for _, seed := range slices.Concat(first(3, seedsOf("random")), first(1, seedsOf("comeback")), first(2, seedsOf("slots-wiped"))) {
 		assert.Equal(t, fmt.Sprint(Hash(seed)), fmt.Sprint(Hash(seed)))
 	}
 }
@@ -225,33 +229,40 @@ func TestHashCoversMessages(t *testing.T) {
 	assert.NotEqual(t, sum(1), sum(2))
 }
 
-func TestMostClustersBeginAtLevel3(t *testing.T) {
-	const seeds = 1000
-	count := 0
-	for seed := range uint64(seeds) {
-		if newWorld(seed, nil).plan.level3 {
-			count++
-		}
-	}
-	assert.T(t, seeds*85/100 < count && count < seeds*95/100, count)
-}
-
 // A single host without a journal records its level only when it needs to. The checker took that for a lower level.
 func TestUnrecordedLevel3Counts(t *testing.T) {
-	w := newWorld(5000142, nil)
+	w := newWorld(first(1, seedsOf("calm"))[0], nil)
+	w.plan.voters, w.plan.observers, w.plan.etcdKeys, w.plan.level3 = 1, 0, false, true
 	assert.Equal(t, nil, w.simulate().Err)
-	assert.T(t, w.plan.level3 && !w.alive()[0].tree().HasLevel3())
+	assert.T(t, !w.alive()[0].tree().HasLevel3())
 }
 
-func TestEveryDrillIsPlanned(t *testing.T) {
-	const seeds = 20_000
-	planned := map[string]bool{}
+// The simulation must spend its time where users are: on durable clusters at level 3.
+func TestMix(t *testing.T) {
+	const seeds = 10_000
+	drawn, plans := map[string]bool{}, []plan{}
 	for seed := range uint64(seeds) {
-		planned[newWorld(seed, nil).plan.drill] = true
+		w := newWorld(seed, nil)
+		drawn[w.scenario.name] = true
+		w.scenario.stages(w)
+		w.plan.durable = w.plan.durable && w.epochs != nil // only real journals count
+		plans = append(plans, w.plan)
 	}
-	for _, names := range []iter.Seq[string]{maps.Keys(drills), maps.Keys(foundingDrills), maps.Keys(journaledDrills)} {
-		for drill := range names {
-			assert.T(t, planned[drill], drill)
-		}
+	weights := 0
+	for _, s := range scenarios {
+		weights += s.weight
 	}
+	assert.Equal(t, totalWeight, weights)
+	assert.Equal(t, len(scenarios), len(drawn))
+
+	expect := func(what string, least, most float64, match func(plan) bool) {
+		percent := 100 * float64(seeds-len(slices.DeleteFunc(slices.Clone(plans), match))) / seeds
+		t.Logf("%4.1f %% %s", percent, what)
+		assert.T(t, least <= percent && percent <= most, what)
+	}
+	expect("begin at level 3", 85, 95, func(p plan) bool { return p.level3 })
+	expect("are durable", 48, 52, func(p plan) bool { return p.durable })
+	expect("are durable, with large values", 14, 19, func(p plan) bool { return p.durable && p.large > 0 })
+	expect("are durable, with slow links", 7, 10, func(p plan) bool { return p.durable && p.slowHosts > 0 })
+	expect("are durable, with the default window", 7, 10, func(p plan) bool { return p.durable && p.window == consensus.DefaultWindow })
 }

@@ -106,10 +106,10 @@ func TestBurstDoesNotWaitForADistantVoter(t *testing.T) {
 func (c slowCluster) run(t *testing.T, seed uint64, pause time.Duration) (small, other []time.Duration) {
 	const span = 6 * time.Second
 	w := steadyWorld(c.hosts)
-	w.linksRand = rand.New(rand.NewPCG(seed, 1))
+	w.network.rand = rand.New(rand.NewPCG(seed, 1))
 	w.run(2*time.Second, w.failed) // there is a cluster by then
 	hosts := slices.Clone(w.nodes)
-	w.linksRand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	w.network.rand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	slow := hosts[c.hosts-c.slow:]
 	for _, n := range slow {
 		n.slowLink = new(c.link)
@@ -126,7 +126,7 @@ func (c slowCluster) run(t *testing.T, seed uint64, pause time.Duration) (small,
 			}
 			*took = append(*took, w.now-began)
 			if w.now < end {
-				w.after(between(w.linksRand, pause/2, 3*pause/2), func() { write(n, size, pause, took) })
+				w.after(between(w.network.rand, pause/2, 3*pause/2), func() { write(n, size, pause, took) })
 			}
 		})
 	}

@@ -13,28 +13,11 @@ import (
 // In these drills, what a survivor knows misleads it. Random faults hardly ever get there: each drill needs several steps in one order. As
 // in a comeback drill, no operator helps, and no acknowledged write may be lost that a living process has.
 
-var survivorDrills = []string{"shrunk", "unknown-change", "split-votes", "last-copy", "unheard", "replaced"}
-
-// planSurvivors turns most calm runs into one of these drills, or into a founding drill that needs as many steps.
-func (p *plan) planSurvivors(r *rand.Rand) {
-	if p.drill != "calm" || p.releases || p.wrongSecrets > 0 || r.IntN(4) == 0 {
-		return
-	}
-	p.becomeTargeted(pick(r, "shrunk", "unknown-change", "split-votes", "last-copy", "late-proposal"), r)
-	p.voters, p.clients, p.keys, p.think = 3, 2, 4, 100*time.Millisecond
-	switch p.drill {
-	case "unknown-change":
-		p.voters = 2
-	case "split-votes":
-		p.voters, p.clients, p.keys, p.think = 5, 4, 16, 50*time.Millisecond
-	case "late-proposal":
-		p.voters, p.assembles = 5, true
-	}
-	p.slots, p.window, p.damaged = p.voters, pick(r, 64, 1024), 0
-	p.closesLinks, p.retries, p.faultTime = true, true, comebackFaults
-	p.transactors, p.lockers, p.loseLocks = 0, 0, false
-	if p.drill == "last-copy" && r.IntN(2) == 0 { // drawn last, so that the seeds of the other drills stay the same runs
-		p.drill = pick(r, "unheard", "replaced")
+func planSurvivors(voters int) func(*plan, *rand.Rand) {
+	return func(p *plan, r *rand.Rand) {
+		planUnattended(p, r)
+		p.voters, p.window, p.timeout, p.patience = voters, pick(r, 64, 1024), time.Minute, shortPatience
+		p.clients, p.keys, p.latency, p.closesLinks, p.damaged = 2, 4, "lan", true, 0
 	}
 }
 
@@ -163,6 +146,11 @@ func (d *comebacks) linksOf(n *node) (links []link) {
 		}
 	}
 	return links
+}
+
+func planSplitVotes(p *plan, r *rand.Rand) {
+	planSurvivors(5)(p, r)
+	p.clients, p.keys, p.think = 4, 16, 50*time.Millisecond
 }
 
 // splitVotes lets two of five voters each get the suggestions of another writer, and nothing else. Then the others are killed. Each survivor has voted for acknowledged

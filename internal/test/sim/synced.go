@@ -15,16 +15,10 @@ import (
 // come back in any order. A disk may be replaced by an empty one as soon as all others have what was called stored. No cluster that goes on
 // may lack any of it. A journal follows its own node or another one, also the last member of a former cluster.
 
-// syncedShare is how many seeds there are to one that may become such a drill.
-const syncedShare = 8
-
-func (p *plan) planSyncs(r *rand.Rand) {
-	if r.IntN(syncedShare) > 0 || p.drill != "" || p.releases || p.wrongSecrets > 0 {
-		return
-	}
-	p.becomeTargeted("synced", r)
+func planSyncs(p *plan, r *rand.Rand) {
 	p.window, p.latency, p.loss = pick(r, 16, 1024), pick(r, "lan", "wan"), pick(r, 0, 0, 0.05)
-	p.closesLinks, p.lockers, p.loseLocks, p.restarts = r.IntN(4) > 0, 0, false, 0
+	p.closesLinks = !oneIn(r, 4)
+	p.drawTransactors(r)
 }
 
 // synced is the state of the drill. The methods of a nil synced do nothing.
@@ -43,12 +37,10 @@ type simMark struct {
 	gone   bool  // the disk was replaced
 }
 
-// haveDisks gives the hosts their disks, before the first processes start.
-func (w *world) haveDisks() {
-	if strings.HasPrefix(w.plan.drill, "synced") {
-		w.disks = newDisks(w, w.syncRand)
-		w.synced = &synced{disks: w.disks, marks: map[string]*simMark{}, until: map[*history]int64{}, left: 1 + w.syncRand.IntN(3)}
-	}
+func (w *world) startWithDisks() {
+	w.disks = newDisks(w, w.rand)
+	w.synced = &synced{disks: w.disks, marks: map[string]*simMark{}, until: map[*history]int64{}, left: 1 + w.rand.IntN(3)}
+	w.startFounded()
 }
 
 func (w *world) startSyncs() {

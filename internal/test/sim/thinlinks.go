@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/ha/doozerd/consensus"
@@ -22,8 +23,13 @@ const (
 	maxSessionQueue = 100 * time.Millisecond
 )
 
+func planThinLinks(p *plan, r *rand.Rand) {
+	planLargeWrites(p, r)
+	p.voters = pick(r, 3, 5, 5, 7)
+}
+
 func (w *world) startThinLinks() {
-	r, voters := w.nodesRand, votersOf(w.alive())
+	r, voters := w.rand, votersOf(w.alive())
 	writers := pick(r, 1, 1, 2)
 	for _, n := range pick(r, voters[:writers], voters[writers:], voters) {
 		n.slowLink = new(w.plan.slowLink)
@@ -62,7 +68,7 @@ func (w *world) startThinLinks() {
 // disturbOffer causes a fault during the transfer of m.
 func (w *world) disturbOffer(m consensus.Message, fault string) {
 	victim := map[string]string{"loses its receiver": m.To, "loses its owner": m.From}[fault]
-	w.after(between(w.nodesRand, 0, 500*time.Millisecond), func() {
+	w.after(between(w.rand, 0, 500*time.Millisecond), func() {
 		for _, n := range w.alive() {
 			if n.id == victim {
 				w.victim = n

@@ -18,22 +18,16 @@ import (
 // find the same number in each, at every node and every rev. Their names need the second level of a cluster.
 
 const (
-	groupDir         = "/a_group/"
-	groupFiles       = 3
-	transactionShare = 4 // one seed in transactionShare has clients with transactions
+	groupDir   = "/a_group/"
+	groupFiles = 3
 )
 
-// planTransactions gives more of the clusters with several releases such clients, because the level rises there amid
-// restarts and upgrades.
-func (p *plan) planTransactions(r *rand.Rand) {
-	share := r.IntN(transactionShare)
-	if share == 0 && p.drill == "" || share > 0 && p.releases {
-		p.transactors = 1 + r.IntN(3)
+// drawTransactors gives some runs such clients. Their first transaction may have to raise the level.
+func (p *plan) drawTransactors(r *rand.Rand) {
+	if oneIn(r, 4) {
+		p.transactors, p.level3 = 1+r.IntN(3), p.level3 && !oneIn(r, 4)
 	}
 }
-
-// mixed reports whether the level may rise in a cluster with several releases.
-func (p *plan) mixed() bool { return p.releases && p.transactors > 0 }
 
 // transactor is a client that adds 1 to the number in the group, again and again.
 type transactor struct {
@@ -47,7 +41,7 @@ func (w *world) startTransactors() {
 	for k := range w.plan.transactors {
 		t := &transactor{w: w, number: k}
 		w.transactors = append(w.transactors, t)
-		w.after(between(w.transactionRand, 0, loadTime/2), t.next)
+		w.after(between(w.rand, 0, loadTime/2), t.next)
 	}
 }
 
@@ -55,10 +49,10 @@ func (t *transactor) next() {
 	if t.last {
 		return
 	}
-	pause := between(t.w.transactionRand, 0, t.w.plan.think)
+	pause := between(t.w.rand, 0, t.w.plan.think)
 	nodes := slices.DeleteFunc(votersOf(t.w.healthy()), func(n *node) bool { return n.firstRelease }) // these have no transactions
 	if len(nodes) > 0 && !t.busy {
-		t.add(pick(t.w.transactionRand, nodes...))
+		t.add(pick(t.w.rand, nodes...))
 	}
 	t.w.after(max(time.Millisecond, pause), t.next)
 }

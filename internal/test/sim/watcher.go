@@ -39,7 +39,7 @@ func (v *watcher) keepWatching() {
 	if v.server == nil || v.server.dead || v.server.history != v.w.check.current {
 		v.switchServer()
 	}
-	v.w.after(between(v.w.nodesRand, watchEvery/2, watchEvery), v.keepWatching)
+	v.w.after(between(v.w.rand, watchEvery/2, watchEvery), v.keepWatching)
 }
 
 func (v *watcher) switchServer() {

@@ -15,18 +15,18 @@ import (
 // world is one run.
 type world struct {
 	*clock
-	seed    uint64
-	plan    plan
-	network *network
-	frames  frames
-	check   *checker
-	out     io.Writer      // for the trace, or nil
-	traced  map[string]int // how often something was traced, by its format
-	digest  *digest        // or nil
-	failure error
+	seed          uint64
+	scenario      scenario
+	plan          plan
+	network       *network
+	refusedFrames int // damaged copies
+	check         *checker
+	out           io.Writer      // for the trace, or nil
+	traced        map[string]int // how often something was traced, by its format
+	digest        *digest        // or nil
+	failure       error
 
-	// Each topic has a source of random numbers: see newWorld.
-	rand, linksRand, nodesRand, secretsRand, releaseRand, transactionRand, sessionRand, powerRand, comebackRand, syncRand, keysRand *rand.Rand
+	rand *rand.Rand // the network has a source of its own, so that one more message does not change the faults
 
 	nodes        []*node // all processes, the dead ones included
 	byID         map[string]*node
@@ -77,7 +77,7 @@ type Result struct {
 	Seed      uint64
 	Err       error // nil if all checks passed
 	Plan      string
-	Kind      string        // the latency, and the drill if there was one
+	Kind      string        // the latency, the scenario and some options
 	Decided   uint64        // the highest instance that a node has applied
 	Revs      int64         // the newest rev
 	Ended     int           // operations of clients whose outcome is known
@@ -96,7 +96,7 @@ type Result struct {
 func Run(seed uint64, out io.Writer) Result { return newWorld(seed, out).simulate() }
 
 // Kind returns the kind of a seed's run, as in Result.
-func Kind(seed uint64) string { return newWorld(seed, nil).plan.label() }
+func Kind(seed uint64) string { return newWorld(seed, nil).kind() }
 
 func (w *world) simulate() (result Result) {
 	defer func() {
@@ -108,15 +108,7 @@ func (w *world) simulate() (result Result) {
 		}
 		result = w.result()
 	}()
-	underLoad := func() { w.run(w.loadEnd, w.failed) }
-	stages := []func(){w.startCluster, w.startLoad, underLoad, w.awaitRecovery, w.check.checkRun}
-	if w.plan.isJournaled {
-		stages = w.epochStages()
-	}
-	if w.plan.drill == "partial" {
-		stages = w.partialStages()
-	}
-	for _, stage := range stages {
+	for _, stage := range w.scenario.stages(w) {
 		if !w.failed() {
 			stage()
 		}
@@ -124,96 +116,40 @@ func (w *world) simulate() (result Result) {
 	return result
 }
 
-// earlySeeds is the first seed of a series with the plans from before level 3.
-// Seed earlySeeds+n lacks the last topics of seed n, so its cluster mostly begins at level 1.
-const earlySeeds = 2 * harshSeeds
-
-// newWorld plans the run of a seed. Each topic draws from a source of its own. So a change of one topic leaves the
-// others as they are, and seeds that have found a bug stay the same runs.
+// newWorld plans the run of a seed.
 func newWorld(seed uint64, out io.Writer) *world {
-	source := func(topic uint64) *rand.Rand { return rand.New(rand.NewPCG(seed%harshSeeds, topic)) }
-	w := emptyWorld(source(1), out)
-	w.seed, w.plan = seed, newPlan(w.rand)
-	w.plan.harsh = seed%earlySeeds >= harshSeeds
-	w.frames.rand, w.linksRand, w.nodesRand = source(3), source(4), source(5)
-	w.secretsRand, w.releaseRand, w.transactionRand, w.sessionRand, w.powerRand, w.comebackRand = source(48), source(100), source(101), source(102), source(103), source(104)
-	w.plan.planFrames(w.frames.rand)
-	w.plan.planLinks(w.linksRand)
-	w.plan.planNodes(w.nodesRand)
-	w.plan.planTargeted(source(6))
-	w.plan.planFounding(source(7))
-	w.plan.planClients(source(8))
-	w.plan.planSize(source(9))
-	w.plan.planRestarts(source(20))
-	w.plan.planSecrets(w.secretsRand)
-	w.plan.planReleases(w.releaseRand)
-	w.plan.planTransactions(w.transactionRand)
-	w.plan.planSessions(w.sessionRand)
-	w.plan.planPowerCuts(w.powerRand)
-	w.plan.planComebacks(w.comebackRand)
-	w.plan.planLostLocks(source(105))
-	w.plan.planRollingRestart(source(107))
-	w.plan.planMissedWrites(source(109))
-	w.plan.planAbsences(source(110))
-	w.plan.planSurvivors(source(111))
-	w.plan.planGrown(source(144)) // a topic that changes none of the seeds that have found a bug
-	w.plan.hostsReturn = source(108).IntN(2) == 0
-	w.syncRand = source(106)
-	w.plan.planSyncs(w.syncRand)
-	w.plan.planDiskDrills(source(112))
-	w.plan.planDurable(source(113))
-	w.keysRand = source(keysTopic)
-	w.plan.planKeys(w.keysRand)
-	w.plan.planEpochs(source(epochsTopic))
-	if seed < earlySeeds {
-		w.plan.planLevel(source(levelsTopic))
-		w.plan.planFullWindow(source(fullWindowTopic))
-		w.plan.planCleanStop(source(cleanStopTopic))
-		w.plan.planSalvage(source(salvageTopic))
-		w.plan.planPartial(source(partialTopic))
-		w.plan.planWrongValue(source(wrongValueTopic))
-		w.plan.planLargeWrites(source(largeWritesTopic))
-	}
-	w.plan.planSlowLinks(source(slowLinksTopic))
-	w.haveDisks()
-	w.trace("plan %+v", w.plan)
+	w := emptyWorld(seed, out)
+	w.scenario = drawScenario(w.rand)
+	w.plan = newPlan(w.rand)
+	w.scenario.plan(&w.plan, w.rand)
+	w.trace("%s, with the plan %+v", w.scenario.name, w.plan)
 	return w
 }
 
-func emptyWorld(r *rand.Rand, out io.Writer) *world {
+func emptyWorld(seed uint64, out io.Writer) *world {
 	w := &world{
-		clock: &clock{}, rand: r, out: out, traced: map[string]int{},
+		clock: &clock{}, seed: seed, rand: rand.New(rand.NewPCG(seed, 1)), out: out, traced: map[string]int{},
 		byID: map[string]*node{}, at: map[string]*node{}, firstRelease: map[string]bool{},
 		operatorWrites: map[string]bool{}, pendingVoters: map[int][]string{}, counted: map[string]bool{},
 	}
 	w.check = newChecker(w)
-	w.network = &network{clock: w.clock, rand: r, plan: &w.plan, links: map[link]*linkState{}}
+	w.network = &network{clock: w.clock, rand: rand.New(rand.NewPCG(seed, 2)), plan: &w.plan, links: map[link]*linkState{}}
 	return w
 }
 
-// startCluster starts the first voters, and waits until there is a cluster.
-func (w *world) startCluster() {
+// awaitCluster waits until there is a cluster.
+func (w *world) awaitCluster() {
 	const timeout = 3 * time.Minute
-	switch {
-	case foundingDrills[w.plan.drill] != nil:
-		w.startFoundingDrill()
-	case w.plan.comesBack():
-		w.startComebacks()
-	case w.plan.assembles:
-		w.startAssembly()
-	default:
-		w.startFounded()
-	}
 	w.after(superviseEvery, w.supervise)
 	w.run(timeout, func() bool { return w.failed() || w.clusterReady() })
 	if !w.clusterReady() {
 		w.fail("no cluster within %v", timeout)
 		return
 	}
-	if _, measured := promptness[w.plan.kind()]; measured {
+	if w.plan.promptness != (promptness{}) {
 		w.run(w.now+time.Second, w.failed) // members link again when they have a cluster, which delays the first writes
 	}
-	w.foundedAt, w.foundedRev, w.loadEnd = w.now, w.check.current.newest(), w.now+w.plan.load()
+	w.foundedAt, w.foundedRev, w.loadEnd = w.now, w.check.current.newest(), w.now+w.plan.load
 }
 
 // clusterReady reports whether all first voters take writes. After an assembly, one is enough. A grown cluster must have its observers.
@@ -233,7 +169,7 @@ func (w *world) clusterReady() bool {
 
 // startFounded starts voters that have agreed on the cluster already.
 func (w *world) startFounded() {
-	f := codec.Founding{Cluster: clusterID, Slots: w.plan.slots}
+	f := codec.Founding{Cluster: clusterID, Slots: w.plan.slots()}
 	for range w.plan.voters {
 		f.Voters = append(f.Voters, codec.Voter{ID: w.newID(), Addr: w.newAddr()})
 	}
@@ -251,7 +187,7 @@ func (w *world) startFounded() {
 func (w *world) newAddr() string {
 	w.hosts++
 	addr := fmt.Sprintf("host%d:1", w.hosts)
-	w.firstRelease[addr] = w.plan.releases && w.releaseRand.IntN(2) == 0
+	w.firstRelease[addr] = w.plan.releases && w.rand.IntN(2) == 0
 	return addr
 }
 
@@ -263,7 +199,6 @@ func (w *world) newID() string {
 
 // startLoad starts the clients, and plans when the faults happen.
 func (w *world) startLoad() {
-	w.plan.stretch()
 	for k := range w.plan.clients {
 		c := &client{w: w, number: k}
 		w.clients = append(w.clients, c)
@@ -272,17 +207,14 @@ func (w *world) startLoad() {
 	w.startTransactors()
 	w.startLockers()
 	w.writeKeys()
-	if w.plan.drill != "" && w.foundingDrill == nil {
-		w.after(between(w.rand, 0, w.plan.faultTime/20), w.startDrill)
-	}
 	for range w.plan.faults {
 		w.after(between(w.rand, 0, w.plan.faultTime), w.startFault)
 	}
 	for range w.plan.closedLinks {
-		w.after(between(w.linksRand, 0, w.plan.faultTime), w.closeRandomLinks)
+		w.after(between(w.network.rand, 0, w.plan.faultTime), w.closeRandomLinks)
 	}
 	w.after(w.plan.faultTime, w.endFaults)
-	w.planMemberEvents(w.nodesRand)
+	w.planMemberEvents(w.rand)
 }
 
 // addClient starts one more client, at n.
@@ -309,10 +241,10 @@ func (w *world) planMemberEvents(r *rand.Rand) {
 		w.after(between(r, 0, w.plan.faultTime), w.restartAmidFaults)
 	}
 	for range w.plan.wrongSecrets {
-		w.after(between(w.secretsRand, 0, w.plan.faultTime), w.startMistakenHosts)
+		w.after(between(w.rand, 0, w.plan.faultTime), w.startMistakenHosts)
 	}
 	if w.plan.lockers > 0 && w.plan.loseLocks {
-		w.after(between(w.sessionRand, lockTTL, w.plan.faultTime), w.loseLocks)
+		w.after(between(w.rand, lockTTL, w.plan.faultTime), w.loseLocks)
 	}
 	if w.plan.losesMajority {
 		w.after(between(r, time.Second, w.plan.faultTime), w.loseMajority)
@@ -336,7 +268,7 @@ func (w *world) awaitRecovery() {
 		w.after(25*time.Millisecond, look)
 	}
 	look()
-	w.run(w.loadEnd+w.plan.recoversWithin()+w.plan.catchUpTime(), func() bool { return w.failed() || recovered })
+	w.run(w.loadEnd+w.plan.recoversWithin+w.plan.catchUpTime(), func() bool { return w.failed() || recovered })
 	if !w.failed() && !recovered {
 		w.fail("not recovered %v after the faults stopped: %s", w.now-w.foundedAt-w.plan.faultTime, w.check.notRecovered())
 	}
@@ -403,7 +335,7 @@ func (w *world) fail(format string, args ...any) {
 func (w *world) failed() bool { return w.failure != nil }
 
 func (w *world) result() Result {
-	r := Result{Seed: w.seed, Err: w.failure, Plan: fmt.Sprintf("%+v", w.plan), Kind: w.plan.label(), Messages: w.network.sent, Refused: w.frames.refused, Simulated: w.now, Counters: w.counters()}
+	r := Result{Seed: w.seed, Err: w.failure, Plan: fmt.Sprintf("%+v", w.plan), Kind: w.kind(), Messages: w.network.sent, Refused: w.refusedFrames, Simulated: w.now, Counters: w.counters()}
 	for _, n := range w.nodes {
 		if n.core == nil {
 			continue

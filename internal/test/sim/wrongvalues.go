@@ -18,19 +18,18 @@ import (
 // continue, and after a power cut the host must be repaired.
 
 const (
-	wrongValueTopic = 7702 // of the random source
-	wrongValueShare = 24   // one seed in wrongValueShare is such a drill
-
 	plantedPath            = "/planted"
 	rightValue, wrongValue = "port=5432", "port=5433"
 )
 
-func (p *plan) planWrongValue(r *rand.Rand) {
-	if r.IntN(wrongValueShare) > 0 || p.isJournaled || p.drill == "full-window" {
-		return
-	}
-	p.becomeJournaled("wrong-value", r)
-	p.voters, p.level3, p.observers = pick(r, 3, 3, 3, 5), true, 0
+func planWrongValue(p *plan, r *rand.Rand) {
+	planDurable(p, r)
+	p.voters = pick(r, 3, 3, 3, 5)
+	p.recordsOutside = false // doozer journal has no tree to compare
+}
+
+func wrongValueStages(d *epochs) []func() {
+	return []func(){d.plantWrongValue, d.sufferWithWrongValue, d.resumeWithoutWrongHost, d.resumeWithAll, d.repairWrongHost}
 }
 
 // plantWrongValue changes a value that all disks have.

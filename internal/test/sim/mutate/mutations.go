@@ -46,9 +46,9 @@ var mutations = []mutation{
 	one("a skip names its range", in("consensus", "Engine.onSuggest", replace("e.learnSkip(m.From, m.Skip)", "e.learnSkip(m.From, Range{0, m.Range.Lo})"))),
 	one("new voters vote a window after the decision that names them", in("consensus", "Engine.voterSetAfter", replace("next := e.newVoterSet(i+e.window.size, ids)", "next := e.newVoterSet(i+1, ids)"))),
 	one("a range that spans two sets of voters is two ranges", in("consensus", "Engine.newRevocation", never("inst.voters != r.voters"))),
-	one("owners repeat undecided suggestions", in("consensus", "Engine.resendSuggestions", always("!s.resend.due(e.now)"))),
+	drill("suggest-lost", "owners repeat undecided suggestions", in("consensus", "Engine.resendSuggestions", always("!s.resend.due(e.now)"))),
 	one("revoking voters repeat what was not answered", in("consensus", "Engine.continueRevocation", always("!r.resend.due(e.now)"))),
-	one("a batch that was decided as the no-op is proposed again", in("consensus", "Engine.suggestionDecided", skip("p.toRepropose = append(p.toRepropose, s)"))),
+	drill("lossy", "a batch that was decided as the no-op is proposed again", in("consensus", "Engine.suggestionDecided", skip("p.toRepropose = append(p.toRepropose, s)"))),
 	drill("surge", "a rejected voter waits before it revokes again", in("consensus", "Engine.backOff", skip("w.retryAt = max(w.retryAt, e.now+jitter(e.cfg.Rand, w.pause))"))),
 	drill("deaf", "a voter counts as heard when it has heard us", in("consensus", "Engine.onStatus", replace("p.statusSent, p.statusAt, p.majorityTrip = m.Sent, e.now, min(m.RoundTrip, maxRoundTrip)", "$; p.lastAck = e.now"))),
 	one("an instance that blocks is revoked even if its owner is heard", in("consensus", "Engine.revocationDue", replace("stalled || overdue || early", "silent && ($)"))),
@@ -133,12 +133,12 @@ var mutations = []mutation{
 	one("a node that leaves takes no slot", in("peer/membership", "Controller.takeSlot", never("c.leaving.on"))),
 	one("a node registers again when its registration is gone", in("peer/membership", "Controller.keepRegistered", replace("c.founding != nil || c.leaving.on && !v.voter && !c.leaving.registrationPending", "$ || c.leaving.until > 0"))),
 	one("a voter that connects again keeps its slot", in("peer/membership", "Controller.dropMissing", replace("gone := c.isGone(p.ID) && c.engine.Silence(p.ID) >= idleSilence*c.config.FillDelay", "gone := c.isGone(p.ID)"))),
-	one("the last voters restore their slots", in("peer/membership", "Controller.restoreVoterSlot", always("len(v.roster.voters) > 0"))),
+	drill("random", "the last voters restore their slots", in("peer/membership", "Controller.restoreVoterSlot", always("len(v.roster.voters) > 0"))),
 	drill("wan handover", "a voter that leaves stays until its successors have what it knows", in("peer/membership", "Controller.leave", never("c.successorsApplied(v) < majority(len(v.voters))"))),
 	one("a snapshot brings the tree", in("peer/internal/core", "Core.installAt", replace("head.Rev > c.store.Snapshot().Rev()", "$ && before == 0"))),
 	one("all members know the same time of a change", in("peer/internal/core", "Core.apply", replace("c.store.SetChanged(d.Batch.Time())", "c.store.SetChanged(c.config.Time())"))),
 	one("a snapshot brings the times of its files", in("peer/internal/transfer", "fetching.add", replace("file.Changed", "0"))),
-	one("former members are refused after an escape", in("peer/internal/core", "Core.Escape", skip("c.cluster = cluster"))),
+	drill("majority-lost", "former members are refused after an escape", in("peer/internal/core", "Core.Escape", skip("c.cluster = cluster"))),
 	founding("a cluster is founded by a majority of the list", in("peer/bootstrap", "Assembly.majority", replace("len(a.candidates)/2 + 1", "1"))),
 	founding("a founding is decided when all its voters have accepted it", in("peer/bootstrap", "Assembly.learn", never("!a.accepts[v.ID]"))),
 	founding("a founding that was accepted is proposed again", in("peer/bootstrap", "Assembly.choose", never("highest.value != nil && !a.isObsolete(highest.value)"))),
@@ -160,7 +160,7 @@ var mutations = []mutation{
 	one("the path log lacks the changes in /ctl that a snapshot lacked", in("store", "history.addPast", skip("h.ctlPathsSince = ctlSince"))),
 	one("only a file from before a watch is unchanged", in("store", "Snapshot.isUnchanged", replace("file.rev < rev", "file.rev <= rev"))),
 	one("a hidden path makes no watch too late", in("store", "Glob.concerns", replace("g.Match(path) && visibility.Sees(g.visible, path)", "g.Match(path)"))),
-	one("revs continue beyond all that were lost in an escape", in("store", "NextLeap", replace("(rev/LeapSize + 1) * LeapSize", "rev + 1"))),
+	drill("majority-lost", "revs continue beyond all that were lost in an escape", in("store", "NextLeap", replace("(rev/LeapSize + 1) * LeapSize", "rev + 1"))),
 	lock("a session ends later than the time that was granted", in("peer/session", "patience", replace("ttl * 6 / 5", "ttl * 9 / 10"))),
 	lock("a contact is dated by when it was proposed", in("peer/session", "Keeper.probe", replace("c.hasContact, c.contact = true, at", "c.hasContact, c.contact = true, at+(k.config.Clock()-at)"))),
 	lock("a pulse is dated by when it was proposed", in("peer/session", "Keeper.Pulsed", replace("c.hasContact, c.contact = true, max(c.contact, at)", "c.hasContact, c.contact = true, at+(k.config.Clock()-at)"))),
@@ -246,7 +246,7 @@ var mutations = []mutation{
 	drill("synced-old-member", "a simulated journal takes no data below its mark", in("internal/test/sim", "synced.follow", never("tree.Rev() < m.least"))),
 	disk("a disk that has promised more accepts no earlier cluster", in("peer/bootstrap", "refuses", replace("!j.Counts || j.Least > f.First", "!j.Counts"))),
 	disk("a disk with more than the last members is newer than their votes", in("peer/internal/recovery", "decidedRev", replace("cmp.Or(j.Known, j.Rev)", "cmp.Or(0, j.Rev)"))),
-	disk("a later cluster is newer than one that has gone on from the same data", in("peer/internal/recovery", "isFromLater", never(`a.Disks != "" && b.Disks != "" && a.Rev/store.LeapSize > b.Rev/store.LeapSize`))),
+	drill("synced-reset-clocks", "a later cluster is newer than one that has gone on from the same data", in("peer/internal/recovery", "isFromLater", never(`a.Disks != "" && b.Disks != "" && a.Rev/store.LeapSize > b.Rev/store.LeapSize`))),
 	disk("the first list of disks needs all of them", in("internal/ctl", "DiskLists.IsStored", never("len(l.Current) == 0"))),
 	disk("while the list changes, a write needs a majority of both", in("peer/internal/disks", "Tracker.Stored", replace("lists.Reached(t.storedOn)", "ctl.Quorum{Current: lists.Current}.Reached(t.storedOn)"))),
 	disk("the disks of another cluster do not count", in("peer/internal/disks", "journalTable.ofHost", always("m.cluster == cluster"))),
@@ -392,6 +392,65 @@ var mutations = []mutation{
 	comeback("a wrong name does not outlast its link", in("peer", "router.noteDialled",
 		skip("r.setAddr(before)"))),
 	epochs("a disk counts at one address", in("peer/internal/epoch", "Host.counts", replace(`h.Disk != "" && !h.mayBeCopy`, `h.Disk != ""`))),
+	one("a promise counts only for its ballot", in("consensus", "Engine.onPromise", never("w.revocation.ballot != m.Ballot"))),
+	one("a suggestion below the promise gets no vote", in("consensus", "Engine.acceptSuggestion", never("!inst.acceptor.accept(0, m.Batch)"))),
+	one("a revocation below the promise gets no vote", in("consensus", "Engine.acceptRevocation", never("!inst.acceptor.accept(m.Ballot, m.Batch)"))),
+	one("a later vote is none for the suggestion", in("consensus", "Engine.acceptSuggestion", always("inst.acceptor.ballot == 0"))),
+	one("a ballot has one batch", in("consensus", "acceptor.conflicts", never("!a.batch.Same(batch)"))),
+	one("an observer promises nothing", in("consensus", "Engine.onPrepare", never("inst.voters.self < 0"))),
+	one("votes for an unknown batch decide nothing", in("consensus", "Engine.checkQuorum", always("a.hasAccepted"))),
+	one("a second decision is reported", in("consensus", "Engine.decide", never("!inst.learner.batch.Same(&batch)"))),
+	one("a revoking voter counts its own vote", in("consensus", "Engine.promiseOurselves", never("a.hasAccepted"))),
+	one("a late promise changes no proposal", in("consensus", "revokedInstance.noteVote", always("!ri.accepting"))),
+	one("an overtaken revocation proposes nothing", in("consensus", "Engine.sendAccepts", never("!ri.instance.acceptor.accept(r.ballot, ri.value)"))),
+	one("a revocation leaves an applied instance alone", in("consensus", "Engine.sendAccepts", never("ri.isDecided()"))),
+	one("a suggested instance is not skipped", in("consensus", "Engine.learnSkip", never("!inst.acceptor.batch.Noop()"))),
+	lock("a session leader that returns begins again", in("peer/session", "Keeper.inCharge", never("c.rev != rev"))),
+	lock("the next session leader waits for a marked session", in("peer/session", "lessor.session", never("e.rev == 0"))),
+	lock("a session with a former id is new", in("peer/session", "lessor.session", never("!file.Marked"))),
+	lock("a renewal needs a contact", in("peer/session", "Keeper.renew", never("!c.hasContact"))),
+	lock("a failed barrier is no contact", in("peer/session", "Keeper.probe", never("err != nil"))),
+	lock("a session leader that was replaced grants nothing", in("peer/session", "Keeper.probe", never("k.inCharge() != c"))),
+	lock("a long session is not renewed under the limit", in("peer/session", "Keeper.renew", never("k.IsLimited()"))),
+	lock("a suspension counts from its beginning", in("peer/session", "Keeper.suspended", never("c.suspendedSince == 0"))),
+	lock("a suspension outlasts all sessions", in("peer/session", "Keeper.scan", always("count == 0"))),
+	lock("no file expires below the level of sessions", in("peer/session", "Keeper.scan", never("!k.config.HasSessions()"))),
+	lock("a lease that a fetched tree has replaced is new", in("peer/session", "Keeper.timers", always("t.Rev == lease.Rev"))),
+	lock("a lease without a checkpoint has its whole ttl", in("peer/session", "leaseTimers.set", always("lease.Left > 0"))),
+	epochs("only a pulse needs no disk", in("peer/internal/disks", "Tracker.NoteApplied", always("events[i].Rev == changed"))),
+	epochs("a host claims no change before its commit", in("peer/internal/disks", "Tracker.NoteCommitted", always("p.awaitedChange <= rev"))),
+	epochs("a report of another epoch does not count", in("peer/internal/disks", "Tracker.shareReport", never("r.Cluster != t.node.Cluster()"))),
+	epochs("a node remembers a promise that its disk has lost", in("peer/internal/disks", "Tracker.NoteMark", never("own != nil"))),
+	epochs("a host confirms nothing before it has read its mark", in("peer/internal/disks", "Tracker.confirmation", never("!isRead"))),
+	epochs("a node that has left confirms nothing", in("peer/internal/disks", "Tracker.confirmation", never("!t.node.TakesPart()"))),
+	epochs("an answer counts only after its round", in("peer/internal/disks", "Tracker.onConfirmed", always("round <= t.rounds.last"))),
+	epochs("confirmations follow the record, and not the flag", in("peer/internal/disks", "Tracker.NeedsConfirmation", never("t.Commits()"))),
+	epochs("an unmarked disk is no part of a quorum", in("peer/internal/disks", "Tracker.isConfirmed", always("t.Commits()"))),
+	epochs("a journal of an earlier ballot does not count", in("peer/internal/epoch", "Host.sharesBallot", always("h.Promised == other.Promised"))),
+	epochs("the source has shown its journal", in("peer/internal/epoch", "Machine.takePart", always("s.Shown"))),
+	epochs("a member keeps its promise", in("peer/internal/epoch", "Machine.observe", always("least == s.Promised"))),
+	epochs("a copy is no part of a quorum", in("peer/internal/epoch", "Machine.mayBegin", always("other.counts()"))),
+	epochs("a moved host first hears the others", in("peer/internal/epoch", "Machine.lead", never("!m.mayLead()"))),
+	epochs("another epoch with the same number is a fork", in("peer/internal/epoch", "Host.lacksCommitted", never("!isSame"))),
+	epochs("no epoch replaces one that works", in("peer/internal/epoch", "Machine.isStray", never("m.local.Works"))),
+	epochs("a disk that is being read may be intact", in("peer/internal/epoch", "Machine.mayBeIntact", never("slices.ContainsFunc(there, (*Host).isReading)"))),
+	epochs("a disk that is being read has not moved", in("peer/internal/epoch", "Machine.hasOtherDisk", always("h.Ready"))),
+	epochs("only hosts that differ outvote a host", in("peer/internal/epoch", "Machine.Outvoters", always("h.conflict == Mismatch"))),
+	epochs("no disk is moved back while its move is half done", in("peer/internal/epoch", "Machine.mayBeOutdated", never("record.Next != nil"))),
+	epochs("a ballot counts a disk by its address", in("peer/internal/epoch", "Machine.standsFor", always("h.Addr == d.Addr"))),
+	epochs("new names are as many as the disks", in("peer/internal/disks", "Tracker.ResolveAliases", never("len(hosts) != len(t.record.Current)"))),
+	epochs("a renamed host resolves its list", in("peer/internal/disks", "Tracker.ResolveAliases", always("!t.IsMoving()"))),
+	epochs("a change of another epoch is not taken back", in("peer/internal/disks", "Tracker.nextRecord", always("t.progress.committed > 0"))),
+	epochs("a commit includes the record", in("peer/internal/disks", "Tracker.NextCommit", replace("max(t.record.rev, epoch.First(epoch.Of(p.applied)))", "epoch.First(epoch.Of(p.applied))"))),
+	epochs("the source is no older than its quorum", in("peer/internal/epoch", "Machine.mayBegin", always("other.Rev <= h.Rev"))),
+	epochs("a recovery needs the old list", in("peer/internal/epoch", "Machine.mayBegin", replace("h.record.HasQuorum(isCovered)", "(h.record.Next != nil && (ctl.Quorum{Current: h.record.Next}).HasQuorum(isCovered) || $)"))),
+	epochs("only shown journals count", in("peer/internal/epoch", "Machine.findSource", always("h.Shown"))),
+	epochs("a confirmation needs both lists", in("peer/internal/disks", "Tracker.isConfirmed", replace("return lists.HasQuorum(confirms)", "return (ctl.Quorum{Current: lists.Current}).HasQuorum(confirms)"))),
+	epochs("one change at a time", in("peer/internal/disks", "Tracker.ChangeRecord", never("t.IsChanging()"))),
+	epochs("a host joins no epoch below its promise", in("peer/internal/epoch", "Machine.joinable", replace("s, least := m.self, m.self.Promised", "s, least := m.self, Of(m.self.Rev)"))),
+	epochs("a commit needs the new list", in("peer/internal/disks", "Tracker.NextCommit", replace("t.record.Reached(t.storedOn)", "(ctl.Quorum{Current: t.record.Current}).Reached(t.storedOn)"))),
+	epochs("only the leader chooses", in("peer/internal/epoch", "Machine.findSource", always("m.self.Leader == m.self.ID"))),
+	epochs("the source is chosen once", in("peer/internal/epoch", "Machine.takePart", always(`s.Source == ""`))),
 }
 
 func one(rule string, c change) mutation { return mutation{rule: rule, changes: []change{c}} }
@@ -420,41 +479,25 @@ func cleanStop(rule string, c change) mutation { return drill("clean-stop", "cle
 func salvage(rule string, c change) mutation { return drill("salvage", "salvage: "+rule, c) }
 
 // disk is one for a rule of writes that wait for disks.
-func disk(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "synced"}
-}
+func disk(rule string, c change) mutation { return drill("synced", rule, c) }
 
 // lock is one for a rule of sessions.
-func lock(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "locks"}
-}
+func lock(rule string, c change) mutation { return drill("locks", rule, c) }
 
 // founding is one for a rule by which processes found a cluster.
-func founding(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "founding"}
-}
+func founding(rule string, c change) mutation { return drill("founding", rule, c) }
 
 // outage is one for a rule of recoveries.
-func outage(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "power-cut"}
-}
+func outage(rule string, c change) mutation { return drill("power-cut", rule, c) }
 
 // comeback is one for a rule by which a cluster comes back without an operator.
-func comeback(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "comeback"}
-}
+func comeback(rule string, c change) mutation { return drill("comeback", rule, c) }
 
 // missed is one for a rule by which journals and votes complete each other.
-func missed(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "missed-writes"}
-}
+func missed(rule string, c change) mutation { return drill("missed-writes", rule, c) }
 
 // rolling is one for a rule by which a cluster keeps its data while all hosts are restarted in turn.
-func rolling(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "rolling-restart"}
-}
+func rolling(rule string, c change) mutation { return drill("rolling-restart", rule, c) }
 
 // lostLock is one for a rule by which sessions can begin again soon after a recovery.
-func lostLock(rule string, c change) mutation {
-	return mutation{rule: rule, changes: []change{c}, only: "lost-locks"}
-}
+func lostLock(rule string, c change) mutation { return drill("lost-locks", rule, c) }

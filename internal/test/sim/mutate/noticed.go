@@ -11,7 +11,7 @@ import (
 // noticedFile has a line for each mutation: what has noticed it last, a tab, and the rule. It saves the search.
 const noticedFile = "internal/test/sim/mutate/noticed.txt"
 
-// A check is a seed, or a test of a package. The zero value is none.
+// A check is a seed, or a test of a package, which may be written TEST/SUBTEST. The zero value is none.
 type check struct {
 	seed      uint64
 	pkg, test string

@@ -168,6 +168,8 @@ func testsOf(pkg string) []string {
 		return []string{pkg, "internal/journal/loader", "cmd/internal/recorder"}
 	case pkg == "internal/journal/diskmark":
 		return []string{pkg, "cmd/internal/recorder"}
+	case pkg == "peer/internal/epoch" || pkg == "peer/internal/disks":
+		return []string{pkg, "peer/internal/explorer", "peer"}
 	case pkg == "peer/internal/recovery":
 		return []string{pkg, "peer/bootstrap", "peer"}
 	case strings.HasPrefix(pkg, "peer/"): // tests of whole nodes hold what their parts do

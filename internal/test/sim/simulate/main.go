@@ -25,7 +25,7 @@ func main() {
 	first := flag.Uint64("first", 1, "the first of them; 0 draws one from the clock")
 	one := flag.String("seed", "", "run only this one, with a trace")
 	workers := flag.Int("workers", runtime.GOMAXPROCS(0), "how many to run at a time")
-	only := flag.String("only", "", "run only those of them whose kind contains this: a latency, a drill, or both")
+	only := flag.String("only", "", "run only those of them whose kind contains this: a latency, a scenario, or an option such as slow-links")
 	clusters := flag.Int("clusters", math.MaxInt, "stop after so many clusters of that kind")
 	all := flag.Bool("v", false, "print a line for each seed")
 	hash := flag.Bool("hash", false, "print for each seed a hash of all messages and outcomes, and a hash of the logs")
