@@ -55,3 +55,42 @@ func TestReplacementNeedsNoRightToSetTheLabel(t *testing.T) {
 	body, err := os.ReadFile(file)
 	assert.Equal(t, []any{"new", nil}, []any{string(body), err})
 }
+
+func TestReplacementOnAShareThatRefusesChanges(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "bindfs", "umount")
+	disk, share := t.TempDir(), t.TempDir()
+	if err := exec.Command("bindfs", "--chmod-deny", "--chown-deny", "-p", "0777", disk, share).Run(); err != nil {
+		need.Missing(t, "FUSE")
+	}
+	defer func() { assert.Equal(t, nil, exec.Command("umount", "-l", share).Run()) }()
+	file := filepath.Join(share, "backup")
+	assert.Equal(t, nil, os.WriteFile(file, nil, 0o600))
+	assert.Equal(t, nil, os.Chown(file, -1, 7)) // only the group may change
+	assert.Equal(t, nil, Replacement{Write: WriteBytes([]byte("new"))}.Replace(file))
+	body, err := os.ReadFile(file)
+	assert.Equal(t, []any{"new", nil}, []any{string(body), err})
+}
+
+// The server derives each ACL from the mode, and sets none. The file "shared" has a further entry, which must not be lost.
+func TestReplacementAtAnNFSServerThatSetsNoACL(t *testing.T) {
+	t.Chdir(t.TempDir())
+	defer func() { getxattr, fsetxattr = unix.Getxattr, unix.Fsetxattr }()
+	fsetxattr = func(int, string, []byte, int) error { return unix.EOPNOTSUPP }
+	getxattr = func(file, name string, value []byte) (int, error) {
+		info, err := os.Stat(file)
+		if err != nil || name != nfsACL {
+			return 0, unix.ENODATA
+		}
+		acl := info.Mode().String()
+		if info.Name() == "shared" {
+			acl += " and alice"
+		}
+		return copy(value, acl), nil
+	}
+	for file, isReplaced := range map[string]bool{"plain": true, "shared": false} {
+		assert.Equal(t, nil, os.WriteFile(file, nil, 0o700))
+		err := Replacement{Write: WriteBytes([]byte("new"))}.Replace(file)
+		assert.Equal(t, isReplaced, err == nil, file, err)
+	}
+}

@@ -6,3 +6,5 @@ import "os"
 
 // keepAccess does nothing here: macOS shows its ACLs only to its C library.
 func keepAccess(*os.File, string) error { return nil }
+
+func keepNFSACL(*os.File, string) error { return nil }

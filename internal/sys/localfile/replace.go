@@ -130,7 +130,8 @@ func (r Replacement) writeTemp(file string, old fs.FileInfo) (temp string, err e
 	return temp, errors.Join(err, f.Close())
 }
 
-// copyAttributes gives f the owner, the ACL, the security label and the mode of file, which old describes.
+// copyAttributes gives f the owner, the ACL, the security label and the mode of file, which old describes. It sets only
+// what differs, because a network share may refuse even a change to the same value.
 func copyAttributes(f *os.File, file string, old fs.FileInfo) error {
 	if err := keepOwner(f, old); err != nil {
 		return err
@@ -138,5 +139,16 @@ func copyAttributes(f *os.File, file string, old fs.FileInfo) error {
 	if err := keepAccess(f, file); err != nil {
 		return err
 	}
-	return f.Chmod(old.Mode()) // last, since changing the owner clears some bits
+	if err := keepMode(f, old); err != nil { // after the owner, whose change clears some bits
+		return err
+	}
+	return keepNFSACL(f, file)
+}
+
+func keepMode(f *os.File, old fs.FileInfo) error {
+	now, err := f.Stat()
+	if err != nil || now.Mode() == old.Mode() {
+		return err
+	}
+	return f.Chmod(old.Mode())
 }
