@@ -159,6 +159,9 @@ func (c Config) withDefaults() Config {
 // withPort returns addr as host:port, with the default port if it has none.
 func withPort(addr string) (string, error) {
 	addr = strings.TrimSpace(addr)
+	if wire.MayHaveSecret(addr) {
+		return "", errors.New("an address is neither host nor host:port, and is not shown because it may have a secret")
+	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		host, port, err = net.SplitHostPort(bracketed(addr) + ":" + wire.DefaultPort)

@@ -54,7 +54,7 @@ func ParseURI(uri string) (URI, error) {
 // ca=:8046 for this machine.
 func parseAddr(ca string) (string, error) {
 	if host, port, err := net.SplitHostPort(ca); err == nil && host == "" && port != "" {
-		return net.JoinHostPort(loopback, port), nil
+		ca = net.JoinHostPort(loopback, port)
 	}
 	return withPort(ca)
 }
@@ -129,6 +129,9 @@ func (c *Client) clusterAddrs(ctx context.Context, name string) ([]string, error
 }
 
 func unknownName(name string) error {
+	if wire.MayHaveSecret(name) {
+		return fmt.Errorf("%w: the name is not shown because it may have a secret", ErrUnknownName)
+	}
 	return fmt.Errorf("%w %q: there is no address under /ctl/ns/%s at the DzNS", ErrUnknownName, name, name)
 }
 

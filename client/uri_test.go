@@ -119,3 +119,33 @@ func TestHTTPPortIsNamed(t *testing.T) {
 	_, err := client.Dial(t.Context(), web.Listener.Addr().String())
 	assert.T(t, err != nil && strings.Contains(err.Error(), "this is an HTTP port"), err)
 }
+
+func TestShortFormWithIPv6(t *testing.T) {
+	u, err := client.ParseURI(wire.ExpandURI("[::1], [::2],::3,[fe80::1%eth0],[::4]:9&sk=s"))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{"[::1]:8046", "[::2]:8046", "[::3]:8046", "[fe80::1%eth0]:8046", "[::4]:9"}, u.Addrs)
+}
+
+func TestMistypedURIDoesNotShowItsSecret(t *testing.T) {
+	const token = "team-ABCDEFGHIJKLMNOPQRSTUVW234"
+	for secret, mistakes := range map[string][]string{
+		"hunter2":          {"a?sk=S", "a:1,sk=S", ":1?sk=S", "a:1 sk=S", "a;sk=S", "a:1sk=S", "a%26sk%3DS", "a S", "S@a", "me:S@a:1", "a&cn=b?sk=S"},
+		token:              {"S", "a,S", "a/S", "a:1:S", "a&cn=S"},
+		"0123456789abcdef": {"a:S"},
+	} {
+		for _, mistake := range mistakes {
+			onNetwork(t, func(t *testing.T, n *network) {
+				n.serve("dzns:1", func(p *remote) {
+					p.handshake(10)
+					for r := p.next(); r != nil; r = p.next() {
+						p.send(r, errorResponse(wire.Response_RANGE, ""))
+					}
+				})
+				for _, prefix := range []string{"", "doozer:?ca="} {
+					_, err := client.DialURI(t.Context(), prefix+strings.Replace(mistake, "S", secret, 1), "dzns:1", n.config())
+					assert.T(t, err != nil && !strings.Contains(err.Error(), secret), mistake, err)
+				}
+			})
+		}
+	}
+}

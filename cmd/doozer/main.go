@@ -31,6 +31,7 @@ func main() {
 func run(ctx context.Context, e env) int {
 	c, err := parse(e)
 	if err != nil {
+		e.Stderr = secretHider{e.Stderr}
 		return report(ctx, e, err)
 	}
 	status := report(ctx, e, c.run(ctx, c))

@@ -3,6 +3,7 @@ package wire
 import (
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -34,7 +35,18 @@ func isAddress(s string) bool {
 	if _, noIP := netip.ParseAddr(s); noIP == nil || !strings.Contains(s, ":") {
 		return true
 	}
+	if strings.HasSuffix(s, "]") { // an IPv6 address in brackets, without a port
+		s += ":" + DefaultPort
+	}
 	_, port, err := net.SplitHostPort(s)
 	_, noPort := strconv.ParseUint(port, 10, 16)
 	return err == nil && noPort == nil
 }
+
+// secretSigns matches a separator of a URI, a blank between words, the random part of a token, and a port that is too
+// long for the name of a service.
+var secretSigns = regexp.MustCompile(`[=&?@;]|sk%3[Dd]|\S\s+\S|-[A-Z2-7]{26}|:[^:\]]{16,}$`)
+
+// MayHaveSecret reports whether a typing error seems to have put a secret into an address or the name of a cluster. Such
+// a text must reach neither an error nor a DNS server.
+func MayHaveSecret(s string) bool { return secretSigns.MatchString(s) }

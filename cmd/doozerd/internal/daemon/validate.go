@@ -70,6 +70,9 @@ func (o *Config) checkWeb() error {
 // checkAttach adds the default port where it is missing: members are identified by the whole address.
 func (o *Config) checkAttach() error {
 	for k, a := range o.Attach {
+		if wire.MayHaveSecret(a) {
+			return fmt.Errorf("-a: give host:port, such as %s, with commas between hosts and without a secret", defaultListen)
+		}
 		if err := (client.Config{Addrs: []string{a}}).Validate(); err != nil {
 			return fmt.Errorf("-a %s: give host:port, such as %s", a, defaultListen)
 		}
