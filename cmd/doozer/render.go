@@ -26,6 +26,7 @@ With -template, a Go template (text/template) makes FILE from all files that mat
 below that directory, as of one rev. Line ends at the end of a body are left out.
   {{get "/web/port"}}            the body of a file; it is an error if that is missing
   {{get "/web/port" "80"}}       the same with a default for a missing file
+  {{if get "/web/tls" ""}}       what follows, until {{end}}, if the file exists and is not empty
   {{range files "/web/hosts"}}   the files of a directory or a GLOB, in order, until {{end}}:
                                  {{.Path}}, {{.Name}}, {{.Body}}, {{.Rev}}
                                  The queues of locks are left out, unless you name one
@@ -41,11 +42,15 @@ below that directory, as of one rev. Line ends at the end of a body are left out
                                  be texts. Two integers give an integer: 7 | divide 2 is 3
   {{.Body | replaceAll "a" "b"}} the body with b for each a
   {{.Body | toUpper}}            likewise toLower, trimSpace and base64Decode
-  key, keyOrDefault, ls, .Key and .Value work as in consul-template.
+  key, keyOrDefault, ls, .Key and .Value work as in consul-template, except that keyOrDefault takes
+  its default only for a missing file. For an empty one, too: {{get "/web/port" "" | default "80"}}
 
-null is printed as nothing. It is an error if a default or an empty list would stand for files that
-exist outside of GLOB, or that the user may not read. Such files, and new rights of the user, are
-noticed within 10 seconds.
+null is printed as nothing, and a directory as its name. It is an error to print a whole file, list
+or object, or to give printf a value that does not fit: a body is text, so write %s, not %d.
+A template may run for 60 seconds, and write 64 MiB.
+
+It is an error if a default or an empty list would stand for files that exist outside of GLOB, or
+that the user may not read. Such files, and new rights of the user, are noticed within 10 seconds.
 
 -check runs before FILE is replaced, and must succeed. It gets the new content on its
 standard input and in the file $DOOZER_FILE, which has the extension of FILE. -reload runs at the

@@ -3,6 +3,7 @@ package render
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/big"
 	"reflect"
@@ -20,6 +21,14 @@ var valueFunctions = template.FuncMap{
 	"toJSON":  toJSON,
 	"default": orDefault,
 
+	// These replace the functions of text/template.
+	"printf":   printf,
+	"print":    checked(fmt.Sprint),
+	"println":  checked(fmt.Sprintln),
+	"html":     checked(template.HTMLEscaper),
+	"js":       checked(template.JSEscaper),
+	"urlquery": checked(template.URLQueryEscaper),
+
 	"add":      arithmetic((*big.Rat).Add),
 	"subtract": arithmetic((*big.Rat).Sub),
 	"multiply": arithmetic((*big.Rat).Mul),
@@ -28,8 +37,16 @@ var valueFunctions = template.FuncMap{
 	"toUpper":      strings.ToUpper,
 	"toLower":      strings.ToLower,
 	"trimSpace":    strings.TrimSpace,
-	"replaceAll":   func(old, with, text string) string { return strings.ReplaceAll(text, old, with) },
+	"replaceAll":   replaceAll,
 	"base64Decode": base64Decode,
+}
+
+func replaceAll(old, with, text string) (string, error) {
+	growth := int64(strings.Count(text, old)) * int64(len(with)-len(old))
+	if err := checkSize(int64(len(text)) + growth); err != nil {
+		return "", err
+	}
+	return strings.ReplaceAll(text, old, with), nil
 }
 
 func base64Decode(text string) (string, error) {
@@ -49,11 +66,20 @@ func split(separator, text string) []string {
 func join(separator string, list any) (string, error) {
 	v := reflect.ValueOf(list)
 	if v.Kind() != reflect.Slice {
-		return "", fmt.Errorf("%v is not a list", list)
+		return "", errors.New("the last argument is not a list")
 	}
 	parts := make([]string, v.Len())
+	size := int64(len(separator)) * int64(len(parts)-1)
 	for i := range parts {
-		parts[i] = fmt.Sprint(v.Index(i))
+		part, err := checkPrintable(v.Index(i).Interface())
+		if err != nil {
+			return "", err
+		}
+		parts[i] = fmt.Sprint(part)
+		size += int64(len(parts[i]))
+	}
+	if err := checkSize(size); err != nil {
+		return "", err
 	}
 	return strings.Join(parts, separator), nil
 }

@@ -15,7 +15,7 @@ func execute(t *testing.T, action string) (string, error) {
 		{Path: "/s/db/1"}, {Path: "/s/db/2/x"}, {Path: "/s/l.line/1", Session: "A"},
 		{Path: "/s/port", Body: []byte("80\n")}, {Path: "/s/web/1"},
 	}
-	text, err := r.sources.render(r.template)
+	text, err := r.render(t.Context())
 	return string(text), err
 }
 
@@ -39,6 +39,15 @@ func TestFunctions(t *testing.T) {
 
 		`range dirs "s/"}}{{.Name}}:{{len (files .Path)}} {{end`: "db:2 web:1 ",
 		`range dirs "/"}}{{.Path}}{{end`:                         "/s",
+		`range dirs "/s"}}{{.}} {{printf "/%s " .}}{{end`:        "db /db web /web ",
+		`join "," (dirs "/s")`:                                   "db,web",
+		`printf "%s 100%%! %0*d" "%!d" 3 (add 0 "7")`:            "%!d 100%! 007",
+		`printf "%.0f%s" (multiply 0.75 8) (parseJSON "null")`:   "6",
+		`print 1 2 (urlquery "a b") (html "<")`:                  "1 2a+b&lt;",
+		`len (ls "/s")}} {{len (files "/s")`:                     "1 4",
+		`keyOrDefault "/s/db/1" "x"`:                             "",
+		`if get "/s/none" ""}}a{{else}}b{{end`:                   "b",
+		`or (get "/s/db/1" "") "x"`:                              "x",
 		`len (dirs "/s/port")`:                                   "0",
 	} {
 		text, err := execute(t, action)
@@ -51,6 +60,18 @@ func TestFunctionsRefuseBadArguments(t *testing.T) {
 		"not a number": {
 			`add 1 ""`, `add "ten" 1`, `add 1 "NaN"`, `add 1 "0x10"`, `add 1 "1/2"`, `add 1 true`, `add 1 nil`,
 			`add 1 (parseJSON "null")`, `add 1 "1e999999999"`,
+		},
+		"a file is not text": {`range ls "/s"}}{{.}}{{end`, `join "," (files "/s")`, `range ls "/s"}}{{printf "/%s" .}}{{end`},
+		"a list is not text": {
+			`dirs "/s"`, `split "," "a,b"`, `parseJSON "[1]"`, `join "," (parseJSON "[[1]]")`, `get "/s/none" (ls "/s")`,
+			`print (ls "/s")`, `println (ls "/s")`, `html (ls "/s")`, `js (ls "/s")`, `urlquery (ls "/s")`,
+		},
+		"an object is not text": {`parseJSON "{}"`},
+		"there is none":         {`printf "%v" (index (parseJSON "{}") "a")`},
+		"can't print":           {`.`, `print .`},
+		"do not fit": {
+			`printf "%d" "80"`, `printf "%d" "%!"`, `printf "%s" 1`, `printf "%s"`, `printf "a" 1`, `printf "5%"`,
+			`printf "%d" (multiply 0.5 3)`, `printf "%d" (parseJSON "null")`,
 		},
 		"by zero":        {`divide 0 1`, `divide "0.0" 1.5`},
 		"64 bits":        {`add 1 9223372036854775807`, `multiply 2 "1e999"`},

@@ -60,7 +60,9 @@ type Renderer struct {
 	has  func(path string) bool
 
 	scope  access.VersionedScope // of the user, when the sources were read
-	unseen []string              // see noteMissing
+	unseen map[string]bool       // see noteMissing
+
+	listings map[listingCall]any // while the template runs: see cached
 
 	reporter *reports.Reporter
 	step     string // at which the last update has failed, if it has
@@ -173,12 +175,11 @@ func (r *Renderer) templateLines() string {
 // updateFile renders the sources, which are as of rev, to the local file, and runs -reload.
 func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 	file := r.File
-	r.unseen = nil
 	r.step = "template"
 	if r.template == nil || len(r.sources) == 0 && !r.Empty {
 		r.step = "source"
 	}
-	body, err := r.sources.render(r.template)
+	body, err := r.render(ctx)
 	if err == nil {
 		err = r.checkUnseen(ctx, rev)
 	}
@@ -190,7 +191,7 @@ func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 		err = console.Advise(err, r.templateLines())
 	}
 	if err == nil && file == input.Stdio {
-		return r.printOnce(body)
+		return r.printOnce(ctx, body)
 	}
 	if err == nil {
 		r.step = "write"
@@ -212,12 +213,12 @@ func (r *Renderer) noMatch() error {
 }
 
 // printOnce writes body to standard output, unless that has it already.
-func (r *Renderer) printOnce(body []byte) error {
+func (r *Renderer) printOnce(ctx context.Context, body []byte) error {
 	if r.printed != nil && bytes.Equal(r.printed, body) {
 		return nil
 	}
 	r.printed = append([]byte{}, body...)
-	return r.Console.Show(r.Console.Stdout, body)
+	return awaitWrite(ctx, func() error { return r.Console.Show(r.Console.Stdout, body) })
 }
 
 // replaceFile replaces the local file if its content is another one.
@@ -228,7 +229,7 @@ func (r *Renderer) replaceFile(ctx context.Context, rev int64, body []byte) erro
 		next.Check = func(temp string) error { return r.runCheck(ctx, temp, body) }
 	}
 	if localfile.IsStream(file) {
-		return r.appendOnce(next, body)
+		return r.appendOnce(ctx, next, body)
 	}
 	if isSame, err := localfile.HasContent(file, body); isSame || err != nil {
 		return err
@@ -242,11 +243,11 @@ func (r *Renderer) replaceFile(ctx context.Context, rev int64, body []byte) erro
 }
 
 // appendOnce is printOnce for a stream. It logs nothing, because the stream may be standard error.
-func (r *Renderer) appendOnce(next localfile.Replacement, body []byte) error {
+func (r *Renderer) appendOnce(ctx context.Context, next localfile.Replacement, body []byte) error {
 	if r.printed != nil && bytes.Equal(r.printed, body) {
 		return nil
 	}
-	err := next.Replace(r.File)
+	err := awaitWrite(ctx, func() error { return next.Replace(r.File) })
 	if err == nil {
 		r.printed = append([]byte{}, body...)
 		r.reloaded = false

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -23,19 +22,22 @@ import (
 // function for each of them, so no function may look at more files than it needs.
 type sources []client.Event
 
-// render returns the output of the template t, or without one the body of the only source.
-func (s sources) render(t *template.Template) ([]byte, error) {
+// render returns the output of the template, or without one the body of the only source.
+func (r *Renderer) render(ctx context.Context) ([]byte, error) {
+	s := r.sources
 	switch {
-	case t != nil:
-		var text bytes.Buffer
-		err := t.Execute(&text, noData(nil))
+	case r.template != nil:
+		r.unseen = map[string]bool{}
+		r.listings = map[listingCall]any{}
+		text, err := runTemplate(ctx, r.template)
+		r.listings = nil
 		if err != nil && strings.Contains(err.Error(), ": can't ") {
 			err = console.Advise(err, templateAdvice)
 		}
 		if err != nil && strings.Contains(err.Error(), "map has no entry for key") {
 			err = console.Advise(err, `For a field that may be missing: {{index (parseJSON .Body) "weight" | default 1}}`)
 		}
-		return text.Bytes(), err
+		return text, err
 	case len(s) == 0:
 		return nil, nil
 	case len(s) > 1:
@@ -74,6 +76,7 @@ func (r *Renderer) parseTemplate(ctx context.Context) (*template.Template, error
 		found, err := r.sources.files(glob)
 		return noteEmpty(found, glob), err
 	}
+	ls := func(dir string) ([]source, error) { return noteEmpty(r.sources.in(dir), path.Join(dir, "*")), nil }
 	dirs := func(dir string) ([]directory, error) {
 		dir = path.Clean(absolute(dir))
 		if err := store.CheckPath(dir); err != nil {
@@ -89,20 +92,20 @@ func (r *Renderer) parseTemplate(ctx context.Context) (*template.Template, error
 		"get":       get,
 		"env":       os.Getenv,
 		"sh":        shell.Quote,
-		"files":     files,
-		"dirs":      dirs,
+		"files":     cached(r, "files", files),
+		"dirs":      cached(r, "dirs", dirs),
 		"parseJSON": func(text string) (any, error) { return r.sources.parseJSON(text) },
 
 		// consul-template has these.
 		"key":          get,
 		"keyOrDefault": func(path string, fallback any) (string, error) { return get(path, fallback) },
-		"ls":           func(dir string) []source { return noteEmpty(r.sources.in(dir), path.Join(dir, "*")) },
+		"ls":           cached(r, "ls", ls),
 	}).Parse(text)
 	if err != nil && strings.Contains(err.Error(), "not defined") {
 		err = console.Advise(err, templateAdvice+": see "+r.Console.Name+" help render")
 	}
 	if err == nil {
-		refuseMissing(t)
+		addChecks(t)
 	}
 	return t, err
 }
@@ -177,7 +180,7 @@ func (s sources) get(path string, fallback []any) (string, error) {
 		return sourceOf(s.from(path)[0]).Body, nil
 	}
 	if len(fallback) == 1 {
-		return fmt.Sprint(fallback[0]), nil
+		return checked(fmt.Sprint)(fallback[0])
 	}
 	return "", fmt.Errorf("no %s among the files that match", path)
 }
@@ -240,6 +243,9 @@ func (s sources) in(dir string) (found []source) {
 
 // A directory is one with sources, as the template sees it.
 type directory struct{ Path, Name string }
+
+// String returns the name, as lsdir of confd does.
+func (d directory) String() string { return d.Name }
 
 // dirs returns the directories in a directory, except for the queues of locks.
 func (s sources) dirs(dir string) (found []directory) {

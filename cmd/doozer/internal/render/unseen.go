@@ -3,6 +3,7 @@ package render
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -19,8 +20,8 @@ import (
 
 // noteMissing notes that the template has found nothing at a path or a glob, and has gone on without it.
 func (r *Renderer) noteMissing(arg string) {
-	if !r.isSeen(arg) && !slices.Contains(r.unseen, arg) {
-		r.unseen = append(r.unseen, arg)
+	if !r.isSeen(arg) {
+		r.unseen[arg] = true
 	}
 }
 
@@ -46,7 +47,7 @@ func (r *Renderer) checkUnseen(ctx context.Context, rev int64) error {
 		return nil
 	}
 	return r.Limited(ctx, func(ctx context.Context) error {
-		for _, arg := range r.unseen {
+		for _, arg := range slices.Sorted(maps.Keys(r.unseen)) {
 			globs := []string{arg}
 			if _, _, isPath := paths.Subtree(arg); isPath {
 				globs = append(globs, paths.Join(arg, "**"))
