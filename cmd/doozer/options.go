@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/cmd/internal/duration"
 	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/foreign"
 	"github.com/ha/doozerd/internal/wire"
 )
 

@@ -11,10 +11,12 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/ha/doozerd/internal/foreign"
 )
 
-// MaxJSONValue limits the text of one value in JSON, in bytes. The largest file of any server fits, also in base64.
-const MaxJSONValue = 96 << 20
+// MaxJSONValue limits the text of one value in JSON, in bytes.
+const MaxJSONValue = foreign.MaxJSONValue
 
 const byteOrderMark = "\ufeff"
 
@@ -36,7 +38,7 @@ func isUTF16(start []byte) bool {
 }
 
 // ErrEncoding reports text that is not UTF-8.
-var ErrEncoding = errors.New("its text is not in UTF-8: convert it, or take another copy")
+var ErrEncoding = foreign.ErrEncoding
 
 type validText struct{ io.Reader }
 

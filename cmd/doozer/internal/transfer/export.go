@@ -6,10 +6,10 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/archive"
-	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/rights"
+	"github.com/ha/doozerd/internal/foreign"
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 

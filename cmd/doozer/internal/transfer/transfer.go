@@ -15,8 +15,8 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/foreign"
 	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
+	"github.com/ha/doozerd/internal/foreign"
 	"github.com/ha/doozerd/peer/membership"
 )
 

@@ -8,9 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/input"
-	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
@@ -24,20 +21,23 @@ func Write(format Format, dir string, files []File) ([]byte, error) {
 	if format == JSON {
 		w = &jsonWriter{root: map[string]any{}}
 	}
-	var unfit console.Problems
+	var unfit strings.Builder
 	for _, f := range files {
-		names, isText := namesOf(dir, f.Path)
-		switch {
+		var why string
+		switch names, isText := namesOf(dir, f.Path); {
 		case !isText:
-			unfit.Add(f.Path, "it is no key of etcd that is text")
+			why = "it is no key of etcd that is text"
 		case !utf8.Valid(f.Body):
-			unfit.Add(f.Path, "its value is not UTF-8")
+			why = "its value is not UTF-8"
 		default:
-			unfit.Add(f.Path, w.add(names, string(f.Body)))
+			why = w.add(names, string(f.Body))
+		}
+		if why != "" {
+			fmt.Fprintf(&unfit, "\n  %s: %s", printable(f.Path), why)
 		}
 	}
-	if err := unfit.Err(fmt.Sprintf("nothing was exported, because %s cannot hold these files; export -json can", format)); err != nil {
-		return nil, err
+	if unfit.Len() > 0 {
+		return nil, fmt.Errorf("nothing was exported, because %s cannot hold these files; export -json can:%s", format, &unfit)
 	}
 	text := w.text()
 	if limit := parserOf(format).maxSize; len(text) > limit {
@@ -52,7 +52,7 @@ func namesOf(dir, path string) (names []string, isText bool) {
 		key, isKey := etcdfile.KeyOf(path)
 		return []string{string(key)}, isKey && utf8.Valid(key)
 	}
-	name, _ := paths.Below(dir, path)
+	name := strings.TrimPrefix(path, prefixOf(dir))
 	return strings.Split(name, "/"), true
 }
 
@@ -69,8 +69,8 @@ func (w *jsonWriter) add(names []string, value string) string {
 	switch {
 	case len(names) > maxDepth:
 		return fmt.Sprintf("it is nested more than %d deep", maxDepth)
-	case len(value)*longestEscape > input.MaxJSONValue && lenAsJSON(value) > input.MaxJSONValue:
-		return fmt.Sprintf("its value takes more than %d MiB", input.MaxJSONValue>>20)
+	case len(value)*longestEscape > MaxJSONValue && lenAsJSON(value) > MaxJSONValue:
+		return fmt.Sprintf("its value takes more than %d MiB", MaxJSONValue>>20)
 	}
 	object := w.root
 	for _, name := range names[:len(names)-1] {

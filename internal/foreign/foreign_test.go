@@ -115,6 +115,7 @@ func TestYAML(t *testing.T) {
 	check(t, Source{Dir: "/d", Name: "a.yml"}, []example{
 		{"a: no\nb: 010\nc: 1.10\nd: 2026-01-02\ne: ~\nf:\ng: '0x1F' # hex\non: 1e3", `a=no|b=010|c=1.10|d=2026-01-02|e=~|f=|g=0x1F|on=1e3`},
 		{"---\r\ndb:\r\n  motd: |\r\n    one\r\n    two\r\n  note: >-\r\n    a\r\n    b\r\n---\r\n", "db/motd=one\ntwo\n|db/note=a b"},
+		{"l: [~, Null, NULL, '~', !!str ~, True, FALSE, {~: ~}]", `l=[null,null,null,"~","~",true,false,{"~":null}]`},
 		{"l: [no, 010, 1.10, '5', true, <a>]\nm:\n- {b: 1, a: }\n- []", `l=["no","010",1.10,"5",true,"<a>"]|m=[{"a":null,"b":1},[]]`},
 		{"x: &x {a: 1, b: 1}\ny: &y {b: 2, c: 2}\nz:\n  a: 0\n  <<: [*x, *y]", `x/a=1|x/b=1|y/b=2|y/c=2|z/a=0|z/b=1|z/c=2`},
 		{"a: !!binary aGk=\nb: !!str 5", `a=hi|b=5`},

@@ -7,15 +7,15 @@ package foreign
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
-	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/input"
-	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
@@ -32,6 +32,12 @@ const (
 	maxPathBytes  = 128 << 20
 	maxWarnings   = 100
 )
+
+// MaxJSONValue limits the text of one value in JSON, in bytes. The largest file of any server fits, also in base64.
+const MaxJSONValue = 96 << 20
+
+// ErrEncoding reports text that is not UTF-8.
+var ErrEncoding = errors.New("its text is not in UTF-8: convert it, or take another copy")
 
 // A File is a file to be written to the store.
 type File struct {
@@ -173,7 +179,7 @@ func (s Source) readAs(format Format, text []byte) (Result, error) {
 	case bytes.IndexByte(text, 0) >= 0:
 		err = errorAt(lineAt(text, bytes.IndexByte(text, 0)), "it has a zero byte, so it is no text")
 	case format != Properties && !utf8.Valid(text):
-		err = errorAt(lineAt(text, firstInvalid(text)), "%w", input.ErrEncoding)
+		err = errorAt(lineAt(text, firstInvalid(text)), "%w", ErrEncoding)
 	default:
 		err = p.parse(&r, text)
 	}
@@ -234,7 +240,7 @@ func (r *reader) add(key string, body []byte, line int) error {
 
 func (r *reader) pathOf(key string) string {
 	if r.dir+"/" != etcdfile.Dir {
-		return paths.Join(r.dir, key)
+		return prefixOf(r.dir) + key
 	}
 	if short, ok := etcdfile.Path([]byte(key)); ok {
 		return short
@@ -311,7 +317,18 @@ var errNoValues = errors.New("it has no values")
 // maxExcerpt is how many bytes of a key a message has. Messages never have values, which may be secrets.
 const maxExcerpt = 80
 
-func excerpt(key string) string { return console.Printable(key[:min(len(key), maxExcerpt)]) }
+func excerpt(key string) string { return printable(key[:min(len(key), maxExcerpt)]) }
+
+// printable returns a name in one line without control characters, "-" if it is empty.
+func printable(name string) string {
+	if strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) }) {
+		return strconv.QuoteToGraphic(name)
+	}
+	return cmp.Or(name, "-")
+}
+
+// prefixOf returns how the paths below a directory begin.
+func prefixOf(dir string) string { return strings.TrimSuffix(dir, "/") + "/" }
 
 func lineAt(text []byte, offset int) int {
 	return 1 + bytes.Count(text[:min(max(offset, 0), len(text))], []byte("\n"))

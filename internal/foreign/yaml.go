@@ -3,8 +3,10 @@ package foreign
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
+	"fmt"
 	"io"
+	"regexp"
+	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -13,17 +15,13 @@ import (
 // yaml reads one document that is a mapping. It uses the syntax tree, because decoding would turn no into false and 1.10
 // into 1.1.
 func (r *reader) yaml(text []byte) error {
+	all, err := yamlDocuments(text)
+	if err != nil {
+		return yamlError(err, text)
+	}
 	var documents []*yaml.Node
 	var lines []int
-	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
-		var document yaml.Node
-		err := d.Decode(&document)
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return yamlError(err, text)
-		}
+	for _, document := range all {
 		if n := document.Content[0]; n.Kind != yaml.ScalarNode || n.Value != "" { // else it is only a separator
 			documents, lines = append(documents, n), append(lines, n.Line)
 		}
@@ -46,20 +44,41 @@ func (r *reader) yaml(text []byte) error {
 	return r.addDocument(t)
 }
 
-// yamlError adds the line where the library leaves it out: for the first line, an unknown anchor and a control character.
+// yamlDocuments returns the syntax trees of a text, or the error of the library.
+func yamlDocuments(text []byte) (documents []*yaml.Node, err error) {
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		document := new(yaml.Node)
+		err := d.Decode(document)
+		if err == io.EOF {
+			return documents, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		documents = append(documents, document)
+	}
+}
+
+var yamlErrorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+
+// yamlError names the line of a syntax error: the first one after which the text has this error. The library names no
+// line, or the beginning of the enclosing block, which can be far above a wrong indentation.
 func yamlError(err error, text []byte) error {
-	cause := strings.TrimPrefix(err.Error(), "yaml: ")
-	if strings.HasPrefix(cause, "line ") {
-		return errors.New(cause)
+	// For a block that begins in the first line, the library's message would depend on the length of the text.
+	text = append([]byte("\n"), text...)
+	var ends []int
+	end := 0
+	for line := range bytes.Lines(text) {
+		end += len(line)
+		ends = append(ends, end)
 	}
-	offset := 0
-	if _, rest, found := strings.Cut(cause, "unknown anchor '"); found {
-		name, _, _ := strings.Cut(rest, "'")
-		offset = bytes.Index(text, []byte("*"+name))
-	} else if strings.Contains(cause, "control characters") {
-		offset = bytes.IndexFunc(text, func(c rune) bool { return c < ' ' && !strings.ContainsRune("\t\r\n", c) || c >= 0x7f && c < 0xa0 })
+	messageUpTo := func(end int) string {
+		_, err := yamlDocuments(text[:end])
+		return fmt.Sprint(err)
 	}
-	return errorAt(lineAt(text, offset), "%s", cause)
+	whole := messageUpTo(end)
+	line := sort.Search(len(ends)-1, func(i int) bool { return messageUpTo(ends[i]) == whole })
+	return errorAt(max(line, 1), "%s", yamlErrorPrefix.ReplaceAllString(err.Error(), ""))
 }
 
 // A yamlConverter expands aliases, within limits.
@@ -101,6 +120,11 @@ func (c *yamlConverter) convert(n *yaml.Node, depth int) (*node, error) {
 	return l, nil
 }
 
+// yamlLiterals has the spellings on which all versions of YAML agree. They differ about no and on.
+var yamlLiterals = map[string]string{
+	"~": "null", "Null": "null", "NULL": "null", "True": "true", "TRUE": "true", "False": "false", "FALSE": "false",
+}
+
 func yamlScalar(n *yaml.Node) (*node, error) {
 	s := &node{line: n.Line, text: n.Value}
 	switch {
@@ -112,6 +136,7 @@ func yamlScalar(n *yaml.Node) (*node, error) {
 		s.text = string(body)
 	case n.Style&^yaml.TaggedStyle == 0 && n.Tag != "!!str":
 		s.kind = bare
+		s.literal = yamlLiterals[n.Value]
 	}
 	return s, nil
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/pelletier/go-toml/v2"
-
-	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 )
 
 // checkAny checks what holds for every text: a refusal and a file have a line.
@@ -30,9 +28,11 @@ func FuzzDotenv(f *testing.F) {
 		if !utf8.ValidString(text) || strings.ContainsAny(text, "\r\x00") {
 			return
 		}
-		result, err := Source{Dir: "/d", Format: Dotenv}.Read([]byte("export A=" + shell.Quote(text)))
-		assert.Equal(t, nil, err)
-		assert.Equal(t, text, string(result.Files[0].Body))
+		for _, word := range []string{dotenvValue(text), "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"} {
+			result, err := Source{Dir: "/d", Format: Dotenv}.Read([]byte("export A=" + word))
+			assert.Equal(t, nil, err)
+			assert.Equal(t, text, string(result.Files[0].Body))
+		}
 	})
 }
 
@@ -54,6 +54,8 @@ func FuzzFormats(f *testing.F) {
 		checkAny(t, "", text)
 		for _, p := range parsers {
 			checkAny(t, p.format, text)
+			err := CheckSyntax(p.format, []byte(text))
+			assert.T(t, err == nil || strings.HasPrefix(err.Error(), "line "), err)
 		}
 	})
 }

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-
-	"github.com/ha/doozerd/cmd/doozer/internal/input"
 )
 
 // A jsonValue is a valid value. It is a part of the text of the source, which may take half of the memory: a decoder or
@@ -109,8 +107,8 @@ func lenOfJSON(text []byte) int {
 
 // checkSize returns an error if v is too large to be decoded.
 func (v jsonValue) checkSize() error {
-	if len(v.text) > input.MaxJSONValue {
-		return errorAt(v.line, "a value takes more than %d MiB, the limit", input.MaxJSONValue>>20)
+	if len(v.text) > MaxJSONValue {
+		return errorAt(v.line, "a value takes more than %d MiB, the limit", MaxJSONValue>>20)
 	}
 	return nil
 }

@@ -10,12 +10,13 @@ import (
 
 // A node is a value in a document. A table becomes a directory, and any other value a file.
 type node struct {
-	line   int
-	kind   kind
-	origin origin           // of a table or a list in TOML
-	text   string           // of a scalar
-	items  []*node          // of a list
-	table  map[string]*node // of a table
+	line    int
+	kind    kind
+	origin  origin           // of a table or a list in TOML
+	text    string           // of a scalar
+	literal string           // null, true or false, if the text is a spelling of one in YAML
+	items   []*node          // of a list
+	table   map[string]*node // of a table
 }
 
 type kind uint8
@@ -109,6 +110,8 @@ func (n *node) writeJSON(b *bytes.Buffer) {
 			n.table[name].writeJSON(b)
 		}
 		b.WriteByte('}')
+	case n.literal != "":
+		b.WriteString(n.literal)
 	case n.kind == bare && n.text == "":
 		b.WriteString("null")
 	case n.kind == bare && json.Valid([]byte(n.text)):
