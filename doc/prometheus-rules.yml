@@ -3,12 +3,22 @@ groups:
   - name: doozerd
     rules:
       - alert: DoozerdDown
-        expr: up{job="doozerd"} == 0
+        # A target counts by the name of its job, or for a day after it has last served the metrics of doozerd.
+        expr: up{job=~"(?i).*doozer.*"} == 0 or (up == 0 and on (job, instance) last_over_time(doozerd_rev[1d]))
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Start it before another host fails: writes need a quorum of the voters. See repair.md."
+      - alert: DoozerdAbsent
+        # Service discovery removes the targets of deleted pods, so none is down. For several clusters, copy this rule
+        # with doozerd_info{cluster="NAME"}.
+        expr: absent(doozerd_info)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Prometheus gets metrics from no node of doozerd"
+          description: "All nodes are down, or Prometheus does not find them. Run doozer status."
       - alert: DoozerdConflict
         expr: increase(doozerd_conflicts_total[10m]) > 0
         labels: {severity: page}
@@ -113,8 +123,10 @@ groups:
           summary: "the certificate in -{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "After that, clients and members refuse the node. Replace the file; no restart is needed. If your certificates are valid for a shorter time, lower the 14 days."
       - alert: DoozerdClientsFailing
-        expr: max by (job, cluster) (doozerd_info * on (job, instance) group_left doozerd_failure_reports) > 0
-        for: 5m
+        # One failure must last 5 minutes. A rolling deploy has many short ones in a row.
+        expr: >-
+          max by (job, cluster) (doozerd_info * on (job, instance) group_left ()
+          (doozerd_failure_reports and doozerd_failure_report_age_seconds >= 300))
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} checks or renders fail at clients of {{ $labels.cluster }}"

@@ -86,12 +86,7 @@ func TestQueriesAndAlertsSurviveARestart(t *testing.T) {
 
 // Each node counts the reports of the whole cluster. Node a restarts, and has two ids for a while.
 func TestFailingClientsRaiseOneAlert(t *testing.T) {
-	need.Programs(t, "promtool")
-	rules, err := filepath.Abs("../doc/prometheus-rules.yml")
-	assert.Equal(t, nil, err)
-	test := fmt.Appendf(nil, `
-rule_files: [%q]
-tests:
+	testRules(t, `
 - interval: 1m
   input_series:
   - {series: 'doozerd_info{job="j",instance="a",cluster="n",id="OLD"}', values: 1 1 1}
@@ -99,6 +94,8 @@ tests:
   - {series: 'doozerd_info{job="j",instance="b",cluster="n",id="B"}', values: 1 1 1 1 1 1 1 1}
   - {series: 'doozerd_failure_reports{job="j",instance="a"}', values: 0 3 3 3 3 3 3 0}
   - {series: 'doozerd_failure_reports{job="j",instance="b"}', values: 0 3 3 3 3 3 3 0}
+  - {series: 'doozerd_failure_report_age_seconds{job="j",instance="a"}', values: 0 8+60x5 0}
+  - {series: 'doozerd_failure_report_age_seconds{job="j",instance="b"}', values: 0 8+60x5 0}
   alert_rule_test:
   - {alertname: DoozerdClientsFailing, eval_time: 5m}
   - {alertname: DoozerdClientsFailing, eval_time: 7m}
@@ -109,7 +106,50 @@ tests:
       exp_annotations:
         summary: 3 checks or renders fail at clients of n
         description: doozer sessions names the paths and the hosts, and the log of each host says why.
-`, rules)
+`)
+}
+
+func TestRollingDeployRaisesNoAlert(t *testing.T) {
+	testRules(t, `
+- interval: 1m
+  input_series:
+  - {series: 'doozerd_info{job="j",instance="a",cluster="n"}', values: 1+0x20}
+  - {series: 'doozerd_failure_reports{job="j",instance="a"}', values: 2+0x20}
+  - {series: 'doozerd_failure_report_age_seconds{job="j",instance="a"}', values: 40+0x20}
+  promql_expr_test:
+  - {expr: ALERTS, eval_time: 20m}
+`)
+}
+
+// In the second test, service discovery has removed all targets.
+func TestOutageRaisesAnAlertInAnyJob(t *testing.T) {
+	testRules(t, `
+- interval: 1m
+  input_series:
+  - {series: 'up{job="doozer",instance="a"}', values: 0+0x20}
+  - {series: 'up{job="pods",instance="b"}', values: 1 0+0x19}
+  - {series: 'up{job="pods",instance="other"}', values: 1 0+0x19}
+  - {series: 'doozerd_rev{job="pods",instance="b"}', values: 7 stale}
+  promql_expr_test:
+  - expr: sum by (instance) (ALERTS{alertname="DoozerdDown",alertstate="firing"})
+    eval_time: 20m
+    exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="b"}', value: 1}]
+- interval: 1m
+  input_series:
+  - {series: 'doozerd_info{job="pods",instance="b"}', values: 1 stale}
+  promql_expr_test:
+  - expr: sum by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 3m
+    exp_samples: [{labels: '{alertname="DoozerdAbsent"}', value: 1}]
+`)
+}
+
+// testRules gives a list of tests of the alert rules to promtool.
+func testRules(t *testing.T, tests string) {
+	need.Programs(t, "promtool")
+	rules, err := filepath.Abs("../doc/prometheus-rules.yml")
+	assert.Equal(t, nil, err)
+	test := fmt.Appendf(nil, "rule_files: [%q]\ntests:%s", rules, tests)
 	file := filepath.Join(t.TempDir(), "test.yml")
 	assert.Equal(t, nil, os.WriteFile(file, test, 0o600))
 	out, err := exec.Command("promtool", "test", "rules", file).CombinedOutput()

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -224,6 +225,8 @@ func (t *scriptStream) sendEvents(events []store.Event, next int64) error {
 		if err != nil {
 			return err
 		}
+		// Python also ends a line at U+0085. Marshal has escaped all other such characters.
+		data = bytes.ReplaceAll(data, []byte("\u0085"), []byte(`\u0085`))
 		fmt.Fprintf(&text, "id: %d\nevent: %s\ndata: %s\n\n", e.Rev, line.Op, data)
 		if t.isEventSource {
 			fmt.Fprintf(&text, "id: %v\n\n", t.positionAt(e.Rev))

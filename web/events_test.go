@@ -127,3 +127,12 @@ func TestEventsTellOtherReadersOfLostQuorum(t *testing.T) {
 		contains(t, w.text(), beat+warning+warning+": this node has a quorum again\n\n"+beat)
 	})
 }
+
+func TestEventsHaveNoLineEndOfUnicode(t *testing.T) {
+	r := openStream(t, viewOf(t, Config{Node: newTree(t, 10, "/a", "Å\u0085\u2028\x1c")}), "/events?rev=1")
+	m := next(t, r)
+	for m.event != "set" {
+		m = next(t, r)
+	}
+	contains(t, m.data, `"Å\u0085\u2028\u001c"`)
+}

@@ -21,6 +21,8 @@ type fileView struct {
 	preview         // longer than in a row
 	bindings        // if the request asks for them
 
+	Invisible string `json:"invisible,omitempty"` // why UTF-8 does not count as text, such as "U+200B in line 3"
+
 	Time string `json:"time,omitempty"` // when the file was set, if the request asks for it
 }
 
@@ -30,6 +32,9 @@ func fileAt(snap *store.Snapshot, p string) *fileView {
 	if body, _, err := snap.Get(p); err == nil {
 		f.preview = previewOf(body, MaxShown, MaxHexShown)
 		f.IsText = !f.Hex
+		if f.Hex {
+			f.Invisible = describeInvisible(body)
+		}
 	}
 	f.Secret = looksSecret(p)
 	return f

@@ -34,6 +34,8 @@ func TestManualStates(t *testing.T) {
 func TestManualLimitsOfPages(t *testing.T) {
 	doc := manual.Section(t, "reference.md#http")
 	doc.States("entries", manual.Number(MaxEntries))
+	doc.States("?export", manual.Number(maxExportFiles), manual.MiB(maxExportBytes))
+	doc.States("in the editor", manual.Number(MaxShown>>10))
 	doc.States("locks", manual.Number(MaxHeld))
 	doc.States("failures on a page", manual.Number(maxReports))
 	doc.States("Put back", manual.Number(MaxChanged))

@@ -1,7 +1,9 @@
 package web
 
 import (
+	"bytes"
 	"encoding/hex"
+	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -71,16 +73,29 @@ func trimPartialRune(b []byte) []byte {
 }
 
 // isText reports whether b is UTF-8 that a page can show as it is. It may begin with a byte order mark.
-func isText(b []byte) bool {
+func isText(b []byte) bool { return utf8.Valid(b) && indexInvisible(b) < 0 }
+
+// indexInvisible returns the offset of the first character that a page must not show as it is, or -1.
+func indexInvisible(b []byte) int {
 	text, _ := strings.CutPrefix(string(b), byteOrderMark)
 	before := ' '
-	for _, r := range text {
+	for i, r := range text {
 		if isUnprintable(r) && !(isJoiner(r) && before > lastLatin) {
-			return false
+			return len(b) - len(text) + i
 		}
 		before = r
 	}
-	return utf8.ValidString(text)
+	return -1
+}
+
+// describeInvisible names the first such character and its line. It returns "" if there is none, or for binary data.
+func describeInvisible(b []byte) string {
+	i := indexInvisible(b)
+	if i < 0 || !utf8.Valid(b) {
+		return ""
+	}
+	r, _ := utf8.DecodeRune(b[i:])
+	return fmt.Sprintf("%U in line %d", r, 1+bytes.Count(b[:i], []byte("\n")))
 }
 
 const (

@@ -26,6 +26,7 @@ type reportingSession struct {
 	id      string
 	session ctl.Session
 	report  ctl.Report
+	vacant  string // see markVacant
 }
 
 // reportsIn returns the reports of a version, by path and host. After an outage, a command has its report twice until
@@ -40,13 +41,59 @@ func reportsIn(snap *store.Snapshot) (all []reportingSession) {
 		s := ctl.ParseSession(f.Body)
 		if key := [2]string{s.User, s.Owner}; !seen[key] {
 			seen[key] = true
-			all = append(all, reportingSession{base(f.Path), s, report})
+			all = append(all, reportingSession{id: base(f.Path), session: s, report: report})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b reportingSession) int {
 		return cmp.Or(cmp.Compare(a.report.Path, b.report.Path), cmp.Compare(a.report.Host, b.report.Host))
 	})
 	return all
+}
+
+// longestFailure returns the age of the oldest report. A report gets a new session when its status changes, so its own
+// time counts. The time of the session counts, too, because the clock of the client may be ahead.
+func longestFailure(all []reportingSession, now time.Time) (age time.Duration) {
+	for _, s := range all {
+		age = max(age, now.Sub(s.report.Since))
+		if !s.session.Since.IsZero() {
+			age = max(age, now.Sub(s.session.Since))
+		}
+	}
+	return age
+}
+
+// markVacant gives each report the path of its master or the directory of its service, if that has no instance.
+func markVacant(snap *store.Snapshot, all []reportingSession) {
+	isVacant := map[string]bool{} // by directory
+	for i, s := range all {
+		switch p := s.report.Path; {
+		case store.CheckPath(p) != nil: // it was cut
+		case s.report.Command == "elect" && holderAt(snap, p) == "":
+			all[i].vacant = p
+		case s.report.Command == "hold":
+			dir := parent(p)
+			if _, isKnown := isVacant[dir]; !isKnown {
+				isVacant[dir] = hasNoInstance(snap, dir)
+			}
+			if isVacant[dir] {
+				all[i].vacant = dir
+			}
+		}
+	}
+}
+
+// hasNoInstance reports whether nobody holds a file in a directory. It gives up after MaxHeld entries.
+func hasNoInstance(snap *store.Snapshot, dir string) bool {
+	for i := range MaxHeld {
+		name, err := snap.Entry(dir, i)
+		if err != nil {
+			return true
+		}
+		if holderAt(snap, join(dir, name)) != "" {
+			return false
+		}
+	}
+	return false
 }
 
 // A reportCache lets all pages share one pass over the sessions. Without pages, it does nothing.
@@ -62,7 +109,10 @@ func (c *reportCache) current() []reportingSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.read) >= reportsInterval/2 {
-		c.all, c.read = reportsIn(c.history.Snapshot()), time.Now()
+		snap := c.history.Snapshot()
+		c.all = reportsIn(snap)
+		markVacant(snap, c.all)
+		c.read = time.Now()
 	}
 	return c.all
 }
@@ -75,17 +125,19 @@ type reportList struct {
 
 type reportRow struct {
 	ctl.Report
-	ID   string `json:"id"` // of the session
-	Root string `json:"root"`
-	User string `json:"user,omitempty"`
+	ID     string `json:"id"` // of the session
+	Root   string `json:"root"`
+	User   string `json:"user,omitempty"`
+	Vacant string `json:"vacant,omitempty"` // see markVacant
 }
 
 func (l reportList) equal(other reportList) bool {
 	return l.Count == other.Count && slices.Equal(l.All, other.All)
 }
 
-// visibleTo returns what a reader may learn.
+// visibleTo returns what a reader may learn. Services and masters without an instance come first.
 func (c *reportCache) visibleTo(rights *access.Rights) (list reportList) {
+	var vacant, others []reportRow
 	for _, s := range c.current() {
 		sees, seesHost := rights.SeesReport(s.session, s.report)
 		if !sees {
@@ -95,9 +147,15 @@ func (c *reportCache) visibleTo(rights *access.Rights) (list reportList) {
 			s.report.Host, s.report.PID = "", 0
 		}
 		list.Count++
-		if len(list.All) < maxReports {
-			list.All = append(list.All, reportRow{s.report, s.id, s.report.Root(), printable(s.session.User)})
+		rows := &vacant
+		if s.vacant == "" || !rights.SeesAll(s.vacant) {
+			s.vacant = ""
+			rows = &others
+		}
+		if len(*rows) < maxReports {
+			*rows = append(*rows, reportRow{s.report, s.id, s.report.Root(), printable(s.session.User), s.vacant})
 		}
 	}
+	list.All = append(vacant, others...)[:min(list.Count, maxReports)]
 	return list
 }

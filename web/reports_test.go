@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -69,4 +70,40 @@ func TestStreamSendsTheEndOfReports(t *testing.T) {
 		m = next(t, r)
 	}
 	contains(t, m.data, `"reports":{}`)
+}
+
+func TestReportsWithoutAnInstanceComeFirst(t *testing.T) {
+	tr := newTree(t, 100, store.SessionDir+"S", "owner job\n", "/down/readme", "")
+	user := access.User{Name: "one", Rules: []access.Rule{{Path: "/down/a", Read: true, Write: true}}}
+	token := user.NewToken()
+	tr.set(access.UserPath(user.Name), string(user.Marshal()))
+	for _, path := range []string{"/up/a", "/master"} {
+		tr.apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber, Session: "S"})
+	}
+	for i := range maxReports {
+		tr.set(fmt.Sprint(store.SessionDir, i), reportFile("", "/a", fmt.Sprint("h", i)))
+	}
+	for path, command := range map[string]string{"/up/b": "hold", "/down/a": "hold", "/master": "elect", "/vacant": "elect"} {
+		report := ctl.Report{Command: command, Step: "check", Path: path}
+		tr.set(store.SessionDir+base(path), string(ctl.Session{Owner: report.String()}.Append(nil)))
+	}
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r"})
+	all := reportsAtHello(t, v, "Authorization", "Bearer r").All
+	assert.Equal(t, []string{"/down", "/vacant", ""}, []string{all[0].Vacant, all[1].Vacant, all[2].Vacant})
+	own := reportsAtHello(t, v, "Authorization", "Bearer "+token).All[0]
+	assert.Equal(t, []string{"/down/a", ""}, []string{own.Path, own.Vacant}, "the user may not read the directory")
+}
+
+func TestAgeOfTheOldestReport(t *testing.T) {
+	now := time.Now()
+	aged := func(report, session time.Duration) reportingSession {
+		return reportingSession{report: ctl.Report{Since: now.Add(-report)}, session: ctl.Session{Since: now.Add(-session)}}
+	}
+	for want, all := range map[time.Duration][]reportingSession{
+		0:           nil,
+		time.Hour:   {aged(time.Hour, time.Second), aged(time.Minute, time.Minute)},
+		time.Minute: {aged(-time.Hour, time.Minute)},
+	} {
+		assert.Equal(t, want, longestFailure(all, now))
+	}
 }

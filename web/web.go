@@ -229,9 +229,11 @@ type View struct {
 	streams     chan struct{} // has an element for each open stream
 	handler     http.Handler
 
-	slices     turns.Slices
-	largeEdits *memory.Gate
-	decoding   *memory.Gate // of large edits
+	slices       turns.Slices
+	largeEdits   *memory.Gate
+	decoding     *memory.Gate // of large edits
+	largeExports *memory.Gate
+	parsing      *memory.Gate // one check of syntax at a time, which can take 100 times the size of its text
 
 	// Only in the copy that a [handler] gets: the client, and its rights when the request arrived.
 	caller *access.Caller
@@ -277,10 +279,12 @@ func New(c Config) (*View, error) {
 		tryBarrier:  backend.TryBarrier(backend.Of(c.Node, nil)),
 		streams:     make(chan struct{}, c.MaxStreams),
 
-		signouts:   newSignouts(p, c.Request),
-		slices:     turns.NewSlicesWithPauses(),
-		largeEdits: memory.NewGate(memory.Total(c.Memory).Requests()),
-		decoding:   memory.NewGate(memory.JSONAtOnce),
+		signouts:     newSignouts(p, c.Request),
+		slices:       turns.NewSlicesWithPauses(),
+		largeEdits:   memory.NewGate(memory.Total(c.Memory).Requests()),
+		decoding:     memory.NewGate(memory.JSONAtOnce),
+		largeExports: memory.NewGate(maxExportBytes),
+		parsing:      memory.NewGate(MaxShown),
 	}
 	v.auth.isRevoked = v.signouts.contains
 	v.handler = v.routes()
@@ -341,6 +345,7 @@ func (v *View) routes() http.Handler {
 	read.Handle("DELETE /_/files/{path...}", v.serve((*View).writeFile))
 	read.HandleFunc("GET /_/", http.NotFound)
 	read.Handle("POST /_/edit", v.serve((*View).edit))
+	read.Handle("POST /_/syntax", v.serve((*View).checkSyntax))
 	read.Handle("GET /events", v.presentOrAt((*View).events))
 	read.Handle("GET /metrics", v.serve(wholeNode(v.metrics())))
 	read.Handle("GET /{path...}", v.presentOrAt((*View).treePage))

@@ -249,10 +249,11 @@ func (w *world) route(want, pattern, url, body string) row {
 		resp := must(http.DefaultTransport.RoundTrip(r))
 		defer resp.Body.Close()
 		var text []byte
-		if resp.Header.Get("Content-Type") != "text/event-stream" {
+		isStream := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream")
+		if !isStream {
 			text = must(io.ReadAll(resp.Body))
 		}
-		for lines := bufio.NewReader(resp.Body); resp.Header.Get("Content-Type") == "text/event-stream"; {
+		for lines := bufio.NewReader(resp.Body); isStream; {
 			line := must(lines.ReadString('\n'))
 			if text = append(text, line...); strings.HasPrefix(line, `data: {"from"`) || strings.Contains(line, "/other/file") || strings.Contains(line, "/billing/file") {
 				break
@@ -308,6 +309,9 @@ func (w *world) routes() []row {
 		get("--.....", "/_/undo", "?path=/"+old).only(0, 1, 2),
 		w.route(readsOnly, "GET /_/files/{path...}", "/_/files/billing/file", ""),
 		w.route(filtered, "GET /_/files/{path...}", "/_/files/", ""),
+		w.route(readsOnly, "GET /_/files/{path...}", "/_/files/billing?export"+old, ""),
+		w.route(filtered, "GET /_/files/{path...}", "/_/files/?export", ""),
+		w.route(writesOnly, "POST /_/syntax", "/_/syntax?path=/billing/a.yml", "a: 1"),
 		w.route(writesOnly, "PUT /_/files/{path...}", "/_/files/billing/put", "x"),
 		w.route("----.-x", "DELETE /_/files/{path...}", "/_/files/billing/put", "").only(0, 1, 3, 4, 5),
 		get("--xxxxx", "/_/", ""),

@@ -9,7 +9,7 @@ import (
 // EnterHTTP waits for room for the body of a request, if that is large. A body of unknown length counts as maxSize.
 // evict makes reading and writing fail. It does nothing once the handler has returned.
 func (g *Gate) EnterHTTP(w http.ResponseWriter, r *http.Request, maxSize int64) (p *Pass, evict func(), err error) {
-	evict = func() { interrupt(r.Context(), w) }
+	evict = func() { Interrupt(r.Context(), w) }
 	size := r.ContentLength
 	if size < 0 {
 		size = maxSize
@@ -21,7 +21,8 @@ func (g *Gate) EnterHTTP(w http.ResponseWriter, r *http.Request, maxSize int64) 
 	return p, evict, err
 }
 
-func interrupt(request context.Context, w http.ResponseWriter) {
+// Interrupt makes reading and writing fail, unless the request has ended.
+func Interrupt(request context.Context, w http.ResponseWriter) {
 	if c := http.NewResponseController(w); request.Err() == nil {
 		_ = c.SetReadDeadline(time.Now()) // both fail only if the connection is closed already
 		_ = c.SetWriteDeadline(time.Now())

@@ -1,9 +1,9 @@
 // The change of one file. The server compares most values: see web/diff.go.
 import {el} from "./dom.js";
-import {bytes} from "./text.js";
+import {bytes, number} from "./text.js";
 import {covered, hasSecrets, revealed} from "./masks.js";
 import {layout} from "./value.js";
-import {diff, folded, marked, spelled} from "./diff.js";
+import {diff, folded, limit, marked, spelled, spelledLine} from "./diff.js";
 
 const classes = {"+": "added", "-": "removed", "…": "equal"};
 
@@ -12,7 +12,7 @@ export function diffBox(path, lines) {
   const isMasked = !revealed.has(path) && lines.some(({p}) => p);
   const line = (parts, i) => {
     const {k} = lines[i];
-    const node = ({text, isMarked}) => isMarked ? el("mark", {}, spelled(text)) : text;
+    const node = ({text, isMarked}) => isMarked ? el("mark", {}, spelled(text)) : k !== " " && parts.length === 1 ? spelledLine(text) : text;
     return el("div", {class: classes[k] ?? ""}, el("span", {class: "sign"}, k === "…" ? "" : k), ...parts.map(node));
   };
   return el("div", {class: "diff-box"}, el("div", {class: "diff"}, ...marked(lines, isMasked).map(line)),
@@ -38,11 +38,20 @@ export function changeBox({path, diff, same, before, after}) {
 export const difference = (panel, v, older) => covered(panel.path, panel.file?.secret || panel.file && hasSecrets(v, older), () => compare(panel, v, older));
 
 function compare(panel, v, older) {
-  if (!older || older.del || v.del || v.x || older.x || v.c || older.c || !v.size) return panel.box(v.rev, v);
+  const isDraft = v.rev === "mine"; // the form has its text
+  const whole = (why) => el("div", {}, el("p", {class: "doubt"}, "The changes cannot be shown, because " + why + "."), !isDraft && panel.box(v.rev, v));
+  const tooMany = "more than " + number(limit) + " lines differ";
+  if (isDraft && !older) {
+    const added = v.t.split("\n").map((t) => ({k: "+", t}));
+    return added.length > limit ? whole(tooMany) : diffBox(panel.path, added);
+  }
+  if (!older || older.del || v.del || !v.size) return panel.box(v.rev, v);
+  if (v.x || older.x) return whole("a version is not plain text");
+  if (v.c || older.c) return whole("a version is too large");
   const texts = [older.t || "", v.t || ""], laidOut = texts.map((t) => layout(t));
   const [before, after] = laidOut.includes(null) ? texts : laidOut; // with one side laid out, every line would differ
   const lines = diff(before, after);
-  if (!lines) return panel.box(v.rev, v);
+  if (!lines) return whole(tooMany);
   if (lines.every(({kind}) => kind === " ")) return el("p", {class: "none"}, older.t === v.t ? "The same value again." : "The same, laid out differently.");
   return diffBox(panel.path, folded(lines).map(({kind, text}) => ({k: kind, t: text})));
 }

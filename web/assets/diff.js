@@ -1,9 +1,9 @@
 // The difference between two texts, by lines.
 import {dots} from "./masks.js";
 
-const limit = 4e6; // cells of the table; longer texts are shown side by side
+export const limit = 4000; // lines that are removed or added
 
-// diff returns lines as {kind, text}, where kind is " ", "-" or "+"; null if the texts are too long to compare.
+// diff returns lines as {kind, text}, where kind is " ", "-" or "+"; null if the texts differ too much.
 export function diff(before, after) {
   const a = before.split("\n"), b = after.split("\n");
   let start = 0, endA = a.length, endB = b.length;
@@ -18,29 +18,40 @@ export function diff(before, after) {
   return [...a.slice(0, start).map(same), ...middle, ...a.slice(endA).map(same)];
 }
 
-// between compares by the longest common subsequence.
+// between finds the fewest lines to remove and to add, by the algorithm of Myers. rounds[edits][added] is how many lines
+// of a can be passed with that many edits, of which so many add a line.
 function between(a, b) {
-  if ((a.length + 1) * (b.length + 1) > limit) return null;
-  const width = b.length + 1;
-  const table = new Uint32Array((a.length + 1) * width);
-  for (let i = a.length - 1; i >= 0; i--) {
-    for (let j = b.length - 1; j >= 0; j--) {
-      table[i * width + j] = a[i] === b[j] ? table[(i + 1) * width + j + 1] + 1 : Math.max(table[(i + 1) * width + j], table[i * width + j + 1]);
+  if (a.length === 0 || b.length === 0) return [...a.map((text) => ({kind: "-", text})), ...b.map((text) => ({kind: "+", text}))];
+  const rounds = [];
+  for (let edits = 0; edits <= limit; edits++) {
+    rounds.push(new Int32Array(edits + 1));
+    for (let added = 0; added <= edits; added++) {
+      const shift = 2 * added - edits; // from a line of a to that of b
+      let i = lastEdit(rounds[edits - 1], added).end;
+      while (i < a.length && a[i] === b[i + shift]) i++;
+      rounds[edits][added] = i;
+      if (i >= a.length && i + shift >= b.length) return traceBack(a, b, rounds, added);
     }
   }
+  return null;
+}
+
+// lastEdit returns the kind of the edit that leads farthest from the round before, and the offset in a after it.
+function lastEdit(before, added) {
+  if (!before) return {kind: null, end: 0};
+  const adds = added === before.length || added > 0 && before[added - 1] > before[added];
+  return adds ? {kind: "+", end: before[added - 1]} : {kind: "-", end: before[added] + 1};
+}
+
+function traceBack(a, b, rounds, added) {
   const lines = [];
-  let i = 0, j = 0;
-  while (i < a.length || j < b.length) {
-    if (i < a.length && j < b.length && a[i] === b[j]) {
-      lines.push({kind: " ", text: a[i++]});
-      j++;
-    } else if (i < a.length && (j >= b.length || table[(i + 1) * width + j] >= table[i * width + j + 1])) {
-      lines.push({kind: "-", text: a[i++]});
-    } else {
-      lines.push({kind: "+", text: b[j++]});
-    }
+  for (let edits = rounds.length - 1; edits >= 0; edits--) {
+    const {kind, end} = lastEdit(rounds[edits - 1], added);
+    for (let i = rounds[edits][added] - 1; i >= end; i--) lines.push({kind: " ", text: a[i]});
+    if (kind) lines.push({kind, text: kind === "-" ? a[end - 1] : b[end - 1 + 2 * added - edits]});
+    if (kind === "+") added--;
   }
-  return lines;
+  return lines.reverse();
 }
 
 const context = 3; // unchanged lines shown around each difference
@@ -72,9 +83,17 @@ export function folded(lines) {
   return out;
 }
 
-// spelled names the characters of a text that look like a space, or like nothing.
-export const spelled = (text) => text.replace(/[^\S \t\n]/g, (c) =>
-  c === "\r" ? "‹CR›" : "‹U+" + c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0") + "›");
+// invisible matches the characters that look like a space, or like nothing.
+const invisible = /(?![ \t\n])[\s\p{Cc}\p{Cf}\p{Default_Ignorable_Code_Point}]/gu;
+
+const nameOf = (c) => c === "\r" ? "‹CR›" : "‹U+" + c.codePointAt(0).toString(16).toUpperCase().padStart(4, "0") + "›";
+
+// spelled names these characters in a text.
+export const spelled = (text) => text.replace(invisible, nameOf);
+
+// spelledLine is spelled for a whole line. It keeps the end of a CRLF, and what shapes an emoji or a word that is not Latin.
+export const spelledLine = (text) => text.replace(invisible, (c, at) =>
+  c === "\r" || /[\u200c\u200d\ufe0f]/.test(c) && text[at - 1] > "\u024f" ? c : nameOf(c));
 
 // wordsOf splits a line into {key, text}. In a masked line, the key of each mask is the secret behind it.
 function wordsOf({t, p}, isMasked) {

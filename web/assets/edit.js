@@ -17,7 +17,7 @@ export const sessionPath = ({id, lease}) => (lease ? leaseDir : sessionDir) + id
 export const sessionName = ({id, owner, foreign, user}) => foreign && user ? "a session of " + user : owner || id;
 
 // An Editor changes the file of a panel. A draft is unsaved text: {from, text, sent, saving, problem}. From is the version on which it
-// is based, and sent is the text that was sent last.
+// is based, and sent is the text that was sent last. The form adds its warning: see Form.check.
 export class Editor {
   constructor(panel) {
     this.panel = panel;

@@ -14,6 +14,14 @@ const roomFor16 = 600; // pixels
 
 const day = (time) => new Date(time).toLocaleString("en-GB", {dateStyle: "medium", timeStyle: "medium"});
 
+// whyNotEditable returns why a text area cannot hold a file, or null.
+function whyNotEditable({invisible, text, c: isCut, t = ""}) {
+  if (invisible) return "it has the invisible character " + invisible;
+  if (!text) return "it is not text in UTF-8";
+  if (isCut) return "it is larger than 256 KiB";
+  return t.includes("\r") ? "it has carriage returns (CRLF), which a browser would remove" : null;
+}
+
 export class FilePanel {
   constructor({boot, notice, rev, onClose, onOpen, onRev}) {
     Object.assign(this, {boot, notice, rev, onClose, onOpen, onRev});
@@ -266,11 +274,13 @@ export class FilePanel {
     const mayEnd = this.boot.mayWrite && (!this.boot.writes || file.session?.user === this.boot.who);
     if (isSession ? !mayEnd : !this.canWrite()) return [el("span", {class: "quiet read-only"}, this.boot.who + " may only read this")];
     if (isSession) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
-    const editable = file.text && !file.c && !(file.t || "").includes("\r"); // a text area would change carriage returns
+    const obstacle = whyNotEditable(file);
     return [
-      editable && this.action("edit", "Edit", () => this.edit(file)),
+      !obstacle && this.action("edit", "Edit", () => this.edit(file)),
       this.action("duplicate", "Duplicate", () => copy(this.path, this.onOpen)),
       this.action("delete", "Delete", () => this.editor.confirmDelete(file), null, "danger"),
+      obstacle && el("p", {class: "no-edit quiet"}, "This file cannot be edited here, because " + obstacle + ". To replace it: ",
+        el("code", {}, "doozer set " + file.path + " " + file.rev + " FILE")),
     ].filter(Boolean);
   }
 

@@ -4,8 +4,8 @@ import {number} from "./text.js";
 import {difference} from "./change.js";
 import {openDialog} from "./edit.js";
 import {merge} from "./merge.js";
-import {doubtOf} from "./check.js";
-import {numbered, withLineLinks} from "./lines.js";
+import {doubtOf, needsReview} from "./check.js";
+import {numbered, withLineLinks, selectLine} from "./lines.js";
 
 const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
 
@@ -18,7 +18,8 @@ export class Form {
   draw() {
     const {draft, panel} = this.editor;
     const overtaken = this.overtaken(draft);
-    const doubt = doubtOf(panel.path, draft.from.t || "", draft.text);
+    const {doubt} = draft;
+    this.check(draft);
     const area = el("textarea", {"data-key": "area", spellcheck: "false", "aria-label": "Value", rows: "14", readonly: draft.saving, oninput: (event) => {
       draft.text = event.target.value;
       clearTimeout(this.typing);
@@ -27,11 +28,9 @@ export class Form {
     area.value = draft.text;
     return el("form", {class: "edit", onsubmit: (event) => {
       event.preventDefault();
-      if (this.overtaken(draft)) return;
-      if ([draft.from.t || "", draft.text].some((text) => text.trimEnd().includes("\n"))) this.review(draft);
-      else this.editor.save(draft);
+      this.submit(draft);
     }}, this.editor.warning(draft.from), draft.problem && el("p", {class: "problem", "data-key": "problem", role: "alert"}, draft.problem), numbered(area),
-    el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, ...withLineLinks(doubt ?? "")),
+    el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, ...withLineLinks(doubt ?? "", (line) => this.select(line))),
     el("div", {class: "actions"},
       el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
       overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : conditionOf(draft)),
@@ -39,11 +38,40 @@ export class Form {
     overtaken && this.choice(draft));
   }
 
+  select(line) { selectLine(this.panel.element.querySelector("textarea"), line); }
+
+  // check returns the promise of a warning about the text of a draft, and shows that warning. It checks each text once.
+  check(draft) {
+    const {from, text} = draft;
+    if (draft.checked?.text === text) return draft.checked.doubt;
+    draft.checked = {text, doubt: doubtOf(this.panel.path, from.t || "", text)};
+    draft.checked.doubt.then((doubt) => {
+      if (draft.checked.text !== text || doubt === (draft.doubt ?? null)) return;
+      draft.doubt = doubt;
+      if (this.editor.draft === draft) this.panel.draw();
+    });
+    return draft.checked.doubt;
+  }
+
+  // submit saves a draft at once only if the reader has seen all that a review would show.
+  async submit(draft) {
+    const {text, doubt: shown} = draft, doubt = await this.check(draft);
+    if (this.editor.draft !== draft || this.overtaken(draft) || document.querySelector("dialog.review[open]")) return;
+    if (draft.text !== text) return; // the reader has gone on typing
+    if (needsReview(draft.from.t || "", text) || doubt && doubt !== shown) this.review(draft, doubt);
+    else this.editor.save(draft);
+  }
+
   // review shows what a draft changes, and saves the draft if the reader agrees.
-  review(draft) {
-    const {panel} = this, {from, text} = draft, doubt = doubtOf(panel.path, from.t || "", text);
+  review(draft, doubt) {
+    const {panel} = this, {from, text} = draft;
+    const toLine = (line) => {
+      dialog.close();
+      this.select(line);
+    };
     const dialog = openDialog("Save these changes?", el("p", {class: "path"}, panel.path, el("span", {class: "quiet"}, " in " + panel.boot.name)),
-      this.editor.warning(from), difference(panel, {rev: "mine", t: text, size: text.length}, from.rev ? from : null), doubt && el("p", {class: "doubt"}, doubt),
+      this.editor.warning(from), difference(panel, {rev: "mine", t: text, size: text.length}, from.rev ? from : null),
+      doubt && el("p", {class: "doubt"}, ...withLineLinks(doubt, toLine)),
       el("div", {class: "actions"},
         el("button", {class: "action main", "data-key": "confirm", autofocus: true, onclick: () => {
           dialog.close();
@@ -75,9 +103,13 @@ export class Form {
       this.editor.warning(now),
       el("div", {class: "actions"},
         panel.action("take-theirs", "Take theirs", () => this.editor.discard()),
-        panel.action("save-mine", lost ? "Save mine" : "Save both", () => {
+        panel.action("save-mine", lost ? "Save mine" : "Save both", async () => {
           Object.assign(draft, {from: now, text}); // what the reader has just seen, so the guard is its rev
-          this.editor.save(draft);
+          panel.draw();
+          const doubt = await this.check(draft); // a merge of two valid texts can be invalid
+          if (this.editor.draft !== draft) return;
+          if (doubt) this.review(draft, doubt);
+          else this.editor.save(draft);
         }, null, lost ? "danger" : "main")));
   }
 }

@@ -18,15 +18,15 @@ export function numbered(area) {
   return el("div", {class: "numbered"}, numbers, area);
 }
 
-// withLineLinks returns the parts of a message. Each "line N" is a button that selects this line in the form.
-export function withLineLinks(message) {
+// withLineLinks returns the parts of a message. Each "line N" is a button that calls onLine.
+export function withLineLinks(message, onLine) {
   return message.split(/\b(line \d+)/).map((part, i) => i % 2 === 0 ? part : el("button", {
     type: "button", class: "to-line",
-    onclick: ({target}) => selectLine(target.form.querySelector("textarea"), Number(part.slice("line ".length))),
+    onclick: () => onLine(Number(part.slice("line ".length))),
   }, part));
 }
 
-function selectLine(area, line) {
+export function selectLine(area, line) {
   const lines = area.value.split("\n").slice(0, line), end = lines.join("\n").length;
   area.focus();
   area.setSelectionRange(end - lines.at(-1).length, end);

@@ -2,15 +2,15 @@
 import {el, renew, inPage} from "./dom.js";
 import {number, count, moment, age} from "./text.js";
 import {ask} from "./server.js";
-import {hrefOf, parentOf} from "./paths.js";
+import {hrefOf, parentOf, nameOf} from "./paths.js";
 import {titled, labelOf} from "./keys.js";
 import {oneLine} from "./tree.js";
 import {table} from "./cluster.js";
 import {sessionPath, sessionName} from "./edit.js";
-import {isRender, hostOf, failureOf} from "./reports.js";
+import {isRender, hostOf, failureOf, groupBy, largestFirst} from "./reports.js";
 
 const every = 1000; // milliseconds between two requests
-const named = 3; // waiters
+const named = 3; // waiters, or hosts with the same failure
 
 const kinds = [
   ["lock", "Locks", "doozer lock PATH PROGRAM"],
@@ -19,6 +19,8 @@ const kinds = [
 ];
 
 const fails = (row) => row.failing.length > 0;
+const isVacant = (row) => !row.holder && row.failing.some((r) => r.vacant);
+const failureKey = (r) => JSON.stringify([r.user, r.step, r.status]);
 const failuresFirst = (list, isFailing) => [...list].sort((a, b) => isFailing(b) - isFailing(a));
 
 // withReports adds to each holding the failing checks of its path. A path that nobody holds gets a row without a holder.
@@ -35,32 +37,59 @@ export function withReports(holdings, reports) {
 
 // groupsOf groups services by their directory, in the order of their first rows. Up counts the registered ones.
 export function groupsOf(rows) {
-  const groups = new Map();
-  for (const row of rows) {
-    const dir = parentOf(row.file.n);
-    if (!groups.has(dir)) groups.set(dir, {dir, rows: [], up: 0});
-    groups.get(dir).rows.push(row);
-    if (row.holder) groups.get(dir).up++;
-  }
-  return [...groups.values()];
+  return groupBy(rows, (row) => parentOf(row.file.n))
+    .map((rows) => ({dir: parentOf(rows[0].file.n), rows, up: rows.filter((row) => row.holder).length}));
 }
+
+// merged makes one row of the unregistered instances of a service that fail in the same way.
+const merged = (rows) => groupBy(rows, (row) => row.holder ? row : row.failing.map(failureKey).join())
+  .map((same) => ({...same[0], paths: same.length, failing: same.flatMap((row) => row.failing)}));
 
 const section = (key, title, size, ...content) =>
   el("section", {"data-key": key}, el("h2", {}, title, " ", el("span", {class: "quiet"}, number(size))), ...content);
 
 const ageOf = (since) => since ? el("span", {title: "Since " + moment(new Date(since))}, age(Date.now() - new Date(since))) : "–";
 
-const failures = ({failing}) => failing.length === 0 ? "none" : el("div", {}, ...failing.map((r) =>
-  el("p", {class: "late", "data-key": r.id}, hostOf(r) + ": " + failureOf(r) + ", since " + moment(new Date(r.since)))));
+const firstSince = (reports) => reports.map((r) => r.since).sort()[0];
+const processOf = (r) => hostOf(r) + (r.pid ? ", pid " + r.pid : "");
+
+function hostsOf(reports) {
+  const hosts = [...new Set(reports.map(hostOf))];
+  return hosts.slice(0, named).join(", ") + (hosts.length > named ? " and " + count(hosts.length - named, "other", "others") : "");
+}
+
+// expandable shows the summary of equal failures, and each of them after a click.
+const expandable = (reports, summary) => el("details", {}, el("summary", {}, summary), el("ul", {}, ...reports.map((r) =>
+  el("li", {"data-key": r.id}, (r.command === "hold" ? nameOf(r.path) + " on " : "") + processOf(r) + ", since " + moment(new Date(r.since))))));
+
+const failures = ({failing}) => failing.length === 0 ? "none" : el("div", {}, ...groupBy(failing, failureKey).map((same) => {
+  const text = el("span", {class: "late"}, hostsOf(same) + ": " + failureOf(same[0]) + ", since " + moment(new Date(firstSince(same))));
+  return el("div", {"data-key": failureKey(same[0])}, same.length > 1 ? expandable(same, text) : text);
+}));
+
+const tally = (dir, up, all) => (labelOf(dir) || "/") + ": " + number(up) + " of " + number(all);
+
+// vacancies has one row for each service or master without an instance.
+function vacancies(rows, hasUsers) {
+  const groups = largestFirst(groupBy(rows.flatMap((row) => row.failing).filter((r) => r.vacant), (r) => r.vacant));
+  const state = (same) => same[0].command === "elect" ? "no master" : tally(same[0].vacant, 0, new Set(same.map((r) => r.path)).size);
+  return groups.length > 0 && section("vacant", "Without an instance", groups.length, table([
+    ["Path", ([r]) => el("a", {href: hrefOf(r.vacant)}, ...titled(r.vacant)), "addr path-cell"],
+    ["State", (same) => el("b", {}, state(same)), "holder"],
+    hasUsers && ["User", ([r]) => r.user || "–", "user"],
+    ["Failures", (failing) => failures({failing}), "holder"],
+  ].filter(Boolean), groups, ([r]) => r.vacant));
+}
 
 function renders(reports, hasUsers) {
+  const keyOf = (r) => r.path + failureKey(r);
   return reports.length > 0 && section("render", "Failing renders", reports.length, table([
-    ["Path", (r) => el("a", {href: hrefOf(r.root)}, r.path), "addr path-cell"],
-    hasUsers && ["User", (r) => r.user || "–", "user"],
-    ["Host", (r) => hostOf(r) + (r.pid ? ", pid " + r.pid : ""), "holder"],
-    ["Failure", (r) => el("span", {class: "late"}, failureOf(r)), "holder"],
-    ["Age", (r) => ageOf(r.since), "num"],
-  ].filter(Boolean), reports, (r) => r.id));
+    ["Path", ([r]) => el("a", {href: hrefOf(r.root)}, r.path), "addr path-cell"],
+    hasUsers && ["User", ([r]) => r.user || "–", "user"],
+    ["Hosts", (same) => same.length > 1 ? expandable(same, hostsOf(same)) : processOf(same[0]), "holder"],
+    ["Failure", ([r]) => el("span", {class: "late"}, failureOf(r)), "holder"],
+    ["Age", (same) => ageOf(firstSince(same)), "num"],
+  ].filter(Boolean), largestFirst(groupBy(reports, keyOf)), ([r]) => keyOf(r)));
 }
 
 export class LocksPage {
@@ -92,24 +121,30 @@ export class LocksPage {
     if (!this.held || !this.running) return;
     const {all, more} = this.held, {reports} = this.stream, rows = withReports(all, reports.all);
     const hasUsers = all.some((h) => h.holder.user) || reports.all.some((r) => r.user);
-    const ofKind = (kind) => rows.filter((h) => h.kind === kind);
+    const ofKind = (kind) => rows.filter((h) => h.kind === kind && !isVacant(h)), vacant = rows.filter(isVacant);
     const sections = failuresFirst(kinds, ([kind]) => ofKind(kind).some(fails)).map(([kind, title, command]) => {
-      const rows = ofKind(kind), tableOf = (rows) => table(this.columns(kind, hasUsers, rows.some(fails)), rows, (h) => h.file.n);
-      const group = ({dir, rows, up}) => el("div", {"data-key": dir, class: "service"},
-        el("h3", {}, el("span", {class: rows.some(fails) ? "late" : "alive"}, (labelOf(dir) || "/") + ": " + number(up) + " of " + number(rows.length)),
-          " ", el("a", {href: hrefOf(dir)}, ...titled(dir))), tableOf(rows));
-      if (rows.length === 0) return section(kind, title, 0, el("p", {class: "none"}, "None. To make one: ", el("code", {}, command)));
-      return section(kind, title, rows.length, ...kind === "service" ? groupsOf(rows).map(group) : [tableOf(rows)]);
+      const rows = ofKind(kind);
+      if (rows.length > 0) return section(kind, title, rows.length, ...this.tables(kind, rows, hasUsers));
+      return !vacant.some((h) => h.kind === kind) && section(kind, title, 0, el("p", {class: "none"}, "None. To make one: ", el("code", {}, command)));
     });
     const cut = (shown) => el("p", {class: "cut"}, "Only the first " + shown + " are shown. doozer sessions lists all.");
-    renew(this.element, renders(reports.all.filter(isRender), hasUsers), ...sections,
+    renew(this.element, vacancies(vacant, hasUsers), renders(reports.all.filter(isRender), hasUsers), ...sections,
       more && cut(number(all.length)), reports.count > reports.all.length && cut(number(reports.all.length) + " failures"));
+  }
+
+  // tables returns one table for each service, or one for all locks or masters.
+  tables(kind, rows, hasUsers) {
+    const tableOf = (rows) => table(this.columns(kind, hasUsers, rows.some(fails)), rows, (h) => h.file.n);
+    if (kind !== "service") return [tableOf(rows)];
+    return groupsOf(rows).map(({dir, rows, up}) => el("div", {"data-key": dir, class: "service"},
+      el("h3", {}, el("span", {class: rows.some(fails) ? "late" : "alive"}, tally(dir, up, rows.length)), " ", el("a", {href: hrefOf(dir)}, ...titled(dir))),
+      tableOf(merged(rows))));
   }
 
   columns(kind, hasUsers, hasFailures) {
     const holder = (h) => h.holder ? el("span", {}, this.session(h.holder), h.holder.marked && ", marked to expire") : "nobody";
     return [
-      ["Path", (h) => this.link(h.file.n, ...titled(h.file.n)), "addr path-cell"],
+      ["Path", (h) => h.paths > 1 ? number(h.paths) + " instances" : this.link(h.file.n, ...titled(h.file.n)), "addr path-cell"],
       kind !== "lock" && ["Value", (h) => h.holder ? oneLine(h.file) : "–", "addr value-cell"],
       hasUsers && ["User", (h) => (h.holder ?? h.failing[0]).user || "–", "user"],
       ["Holder", (h) => kind === "service" && fails(h) ? el("div", {}, h.holder && holder(h), failures(h)) : holder(h), "holder"],

@@ -1,7 +1,7 @@
 // Merging the changes that two people have made to the same text.
 import {diff} from "./diff.js";
 
-// changesOf returns what after changes in before, each as the lines that replace those between two offsets; null if the texts are too long.
+// changesOf returns what after changes in before, each as the lines that replace those between two offsets; null if the texts differ too much.
 function changesOf(before, after) {
   const lines = diff(before, after);
   if (!lines) return null;
@@ -24,7 +24,7 @@ const overlap = (a, b) => a.from === b.from || a.from < b.to && b.from < a.to;
 const equal = (a, b) => a.from === b.from && a.to === b.to && a.lines.join("\n") === b.lines.join("\n");
 
 // merge returns base with both changes, and how many of theirs it leaves out because mine are at the same lines. It returns null if the
-// texts are too long.
+// texts differ too much.
 export function merge(base, mine, theirs) {
   const own = changesOf(base, mine), others = changesOf(base, theirs);
   if (!own || !others) return null;

@@ -12,11 +12,26 @@ export const hostOf = ({host, user}) => host ?? "a host of " + (user ?? "admin")
 export const failureOf = ({step, status}) =>
   step === "source" ? "finds no source" : step + " fails" + (status ? " with status " + status : "");
 
-// summaryOf counts the reports for the banner.
+// groupBy returns the lists of the items that have the same key, in the order of their first items.
+export function groupBy(items, keyOf) {
+  const groups = new Map();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key).push(item);
+  }
+  return [...groups.values()];
+}
+
+export const largestFirst = (lists) => lists.sort((a, b) => b.length - a.length);
+
+// summaryOf is the text of the banner. It names a service or a master without an instance, or else the path with most reports.
 export function summaryOf({all, count: total}) {
-  const [{command, path}] = all, others = new Set(all.map((r) => r.path)).size - 1;
-  const where = others > 0 ? " and " + count(others, "other path", "other paths") : total === 1 ? " on " + hostOf(all[0]) : "";
-  return [el("b", {}, count(total, "failure", "failures") + ":"), " " + command + " " + path + where + "."];
+  const groups = largestFirst(groupBy(all, (r) => r.vacant ?? r.path)), vacant = groups.filter(([r]) => r.vacant);
+  const worst = vacant.length > 0 ? vacant : groups, [[first]] = worst, failures = count(total, "failure", "failures");
+  const others = worst.length > 1 ? " and " + count(worst.length - 1, "other path", "other paths") : "";
+  if (first.vacant) return [el("b", {}, "No instance: " + first.vacant), others + ". " + failures + "."];
+  return [el("b", {}, failures + ":"), " " + first.command + " " + first.path + (total === 1 ? " on " + hostOf(first) : others) + "."];
 }
 
 // matches reports whether a glob matches a path. A regular expression could take exponential time.

@@ -2,7 +2,7 @@ import test from "node:test";
 import assert from "node:assert/strict";
 import {doubtOf} from "./assets/check.js";
 
-test("values that may be mistakes are doubted, and others not", () => {
+test("values that may be mistakes are doubted, and others not", async () => {
   for (const [path, before, text, want] of [
     ["/a.json", "", '{"a": 1}', null],
     ["/a.json", "", '{"a": 1,\n"b": 2,\n}', "This is not valid JSON: see line 3."],
@@ -10,7 +10,10 @@ test("values that may be mistakes are doubted, and others not", () => {
     ["/a", "{a", "{b", null],
     ["/a", "7", "seven", null],
     ["/a.json", "", "", null],
-    ["/a.yml", "", "a:\n\tb: 1", "This is not valid YAML: line 2 is indented by a tab."],
-    ["/a.yaml", "", "a:\n  b: \t1", null],
-  ]) assert.equal(doubtOf(path, before, text), want, path + " " + text);
+  ]) assert.equal(await doubtOf(path, before, text), want, path + " " + text);
+});
+
+test("a text that the server has not checked does not pass for valid", async (t) => {
+  t.mock.method(globalThis, "fetch", async () => new Response("too large\n", {status: 413}));
+  assert.equal(await doubtOf("/a.yml", "", "a: 1"), "The syntax was not checked: too large.");
 });

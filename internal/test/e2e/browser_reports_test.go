@@ -202,3 +202,48 @@ func TestBrowserReviewsSeveralLines(t *testing.T) {
 		assert.Equal(t, text[:282]+"7"+text[282:], ask(t, s.conn, "GET path=/a.json").Value)
 	}
 }
+
+// Among 200 services and 30 failures, the first screen has those without an instance.
+func TestBrowserShowsTheWorstFailuresFirst(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	c, err := client.Dial(t.Context(), s.node.Addr)
+	s.must(err)
+	defer c.Close()
+	open := func(owner string) *client.Session {
+		session, err := c.OpenSession(t.Context(), client.SessionConfig{TTL: time.Minute, Owner: owner})
+		s.must(err)
+		return session
+	}
+	register := func(path string) {
+		_, err := open("server on h1, pid 47").Set(t.Context(), path, client.Missing, []byte("10.0.0.7"))
+		s.must(err)
+	}
+	for i := range 200 {
+		register(fmt.Sprintf("/service/app%03d/a", i))
+	}
+	for report, hosts := range map[string]int{
+		"render /proxy/nginx.conf on lbN": 24, "hold /service/billing/N on payN": 3, "hold /service/app150/N on appN": 2, "elect /db/main on dbN": 1,
+	} {
+		for i := range hosts {
+			open("failing: check of " + strings.ReplaceAll(report, "N", fmt.Sprint(i+1)) + ", pid 9, status 1, since " + time.Now().UTC().Format(time.RFC3339))
+		}
+	}
+	for name, page := range map[string]*browser.Page{"many": s.page, "many-phone": s.open(s.node.Web, phoneSize)} {
+		s.page = page
+		s.show("/_/locks")
+		s.says("#banner", "No instance: /service/billing and 1 other path. 30 failures.")
+		s.says(".locks tbody tr", "billing: 0 of 3")
+		s.says(`[data-key="vacant"] [data-key="/db/main"]`, "no master")
+		s.says(".service h3", "app150: 1 of 3")
+		s.says(".service tbody tr", "2 instances")
+		s.says(`[data-key="render"] summary`, "and 21 others")
+		s.wait(`document.querySelector('[data-key="render"]').getBoundingClientRect().bottom < innerHeight`)
+		s.inspect(name)
+		s.must(s.page.Click(`[data-key="render"] summary`))
+		s.says(`details[open]`, "lb24, pid 9")
+	}
+	register("/service/billing/4")
+	register("/db/main")
+	s.says("#banner", "30 failures: render /proxy/nginx.conf")
+}
