@@ -66,7 +66,7 @@ func TestShellScripts(t *testing.T) {
 	need.Slow(t)
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--pid", "--fork", "--mount-proc")
-	need.Programs(t, "ip", "git", "dash", "redis-server", "redis-cli")
+	need.Programs(t, "ip", "git", "dash", "openssl", "redis-server", "redis-cli")
 	t.Parallel()
 	for _, shell := range []string{"dash", "bash"} {
 		t.Run(shell, func(t *testing.T) {
@@ -91,7 +91,10 @@ func TestRecipes(t *testing.T) {
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc")
 	need.Programs(t, "ip", "openssl", "curl", "dash")
-	programs := map[string][]string{"etcd": {"etcd", "etcdctl"}, "faq": {"nginx"}, "patroni": {"patroni", "psql", "setpriv"}}
+	programs := map[string][]string{
+		"configuration": {"node", "/usr/bin/python3"},
+		"etcd":          {"etcd", "etcdctl"}, "faq": {"nginx"}, "patroni": {"patroni", "psql", "setpriv"},
+	}
 	scripts, err := filepath.Glob("testdata/recipes/*.sh")
 	assert.T(t, len(scripts) > 0, err)
 	for _, script := range scripts {

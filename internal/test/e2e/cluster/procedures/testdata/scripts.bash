@@ -116,8 +116,12 @@ prints first sort -u watched1 watched2
 
 # Each reload sees a certificate with its own key, and no value runs as a command.
 mkdir pair-bin pair1 pair2
-program pair-bin/nginx 'paste tls/cert.pem tls/key.pem >>../pairs$copy'
-pair() { echo "$1" >pem && doozer txn 'set /tls/cert -1 < pem' 'set /tls/key -1 < pem'; }
+program pair-bin/nginx 'paste tls/cert.pem tls/key.pem | head -n 1 >>../pairs$copy'
+new_pair() { # The first line of both files is the comment $1.
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=web -keyout key -out cert 2>/dev/null
+	sed -i "1i $1" cert key
+}
+pair() { new_pair "$1" && doozer txn 'set /tls/cert -1 < cert' 'set /tls/key -1 < key'; }
 pair "'\$(touch ../evaluated)"
 for n in 1 2; do
 	copy=$n PATH=$PWD/pair-bin:$PATH typed several-files-with-one-reload.1 "s/^    //; s/cd nginx/cd pair$n/" 2>pair-log$n &
@@ -125,10 +129,15 @@ done
 both_have evaluated pairs
 for n in 1 2 3 4 last; do pair $n; done
 both_have last pairs
+new_pair other
+doozer set /tls/cert -1 cert
+both_have 'does not match' pair-log
+doozer txn 'put /tls/cert nonsense' 'put /tls/key nonsense'
+both_have 'Could not\|nable to load' pair-log
 doozer del /tls/key -1
 both_have 'stays as it is' pair-log
 prints "$(cut -f1 pairs1 pairs2)" cut -f2 pairs1 pairs2
-prints last cat pair1/tls.*/key.pem
+prints $'last\nlast' head -qn 1 pair1/tls.*/*.pem
 prints '' find pair1 -type f -perm /077
 [ ! -e evaluated ]
 
