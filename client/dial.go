@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -36,6 +37,11 @@ func (c *Client) connect(ctx context.Context, s endpoint, handshake func(context
 	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.DialTimeout, errDialTimeout)
 	defer cancel()
 	nc, err := c.dialNet(ctx, s)
+	if misnamed, ok := errors.AsType[x509.HostnameError](err); ok {
+		if name := c.servers.certifiedName(ctx, s, misnamed.Certificate); name != "" {
+			nc, err = c.dialNet(ctx, endpoint{name: name, addr: s.addr})
+		}
+	}
 	if err != nil {
 		return nil, &ConnError{Addr: s.name, Err: err}
 	}

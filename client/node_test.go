@@ -524,6 +524,30 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+// While hosts are renamed, two names lead to one server, and its certificate has only one of them.
+func TestTLSAcceptsEachListedNameOfAServer(t *testing.T) {
+	cert, pool := certificate()
+	nl, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{cert}})
+	assert.Equal(t, nil, err)
+	l := &listener{n: startNode(t, 0)}
+	l.serve(nl, "")
+	t.Cleanup(l.stop)
+	_, port, _ := net.SplitHostPort(l.addr)
+	cfg := patientConfig
+	cfg.TLS, cfg.Rand = &tls.Config{RootCAs: pool}, func() float64 { return 0.99 } // the order stays
+	cfg.Addrs = []string{"old.test:" + port, "example.com:" + port}
+	for ip, isAccepted := range map[string]bool{"127.0.0.1": true, "127.0.0.2": false} {
+		cfg.LookupHost = func(_ context.Context, host string) ([]string, error) {
+			return map[string][]string{"old.test": {"127.0.0.1"}, "example.com": {ip}}[host], nil
+		}
+		c, err := client.DialConfig(t.Context(), cfg)
+		assert.Equal(t, isAccepted, err == nil, ip, err)
+		if isAccepted {
+			assert.Equal(t, nil, c.Close())
+		}
+	}
+}
+
 func TestTLSConnectionRefused(t *testing.T) {
 	cfg := newNetwork(t).config("a:1")
 	cfg.TLS = new(tls.Config)

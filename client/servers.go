@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"maps"
 	"net"
 	"net/netip"
@@ -165,6 +166,28 @@ func (l *serverList) resolve(ctx context.Context, name string) (addrs []string, 
 		addrs = append(addrs, net.JoinHostPort(ip, port))
 	}
 	return addrs, nil
+}
+
+// certifiedName returns a given or learned name that leads to the address of s and is in its certificate, or "". An
+// endpoint has only one of the names of its address, and the host may just have been renamed.
+func (l *serverList) certifiedName(ctx context.Context, s endpoint, cert *x509.Certificate) string {
+	l.mu.Lock()
+	names := slices.Concat(l.given, l.learned)
+	l.mu.Unlock()
+	for _, name := range names {
+		host, _, _ := net.SplitHostPort(name) // all names are valid
+		if name == s.name || cert.VerifyHostname(host) != nil {
+			continue
+		}
+		addrs := []string{name}
+		if l.needsLookup(name) {
+			addrs, _ = l.resolve(ctx, name) // a name without addresses leads nowhere
+		}
+		if slices.Contains(addrs, s.addr) {
+			return name
+		}
+	}
+	return ""
 }
 
 // learn takes the names of all members. It ignores them unless a given server is, or once was, one of them: behind a
