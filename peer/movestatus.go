@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -60,7 +61,12 @@ func (s *running) addMoves(status *membership.Status) {
 		return
 	}
 	steps := []membership.Step{{Text: remedy}}
-	if outage := status.WriteProblem(); outage != nil { // the remedy must come before the last resort
+	if outage := status.WriteProblem(); outage != nil {
+		// The move explains why hosts and disks are missing. So its remedy replaces theirs, and comes before the last resort.
+		for i := range status.Problems {
+			p := &status.Problems[i]
+			p.Steps = slices.DeleteFunc(p.Steps, func(step membership.Step) bool { return step != disks.LastResort })
+		}
 		outage.Steps = slices.Concat(steps, outage.Steps)
 	}
 	status.Add(membership.Problem{Text: cause, Steps: steps})

@@ -223,12 +223,13 @@ func (s *running) warnNoData() {
 func (s *running) nextTick() time.Duration { return s.core.NextTick() }
 
 func (s *running) status() *membership.Status {
-	status := s.clientRules.compare(s.core.Status())
+	status := s.core.Status()
+	s.addMoves(status)
+	status = s.clientRules.compare(status)
 	s.addMissingSecrets(status)
 	addSuspension(status, s.store.Snapshot())
 	s.addOtherClusters(status)
 	s.addRivals(status)
-	s.addMoves(status)
 	s.addMismatches(status)
 	if s.journalAdvice != "" {
 		status.Advice = append(status.Advice, s.journalAdvice)

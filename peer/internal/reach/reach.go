@@ -17,6 +17,8 @@ func Remedy(host string, failure error) string {
 		return "the name of " + host + " cannot be looked up here: check the name servers and /etc/hosts"
 	case errors.Is(failure, link.ErrNobody):
 		return "start doozerd on " + host + ", which refuses connections (if it runs, check -listen and the firewall)"
+	case errors.Is(failure, link.ErrProtocol):
+		return host + " answers, but " + link.Remedy(failure)
 	}
 	return host + " is silent: check that host, its doozerd, and the network and firewalls on the way"
 }

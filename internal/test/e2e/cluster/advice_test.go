@@ -173,6 +173,19 @@ var adviceCases = []adviceCase{
 		heal:  `crash 4; run 4 -a $(addr 1),$(addr 2),$(addr 4)`, remain: "124",
 	},
 	{
+		name:  "a disk has moved beside a dead host",
+		fault: `crash 2 3; mv $dir/disk.3 $dir/disk.4; run 4 -a $(addr 1),$(addr 2),$(addr 4)`,
+		says: map[string][]string{
+			"1": {`is at @4\n  after a move, restart doozerd with -a @1,@2,@4 .*\n  only if .*\n    doozer help escape\n[^ ]`},
+		},
+		heal: `crash 1; for n in 1 2; do run $n -a $(addr 1),$(addr 2),$(addr 4); done`, remain: "124",
+	},
+	{
+		name: "-a has the ports of the WebView", prepare: script(`certify 30 1 2 3 4`), flags: "-w :8000",
+		fault: `run 4 -a $net.1:8000,$net.2:8000,$(addr 4)`, never: `certificate`, heal: `crash 4`,
+		says: map[string][]string{"4": {`:8000 answers, but this is not the port of members`}},
+	},
+	{
 		name:  "the last disk is on a new host",
 		fault: `crash 1 2 3; mv $dir/disk.3 $dir/disk.4; run 4 -a $(addr 4)`,
 		says:  map[string][]string{"4": {`gone for good, see 'doozer help salvage'`}},
