@@ -118,7 +118,7 @@ func (h *history) withEvent(rev int64) *version {
 	if v, err := h.at(rev); err == nil {
 		return v
 	}
-	if v, err := h.changes.upTo(rev); err == nil && v.snapshot.rev == rev {
+	if v, err := h.changes.upTo(rev); err == nil && v.snapshot.rev == rev && !v.lost {
 		return v
 	}
 	if events := h.ctl.Load().from(rev); len(events) > 0 && events[0].Rev == rev {

@@ -119,8 +119,10 @@ func (h *history) ctlWith(versions []*version) *ctlLog {
 }
 
 func (h *history) pathsWith(versions []*version, transaction bool) *pathLog {
-	return h.paths.Load().with(versions, transaction, min(maxPathLogBytes, h.garbage.limit/pathLogShare))
+	return h.paths.Load().with(versions, transaction, h.pathLogBytes())
 }
+
+func (h *history) pathLogBytes() int64 { return min(maxPathLogBytes, h.garbage.limit/pathLogShare) }
 
 // add makes the last version of a the newest one. Readers see all of them at the same moment.
 func (h *history) add(a addition) {
@@ -205,6 +207,10 @@ func (h *history) begin(v *version, p *past) {
 	h.ctl.Store(&ctlLog{since: v.snapshot.rev - 1})
 	h.paths.Store(&pathLog{since: v.snapshot.rev - 1})
 	if p.isUsable() {
+		h.paths.Store(&pathLog{since: p.since})
+		if p.paths != nil {
+			h.paths.Store(p.paths.upTo(p.since, h.pathLogBytes()))
+		}
 		h.addPast(p.before(v), p.ctlSince)
 	}
 	h.add(h.prepare([]*version{v}, true))
@@ -213,7 +219,7 @@ func (h *history) begin(v *version, p *past) {
 func (h *history) addPast(versions []*version, ctlSince int64) {
 	h.ctl.Store(&ctlLog{since: ctlSince})
 	h.ctl.Store(h.ctlWith(versions))
-	h.paths.Store(h.pathsWith(versions, true))
+	h.paths.Store(h.pathsWith(versions[1:], true)) // the first version has only a tree
 	h.ctlPathsSince = ctlSince
 	begin := 0 // of a transaction
 	for i, v := range versions {

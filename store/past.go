@@ -138,6 +138,7 @@ type past struct {
 	tree            Snapshot   // before the oldest change so far
 	result          Snapshot   // after the transaction of that change
 	versions        []*version // the newest first
+	paths           *pathLog   // of the changes outside /ctl up to since; nil unless a Replay has made the past
 	isBroken        bool
 }
 

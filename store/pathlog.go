@@ -109,6 +109,17 @@ func (l *pathLog) trim(maxBytes int64) {
 	}
 }
 
+// upTo returns a copy of l without the changes after rev. l must have reached rev. The caller may append to the copy.
+func (l *pathLog) upTo(rev, maxBytes int64) *pathLog {
+	part := &pathLog{since: min(l.since, rev)}
+	for e := range l.from(0) {
+		if e.rev <= rev {
+			part.add(e, maxBytes)
+		}
+	}
+	return part
+}
+
 // from yields the entries at rev or later.
 func (l *pathLog) from(rev int64) iter.Seq[pathEntry] {
 	return func(yield func(pathEntry) bool) {

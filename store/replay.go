@@ -22,6 +22,7 @@ type Replay struct {
 	older                UndoLog // the history before recent
 	recent               []Undo  // the oldest first
 	recentBytes          int
+	paths                *pathLog // of the changes outside /ctl up to older.Since
 
 	keyChanges []keyspace.Change // of the present transaction
 	indexed    int               // changes since the indexes of keys were derived
@@ -37,6 +38,7 @@ func (b *Builder) Replay(log UndoLog, maxChanges, maxBytes int) (*Replay, error)
 		return nil, err
 	}
 	r := &Replay{tree: v.snapshot, older: log, maxChanges: maxChanges, maxBytes: maxBytes}
+	r.paths = &pathLog{since: log.Since}
 	r.tree.keys = b.keys.forStore()
 	r.nextRun()
 	return r, nil
@@ -46,6 +48,7 @@ func (b *Builder) Replay(log UndoLog, maxChanges, maxBytes int) (*Replay, error)
 func (s *Store) Replay(maxChanges, maxBytes int) *Replay {
 	tree := s.Snapshot()
 	r := &Replay{tree: *tree, older: s.UndoLog(tree.rev, maxChanges, maxBytes), maxChanges: maxChanges, maxBytes: maxBytes}
+	r.paths = s.history().paths.Load().upTo(r.older.Since, maxPathLogBytes)
 	if k := tree.keys; k != nil {
 		r.tree.keys = &keyState{k.Counters, k.byKey, k.byLease, k.log.fork(k.Counters)}
 	}
@@ -71,6 +74,7 @@ func (r *Replay) Fork() *Replay {
 	fork.tree = *tree
 	fork.older.Changes = slices.Clone(r.older.Changes)
 	fork.recent = slices.Clone(r.recent)
+	fork.paths = r.paths.upTo(r.older.Since, maxPathLogBytes)
 	fork.keyChanges = slices.Clone(r.keyChanges)
 	if k := tree.keys; k != nil {
 		fork.tree.keys = &keyState{k.Counters, k.byKey, k.byLease, k.log.fork(k.Counters)}
@@ -250,11 +254,24 @@ func (r *Replay) trimHistory() {
 	r.recent = append(r.recent, log.Changes...)
 	log.Changes = r.recent
 	log.Trim(r.maxChanges, r.maxBytes)
+	r.keepPaths(r.recent[len(log.Changes):])
 	log.trimCtl(r.maxChanges)
 	log.Changes = append(r.older.Changes[:0], log.Changes...)
 	r.older = log
 	clear(r.recent)
 	r.recent, r.recentBytes = r.recent[:0], 0
+}
+
+// keepPaths notes the paths of changes that leave the history. The newest change comes first.
+func (r *Replay) keepPaths(dropped []Undo) {
+	for _, u := range slices.Backward(dropped) {
+		switch e := &u.Event; {
+		case CheckPath(e.Path) != nil: // nothing has checked the undo log with which the replay began
+			r.paths = &pathLog{since: e.Rev}
+		case !IsInCtl(e.Path):
+			r.paths.add(pathEntry{e.Rev, e.More, e.Path}, maxPathLogBytes)
+		}
+	}
 }
 
 // trimCtl leaves out the oldest transactions that change only /ctl, until the others have at most maxChanges.
@@ -309,6 +326,9 @@ func (r *Replay) Finish(rev int64, pulses []Event) (*Builder, error) {
 		if b.AddUndo(u) != nil {
 			break // the builder drops a wrong history, and the data must still be recovered
 		}
+	}
+	if b.past.isUsable() {
+		b.past.paths = r.paths
 	}
 	return b, nil
 }

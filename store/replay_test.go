@@ -82,6 +82,42 @@ func TestReplayRepeatsAnotherStore(t *testing.T) {
 	}
 }
 
+// A replay keeps the paths of the changes that its history has no room for. So a reader from any rev gets all of its
+// events, and is too late only if one of them has left the history.
+func TestReplayKeepsPathsBeyondHistory(t *testing.T) {
+	const history = 8
+	for seed := range uint64(10) {
+		r, source, replica := rand.New(rand.NewPCG(seed, 3)), New(1000), New(1000)
+		for range 3 {
+			for range 50 {
+				source.Apply(anyMutation(r, source))
+			}
+			source.Apply(Mutation{Op: Set, Path: "/last", Guard: Clobber}.Append(nil)) // a transaction may exceed the whole history
+			tree, replay := source.Snapshot(), replica.Replay(history, math.MaxInt)
+			events, _, err := source.Events(MustParseGlob("/**"), replica.Snapshot().Rev()+1, tree.Rev(), math.MaxInt)
+			for _, e := range events {
+				err = errors.Join(err, replay.Apply(e))
+			}
+			b, finishErr := replay.Fork().Finish(tree.Rev(), tree.Pulses())
+			assert.Equal(t, nil, errors.Join(err, finishErr), seed)
+			assert.Equal(t, nil, errors.Join(replica.Install(b), replica.Check()), seed)
+		}
+		newest := source.Snapshot().Rev()
+		dropped := replica.UndoLog(newest, math.MaxInt32, math.MaxInt).Since
+		assert.T(t, dropped > newest/2, seed, dropped)
+		for _, pattern := range []string{"/quiet/**", "/a/k1*", "/a/*", "/etcd/kv/k2*", "/etcd/**"} {
+			glob := MustParseGlob(pattern)
+			for from := int64(1); from <= newest; from++ {
+				want, _, _ := source.Events(glob, from, newest, math.MaxInt)
+				got, _, err := replica.Events(glob, from, newest, math.MaxInt)
+				isLost := len(want) > 0 && want[0].Rev <= dropped
+				assert.Equal(t, isLost, errors.Is(err, ErrTooLate), seed, pattern, from)
+				assert.T(t, isLost || slices.EqualFunc(want, got, func(a, b Event) bool { return a.Rev == b.Rev }), seed, pattern, from)
+			}
+		}
+	}
+}
+
 func TestReplayRefusesImpossibleEvents(t *testing.T) {
 	for name, e := range map[string]Event{
 		"old":          {Rev: 1, Op: Set, Path: "/b"},
