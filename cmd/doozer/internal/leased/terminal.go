@@ -30,7 +30,7 @@ func isTerminalSignal(s os.Signal) bool { return slices.Contains(terminalSignals
 // to use it, because a pager or another target of make in doozer's own group may need it.
 type terminalState struct {
 	existed       bool // doozer had a terminal when the job began
-	isInteractive bool // standard input and output are that terminal, and only its callers share doozer's group
+	isInteractive bool // standard input and output are that terminal, and no other target of make runs
 	isWanted      bool // a process of the job waits for it
 	suspends      bool // Ctrl-Z was passed on, and has not stopped the command yet
 
@@ -44,7 +44,7 @@ func findTerminal() terminalState {
 		return err == nil && group == foreground // macOS also answers for a pipe
 	}
 	isOnTerminal := err == nil && isTerminal(syscall.Stdin) && isTerminal(syscall.Stdout)
-	return terminalState{existed: err == nil, isInteractive: isOnTerminal && !process.HasNeighbour()}
+	return terminalState{existed: err == nil, isInteractive: isOnTerminal && !process.IsBesideTarget()}
 }
 
 // hasSent reports whether a signal stands for a closed terminal or for Ctrl-\. Without doozer, the whole group would

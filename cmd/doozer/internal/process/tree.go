@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -172,12 +173,14 @@ func (t *Tree) killFound(first []Info) {
 	}
 }
 
-// HasNeighbour reports whether the caller's group has a process besides its leader, the caller and the caller's ancestors.
-func HasNeighbour() bool {
-	isAncestor := map[int]bool{}
-	for p, err := Read(os.Getpid()); err == nil && !isAncestor[p.PID]; p, err = Read(p.Parent) {
-		isAncestor[p.PID] = true
+// IsBesideTarget reports whether the caller runs under a make that has another target running in the same process group.
+func IsBesideTarget() bool {
+	ancestors := map[int]Info{}
+	for p, err := Read(os.Getpid()); err == nil && ancestors[p.PID].PID != p.PID; p, err = Read(p.Parent) {
+		ancestors[p.PID] = p
 	}
-	own := syscall.Getpgrp()
-	return slices.ContainsFunc(list(), func(p Info) bool { return p.Group == own && p.PID != own && !p.Ended && !isAncestor[p.PID] })
+	return slices.ContainsFunc(list(), func(p Info) bool {
+		_, isAncestor := ancestors[p.PID]
+		return strings.HasSuffix(ancestors[p.Parent].Name, "make") && !isAncestor && !p.Ended && p.Group == syscall.Getpgrp()
+	})
 }
