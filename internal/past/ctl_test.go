@@ -11,7 +11,9 @@ import (
 // A change in /ctl stays for longer if its transaction also changes another file, as the end of a session does.
 func TestChangesInCtlBeginAfterTheLastLostOne(t *testing.T) {
 	s := store.New(100)
-	set := func(path string) { s.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber}.Append(nil)) }
+	set := func(path string) {
+		s.Apply(store.Mutation{Op: store.Set, Path: path, Guard: store.Clobber}.Append(nil))
+	}
 	set(store.SessionDir + "s")
 	bound := s.Apply(store.Transaction{{Op: store.Set, Path: "/a", Guard: store.Clobber, Session: "s"}}.Append(nil))
 	end := s.Apply(store.Transaction{{Op: store.Del, Path: store.SessionDir + "s", Guard: store.Clobber}}.Append(nil))

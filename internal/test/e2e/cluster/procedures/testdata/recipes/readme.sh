@@ -25,6 +25,13 @@ doozer txn 'put /app/release 2' 'put /app/mode slow'
 refused REV_MISMATCH transactions.1
 has /app/mode slow
 
+# The version of the file is older than the history.
+export rev=$(doozer put /app/limit old)
+seq -f 'K%g=1' 2500 | doozer import -format dotenv /others
+doozer put /app/limit new
+both gaps.1
+printed '^new$'
+
 program report 'mkdir reporting && echo text'
 program upload 'read -r line && echo "$2" >>tokens && rmdir reporting'
 both fencing-tokens.1
