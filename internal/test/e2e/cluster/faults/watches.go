@@ -217,6 +217,9 @@ const giveUpTime = client.DefaultRetryFor - client.DefaultMaxBackoff
 // noServer matches the end of what such a watch says. The address is that of a host, or of the load balancer.
 var noServer = regexp.MustCompile(`(?m)^Error: ([0-9.]+:[0-9]+: |no server).*\n(.*\n){0,3}\z`)
 
+// silentServer matches the same end if a server may still run, and so have the data.
+var silentServer = regexp.MustCompile(`(?m)^Error: .*(no answer in time|no sign of life|no route to host).*\n(.*\n){0,3}\z`)
+
 // followByCommand runs the watch of some doozer. If that gives up in a long outage, it is started again after its last event.
 func (f *feed) followByCommand(doozer, glob string) {
 	args := func(rev int64) []string { return []string{doozer, "-r", fmt.Sprint(rev), "watch", glob} }
@@ -231,7 +234,8 @@ func (f *feed) followByCommand(doozer, glob string) {
 		return seen
 	}
 	w.resume = func() {
-		mayGiveUp := doozer != f.s.Bins.Doozer || !isDurable(f.s)
+		mustWait := isDurable(f.s) || silentServer.MatchString(p.log())
+		mayGiveUp := doozer != f.s.Bins.Doozer || !mustWait
 		if !mayGiveUp || !p.hasExited() || !noServer.MatchString(p.log()) || strings.Contains(p.log(), "another cluster than") {
 			return
 		}

@@ -93,7 +93,7 @@ func TestRecipes(t *testing.T) {
 	need.Programs(t, "ip", "openssl", "curl", "dash")
 	programs := map[string][]string{
 		"configuration": {"node", "/usr/bin/python3"},
-		"etcd":          {"etcd", "etcdctl"}, "faq": {"nginx"}, "patroni": {"patroni", "psql", "setpriv"},
+		"etcd":          {"etcd", "etcdctl"}, "faq": {"nginx", "python3"}, "patroni": {"patroni", "psql", "setpriv"},
 	}
 	scripts, err := filepath.Glob("testdata/recipes/*.sh")
 	assert.T(t, len(scripts) > 0, err)

@@ -47,3 +47,20 @@ doozer del /app/gone -1
 fails doozer txn "check /app/gone $rev" 'put /app/limit 1'
 answers 412 _/files/app/gone -b name=alice -X PUT -d 2 -H "If-Match: \"$rev\""
 echo 2 | doozer set /app/gone "$rev"
+
+# Each copy has a terminal of its own, and writes into a pipe. The user answers each prompt when it appears.
+cat >typist.py <<'END'
+import os, pty, sys
+pid, terminal = pty.fork()
+if pid == 0:
+    os.execvp(sys.argv[1], [sys.argv[1], "-m"] + sys.argv[2:])
+screen, answers = b"", 0
+while b"$6$" not in screen:
+    screen += os.read(terminal, 1000)
+    if screen.count(b"Password:") > answers:
+        answers += 1
+        os.write(terminal, b"secret\n")
+sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+END
+as=(python3 typist.py)
+both why-does-a-prompt-fail-under-a-lock-.1 's/$/ | cat/'
