@@ -129,9 +129,10 @@ func TestShortFormWithIPv6(t *testing.T) {
 func TestMistypedURIDoesNotShowItsSecret(t *testing.T) {
 	const token = "team-ABCDEFGHIJKLMNOPQRSTUVW234"
 	for secret, mistakes := range map[string][]string{
-		"hunter2":          {"a?sk=S", "a:1,sk=S", ":1?sk=S", "a:1 sk=S", "a;sk=S", "a:1sk=S", "a%26sk%3DS", "a S", "S@a", "me:S@a:1", "a&cn=b?sk=S"},
-		token:              {"S", "a,S", "a/S", "a:1:S", "a&cn=S"},
-		"0123456789abcdef": {"a:S"},
+		"hunter2":                {"a?sk=S", "a:1,sk=S", ":1?sk=S", "a:1 sk=S", "a;sk=S", "a:1sk=S", "a%26sk%3DS", "a S", "S@a", "me:S@a:1", "a&cn=b?sk=S"},
+		token:                    {"S", "a,S", "a/S", "a:1:S", "a&cn=S"},
+		"0123456789abcdef":       {"a:S"},
+		strings.Repeat("5e", 32): {"S", "a,S"},
 	} {
 		for _, mistake := range mistakes {
 			onNetwork(t, func(t *testing.T, n *network) {

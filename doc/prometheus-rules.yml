@@ -4,7 +4,7 @@ groups:
     rules:
       - alert: DoozerdDown
         # A target counts by the name of its job, or for a day after it has last served the metrics of doozerd.
-        expr: up{job=~"(?i).*doozer.*"} == 0 or (up == 0 and on (job, instance) last_over_time(doozerd_rev[1d]))
+        expr: up{job=~"(?i)(.*/)?doozerd?"} == 0 or (up == 0 and on (job, instance) last_over_time(doozerd_rev[1d]))
         for: 1m
         labels: {severity: page}
         annotations:
@@ -123,10 +123,12 @@ groups:
           summary: "the certificate in -{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "After that, clients and members refuse the node. Replace the file; no restart is needed. If your certificates are valid for a shorter time, lower the 14 days."
       - alert: DoozerdClientsFailing
-        # One failure must last 5 minutes. A rolling deploy has many short ones in a row.
+        # One failure must last 5 minutes. A rolling deploy has many short ones in a row. Nodes before 1.8.0 lack the age.
         expr: >-
           max by (job, cluster) (doozerd_info * on (job, instance) group_left ()
-          (doozerd_failure_reports and doozerd_failure_report_age_seconds >= 300))
+          (doozerd_failure_reports and doozerd_failure_report_age_seconds >= 300 or
+          (min_over_time(doozerd_failure_reports[5m]) > 0 and doozerd_failure_reports offset 5m > 0
+          unless doozerd_failure_report_age_seconds)))
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} checks or renders fail at clients of {{ $labels.cluster }}"

@@ -46,7 +46,7 @@ below that directory, as of one rev. Line ends at the end of a body are left out
   its default only for a missing file. For an empty one, too: {{get "/web/port" "" | default "80"}}
 
 null is printed as nothing, and a directory as its name. It is an error to print a whole file, list
-or object, or to give printf a value that does not fit: a body is text, so write %s, not %d.
+or object, or to give printf a value that does not fit: a body is text, so write %v, not %d.
 A template may run for 60 seconds, and write 64 MiB.
 
 It is an error if a default or an empty list would stand for files that exist outside of GLOB, or

@@ -43,9 +43,9 @@ func isAddress(s string) bool {
 	return err == nil && noPort == nil
 }
 
-// secretSigns matches a separator of a URI, a blank between words, the random part of a token, and a port that is too
-// long for the name of a service.
-var secretSigns = regexp.MustCompile(`[=&?@;]|sk%3[Dd]|\S\s+\S|-[A-Z2-7]{26}|:[^:\]]{16,}$`)
+// secretSigns matches a separator of a URI, a blank between words, the random part of a token, a secret in hex that is
+// too long for a label of DNS, and a port that is too long for the name of a service.
+var secretSigns = regexp.MustCompile(`[=&?@;]|sk%3[Dd]|\S\s+\S|-[A-Z2-7]{26}|[[:xdigit:]]{64}|:[^:\]]{16,}$`)
 
 // MayHaveSecret reports whether a typing error seems to have put a secret into an address or the name of a cluster. Such
 // a text must reach neither an error nor a DNS server.

@@ -54,7 +54,9 @@ const firstSince = (reports) => reports.map((r) => r.since).sort()[0];
 const processOf = (r) => hostOf(r) + (r.pid ? ", pid " + r.pid : "");
 
 function hostsOf(reports) {
-  const hosts = [...new Set(reports.map(hostOf))];
+  // A team does not see the names of the hosts of others, so their reports are counted.
+  const label = (same) => same[0].host || same.length === 1 ? hostOf(same[0]) : number(same.length) + " clients of " + (same[0].user ?? "admin");
+  const hosts = groupBy(reports, hostOf).map(label);
   return hosts.slice(0, named).join(", ") + (hosts.length > named ? " and " + count(hosts.length - named, "other", "others") : "");
 }
 

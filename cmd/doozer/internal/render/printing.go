@@ -38,27 +38,36 @@ func checkPrintable(value any) (any, error) {
 	return value, nil
 }
 
+func checkAll(values []any) error {
+	for _, value := range values {
+		if _, err := checkPrintable(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checked returns a function like fmt.Sprint that takes only printable values.
 func checked(sprint func(...any) string) func(...any) (string, error) {
 	return func(args ...any) (string, error) {
-		for _, arg := range args {
-			if _, err := checkPrintable(arg); err != nil {
-				return "", err
-			}
+		if err := checkAll(args); err != nil {
+			return "", err
 		}
 		text := sprint(args...)
 		return text, checkSize(int64(len(text)))
 	}
 }
 
-var errFormat = errors.New("the arguments do not fit the format: %v takes any value, %d an integer such as (.Body | add 0), and %f a fraction")
+var errFormat = errors.New("the arguments do not fit the format: each verb needs one, and %% is a percent sign. " +
+	"%v takes any value, %d an integer such as (.Body | add 0), and %f a fraction such as (.Body | multiply 1.0)")
 
 // printf fails where fmt would write a complaint, which begins with %!. The texts of the user may have these
 // characters, too, so a trial without them decides.
 func printf(format string, args ...any) (string, error) {
-	text, err := checked(func(args ...any) string { return fmt.Sprintf(format, args...) })(args...)
-	if err != nil {
-		return "", err
+	if !asksForNotation(format, args) {
+		if err := checkAll(args); err != nil {
+			return "", err
+		}
 	}
 	blanks := slices.Clone(args)
 	for i, arg := range args {
@@ -71,7 +80,20 @@ func printf(format string, args ...any) (string, error) {
 	if strings.Contains(trial, "%!") {
 		return "", errFormat
 	}
-	return text, nil
+	text := fmt.Sprintf(format, args...)
+	return text, checkSize(int64(len(text)))
+}
+
+// asksForNotation reports whether printf is asked for the type of a value, or for a list of quoted texts.
+func asksForNotation(format string, args []any) bool {
+	if len(args) != 1 {
+		return false
+	}
+	switch args[0].(type) {
+	case []string, []any:
+		return format == "%T" || format == "%q"
+	}
+	return format == "%T"
 }
 
 // addChecks makes a template check each value that it prints, and gives each loop and each call a checkpoint. The option
