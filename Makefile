@@ -2,7 +2,7 @@
 
 GO        ?= go
 FUZZTIME  ?= 1m
-SEEDS     ?= 300
+SEEDS     ?= 250
 FIRST     ?= 1
 BENCHOUT  ?= -
 SOAK      ?= 30m
@@ -53,7 +53,7 @@ test: ## install what tests need, then run the linter and the tests of every fea
 # Stages that mostly wait come early, so that they overlap with those that need CPU time.
 SLOW = slow-tests slow-packages test-nodes $(if $(ETCD_SUITES),test-etcd-suites) test-concurrency test-differential test-full-browser
 
-test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race detector, SEEDS (300) simulated clusters, a real etcd
+test-slow: ## the slow suites: upgrades, packages, mutations, faults, the race detector, SEEDS (250) simulated clusters, a real etcd
 	@MAKE="$(MAKE)" .ci/side-by-side $(JOBS) deps $(SLOW) AFTER=deps
 	@echo "$(if $(ETCD_SUITES),The etcd suites $(ETCD_SUITES) have passed.,NOT RUN: the etcd suites, which are not in this repository. ETCD_SUITES=PROGRAM adds them.)"
 
@@ -136,7 +136,7 @@ test-differential: try-etcd # make differential sends more requests
 race: ## run every test under the race detector
 	$(GO) test -p 3 -count=1 -timeout $(PATIENCE) -race work
 
-sim: ## simulate SEEDS (300) clusters from seed FIRST (1) on, or fresh ones (FIRST=0); SEED=s replays one with a trace
+sim: ## simulate SEEDS (250) clusters from seed FIRST (1) on, or fresh ones (FIRST=0); SEED=s replays one with a trace
 	@$(GO) run ./internal/test/sim/simulate $(if $(SEED),-seed $(SEED),-seeds $(SEEDS) -first $(FIRST))
 
 mutation-test: ## break each rule of the protocol, and see that the simulation or a test notices

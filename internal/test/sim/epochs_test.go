@@ -18,7 +18,7 @@ func TestEpochs(t *testing.T) {
 		"an applied change is not adopted", "a rev of a former epoch is read", "a transaction of keys succeeds", "lock held",
 		"an epoch begins from memory", "a segment has several epochs", "the journal of %v is cut", "the copies reach the cluster",
 		"%v gets a clone of the disk of %v", "a part of an unsynced write is on the disk of %v",
-		"clones start with the list %v", "a clone was adopted", "%v gets the advised list %v",
+		"clones start with the list %v", "a clone was adopted",
 	)
 }
 
@@ -37,4 +37,33 @@ func TestConnectedMajorityServesInPartialPartitions(t *testing.T) {
 	for _, drill := range []string{"partial", "partial-durable"} {
 		runDrill(t, drill, 2, "%s does not reach %s")
 	}
+}
+
+// runStory lets something happen to three healthy durable hosts that random faults rarely arrange. They must heal.
+func runStory(t *testing.T, story func(d *epochs, a, b *host)) (happened map[string]int) {
+	w := newWorld(first(1, seedsOf("salvage"))[0], nil)
+	w.plan.voters = 3
+	w.scenario.stages = journaled(func(d *epochs) []func() {
+		return []func(){d.startLoad, d.resumeWithAll, func() { story(d, d.hosts[0], d.hosts[1]) }, d.resumeWithAll}
+	})
+	assert.Equal(t, nil, w.simulate().Err)
+	return w.traced
+}
+
+// Two of three hosts exchange their disks, and all hosts run. No epoch committed anything.
+func TestExchangedDisksResume(t *testing.T) {
+	runStory(t, func(d *epochs, a, b *host) {
+		a.disk, b.disk = b.disk, a.disk
+		d.restartNow([]*host{a, b})
+	})
+}
+
+func TestAdviceCompletesAMoveWhileAHostIsDown(t *testing.T) {
+	happened := runStory(t, func(d *epochs, a, b *host) {
+		d.kill(b)
+		a.addr, d.hasMoved = d.w.newAddr(), true
+		d.restartNow([]*host{a})
+		d.awaitService("the advice does not help")
+	})
+	assert.T(t, happened["%v gets the advised list %v"] > 0)
 }

@@ -22,22 +22,6 @@ func TestSalvages(t *testing.T) {
 	}
 }
 
-// Two of three hosts exchange their disks, and all hosts run. No epoch committed anything.
-func TestExchangedDisksResume(t *testing.T) {
-	w := newWorld(first(1, seedsOf("salvage"))[0], nil)
-	w.plan.voters = 3
-	w.scenario.stages = journaled(func(d *epochs) []func() {
-		exchange := func() {
-			a, b := d.hosts[0], d.hosts[1]
-			d.kill(a)
-			d.kill(b)
-			a.disk, b.disk = b.disk, a.disk
-		}
-		return []func(){d.startLoad, d.resumeWithAll, exchange, d.resumeWithAll}
-	})
-	assert.Equal(t, nil, w.simulate().Err)
-}
-
 // A host still has the record, and three have empty disks. These left the assembly again and again.
 func TestSalvageBesideTheFormerRecord(t *testing.T) {
 	runDrill(t, "salvage", 6, "a salvage beside 3 empty disks")

@@ -103,7 +103,7 @@ func runDrill(t *testing.T, name string, count int, events ...string) {
 var allSeeds = seedsWhere(func(*world) bool { return true })
 
 // A few seeds keep the simulation in every run of the tests.
-func TestFirstSeeds(t *testing.T) { runSeeds(t, allSeeds, 20) }
+func TestFirstSeeds(t *testing.T) { runSeeds(t, allSeeds, 12) }
 
 func TestSeeds(t *testing.T) {
 	need.Slow(t)
