@@ -220,3 +220,38 @@ func TestFileThatIsNoLeaseGetsNoTimer(t *testing.T) {
 	timers.changed(store.Event{Op: store.Set, Path: keyspace.LeaseDir + "other"}, 0)
 	assert.Equal(t, 1, len(timers.heap))
 }
+
+// A relay would drop the request, because the leader has not looked at the voters yet.
+func TestNewLeaderAnswersAnotherMemberAtOnce(t *testing.T) {
+	c := newCluster(t, "A", "B")
+	c.addLongSession("S")
+	c.set(store.KeeperPath, "A")
+	assert.Equal(t, ctl.MaxTTL.String(), c.renew("B", "S"))
+}
+
+func TestMarkGivesASessionNoNewTime(t *testing.T) {
+	c := withSession(t)
+	c.pass(8*time.Second, "A", "B")
+	c.keepers["A"].Mark("S", func(error) {})
+	c.pass(5*time.Second, "A", "B")
+	assert.T(t, !c.has(store.SessionDir+"S"))
+}
+
+// Only a checkpoint of the leader itself says nothing new about the end of a lease.
+func TestLeaseLastsAsLongAsAForeignCheckpointSays(t *testing.T) {
+	c := withLeases(t, 10)
+	c.pass(8*time.Second, "A", "B")
+	c.apply(keyspace.Do(keyspace.Lease{ID: 10, TTL: 10, Left: 9}.Op(keyspace.Checkpoint)).Append(nil))
+	c.expiresIn(10, 11*time.Second)
+}
+
+// A time in the past would make the loop of the node spin.
+func TestLeaderRestsWhileNoEndIsDue(t *testing.T) {
+	c := withSession(t)
+	a := c.keepers["A"]
+	a.Tick(endRetry + time.Second)
+	assert.Equal(t, scanInterval, a.NextTick())
+	c.withheld()
+	a.Tick(a.now + time.Second)
+	assert.Equal(t, scanInterval, a.NextTick())
+}

@@ -193,3 +193,12 @@ func TestOnlyAnAnswerOfTheOriginalProvesACopy(t *testing.T) {
 	m.NoteMark(Mark{ID: "d", IsMarked: true})
 	assert.Equal(t, "", m.CopiedDisk())
 }
+
+// The clock begins when the process starts. A missing answer must not look like a recent one without -durable, which
+// would count towards the end of the durable mode.
+func TestSilentHostHasNotGivenUpDurability(t *testing.T) {
+	m, hosts := newDurableMember(), []string{"b:1"}
+	assert.T(t, !m.areAllStarted(hosts, false))
+	m.noteConfirmation("b:1", codec.Confirmation{Round: 1, Disk: "b"})
+	assert.T(t, m.areAllStarted(hosts, false))
+}

@@ -284,3 +284,15 @@ func TestMemberKeepsItsPromiseUntilItHasLeft(t *testing.T) {
 	a.hear(stateOf("B", promised(1, "B")))
 	assert.Equal(t, "C", a.self.Leader)
 }
+
+// The journal of a member may still grow, so no leader may count it.
+func TestOnlyASeekerShowsItsJournal(t *testing.T) {
+	a := member("A", 5)
+	a.hear(stateOf("C", promised(1, "C")))
+	a.Stored, a.Shown = 1, 1
+	a.hear()
+	assert.T(t, !a.self.Shown)
+	a.Role = Seeker
+	a.hear()
+	assert.T(t, a.self.Shown)
+}

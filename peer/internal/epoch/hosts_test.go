@@ -229,3 +229,12 @@ func TestNewDiskIsInPlaceAtAKnownAddress(t *testing.T) {
 func TestCopyDoesNotDiscreditItsOriginal(t *testing.T) {
 	assert.Equal(t, "A", run(seeker("A", 5, "ABC"), seeker("B", 5, "ABC"), onCopy("X", "B", 5)))
 }
+
+// A committed rev that the data lacks proves no fork, and must not hide a lower rev that proves one.
+func TestCommittedRevBeyondTheDataIsNotKept(t *testing.T) {
+	m := New("A", "A:1")
+	m.setOwnData(committedAt(nextEpoch.Rev+1, nextEpoch))
+	m.setOwnData(committedAt(nextEpoch.Rev, nextEpoch))
+	twin := stateOf("B", has(dataOf("FIRST", "TWIN", nextEpoch.Rev, "")))
+	assert.T(t, twin.lacksCommitted(m.self))
+}
