@@ -95,8 +95,9 @@ func (p *programs) try(m mutant, last check, clusters int) (by check, failure st
 		if failure != "" || err != nil {
 			return last, failure, err
 		}
+		fmt.Printf("%-72s %v passes now; searching\n", m.mutation().rule, last)
 	}
-	by, err = p.search(m, clusters)
+	by, err = p.search(m, last, clusters)
 	if err != nil {
 		return by, "", err
 	}
@@ -141,8 +142,14 @@ func (p *programs) failureOf(c check, m mutant, timeout time.Duration) (string, 
 	return "the test fails", nil
 }
 
-// search returns a check that fails with a mutant. It runs the tests of the package only if no cluster fails.
-func (p *programs) search(m mutant, clusters int) (check, error) {
+// search returns a check that fails with a mutant. Clusters take long, so it begins with the package of the last test, if any.
+func (p *programs) search(m mutant, last check, clusters int) (check, error) {
+	if last.test != "" {
+		name, err := p.firstFailedTest(m, last.pkg, "-test.failfast")
+		if name != "" || err != nil {
+			return check{pkg: last.pkg, test: name}, err
+		}
+	}
 	pkg := m.mutation().changes[0].pkg
 	if slices.Contains(p.simulated, pkg) {
 		seed, failure, err := p.firstFailedSeed(m, "-seeds", "1000000000", "-clusters", fmt.Sprint(clusters), "-only", m.mutation().only, "-until")
