@@ -10,7 +10,7 @@ import (
 // start, the host a has the disk A.
 type scenario struct {
 	name   string
-	isSlow bool   // it takes over two seconds, or varies a faster one
+	isSlow bool   // it takes seconds, or varies a faster one
 	listed string // the hosts of the first record
 
 	steps       []step // of the operator: in this order, and each at any moment
@@ -41,7 +41,7 @@ var scenarios = []scenario{
 	// View changes.
 	{name: "two ballots", listed: "abc", ballots: 2, budget: aWrite, tolerates: true},
 	{
-		name:   "crash",
+		name: "crash", isSlow: true,
 		listed: "abc", ballots: 1, budget: budget{writes: 1, crashes: 1}, slowDisks: true, tolerates: true,
 	},
 	{
@@ -163,11 +163,11 @@ var scenarios = []scenario{
 
 	// The assumptions of "Guarantees" in doc/repair.md. Each violation shows that one is needed, and that a rule can fail.
 	{
-		name: "-a names a copy", listed: "abc", ballots: 1, budget: aWrite, breaks: keepsCommitted,
+		name: "-a names a copy", isSlow: true, listed: "abc", ballots: 1, budget: aWrite, breaks: keepsCommitted,
 		steps: []step{clone('c', 'd', "abd"), restart('a', "abd")},
 	},
 	{
-		name: "clients use copies of a quorum", listed: "abc", ballots: 1, breaks: beginsOnce,
+		name: "clients use copies of a quorum", isSlow: true, listed: "abc", ballots: 1, breaks: beginsOnce,
 		steps: []step{clone('b', 'd', "def"), clone('c', 'e', "def")},
 	},
 	{
