@@ -85,7 +85,7 @@ func TestOnlyVoterStaysIfProcessHasBegunToJoin(t *testing.T) {
 	assert.T(t, !a.Left() && !a.LeaveOverdue())
 }
 
-// Seed 25247: on a slow network, the observer is still registered when the voter looks for a successor.
+// On a slow network, the observer is still registered when the voter looks for a successor.
 func TestLeavingObserverGetsNoSlot(t *testing.T) {
 	r := founded(t, 1, 1)
 	r.observe("B", "10.0.0.2:1", "A")
@@ -137,7 +137,7 @@ func TestIsolatedLeavingVoterStays(t *testing.T) {
 	r.until("A may go", 5*time.Second, r.cores["A"].Left)
 }
 
-// Seed 7200008366: the kernel may close the links of voters that are about to connect again.
+// The kernel may close the links of voters that are about to connect again.
 func TestLeavingVoterKeepsSlotsOfVotersThatConnectAgain(t *testing.T) {
 	r := founded(t, 5, 5)
 	a := r.cores["A"]

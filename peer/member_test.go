@@ -119,7 +119,7 @@ func TestNodeWhoseVotersHaveEndedLooksForOthersAtOnce(t *testing.T) {
 	}
 }
 
-// Seed 80040418: two voters were cut off together while all others were replaced. They hear each other.
+// Two voters were cut off together while all others were replaced. They hear each other.
 func TestIsolatedVotersFindCurrentMembers(t *testing.T) {
 	r := founded(t, 5, 5)
 	r.run(time.Second)

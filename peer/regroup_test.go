@@ -187,7 +187,7 @@ func (l *wantedLinks) Want(peers []link.Peer) {
 	l.wanted = append(l.wanted, addrs)
 }
 
-// Seed 53030: the handshake with a slow host may take longer than the time after which others are asked again.
+// The handshake with a slow host may take longer than the time after which others are asked again.
 func TestSlowHostIsStillDialledWhileOthersAreAskedAgain(t *testing.T) {
 	const fast, slow = "10.0.0.1:1", "10.0.0.3:1"
 	r := founded(t, 1, 1)
@@ -249,7 +249,7 @@ func TestObserverLooksForNextClusterAtOtherMembers(t *testing.T) {
 	assert.Equal(t, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}, next.(*assembling).assembly.Addrs())
 }
 
-// Seed 40006260: an observer did not know yet that the cluster was lost. A voter that had left it joined again, and had forgotten its votes.
+// An observer did not know yet that the cluster was lost. A voter that had left it joined again, and had forgotten its votes.
 func TestNodeDoesNotJoinTheClusterThatItHasLeft(t *testing.T) {
 	r := founded(t, 2, 2)
 	e := newEnvironment(r.config("A", "10.0.0.1:1").withDefaults())
@@ -297,7 +297,7 @@ func TestStatusBetweenClusters(t *testing.T) {
 	}
 }
 
-// Seed 60006361: an operator has emptied all slots, so the last voters go on.
+// An operator has emptied all slots, so the last voters go on.
 func TestLastVotersFoundNextClusterWithoutSlots(t *testing.T) {
 	r := founded(t, 2, 2)
 	r.demote("A", "A", "B")
@@ -413,7 +413,7 @@ func TestProcessThatJoinsAnswersMember(t *testing.T) {
 	}
 }
 
-// Seed 135440353: a link had outlasted a long silence, so it did not tell again who was at its other end.
+// A link had outlasted a long silence, so it did not tell again who was at its other end.
 func TestUnregisteredMemberIsGreetedAfterSilence(t *testing.T) {
 	late := link.Remote{ID: "LATE", Addr: "10.0.0.9:1"}
 	r := founded(t, 2, 2)

@@ -419,16 +419,16 @@ func TestFormerVoterEscapesBeforeNewOne(t *testing.T) {
 	}
 	assert.Equal(t, nil, a.MayEscape())
 	a.Met("10.0.0.14:1", "D")
-	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.Cluster()}}) // seeds 810005328 and 513461656: D is about to create the next cluster
+	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.Cluster()}}) // D is about to create the next cluster
 	assert.Equal(t, core.ErrRegroups, a.MayEscape())
-	for end := a.Now() + time.Minute; a.Now() < end; { // seed 820049000: it misses hosts that are gone for good
+	for end := a.Now() + time.Minute; a.Now() < end; { // it misses hosts that are gone for good
 		a.Tick(a.Clock() + a.Config().FillDelay)
 	}
 	a.Take(codec.Note{Kind: codec.VotesOf, From: "D", To: "A", Votes: &codec.Votes{Cluster: a.Cluster()}})
 	assert.Equal(t, nil, a.MayEscape())
 	a.Take(codec.Note{Kind: codec.Assembling, From: "E", To: "A", Assemble: &codec.Assemble{
 		Kind: codec.AssembleMember, Addr: "10.0.0.15:1", Cluster: "NEXT", Journal: &codec.Journal{Cluster: "NEXT", Origin: a.Cluster() + " 5\n"},
-	}}) // seed 800002538: it has begun to leave the lost cluster, and others may have its votes
+	}}) // it has begun to leave the lost cluster, and others may have its votes
 	assert.Equal(t, ErrReadOnly, a.MayEscape())
 }
 

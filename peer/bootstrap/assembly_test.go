@@ -598,7 +598,7 @@ func (m *meeting) answers(addr string, noMajority bool, j codec.Journal) {
 	m.Take(codec.Note{Kind: codec.Assembling, From: strings.ToUpper(addr[:1]), To: "A", Assemble: &said})
 }
 
-// Seed 69914: the last member of the newest cluster, and one that has missed it, dial this process. Neither has a majority.
+// The last member of the newest cluster, and one that has missed it, dial this process. Neither has a majority.
 func TestNewestUnlistedMemberIsJoined(t *testing.T) {
 	newest, older := codec.Journal{Cluster: "NEXT", Rev: 9, Origin: "LOST 7\n"}, codec.Journal{Cluster: "LOST", Rev: 7}
 	journals := []codec.Journal{{}, newest, {Cluster: "LATER", Rev: 11, Origin: "NEXT 9\nLOST 7\n"}}
@@ -650,7 +650,7 @@ func TestAcceptedFoundingIgnoresUnlistedMember(t *testing.T) {
 		m.Tick(m.raw + turnEvery)
 	}
 	assert.Equal(t, (*Outcome)(nil), m.Result())
-	m.Refused("b:1") // seed 830011496: nobody can have learned it any more
+	m.Refused("b:1") // nobody can have learned it any more
 	m.Refused("c:1")
 	m.Tick(m.raw + turnEvery)
 	assert.Equal(t, &Outcome{Cluster: "former", Via: "F"}, m.Result())

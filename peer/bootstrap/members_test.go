@@ -69,7 +69,7 @@ func TestDataIsNotGivenUpForAnotherCluster(t *testing.T) {
 	}
 }
 
-// Seed 1013843: that member has missed the cluster that this process has left.
+// That member has missed the cluster that this process has left.
 func TestClusterWithoutTheDataIsNotJoinedLater(t *testing.T) {
 	m := newMeeting(t)
 	m.config.Left = "LATER"
@@ -147,7 +147,7 @@ func TestFormerMembersAgreeOnList(t *testing.T) {
 	}
 }
 
-// Seed 135433471: this process has accepted a founding when it hears of a better list. It waits for the process with that list, so the
+// This process has accepted a founding when it hears of a better list. It waits for the process with that list, so the
 // founding is never finished.
 func TestFoundingIsGivenUpWhenItsBallotIsOver(t *testing.T) {
 	const own, better, ballot = "a:1 b:1", "a:1 y:1 z:1", 3
@@ -191,7 +191,7 @@ func TestGreetingNamesBallotsThatAreOver(t *testing.T) {
 	assert.Equal(t, ballot+2, over())
 }
 
-// Seed 700015227: two processes have left the same cluster with different lists, and neither host is in the list of the other. Each waited for
+// Two processes have left the same cluster with different lists, and neither host is in the list of the other. Each waited for
 // the other one to found the next cluster.
 func TestOneOfTwoListsCounts(t *testing.T) {
 	for _, row := range []struct {
@@ -233,7 +233,7 @@ func TestUnlistedMemberIsAnswered(t *testing.T) {
 	assert.T(t, slices.ContainsFunc(m.Ready(), func(n codec.Note) bool { return n.To == "F" }))
 }
 
-// Seed 800002437: the hosts of the list have newer journals than the last voter, which is not in the list. Its votes may have more.
+// The hosts of the list have newer journals than the last voter, which is not in the list. Its votes may have more.
 func TestVotesOfUnlistedMemberAreAwaited(t *testing.T) {
 	for _, row := range []struct {
 		what, hosts, cluster string
@@ -273,7 +273,7 @@ func TestDataIsNotGivenUpForUnlistedMember(t *testing.T) {
 	assert.Equal(t, &Outcome{Cluster: "NEXT", Via: "F"}, m.Result())
 }
 
-// Seed 53030: all hosts of the list were started again. The last process with their data is not in the list, and has left its cluster.
+// All hosts of the list were started again. The last process with their data is not in the list, and has left its cluster.
 func TestOfferOfMissingDataDelaysFounding(t *testing.T) {
 	for _, row := range []struct {
 		what   string
@@ -299,7 +299,7 @@ func TestOfferOfMissingDataDelaysFounding(t *testing.T) {
 	}
 }
 
-// Seed 60014564: the last member of a cluster hung after it had said that it has all data. The others went on without it, and without data.
+// The last member of a cluster hung after it had said that it has all data. The others went on without it, and without data.
 func TestHangingProcessWithAllDataIsWaitedFor(t *testing.T) {
 	m := newMeeting(t)
 	data := memoryOf("LOST", 7)
@@ -327,7 +327,7 @@ func TestHangingProcessWithAllDataIsWaitedFor(t *testing.T) {
 	assert.Equal(t, "B", f.Source)
 }
 
-// Seed 80071358: a process has promised, and is then out of reach. It has the newest journal.
+// A process has promised, and is then out of reach. It has the newest journal.
 func TestPromiseOfAProcessOutOfReachDoesNotCount(t *testing.T) {
 	m := newMeeting(t)
 	m.says("b:1", codec.Assemble{Kind: codec.AssembleGreeted, Journal: &codec.Journal{Cluster: "LOST", Rev: 7}})
@@ -342,7 +342,7 @@ func TestPromiseOfAProcessOutOfReachDoesNotCount(t *testing.T) {
 	assert.T(t, m.founds(m.config.Patience))
 }
 
-// Seed 50021980: a member left its lost cluster while this process was joining it. It has the only copy of the newest data.
+// A member left its lost cluster while this process was joining it. It has the only copy of the newest data.
 func TestMemberThatCouldNotBeJoinedIsAskedAgain(t *testing.T) {
 	for _, offers := range []bool{false, true} {
 		m := newMeeting(t)
@@ -366,7 +366,7 @@ func TestMemberThatCouldNotBeJoinedIsAskedAgain(t *testing.T) {
 	}
 }
 
-// Seed 62569: processes that were started since have never heard of the list.
+// Processes that were started since have never heard of the list.
 func TestListIsGivenUpWithoutItsData(t *testing.T) {
 	m := newMeeting(t)
 	own, theirs := m.list(), "a:1 b:1 z:1"
@@ -380,7 +380,7 @@ func TestListIsGivenUpWithoutItsData(t *testing.T) {
 	assert.Equal(t, theirs, m.list())
 	m.Refused("b:1")
 	m.Tick(3 * turnEvery)
-	assert.Equal(t, theirs, m.list()) // the data may be at z:1, too (seed 750029208)
+	assert.Equal(t, theirs, m.list()) // the data may be at z:1, too
 	m.Refused("z:1")
 	m.Tick(4 * turnEvery)
 	assert.Equal(t, own, m.list())

@@ -167,7 +167,7 @@ func TestGuardsOfFencing(t *testing.T) {
 		{"no quorum of the founders answers", Lost, func(n *node) { vacate(n, "bcd"); n.restart("e") }},
 		{"a bare quorum of them answers", Done, func(n *node) { vacate(n, "bc"); n.restart("de") }},
 		{"a member has a quorum", Lost, func(n *node) { n.hear("B", "b", codec.Assemble{Kind: codec.AssembleMember, Cluster: ours}) }},
-		{"a member of another cluster was just met", Lost, func(n *node) { n.MetElsewhere("b", "B") }}, // seed 820052437
+		{"a member of another cluster was just met", Lost, func(n *node) { n.MetElsewhere("b", "B") }},
 		{"that cluster is unrelated", Done, func(n *node) {
 			n.MetElsewhere("b", "B")
 			n.hear("B", "b", codec.Assemble{Kind: codec.AssembleMember, Cluster: "OTHER"})
@@ -182,7 +182,7 @@ func TestGuardsOfFencing(t *testing.T) {
 		{"a survivor has newer data, and claims this host", Done, func(n *node) {
 			n.hear("X", "b", codec.Assemble{Left: ours, List: "a b", Journal: inMemory(1)})
 		}},
-		{"a survivor has newer data, and claims other hosts", Lost, func(n *node) { // seed 100845
+		{"a survivor has newer data, and claims other hosts", Lost, func(n *node) {
 			n.hear("X", "b", codec.Assemble{Left: ours, List: "b c", Journal: inMemory(1)})
 		}},
 		{"a member has applied more", Lost, func(n *node) {
