@@ -36,6 +36,9 @@ func (f *follower) tryWithDisk(ctx context.Context, store func(diskmark.Mark) er
 	defer f.warnIfSlow()()
 	if !f.marked.Relock() {
 		f.closeMark()
+		if err := f.Guard(f.cluster.Cluster); err != nil { // the next mark may be that of another volume
+			return err
+		}
 		ctx, cancel := context.WithTimeoutCause(ctx, SlowDisk/4, errStillLocked)
 		defer cancel()
 		if f.marked, err = diskmark.Lock(ctx, f.File, false); err != nil {

@@ -171,6 +171,9 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 	if err := n.sync(); err != nil {
 		return err
 	}
+	if err := f.Guard(f.cluster.Cluster); err != nil { // a volume may have come during the sync
+		return err
+	}
 	former := f.former
 	if f.phase == recording {
 		former = fmt.Sprintf("%s.%d", f.File, f.part.rev)

@@ -81,6 +81,9 @@ type Config struct {
 	// may be nil. The journal of a durable host continues no other file that it finds.
 	Loaded func() *Found
 
+	// Guard returns an error while the files at the path of the journal must not get the data of a cluster. It may be nil.
+	Guard func(cluster string) error
+
 	File string                                // the current part
 	Name string                                // by which the servers know this journal: see NameOf
 	Open func(context.Context) (Source, error) // finds the cluster
@@ -188,6 +191,9 @@ func Run(ctx context.Context, c Config) error {
 			}
 		case errors.Is(err, errNoCluster): // the node says why
 			r.pause = minPause
+		case errors.Is(err, journal.ErrOtherCluster): // each attempt renews the report, which the status needs
+			r.logFailure(err)
+			r.pause = maxServerPause
 		case r.makeRoom(err):
 			continue
 		default:
@@ -285,6 +291,9 @@ func (c Config) withDefaults() Config {
 	if c.Loaded == nil {
 		c.Loaded = func() *Found { return nil }
 	}
+	if c.Guard == nil {
+		c.Guard = func(string) error { return nil }
+	}
 	if c.MaxAge == 0 {
 		c.MaxAge = DefaultMaxAge
 	}
@@ -313,10 +322,15 @@ func (r *recorder) warnf(format string, args ...any) { r.Warn(fmt.Sprintf(format
 
 // logFailure logs a failure unless it is the same as the last one.
 func (r *recorder) logFailure(err error) {
-	if text := err.Error(); text != r.failure {
-		r.failure = text
-		r.warnf("%v: trying again", err)
+	if err.Error() == r.failure {
+		return
 	}
+	r.failure = err.Error()
+	if errors.Is(err, journal.ErrOtherCluster) {
+		r.warnf("%s: %v: %s", r.File, err, journal.OtherClusterRemedy)
+		return
+	}
+	r.warnf("%v: trying again", err)
 }
 
 // follow finds the cluster and records its changes until something fails or ctx ends.
@@ -332,6 +346,9 @@ func (r *recorder) follow(ctx context.Context) error {
 	}
 	r.connected = true
 	r.isAwaited = r.Durable || now.Quorum.Commits()
+	if err := r.Guard(now.Cluster); err != nil {
+		return r.reportFailure(ctx, s, err)
+	}
 	near, isNear := s.(*nodeSource)
 	if err := r.acquireLock(isNear); err != nil {
 		return r.reportFailure(ctx, s, err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -245,7 +246,7 @@ func (t *journalTable) longestList(cluster string, now time.Duration) (longest s
 }
 
 // addTo adds the journals that follow this node to the status, and what is wrong with any journal of the cluster.
-func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf func(*journalProgress) journalRole) {
+func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf func(*journalProgress) journalRole, isDurable bool) {
 	s.Volatile = len(t.marks) == 0 && t.hasHeardAll(now)
 	for _, name := range slices.Sorted(maps.Keys(t.marks)) {
 		m := t.marks[name]
@@ -274,9 +275,7 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 		case m.problem != "" && stillReports(s, m.member): // otherwise the disk may have recovered since
 			p := membership.Problem{Text: fmt.Sprintf("the journal %s stores nothing: %s", host, membership.Printable(m.problem)), For: behind}
 			if role != quorumJournal {
-				p.Steps = []membership.Step{
-					{Text: "remove the cause on that host, such as a full disk: the journal then goes on by itself. Until then, a power cut of all hosts can lose changes"},
-				}
+				p.Steps = []membership.Step{{Text: journalRemedy(m.problem, isDurable)}}
 			}
 			s.Add(p)
 		case role == quorumJournal:
@@ -284,6 +283,18 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 			s.Advice = append(s.Advice, fmt.Sprintf("the journal %s is %v behind, at rev %d: look at the log of doozerd on that host, or of doozer journal if that runs there", host, behind.Round(time.Second), m.stored))
 		}
 	}
+}
+
+// journalRemedy returns the step for a journal that reports a problem.
+func journalRemedy(problem string, isDurable bool) string {
+	const repair = "remove the cause on that host, such as a full disk: the journal then goes on by itself. "
+	switch {
+	case problem == journal.ErrOtherCluster.Error():
+		return journal.OtherClusterRemedy
+	case isDurable:
+		return repair + "A write is still acknowledged only when a quorum of the disks has it"
+	}
+	return repair + "Until then, a power cut of all hosts can lose changes"
 }
 
 // stillReports reports whether a member is neither gone nor silent, so that its reports still arrive.

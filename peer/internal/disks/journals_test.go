@@ -15,7 +15,7 @@ import (
 
 func journalStatus(t *journalTable, now time.Duration) *membership.Status {
 	s := &membership.Status{ID: "A"}
-	t.addTo(s, now, func(*journalProgress) journalRole { return otherJournal })
+	t.addTo(s, now, func(*journalProgress) journalRole { return otherJournal }, false)
 	return s
 }
 
@@ -94,7 +94,7 @@ func TestProblemOfAbsentHostIsNotPresent(t *testing.T) {
 		"evicted": {membership.Status{Members: []membership.MemberStatus{{ID: "B"}}, Gone: []membership.GoneVoter{{ID: "B"}}}, 0},
 		"removed": {membership.Status{}, 0},
 	} {
-		v.journals.addTo(&row.status, v.raw, func(*journalProgress) journalRole { return quorumJournal })
+		v.journals.addTo(&row.status, v.raw, func(*journalProgress) journalRole { return quorumJournal }, false)
 		assert.Equal(t, row.problems, len(row.status.Problems), name)
 	}
 	v.members = noMembers{}
@@ -152,5 +152,15 @@ func TestHostsWithOneNameKeepTheirJournalsApart(t *testing.T) {
 	for _, journals := range []*journalTable{all, other} {
 		assert.Equal(t, hosts, journals.agreedHosts("C", 0))
 		assert.Equal(t, 3, len(journals.marks))
+	}
+}
+
+func TestLostDiskOfADurableClusterRisksNoWrite(t *testing.T) {
+	journals := newJournals()
+	journals.note(codec.JournalReport{Name: "db1:/j", Problem: "no such file or directory"}, "A", 20, time.Second)
+	for _, isDurable := range []bool{false, true} {
+		s := &membership.Status{ID: "A"}
+		journals.addTo(s, time.Second, func(*journalProgress) journalRole { return otherJournal }, isDurable)
+		assert.Equal(t, !isDurable, strings.Contains(s.Problems[0].Steps[0].Text, "can lose changes"))
 	}
 }

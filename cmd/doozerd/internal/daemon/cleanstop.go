@@ -21,7 +21,13 @@ func (d *daemon) closeNode(node *peer.Node) {
 		return
 	}
 	stored := make(chan error, 1)
-	go func() { stored <- stop.Store(d.Recover) }()
+	go func() {
+		err := d.guard.check()
+		if err == nil {
+			err = stop.Store(d.Recover)
+		}
+		stored <- err
+	}()
 	err := errors.New("the disk does not answer")
 	select {
 	case err = <-stored:

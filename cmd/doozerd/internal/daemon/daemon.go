@@ -55,6 +55,7 @@ type daemon struct {
 
 	marked  chan struct{} // see recorder.Config
 	storage *storage      // nil without a journal
+	guard   *journalGuard
 
 	certWarnings logbuf.Limiter
 	noticesOnce  sync.Once
@@ -77,9 +78,10 @@ func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) 
 			return err
 		}
 	}
+	guard := o.newJournalGuard()
 	var warnings logbuf.Limiter
 	for {
-		switch err := runNode(ctx, o, manager, log, logs); {
+		switch err := runNode(ctx, o, guard, manager, log, logs); {
 		case errors.Is(err, peer.ErrUnfounded):
 			log.Warn("starting again with a new id", "cause", err)
 		case isTentative(err):
@@ -98,11 +100,11 @@ func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) 
 }
 
 // runNode runs one node. It first does everything that can fail on this machine, and only then contacts other hosts.
-func runNode(ctx context.Context, o *Config, manager serviceManager, log *slog.Logger, logs *logbuf.Writer) error {
+func runNode(ctx context.Context, o *Config, guard *journalGuard, manager serviceManager, log *slog.Logger, logs *logbuf.Writer) error {
 	d := &daemon{
 		Config: o, log: log, logs: logs, manager: manager, id: peer.NewID(), marked: make(chan struct{}, 1),
 		limits: divideFiles(maxFiles(), o.MaxConns, o.Etcd != ""), wrongSecrets: wrongSecrets{log: log},
-		handshakes: handshakes{log: log},
+		handshakes: handshakes{log: log}, guard: guard,
 	}
 	var err error
 	if d.tls, err = o.loadCertificates(); err != nil {
@@ -188,6 +190,8 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 	if err != nil {
 		return joinError(err)
 	}
+	d.guard.node.Store(node)
+	defer d.guard.node.Store(nil)
 	defer d.closeNode(node)
 	if d.storage != nil {
 		d.storage.store.Store(node.Applied())

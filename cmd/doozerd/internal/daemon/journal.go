@@ -69,6 +69,7 @@ func (d *daemon) recordUntil(ctx context.Context, node *peer.Node) {
 		Durable: d.Durable,
 		Marked:  d.marked,
 		Loaded:  d.storage.takeLoaded,
+		Guard:   d.guard.checkRecording,
 
 		MaxAge:  d.JournalMaxAge,
 		MaxSize: d.JournalMaxSize,

@@ -71,6 +71,9 @@ func (d *daemon) diskHosts() []string {
 
 // readJournal reads the file of -recover. The result is nil if it is missing or empty.
 func (d *daemon) readJournal() (*peer.Recovery, error) {
+	if err := d.guard.checkLoad(); err != nil {
+		return nil, err
+	}
 	j, err := loader.Load(d.Recover, d.addr, d.diskHosts(), d.log)
 	switch {
 	case errors.As(err, new(loader.PathError)) && errors.Is(err, fs.ErrNotExist):

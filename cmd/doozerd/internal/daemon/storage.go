@@ -22,8 +22,9 @@ import (
 // storage gives a node its journal for the view change of a durable cluster.
 type storage struct {
 	diskmark.Beside
-	name string // of the cluster
-	log  *slog.Logger
+	name  string // of the cluster
+	log   *slog.Logger
+	guard *journalGuard
 
 	changes, bytes int // limits of the history
 
@@ -45,11 +46,21 @@ func (d *daemon) newStorage() peer.Storage {
 	}
 	bytes := int(memory.AtMost(memory.Total(d.Memory).Log(), store.MaxUndoBytes))
 	d.storage = &storage{Beside: diskmark.Beside(d.Recover), name: d.Cluster, log: d.log, changes: min(d.Hist, store.MaxUndoChanges), bytes: bytes, marked: d.marked}
+	d.storage.guard = d.guard
 	return d.storage
+}
+
+// ReadMark is the first access of a node to its disk, and the node does not wait for long if the mount hangs.
+func (s *storage) ReadMark() (diskmark.Mark, error) {
+	s.guard.noteStart()
+	return s.Beside.ReadMark()
 }
 
 // UpdateMark tells the recorder of a change, because the disk may count from now on.
 func (s *storage) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark.Mark, error) {
+	if err := s.guard.check(); err != nil {
+		return diskmark.Mark{}, err
+	}
 	var before diskmark.Mark
 	after, err := s.Beside.UpdateMark(func(now diskmark.Mark) diskmark.Mark {
 		before = now
@@ -66,7 +77,8 @@ func (s *storage) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark
 
 // Hold reads a journal that counts only once: while it is held, it reports nothing more as stored.
 func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
-	if s.held == nil || least == 0 {
+	err = s.guard.checkLoad()
+	if err == nil && (s.held == nil || least == 0) {
 		err = s.load()
 	}
 	if err == nil {

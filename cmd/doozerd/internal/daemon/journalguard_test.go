@@ -1,0 +1,114 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/wire"
+)
+
+// filesIn returns the contents of the files in a directory, by name.
+func filesIn(t *testing.T, dir string) map[string]string {
+	entries, err := os.ReadDir(dir)
+	assert.Equal(t, nil, err)
+	files := map[string]string{}
+	for _, e := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
+		assert.Equal(t, nil, err)
+		files[e.Name()] = string(content)
+	}
+	return files
+}
+
+// mountAt makes the directory of a journal lead to a volume, in one step as a mount does.
+func mountAt(t *testing.T, journal, volume string) {
+	dir := filepath.Dir(journal)
+	assert.Equal(t, nil, os.Symlink(volume, dir+".next"))
+	assert.Equal(t, nil, os.Rename(dir+".next", dir))
+}
+
+// awaitStatus reads the status until it has a text, or lacks it.
+func awaitStatus(t *testing.T, cl *client.Client, text string, isWanted bool) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for tick := time.Tick(50 * time.Millisecond); ; <-tick {
+		status, _, err := cl.Get(ctx, wire.StatusPath, client.Now)
+		assert.Equal(t, nil, err, text)
+		if strings.Contains(string(status), text) == isWanted {
+			return
+		}
+	}
+}
+
+func TestJournalOnALateVolumeStaysUntouched(t *testing.T) {
+	need.Long(t)
+	t.Parallel()
+	for name, isDurable := range map[string]bool{"durable": true, "not durable": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := durableConfig(t)
+			c.Durable = isDurable
+			c.Journal = filepath.Join(t.TempDir(), "mount", "journal")
+			volume, bare := t.TempDir(), t.TempDir()
+			mountAt(t, c.Journal, volume)
+			c.Name = withDaemon(t, c, func(cl *client.Client) {
+				appendTo(t, "")(cl)
+				awaitJournal(t, c, cl)
+			})
+			before := filesIn(t, volume)
+
+			mountAt(t, c.Journal, bare)
+			withDaemon(t, c, func(cl *client.Client) {
+				appendTo(t, "")(cl)
+				awaitJournal(t, c, cl)
+				mountAt(t, c.Journal, volume)
+				awaitStatus(t, cl, journal.OtherClusterRemedy, true)
+
+				mountAt(t, c.Journal, bare)
+				awaitStatus(t, cl, journal.OtherClusterRemedy, false)
+				appendTo(t, "x")(cl)
+
+				mountAt(t, c.Journal, volume)
+				awaitStatus(t, cl, journal.OtherClusterRemedy, true)
+			})
+			assert.Equal(t, before, filesIn(t, volume))
+			withDaemon(t, c, appendTo(t, "x"))
+		})
+	}
+}
+
+func TestOlderCopyOfTheOwnJournalGetsTheNewestWrites(t *testing.T) {
+	need.Long(t)
+	t.Parallel()
+	c := durableConfig(t)
+	c.Journal = filepath.Join(t.TempDir(), "mount", "journal")
+	small, large := t.TempDir(), t.TempDir()
+	mountAt(t, c.Journal, small)
+	c.Name = withDaemon(t, c, appendTo(t, ""))
+	withDaemon(t, c, func(cl *client.Client) {
+		assert.Equal(t, nil, os.CopyFS(large, os.DirFS(small)))
+		appendTo(t, "x")(cl)
+		_, err := cl.Set(t.Context(), "/b", client.Clobber, []byte("the newest write"))
+		assert.Equal(t, nil, err)
+		mountAt(t, c.Journal, large)
+		deadline := time.Now().Add(time.Minute)
+		for tick := time.Tick(50 * time.Millisecond); ; <-tick {
+			content, _ := os.ReadFile(c.Journal)
+			if strings.Contains(string(content), "the newest write") {
+				break
+			}
+			assert.T(t, time.Now().Before(deadline), "the copy is not written")
+		}
+		appendTo(t, "xx")(cl)
+	})
+	withDaemon(t, c, appendTo(t, "xxx"))
+}
