@@ -39,6 +39,7 @@ var (
 	// ErrUnknownOutcome means that a write may have been applied, or may still be. Either its
 	// response did not arrive, or the server found no majority in time and does not know. The error
 	// also wraps the reason: the error of a context, a *[ConnError], or an *[Error].
+	// A write that fails with [ErrNotStored] may take effect, too.
 	ErrUnknownOutcome = errors.New("the write may or may not have been applied")
 
 	// ErrNewCluster means that the addresses now lead to another cluster than the client's, or that
@@ -111,7 +112,7 @@ const (
 func (c Code) String() string { return wire.Response_Err(c).String() }
 
 // Error is the error response of a server. The server has not done what was asked, or does not
-// know: see [ErrUnknownOutcome]. A Set or Del that fails with RevMismatch, IsDir or NotDir still
+// know: see [ErrUnknownOutcome] and [ErrNotStored]. A Set or Del that fails with RevMismatch, IsDir or NotDir still
 // uses a rev, in which the server sets /ctl/err.
 type Error struct {
 	Code   Code

@@ -85,7 +85,7 @@ func ExampleClient_Set_election() {
 			fmt.Println(host, "is the master")
 		case errors.Is(err, client.ErrRevMismatch):
 			fmt.Println(host, "is not the master:", err)
-		case errors.Is(err, client.ErrUnknownOutcome):
+		case errors.Is(err, client.ErrUnknownOutcome), errors.Is(err, client.ErrNotStored):
 			fmt.Println(host, "has to read the file to know")
 		default:
 			log.Fatal(err)
@@ -124,6 +124,87 @@ func ExampleClient_Set_update() {
 	// Output:
 	// host-1
 	// host-2
+}
+
+// Two workers have read the same job, and only one takes it. A Del alone would succeed for both.
+func ExampleTxn_takeJob() {
+	ctx, c, stop := connect()
+	defer stop()
+	_, err := c.Set(ctx, "/jobs/7", client.Missing, []byte("send mail"))
+	check(err)
+
+	job, rev, err := c.GetLatest(ctx, "/jobs/7")
+	check(err)
+	if rev == client.Missing { // a check of this rev would pass for every worker
+		return
+	}
+	for _, worker := range []string{"a", "b"} {
+		_, err := c.Txn().Check("/jobs/7", rev).Del("/jobs/7", client.Clobber).Commit(ctx)
+		switch {
+		case err == nil:
+			fmt.Printf("%s has the job: %s\n", worker, job)
+		case errors.Is(err, client.ErrUnknownOutcome), errors.Is(err, client.ErrNotStored):
+			fmt.Println(worker, "may have deleted the job, but must not run it")
+		case errors.Is(err, client.ErrRevMismatch):
+			fmt.Println(worker, "is too late")
+		default:
+			log.Fatal(err)
+		}
+	}
+	// Output:
+	// a has the job: send mail
+	// b is too late
+}
+
+// The file is always in exactly one place, and replaces no other file.
+func ExampleTxn_move() {
+	ctx, c, stop := connect()
+	defer stop()
+	_, err := c.Set(ctx, "/todo/7", client.Missing, []byte("send mail"))
+	check(err)
+
+	move := func(from, to string) error {
+		body, rev, err := c.GetLatest(ctx, from)
+		if err != nil {
+			return err
+		}
+		if rev == client.Missing {
+			return fmt.Errorf("there is no %s", from)
+		}
+		_, err = c.Txn().Check(from, rev).Del(from, client.Clobber).Set(to, client.Missing, body).Commit(ctx)
+		return err
+	}
+	check(move("/todo/7", "/doing/a/7"))
+	fmt.Println(move("/todo/7", "/doing/b/7"))
+	for file, err := range c.Walk(ctx, "/**/7", client.Now) {
+		check(err)
+		fmt.Printf("%s: %s\n", file.Path, file.Body)
+	}
+	// Output:
+	// there is no /todo/7
+	// /doing/a/7: send mail
+}
+
+// The token of a lock is the rev of its file. So a check lets a write happen only while the lock is held.
+func ExampleTxn_fencedWrite() {
+	ctx, c, stop := connect()
+	defer stop()
+
+	s, err := c.OpenSession(ctx, client.SessionConfig{})
+	check(err)
+	defer s.Close(ctx)
+	l, err := s.Lock(ctx, "/lock/report")
+	check(err)
+	write := func(state string) error {
+		_, err := c.Txn().Check(l.Path(), l.Token()).Set("/report/state", client.Clobber, []byte(state)).Commit(ctx)
+		return err
+	}
+	fmt.Println(write("begun"))
+	check(l.Unlock(ctx))
+	fmt.Println(write("done"))
+	// Output:
+	// <nil>
+	// /lock/report: REV_MISMATCH
 }
 
 func ExampleClient_Watch() {
@@ -339,6 +420,28 @@ func ExampleClient_Wait() {
 	_, err := c.Wait(ctx, "/app/never", client.Now)
 	fmt.Println(err)
 	// Output: context deadline exceeded
+}
+
+// A loop waits from the rev after the last event. With Now, it could get the same event again, or miss one.
+func ExampleClient_Wait_loop() {
+	ctx, c, stop := connect()
+	defer stop()
+
+	rev, err := c.Rev(ctx)
+	check(err)
+	for _, limit := range []string{"10", "20"} {
+		_, err := c.Set(ctx, "/app/limit", client.Clobber, []byte(limit))
+		check(err)
+	}
+	for range 2 {
+		ev, err := c.Wait(ctx, "/app/*", rev+1)
+		check(err)
+		fmt.Printf("%s\n", ev.Body)
+		rev = ev.Rev
+	}
+	// Output:
+	// 10
+	// 20
 }
 
 // With several addresses, the client survives the loss of a server.

@@ -21,7 +21,7 @@ const MaxChanges = store.MaxChanges
 //		Del("/app/old.conf", client.Clobber).
 //		Commit(ctx)
 //
-// Changes must not have the same path, one must not be below another, and none may be in /ctl.
+// A file may have one check and one write. One file must not be below another, and none may be in /ctl.
 type Txn struct {
 	client  *Client
 	changes []*wire.Change
@@ -43,6 +43,9 @@ func (e *ChangeError) Unwrap() error { return e.Err }
 func (c *Client) Txn() *Txn { return &Txn{client: c} }
 
 // Check makes the transaction fail unless the file has exactly this rev. [Missing] means that there is no such file.
+//
+// The transaction may also write the file, with a guard that this rev passes, such as [Clobber]. Then the check takes
+// place just before that write. Unlike a guard, a check fails if the file was deleted, so only one program can take a file.
 func (t *Txn) Check(path string, rev int64) *Txn {
 	return t.add(wire.Change_CHECK, path, rev, nil).exactly(rev > Missing)
 }
@@ -82,11 +85,12 @@ func (t *Txn) exactly(exact bool) *Txn {
 
 // Commit applies the transaction. revs has the new rev of each change, and 0 for each check. If a guard or a path makes the
 // transaction fail, the error is a [*ChangeError]. If the response is lost, it wraps [ErrUnknownOutcome], as for a Set: then
-// either all changes have happened or none.
+// either all changes have happened or none. After [ErrNotStored], they may take effect, too.
 func (t *Txn) Commit(ctx context.Context) (revs []int64, err error) {
-	resp, err := t.client.do(ctx, &wire.Request{Verb: wire.Request_TXN.Enum(), Changes: t.changes})
+	changes, origins := t.foldChecks()
+	resp, err := t.client.do(ctx, &wire.Request{Verb: wire.Request_TXN.Enum(), Changes: changes})
 	if err != nil {
-		return nil, t.explain(err)
+		return nil, t.explain(err, origins)
 	}
 	revs = make([]int64, len(t.changes))
 	for i, rev := len(revs)-1, resp.GetRev(); i >= 0; i-- {
@@ -98,12 +102,72 @@ func (t *Txn) Commit(ctx context.Context) (revs []int64, err error) {
 	return revs, nil
 }
 
-// explain adds to err the change that it is about, if the server has named one.
-func (t *Txn) explain(err error) error {
-	answer := new(Error)
-	if errors.As(err, &answer) && answer.change != nil && int(*answer.change) < len(t.changes) && *answer.change >= 0 {
-		i := int(*answer.change)
-		return &ChangeError{Index: i, Path: t.changes[i].GetPath(), Err: err}
+// An origin has the indexes in a Txn from which one change of the request was made.
+type origin struct{ change, guard int }
+
+// foldChecks returns the changes of the request. The protocol allows each path only once, so the check of a written file
+// becomes the guard of that write. Writes keep their order, which decides their revs.
+func (t *Txn) foldChecks() (changes []*wire.Change, origins []origin) {
+	pairs := t.checkedWrites()
+	for i, change := range t.changes {
+		from := origin{change: i, guard: i}
+		pair, hasPair := pairs[change.GetPath()]
+		switch {
+		case hasPair && i == pair.guard:
+			continue
+		case hasPair && i == pair.change:
+			from = pair
+			check := t.changes[pair.guard]
+			change = &wire.Change{Op: change.Op, Path: change.Path, Value: change.Value, Rev: check.Rev, Exact: check.Exact}
+		}
+		changes = append(changes, change)
+		origins = append(origins, from)
 	}
-	return err
+	return changes, origins
+}
+
+// checkedWrites returns, by path, a write and the check that can replace its guard. The server refuses any other
+// repetition of a path.
+func (t *Txn) checkedWrites() map[string]origin {
+	if len(t.changes) > MaxChanges { // the server must see that there are too many
+		return nil
+	}
+	checks := map[string]int{}
+	for i, change := range t.changes {
+		// A negative rev names no version of a file.
+		if change.GetOp() == wire.Change_CHECK && change.GetRev() >= Missing {
+			checks[change.GetPath()] = i
+		}
+	}
+	pairs := map[string]origin{}
+	for i, change := range t.changes {
+		check, isChecked := checks[change.GetPath()]
+		// The guard of the write may be dropped only if the check implies it.
+		if isChecked && change.GetOp() != wire.Change_CHECK && passesGuard(t.changes[check].GetRev(), change) {
+			pairs[change.GetPath()] = origin{change: i, guard: check}
+		}
+	}
+	return pairs
+}
+
+// passesGuard reports whether a file with this rev passes the guard of a write.
+func passesGuard(rev int64, write *wire.Change) bool {
+	if write.GetExact() {
+		return rev == write.GetRev() && rev > Missing
+	}
+	return rev <= write.GetRev() || write.GetRev() == Clobber
+}
+
+// explain adds to err the change that it is about, if the server has named one.
+func (t *Txn) explain(err error, origins []origin) error {
+	answer := new(Error)
+	if !errors.As(err, &answer) || answer.change == nil || *answer.change < 0 || int(*answer.change) >= len(origins) {
+		return err
+	}
+	from := origins[*answer.change]
+	i := from.change
+	if answer.Code == RevMismatch {
+		i = from.guard
+	}
+	return &ChangeError{Index: i, Path: t.changes[i].GetPath(), Err: err}
 }

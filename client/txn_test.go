@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -41,6 +42,26 @@ func TestTxn(t *testing.T) {
 
 	_, err = c.Txn().Set("/a", client.Clobber, nil).Set("/ctl/x", client.Clobber, nil).Commit(ctx)
 	assert.T(t, errors.As(err, &failed) && failed.Index == 1, err)
+}
+
+func TestCheckedWriteIsBlamedForItsPath(t *testing.T) {
+	n := startNode(t, 100)
+	n.set("/file", "")
+	_, err := dial(t, n.listen("")).Txn().Check("/file/a", client.Missing).Set("/file/a", client.Clobber, nil).Commit(t.Context())
+	failed := new(client.ChangeError)
+	assert.T(t, errors.As(err, &failed) && errors.Is(err, client.ErrNotDir), err)
+	assert.Equal(t, 1, failed.Index)
+}
+
+func TestChecksOfWrittenFilesCountAsChanges(t *testing.T) {
+	txn := dial(t, startNode(t, 100).listen("")).Txn()
+	for i := range client.MaxChanges / 2 {
+		txn.Check(fmt.Sprint("/", i), client.Missing).Del(fmt.Sprint("/", i), client.Clobber)
+	}
+	_, err := txn.Commit(t.Context())
+	assert.Equal(t, nil, err)
+	_, err = txn.Del("/more", client.Clobber).Commit(t.Context())
+	assert.Equal(t, "OTHER: bad transaction: 257 changes, more than 256", fmt.Sprint(err))
 }
 
 // A transaction whose response is lost is not sent again.

@@ -152,7 +152,8 @@ func (c *Client) Rev(ctx context.Context) (int64, error) {
 }
 
 // Wait returns the first event at or after rev that matches the glob. It waits until there is one,
-// or ctx ends.
+// or ctx ends. [Now] includes the present rev, so Wait may return the last change again. In a loop,
+// pass the rev of the last event + 1.
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
 	if rev == Now {
 		var err error
