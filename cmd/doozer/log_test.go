@@ -48,7 +48,7 @@ func TestDiffBodies(t *testing.T) {
 }
 
 func TestSizesAndAges(t *testing.T) {
-	for text, want := range map[string]string{"1G": "1G", "1024M": "1G", "500m": "500M", "2GB": "2G", "1500": "1500"} {
+	for text, want := range map[string]string{"1G": "1G", "1GiB": "1G", "1024M": "1G", "500m": "500M", "2GB": "2G", "1500": "1500"} {
 		size, err := parseSize(text)
 		assert.Equal(t, []any{want, nil}, []any{sizeText(size), err})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/cmd/internal/duration"
+	"github.com/ha/doozerd/internal/memory"
 )
 
 // parseRev reads a rev as a person writes it: decimal, with or without a sign.
@@ -46,19 +47,13 @@ func define[T any](f *flag.FlagSet, to *T, name, usage, preset string, parse fun
 
 const sizeUnits = "KMGT"
 
-// parseSize reads a number of bytes, which may have a unit.
+// parseSize is memory.Parse with the error that doozer has always printed.
 func parseSize(s string) (int64, error) {
-	number := strings.TrimSuffix(strings.ToUpper(s), "B")
-	digits := strings.TrimRight(number, sizeUnits)
-	n, err := strconv.ParseInt(digits, 10, 64)
-	unit, shift := number[len(digits):], 0
-	if unit != "" {
-		shift = 10 * (strings.Index(sizeUnits, unit) + 1)
-	}
-	if err != nil || len(unit) > 1 || n <= 0 || n<<shift>>shift != n {
+	n, err := memory.Parse(s)
+	if err != nil {
 		return 0, errors.New("write a size like 500M or 2G")
 	}
-	return n << shift, nil
+	return n, nil
 }
 
 // sizeText returns a number of bytes with the largest unit that divides it.

@@ -9,7 +9,8 @@ import (
 func TestParse(t *testing.T) {
 	for text, want := range map[string]int64{
 		"1": 1, "7B": 7, "2KiB": 2 << 10, "512MiB": 512 << 20, "3GiB": 3 << 30, "1TiB": 1 << 40,
-		"": 0, "0": 0, "-1": 0, "MiB": 0, "1.5GiB": 0, "1MB": 0, "1G": 0, "1 MiB": 0, "9000000TiB": 0,
+		"1G": 1 << 30, "1MB": 1 << 20, "500m": 500 << 20, "2Gi": 2 << 30, "1gib": 1 << 30,
+		"": 0, "0": 0, "-1": 0, "MiB": 0, "1.5GiB": 0, "1iB": 0, "1BB": 0, "1KM": 0, "1 MiB": 0, "9000000TiB": 0,
 	} {
 		got, err := Parse(text)
 		assert.Equal(t, want, got, text)

@@ -21,17 +21,19 @@ func Format(bytes int64) string {
 
 var errSize = errors.New("must be a whole number of bytes above 0, or of KiB, MiB, GiB or TiB, such as 512MiB")
 
-// Parse parses a positive size. The syntax is that of GOMEMLIMIT.
+// Parse parses a positive size. Units are powers of 1024, in either case: 1G, 1GB, 1Gi and 1GiB are the same.
 func Parse(text string) (int64, error) {
-	number := strings.TrimRight(text, "BKMGTi")
-	for i, unit := range units {
-		if suffix := text[len(number):]; suffix == unit || suffix == "" {
-			n, err := strconv.ParseInt(number, 10, 64)
-			if err != nil || n < 1 || n > math.MaxInt64>>(10*i) {
-				break
-			}
-			return n << (10 * i), nil
+	number, shift := strings.TrimSuffix(strings.ToUpper(text), "B"), 0
+	for i, unit := range units[1:] {
+		digits, hasUnit := strings.CutSuffix(strings.TrimSuffix(number, "I"), unit[:1])
+		if hasUnit {
+			number, shift = digits, 10*(i+1)
+			break
 		}
 	}
-	return 0, errSize
+	n, err := strconv.ParseInt(number, 10, 64)
+	if err != nil || n < 1 || n > math.MaxInt64>>shift {
+		return 0, errSize
+	}
+	return n << shift, nil
 }
