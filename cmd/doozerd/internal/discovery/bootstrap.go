@@ -159,8 +159,8 @@ func (b *bootstrap) becomeCreator(ctx context.Context, c *client.Client) (won bo
 }
 
 // createFile writes a file unless it exists, and returns its body and rev then. It reads the
-// file if the answer to the write was lost. If it returns client.ErrUnknownOutcome, the write
-// may still happen, and the caller may repeat the call.
+// file if the answer to the write was lost. If it returns client.ErrUnknownOutcome or
+// client.ErrNotStored, the write may take effect, and the caller may repeat the call.
 func createFile(ctx context.Context, c *client.Client, path, body string) (current string, rev int64, err error) {
 	rev, setErr := c.Set(ctx, path, client.Missing, []byte(body))
 	if setErr == nil {
