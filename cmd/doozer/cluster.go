@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -230,7 +231,11 @@ func (c *call) unlock(ctx context.Context, cl *client.Client) error {
 		}
 		id = sessions[i].ID
 	}
-	return cl.MarkSession(ctx, id)
+	err := cl.MarkSession(ctx, id)
+	if errors.As(err, new(*client.Error)) {
+		return err
+	}
+	return console.InDoubt(err) // without an answer, the server may have marked the session
 }
 
 // explainUnbound returns the error of unlock for a path that belongs to no session.

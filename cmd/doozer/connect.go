@@ -95,12 +95,21 @@ func (c *call) dialAnd(ctx context.Context, f func(context.Context, *client.Clie
 		if err == nil {
 			err = f(ctx, cl)
 		}
-		return explainByDisks(ctx, cl, err)
+		return explainRefusal(ctx, cl, err)
 	})
 	if err != nil && cl != nil {
 		cl.Close()
 	}
 	return cl, err
+}
+
+// explainRefusal must not turn an unknown outcome into "not written": the answer to a second attempt says nothing about
+// the first.
+func explainRefusal(ctx context.Context, cl *client.Client, err error) error {
+	if mayTakeEffect(err) {
+		return err
+	}
+	return explainByDisks(ctx, cl, err)
 }
 
 // A dialError means that no connection was made.

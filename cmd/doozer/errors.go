@@ -87,12 +87,30 @@ func report(ctx context.Context, e env, err error) int {
 		}
 		return own.status
 	case own.error == nil && errors.As(context.Cause(ctx), &signaled):
+		if mayTakeEffect(err) { // as under timeout(1)
+			printError(e, err)
+		}
 		return signaled.Status()
 	case errors.As(err, &missing):
 		fmt.Fprintln(e.Stderr, missing)
 		return exitError
 	}
+	printError(e, err)
+	if isMismatch(err) {
+		return exitMismatch
+	}
+	return own.status
+}
+
+func printError(e env, err error) {
 	lines := "Error: " + message(err) + "\n"
+	switch {
+	case !mayTakeEffect(err):
+	case strings.Contains(lines, wire.DetailUnknown): // scripts look for these words, which the server has said already
+		lines += "The " + describeDoubt(err) + "\n"
+	default:
+		lines += wire.DetailUnknown + "the " + describeDoubt(err) + "\n"
+	}
 	if h := hint(err); h != "" {
 		lines += h + "\n"
 	}
@@ -100,10 +118,27 @@ func report(ctx context.Context, e env, err error) int {
 		lines = string(console.Visible([]byte(lines)))
 	}
 	fmt.Fprint(e.Stderr, lines)
-	if isMismatch(err) {
-		return exitMismatch
+}
+
+// mayTakeEffect reports whether a write of the command that has failed with err may have happened, or may still happen.
+func mayTakeEffect(err error) bool {
+	return errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrNotStored) || console.Known(err).IsInDoubt
+}
+
+// describeDoubt says what is known about a write that may take effect. The caller adds the first article.
+func describeDoubt(err error) string {
+	write := "write"
+	if path := console.Known(err).Path; path != "" {
+		write += " of " + path
 	}
-	return own.status
+	switch {
+	case errors.Is(err, client.ErrNotStored):
+		return write + " is decided, even if get does not show it yet, but a power cut may undo it."
+	case errors.Is(err, client.ErrUnknownOutcome):
+		return write + " may have happened, or may still happen, even if get does not show it yet. " +
+			"If you repeat it with the same REV, status 1 may mean that the first attempt has succeeded."
+	}
+	return write + " may take effect despite this error."
 }
 
 // isMismatch reports whether the server refused a write because of its rev. After a write that was sent
@@ -137,16 +172,15 @@ func fixedLine(err error) string {
 	return ""
 }
 
-// hint returns the second line of an error: its path, the reason, and what to do. It is "" if the first
+// hint returns the last line of an error: its path, the reason, and what to do. It is "" if the first
 // line says everything.
 func hint(err error) string {
 	known := console.Known(err)
 	switch {
 	case known.Advice != "":
 		return known.Advice
-	case errors.Is(err, client.ErrUnknownOutcome):
-		return "The write of " + cmp.Or(known.Path, "the file") + " may still happen, even if get does not show it yet. " +
-			"Repeat it: with a REV other than -1, only one of the two can happen."
+	case errors.Is(err, client.ErrUnknownOutcome), errors.Is(err, client.ErrNotStored):
+		return "" // see describeDoubt
 	case errors.Is(err, client.ErrNewCluster):
 		return "Revs of the old cluster mean nothing here: read the current state, and continue from there."
 	case errors.Is(err, client.ErrInvalidURI):

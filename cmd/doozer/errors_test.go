@@ -21,8 +21,8 @@ import (
 	"github.com/ha/doozerd/internal/wire"
 )
 
-const mayHappen = "The write of the file may still happen, even if get does not show it yet. " +
-	"Repeat it: with a REV other than -1, only one of the two can happen.\n"
+const mayHappen = "write may have happened, or may still happen, even if get does not show it yet. " +
+	"If you repeat it with the same REV, status 1 may mean that the first attempt has succeeded.\n"
 
 // These errors cannot be produced by a script.
 func TestReport(t *testing.T) {
@@ -39,7 +39,7 @@ func TestReport(t *testing.T) {
 			console.Explain(&client.Error{Code: client.Other, Detail: wire.DetailNoMajority}, "/x", ""), 2,
 			"Error: OTHER: not written: no majority of the voters answered in time\n/x: doozer status says which servers are missing, and what helps.\n",
 		},
-		{&client.Error{Code: client.Other, Detail: "outcome unknown: because"}, 2, "Error: OTHER: outcome unknown: because\n" + mayHappen},
+		{&client.Error{Code: client.Other, Detail: "outcome unknown: because"}, 2, "Error: OTHER: outcome unknown: because\nThe " + mayHappen},
 		{fmt.Errorf("doozer:?: %w", client.ErrInvalidURI), 2, "Error: invalid uri\nA URI is doozer:?ca=HOST:PORT, or just HOST:PORT.\n"},
 		{console.AsOutputError(syscall.EPIPE), 0, ""},
 		{console.AsOutputError(syscall.ENOSPC), 2, "Error: no space left on device\n"},
@@ -47,17 +47,17 @@ func TestReport(t *testing.T) {
 		{
 			fmt.Errorf("%w: %w", client.ErrUnknownOutcome, io.ErrUnexpectedEOF), 2,
 			"Error: the write may or may not have been applied: unexpected EOF\n" +
-				mayHappen,
+				"outcome unknown: the " + mayHappen,
 		},
 		{
 			fmt.Errorf("%w: %w", client.ErrUnknownOutcome, mismatch), 2,
 			"Error: the write may or may not have been applied: REV_MISMATCH\n" +
-				mayHappen,
+				"outcome unknown: the " + mayHappen,
 		},
 		{
 			fmt.Errorf("%w: %w", client.ErrUnknownOutcome, context.DeadlineExceeded), 2,
 			"Error: the write may or may not have been applied: no answer in time\n" +
-				mayHappen,
+				"outcome unknown: the " + mayHappen,
 		},
 		{
 			dialError{&client.ConnError{Addr: "host:1", Err: fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)}}, 2,
@@ -84,7 +84,7 @@ func TestReportServerError(t *testing.T) {
 	}{
 		{&client.Error{Code: client.Other, Detail: "permission denied"}, "Error: OTHER: permission denied\n/x: the secret or token does not allow this: .*&sk=SECRET.*\n"},
 		{&client.Error{Code: client.Other, Detail: "invalid glob pattern: x"}, "Error: OTHER: invalid glob pattern: x\n/x: a glob is a path .*\n"},
-		{&client.Error{Code: client.Other, Detail: "outcome unknown: x"}, "Error: OTHER: outcome unknown: x\nThe write of /x may still happen, .* Repeat it: .*\n"},
+		{&client.Error{Code: client.Other, Detail: "outcome unknown: x"}, "Error: OTHER: outcome unknown: x\nThe write of /x may have happened, .* If you repeat it .*\n"},
 		{&client.Error{Code: client.BadPath}, "Error: BAD_PATH\n/x: a path is / or .*\n"},
 		{console.WithPath("/a_b", &client.Error{Code: client.BadPath}), "Error: BAD_PATH\n/a_b: servers before release 1\\.2\\.0 .*\n"},
 		{console.WithPath("/ctl/a_b", &client.Error{Code: client.BadPath}), "Error: BAD_PATH\n/ctl/a_b: a path is / or .*\n"},
@@ -104,6 +104,30 @@ func TestReportServerError(t *testing.T) {
 		report(context.Background(), env{Console: console.Console{Stderr: &stderr}}, console.WithPath("/x", c.err))
 		assert.T(t, regexp.MustCompile(`\A(?:`+c.stderr+`)\z`).MatchString(stderr.String()), c.err, stderr.String())
 	}
+}
+
+func TestWriteThatMayTakeEffectSaysOutcomeUnknownOnce(t *testing.T) {
+	lost := fmt.Errorf("%w: %w", client.ErrUnknownOutcome, io.EOF)
+	overdue := &client.Error{Code: client.Other, Detail: wire.DetailUnknown + "x"}
+	signaled, cancel := context.WithCancelCause(t.Context())
+	cancel(leased.SignalError{Signal: syscall.SIGTERM})
+	for _, err := range []error{
+		lost, overdue, console.Advise(lost, "Advice."), console.Advise(overdue, "Advice."),
+		fmt.Errorf("%w: %w", client.ErrUnknownOutcome, overdue),
+		&client.Error{Code: client.Other, Detail: wire.DetailNotStored + "x"},
+	} {
+		for ctx, status := range map[context.Context]int{t.Context(): 2, signaled: 143} {
+			var stderr bytes.Buffer
+			assert.Equal(t, status, report(ctx, env{Console: console.Console{Stderr: &stderr}}, console.WithPath("/x", err)))
+			assert.Equal(t, 1, strings.Count(stderr.String(), "outcome unknown"), err, stderr.String())
+		}
+	}
+}
+
+// The refusal of the second copy of a delete says nothing about the first copy, so the disks are not even asked.
+func TestStalledDisksDoNotHideAnUnknownOutcome(t *testing.T) {
+	err := fmt.Errorf("%w: %w", client.ErrUnknownOutcome, &client.Error{Code: client.Other, Detail: wire.DetailNoMajority})
+	assert.Equal(t, err, explainRefusal(t.Context(), nil, err))
 }
 
 // A server must not be able to send control characters to the terminal.

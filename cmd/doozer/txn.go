@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -31,13 +32,20 @@ a change. Without arguments, the changes are read from standard input, one in ea
   set PATH REV < FILE    use the content of a local file; put can do that, too
   del PATH REV           delete the file if it has not changed since REV, as del does
 
-Quote words as in a shell. FILE may be -, for standard input. Empty lines, and lines that begin
-with #, are left out.
+A deleted file passes the REV of set and del. To replace or delete exactly one version, check the
+file, too, and write it with REV -1.
+
+Quote words as in a shell. An object or array that is valid JSON is stored as typed. FILE may be -,
+for standard input, which passes any variable unchanged:
+
+  printf %s "$value" | doozer txn 'check /app/db 12' 'put /app/db < -'
+
+Empty lines, and lines that begin with #, are left out.
 
 With -sync, it exits when a quorum has the changes on disk: see set.
 
 It prints the path and the new rev of each file that was changed. If a file has another rev,
-nothing is written, the exit status is 1, and the error names that file. No path may occur
+nothing is written, the exit status is 1, and the error names that file. No path may be written
 twice, be below another, or be in /ctl. There may be 256 changes.`,
 		example: `$ doozer txn 'check /app/release 12' 'set /app/limit -1 100' 'del /app/old 9'
 /app/limit 15
@@ -64,6 +72,24 @@ type change struct {
 
 // etcdCheck is how etcdctl compares a rev.
 var etcdCheck = regexp.MustCompile(`^mod(?:_revision)?\("?([^")]+)"?\) *= *"?(\d+)"?$`)
+
+// likeJSON splits a put or set before a value that begins like an object or an array.
+var likeJSON = regexp.MustCompile(`(?s)^(\s*(?:put|set\s+\S+)\s+\S+\s+)([{[].*\S)\s*$`)
+
+// quoteJSON protects a value that is an object or an array from the splitting into words. If the value only begins like
+// JSON, the line stays, and invalid is the value as it was typed.
+func quoteJSON(line string) (quoted, invalid string) {
+	m := likeJSON.FindStringSubmatch(line)
+	switch {
+	case m == nil:
+		return line, ""
+	case json.Valid([]byte(m[2])):
+		return m[1] + shell.Quote(m[2]), ""
+	}
+	return line, m[2]
+}
+
+func countQuotes(text string) int { return strings.Count(text, `"`) + strings.Count(text, "'") }
 
 var (
 	errNoChange  = errors.New("not one of: check PATH REV, put PATH VALUE, set PATH REV VALUE, set PATH REV < FILE, del PATH REV")
@@ -135,6 +161,7 @@ func (c *call) parseChange(ctx context.Context, line string) (ch change, err err
 	if m := etcdCheck.FindStringSubmatch(strings.TrimSpace(line)); m != nil {
 		return ch, console.Advise(errNoChange, "To compare the rev: check "+shell.Quote(absolute(m[1]))+" "+m[2])
 	}
+	line, invalidJSON := quoteJSON(line)
 	words := shell.Split(line + "\n")
 	if last := len(words) - 1; words[last] != "" {
 		return ch, errOpenQuote
@@ -161,11 +188,15 @@ func (c *call) parseChange(ctx context.Context, line string) (ch change, err err
 	case ch.op == "set" && len(value) == 1:
 		ch.body = []byte(value[0])
 		c.explainText(line, value[0])
+		if countQuotes(value[0]) < countQuotes(invalidJSON) {
+			c.Warn("the value of %s is not valid JSON, so it loses its quotes. To keep them, see %s help txn", console.Printable(ch.path), c.Name)
+		}
 	case ch.op == "set" && len(value) == 2 && value[0] == "<":
 		ch.body, err = c.readValue(ctx, value[1])
 	case ch.op == "set" && len(value) > 1:
 		command := words[:len(words)-len(value)]
-		err = console.Advise(errors.New("the value has several words: put it in quotes"), shell.Line(command)+" "+shell.Quote(strings.Join(value, " ")))
+		meant := cmp.Or(invalidJSON, strings.Join(value, " "))
+		err = console.Advise(errors.New("the value has several words: put it in quotes"), shell.Line(command)+" "+shell.Quote(meant))
 	default:
 		err = errNoChange
 	}
@@ -220,7 +251,7 @@ func (c *call) commit(ctx context.Context, cl *client.Client, changes []change) 
 		}
 	}
 	_, err = c.Stdout.Write(lines.Bytes())
-	return errors.Join(console.AsOutputError(err), c.syncDisks(ctx, cl, slices.Max(revs)))
+	return c.finishWrite(ctx, cl, slices.Max(revs), console.AsOutputError(err))
 }
 
 // explainChange adds to err the path of the change that failed, and the reason.
@@ -232,6 +263,9 @@ func explainChange(changes []change, err error) error {
 	ch := changes[failed.Index]
 	if ch.op == "check" && ch.rev > client.Missing && isMismatch(err) {
 		return console.Explain(err, ch.path, fmt.Sprintf("the file does not have rev %d", ch.rev))
+	}
+	if strings.HasSuffix(err.Error(), " occurs twice") {
+		return console.Explain(err, ch.path, "a file may have one check and one write, whose REV is -1 or at least that of the check")
 	}
 	return console.WithPath(ch.path, explainMismatch(ch.path, ch.rev, err))
 }

@@ -41,7 +41,7 @@ can see the arguments of a process, so write a secret with set.`,
 				if err != nil {
 					return err
 				}
-				return errors.Join(c.printRev(rev), c.syncDisks(ctx, cl, rev))
+				return c.finishWrite(ctx, cl, rev, c.printRev(rev))
 			})
 		},
 	}
@@ -171,7 +171,7 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 		} else if len(body) == 0 && file == input.Stdio && c.Terminal.Stderr {
 			fmt.Fprintf(c.Stderr, "Standard input was empty, so %s is empty now.\n", path)
 		}
-		return errors.Join(c.printRev(rev), c.syncDisks(ctx, cl, rev))
+		return c.finishWrite(ctx, cl, rev, c.printRev(rev))
 	})
 }
 
@@ -193,6 +193,12 @@ func (c *call) checkReached(ctx context.Context, cl *client.Client, rev int64) e
 		return err
 	}
 	return console.Advise(fmt.Errorf("the cluster has not reached rev %d, and standard input is empty", rev), c.setLine(client.Clobber, c.args[1]))
+}
+
+// finishWrite ends a command whose write was acknowledged. A script must not take a failure of the output or of -sync for
+// a refusal of the write.
+func (c *call) finishWrite(ctx context.Context, cl *client.Client, rev int64, outputErr error) error {
+	return console.InDoubt(errors.Join(outputErr, c.syncDisks(ctx, cl, rev)))
 }
 
 // syncDisks returns when a majority of the disks has everything up to rev, if the user wants that. The change was made in any case.
@@ -240,7 +246,7 @@ func delCommand() command {
 		summary: "delete a file if it has not changed since REV",
 		help: `Deletes the file PATH, and directories above it that become empty. If the file has
 changed since REV, nothing is deleted and the exit status is 1. With REV -1, it is
-deleted in any case. It is no error if there is no such file.`,
+deleted in any case. It is no error if there is no such file: txn can check for one.`,
 		example: `$ doozer del /message 10`,
 		options: []string{"r"},
 		run: func(ctx context.Context, c *call) error {

@@ -13,6 +13,8 @@ type Error struct {
 	Path   string // that it is about
 	Why    string // better than the server's answer
 	Advice string // what the user should type instead, or has to know. That is the last line
+
+	IsInDoubt bool // a write of the command may take effect, whatever Err says
 }
 
 func (e Error) Error() string { return e.Err.Error() }
@@ -44,6 +46,16 @@ func WithPath(path string, err error) error {
 func Advise(err error, advice string) error {
 	known := Known(err)
 	known.Advice = advice
+	return known
+}
+
+// InDoubt records that a write may take effect although the command fails with err. It returns nil for nil.
+func InDoubt(err error) error {
+	if err == nil {
+		return nil
+	}
+	known := Known(err)
+	known.IsInDoubt = true
 	return known
 }
 

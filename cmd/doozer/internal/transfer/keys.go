@@ -292,6 +292,7 @@ func (w *keyWriter) send(ctx context.Context, t *keyspace.Txn) (isRepeated bool,
 	}
 	if errors.Is(err, client.ErrUnknownOutcome) {
 		w.repeats()
+		return true, console.InDoubt(w.client.RestoreKeys(ctx, t, w.piece))
 	}
 	return true, w.client.RestoreKeys(ctx, t, w.piece)
 }

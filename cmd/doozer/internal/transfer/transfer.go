@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
@@ -114,15 +115,34 @@ func (p plan) counts() string {
 
 // change makes all changes in one transaction, or one by one if there are too many or the cluster refuses such a transaction.
 func (t Transfer) change(ctx context.Context, cl *client.Client, p plan) error {
-	done, err := t.changeAtOnce(ctx, cl, p)
+	var doubts doubts
+	done, err := t.changeAtOnce(ctx, cl, p, &doubts)
 	if !done {
 		err = t.changeEach(ctx, cl, p)
+	}
+	return doubts.addTo(err)
+}
+
+// doubts remembers whether a failed write may take effect. The command may end with another error, such as the refusal of
+// a second attempt or of another file.
+type doubts struct{ exist atomic.Bool }
+
+// note takes the result of a write.
+func (d *doubts) note(err error) {
+	if errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrNotStored) {
+		d.exist.Store(true)
+	}
+}
+
+func (d *doubts) addTo(err error) error {
+	if d.exist.Load() {
+		return console.InDoubt(err)
 	}
 	return err
 }
 
 // changeAtOnce returns false if changeEach has to do what is left.
-func (t Transfer) changeAtOnce(ctx context.Context, cl *client.Client, p plan) (done bool, err error) {
+func (t Transfer) changeAtOnce(ctx context.Context, cl *client.Client, p plan, doubts *doubts) (done bool, err error) {
 	if n := len(p.set) + len(p.del); n < 2 || n > client.MaxChanges {
 		return n == 0, nil
 	}
@@ -139,6 +159,7 @@ func (t Transfer) changeAtOnce(ctx context.Context, cl *client.Client, p plan) (
 		left = left[1:]
 	}
 	_, err = txn.Commit(ctx)
+	doubts.note(err)
 	if errors.Is(err, client.ErrUnknownOutcome) {
 		_, err = txn.Commit(ctx) // without guards, it may happen twice
 		if errors.Is(err, client.ErrRevMismatch) && !errors.Is(err, client.ErrUnknownOutcome) {
@@ -214,12 +235,14 @@ func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() err
 	room := semaphore.NewWeighted(maxInFlight)
 	progress := t.Console.StartProgress("changed", total)
 	warn := sync.OnceFunc(t.warnOfRepetition)
+	var doubts doubts
 	err := parallel.All(func(yield func(func() error) bool) {
 		for f, change := range changes {
 			path, size := f.path, min(int64(max(f.after, 1)), maxInFlight)
 			_ = room.Acquire(context.Background(), size) // cannot fail, and each change ends with its context
 			if !yield(func() error {
 				err := change()
+				doubts.note(err)
 				if errors.Is(err, client.ErrUnknownOutcome) {
 					warn()
 					err = change()
@@ -228,6 +251,7 @@ func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() err
 				if errors.Is(err, client.ErrNoSpace) { // the server counts too much for writes in progress
 					_ = room.Acquire(context.Background(), maxInFlight)
 					err = change()
+					doubts.note(err)
 					room.Release(maxInFlight)
 				}
 				if err == nil {
@@ -244,5 +268,5 @@ func (t Transfer) inParallel(total int, changes iter.Seq2[storedFile, func() err
 	if err != nil {
 		t.Console.Warn("%d of %d files were changed. Repeat the command to change the others.", progress.Done(), total)
 	}
-	return err
+	return doubts.addTo(err)
 }

@@ -31,7 +31,10 @@ type forgetfulNode struct {
 	*peer.Node
 	transactions atomic.Int32
 	drops        atomic.Bool // it does not apply the first one
+	resigns      atomic.Bool // it refuses all writes after the first one
 }
+
+func (n *forgetfulNode) Writable() bool { return !n.resigns.Load() || n.transactions.Load() == 0 }
 
 func (n *forgetfulNode) Transact(ctx context.Context, t store.Transaction, done func(store.Event, error)) error {
 	isFirst := n.transactions.Add(1) == 1
@@ -94,6 +97,23 @@ func TestImportAfterUnknownOutcome(t *testing.T) {
 	for i, name := range []string{"a", "b"} {
 		body, rev, err := tree.Get("/in/" + name)
 		assert.Equal(t, []any{name, tree.Rev() - 1 + int64(i), nil}, []any{string(body), rev, err}) // the second transaction was the last change
+	}
+}
+
+func TestRefusalOfASecondAttemptLeavesTheFirstInDoubt(t *testing.T) {
+	f := startForgetful(t)
+	f.resigns.Store(true)
+	err := Restore{Transfer: f.Transfer, File: "../../../../internal/journal/testdata/version1", Path: "/"}.Run(t.Context())
+	assert.T(t, errors.Is(err, client.ErrReadOnly) && console.Known(err).IsInDoubt, err)
+
+	for _, first := range []error{client.ErrUnknownOutcome, client.ErrNoSpace} {
+		results := make(chan error, 2)
+		results <- first
+		results <- client.ErrReadOnly
+		err = f.inParallel(1, func(yield func(storedFile, func() error) bool) {
+			yield(storedFile{path: "/a"}, func() error { return <-results })
+		})
+		assert.Equal(t, errors.Is(first, client.ErrUnknownOutcome), console.Known(err).IsInDoubt, first)
 	}
 }
 
