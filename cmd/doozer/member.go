@@ -42,9 +42,9 @@ func upgradeCommand() command {
 	return command{
 		name:    "upgrade",
 		summary: "complete an upgrade: raise the level of the cluster",
-		help: `Turns on the features that need this release on all members. Afterwards, earlier releases
-can neither join nor read the journals: there is no downgrade. It fails if a member is too old.
-A new cluster does not need it.`,
+		help: `Turns on the features that need release 1.3.0 or later on all members. Afterwards, releases before
+1.3.0 can neither join nor read the journals, and the level cannot be lowered. It fails if a member
+is too old. A new cluster does not need it.`,
 		example: `$ doozer upgrade
 the cluster is at level 3`,
 		options: []string{"json"},

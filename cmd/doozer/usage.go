@@ -37,11 +37,11 @@ Other users can see the arguments of a process, so put a URI with a secret into 
 Exit status:
   0    done
   1    the rev of the file does not allow the write (REV_MISMATCH)
-  2    any other error
+  2    any other error, also a wrong option or value
   75   others have the lock
   124  the lock was lost, so the program was killed
   126  the program to run is not executable
-  127  no such command, or wrong arguments
+  127  no such command, or a wrong number of arguments
   130  interrupted by Ctrl-C; for other signals, 128 + their number
 lock, elect and hold return the exit status of their program.
 
@@ -137,6 +137,7 @@ var ownMeanings = map[string]map[string]string{
 		"watch": "begin at this REV; -1: now",
 		"":      "read the state at this REV; -1: the newest",
 	},
+	"t": {"": "how long to wait: a TIME like 5 (seconds) or 1m30s; 0s: no limit"},
 }
 
 // meaningFor returns what an option means for one command. The general text is for all commands, and may begin with
