@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 )
@@ -28,8 +29,10 @@ const (
 	maxReportHost = 64 // bytes
 )
 
-var reportPattern = regexp.MustCompile(`^` + reportPrefix +
-	`([a-z]+) of ([a-z]+) (/\S*) on (\S+), pid (\d{1,9})(?:, status (\d{1,3}))?, since (\S+)$`)
+var reportPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^` + reportPrefix +
+		`([a-z]+) of ([a-z]+) (/\S*) on (\S+), pid (\d{1,9})(?:, status (\d{1,3}))?, since (\S+)$`)
+})
 
 // String returns the owner text. A path that does not fit into MaxSessionText is cut, and ends in **.
 func (r Report) String() string {
@@ -48,7 +51,7 @@ func (r Report) String() string {
 
 // ParseReport reads an owner text. Any client may have written the text, so unprintable characters are replaced.
 func ParseReport(owner string) (r Report, ok bool) {
-	match := reportPattern.FindStringSubmatch(owner)
+	match := reportPattern().FindStringSubmatch(owner)
 	if match == nil {
 		return r, false
 	}
