@@ -74,7 +74,7 @@ $(filter-out proto-fresh test-etcd-suites,$(PLAIN)) $(RACING) race figures $(FAU
 
 # As the programs are built, so that nothing is compiled twice. Without data for debuggers, compiling takes a tenth less.
 $(PLAIN): export CGO_ENABLED = 0
-$(PLAIN) $(RACING) race: export PATH := $(PATH):$(CURDIR)/bin/prometheus
+$(PLAIN) $(RACING) race: export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/prometheus
 $(RACING): export CGO_ENABLED = 1
 $(PLAIN) $(RACING): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
@@ -160,7 +160,7 @@ screenshots: deps ## take pictures of the WebView into bin/screenshots, and upda
 figures $(FAULTS) differential: build
 
 # Without etcd, the figures say so in a line, and do the rest.
-figures: $(if $(BASELINE),baseline) ## measure clusters beside etcd and BASELINE=COMMIT; ONLY=keys,outages selects parts; BENCHOUT=doc/dev/performance.md keeps the results
+figures: $(if $(BASELINE),baseline) ## measure clusters beside etcd and BASELINE=COMMIT; ONLY=keys,outages selects parts; BENCHOUT=doc/dev/performance.md measures that page again
 	@GO=$(GO) .ci/etcd bin/etcd >/dev/null 2>&1 || true
 	@PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/figures -o $(BENCHOUT) -only "$(ONLY)" \
 		$(if $(BASELINE),-baseline bin/baseline)
@@ -210,7 +210,7 @@ KUBERNETES_SUITES ?= ../shared/etcd/kubernetes
 kubernetes: build ## run Kubernetes' storage tests and its API server on three durable nodes; KUBERNETES_SUITES=DIR has them
 	GO=$(GO) .ci/kubernetes $(KUBERNETES_SUITES)
 
-differential: etcd ## send the same 100,000 random requests to etcd and to doozerd, and compare all answers
+differential: etcd ## send the same 100,000 random requests to etcd and to doozerd, and compare all answers; SEED=s repeats a run
 	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential $(if $(SEED),-seed $(SEED))
 
 lint: ## gofmt, the checks of go vet and staticcheck, manual pages
@@ -239,7 +239,13 @@ proto-fresh:
 upgrades: ## upgrade a cluster from every earlier release, and back; make test-slow leaves out one of them
 	$(GO) test -count=1 -timeout $(PATIENCE) -tags allreleases ./internal/test/e2e/cluster/upgrade
 
-check: test test-slow race mutation-test fuzz upgrades ## all that is worth running before a release
+LAST_RELEASE = cccf316a8c77086d1961e9f86cfdba6794072351
+
+.PHONY: compatibility
+compatibility: ## compare the public packages with those of the last release
+	@GO=$(GO) .ci/apidiff $(LAST_RELEASE)
+
+check: compatibility test test-slow race mutation-test fuzz upgrades ## all that is worth running before a release
 
 dist: ## build release archives and Debian packages into dist/
 	@rm -rf dist; set -e; for p in $(PLATFORMS); do \

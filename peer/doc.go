@@ -1,5 +1,8 @@
 // Package peer runs one node of a cluster. A [Node] owns the loop that connects consensus, the store, the membership and
-// the links to other nodes. See [Start].
+// the links to other nodes.
+//
+// A program that embeds a node needs four names, as the example shows: it gives a [Config] to [Start], and gives the [Node]
+// and a [Desk] to package server. The other names serve doozerd and the simulation.
 //
 // Only the goroutine of that loop changes consensus and the store. It takes proposals from a bounded queue, and puts all
 // that are in the queue into one batch. Readers do not wait for the loop: they read immutable snapshots of the store.

@@ -73,6 +73,10 @@ func TestLastReleaseIsAmongTheRecentOnes(t *testing.T) {
 	assert.Equal(t, nil, err)
 	last := regexp.MustCompile(`(?m)^## ([0-9.]+)`).FindAllStringSubmatch(string(changelog), 2)[1][1]
 	assert.T(t, recent[last] != nil, "add release", last, "to main_test.go")
+	makefile, err := os.ReadFile(filepath.FromSlash("../../../../../Makefile"))
+	assert.Equal(t, nil, err)
+	compared := regexp.MustCompile(`(?m)^LAST_RELEASE = (\w+)`).FindStringSubmatch(string(makefile))[1]
+	assert.T(t, releases[compared] == recent[last], "LAST_RELEASE of the Makefile is not release", last)
 	for version, programs := range recent {
 		said, err := exec.Command(programs.Doozerd, "-v").Output()
 		assert.T(t, err == nil && strings.Contains(string(said), version), version, string(said), err)
