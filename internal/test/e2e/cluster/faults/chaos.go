@@ -76,7 +76,7 @@ func (c Chaos) Run(bins e2e.Binaries, seed uint64) (Summary, error) {
 	model, election := &Model{Bytes: c.Megabytes * 1e6, Files: c.Files}, &Election{TTL: c.TTL}
 	sc := Scenario{Spec: c.Spec, Workloads: []Workload{model.Start, Counters, Watches, Render, election.Start, Expiry}}
 	watchers := &bystanders{model: model}
-	sc.Workloads = append(sc.Workloads, Scripts, watchers.start)
+	sc.Workloads = append(sc.Workloads, Scripts, Workers, watchers.start)
 	sc.Delays = c.Delays || slices.ContainsFunc(c.Only, func(only string) bool { return strings.Contains(only, "delayed") })
 	quota := int64(model.Bytes+300*model.Files)*3/2 + 4<<20 // from 80 % on, the cluster is not healthy
 	sc.Spares = 2
