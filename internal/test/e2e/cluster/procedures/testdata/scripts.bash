@@ -38,7 +38,8 @@ prints() { [ "$("${@:2}")" = "$1" ]; }
 quick='s/doozer [a-z]+/& -timeout 0.2s/g; s/sleep "/: "/'
 
 # Without a node, the examples fail. They neither loop, nor take that for a missing file.
-for block in a-test-for-a-file.1 a-test-for-a-file.2 read-modify-write.1 a-safe-retry.1 variables-for-a-program.2; do
+for block in a-test-for-a-file.1 a-test-for-a-file.2 read-modify-write.1 taking-a-job.1 moving-a-file.1 \
+	a-safe-retry.1 variables-for-a-program.2; do
 	value=db2 exits 2 typed $block "$quick" 2>/dev/null
 done
 
@@ -66,6 +67,45 @@ for bad in ten 010 99999999999999999999 'x[$(touch evaluated)]'; do
 	exits 2 typed read-modify-write.1
 	has /counter "$bad"
 done
+
+# The wait ends for a file that comes later, and for one that is there. Another value does not end it.
+strict=
+[ "$2" = dash ] || strict='1s/^/set -o pipefail;/'
+doozer put /db/state '{"body":"ready"}'
+for line in address state; do exits 1 typed waiting-for-a-file.1 "/db.$line/!d; s/60/0.3/"; done
+twice typed waiting-for-a-file.1 "$strict" &
+doozer put /db/address ''
+doozer put /db/state ready
+wait $!
+twice typed waiting-for-a-file.1 "$strict"
+
+# Both workers have read the job before either one writes.
+mkdir racing
+program racing/doozer "if [ \$1 = txn ]; then : >read\$copy; until [ -e read1 -a -e read2 ]; do sleep 0.1; done; fi
+exec $(command -v doozer) \"\$@\""
+racer() { PATH=$PWD/racing:$PATH typed "$1" "s/web1/web$copy/" >&2 && echo 0 || echo $?; }
+race() { rm -f read1 read2; twice racer "$1" | sort | xargs; }
+program work 'echo "$1" >>worked'
+doozer put /jobs/7 'send "mail"'
+prints '0 1' race taking-a-job.1
+exits 2 typed taking-a-job.1
+prints 'send "mail"' cat worked
+
+printf '"a\0b"\n\n' >bytes
+doozer add /jobs/7 bytes
+prints '0 1' race moving-a-file.1
+exits 2 typed moving-a-file.1
+winner=$(doozer ls /taken)
+doozer put /jobs/7 next
+exits 1 typed moving-a-file.1 "s/web1/${winner%/}/"
+has /jobs/7 next
+doozer get "/taken/${winner%/}/7" | cmp - bytes
+
+program report 'echo $DOOZER_LOCK_TOKEN >token'
+twice typed a-write-under-a-lock.1
+has /report/state done
+DOOZER_LOCK_TOKEN=$(cat token) exits 1 typed a-write-under-a-lock.1 's,doozer lock /lock/report,,; s/done/late/'
+has /report/state done
 
 value=db2 twice typed a-safe-retry.1
 has /db/primary db2
