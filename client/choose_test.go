@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -236,5 +237,71 @@ func TestTroubleIsReportedOnce(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		assert.Equal(t, []string{"b:1: the server has no contact with a quorum", "<nil>"}, told)
+	})
+}
+
+// A host fails together with the name server.
+func TestSessionMovesWithoutANameServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		var isSilent atomic.Bool
+		cfg := cl.config("a.example:1", "b.example:1", "c.example:1")
+		cfg.LookupHost = func(ctx context.Context, host string) ([]string, error) {
+			if isSilent.Load() {
+				<-ctx.Done()
+			}
+			return []string{host[:1]}, ctx.Err()
+		}
+		c := cl.connectWith(cfg)
+		s, failed := cl.open(c), cl.serverOf(c)
+		synctest.Wait()
+		isSilent.Store(true)
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{ignored: addr == failed} })
+		time.Sleep(time.Minute)
+		assert.Equal(t, nil, s.Context().Err())
+	})
+}
+
+func TestSessionsShareTheLookupsInAdvance(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		var lookups atomic.Int32
+		cfg := cl.config("a.example:1", "b.example:1", "c.example:1")
+		cfg.LookupHost = func(_ context.Context, host string) ([]string, error) {
+			if lookups.Add(1) > 1 {
+				return nil, errors.New("DNS is down")
+			}
+			return []string{host[:1]}, nil
+		}
+		c := cl.connectWith(cfg)
+		for range 10 {
+			cl.open(c)
+			synctest.Wait()
+		}
+		assert.Equal(t, int32(3), lookups.Load())
+	})
+}
+
+// The resolver of Go notices the end of a context only after its timeout.
+func TestMoveDoesNotWaitForASilentNameServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		var isSilent atomic.Bool
+		timedOut := make(chan struct{})
+		defer close(timedOut)
+		cfg := cl.config("a.example:1", "b.example:1", "c.example:1")
+		cfg.FindMembers = true
+		cfg.LookupHost = func(_ context.Context, host string) ([]string, error) {
+			if isSilent.Load() {
+				<-timedOut
+			}
+			return []string{host[:1]}, nil
+		}
+		c := cl.connectWith(cfg)
+		failed := cl.serverOf(c)
+		synctest.Wait()
+		isSilent.Store(true)
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{ignored: addr == failed} })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := c.Rev(ctx)
+		assert.Equal(t, nil, err)
 	})
 }
