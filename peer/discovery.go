@@ -429,7 +429,7 @@ func (s *assembling) takeJournal(done JournalResult) {
 	s.assembly.SetSuccessors(nil)
 	switch {
 	case done.Err != nil:
-		s.log.Error("the journal of this host cannot be used", "cause", done.Err, "remedy", journalRemedy(done.Err))
+		s.log.Error("the journal of this host cannot be used", "cause", done.Err, "remedy", journalRemedy(done.Err)+", and restart doozerd")
 		s.assembly.SetJournal(codec.Journal{Damaged: true})
 	case done.Recovery == nil:
 		s.assembly.SetJournal(codec.Journal{})

@@ -28,6 +28,7 @@ type Config struct {
 	IsUnnamed bool         // -l was not given, so Run searches a list in Attach for this host
 	further   []netip.Addr // served beside Listen; nil unless the search has set Listen
 	leftOut   []netip.Addr // public addresses that the search has not added to further
+	searched  machine      // as the search has seen it
 
 	// Where to find the cluster, and how its members treat each other. Timeout must be much longer than Fill, which
 	// package peer checks.

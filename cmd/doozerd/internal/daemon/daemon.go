@@ -11,10 +11,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozerd/client"
@@ -52,6 +54,10 @@ type daemon struct {
 	etcdPort
 	startup startupHandler
 	web     *webServer
+
+	searchedPorts []*listeners               // those at the addresses that the search has chosen, the client port first
+	firstAddr     atomic.Pointer[netip.Addr] // of the client port
+	addrAdvice    atomic.Pointer[string]     // nil unless firstAddr is gone
 
 	marked  chan struct{} // see recorder.Config
 	storage *storage      // nil without a journal
@@ -110,10 +116,11 @@ func runNode(ctx context.Context, o *Config, guard *journalGuard, manager servic
 	if d.tls, err = o.loadCertificates(); err != nil {
 		return err
 	}
-	if d.clients, d.addr, err = o.listenClients(d.handshakes.inTurns(d.tls.clients), log); err != nil {
+	if d.clients, d.addr, err = d.listenClients(d.handshakes.inTurns(d.tls.clients)); err != nil {
 		return err
 	}
 	defer d.clients.Close()
+	defer d.watchAddress()()
 	if err := d.checkIntroduction(); err != nil {
 		return err
 	}
@@ -123,7 +130,7 @@ func runNode(ctx context.Context, o *Config, guard *journalGuard, manager servic
 		defer cancel()
 		go d.watchCertificates(ctx)
 	}
-	if d.pages, err = o.listenWeb(log); err != nil {
+	if d.pages, err = d.listenWeb(); err != nil {
 		return err
 	}
 	if d.pages != nil {
@@ -259,7 +266,7 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		Logger:       d.log,
 
 		MaxHandshakes: d.limits.handshakes,
-		CurrentAdvice: d.certificateAdvice,
+		CurrentAdvice: d.currentAdvice,
 		Overload:      func() string { return d.handshakes.overload(d.addr) },
 	})
 }
@@ -307,7 +314,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 		RWSecret:  d.RWSecret,
 		ROSecret:  d.ROSecret,
 		Hosts:     d.ownHosts(),
-		FullName:  sync.OnceValue(fullName),
+		FullName:  rememberFullName(fullName),
 		Profile:   d.WebProf,
 		Memory:    d.Memory,
 		MaxValue:  d.MaxValue,
@@ -336,17 +343,6 @@ func (d *daemon) ownHosts() []string {
 		hosts = append(hosts, ofEtcd)
 	}
 	return hosts
-}
-
-// fullNameTimeout limits the lookup of the machine's fully qualified name.
-const fullNameTimeout = time.Second
-
-// fullName returns the fully qualified name of the machine, by /etc/hosts or DNS. It is empty if there is none.
-func fullName() string {
-	ctx, cancel := context.WithTimeout(context.Background(), fullNameTimeout)
-	defer cancel()
-	name, _ := net.DefaultResolver.LookupCNAME(ctx, hostname()) // empty after an error
-	return name
 }
 
 // host returns the host of -l.
@@ -428,7 +424,8 @@ func (d *daemon) keepRegistered(node *peer.Node) (stop func()) {
 	}
 }
 
-// awaitJoined waits until the node has joined a cluster, or ctx ends.
+// awaitJoined waits until the node has joined a cluster, or ctx ends. Only joining shows that the others reach this node,
+// so the search for its address continues until then.
 func (d *daemon) awaitJoined(ctx context.Context, node *peer.Node) error {
 	timer := time.AfterFunc(lookingLogDelay, func() {
 		d.log.Info("looking for the cluster", "addr", d.addr, "id", d.id, "cluster", d.Cluster, "at", strings.Join(d.Attach, " "))
@@ -436,13 +433,23 @@ func (d *daemon) awaitJoined(ctx context.Context, node *peer.Node) error {
 		d.noticesOnce.Do(d.logNotices)
 	})
 	defer timer.Stop()
-	select {
-	case <-node.Joined():
-	case <-ctx.Done():
-	case <-node.Done():
-		return joinError(node.Close())
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	moves := d.searchAgain(ctx, thisMachine)
+	for {
+		select {
+		case <-node.Joined():
+			return nil
+		case <-ctx.Done():
+			return nil
+		case <-node.Done():
+			return joinError(node.Close())
+		case next := <-moves:
+			if err := d.moveTo(next); err != nil {
+				return err
+			}
+		}
 	}
-	return nil
 }
 
 // lookingLogDelay is how long a node looks for its cluster before it logs that.

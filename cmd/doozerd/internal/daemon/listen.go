@@ -46,33 +46,33 @@ func isTentative(err error) bool {
 
 // listenClients listens on the client port, with TLS if k is not nil. It also returns the address
 // by which others reach the port: -l, where port 0 is replaced by the one that was chosen.
-func (o *Config) listenClients(k *tls.Config, log *slog.Logger) (net.Listener, string, error) {
+func (d *daemon) listenClients(k *tls.Config) (net.Listener, string, error) {
 	flag := "-listen"
 	switch {
-	case o.further != nil: // the search has set Listen
+	case d.further != nil: // the search has set Listen
 		flag = "-a"
-	case o.Listen == "":
+	case d.Listen == "":
 		flag = "-l"
 	}
-	l, err := listen(flag, o.listenAddr(), portPatience)
+	l, err := listen(flag, d.listenAddr(), portPatience)
 	if err != nil {
 		return nil, "", err
 	}
-	l, served := o.withFurtherAddrs(l, log)
-	if o.further != nil {
-		log.Info("found this host in -a", "addr", o.Name, "listening", strings.Join(served, " "))
+	l, served := d.withFurtherAddrs(l)
+	if d.further != nil {
+		d.log.Info("found this host in -a", "addr", d.Name, "listening", strings.Join(served, " "))
 	}
-	if len(o.leftOut) > 0 {
-		log.Info("public addresses are not served, because a private one leads to the other hosts: "+
-			"to serve all addresses, add -listen :"+boundPort(l), "public", o.leftOut)
+	if len(d.leftOut) > 0 {
+		d.log.Info("public addresses are not served, because a private one leads to the other hosts: "+
+			"to serve all addresses, add -listen :"+boundPort(l), "public", d.leftOut)
 	}
-	host, port, _ := net.SplitHostPort(o.Name) // validated
+	host, port, _ := net.SplitHostPort(d.Name) // validated
 	if strings.Trim(port, "0") == "" {
 		port = boundPort(l)
 	}
 	addr := net.JoinHostPort(host, port)
 	if k != nil {
-		return o.listenTLS(l, k), addr, nil
+		return d.listenTLS(l, k), addr, nil
 	}
 	return socket.DirectListener(l), addr, nil
 }
@@ -111,8 +111,8 @@ func boundPort(l net.Listener) string {
 
 // listenWeb listens on the address of the WebView. It returns nil if there is no WebView, or if
 // the default address is in use.
-func (o *Config) listenWeb(log *slog.Logger) (net.Listener, error) {
-	addr, asked := o.WebAddr()
+func (d *daemon) listenWeb() (net.Listener, error) {
+	addr, asked := d.WebAddr()
 	if addr == "" {
 		return nil, nil
 	}
@@ -127,7 +127,7 @@ func (o *Config) listenWeb(log *slog.Logger) (net.Listener, error) {
 	if err != nil || asked {
 		return l, err
 	}
-	l, _ = o.withFurtherAddrs(l, log)
+	l, _ = d.withFurtherAddrs(l)
 	return l, nil
 }
 

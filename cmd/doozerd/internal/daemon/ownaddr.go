@@ -199,6 +199,7 @@ func (o *Config) findOwnAddress(ctx context.Context, m machine) error {
 		o.Listen = net.JoinHostPort(served[0].String(), own[0].port)
 		o.further = served[1:]
 		o.leftOut = leftOut
+		o.searched = m
 	}
 	o.Name = own[0].String()
 	return nil

@@ -77,7 +77,7 @@ func (d *daemon) readJournal() (*peer.Recovery, error) {
 	j, err := loader.Load(d.Recover, d.addr, d.diskHosts(), d.log)
 	switch {
 	case errors.As(err, new(loader.PathError)) && errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s: %w: create the directory of the journal, or mount its disk", d.journalOption(), err)
+		return nil, fmt.Errorf("%s: %w: create the directory of the journal or mount its disk, and restart doozerd", d.journalOption(), err)
 	case errors.As(err, new(loader.PathError)):
 		return nil, fmt.Errorf("%s: %w", d.journalOption(), err)
 	case err != nil || j.State == nil:
