@@ -177,3 +177,12 @@ func TestRefusalAtTheDefaultAddressShowsAQuotedURI(t *testing.T) {
 	c.uri = "doozer:?ca=10.0.0.1:8046"
 	assert.Equal(t, "Is doozerd running there? To reach another cluster, give -a or DOOZER_URI.", hint(c.explainAccess(refused)))
 }
+
+func TestRefusedTokenIsReportedOnceAmidAnOutage(t *testing.T) {
+	var stderr bytes.Buffer
+	log := outageLog{console: console.Console{Stderr: &stderr}, effect: unavailable}
+	for _, cause := range []error{io.EOF, client.ErrPermission, client.ErrPermission} {
+		log.tell(cause)
+	}
+	assert.Equal(t, 1, strings.Count(stderr.String(), "permission denied"), stderr.String())
+}

@@ -39,8 +39,10 @@ func (l *outageLog) present() error {
 func (l *outageLog) tell(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// A refused token needs a person, so it is reported even amid an outage with another cause.
+	isNewRefusal := errors.Is(cause, client.ErrPermission) && !errors.Is(l.cause, client.ErrPermission)
 	switch {
-	case cause != nil && !l.isTold:
+	case cause != nil && !l.isTold, isNewRefusal:
 		effect := l.effect
 		if errors.Is(cause, client.ErrNoSpace) {
 			effect = "waiting for the lock"
