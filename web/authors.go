@@ -94,7 +94,7 @@ func (v *View) authors(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
-	sendJSON(w, r, http.StatusOK, found)
+	v.sendJSON(w, r, http.StatusOK, found)
 }
 
 func (v *View) authorOfFile(ctx context.Context, file store.Event) string {

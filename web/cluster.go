@@ -143,7 +143,7 @@ func (v *View) status(w http.ResponseWriter, r *http.Request) {
 	if v.config.Server != nil {
 		view.Conns = new(v.config.Server.Traffic().Conns)
 	}
-	sendJSON(w, r, http.StatusOK, view)
+	v.sendJSON(w, r, http.StatusOK, view)
 }
 
 // sortMembers returns the members with a slot by slot, and then the others by id. rev is the newest one applied here,

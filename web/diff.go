@@ -39,6 +39,15 @@ func compared(path string, before, after *store.Event) fileChange {
 	return c
 }
 
+// lazyComparison is compared for sendList.
+func lazyComparison(path string, before, after *store.Event, isLater bool) lazyElement {
+	return lazyElement{diffMemory(bodyOf(before), bodyOf(after)), func() any {
+		c := compared(path, before, after)
+		c.Later = isLater
+		return c
+	}}
+}
+
 func bodyOf(file *store.Event) []byte {
 	if file == nil {
 		return nil
@@ -199,14 +208,8 @@ func redactedLines(text string) []string {
 	return strings.Split(b.String(), "\n")
 }
 
-// addDiffs compares the versions of a file, which has the newest first.
-func addDiffs(versions []version, isSecret bool) {
-	hasLines := func(v *version) bool { return !v.Del && !v.Hex && !v.Cut }
-	isJSON := func(v *version) bool { return strings.ContainsAny(v.Text, "{[") && json.Valid([]byte(v.Text)) }
-	for i := 0; i+1 < len(versions); i++ {
-		after, before := &versions[i], &versions[i+1]
-		if hasLines(before) && hasLines(after) && !isJSON(before) && !isJSON(after) {
-			after.Diff = diffOf([]byte(before.Text), []byte(after.Text), isSecret)
-		}
-	}
+// hasLines reports whether the history of a file compares this version by lines.
+func (v version) hasLines() bool {
+	isJSON := bytes.ContainsAny(v.body, "{[") && json.Valid(v.body)
+	return !v.Del && v.Size <= MaxShown && isText(v.body) && !isJSON
 }

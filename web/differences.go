@@ -88,7 +88,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 	}
 	set := changeSet{Since: timeText(from), Rev: now.Rev(), Changes: []fileChange{}}
 	if d == nil {
-		sendJSON(w, r, http.StatusOK, set)
+		v.sendJSON(w, r, http.StatusOK, set)
 		return
 	}
 	found := differences(d)
@@ -104,14 +104,18 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 	set.More = len(paths) > MaxChanged
 	paths = paths[:min(len(paths), MaxChanged)]
 	authors := v.authorsOfLast(r.Context(), paths, found)
+	var changes []lazyElement
 	for _, path := range paths {
 		f := found[path]
-		set.Changes = append(set.Changes, fileChange{
-			Path: path, Time: v.timeOfFile(f.last), Secret: looksSecret(path), Before: versionOf(f.before), After: versionOf(f.after),
-			Author: authors[path],
-		})
+		size := previewMemory(bodyOf(f.before), maxChangedShown) + previewMemory(bodyOf(f.after), maxChangedShown)
+		changes = append(changes, lazyElement{size, func() any {
+			return fileChange{
+				Path: path, Time: v.timeOfFile(f.last), Secret: looksSecret(path), Before: versionOf(f.before), After: versionOf(f.after),
+				Author: authors[path],
+			}
+		}})
 	}
-	sendJSON(w, r, http.StatusOK, set)
+	v.sendList(w, r, set, "changes", changes)
 }
 
 // authorsOfLast returns the author of the last change at each path, as far as that is known.

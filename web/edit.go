@@ -1,14 +1,17 @@
 package web
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"mime"
 	"net/http"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend"
@@ -47,6 +50,24 @@ type editRequest struct {
 	Plan    string `json:"plan"`    // see undoPreview
 }
 
+// decode refuses what would take many times its size: each byte that is not UTF-8 becomes three, and errors quote fields.
+func (e *editRequest) decode(body io.Reader) error {
+	text, err := io.ReadAll(body)
+	if err != nil {
+		return err
+	}
+	if !utf8.Valid(text) {
+		return errors.New("it is not UTF-8")
+	}
+	if err := json.NewDecoder(bytes.NewReader(text)).Decode(e); err != nil {
+		return err
+	}
+	if len(e.Path)+len(e.Source)+len(e.Since)+len(e.Command) > editSlack {
+		return fmt.Errorf("it has more than %d KiB besides the value", editSlack>>10)
+	}
+	return nil
+}
+
 // An editAnswer is the outcome of an edit.
 type editAnswer struct {
 	Rev   int64  `json:"rev,omitempty"`
@@ -58,7 +79,7 @@ type editAnswer struct {
 // pages of other sites (see routes); requiring application/json is a second barrier.
 func (v *View) edit(w http.ResponseWriter, r *http.Request) {
 	status, a := v.doEdit(w, r)
-	sendJSON(w, r, status, a)
+	v.sendJSON(w, r, status, a)
 }
 
 func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) {
@@ -85,8 +106,8 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	decoding := v.decoding.EnterWithBody(r)
 	defer decoding.Release()
-	if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
-		return fail(http.StatusBadRequest, "the body is malformed: "+err.Error())
+	if err := e.decode(r.Body); err != nil {
+		return fail(http.StatusBadRequest, fmt.Sprintf("the body is malformed: %.200s", err))
 	}
 	if plans := e.Op != "set" && e.Op != "del"; plans {
 		if err := v.catchUpToPlan(r.Context()); err != nil {
@@ -95,7 +116,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	}
 	switch e.Op {
 	case "copy", "deltree":
-		return v.editMany(r.Context(), &e)
+		return v.editMany(w, r, &e)
 	case "undo":
 		target := undoTarget{path: e.Path, since: e.Since, command: e.Command, withBound: e.Locks}
 		if e.From != 0 {

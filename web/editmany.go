@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -92,13 +93,28 @@ func filesOf(snap *store.Snapshot, p string) func(func(store.Event) bool) {
 	}
 }
 
+// maxCopyBytes limits the values of a copy, which is one transaction, unless one value may be larger.
+const maxCopyBytes = 4 << 20
+
 // editMany proposes the changes of [editRequest.transaction].
-func (v *View) editMany(ctx context.Context, e *editRequest) (int, editAnswer) {
+func (v *View) editMany(w http.ResponseWriter, r *http.Request, e *editRequest) (int, editAnswer) {
 	t, held, err := e.transaction(v.history.Snapshot())
 	if err != nil {
 		return http.StatusConflict, editAnswer{Error: err.Error()}
 	}
-	status, a := v.transact(ctx, t)
+	size := 0
+	for _, c := range t {
+		size += len(c.Body)
+	}
+	if limit := max(maxCopyBytes, v.config.MaxValue); size > limit {
+		return http.StatusConflict, editAnswer{Error: fmt.Sprintf("%s has more than %s: use doozer", e.Source, memory.Format(int64(limit)))}
+	}
+	pass, err := v.reserve(w, r, memory.MessageCopies*size)
+	if err != nil {
+		return http.StatusServiceUnavailable, editAnswer{Error: err.Error()}
+	}
+	defer pass.Release()
+	status, a := v.transact(r.Context(), t)
 	if a.Error == "" {
 		a.Left = nameSome(held)
 	}

@@ -1,20 +1,24 @@
 package web
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend/resume"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -24,11 +28,12 @@ type eventLine struct {
 	Op     string  `json:"op"` // set or del
 	Path   string  `json:"path"`
 	Value  *string `json:"value,omitempty"`  // the body of a set, if it is UTF-8
-	Base64 []byte  `json:"base64,omitempty"` // the body of a set, if it is not UTF-8
+	Base64 *string `json:"base64,omitempty"` // the body of a set, if it is not UTF-8
 	Error  string  `json:"error,omitempty"`  // why the mutation of this rev failed
 	Time   string  `json:"time,omitempty"`   // when the file was changed, if the request asks for it
 }
 
+// lineOf returns a line whose value is still empty: see writeEvent.
 func (t *scriptStream) lineOf(e store.Event) eventLine {
 	l := eventLine{Rev: e.Rev, Op: "set", Path: e.Path}
 	if t.withTime {
@@ -37,13 +42,13 @@ func (t *scriptStream) lineOf(e store.Event) eventLine {
 	if e.Err != nil {
 		l.Error = e.Err.Error()
 	}
-	switch text := string(e.Body); {
+	switch {
 	case e.Op == store.Del:
 		l.Op = "del"
 	case utf8.Valid(e.Body):
-		l.Value = &text
+		l.Value = new("")
 	default:
-		l.Base64 = e.Body
+		l.Base64 = new("")
 	}
 	return l
 }
@@ -214,25 +219,67 @@ func (t *scriptStream) sendTooLate(cluster string) {
 	_ = t.send(id, "too-late", data) // the stream ends in any case
 }
 
-// sendEvents sends events in one write. Then t continues at next. Each event has its rev as the id, which scripts read as a
+// sendEvents sends events in one write, unless they are large. Then t continues at next. Each event has its rev as the id, which scripts read as a
 // number. For an EventSource, a message without data follows that sets the id to the position.
 func (t *scriptStream) sendEvents(events []store.Event, next int64) error {
 	t.rev = next
-	var text strings.Builder
+	if err := t.rc.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+		return err
+	}
+	text := eventBuffers.Get().(*bufio.Writer)
+	defer eventBuffers.Put(text)
+	text.Reset(t.w)
 	for _, e := range events {
-		line := t.lineOf(e)
-		data, err := json.Marshal(line)
-		if err != nil {
+		if err := writeEvent(text, t.lineOf(e), e.Body); err != nil {
 			return err
 		}
-		// Python also ends a line at U+0085. Marshal has escaped all other such characters.
-		data = bytes.ReplaceAll(data, []byte("\u0085"), []byte(`\u0085`))
-		fmt.Fprintf(&text, "id: %d\nevent: %s\ndata: %s\n\n", e.Rev, line.Op, data)
 		if t.isEventSource {
-			fmt.Fprintf(&text, "id: %v\n\n", t.positionAt(e.Rev))
+			fmt.Fprintf(text, "id: %v\n\n", t.positionAt(e.Rev)) // the flush reports an error
 		}
 	}
-	return t.write(text.String())
+	if err := text.Flush(); err != nil {
+		return err
+	}
+	return t.rc.Flush()
+}
+
+var eventBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, memory.LargeMessage) }}
+
+// valuePart is how many bytes of a value are encoded at once. It is a multiple of 3, so base64 pads only the last part.
+const valuePart = 6 << 10
+
+// writeEvent writes a line with its value. It encodes the value in parts, because thousands of streams may send it at once.
+func writeEvent(w io.Writer, line eventLine, value []byte) error {
+	opening := `"value":"` // inside a string, the quotes would be escaped
+	if line.Base64 != nil {
+		opening = `"base64":"`
+	}
+	head, tail, hasValue := bytes.Cut(jsonInOneLine(line), []byte(opening))
+	if !hasValue {
+		opening, value = "", nil
+	}
+	_, err := fmt.Fprintf(w, "id: %d\nevent: %s\ndata: %s%s", line.Rev, line.Op, head, opening)
+	for err == nil && len(value) > 0 {
+		part := value[:min(len(value), valuePart)]
+		if line.Base64 != nil {
+			_, err = w.Write(base64.StdEncoding.AppendEncode(nil, part))
+		} else {
+			part = trimPartialRune(part)
+			quoted := jsonInOneLine(string(part))
+			_, err = w.Write(quoted[1 : len(quoted)-1])
+		}
+		value = value[len(part):]
+	}
+	if err == nil {
+		_, err = fmt.Fprintf(w, "%s\n\n", tail)
+	}
+	return err
+}
+
+func jsonInOneLine(value any) []byte {
+	data, _ := json.Marshal(value) // cannot fail for plain values
+	// Python also ends a line at U+0085. Marshal has escaped all other such characters.
+	return bytes.ReplaceAll(data, []byte("\u0085"), []byte(`\u0085`))
 }
 
 // sendHeartbeat sends a comment, which readers ignore, and the id to resume after.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -135,4 +136,17 @@ func TestEventsHaveNoLineEndOfUnicode(t *testing.T) {
 		m = next(t, r)
 	}
 	contains(t, m.data, `"Å\u0085\u2028\u001c"`)
+}
+
+func TestEventsHaveWholeLargeValues(t *testing.T) {
+	text, binary := "a"+strings.Repeat("€\u0085\"😀\x00", valuePart), strings.Repeat("\xff", 2*valuePart+1)
+	stream := openStream(t, viewOf(t, Config{Node: newTree(t, 10, "/a", text, "/b", binary)}), "/events?rev=1")
+	for _, want := range []string{text, binary} {
+		var line struct {
+			Value  string
+			Base64 []byte
+		}
+		assert.Equal(t, nil, json.Unmarshal([]byte(next(t, stream).data), &line))
+		assert.T(t, line.Value+string(line.Base64) == want)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/ha/doozerd/internal/foreign"
 	"github.com/ha/doozerd/internal/memory"
@@ -14,10 +13,10 @@ import (
 // Limits of an export by HTTP, which the node builds in its memory.
 const (
 	maxExportFiles = 10000
-	maxExportBytes = 4 << 20 // of paths, values and indentation
+	maxExportBytes = 4 << 20 // of JSON, with the whole path of each file
 )
 
-var errExportLimit = fmt.Errorf("the directory has more than %d files or %d MiB, the limit: read its subdirectories at one rev, or use doozer export",
+var errExportLimit = fmt.Errorf("the directory has more than %d files or %d MiB as JSON, the limit: read its subdirectories at one rev, or use doozer export",
 	maxExportFiles, maxExportBytes>>20)
 
 // export responds with a directory as doozer export -format json prints it.
@@ -69,10 +68,9 @@ func walkExport(snap *store.Snapshot, dir string, visit func(foreign.File)) (siz
 	for f := range snap.Without("/ctl").All(glob) {
 		count++
 		if holderOf(f) == "" {
-			depth := strings.Count(f.Path[len(dir):], "/")
-			indentation := 2 * depth * depth // each level can add two lines
-			size += int64(len(f.Path) + len(f.Body) + indentation)
-			visit(foreign.File{Path: f.Path, Body: f.Body})
+			file := foreign.File{Path: f.Path, Body: f.Body}
+			size += int64(len(dir) + foreign.SizeInJSON(dir, file)) // an error has whole paths
+			visit(file)
 		}
 		if count > maxExportFiles || size > maxExportBytes {
 			return 0, errExportLimit

@@ -47,3 +47,13 @@ func TestExportIsLimited(t *testing.T) {
 		contains(t, w.Body.String(), "the limit")
 	}
 }
+
+func TestExportLimitCountsEscapes(t *testing.T) {
+	for text, written := range map[string]int{"\x00": 6, "\u2028": 6, `"`: 2, "\n": 2, "ü<": 3} {
+		fits := strings.Repeat(text, (maxExportBytes-100)/written)
+		v := viewOf(t, Config{Node: newTree(t, 10, "/a/f", fits, "/b/f", fits+strings.Repeat(text, 50))})
+		w := get(v, filesRoute+"a?export")
+		assert.T(t, w.Code == http.StatusOK && w.Body.Len() <= maxExportBytes, text)
+		assert.Equal(t, http.StatusUnprocessableEntity, get(v, filesRoute+"b?export").Code, text)
+	}
+}

@@ -53,7 +53,7 @@ func (v *View) file(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("time") {
 		f.Time = v.timeAt(snap, p)
 	}
-	sendJSON(w, r, http.StatusOK, f)
+	v.sendJSON(w, r, http.StatusOK, f)
 }
 
 // timeAt returns when the file at p was set.
@@ -88,6 +88,7 @@ type version struct {
 	Base bool  `json:"base,omitempty"` // the version at the beginning of history
 	Size int   `json:"size"`
 	preview
+	body []byte // until lazyVersions makes the preview
 
 	// Diff leads from the version before to this one, if the request asks for diffs. A page lays out JSON itself.
 	Diff []diffLine `json:"diff,omitempty"`
@@ -134,15 +135,34 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 		h.Versions, h.More = v.versions(r.Context(), p, h.Oldest, h.At)
 		h.Older = hasJournal && h.Oldest > 1 && !h.More
 	}
-	if r.URL.Query().Has("diffs") {
-		addDiffs(h.Versions, looksSecret(p))
-	}
 	if !r.URL.Query().Has("time") {
 		for i := range h.Versions {
 			h.Versions[i].Time, h.Versions[i].User, h.Versions[i].Addr = "", "", ""
 		}
 	}
-	sendJSON(w, r, http.StatusOK, h)
+	elements := lazyVersions(h.Versions, r.URL.Query().Has("diffs"), looksSecret(p))
+	h.Versions = []version{}
+	v.sendList(w, r, h, "versions", elements)
+}
+
+// lazyVersions adds the previews to the versions of a file, which has the newest first.
+func lazyVersions(versions []version, withDiffs, isSecret bool) (elements []lazyElement) {
+	for i, after := range versions {
+		hasDiff := withDiffs && i+1 < len(versions)
+		size := previewMemory(after.body, MaxShown)
+		if hasDiff {
+			size += diffMemory(versions[i+1].body, after.body)
+		}
+		elements = append(elements, lazyElement{size, func() any {
+			shown := after
+			shown.preview = previewOf(after.body, MaxShown, MaxHexShown)
+			if hasDiff && after.hasLines() && versions[i+1].hasLines() {
+				shown.Diff = diffOf(versions[i+1].body, after.body, isSecret)
+			}
+			return shown
+		}})
+	}
+	return elements
 }
 
 // versions returns the newest versions of a file between two revs, and whether there are
@@ -166,12 +186,15 @@ func (v *View) versions(ctx context.Context, p string, oldest, newest int64) (fo
 	return found, more
 }
 
+// shownPart returns as much of a value as its longest preview depends on.
+func shownPart(body []byte) []byte { return body[:min(len(body), MaxShown+lookAhead+1)] }
+
 func versionAfter(e *store.Event) version {
 	user, addr := e.Author.Texts()
 	return version{
 		User: user, Addr: addr,
 		Rev: e.Rev, Del: e.Op == store.Del, Size: len(e.Body),
-		preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When()),
+		body: shownPart(e.Body), Time: timeText(e.When()),
 	}
 }
 
@@ -185,7 +208,7 @@ func (v *View) versionBefore(ctx context.Context, p string, oldest int64) []vers
 	if err != nil || e.Rev == store.Missing {
 		return []version{}
 	}
-	base := version{Rev: e.Rev, Base: true, Size: len(e.Body), preview: previewOf(e.Body, MaxShown, MaxHexShown), Time: timeText(e.When())}
+	base := version{Rev: e.Rev, Base: true, Size: len(e.Body), body: shownPart(e.Body), Time: timeText(e.When())}
 	base.User, base.Addr = v.authorOf(ctx, e).Texts()
 	return []version{base}
 }
@@ -226,5 +249,5 @@ func (v *View) eventAt(w http.ResponseWriter, r *http.Request) {
 	if !r.URL.Query().Has("time") {
 		view.Time = ""
 	}
-	sendJSON(w, r, http.StatusOK, view)
+	v.sendJSON(w, r, http.StatusOK, view)
 }

@@ -20,6 +20,9 @@ const (
 
 	// MaxFrameDirs limits these directories. With more, the page reloads everything.
 	MaxFrameDirs = 200
+
+	// maxFramePaths limits the bytes of the changed paths and all their directories, each of which can become a row.
+	maxFramePaths = 256 << 10
 )
 
 // A frame updates a page from the version From to the version To. It describes the
@@ -61,12 +64,21 @@ func newFrame(from, to *store.Snapshot, paths map[string]bool, maxFiles int) *fr
 		return allFrame(from.Rev(), to.Rev())
 	}
 	f := &frame{From: from.Rev(), To: to.Rev()}
-	if len(paths) <= maxFiles {
+	if len(paths) <= maxFiles && sizeWithDirs(paths) <= maxFramePaths {
 		f.fillRows(from, to, paths)
 	} else {
 		f.fillDirs(from, to, paths)
 	}
 	return f
+}
+
+func sizeWithDirs(paths map[string]bool) (size int) {
+	for p := range paths {
+		for ; p != "/"; p = parent(p) {
+			size += len(p)
+		}
+	}
+	return size
 }
 
 // allFrame returns the frame between two revs whose difference is unknown.
@@ -97,10 +109,10 @@ func (f *frame) fillDirs(from, to *store.Snapshot, paths map[string]bool) {
 	done, dirs := make(map[string]bool), make(map[string]bool)
 	for p := range paths {
 		visitChanged(from, to, p, done, func(p string) { dirs[parent(p)] = true })
-	}
-	if len(dirs) > MaxFrameDirs {
-		f.All = true
-		return
+		if len(dirs) > MaxFrameDirs {
+			f.All = true
+			return
+		}
 	}
 	for d := range dirs {
 		count := 0

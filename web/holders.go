@@ -41,7 +41,15 @@ type holdings struct {
 
 // held responds with the locks, masters and services.
 func (v *View) held(w http.ResponseWriter, r *http.Request) {
-	sendJSON(w, r, http.StatusOK, v.holdings())
+	const perFile = 512 // bytes while the files are grouped and sorted
+	size := 0
+	for range v.history.BoundFiles() {
+		size += perFile
+	}
+	var h holdings
+	if v.withMemory(w, r, size, func() { h = v.holdings() }) {
+		v.sendJSON(w, r, http.StatusOK, h)
+	}
 }
 
 // locksPage responds with their page.

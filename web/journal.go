@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
@@ -195,11 +196,16 @@ func (v *View) lookUpAuthors(ctx context.Context, files ...store.Event) {
 func (v *View) allVersions(ctx context.Context, p string, rev int64) (h fileHistory, err error) {
 	h = fileHistory{Path: p, At: rev, Oldest: 1, Versions: []version{}}
 	inMemory := v.history.oldestFilesRev()
+	maxBytes := memory.AtMost(memory.Total(v.config.Memory).Answers(), maxAnswerMemory)
 	add := func(e *store.Event, isBase bool) {
 		next := versionAfter(e)
+		if e.Rev < inMemory {
+			next.body = slices.Clone(next.body) // releases the rest of the value
+		}
 		next.Base, next.InJournal = isBase, e.Rev < inMemory
 		h.Versions = append(h.Versions, next)
-		if len(h.Versions) > MaxVersions {
+		for len(h.Versions) > MaxVersions || bytesFromJournal(h.Versions) > maxBytes {
+			h.Versions[0].body = nil
 			h.Versions, h.More = h.Versions[1:], true
 		}
 	}
@@ -225,4 +231,13 @@ func (v *View) allVersions(ctx context.Context, p string, rev int64) (h fileHist
 	}
 	slices.Reverse(h.Versions)
 	return h, err
+}
+
+func bytesFromJournal(versions []version) (size int64) {
+	for i := range versions {
+		if versions[i].InJournal {
+			size += int64(len(versions[i].body))
+		}
+	}
+	return size
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"sort"
 	"strings"
 
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
@@ -59,10 +58,10 @@ type keyEntry struct {
 	keys int    // in a key directory; 0 for a file
 }
 
-// keyEntries returns the entries of a key directory, in byte order. Its cost does not depend on the keys further down.
-func keyEntries(snap *store.Snapshot, prefix string) (entries []keyEntry) {
+// eachKeyEntry visits the entries of a key directory, in byte order. Its cost does not depend on the keys further down.
+func eachKeyEntry(snap *store.Snapshot, prefix string, visit func(keyEntry)) {
 	if rev, _ := snap.Stat(keysRoot); rev != store.Dir {
-		return nil
+		return
 	}
 	endOf := func(prefix string) int { return rankOf(snap, keysRoot, prefix+"\xff") }
 	for i, end := rankOf(snap, keysRoot, prefix+"\x00"), endOf(prefix); i < end; {
@@ -73,32 +72,39 @@ func keyEntries(snap *store.Snapshot, prefix string) (entries []keyEntry) {
 		rest := name[len(prefix):]
 		slash := 1 + strings.IndexByte(rest[1:], ':') // a slash at the beginning belongs to the name
 		if slash == 0 || slash == len(rest)-1 {
-			entries = append(entries, keyEntry{name: rest})
+			visit(keyEntry{name: rest})
 			i++
 			continue
 		}
 		next := endOf(prefix + rest[:slash+1])
-		entries = append(entries, keyEntry{rest[:slash+1] + "*", next - i})
+		visit(keyEntry{rest[:slash+1] + "*", next - i})
 		i = next
 	}
-	return entries
 }
 
 // listKeys is listAt for a key directory. If near is not empty, it lists the rows around that name.
 func listKeys(snap *store.Snapshot, dir string, first int, near string) *listing {
 	prefix, _ := keyPrefixOf(dir)
-	entries := keyEntries(snap, prefix)
 	if near != "" {
-		first = max(0, sort.Search(len(entries), func(i int) bool { return entries[i].name >= near })-MaxRows/2)
+		rank := 0
+		eachKeyEntry(snap, prefix, func(e keyEntry) {
+			if e.name < near {
+				rank++
+			}
+		})
+		first = max(0, rank-MaxRows/2)
 	}
-	l := &listing{Rev: snap.Rev(), Dir: dir, Count: len(entries), First: first, Rows: []*row{}}
-	for _, e := range entries[min(first, len(entries)):min(first+MaxRows, len(entries))] {
-		if e.keys > 0 {
+	l := &listing{Rev: snap.Rev(), Dir: dir, First: first, Rows: []*row{}}
+	eachKeyEntry(snap, prefix, func(e keyEntry) {
+		l.Count++
+		switch {
+		case l.Count <= first, len(l.Rows) == MaxRows:
+		case e.keys > 0:
 			l.Rows = append(l.Rows, &row{Name: e.name, Dir: true, Count: e.keys})
-		} else {
+		default:
 			l.Rows = append(l.Rows, rowAt(snap, etcdfile.Dir+prefix+e.name, e.name))
 		}
-	}
+	})
 	return l
 }
 

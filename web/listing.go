@@ -162,7 +162,7 @@ func (v *View) list(w http.ResponseWriter, r *http.Request) {
 			row.Changed = 0
 		}
 	}
-	sendJSON(w, r, http.StatusOK, l)
+	v.sendJSON(w, r, http.StatusOK, l)
 }
 
 // rankOf returns how many entries of a directory are before a name.

@@ -83,7 +83,7 @@ func (v *View) log(w http.ResponseWriter, r *http.Request) {
 		}
 		view.Commands = append(view.Commands, commandViewOf(c, breakers))
 	}
-	sendJSON(w, r, http.StatusOK, view)
+	v.sendJSON(w, r, http.StatusOK, view)
 }
 
 func commandViewOf(c *past.Summary, breakers map[string]*store.Author) commandView {
@@ -162,10 +162,11 @@ func (v *View) command(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer := commandChanges{Changes: []fileChange{}, More: d.HasMore}
+	var changes []lazyElement
 	for _, c := range d.Changes {
-		answer.Changes = append(answer.Changes, compared(c.Path, c.Before, fileAfter(c)))
+		changes = append(changes, lazyComparison(c.Path, c.Before, fileAfter(c), false))
 	}
-	sendJSON(w, r, http.StatusOK, answer)
+	v.sendList(w, r, answer, "changes", changes)
 }
 
 // fileAfter returns the file that a change leaves, or nil.

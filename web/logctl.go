@@ -70,7 +70,7 @@ func (v *View) grants(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	sendJSON(w, r, http.StatusOK, list)
+	v.sendJSON(w, r, http.StatusOK, list)
 }
 
 func (v *View) grantOf(c past.Change) grant {

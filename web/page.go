@@ -86,7 +86,8 @@ func (v *View) sendPage(w http.ResponseWriter, r *http.Request, status int, b bo
 	if len(b.Lists) > 0 {
 		s.Plain = b.Lists[0]
 	}
-	v.render(w, r, status, "page", s)
+	links := len(s.Plain.Rows) * len(s.Root+s.Plain.Dir)
+	v.withMemory(w, r, pageCopies*(jsonSize(b)+links), func() { v.render(w, r, status, "page", s) })
 }
 
 // fill adds the directory or file that r asks for, and returns the status.

@@ -77,13 +77,15 @@ func isText(b []byte) bool { return utf8.Valid(b) && indexInvisible(b) < 0 }
 
 // indexInvisible returns the offset of the first character that a page must not show as it is, or -1.
 func indexInvisible(b []byte) int {
-	text, _ := strings.CutPrefix(string(b), byteOrderMark)
+	text := bytes.TrimPrefix(b, []byte(byteOrderMark))
 	before := ' '
-	for i, r := range text {
+	for i := 0; i < len(text); { // a range over a string would copy the value
+		r, size := utf8.DecodeRune(text[i:])
 		if isUnprintable(r) && !(isJoiner(r) && before > lastLatin) {
 			return len(b) - len(text) + i
 		}
 		before = r
+		i += size
 	}
 	return -1
 }

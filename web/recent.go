@@ -56,7 +56,7 @@ func (v *View) recent(w http.ResponseWriter, r *http.Request) {
 	if args.Has("at") && len(c.Changes) > 0 {
 		c.Rev = c.Changes[0].Rev
 	}
-	sendJSON(w, r, http.StatusOK, c)
+	v.sendJSON(w, r, http.StatusOK, c)
 }
 
 // lastIn yields the events below a directory up to rev, the newest first. At the root, it leaves /ctl out.

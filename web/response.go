@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"compress/gzip"
 	"encoding/json"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -43,6 +44,10 @@ func acceptsGzip(r *http.Request) bool {
 
 // send writes a response.
 func send(w http.ResponseWriter, r *http.Request, status int, contentType string, data []byte) {
+	if len(data) > MaxShown && acceptsGzip(r) { // a compressed copy could be as large
+		sendInParts(w, r, status, contentType, func(body io.Writer) { body.Write(data) })
+		return
+	}
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Add("Vary", "Accept-Encoding")
 	if len(data) >= minCompressSize && acceptsGzip(r) {
@@ -52,6 +57,23 @@ func send(w http.ResponseWriter, r *http.Request, status int, contentType string
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 	w.WriteHeader(status)
 	w.Write(data) // an error means that the reader has disconnected
+}
+
+// sendInParts is send for a response that is not in memory as a whole.
+func sendInParts(w http.ResponseWriter, r *http.Request, status int, contentType string, write func(body io.Writer)) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Add("Vary", "Accept-Encoding")
+	var body io.Writer = w
+	if acceptsGzip(r) {
+		w.Header().Set("Content-Encoding", "gzip")
+		z := gzipWriters.Get().(*gzip.Writer)
+		defer gzipWriters.Put(z)
+		z.Reset(w)
+		defer z.Close()
+		body = z
+	}
+	w.WriteHeader(status)
+	write(body)
 }
 
 // rootFrom returns the URL of the WebView relative to that of r, such as ../ for /a/b. With relative URLs, the pages also work if a
@@ -66,13 +88,52 @@ func redirect(w http.ResponseWriter, r *http.Request, path string) {
 	w.WriteHeader(http.StatusSeeOther)
 }
 
-func sendJSON(w http.ResponseWriter, r *http.Request, status int, answer any) {
-	data, err := json.Marshal(answer)
+func (v *View) sendJSON(w http.ResponseWriter, r *http.Request, status int, answer any) {
+	v.withMemory(w, r, jsonCopies*jsonSize(answer), func() {
+		data, err := json.Marshal(answer)
+		if err != nil {
+			http.Error(w, "internal error", http.StatusInternalServerError)
+			return
+		}
+		send(w, r, status, "application/json", data)
+	})
+}
+
+// A lazyElement is an element of a list that is made only when it is sent.
+type lazyElement struct {
+	memory int // for making and encoding it
+	build  func() any
+}
+
+// sendList is sendJSON for an answer whose list with this name is still empty. Only one of the elements is in memory at
+// a time, because all of them can be many times as large as the stored values.
+func (v *View) sendList(w http.ResponseWriter, r *http.Request, answer any, name string, elements []lazyElement) {
+	data, _ := json.Marshal(answer) // cannot fail for plain values
+	opening := `"` + name + `":[`   // inside a string, the quotes would be escaped
+	head, tail, _ := strings.Cut(string(data), opening)
+	sendInParts(w, r, http.StatusOK, "application/json", func(body io.Writer) {
+		io.WriteString(body, head+opening)
+		for i, e := range elements {
+			if i > 0 {
+				io.WriteString(body, ",")
+			}
+			if err := v.sendElement(w, r, body, e); err != nil {
+				return // without its end, the answer is no valid JSON
+			}
+		}
+		io.WriteString(body, tail)
+	})
+}
+
+func (v *View) sendElement(w http.ResponseWriter, r *http.Request, body io.Writer, e lazyElement) error {
+	pass, err := v.reserve(w, r, e.memory)
 	if err != nil {
-		http.Error(w, "internal error", http.StatusInternalServerError)
-		return
+		return err
 	}
-	send(w, r, status, "application/json", data)
+	defer pass.Release()
+	data, _ := json.Marshal(e.build()) // cannot fail for plain values
+	_, err = body.Write(data)
+	return err
 }
 
 // render answers with a page made from a template.

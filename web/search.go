@@ -71,7 +71,16 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	}
 	f := searchResult{Rev: snap.Rev(), Text: text, Files: []*row{}}
 	if text != "" {
-		wordsOf(text).find(snap, files, args.Has("values"), f.add)
+		largest := 0
+		if args.Has("values") {
+			for e := range files {
+				largest = max(largest, len(e.Body))
+			}
+		}
+		search := func() { wordsOf(text).find(snap, files, args.Has("values"), f.add) }
+		if !v.withMemory(w, r, foldingCopies*largest, search) {
+			return
+		}
 	} else {
 		f.Glob = g.String()
 		for e := range files {
@@ -80,7 +89,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	sendJSON(w, r, http.StatusOK, f)
+	v.sendJSON(w, r, http.StatusOK, f)
 }
 
 func rowOf(e store.Event) *row {
@@ -91,6 +100,9 @@ func rowOf(e store.Event) *row {
 type words []string
 
 func wordsOf(text string) words { return strings.Fields(folded(text)) }
+
+// foldingCopies is how often a value is in memory while it is searched.
+const foldingCopies = 6
 
 func folded(text string) string { return strings.ReplaceAll(strings.ToLower(text), "_", "-") }
 

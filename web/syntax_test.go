@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/bmizerany/assert"
 )
@@ -17,4 +18,21 @@ func TestSyntaxOfADraft(t *testing.T) {
 	const url = "/_/syntax?path=/a.yml"
 	assert.Equal(t, http.StatusRequestEntityTooLarge, request(v, "POST", url, strings.Repeat("x", MaxShown+1)).Code)
 	assert.Equal(t, http.StatusForbidden, request(viewOf(t, Config{Node: tr}), "POST", url, "").Code)
+}
+
+func TestDraftBeyondALimitIsNotChecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTree(t, 10)
+		v := viewOf(t, Config{Node: tr, Writer: tr, Memory: 256 << 20})
+		refuses := func(draft, why string) {
+			w := request(v, "POST", "/_/syntax?path=/a.yml", draft)
+			assert.Equal(t, http.StatusUnprocessableEntity, w.Code)
+			contains(t, w.Body.String(), why)
+		}
+		refuses("%TAG ! "+strings.Repeat("a", 1000)+"\n---\n", "%TAG")
+		refuses(strings.Repeat("a", MaxShown), "memory")
+		other, _ := v.parsing.Enter(t.Context(), MaxShown)
+		defer other.Release()
+		refuses("a: 1", "seconds")
+	})
 }

@@ -40,6 +40,7 @@ type undoPreview struct {
 	// Plan is a digest of the changes with their guards. The undo fails unless it would make exactly these.
 	Plan string `json:"plan"`
 
+	shown        []lazyElement // become Changes
 	changes      []undo.Change
 	transactions []store.Transaction
 	growth       undo.Growth
@@ -62,7 +63,7 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 	if args.Has("shell") && p.Files > 0 && p.Later == 0 {
 		p.Command = v.undoCommand(r.Context(), p)
 	}
-	sendJSON(w, r, http.StatusOK, p)
+	v.sendList(w, r, p, "changes", p.shown)
 }
 
 // undo makes the changes of a preview.
@@ -154,9 +155,7 @@ func (v *View) previewOfPlan(rev int64, plan []undo.Change, isLater func(undo.Ch
 	}
 	p.Later = len(later)
 	for i, c := range slices.Concat(later, others)[:min(len(plan), MaxChanged)] {
-		change := compared(c.Path, c.Now, c.Past)
-		change.Later = i < len(later)
-		p.Changes = append(p.Changes, change)
+		p.shown = append(p.shown, lazyComparison(c.Path, c.Now, c.Past, i < len(later)))
 	}
 	digest := sha256.New()
 	for _, t := range p.transactions {

@@ -49,6 +49,7 @@ import (
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/backend/resume"
+	"github.com/ha/doozerd/internal/foreign"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/sys/turns"
@@ -233,7 +234,8 @@ type View struct {
 	largeEdits   *memory.Gate
 	decoding     *memory.Gate // of large edits
 	largeExports *memory.Gate
-	parsing      *memory.Gate // one check of syntax at a time, which can take 100 times the size of its text
+	parsing      *memory.Gate // one check of syntax at a time, because each needs a processor
+	answers      *memory.Gate // see reserve
 
 	// Only in the copy that a [handler] gets: the client, and its rights when the request arrived.
 	caller *access.Caller
@@ -284,7 +286,8 @@ func New(c Config) (*View, error) {
 		largeEdits:   memory.NewGate(memory.Total(c.Memory).Requests()),
 		decoding:     memory.NewGate(memory.JSONAtOnce),
 		largeExports: memory.NewGate(maxExportBytes),
-		parsing:      memory.NewGate(MaxShown),
+		parsing:      memory.NewGate(foreign.SyntaxMemory(0)),
+		answers:      memory.NewGate(memory.AtMost(memory.Total(c.Memory).Answers(), maxAnswerMemory)),
 	}
 	v.auth.isRevoked = v.signouts.contains
 	v.handler = v.routes()

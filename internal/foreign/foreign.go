@@ -24,7 +24,7 @@ import (
 const (
 	maxJSONSize   = 256 << 20 // bytes of JSON, which may be the dump of a whole store
 	maxDotenvSize = 16 << 20  // bytes of a .env file
-	maxConfigSize = 2 << 20   // bytes of the other formats. A YAML parser needs up to 100 times as much memory
+	maxConfigSize = 2 << 20   // bytes of the other formats. A YAML parser needs up to 200 times as much memory
 	maxDepth      = 100       // levels of nesting
 	maxFiles      = 1_000_000
 	maxAliased    = 100_000  // YAML values that are reached through an alias

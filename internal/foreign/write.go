@@ -62,14 +62,15 @@ type writer interface {
 	text() []byte
 }
 
+const longestEscape = len(`\u0000`)
+
 type jsonWriter struct{ root map[string]any }
 
 func (w *jsonWriter) add(names []string, value string) string {
-	const longestEscape = len(`\u0000`)
 	switch {
 	case len(names) > maxDepth:
 		return fmt.Sprintf("it is nested more than %d deep", maxDepth)
-	case len(value)*longestEscape > MaxJSONValue && lenAsJSON(value) > MaxJSONValue:
+	case len(value)*longestEscape > MaxJSONValue && lenAsJSON([]byte(value)) > MaxJSONValue:
 		return fmt.Sprintf("its value takes more than %d MiB", MaxJSONValue>>20)
 	}
 	object := w.root
@@ -85,10 +86,34 @@ func (w *jsonWriter) add(names []string, value string) string {
 	return ""
 }
 
-func lenAsJSON(value string) int {
-	var b bytes.Buffer
-	writeString(&b, value)
-	return b.Len()
+// lenAsJSON returns the length of a text with its quotes and escapes.
+func lenAsJSON(text []byte) int {
+	n := len(text) + len(`""`)
+	for len(text) > 0 {
+		c, size := utf8.DecodeRune(text)
+		text = text[size:]
+		switch {
+		case c == '"', c == '\\', c == '\b', c == '\f', c == '\n', c == '\r', c == '\t':
+			n++
+		case c < ' ', c == '\u2028', c == '\u2029':
+			n += longestEscape - size
+		}
+	}
+	return n
+}
+
+// SizeInJSON returns how many bytes [Write] needs at most for a file below dir: as many as if it shared no directory.
+func SizeInJSON(dir string, f File) int {
+	names, _ := namesOf(dir, f.Path)
+	size := lenAsJSON(f.Body)
+	for i, name := range names {
+		indentation := 2 * (i + 1)
+		size += indentation + lenAsJSON([]byte(name)) + len(": ,\n")
+		if i < len(names)-1 {
+			size += indentation + len("{\n}")
+		}
+	}
+	return size
 }
 
 func (w *jsonWriter) text() []byte {

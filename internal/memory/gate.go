@@ -13,6 +13,9 @@ const (
 	// LargeMessage is the size above which a request or an answer needs a [Pass], in bytes.
 	LargeMessage = 32 << 10
 
+	// MessageCopies is how much memory a byte of room stands for, at the gates that count the bytes of a message.
+	MessageCopies = 10
+
 	// StallTimeout is how long a client may take to send or read a large message while others wait for its room.
 	StallTimeout = 10 * time.Second
 )
@@ -23,6 +26,7 @@ type Gate struct {
 	limit   int64
 	room    *semaphore.Weighted
 	waiting atomic.Int32
+	largest atomic.Int64
 }
 
 // NewGate returns a gate for a share, or nil if that is 0.
@@ -47,6 +51,9 @@ func (g *Gate) Enter(ctx context.Context, size int64) (*Pass, error) {
 	if g == nil {
 		return nil, nil
 	}
+	for old := g.largest.Load(); size > old; old = g.largest.Load() {
+		g.largest.CompareAndSwap(old, size)
+	}
 	size = min(size, g.limit)
 	if !g.room.TryAcquire(size) {
 		g.waiting.Add(1)
@@ -57,6 +64,9 @@ func (g *Gate) Enter(ctx context.Context, size int64) (*Pass, error) {
 	}
 	return &Pass{gate: g, size: size}, nil
 }
+
+// Largest returns the most room that one message has asked for. Tests compare it with the memory that was taken.
+func (g *Gate) Largest() int64 { return g.largest.Load() }
 
 // OnStall calls evict once if the timeout has passed and others wait, unless Keep or Release is called before. Without
 // it, one frozen client would block all others.

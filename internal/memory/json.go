@@ -22,7 +22,7 @@ const (
 func (g *Gate) EnterWithBody(r *http.Request) (p *Pass) {
 	body, err := io.ReadAll(r.Body)
 	if err == nil && len(body) > LargeMessage {
-		p, err = g.Enter(r.Context(), int64(len(body)))
+		p, err = g.Enter(r.Context(), weightOfJSON(body))
 		p.OnStall(handlingPatience, p.Release)
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
@@ -30,6 +30,12 @@ func (g *Gate) EnterWithBody(r *http.Request) (p *Pass) {
 		r.Body = io.NopCloser(failedReader{err})
 	}
 	return p
+}
+
+// weightOfJSON returns the room for a text. An object or an element takes much more memory than its few bytes suggest.
+func weightOfJSON(text []byte) int64 {
+	const perObject, perElement = 32, 4
+	return int64(len(text) + perObject*bytes.Count(text, []byte("{")) + perElement*bytes.Count(text, []byte(",")))
 }
 
 type failedReader struct{ err error }

@@ -39,7 +39,7 @@ func (t Total) Proposals() int64 { return int64(t) / 64 }
 // Requests is for the large requests that one protocol is receiving or handling. Each is in memory several times.
 func (t Total) Requests() int64 { return int64(t) / 64 }
 
-// Answers is for the large answers to clients of etcd, which are copies of the values.
+// Answers is for the large answers of one protocol, etcd's or HTTP, which are copies of the values.
 func (t Total) Answers() int64 { return int64(t) / 16 }
 
 // OneAnswer is for an answer that exceeds Answers, and so is the only one. It has room for all data.
@@ -56,6 +56,9 @@ func (t Total) Unread() int64 { return int64(t) / 32 }
 
 // Past is for the files that log, undo and the WebView read from the journal.
 func (t Total) Past() int64 { return int64(t) / 8 }
+
+// Syntax is for the check of one draft in the WebView's editor.
+func (t Total) Syntax() int64 { return int64(t) / 8 }
 
 // AtMost returns a share, but not more than most. No limit counts as most.
 func AtMost(share, most int64) int64 {

@@ -1,0 +1,53 @@
+// Package heap measures the memory that a function takes. It must not be used beside parallel tests.
+package heap
+
+import (
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"time"
+)
+
+// Peak calls f, and returns the largest growth of the live heap and the stacks, in bytes. Garbage does not count, so the
+// result can miss what has lived only between two collections.
+func Peak(f func()) (peak int64) {
+	// What is allocated during a collection counts as live. On a busy machine, a second thread would prolong the collection.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer debug.SetGCPercent(debug.SetGCPercent(10))
+	runtime.GC()
+	runtime.GC() // the second collection empties each sync.Pool
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	live := func() int64 {
+		metrics.Read(samples)
+		return int64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+	}
+	before := live()
+	ticker := time.NewTicker(200 * time.Microsecond)
+	defer ticker.Stop()
+	done := make(chan struct{})
+	var sampler sync.WaitGroup
+	sampler.Go(func() {
+		for isDone := false; !isDone; {
+			select {
+			case <-done:
+				isDone = true
+			case <-ticker.C:
+			}
+			peak = max(peak, live()-before)
+		}
+	})
+	defer sampler.Wait()
+	defer close(done)
+	f()
+	return
+}
+
+// Allocated calls f, and returns the bytes that it has allocated, including garbage. It is much faster than [Peak].
+func Allocated(f func()) int64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int64(after.TotalAlloc-before.TotalAlloc) + max(0, int64(after.StackInuse)-int64(before.StackInuse))
+}
