@@ -108,13 +108,13 @@ func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
 	return e, ok
 }
 
-// handler limits the calls of the KV service that h serves at once.
+// handler limits the large calls that h serves at once.
 func (a *admission) handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		const header = "Grpc-Metadata-" + exchangeKey
 		r.Header.Del(header)
 		if !strings.HasPrefix(r.URL.Path, "/v3/kv/") {
-			h.ServeHTTP(w, r)
+			a.serveOther(h, w, r)
 			return
 		}
 		pass, evict, err := a.requests.EnterHTTP(w, r, a.maxRequest)
@@ -130,4 +130,22 @@ func (a *admission) handler(h http.Handler) http.Handler {
 		defer a.exchanges.Delete(id)
 		h.ServeHTTP(w, r)
 	})
+}
+
+// serveOther serves a call outside the KV service. Such a call may last for ever, so it keeps others waiting only briefly.
+// A renewal must not wait, so a body of unknown length does not count as large.
+func (a *admission) serveOther(h http.Handler, w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength > memory.LargeMessage {
+		pass, err := a.requests.Enter(r.Context(), min(r.ContentLength, a.maxRequest))
+		if err != nil {
+			return // the client is gone
+		}
+		defer pass.Release()
+		pass.OnStall(arrivalTimeout, pass.Release)
+	}
+	if !hasRequestStream(r) {
+		decoding := a.decoding.EnterWithBody(r)
+		defer decoding.Release()
+	}
+	h.ServeHTTP(w, r)
 }

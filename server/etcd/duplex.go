@@ -14,7 +14,7 @@ import (
 // otherwise discard the requests that are still to come.
 func fullDuplex(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v3/watch" && r.URL.Path != "/v3/lease/keepalive" {
+		if !hasRequestStream(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -29,6 +29,10 @@ func fullDuplex(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+func hasRequestStream(r *http.Request) bool {
+	return r.URL.Path == "/v3/watch" || r.URL.Path == "/v3/lease/keepalive"
 }
 
 // A requestStream is a body with any number of requests.
@@ -49,11 +53,11 @@ func (s *requestStream) Read(p []byte) (int, error) {
 // NewDecoder returns a decoder for the requests in a body. The gateway stops reading a stream at the first error, and
 // tells nobody. So the decoder ends a call that has begun, if its body exceeds the limit.
 func (m marshaler) NewDecoder(body io.Reader) runtime.Decoder {
-	decoder := m.Marshaler.NewDecoder(body)
 	stream, ok := body.(*requestStream)
 	if !ok {
-		return decoder
+		return m.briefDecoder(&objectCounter{body: body}) // no request of a stream has a list of objects
 	}
+	decoder := m.briefDecoder(body)
 	hasBegun := false
 	return runtime.DecoderFunc(func(request any) error {
 		err := decoder.Decode(request)
