@@ -32,8 +32,8 @@ type Config struct {
 	FindMembers bool
 
 	// OnTrouble, if not nil, is called with the cause when the client has had no working server for a second, or when
-	// the quota keeps it from taking a lock. It is called with nil when that is over. Calls do not overlap. It must
-	// neither block nor use the client.
+	// the quota keeps it from taking a lock. It is called once more if servers then refuse the secret, and with nil
+	// when the trouble is over. Calls do not overlap. It must neither block nor use the client.
 	OnTrouble func(cause error)
 
 	// BarrierTimeout, if positive, makes the first read see every write that was acknowledged before the client was

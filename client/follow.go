@@ -30,7 +30,7 @@ func (c *Client) Follow(ctx context.Context, glob string) iter.Seq2[Event, error
 	return func(yield func(Event, error) bool) {
 		f := follower{c: c, glob: glob, revs: map[string]int64{}, yield: yield}
 		err := f.follow(ctx)
-		for isGap(err) || c.awaitsRestart(err) {
+		for isGap(err) || c.pauseForRestart(ctx, err) {
 			sleep(ctx, c.randomTime(c.cfg.MaxBackoff/10)) // many clients have a gap at the same moment
 			err = f.follow(ctx)
 		}

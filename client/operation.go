@@ -83,7 +83,7 @@ func (c *Client) finish(ctx context.Context, op *operation) (*wire.Response, err
 func (c *Client) send(ctx context.Context, r *wire.Request) (*call, error) {
 	for ctx.Err() == nil {
 		cn, err := c.connection(ctx)
-		if err != nil && r.GetVerb() == wire.Request_WAIT && c.awaitsRestart(err) {
+		if err != nil && r.GetVerb() == wire.Request_WAIT && c.pauseForRestart(ctx, err) {
 			continue
 		}
 		if err != nil {

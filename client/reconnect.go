@@ -180,11 +180,12 @@ func (c *Client) findServer(r *reconnect) {
 		if r.err == nil || ctx.Err() == nil {
 			r.err = err
 		}
-		if errors.Is(err, ErrPermission) || !round.isOurs {
-			break
-		}
-		if c.ctx.Err() == nil {
+		isLast := errors.Is(err, ErrPermission) || !round.isOurs
+		if c.ctx.Err() == nil && (!isLast || c.awaitsRestart(err)) { // a watch that continues returns no error
 			c.outage.note(r.err)
+		}
+		if isLast {
+			break
 		}
 	}
 	if r.err == nil {

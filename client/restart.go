@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -37,7 +38,19 @@ func (c *Client) crossesLoss(before, after int64) bool {
 func (c *Client) awaitsRestart(err error) bool {
 	k := c.continuity.Load()
 	isUnreachable := errors.As(err, new(*ConnError)) && !errors.Is(err, ErrNewCluster) && !errors.Is(err, ErrClosed)
-	return isUnreachable && c.outlastsRestarts && k != nil && (k.isDurable || hasSilentHost(err))
+	// A refusal is final in memory. A durable host may have restarted from a journal that lacks the newest token.
+	mayBeCutOff := hasSilentHost(err) && !errors.Is(err, ErrPermission)
+	return isUnreachable && c.outlastsRestarts && k != nil && (k.isDurable || mayBeCutOff)
+}
+
+// pauseForRestart is awaitsRestart, but pauses after a refusal. A refusal ends the search for a server at
+// once, so that other requests fail without delay.
+func (c *Client) pauseForRestart(ctx context.Context, err error) bool {
+	awaits := c.awaitsRestart(err)
+	if awaits && errors.Is(err, ErrPermission) {
+		sleep(ctx, c.cfg.MaxBackoff/2+c.randomTime(c.cfg.MaxBackoff/2))
+	}
+	return awaits
 }
 
 // silences are the errors of a connection that say nothing about the process at its address.

@@ -15,6 +15,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/store"
 )
@@ -27,7 +29,9 @@ type durableHost struct {
 	applied *store.Store
 	server  atomic.Pointer[server.Server]
 	isReady atomic.Bool
+	secret  string // of the next server
 
+	isCutOff   atomic.Bool
 	isInMemory atomic.Bool // it does not call itself durable
 }
 
@@ -36,6 +40,20 @@ func (h *durableHost) Applied() *store.Store { return h.applied }
 func (*durableHost) Cluster() string         { return "identity" }
 func (*durableHost) EpochCluster() string    { return "epoch" }
 func (h *durableHost) Durable() bool         { return !h.isInMemory.Load() }
+
+func (h *durableHost) Backend() backend.Node { return hostCondition{isCutOff: &h.isCutOff} }
+
+type hostCondition struct {
+	backend.Unsupported
+	isCutOff *atomic.Bool
+}
+
+func (h hostCondition) Condition() health.Condition {
+	if h.isCutOff.Load() {
+		return health.NoQuorum
+	}
+	return health.Working
+}
 
 func startDurableHost(t *testing.T) *durableHost {
 	h := &durableHost{t: t, applied: store.New(100)}
@@ -46,7 +64,7 @@ func startDurableHost(t *testing.T) *durableHost {
 }
 
 func (h *durableHost) serve() {
-	s, err := server.New(server.Config{Node: h, Desk: h, Ready: h.isReady.Load, Logger: slog.New(slog.DiscardHandler)})
+	s, err := server.New(server.Config{Node: h, Desk: h, RWSecret: h.secret, Ready: h.isReady.Load, Logger: slog.New(slog.DiscardHandler)})
 	assert.Equal(h.t, nil, err)
 	h.t.Cleanup(func() { s.Close() })
 	h.server.Store(s)
@@ -186,6 +204,44 @@ func TestWatchOfAClusterInMemoryEndsOnlyIfAllHostsAnswer(t *testing.T) {
 			} else {
 				assert.T(t, errors.Is((<-result).(error), test.second))
 			}
+		})
+	}
+}
+
+func TestRefusedWatchEndsOrPausesWhileAHostIsSilent(t *testing.T) {
+	for _, isInMemory := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			h := startDurableHost(t)
+			h.isInMemory.Store(isInMemory)
+			h.secret = "old"
+			h.restart(0)
+			const maxDials = 300
+			var dials atomic.Int32
+			troubles := make(chan error, maxDials)
+			result := h.firstEvent(client.Config{
+				Addrs: []string{"127.0.0.2"}, Secret: new("old"), OnTrouble: func(cause error) { troubles <- cause },
+				DialFunc: func(ctx context.Context, network, addr string) (net.Conn, error) {
+					if addr == "127.0.0.2:8046" || dials.Add(1) > maxDials {
+						return nil, syscall.EHOSTUNREACH
+					}
+					return h.connect(ctx, network, addr)
+				},
+			})
+			h.secret = "new"
+			h.isCutOff.Store(true) // so the refusal is not final
+			h.restart(5 * time.Second)
+			<-time.After(time.Minute)
+			assert.T(t, dials.Load() < maxDials, dials.Load())
+			if isInMemory {
+				assert.T(t, errors.Is((<-result).(error), client.ErrPermission))
+				return
+			}
+			assert.T(t, errors.Is(<-troubles, syscall.ECONNREFUSED))
+			assert.T(t, len(troubles) == 1 && errors.Is(<-troubles, client.ErrPermission))
+			h.isCutOff.Store(false)
+			h.secret = "old"
+			h.serve()
+			assert.Equal(t, h.set("/quiet"), <-result)
 		})
 	}
 }

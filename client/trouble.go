@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"sync"
 	"time"
 )
@@ -12,6 +13,8 @@ type troubleReport struct {
 	mu      sync.Mutex // also guards all troubles
 	lasting int        // troubles that have lasted for troubleDelay
 	isTold  bool
+
+	isRefusalTold bool // a refusal is told even after another cause, because somebody has to act
 }
 
 // A trouble is one thing that keeps the client from working.
@@ -36,13 +39,18 @@ func (t *trouble) note(cause error) {
 	r := t.report
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if t.isLasting || t.since.IsZero() || time.Since(t.since) < troubleDelay {
+	if t.since.IsZero() || time.Since(t.since) < troubleDelay {
 		return
 	}
-	t.isLasting = true
-	r.lasting++
-	if !r.isTold && r.tell != nil {
+	if !t.isLasting {
+		t.isLasting = true
+		r.lasting++
+	}
+	isRefusal := errors.Is(cause, ErrPermission)
+	isNews := !r.isTold || isRefusal && !r.isRefusalTold
+	if isNews && r.tell != nil {
 		r.isTold = true
+		r.isRefusalTold = isRefusal
 		r.tell(cause)
 	}
 }

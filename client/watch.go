@@ -193,7 +193,7 @@ func (w *watcher) events(ctx context.Context) ([]Event, error) {
 			err = w.wait(ctx)
 		}
 		switch {
-		case errors.Is(err, errRepeat), err != nil && w.c.awaitsRestart(err):
+		case errors.Is(err, errRepeat), err != nil && w.c.pauseForRestart(ctx, err):
 			continue
 		case err != nil:
 			return nil, err
