@@ -34,9 +34,9 @@ var valueFunctions = template.FuncMap{
 	"multiply": arithmetic((*big.Rat).Mul),
 	"divide":   divide,
 
-	"toUpper":      strings.ToUpper,
-	"toLower":      strings.ToLower,
-	"trimSpace":    strings.TrimSpace,
+	"toUpper":      ofText(strings.ToUpper),
+	"toLower":      ofText(strings.ToLower),
+	"trimSpace":    ofText(strings.TrimSpace),
 	"replaceAll":   replaceAll,
 	"base64Decode": base64Decode,
 }

@@ -88,3 +88,24 @@ func TestFunctionsRefuseBadArguments(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingFieldCanBeComparedButNotPrinted(t *testing.T) {
+	const missing = `$m := index (parseJSON "{}") "backup"}}{{`
+	for action, want := range map[string]string{
+		`if eq (print $m) "true"}}a{{else}}b{{end`:          "b",
+		`$text := printf "%v" $m}}{{eq $text "<nil>"`:       "true",
+		`print $m | toLower | trimSpace | ne "true"`:        "true",
+		`eq (print (parseJSON "true")) "true"`:              "true",
+		`print "<nil>" | toUpper | replaceAll "NIL" "text"`: "<text>",
+	} {
+		text, err := execute(t, missing+action)
+		assert.Equal(t, []any{want, nil}, []any{text, err}, action)
+	}
+	for _, use := range []string{
+		`.`, `print "a" .`, `printf "%s" .`, `printf .`, `html .`, `urlquery .`, `toJSON .`, `toUpper .`, `slice . 1`, `or . 1`,
+		`default . ""`, `replaceAll "a" . "a"`, `split "," . | join ","`, `get "/s/none" .`, `keyOrDefault "/s/none" .`,
+	} {
+		text, err := execute(t, missing+`with print $m}}{{`+use+`}}{{end`)
+		assert.NotEqual(t, nil, err, use, text)
+	}
+}

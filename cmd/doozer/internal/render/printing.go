@@ -16,6 +16,39 @@ type null []any
 
 func (null) String() string { return "" }
 
+// A missingField is a text that was made of a missing field, such as <nil>. A template can compare it, but not print it.
+type missingField string
+
+// MarshalJSON keeps the text out of the result of toJSON.
+func (missingField) MarshalJSON() ([]byte, error) { return nil, errNoValue }
+
+func isMissing(value any) bool {
+	_, isText := value.(missingField)
+	return isText || value == nil
+}
+
+// madeOf returns the text that a function has made of its arguments, as a missingField if one of them is missing.
+func madeOf(text string, args ...any) (any, error) {
+	err := checkSize(int64(len(text)))
+	if slices.ContainsFunc(args, isMissing) {
+		return missingField(text), err
+	}
+	return text, err
+}
+
+// ofText lets a function also take a missingField, so that a template can normalize a text before it compares.
+func ofText(change func(string) string) func(any) (any, error) {
+	return func(value any) (any, error) {
+		switch value.(type) {
+		case string, missingField:
+			return madeOf(change(fmt.Sprint(value)), value)
+		case nil:
+			return nil, errNoValue
+		}
+		return nil, fmt.Errorf("expected string; got %T", value)
+	}
+}
+
 // printable is the name under which checkPrintable ends each pipeline whose result is printed.
 const printable = "value"
 
@@ -24,7 +57,7 @@ var errNoValue = errors.New("there is none: for a field that may be missing, add
 // checkPrintable returns an error for a value that has no obvious text.
 func checkPrintable(value any) (any, error) {
 	switch value.(type) {
-	case nil:
+	case nil, missingField:
 		return nil, errNoValue
 	case noData:
 		return nil, errors.New("can't print . outside of range and with")
@@ -40,21 +73,20 @@ func checkPrintable(value any) (any, error) {
 
 func checkAll(values []any) error {
 	for _, value := range values {
-		if _, err := checkPrintable(value); err != nil {
+		if _, err := checkPrintable(value); err != nil && !isMissing(value) {
 			return err
 		}
 	}
 	return nil
 }
 
-// checked returns a function like fmt.Sprint that takes only printable values.
-func checked(sprint func(...any) string) func(...any) (string, error) {
-	return func(args ...any) (string, error) {
+// checked returns a function like fmt.Sprint that takes only printable or missing values.
+func checked(sprint func(...any) string) func(...any) (any, error) {
+	return func(args ...any) (any, error) {
 		if err := checkAll(args); err != nil {
 			return "", err
 		}
-		text := sprint(args...)
-		return text, checkSize(int64(len(text)))
+		return madeOf(sprint(args...), args...)
 	}
 }
 
@@ -63,11 +95,14 @@ var errFormat = errors.New("the arguments do not fit the format: each verb needs
 
 // printf fails where fmt would write a complaint, which begins with %!. The texts of the user may have these
 // characters, too, so a trial without them decides.
-func printf(format string, args ...any) (string, error) {
+func printf(format string, args ...any) (any, error) {
 	if !asksForNotation(format, args) {
 		if err := checkAll(args); err != nil {
 			return "", err
 		}
+	}
+	if slices.ContainsFunc(args, isMissing) {
+		return madeOf(fmt.Sprintf(format, args...), args...)
 	}
 	blanks := slices.Clone(args)
 	for i, arg := range args {

@@ -180,7 +180,8 @@ func (s sources) get(path string, fallback []any) (string, error) {
 		return sourceOf(s.from(path)[0]).Body, nil
 	}
 	if len(fallback) == 1 {
-		return checked(fmt.Sprint)(fallback[0])
+		value, err := checkPrintable(fallback[0])
+		return fmt.Sprint(value), err
 	}
 	return "", fmt.Errorf("no %s among the files that match", path)
 }
