@@ -32,6 +32,7 @@ const (
 	stopping
 
 	// finishing: the other processes, such as a filter of the command's output, have ExitPatience. Then they are killed.
+	// If the command has succeeded without a stop, the processes that it has detached stay.
 	finishing
 
 	// expiring: all processes have got SIGTERM, and no renewal helps any more.
@@ -130,6 +131,7 @@ func (w *watchdog) stopBackground() {
 
 // noteEnd is called when the command has exited, or has died of a signal.
 func (w *watchdog) noteEnd(state syscall.WaitStatus) {
+	command := w.pid
 	w.pid = 0 // another process may get the id
 	w.lastWill.kill(w.group, 0)
 	w.catchUp(0) // the news of the end may be faster than that of its cause
@@ -147,6 +149,9 @@ func (w *watchdog) noteEnd(state syscall.WaitStatus) {
 		w.stopBackground()
 	case state.Exited():
 		w.tree = process.NewJob(w.group, 0, 0)
+		if state.ExitStatus() == 0 {
+			w.tree.SpareDetached(command)
+		}
 		w.enter(finishing)
 	case s == w.sent || s == w.received: // a shell dies of SIGHUP, and its server must save its data
 		w.enter(stopping)

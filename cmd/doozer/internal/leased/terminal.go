@@ -129,7 +129,14 @@ func (j *job) shareInterrupt() {
 	}
 }
 
-// takeTerminalBack is called when the job has ended. A Ctrl-C is still unshared if an inner doozer had the terminal.
+// callerOnlyWaits reports whether Ctrl-C is to reach the caller only when the job has ended. Any sooner, the caller could
+// kill doozer, or exit and so return the terminal to the shell. A script that has doozer in its background does not wait.
+func (j *job) callerOnlyWaits() bool {
+	return !survivesInterrupt && !process.IsBesideWork(j.lease.IsNested)
+}
+
+// takeTerminalBack is called when the job has ended. A Ctrl-C is still unshared if the caller only waits, or if an inner
+// doozer had the terminal.
 func (j *job) takeTerminalBack(diedOfInterrupt bool) {
 	if (diedOfInterrupt || j.terminal.jobGotInterrupt) && !j.terminal.hasSharedInterrupt {
 		j.shareInterrupt()

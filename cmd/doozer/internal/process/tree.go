@@ -33,6 +33,8 @@ type Tree struct {
 	strangers []Info // the processes that the last search has left out
 	isKilling bool
 
+	attached map[int]bool // the groups whose orphans count after SpareDetached; nil before
+
 	signalled map[int]bool // the processes that an orderly stop has reached
 	inGroups  []Info       // the last result of InGroups
 }
@@ -51,18 +53,30 @@ func NewJob(group, command int, since uint64) *Tree {
 	return t
 }
 
+// SpareDetached leaves out the orphans in other groups, such as the network of a container. The groups of timeout and of
+// the former command still count, because nobody has asked for them in order to detach a process.
+func (t *Tree) SpareDetached(command int) { t.attached = map[int]bool{command: true} }
+
+func isTimeout(p Info) bool { return p.Name == "timeout" }
+
+// isDetached reports whether an orphan outside the group is meant to outlive the job.
+func (t *Tree) isDetached(p Info) bool {
+	isSpared := t.attached != nil && !t.attached[p.Group] && !isTimeout(p)
+	return isSpared || p.Session != t.adopter.Session
+}
+
 func (t *Tree) isJob() bool { return t.adopter.PID != 0 }
 
 func (t *Tree) isExempt(p Info) bool { return p.Ended || t.isJob() && p.PID == t.group }
 
-// isWork reports whether a process belongs to the tree whether or not its parent does. An orphan with a session of its
-// own is no daemon if it is among the workers, or if it has lost its parent by [Tree.Kill].
+// isWork reports whether a process belongs to the tree whether or not its parent does. A detached orphan
+// is no daemon if it is among the workers, or if it has lost its parent by [Tree.Kill].
 func (t *Tree) isWork(p Info, workers []int) bool {
 	if p.Group == t.group || t.groups[p.Group] {
 		return true
 	}
 	isOrphan := t.isJob() && p.Parent == t.adopter.PID && p.Group != t.adopter.Group && p.Started >= t.since
-	return isOrphan && (p.Session == t.adopter.Session || slices.Contains(workers, p.PID) ||
+	return isOrphan && (!t.isDetached(p) || slices.Contains(workers, p.PID) ||
 		t.isKilling && !slices.ContainsFunc(t.strangers, func(s Info) bool { return s.PID == p.PID }))
 }
 
@@ -110,7 +124,7 @@ func (t *Tree) Left() []Info {
 	return slices.Clone(t.found)
 }
 
-// InGroups returns processes that are now in a group of the tree, or are orphans in the session of a job. The result is
+// InGroups returns processes that are now in a group of the tree, or are orphans and not detached. The result is
 // empty only if there is none. It does not collect them, so each may still leave and become a daemon.
 func (t *Tree) InGroups() []Info {
 	t.Left() // forgets empty groups
@@ -121,6 +135,11 @@ func (t *Tree) InGroups() []Info {
 	})
 	if len(t.inGroups) == 0 { // reading the whole table is slow
 		t.inGroups = slices.DeleteFunc(list(), isOutside)
+	}
+	for _, p := range t.inGroups {
+		if t.attached != nil && isTimeout(p) {
+			t.attached[p.Group] = true // the work may outlive timeout itself
+		}
 	}
 	return slices.Clone(t.inGroups)
 }
@@ -175,12 +194,24 @@ func (t *Tree) killFound(first []Info) {
 
 // IsBesideTarget reports whether the caller runs under a make that has another target running in the same process group.
 func IsBesideTarget() bool {
+	return isBeside(func(_, parent Info) bool { return strings.HasSuffix(parent.Name, "make") })
+}
+
+// IsBesideWork reports whether a SIGINT to the caller's process group would reach more than the caller and its ancestors,
+// as in a pipeline or under xargs -P. The leader of a job's group is no work.
+func IsBesideWork(isInJob bool) bool {
+	return isBeside(func(p, _ Info) bool { return !p.Ignores(syscall.SIGINT) && !(isInJob && p.PID == p.Group) })
+}
+
+// isBeside reports whether a process counts that runs in the caller's group, and is neither the caller nor an ancestor.
+// The parent is zero unless it is one of these.
+func isBeside(counts func(p, parent Info) bool) bool {
 	ancestors := map[int]Info{}
 	for p, err := Read(os.Getpid()); err == nil && ancestors[p.PID].PID != p.PID; p, err = Read(p.Parent) {
 		ancestors[p.PID] = p
 	}
 	return slices.ContainsFunc(list(), func(p Info) bool {
 		_, isAncestor := ancestors[p.PID]
-		return strings.HasSuffix(ancestors[p.Parent].Name, "make") && !isAncestor && !p.Ended && p.Group == syscall.Getpgrp()
+		return !isAncestor && !p.Ended && p.Group == syscall.Getpgrp() && counts(p, ancestors[p.Parent])
 	})
 }
