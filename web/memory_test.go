@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/test/heap"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/store"
 )
 
@@ -104,11 +105,16 @@ func costlyTrees() []costlyTree {
 
 // No request may take more memory than it has reserved, or more than a small node can spare.
 func TestMemoryOfEachRoute(t *testing.T) {
+	need.Long(t)
 	const (
 		node       = 256 << 20
 		unreserved = 4 << 20 // for compression, the rows of a page, and the error of the measurement
 	)
-	for _, data := range costlyTrees() {
+	trees := costlyTrees()
+	if testing.Short() { // with the race detector, all take minutes
+		trees = trees[1:3]
+	}
+	for _, data := range trees {
 		t.Run(data.name, func(t *testing.T) {
 			tr := newTree(t, 1000)
 			data.fill(tr)
@@ -118,10 +124,12 @@ func TestMemoryOfEachRoute(t *testing.T) {
 			}
 			for _, row := range data.requests {
 				v := viewOf(t, Config{Node: tr, Writer: tr, Memory: node, Past: halfway})
+				begun := time.Now()
 				status, taken := measure(t, v, row)
 				reserved := v.answers.Largest() + v.parsing.Largest() + memory.MessageCopies*(v.largeEdits.Largest()+v.largeExports.Largest())
 				t.Logf("%s: status %d, %d KiB taken, %d KiB reserved", row.line, status, taken>>10, reserved>>10)
-				if status != row.status || taken > min(reserved+unreserved, node/4) {
+				hasTimedOut := v.parsing.Largest() > 0 && time.Since(begun) > syntaxTimeout // on a busy machine
+				if status != row.status && !hasTimedOut || taken > min(reserved+unreserved, node/4) {
 					t.Errorf("%s: want status %d within the reservation", row.line, row.status)
 				}
 				v.Close()

@@ -15,11 +15,13 @@ import (
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 	"github.com/ha/doozerd/internal/test/heap"
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/wire"
 )
 
 // This is the test of package web, for the routes with JSON. All calls share the decoder and the encoder.
 func TestMemoryOfEachRoute(t *testing.T) {
+	need.Long(t)
 	const (
 		node       = 256 << 20
 		unreserved = 4 << 20

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"time"
 )
@@ -18,9 +19,15 @@ func Peak(f func()) (peak int64) {
 	runtime.GC()
 	runtime.GC() // the second collection empties each sync.Pool
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
-	live := func() int64 {
+	if hasRaceDetector() { // its stack frames are much larger
+		samples = samples[:1]
+	}
+	live := func() (size int64) {
 		metrics.Read(samples)
-		return int64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+		for _, s := range samples {
+			size += int64(s.Value.Uint64())
+		}
+		return size
 	}
 	before := live()
 	ticker := time.NewTicker(200 * time.Microsecond)
@@ -41,6 +48,11 @@ func Peak(f func()) (peak int64) {
 	defer close(done)
 	f()
 	return
+}
+
+func hasRaceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // Allocated calls f, and returns the bytes that it has allocated, including garbage. It is much faster than [Peak].
