@@ -17,12 +17,14 @@ eventually() {
 		sleep 0.3
 	done
 }
+fails() { ! "$@"; }
 each() { local n; for n in 1 2 3; do "$@" $n; done; }
 on() { nsenter --target "${anchors[$1]}" --net --uts --mount --wd "${@:2}"; }
 ask() { doozer -timeout 5s -a "db$1" "${@:2}"; }
 logs() { grep -- "$1" "db$2.log"; }
 shows() { ask "$2" status >status 2>&1 || :; cat status; tr -s '\n ' ' ' <status | grep -qi -- "$1"; }
 listens() { on "$2" ss -Hltn | grep -F "$1"; }
+checksums() { find volume? -type f -exec cksum {} + | sort; }
 register() { echo "$2" >record; mv record "names/db$1"; }
 
 # take_THING N and give_THING N act on one host. prepare_THING N runs before its first boot.
@@ -145,7 +147,7 @@ all_work() {
 		eventually grep "$1" watch$n.log
 		eventually grep "$1" config$n
 		: <"/dev/tcp/$(<names/db$n)/8080"
-		[ -z "$(listens 203.0.113. $n)" ]
+		fails listens 203.0.113. $n
 	done
 	eventually services_run
 }
@@ -176,6 +178,7 @@ all_work value-before
 
 if [ "$when" = late ]; then
 	eventually cut_power
+	checksums >at-the-cut
 	each "take_$thing"
 	each boot
 	each eventually logs .
@@ -188,7 +191,7 @@ case "$thing $when" in
 'volume late') for n in 1 2 3; do eventually ask $n status; done ;; # an empty cluster
 'volume gone') # a restart would end the reads, too
 	eventually shows 'leave this node running' 1
-	[ -z "$(grep 'restart that node' status)" ]
+	fails grep 'restart that node' status
 	;;
 'directory late') each eventually logs 'mount its disk, and restart doozerd' ;;
 esac
@@ -196,9 +199,12 @@ each "give_$thing"
 
 case "$thing $when" in
 'volume late')
+	each eventually logs 'another cluster'
+	checksums | diff at-the-cut -
 	each eventually logs 'stop all nodes, and only then start them'
 	each eventually shows 'stop all nodes, and only then start them'
 	each stop_node
+	checksums | diff at-the-cut -
 	each start_node
 	;;
 'directory late')
