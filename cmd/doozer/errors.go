@@ -88,7 +88,7 @@ func report(ctx context.Context, e env, err error) int {
 		return own.status
 	case own.error == nil && errors.As(context.Cause(ctx), &signaled):
 		if mayTakeEffect(err) { // as under timeout(1)
-			printError(e, err)
+			e.Warn("%sthe %s", wire.DetailUnknown, describeDoubt(err))
 		}
 		return signaled.Status()
 	case errors.As(err, &missing):
@@ -129,7 +129,7 @@ func mayTakeEffect(err error) bool {
 func describeDoubt(err error) string {
 	write := "write"
 	if path := console.Known(err).Path; path != "" {
-		write += " of " + path
+		write += " of " + console.Printable(path)
 	}
 	switch {
 	case errors.Is(err, client.ErrNotStored):
@@ -138,7 +138,7 @@ func describeDoubt(err error) string {
 		return write + " may have happened, or may still happen, even if get does not show it yet. " +
 			"If you repeat it with the same REV, status 1 may mean that the first attempt has succeeded."
 	}
-	return write + " may take effect despite this error."
+	return "changes of this command may take effect." // the path of err may be that of another write
 }
 
 // isMismatch reports whether the server refused a write because of its rev. After a write that was sent

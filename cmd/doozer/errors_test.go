@@ -186,3 +186,20 @@ func TestRefusedTokenIsReportedOnceAmidAnOutage(t *testing.T) {
 	}
 	assert.Equal(t, 1, strings.Count(stderr.String(), "permission denied"), stderr.String())
 }
+
+// The user has asked for the end, so the cancelled context is no error.
+func TestInterruptedWriteSaysOnlyItsOutcome(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(leased.SignalError{Signal: syscall.SIGTERM})
+	var stderr bytes.Buffer
+	report(ctx, env{Console: console.Console{Stderr: &stderr}}, fmt.Errorf("%w: %w", client.ErrUnknownOutcome, ctx.Err()))
+	assert.Equal(t, "doozer: outcome unknown: the "+mayHappen, stderr.String())
+}
+
+// An import may end with the refusal of one file, while the write of another file is in doubt.
+func TestDoubtOfACommandIsNotBlamedOnARefusedFile(t *testing.T) {
+	var stderr bytes.Buffer
+	refused := console.Explain(&client.Error{Code: client.IsDir}, "/x", "why")
+	report(t.Context(), env{Console: console.Console{Stderr: &stderr}}, console.InDoubt(refused))
+	assert.Equal(t, "Error: ISDIR\noutcome unknown: the changes of this command may take effect.\n/x: why.\n", stderr.String())
+}
