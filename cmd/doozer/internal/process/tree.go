@@ -136,12 +136,21 @@ func (t *Tree) InGroups() []Info {
 	if len(t.inGroups) == 0 { // reading the whole table is slow
 		t.inGroups = slices.DeleteFunc(list(), isOutside)
 	}
+	t.attachTimeouts()
+	return slices.Clone(t.inGroups)
+}
+
+// attachTimeouts remembers the group of each timeout, because its work may outlive timeout itself.
+func (t *Tree) attachTimeouts() {
+	if t.attached == nil {
+		return
+	}
 	for _, p := range t.inGroups {
-		if t.attached != nil && isTimeout(p) {
-			t.attached[p.Group] = true // the work may outlive timeout itself
+		now, _ := Read(p.PID) // the search may have seen the shell that has since become timeout
+		if isTimeout(now) {
+			t.attached[now.PID] = true
 		}
 	}
-	return slices.Clone(t.inGroups)
 }
 
 // Signal collects the processes, and sends each signal once to each of them.
