@@ -11,8 +11,8 @@ func Read(pid int) (Info, error) {
 	return infoOf(p), nil
 }
 
-// list returns all processes.
-func list() (all []Info) {
+// list returns all processes, also those that are not wanted: one system call reads the whole table.
+func list(func(pid int) bool) (all []Info) {
 	processes, _ := unix.SysctlKinfoProcSlice("kern.proc.all") // without the list, signals still reach the group
 	for k := range processes {
 		all = append(all, infoOf(&processes[k]))

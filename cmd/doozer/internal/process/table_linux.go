@@ -42,8 +42,9 @@ func Read(pid int) (Info, error) {
 	return p, err
 }
 
-// list returns all processes. It reads the directory in parts, because /proc then also shows those that start meanwhile.
-func list() (all []Info) {
+// list returns the processes that are wanted. It reads the directory in parts, because
+// /proc then also shows those that start meanwhile.
+func list(isWanted func(pid int) bool) (all []Info) {
 	if !hasTable() {
 		return nil
 	}
@@ -58,7 +59,7 @@ func list() (all []Info) {
 			return all
 		}
 		pid, err := strconv.Atoi(names[0])
-		if err != nil {
+		if err != nil || !isWanted(pid) {
 			continue
 		}
 		p, err := Read(pid)

@@ -7,4 +7,4 @@ import "errors"
 // Read returns an error.
 func Read(int) (Info, error) { return Info{}, errors.ErrUnsupported }
 
-func list() []Info { return nil }
+func list(func(pid int) bool) []Info { return nil }

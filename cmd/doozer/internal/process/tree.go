@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // KillPatience limits how long [Tree.Kill] waits until the processes are gone.
@@ -80,6 +82,19 @@ func (t *Tree) isWork(p Info, workers []int) bool {
 		t.isKilling && !slices.ContainsFunc(t.strangers, func(s Info) bool { return s.PID == p.PID }))
 }
 
+// mayBeWork is false only if isWork is false without workers. Each job ends with a search of all processes of the host, and
+// the group and the session of a process cost much less to learn than its entry in the table.
+func (t *Tree) mayBeWork(pid int) bool {
+	group, groupErr := unix.Getpgid(pid)
+	session, sessionErr := unix.Getsid(pid)
+	if groupErr != nil || sessionErr != nil || t.isKilling {
+		return true
+	}
+	return group == t.group || t.groups[group] || session == t.adopter.Session
+}
+
+func anyProcess(int) bool { return true }
+
 // Collect finds the processes that run now. The workers are the former children of a command that may have died: each
 // backend of PostgreSQL has a session of its own.
 func (t *Tree) Collect(workers ...int) []Info {
@@ -87,7 +102,7 @@ func (t *Tree) Collect(workers ...int) []Info {
 	for _, p := range t.Left() {
 		isMember[p.PID] = true
 	}
-	all := list()
+	all := list(anyProcess)
 	if len(all) == 0 {
 		return nil
 	}
@@ -134,7 +149,7 @@ func (t *Tree) InGroups() []Info {
 		return err != nil || isOutside(now)
 	})
 	if len(t.inGroups) == 0 { // reading the whole table is slow
-		t.inGroups = slices.DeleteFunc(list(), isOutside)
+		t.inGroups = slices.DeleteFunc(list(t.mayBeWork), isOutside)
 	}
 	t.attachTimeouts()
 	return slices.Clone(t.inGroups)
@@ -219,7 +234,7 @@ func isBeside(counts func(p, parent Info) bool) bool {
 	for p, err := Read(os.Getpid()); err == nil && ancestors[p.PID].PID != p.PID; p, err = Read(p.Parent) {
 		ancestors[p.PID] = p
 	}
-	return slices.ContainsFunc(list(), func(p Info) bool {
+	return slices.ContainsFunc(list(anyProcess), func(p Info) bool {
 		_, isAncestor := ancestors[p.PID]
 		return !isAncestor && !p.Ended && p.Group == syscall.Getpgrp() && counts(p, ancestors[p.Parent])
 	})
