@@ -206,9 +206,8 @@ histories: ## let etcd's clients do 100,000 operations while nodes are killed, s
 	$(FAULTRUN) histories -durable
 
 .PHONY: kubernetes
-KUBERNETES_SUITES ?= ../shared/etcd/kubernetes
 kubernetes: build ## run Kubernetes' storage tests and its API server on three durable nodes; KUBERNETES_SUITES=DIR has them
-	GO=$(GO) .ci/kubernetes $(KUBERNETES_SUITES)
+	GO=$(GO) .ci/kubernetes $(or $(KUBERNETES_SUITES),$(error the suites are not in this repository: give KUBERNETES_SUITES=DIR))
 
 differential: etcd ## send the same 100,000 random requests to etcd and to doozerd, and compare all answers; SEED=s repeats a run
 	PATH="$(CURDIR)/bin/etcd:$$PATH" $(GO) run ./internal/test/compare/differential $(if $(SEED),-seed $(SEED))
