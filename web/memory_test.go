@@ -106,6 +106,10 @@ func costlyTrees() []costlyTree {
 // No request may take more memory than it has reserved, or more than a small node can spare.
 func TestMemoryOfEachRoute(t *testing.T) {
 	need.Long(t)
+	heap.Exactly(t, checkMemoryOfEachRoute)
+}
+
+func checkMemoryOfEachRoute(t *testing.T) {
 	const (
 		node       = 256 << 20
 		unreserved = 4 << 20 // for compression, the rows of a page, and the error of the measurement

@@ -22,6 +22,10 @@ import (
 // This is the test of package web, for the routes with JSON. All calls share the decoder and the encoder.
 func TestMemoryOfEachRoute(t *testing.T) {
 	need.Long(t)
+	heap.Exactly(t, checkMemoryOfEachRoute)
+}
+
+func checkMemoryOfEachRoute(t *testing.T) {
 	const (
 		node       = 256 << 20
 		unreserved = 4 << 20

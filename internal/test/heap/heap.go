@@ -2,11 +2,15 @@
 package heap
 
 import (
+	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 )
 
@@ -48,6 +52,24 @@ func Peak(f func()) (peak int64) {
 	defer close(done)
 	f()
 	return
+}
+
+// Exactly runs the body of a top-level test in a process whose collections stop the world. Otherwise [Peak] can count
+// several MiB of garbage as live.
+func Exactly(t *testing.T, body func(*testing.T)) {
+	const setting = "gcstoptheworld=1" // the runtime reads it only at its start
+	if os.Getenv("GODEBUG") == setting {
+		body(t)
+		return
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m",
+		fmt.Sprint("-test.v=", testing.Verbose()), fmt.Sprint("-test.short=", testing.Short()))
+	cmd.Env = append(os.Environ(), "GODEBUG="+setting)
+	output, err := cmd.CombinedOutput()
+	t.Logf("%s", output)
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func hasRaceDetector() bool {
