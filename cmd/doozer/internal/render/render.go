@@ -190,7 +190,10 @@ func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 		err = fmt.Errorf("%s is a directory: name one file, or give a -template, which can read all of them", r.Glob)
 		err = console.Advise(err, r.templateLines())
 	}
-	if err == nil && file == input.Stdio {
+	if file == input.Stdio {
+		if err != nil {
+			return fmt.Errorf("nothing is printed for %s: %w", r.Glob, err)
+		}
 		return r.printOnce(ctx, body)
 	}
 	if err == nil {
