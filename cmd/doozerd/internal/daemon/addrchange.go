@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -53,6 +52,8 @@ func (o *Config) shouldMoveTo(next *Config) bool {
 		return false
 	case slices.Contains(to, from): // the VPN may have lost its route to one host
 		return false
+	case slices.Contains(o.chosenAddrs(), to[0]): // a host that needs another address may lack its name for a moment
+		return false
 	}
 	// The VPN may have lost all routes. In a cloud, the default route has a private address that stands for a public one,
 	// so a node leaves a private address only for a new one.
@@ -65,10 +66,10 @@ func (d *daemon) moveTo(next *Config) error {
 	d.Listen, d.further, d.leftOut, d.searched = next.Listen, next.further, next.leftOut, next.searched
 	d.firstAddr.Store(&d.chosenAddrs()[0])
 	for k, port := range d.searchedPorts {
-		served, err := port.serveOnly(d.chosenAddrs())
+		_, err := port.serveOnly(d.chosenAddrs())
 		switch isClientPort := k == 0; {
 		case err == nil:
-			d.log.Info("a private network now leads to the other hosts", "listening", strings.Join(served, " "))
+			d.log.Info("a private network now leads to the other hosts", "addrs", d.chosenAddrs(), "port", boundPort(port))
 		case isClientPort:
 			return err
 		default:
@@ -111,6 +112,10 @@ func (d *daemon) watchAddress() (stop func()) {
 
 // isGone reports whether the addresses of the host can be listed, and lack addr.
 func isGone(addr netip.Addr) bool {
+	source, _ := sourceFor(addr)
+	if source == addr { // saves the list, which has thousands of entries on a host of containers
+		return false
+	}
 	present, err := net.InterfaceAddrs()
 	return err == nil && !slices.ContainsFunc(present, func(a net.Addr) bool {
 		network, ok := a.(*net.IPNet)

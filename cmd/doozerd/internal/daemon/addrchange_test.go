@@ -34,6 +34,7 @@ func TestWaitingNodeMovesOnlyToALatePrivateNetwork(t *testing.T) {
 		"a late public address": {on(vpn, vpn+vpn), on(public+vpn, public+public), false},
 		"the VPN is down":       {on(vpn, vpn+vpn), on(cloud, cloud+cloud), false},
 		"one route is lost":     {on(vpn, vpn+vpn), on("10.0.0.0 "+vpn, "10.0.0.0 "+vpn), false},
+		"a remote host is lost": {on("192.0.2.1 192.168.0.1", "192.168.0.1 192.0.2.1"), on("192.0.2.1 192.168.0.1", "192.168.0.1 192.168.0.1"), false},
 		"all routes are lost":   {on(cloud+vpn, vpn+vpn), on(cloud+vpn, cloud+cloud), false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
