@@ -63,6 +63,8 @@ type daemon struct {
 	storage *storage      // nil without a journal
 	guard   *journalGuard
 
+	exitDelay time.Duration // between the end of the node and that of the process
+
 	certWarnings logbuf.Limiter
 	noticesOnce  sync.Once
 }
@@ -199,7 +201,10 @@ func (d *daemon) runMember(ctx context.Context, attach []string, ns bool) error 
 	}
 	d.guard.node.Store(node)
 	defer d.guard.node.Store(nil)
-	defer d.closeNode(node)
+	defer func() {
+		d.closeNode(node)
+		<-time.After(d.exitDelay)
+	}()
 	if d.storage != nil {
 		d.storage.store.Store(node.Applied())
 	}
@@ -380,8 +385,7 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		case <-ctx.Done():
 			d.log.Info("stopping", "cause", context.Cause(ctx))
 			d.etcdPort.beginShutdown()
-			node.Leave(context.Background())
-			d.drain(node, port)
+			d.handOver(node, port)
 		case err = <-failed:
 		case <-node.Done():
 			err = node.Close()
@@ -391,6 +395,22 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 	err = errors.Join(err, ignoreClosed(port.Close()))
 	d.web.close()
 	return err
+}
+
+// restartSkew is how far apart the hosts may get a command that restarts them all.
+const restartSkew = 3 * time.Second
+
+// handOver gives the duties and the clients of the node to other members, unless a late volume has come. Without
+// -durable, a handover would keep the running cluster alive through a restart of all hosts, and the next processes would
+// join that cluster and rename the journals on the volumes.
+func (d *daemon) handOver(node *peer.Node, port *server.Server) {
+	if !d.Durable && d.guard.seesOtherCluster() {
+		d.log.Warn("stopping without a handover, so that a restart of all nodes uses the journal of the other cluster", "file", d.Recover)
+		d.exitDelay = restartSkew
+		return
+	}
+	node.Leave(context.Background())
+	d.drain(node, port)
 }
 
 // drainTime is how long a node that has handed over still answers the clients that are connected.

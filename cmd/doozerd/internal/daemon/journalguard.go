@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
@@ -77,6 +78,21 @@ func (g *journalGuard) check() error {
 	}
 	g.allowed.Store(&info)
 	return nil
+}
+
+// guardPatience is how long a node that stops waits for the header of its journal.
+const guardPatience = time.Second
+
+// seesOtherCluster reports whether check fails. The result is false if the mount hangs.
+func (g *journalGuard) seesOtherCluster() bool {
+	result := make(chan error, 1)
+	go func() { result <- g.check() }()
+	select {
+	case err := <-result:
+		return err != nil
+	case <-time.After(guardPatience):
+		return false
+	}
 }
 
 func (g *journalGuard) allowPresent() { g.known.Store(clusterOfJournal(g.file), true) }

@@ -2,9 +2,13 @@ package daemon
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,8 +16,10 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/store"
 )
 
 // filesIn returns the contents of the files in a directory, by name.
@@ -111,4 +117,84 @@ func TestOlderCopyOfTheOwnJournalGetsTheNewestWrites(t *testing.T) {
 		appendTo(t, "xx")(cl)
 	})
 	withDaemon(t, c, appendTo(t, "xxx"))
+}
+
+// A supervisor restarts each node as soon as that node has exited, and does not wait for the other hosts.
+func TestSimultaneousRestartWithoutDurableUsesTheLateVolumes(t *testing.T) {
+	need.Long(t)
+	t.Parallel()
+	c := durableConfig(t)
+	c.Durable = false
+	withDaemon(t, c, func(cl *client.Client) {
+		appendTo(t, "")(cl)
+		awaitJournal(t, c, cl)
+	})
+	original := os.DirFS(filepath.Dir(c.Journal))
+
+	addrs := []string{unusedAddr(t), unusedAddr(t), unusedAddr(t)}
+	serving := make(chan string, 2*len(addrs))
+	c.Serving = func(addr string) { serving <- addr }
+	awaitAll := func() *client.Client {
+		for range addrs {
+			<-serving
+		}
+		cl, err := client.DialConfig(t.Context(), client.Config{Addrs: addrs})
+		assert.Equal(t, nil, err)
+		return cl
+	}
+	first, restart := context.WithCancel(t.Context())
+	defer restart()
+	var journals, volumes []string
+	var hosts sync.WaitGroup
+	for _, addr := range addrs {
+		host := c
+		host.Name, host.Attach = addr, slices.Clone(addrs)
+		host.Journal = filepath.Join(t.TempDir(), "mount", "journal")
+		assert.Equal(t, nil, host.Validate())
+		mountAt(t, host.Journal, t.TempDir())
+		journals, volumes = append(journals, host.Journal), append(volumes, t.TempDir())
+		hosts.Go(func() {
+			for _, ctx := range []context.Context{first, t.Context()} {
+				if err := Run(ctx, new(host), slog.New(slog.DiscardHandler), logbuf.New(t.Output())); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	t.Cleanup(hosts.Wait)
+	cl := awaitAll()
+	for k, volume := range volumes {
+		awaitJournal(t, Config{Journal: journals[k]}, cl)
+		assert.Equal(t, nil, os.CopyFS(volume, original))
+		mountAt(t, journals[k], volume)
+	}
+	cl.Close()
+	restart()
+
+	cl = awaitAll()
+	defer cl.Close()
+	appendTo(t, "x")(cl)
+}
+
+func TestPromiseDoesNotAllowAJournalThatWasNotLoaded(t *testing.T) {
+	need.Long(t)
+	t.Parallel()
+	c := durableConfig(t)
+	c.Journal = filepath.Join(t.TempDir(), "mount", "journal")
+	volume, bare := t.TempDir(), t.TempDir()
+	for _, dir := range []string{volume, bare} {
+		mountAt(t, c.Journal, dir)
+		withDaemon(t, c, appendTo(t, ""))
+	}
+	assert.Equal(t, nil, c.Validate())
+	d := &daemon{Config: &c, log: slog.New(slog.DiscardHandler), guard: c.newJournalGuard()}
+	disk := d.newStorage()
+	defer disk.Release()
+	_, err := disk.Hold(0)
+	assert.Equal(t, nil, err)
+
+	mountAt(t, c.Journal, volume)
+	_, err = disk.Hold(store.LeapSize)
+	assert.Equal(t, journal.ErrOtherCluster, d.guard.check())
+	assert.T(t, errors.Is(err, journal.ErrOtherCluster), err)
 }

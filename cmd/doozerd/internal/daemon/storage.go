@@ -77,9 +77,10 @@ func (s *storage) UpdateMark(change func(diskmark.Mark) diskmark.Mark) (diskmark
 
 // Hold reads a journal that counts only once: while it is held, it reports nothing more as stored.
 func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
-	err = s.guard.checkLoad()
-	if err == nil && (s.held == nil || least == 0) {
+	if s.held == nil || least == 0 {
 		err = s.load()
+	} else {
+		err = s.guard.check()
 	}
 	if err == nil {
 		j = s.summary
@@ -96,6 +97,9 @@ func (s *storage) Hold(least int64) (j peer.HeldJournal, err error) {
 }
 
 func (s *storage) load() (err error) {
+	if err := s.guard.checkLoad(); err != nil {
+		return err
+	}
 	c := loader.Config{Tree: &journal.LoadConfig{MaxChanges: s.changes, MaxBytes: s.bytes}, Progress: s.noteProgress}
 	if own := s.store.Load(); own != nil && own.Snapshot().Rev() > 0 {
 		c.Tree.Similar = own.Snapshot()
