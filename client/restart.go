@@ -38,13 +38,11 @@ func (c *Client) crossesLoss(before, after int64) bool {
 func (c *Client) awaitsRestart(err error) bool {
 	k := c.continuity.Load()
 	isUnreachable := errors.As(err, new(*ConnError)) && !errors.Is(err, ErrNewCluster) && !errors.Is(err, ErrClosed)
-	// A refusal is final in memory. A durable host may have restarted from a journal that lacks the newest token.
-	mayBeCutOff := hasSilentHost(err) && !errors.Is(err, ErrPermission)
-	return isUnreachable && c.outlastsRestarts && k != nil && (k.isDurable || mayBeCutOff)
+	return isUnreachable && c.outlastsRestarts && k != nil && (k.isDurable || hasSilentHost(err))
 }
 
 // pauseForRestart is awaitsRestart, but pauses after a refusal. A refusal ends the search for a server at
-// once, so that other requests fail without delay.
+// once, so that other requests fail without delay. A watch goes on, because an absent server may know a newer token.
 func (c *Client) pauseForRestart(ctx context.Context, err error) bool {
 	awaits := c.awaitsRestart(err)
 	if awaits && errors.Is(err, ErrPermission) {

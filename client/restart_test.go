@@ -208,7 +208,7 @@ func TestWatchOfAClusterInMemoryEndsOnlyIfAllHostsAnswer(t *testing.T) {
 	}
 }
 
-func TestRefusedWatchEndsOrPausesWhileAHostIsSilent(t *testing.T) {
+func TestRefusedWatchPausesWhileAHostIsSilent(t *testing.T) {
 	for _, isInMemory := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			h := startDurableHost(t)
@@ -232,10 +232,7 @@ func TestRefusedWatchEndsOrPausesWhileAHostIsSilent(t *testing.T) {
 			h.restart(5 * time.Second)
 			<-time.After(time.Minute)
 			assert.T(t, dials.Load() < maxDials, dials.Load())
-			if isInMemory {
-				assert.T(t, errors.Is((<-result).(error), client.ErrPermission))
-				return
-			}
+			assert.Equal(t, 0, len(result))
 			assert.T(t, errors.Is(<-troubles, syscall.ECONNREFUSED))
 			assert.T(t, len(troubles) == 1 && errors.Is(<-troubles, client.ErrPermission))
 			h.isCutOff.Store(false)
