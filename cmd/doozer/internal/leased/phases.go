@@ -131,7 +131,6 @@ func (w *watchdog) stopBackground() {
 
 // noteEnd is called when the command has exited, or has died of a signal.
 func (w *watchdog) noteEnd(state syscall.WaitStatus) {
-	command := w.pid
 	w.pid = 0 // another process may get the id
 	w.lastWill.kill(w.group, 0)
 	w.catchUp(0) // the news of the end may be faster than that of its cause
@@ -150,7 +149,7 @@ func (w *watchdog) noteEnd(state syscall.WaitStatus) {
 	case state.Exited():
 		w.tree = process.NewJob(w.group, 0, 0)
 		if state.ExitStatus() == 0 {
-			w.tree.SpareDetached(command)
+			w.tree.SpareDetached()
 		}
 		w.enter(finishing)
 	case s == w.sent || s == w.received: // a shell dies of SIGHUP, and its server must save its data

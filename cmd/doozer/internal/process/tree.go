@@ -35,7 +35,7 @@ type Tree struct {
 	strangers []Info // the processes that the last search has left out
 	isKilling bool
 
-	attached map[int]bool // the groups whose orphans count after SpareDetached; nil before
+	sparesDetached bool
 
 	signalled map[int]bool // the processes that an orderly stop has reached
 	inGroups  []Info       // the last result of InGroups
@@ -55,16 +55,19 @@ func NewJob(group, command int, since uint64) *Tree {
 	return t
 }
 
-// SpareDetached leaves out the orphans in other groups, such as the network of a container. The groups of timeout and of
-// the former command still count, because nobody has asked for them in order to detach a process.
-func (t *Tree) SpareDetached(command int) { t.attached = map[int]bool{command: true} }
-
-func isTimeout(p Info) bool { return p.Name == "timeout" }
+// SpareDetached leaves out the orphans in groups that were made to detach them, such as the network of a container.
+func (t *Tree) SpareDetached() { t.sparesDetached = true }
 
 // isDetached reports whether an orphan outside the group is meant to outlive the job.
 func (t *Tree) isDetached(p Info) bool {
-	isSpared := t.attached != nil && !t.attached[p.Group] && !isTimeout(p)
-	return isSpared || p.Session != t.adopter.Session
+	return p.Session != t.adopter.Session || t.sparesDetached && !mayBeTimeout(p.Group)
+}
+
+// mayBeTimeout reports whether the leader of a group may be timeout, which makes a group that nobody has asked for. Work
+// can outlive its timeout, and nothing tells which program a leader was that has ended.
+func mayBeTimeout(leader int) bool {
+	p, _ := Read(leader)
+	return p.Name == "timeout" || HasEnded(leader, 0)
 }
 
 func (t *Tree) isJob() bool { return t.adopter.PID != 0 }
@@ -151,21 +154,7 @@ func (t *Tree) InGroups() []Info {
 	if len(t.inGroups) == 0 { // reading the whole table is slow
 		t.inGroups = slices.DeleteFunc(list(t.mayBeWork), isOutside)
 	}
-	t.attachTimeouts()
 	return slices.Clone(t.inGroups)
-}
-
-// attachTimeouts remembers the group of each timeout, because its work may outlive timeout itself.
-func (t *Tree) attachTimeouts() {
-	if t.attached == nil {
-		return
-	}
-	for _, p := range t.inGroups {
-		now, _ := Read(p.PID) // the search may have seen the shell that has since become timeout
-		if isTimeout(now) {
-			t.attached[now.PID] = true
-		}
-	}
 }
 
 // Signal collects the processes, and sends each signal once to each of them.
