@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"bufio"
 	"context"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -113,6 +115,10 @@ func (a *admission) handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		const header = "Grpc-Metadata-" + exchangeKey
 		r.Header.Del(header)
+		if hasRequestStream(r) { // see maxStreamedJSON
+			h.ServeHTTP(w, r)
+			return
+		}
 		if !strings.HasPrefix(r.URL.Path, "/v3/kv/") {
 			a.serveOther(h, w, r)
 			return
@@ -133,19 +139,24 @@ func (a *admission) handler(h http.Handler) http.Handler {
 }
 
 // serveOther serves a call outside the KV service. Such a call may last for ever, so it keeps others waiting only briefly.
-// A renewal must not wait, so a body of unknown length does not count as large.
 func (a *admission) serveOther(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength > memory.LargeMessage {
-		pass, err := a.requests.Enter(r.Context(), min(r.ContentLength, a.maxRequest))
+	size := r.ContentLength
+	if size < 0 { // the grant of a lease must not wait only because its length is unknown
+		body := bufio.NewReaderSize(r.Body, memory.LargeMessage+1)
+		r.Body = io.NopCloser(body)
+		if _, err := body.Peek(body.Size()); err == nil { // MaxBytesReader repeats an error for the decoder
+			size = a.maxRequest
+		}
+	}
+	if size > memory.LargeMessage {
+		pass, err := a.requests.Enter(r.Context(), min(size, a.maxRequest))
 		if err != nil {
 			return // the client is gone
 		}
 		defer pass.Release()
 		pass.OnStall(arrivalTimeout, pass.Release)
 	}
-	if !hasRequestStream(r) {
-		decoding := a.decoding.EnterWithBody(r)
-		defer decoding.Release()
-	}
+	decoding := a.decoding.EnterWithBody(r)
+	defer decoding.Release()
 	h.ServeHTTP(w, r)
 }

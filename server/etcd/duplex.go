@@ -51,17 +51,21 @@ func (s *requestStream) Read(p []byte) (int, error) {
 }
 
 // NewDecoder returns a decoder for the requests in a body. The gateway stops reading a stream at the first error, and
-// tells nobody. So the decoder ends a call that has begun, if its body exceeds the limit.
+// tells nobody. So the decoder ends a call that has begun, if its body or one request exceeds the limit.
 func (m marshaler) NewDecoder(body io.Reader) runtime.Decoder {
 	stream, ok := body.(*requestStream)
 	if !ok {
 		return m.briefDecoder(&objectCounter{body: body}) // no request of a stream has a list of objects
 	}
-	decoder := m.briefDecoder(body)
+	counter := &byteCounter{body: body}
+	decoder := m.briefDecoder(counter)
 	hasBegun := false
 	return runtime.DecoderFunc(func(request any) error {
+		counter.bytes = 0
 		err := decoder.Decode(request)
-		if err != nil && hasBegun {
+		if errors.Is(err, errStreamedJSON) && hasBegun {
+			stream.cancel()
+		} else if err != nil && hasBegun {
 			_, rest := io.Copy(io.Discard, stream) // only a reader notices that the client has left
 			if errors.As(rest, new(*http.MaxBytesError)) {
 				stream.cancel()

@@ -17,6 +17,27 @@ const (
 	maxJSONError   = 500 // characters; an error quotes the wrong value
 )
 
+// maxStreamedJSON limits one request in a stream of watches or renewals, in bytes. These must not wait, so they reserve no
+// memory. A watch with two of the longest keys has 11 KiB.
+const maxStreamedJSON = 64 << 10
+
+var errStreamedJSON = fmt.Errorf("doozerd: a watch or renewal has more than %d KiB, the limit", maxStreamedJSON>>10)
+
+// A byteCounter fails if a decoder wants more after maxStreamedJSON. The decoder reads ahead only in its last read.
+type byteCounter struct {
+	body  io.Reader
+	bytes int // since the decoder has begun the current request
+}
+
+func (c *byteCounter) Read(p []byte) (int, error) {
+	if c.bytes == maxStreamedJSON {
+		return 0, errStreamedJSON
+	}
+	n, err := c.body.Read(p[:min(len(p), maxStreamedJSON-c.bytes)])
+	c.bytes += n
+	return n, err
+}
+
 // An objectCounter fails after maxJSONObjects. Keys and values are in base64, so each brace begins an object.
 type objectCounter struct {
 	body    io.Reader

@@ -4,14 +4,20 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/test/etcdtest"
 	"github.com/ha/doozerd/internal/test/heap"
@@ -49,7 +55,12 @@ func checkMemoryOfEachRoute(t *testing.T) {
 		{"kv/txn", repeat(`{"success":[{"request_txn":`, 3000) + "{}" + repeat("}]}", 3000), 400},
 		{"kv/txn", repeat(`{"success":[{"request_txn":`, 127) + "{}" + repeat("}]}", 127), 200},
 		{"lease/grant", `{"TTL":"` + repeat("<", 2<<20) + `"}`, 400},
-		{"lease/keepalive", `{"ID":1,"other":"` + zeros + zeros[:1<<20] + `"}`, 200},
+		{"lease/keepalive", `{"ID":1,"other":"` + zeros + zeros[:1<<20] + `"}`, 400},
+		{"lease/keepalive?chunked", `{"ID":1,"other":"` + zeros + zeros[:1<<20] + `"}`, 400},
+		{"lease/keepalive?chunked", `{"ID":1,"other":"` + zeros[:maxStreamedJSON-100] + `"}`, 200},
+		{"lease/grant?chunked", `{"TTL":"` + repeat("<", 2<<20) + `"}`, 400},
+		{"lease/leases?chunked", `{}`, 200},
+		{"watch?chunked", `{"create_request":{"filters":[` + repeat("0,", 1<<20) + `{}]}}`, 400},
 		{"watch", `{"create_request":{"filters":[` + repeat("0,", 1<<20) + `{}]}}`, 400},
 		{"auth/authenticate", `{"name":"` + zeros + `"}`, 400},
 		{"cluster/member/add", `{"peerURLs":[` + repeat(`"",`, 900_000) + `""]}`, 501},
@@ -63,6 +74,9 @@ func checkMemoryOfEachRoute(t *testing.T) {
 			defer s.json.close()
 			ctx := context.WithValue(t.Context(), httpConnKey{}, httpConn{clientConn: newClientConn(nil, &s.conns)})
 			r := httptest.NewRequestWithContext(ctx, "POST", "/v3/"+row.route, strings.NewReader(row.body))
+			if r.URL.Query().Has("chunked") {
+				r.ContentLength = -1
+			}
 			w := &httptest.ResponseRecorder{Code: http.StatusOK} // keeps no body
 			taken := heap.Peak(func() { s.http.Handler.ServeHTTP(w, r) })
 			a := s.service.admission
@@ -70,6 +84,43 @@ func checkMemoryOfEachRoute(t *testing.T) {
 			t.Logf("%d KiB taken, %d KiB reserved", taken>>10, reserved>>10)
 			assert.Equal(t, row.status, w.Code)
 			assert.T(t, taken <= min(reserved+unreserved, node/4))
+			if len(row.body) > memory.LargeMessage && !hasRequestStream(r) {
+				assert.T(t, a.requests.Largest() > 0, "the body has arrived without a reservation")
+			}
 		})
 	}
+	t.Run("gRPC", func(t *testing.T) {
+		s, err := New(Config{Node: tree, Logger: slog.New(slog.DiscardHandler), MaxValue: wire.DefaultMaxValue, Memory: node})
+		assert.Equal(t, nil, err)
+		go s.json.inner.Serve(s.json.pipe)
+		defer s.json.close()
+		request := new(pb.TxnRequest)
+		request.ProtoReflect().SetUnknown([]byte(repeat("\x0a\x00", 700_000))) // empty compares
+		taken := heap.Peak(func() { _, err = pb.NewKVClient(s.json.conn).Txn(t.Context(), request) })
+		assert.T(t, strings.Contains(fmt.Sprint(err), "too many operations"), err)
+		assert.T(t, taken <= memory.MessageCopies*s.service.admission.maxRequest, taken)
+	})
+}
+
+func TestPartsOfNestedTransactionsAreCounted(t *testing.T) {
+	half := &pb.TxnRequest{Compare: slices.Repeat([]*pb.Compare{{}}, keyspace.MaxOps/2-1)}
+	branch := []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: half}}}
+	largest, err := proto.Marshal(&pb.TxnRequest{Success: branch, Failure: branch})
+	assert.Equal(t, nil, err)
+	assert.T(t, !hasTooManyParts(largest))
+	assert.T(t, !hasTooManyParts(largest[:len(largest)-1]))
+	assert.T(t, hasTooManyParts(append(largest, "\x0a\x00"...)))
+}
+
+func TestEachRequestOfAStreamHasItsOwnLimit(t *testing.T) {
+	const renewals = maxStreamedJSON / 4
+	body := strings.Repeat(`{"ID":1}`, renewals) + `{"ID":"` + strings.Repeat("1", 2*maxStreamedJSON) + `"}`
+	call, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	decoder := marshaler{new(runtime.JSONPb)}.NewDecoder(&requestStream{ReadCloser: io.NopCloser(strings.NewReader(body)), cancel: cancel})
+	for range renewals {
+		assert.Equal(t, nil, decoder.Decode(new(pb.LeaseKeepAliveRequest)))
+	}
+	assert.Equal(t, errStreamedJSON, decoder.Decode(new(pb.LeaseKeepAliveRequest)))
+	assert.Equal(t, context.Canceled, call.Err())
 }

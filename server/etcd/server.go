@@ -154,7 +154,7 @@ func New(c Config) (*Server, error) {
 }
 
 func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
-	g := grpc.NewServer(append(options, grpc.MaxRecvMsgSize(s.config.maxRequest()+messageSlack))...)
+	g := grpc.NewServer(append(options, grpc.ForceServerCodecV2(newCodec()), grpc.MaxRecvMsgSize(s.config.maxRequest()+messageSlack))...)
 	for _, d := range services {
 		g.RegisterService(s.service.guard(*d), s.service)
 	}
