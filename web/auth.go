@@ -108,7 +108,7 @@ func (v *View) signinPage(w http.ResponseWriter, r *http.Request) {
 func (v *View) showSigninForm(w http.ResponseWriter, r *http.Request, f signinForm) {
 	f.Name, f.Addr, f.Hash, f.Next = v.config.Name, v.config.Addr, v.assets.hash, localPath(f.Next)
 	f.Root = rootFrom(r)
-	v.render(w, r, http.StatusUnauthorized, "signin", f)
+	v.render(w, r, http.StatusUnauthorized, "signin", f, nil)
 }
 
 // signin checks the secret of a sign-in form, begins a session, and redirects to the

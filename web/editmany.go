@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
 
@@ -93,8 +94,8 @@ func filesOf(snap *store.Snapshot, p string) func(func(store.Event) bool) {
 	}
 }
 
-// maxCopyBytes limits the values of a copy, which is one transaction, unless one value may be larger.
-const maxCopyBytes = 4 << 20
+// maxCopyBytes limits the values of a copy, so that they fit into one frame between members together with their paths.
+const maxCopyBytes = wire.MaxFrame - 2*store.MaxChanges*store.MaxPath
 
 // editMany proposes the changes of [editRequest.transaction].
 func (v *View) editMany(w http.ResponseWriter, r *http.Request, e *editRequest) (int, editAnswer) {
@@ -106,8 +107,9 @@ func (v *View) editMany(w http.ResponseWriter, r *http.Request, e *editRequest) 
 	for _, c := range t {
 		size += len(c.Body)
 	}
-	if limit := max(maxCopyBytes, v.config.MaxValue); size > limit {
-		return http.StatusConflict, editAnswer{Error: fmt.Sprintf("%s has more than %s: use doozer", e.Source, memory.Format(int64(limit)))}
+	share := memory.AtMost(memory.Total(v.config.Memory).Copy(), maxCopyBytes)
+	if limit := max(share, int64(v.config.MaxValue)); int64(size) > limit {
+		return http.StatusConflict, editAnswer{Error: fmt.Sprintf("%s has more than %s: use doozer", e.Source, memory.Format(limit))}
 	}
 	pass, err := v.reserve(w, r, memory.MessageCopies*size)
 	if err != nil {

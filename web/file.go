@@ -126,11 +126,16 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 	}
 	hasJournal := v.past.HasJournal() && !store.IsInCtl(p)
 	if hasJournal && r.URL.Query().Has("older") {
-		var err error
-		if h, err = v.allVersions(r.Context(), p, h.At); err != nil {
+		pass, err := v.oldVersions.Enter(r.Context(), v.maxBytesFromJournal())
+		defer pass.Release()
+		if err == nil {
+			h, err = v.allVersions(r.Context(), p, h.At)
+		}
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
+		keepForReader(w, r, pass, int(bytesFromJournal(h.Versions)))
 	} else {
 		h.Versions, h.More = v.versions(r.Context(), p, h.Oldest, h.At)
 		h.Older = hasJournal && h.Oldest > 1 && !h.More
@@ -186,8 +191,10 @@ func (v *View) versions(ctx context.Context, p string, oldest, newest int64) (fo
 	return found, more
 }
 
+const maxShownPart = MaxShown + lookAhead + 1
+
 // shownPart returns as much of a value as its longest preview depends on.
-func shownPart(body []byte) []byte { return body[:min(len(body), MaxShown+lookAhead+1)] }
+func shownPart(body []byte) []byte { return body[:min(len(body), maxShownPart)] }
 
 func versionAfter(e *store.Event) version {
 	user, addr := e.Author.Texts()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -47,7 +48,7 @@ func (v *View) held(w http.ResponseWriter, r *http.Request) {
 		size += perFile
 	}
 	var h holdings
-	if v.withMemory(w, r, size, func() { h = v.holdings() }) {
+	if v.withMemory(w, r, size, func(*memory.Pass) { h = v.holdings() }) {
 		v.sendJSON(w, r, http.StatusOK, h)
 	}
 }

@@ -196,7 +196,7 @@ func (v *View) lookUpAuthors(ctx context.Context, files ...store.Event) {
 func (v *View) allVersions(ctx context.Context, p string, rev int64) (h fileHistory, err error) {
 	h = fileHistory{Path: p, At: rev, Oldest: 1, Versions: []version{}}
 	inMemory := v.history.oldestFilesRev()
-	maxBytes := memory.AtMost(memory.Total(v.config.Memory).Answers(), maxAnswerMemory)
+	maxBytes := v.maxBytesFromJournal()
 	add := func(e *store.Event, isBase bool) {
 		next := versionAfter(e)
 		if e.Rev < inMemory {
@@ -231,6 +231,10 @@ func (v *View) allVersions(ctx context.Context, p string, rev int64) (h fileHist
 	}
 	slices.Reverse(h.Versions)
 	return h, err
+}
+
+func (v *View) maxBytesFromJournal() int64 {
+	return memory.AtMost(memory.Total(v.config.Memory).Answers(), MaxVersions*maxShownPart)
 }
 
 func bytesFromJournal(versions []version) (size int64) {

@@ -37,7 +37,6 @@ func TestManualLimitsOfPages(t *testing.T) {
 	doc.States("?export", manual.Number(maxExportFiles), manual.MiB(maxExportBytes))
 	doc.States("in the editor", manual.Number(MaxShown>>10))
 	doc.States("check of syntax", manual.Time(syntaxTimeout))
-	doc.States("of names", manual.MiB(maxEntryNames))
 	doc.States("a copy", manual.MiB(maxCopyBytes))
 	doc.States("other answers", manual.MiB(minReservation), manual.MiB(maxAnswerMemory))
 	doc.States("locks", manual.Number(MaxHeld))

@@ -36,15 +36,26 @@ func (v *View) reserve(w http.ResponseWriter, r *http.Request, size int) (*memor
 	return pass, err
 }
 
+// keepForReader reduces a reservation to the bytes that stay in memory until the client has read them. So a slow reader
+// of an ordinary answer delays nobody.
+func keepForReader(w http.ResponseWriter, r *http.Request, pass *memory.Pass, size int) {
+	if size < minReservation {
+		pass.Release()
+		return
+	}
+	pass.Keep(int64(size))
+	pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(r.Context(), w) })
+}
+
 // withMemory calls work once its memory is reserved. If the request ends first, it responds and returns false.
-func (v *View) withMemory(w http.ResponseWriter, r *http.Request, size int, work func()) bool {
+func (v *View) withMemory(w http.ResponseWriter, r *http.Request, size int, work func(*memory.Pass)) bool {
 	pass, err := v.reserve(w, r, size)
 	if err != nil {
 		http.Error(w, "the request was cancelled", http.StatusServiceUnavailable)
 		return false
 	}
 	defer pass.Release()
-	work()
+	work(pass)
 	return true
 }
 

@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/test/heap"
 	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/store"
@@ -80,8 +82,8 @@ func costlyTrees() []costlyTree {
 		{"zero bytes", rewritten("/a/%d", 4, filled("\x00", 1e6)), append(reads("/events?rev=1", "/_/raw?path=/a/0", "/_/files/a/0"), export(422))},
 		{"largest export", rewritten("/a/%d", 1, filled("\x00", maxExportBytes/6-100)), []costlyRequest{export(200)}},
 		{"deep export", rewritten("/a/%d"+deep[:196], 190, ""), []costlyRequest{export(200)}},
-		{"large values", rewritten("/a/%d", 12, filled("Ⱥ_", mib)), append(reads("/_/find?text=x&values"),
-			costlyRequest{"POST /_/edit", `{"op":"copy","source":"/a","path":"/b"}`, 409})},
+		{"large values", rewritten("/a/%d", 16, filled("Ⱥ_", mib)), append(reads("/_/find?text=x&values"),
+			costlyRequest{"POST /_/edit", `{"op":"copy","source":"/a","path":"/b"}`, 200})},
 		{"versions", rewritten("/a/%d", 1, slices.Repeat([]string{escapes("<", MaxShown), filled("sk=a\n", 240<<10)}, 8)...),
 			reads("/_/history?path=/a/0&diffs", "/_/file?path=/a/0&rev=1", "/a/0?rev=1", "/a/0", "/_/event?rev=1", "/_/authors?path=/a/0")},
 		{"many changes", rewritten("/a/%d", MaxChanged, escapes("<", maxChangedShown), escapes(">", maxChangedShown)), comparisons(MaxChanged)},
@@ -190,4 +192,65 @@ func TestEachRouteHasARowForItsMemory(t *testing.T) {
 	for _, route := range regexp.MustCompile(`(GET|PUT|POST) /[\w/]*`).FindAllString(string(source), -1) {
 		assert.T(t, slices.ContainsFunc(covered, func(line string) bool { return strings.HasPrefix(line, route) }), route)
 	}
+}
+
+func TestCopiesAndListingsGrowWithTheMemory(t *testing.T) {
+	for total, fits := range map[int64]bool{64 << 20: false, 1 << 30: true, 0: true} {
+		tr := newTree(t, 10)
+		rewritten("/a/%d", 5, filled("x", DefaultMaxValue))(tr)
+		rewritten("/names/%d"+filled("n", 4000), 1100, "")(tr)
+		v := viewOf(t, Config{Node: tr, Writer: tr, Memory: total})
+		w := request(v, "POST", "/_/edit", `{"op":"copy","source":"/a","path":"/b"}`, "Content-Type", "application/json")
+		assert.Equal(t, fits, w.Code == http.StatusOK, total, w.Body)
+		assert.Equal(t, !fits, getJSON[directory](t, v, "/_/files/names").More, total)
+	}
+}
+
+// A stalledReader takes no large write until the test ends.
+type stalledReader struct {
+	httptest.ResponseRecorder
+	ended <-chan struct{}
+}
+
+func (w *stalledReader) Write(p []byte) (int, error) {
+	if len(p) > memory.LargeMessage {
+		<-w.ended
+	}
+	return len(p), nil
+}
+
+func TestStalledReaderOfAnOrdinaryAnswerDelaysNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTree(t, 10, "/a", filled("x", MaxShown))
+		v := viewOf(t, Config{Node: tr, Memory: 64 << 20})
+		const history = "/_/history?path=/a" // needs the whole share
+		for _, url := range []string{"/a", "/_/file?path=/a", history} {
+			go v.ServeHTTP(&stalledReader{ended: t.Context().Done()}, requestOf(t.Context(), url))
+			synctest.Wait()
+			ctx, cancel := context.WithTimeout(t.Context(), memory.StallTimeout/2)
+			v.ServeHTTP(httptest.NewRecorder(), requestOf(ctx, history))
+			assert.Equal(t, nil, ctx.Err(), url)
+			cancel()
+		}
+	})
+}
+
+func TestVersionsFromTheJournalWaitForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const node = 256 << 20
+		v := viewOf(t, Config{Node: newTree(t, 10, "/a", "1"), Memory: node})
+		asked := make(chan struct{}, 1)
+		v.past = past.New(past.Config{Journal: "journal", History: func(context.Context, past.Filter) (*past.History, error) {
+			asked <- struct{}{}
+			return nil, os.ErrClosed
+		}})
+		others, _ := v.oldVersions.Enter(t.Context(), node)
+		go get(v, "/_/history?path=/a&older")
+		synctest.Wait()
+		assert.Equal(t, 0, len(asked))
+		others.Release()
+		<-asked
+		_, err := v.oldVersions.Enter(t.Context(), node) // the failed request has released its room
+		assert.Equal(t, nil, err)
+	})
 }

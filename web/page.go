@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -87,7 +88,7 @@ func (v *View) sendPage(w http.ResponseWriter, r *http.Request, status int, b bo
 		s.Plain = b.Lists[0]
 	}
 	links := len(s.Plain.Rows) * len(s.Root+s.Plain.Dir)
-	v.withMemory(w, r, pageCopies*(jsonSize(b)+links), func() { v.render(w, r, status, "page", s) })
+	v.withMemory(w, r, pageCopies*(jsonSize(b)+links), func(pass *memory.Pass) { v.render(w, r, status, "page", s, pass) })
 }
 
 // fill adds the directory or file that r asks for, and returns the status.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/ha/doozerd/internal/memory"
 )
 
 // minCompressSize is the size from which on a response is compressed. A smaller one fits
@@ -89,12 +91,13 @@ func redirect(w http.ResponseWriter, r *http.Request, path string) {
 }
 
 func (v *View) sendJSON(w http.ResponseWriter, r *http.Request, status int, answer any) {
-	v.withMemory(w, r, jsonCopies*jsonSize(answer), func() {
+	v.withMemory(w, r, jsonCopies*jsonSize(answer), func(pass *memory.Pass) {
 		data, err := json.Marshal(answer)
 		if err != nil {
 			http.Error(w, "internal error", http.StatusInternalServerError)
 			return
 		}
+		keepForReader(w, r, pass, cap(data))
 		send(w, r, status, "application/json", data)
 	})
 }
@@ -132,17 +135,19 @@ func (v *View) sendElement(w http.ResponseWriter, r *http.Request, body io.Write
 	}
 	defer pass.Release()
 	data, _ := json.Marshal(e.build()) // cannot fail for plain values
+	keepForReader(w, r, pass, cap(data))
 	_, err = body.Write(data)
 	return err
 }
 
-// render answers with a page made from a template.
-func (v *View) render(w http.ResponseWriter, r *http.Request, status int, name string, data any) {
+// render answers with a page made from a template. pass is its reservation, or nil.
+func (v *View) render(w http.ResponseWriter, r *http.Request, status int, name string, data any, pass *memory.Pass) {
 	var b bytes.Buffer
 	if err := v.pages.ExecuteTemplate(&b, name, data); err != nil {
 		v.config.Logger.Error("cannot render a page", "page", name, "err", err)
 		http.Error(w, "internal error", http.StatusInternalServerError)
 		return
 	}
+	keepForReader(w, r, pass, b.Cap())
 	send(w, r, status, "text/html; charset=utf-8", b.Bytes())
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
 
@@ -77,7 +78,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 				largest = max(largest, len(e.Body))
 			}
 		}
-		search := func() { wordsOf(text).find(snap, files, args.Has("values"), f.add) }
+		search := func(*memory.Pass) { wordsOf(text).find(snap, files, args.Has("values"), f.add) }
 		if !v.withMemory(w, r, foldingCopies*largest, search) {
 			return
 		}

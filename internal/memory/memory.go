@@ -57,6 +57,12 @@ func (t Total) Unread() int64 { return int64(t) / 32 }
 // Past is for the files that log, undo and the WebView read from the journal.
 func (t Total) Past() int64 { return int64(t) / 8 }
 
+// Names is for the names in one listing by HTTP. Each is in memory several times.
+func (t Total) Names() int64 { return int64(t) / 64 }
+
+// Copy is for the values that the WebView copies in one transaction. Each is in memory several times.
+func (t Total) Copy() int64 { return int64(t) / 16 }
+
 // Syntax is for the check of one draft in the WebView's editor.
 func (t Total) Syntax() int64 { return int64(t) / 8 }
 
