@@ -28,7 +28,8 @@ const (
 	arrivalTimeout = time.Second
 
 	// exchangeKey is the metadata by which a call of the gateway finds its HTTP request.
-	exchangeKey = "doozerd-exchange"
+	exchangeKey    = "doozerd-exchange"
+	exchangeHeader = "Grpc-Metadata-" + exchangeKey
 )
 
 // An admission limits the memory of the requests and large answers of all connections.
@@ -46,6 +47,9 @@ type admission struct {
 type exchange struct {
 	ctx   context.Context
 	evict func()
+
+	// unwritten releases the room of the large message that a stream is writing. It is nil if the call has one answer.
+	unwritten chan func()
 }
 
 func newAdmission(c *Config) *admission {
@@ -78,9 +82,10 @@ func (a *admission) admitWrite(ctx context.Context) (*memory.Pass, error) {
 // admitAnswer waits for room for a large answer: see call.reserveAnswer. conn is nil with JSON.
 func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, more int) (*memory.Pass, error) {
 	if conn == nil && a.answers != nil {
-		switch _, ok := a.exchangeOf(ctx); {
-		case !ok: // a stream, whose messages are small or single values
+		switch e, ok := a.exchangeOf(ctx); {
+		case !ok: // a call whose messages are small or single values
 			return nil, nil
+		case e.unwritten != nil: // a watcher cannot ask for less
 		case int64(size) > a.maxJSONAnswer:
 			return nil, status.Errorf(codes.ResourceExhausted,
 				"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once", memory.Format(a.maxJSONAnswer))
@@ -98,10 +103,58 @@ func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass
 		conn.keepUntilWritten(pass, size)
 	} else if e, ok := a.exchangeOf(ctx); ok {
 		pass.OnStall(memory.StallTimeout, e.evict)
-		context.AfterFunc(e.ctx, pass.Release)
+		e.keepUntilWritten(pass)
 	} else {
 		pass.Release()
 	}
+}
+
+// keepUntilWritten releases the room when the request ends. A stream releases it with the message, and first waits for
+// the large message before, so one slow watcher cannot take all room.
+func (e exchange) keepUntilWritten(pass *memory.Pass) {
+	stop := context.AfterFunc(e.ctx, pass.Release)
+	if e.unwritten == nil {
+		return
+	}
+	release := func() {
+		stop()
+		pass.Release()
+	}
+	select {
+	case e.unwritten <- release:
+	case <-e.ctx.Done():
+	}
+}
+
+// A streamWriter releases the room of each large message. The gateway writes a message with one call, and its JSON is longer
+// than the size for which room was reserved.
+type streamWriter struct {
+	http.ResponseWriter
+	unwritten chan func()
+}
+
+func (w streamWriter) Write(message []byte) (int, error) {
+	n, err := w.ResponseWriter.Write(message)
+	if len(message) > memory.LargeMessage {
+		select {
+		case release := <-w.unwritten:
+			release()
+		default: // only the JSON of this message is large
+		}
+	}
+	return n, err
+}
+
+// Unwrap lets the gateway flush.
+func (w streamWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// serveExchange serves a request whose call of the gateway must find e.
+func (a *admission) serveExchange(h http.Handler, w http.ResponseWriter, r *http.Request, e exchange) {
+	id := strconv.FormatUint(a.lastID.Add(1), 10)
+	r.Header.Set(exchangeHeader, id)
+	a.exchanges.Store(id, e)
+	defer a.exchanges.Delete(id)
+	h.ServeHTTP(w, r)
 }
 
 func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
@@ -113,10 +166,10 @@ func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
 // handler limits the large calls that h serves at once.
 func (a *admission) handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		const header = "Grpc-Metadata-" + exchangeKey
-		r.Header.Del(header)
+		r.Header.Del(exchangeHeader)
 		if hasRequestStream(r) { // see maxStreamedJSON
-			h.ServeHTTP(w, r)
+			e := exchange{r.Context(), func() { memory.Interrupt(r.Context(), w) }, make(chan func(), 1)}
+			a.serveExchange(h, streamWriter{w, e.unwritten}, r, e)
 			return
 		}
 		if !strings.HasPrefix(r.URL.Path, "/v3/kv/") {
@@ -130,11 +183,7 @@ func (a *admission) handler(h http.Handler) http.Handler {
 		defer pass.Release()
 		decoding := a.decoding.EnterWithBody(r)
 		defer decoding.Release()
-		id := strconv.FormatUint(a.lastID.Add(1), 10)
-		r.Header.Set(header, id)
-		a.exchanges.Store(id, exchange{r.Context(), evict})
-		defer a.exchanges.Delete(id)
-		h.ServeHTTP(w, r)
+		a.serveExchange(h, w, r, exchange{ctx: r.Context(), evict: evict})
 	})
 }
 

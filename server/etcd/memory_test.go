@@ -1,11 +1,13 @@
 package etcd
 
 import (
+	"bufio"
 	"context"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -100,6 +102,30 @@ func checkMemoryOfEachRoute(t *testing.T) {
 		assert.T(t, strings.Contains(fmt.Sprint(err), "too many operations"), err)
 		assert.T(t, taken <= memory.MessageCopies*s.service.admission.maxRequest, taken)
 	})
+}
+
+// Each watcher has its own copies of an event. The events together exceed the room, so each must also give its room back.
+func TestLargeEventsWithJSONReserveMemory(t *testing.T) {
+	const events, size = 8, 100_000
+	tree := etcdtest.NewLevel2Node()
+	s, err := New(Config{Node: tree, Logger: slog.New(slog.DiscardHandler), MaxValue: wire.DefaultMaxValue, Memory: 16 << 20})
+	assert.Equal(t, nil, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	go s.Serve(l)
+	defer s.Close()
+	answer, err := http.Post("http://"+l.Addr().String()+"/v3/watch", "application/json", strings.NewReader(`{"create_request":{"key":"YQ=="}}`))
+	assert.Equal(t, nil, err)
+	defer answer.Body.Close()
+	lines := bufio.NewReader(answer.Body)
+	_, err = lines.ReadString('\n') // the watch is created
+	assert.Equal(t, nil, err)
+	for range events {
+		tree.Set("/etcd/kv/a", strings.Repeat("x", size))
+		line, err := lines.ReadString('\n')
+		assert.T(t, err == nil && len(line) > size, err, len(line))
+	}
+	assert.T(t, s.service.admission.answers.Largest() >= jsonCopies*size, "the events have reserved nothing")
 }
 
 func TestPartsOfNestedTransactionsAreCounted(t *testing.T) {
