@@ -324,6 +324,7 @@ const adviceWords = `
 		if [ ! -s $dir/named ]; then # only once: a host that is starting must not read an empty file
 			echo 'nameserver 127.0.0.1' >$dir/resolv.conf
 			echo "mount --bind $dir/hosts /etc/hosts && mount --bind $dir/resolv.conf /etc/resolv.conf && exec \"\$@\"" >$dir/named
+		fi
 		host() { echo nsenter --net=/run/netns/$yard$1 unshare --mount sh $dir/named; }
 		launch() { for n; do run $n -l db$n -listen $(addr $n) -a db1,db2,db3; done; }
 	fi
