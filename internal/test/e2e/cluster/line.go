@@ -152,12 +152,18 @@ type delayedPacket struct {
 func (w *emulator) newDirection(rate float64, delay time.Duration) *direction {
 	d := &direction{rate: rate, delay: delay, queue: lineBuffer, packets: make(chan delayedPacket, linePackets)}
 	w.work.Go(func() {
+		sleepUntil := func(due time.Time) { time.Sleep(time.Until(due)) }
+		if delay > 0 && delay < time.Millisecond {
+			timer := newExactTimer()
+			defer timer.close()
+			sleepUntil = timer.sleepUntil
+		}
 		for {
 			select {
 			case <-w.closed:
 				return
 			case p := <-d.packets:
-				time.Sleep(time.Until(p.due))
+				sleepUntil(p.due)
 				d.bytes.Add(int64(len(p.data)))
 				_, _ = p.to.Write(p.data)
 			}
