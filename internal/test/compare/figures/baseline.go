@@ -1,9 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"os/exec"
 	"path/filepath"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
@@ -56,4 +62,61 @@ func measureBaseline(r *report.Run) error {
 				watched{ours, openDoozer, ours.Addrs(3)}, watched{theirs, openDoozer, theirs.Addrs(3)})
 		})
 	})
+}
+
+// measureDurableBaseline shows what a change costs durable writes.
+func measureDurableBaseline(r *report.Run) error {
+	if *baseline == "" {
+		return nil // the part baseline says why
+	}
+	old, err := baselinePrograms()
+	if err != nil {
+		return err
+	}
+	return withDurable(r.Bins, 0, func(c *cluster.Cluster) error {
+		return withDurable(old, 0, func(former *cluster.Cluster) error {
+			dial := dialLibrary(openDoozer, cluster.BodySize, writes)
+			ours, theirs := system{c, dial, c.Addrs(3)}, system{former, dial, former.Addrs(3)}
+			return errors.Join(
+				compareRates(r, "durable writes, 1 client", 0.95, 1, ours, theirs),
+				compareRates(r, "durable writes, 64 clients", 0.95, manyClients, ours, theirs),
+				compareBesideExports(r, ours, theirs))
+		})
+	})
+}
+
+// compareBesideExports compares the writes of one client while its node serves one export after the other.
+func compareBesideExports(r *report.Run, systems ...system) error {
+	var measurements []func() (float64, error)
+	for _, s := range systems {
+		if err := s.FillWith(context.Background(), "/many", 30_000, make([]byte, cluster.BodySize)); err != nil {
+			return err
+		}
+		measurements = append(measurements, func() (float64, error) { return p99BesideExports(r, s) })
+	}
+	p99s, err := report.Interleave(rounds, measurements...)
+	if err == nil {
+		r.Add(report.Comparison{What: "p99 of a write beside exports of 30,000 files", Unit: "ms", Ours: p99s[0], Theirs: p99s[1]}.Figure())
+	}
+	return err
+}
+
+func p99BesideExports(r *report.Run, s system) (float64, error) {
+	l, err := cluster.BeginLoad(s.dial, 1, s.Addr(1))
+	if err != nil {
+		return 0, err
+	}
+	var isOver atomic.Bool
+	var exports errgroup.Group
+	exports.Go(func() (err error) {
+		for err == nil && !isOver.Load() {
+			export := exec.Command(r.Bins.Doozer, "-a", s.Addr(1), "export", "-json", "/many")
+			export.Env = e2e.Environ()
+			err = export.Run()
+		}
+		return err
+	})
+	result, err := measureLoad(s.Cluster, l, turnSpan)
+	isOver.Store(true)
+	return milliseconds(result.p99), errors.Join(err, exports.Wait())
 }

@@ -13,6 +13,26 @@ import (
 // A burst has at least this many operations, and at least two of each client.
 const burstOperations = 32
 
+// measureBursts counts the large writes that fail in a healthy cluster without journals.
+func measureBursts(r *report.Run) error {
+	return withCluster(r, 3, noWeb, func(c *cluster.Cluster) error {
+		value := make([]byte, largeValue)
+		dial := dialLibrary(openDoozer, cluster.BodySize, func(c *libraryClient) error { return c.set(c.ctx, c.key, value) })
+		var shares []float64
+		for k := range rounds {
+			_, failed, err := burstRate(system{c, dial, c.Addrs(3)}, manyClients, k)
+			if err != nil {
+				return err
+			}
+			shares = append(shares, 100*float64(failed)/float64(manyClients*operationsOfEach(manyClients)))
+		}
+		r.Add(report.Plain("failed writes if 64 clients write 1 MB at once", "%s", report.Spread(shares, "%")))
+		return nil
+	})
+}
+
+func operationsOfEach(clients int) int { return max(2, burstOperations/clients) }
+
 // compareBursts is compareRates for operations that may take longer than a turn. It times a fixed number of them.
 func compareBursts(r *report.Run, what string, goal float64, clients int, ours, theirs system) error {
 	var results turns
@@ -44,7 +64,7 @@ func burstRate(of system, clients, first int) (rate float64, failed int64, err e
 		defer c.Close()
 		connected = append(connected, c)
 	}
-	each := max(2, burstOperations/clients)
+	each := operationsOfEach(clients)
 	began := time.Now()
 	var group sync.WaitGroup
 	var failures atomic.Int64

@@ -13,39 +13,43 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-// measureCommands shows what the barrier costs a command, from the start of its process to its exit.
-func measureCommands(r *report.Run) error {
-	return withDurable(r.Bins, "serve", 0, func(c *cluster.Cluster) error {
-		ours := timeOfGet(r.Bins, c)
-		return errors.Join(compareGetWithBaseline(r, ours), compareGetWithEtcdctl(r, ours), measureDistantGet(r))
-	})
-}
+// timedCommands have the same words for doozer and etcdctl. floor limits the ratio of their times.
+var timedCommands = []struct {
+	words string
+	floor float64
+}{{"put /limit 1", 0.7}, {"get /limit", 0.6}, {"lock /job true", 1.35}}
 
-func compareGetWithBaseline(r *report.Run, ours func() (float64, error)) error {
-	if *baseline == "" {
+// measureCommands times commands from the start of their process to its exit. Each knows all three nodes.
+func measureCommands(r *report.Run) error {
+	if !haveEtcd() {
 		return nil
 	}
 	old, err := baselinePrograms()
 	if err != nil {
 		return err
 	}
-	return withDurable(old, "serve", 0, func(c *cluster.Cluster) error {
-		return compareCommands(r, "doozer get, beside the baseline", 1.25, ours, timeOfGet(old, c))
+	err = withBothLANs(r, equalDisks(3, time.Millisecond), func(ours, theirs lan) (err error) {
+		for _, command := range timedCommands {
+			timeOf := func(program, option string, addrs []string) func() (float64, error) {
+				return timeOfCommand(program, append([]string{option, strings.Join(addrs, ",")}, strings.Fields(command.words)...)...)
+			}
+			what := "`" + command.words + "`"
+			doozer := timeOf(r.Bins.Doozer, "-a", ours.Addrs(3))
+			err = errors.Join(err, compareCommands(r, what, command.floor, doozer, timeOf("etcdctl", "--endpoints", theirs.EtcdAddrs(3))))
+			if *baseline != "" {
+				err = errors.Join(err, compareCommands(r, what+", beside the baseline", 1.25, doozer, timeOf(old.Doozer, "-a", ours.Addrs(3))))
+			}
+		}
+		return err
 	})
-}
-
-func compareGetWithEtcdctl(r *report.Run, ours func() (float64, error)) error {
-	if !haveEtcd() {
-		return nil
+	if err != nil || !r.Wants("cost of the barrier") {
+		return err
 	}
-	return withDurable(r.Bins, "startEtcd", 0, func(c *cluster.Cluster) error {
-		theirs := timeOfCommand("etcdctl", "--endpoints", strings.Join(c.EtcdAddrs(3), ","), "get", "name")
-		return compareCommands(r, "doozer get, beside etcdctl get", 1, ours, theirs)
-	})
+	return measureDistantGet(r)
 }
 
 func compareCommands(r *report.Run, what string, floor float64, ours, theirs func() (float64, error)) error {
-	times, err := report.Interleave(6*rounds, ours, theirs)
+	times, err := report.Interleave(2*rounds+1, ours, theirs)
 	if err == nil {
 		r.Add(report.Comparison{What: what, Unit: "ms", Ours: times[0], Theirs: times[1]}.AtMost(floor))
 	}
@@ -57,7 +61,7 @@ func measureDistantGet(r *report.Run) error {
 	if !cluster.HaveHosts() {
 		return errors.New("delays need network namespaces, which this process cannot make")
 	}
-	return withDurable(r.Bins, "serve", siteRoundTrip, func(c *cluster.Cluster) error {
+	return withDurable(r.Bins, siteRoundTrip, func(c *cluster.Cluster) error {
 		times, err := report.Interleave(2*rounds, timeOfGet(r.Bins, c), timeOfGet(r.Bins, c, "-stale"))
 		if err != nil {
 			return err
@@ -71,9 +75,9 @@ func measureDistantGet(r *report.Run) error {
 	})
 }
 
-// withDurable runs three durable hosts while do runs. launch is the shell function that starts them.
-func withDurable(bins e2e.Binaries, launch string, distance time.Duration, do func(*cluster.Cluster) error) error {
-	c, err := cluster.New(bins, cluster.Options{Hosts: 3, Flags: noWeb, Lines: distance > 0, Env: []string{"durable=1", "fsync="}})
+// withDurable runs three durable hosts while do runs.
+func withDurable(bins e2e.Binaries, distance time.Duration, do func(*cluster.Cluster) error) error {
+	c, err := cluster.New(bins, cluster.Options{Hosts: 3, Flags: noWeb, Lines: distance > 0, Env: []string{"durable=1"}})
 	if err != nil {
 		return err
 	}
@@ -81,7 +85,7 @@ func withDurable(bins e2e.Binaries, launch string, distance time.Duration, do fu
 	if distance > 0 {
 		c.SetDistance(distance)
 	}
-	if _, err = c.Sh(cluster.EtcdFunctions + launch + " $(seq $founders)"); err == nil {
+	if _, err = c.Sh(cluster.EtcdFunctions + "serve $(seq $founders)"); err == nil {
 		err = do(c)
 	}
 	if err != nil {

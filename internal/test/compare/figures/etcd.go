@@ -47,6 +47,9 @@ func measureEtcd(r *report.Run) error {
 		}
 		defer remove()
 		for _, clients := range []int{manyClients, 1} {
+			if !r.Wants("in memory, " + counted(clients, "client")) {
+				continue
+			}
 			if err := compare(r, c, e, clients); err != nil {
 				return fmt.Errorf("%w\n%s", err, e.Logs())
 			}

@@ -21,7 +21,7 @@ const maxFailover = 5
 // measureFailover measures that time for a doozer watch at the faulty host, in a durable cluster and in one without journals in turn.
 func measureFailover(r *report.Run) error {
 	for _, f := range faults.ServerFaults {
-		if !f.IsPossible(nil) {
+		if !f.IsPossible(nil) || !r.Wants(f.Name) {
 			continue
 		}
 		var seconds []float64

@@ -22,6 +22,8 @@ const (
 	fillWriters = 4
 	fillTurn    = fillKeys / 20 // keys that a store gets before it is the turn of the other one
 	fillTimeout = 10 * time.Minute
+
+	putsWhenFull = "durable puts with 500,000 keys, 64 clients of etcd"
 )
 
 // A filling is what it has cost to fill one cluster.
@@ -37,7 +39,7 @@ func measureFilling(r *report.Run) error {
 		return nil
 	}
 	var ours, theirs []filling
-	for range rounds {
+	for range fewRounds() {
 		both, err := fillBoth(r)
 		if err != nil {
 			return err
@@ -55,7 +57,9 @@ func measureFilling(r *report.Run) error {
 	r.Add(compare("CPU time of all nodes for that", "s", func(f filling) float64 { return f.cpu }).AtMost(0.9))
 	r.Add(compare("resident memory of a node with 500,000 keys", "MB", func(f filling) float64 { return f.resident }).AtMost(1.2))
 	r.Add(compare("bytes that a node has written to disk", "MB", func(f filling) float64 { return f.written }).AtMost(1.5))
-	r.Add(compare("durable puts with 500,000 keys, 64 clients of etcd", "/s", func(f filling) float64 { return f.puts }).AtLeast(1.2))
+	if r.Wants(putsWhenFull) {
+		r.Add(compare(putsWhenFull, "/s", func(f filling) float64 { return f.puts }).AtLeast(1.2))
+	}
 	return nil
 }
 
@@ -83,6 +87,9 @@ func fillBoth(r *report.Run) (results [2]filling, err error) {
 				return results, err
 			}
 		}
+	}
+	if !r.Wants(putsWhenFull) {
+		return results, nil
 	}
 	const turns = 5
 	for range turns {

@@ -49,7 +49,7 @@ func measureFleet(r *report.Run) error {
 		return err
 	}
 	for _, row := range slices.Concat(faultRows(usual), floodRows(usual), sizingRows(usual), beside) {
-		if !wanted.MatchString(row.what) {
+		if !wanted.MatchString(row.what) || !r.Wants(row.what) {
 			continue
 		}
 		figure, err := row.measure(row.what)
@@ -78,7 +78,7 @@ func faultRows(usual fleetSpec) []fleetRow {
 }
 
 func sizingRows(spec fleetSpec) (rows []fleetRow) {
-	for _, size := range []struct{ clients, percent int }{{100, 5}, {1000, 10}, {1000, 25}} {
+	for _, size := range []struct{ clients, percent int }{{100, 5}, {500, 10}, {1000, 10}, {1000, 25}} {
 		spec.clients, spec.percent = size.clients, size.percent
 		what := fmt.Sprintf("sessions lost of %d with %g CPU, ", size.clients, float64(size.percent)/100)
 		rows = append(rows,

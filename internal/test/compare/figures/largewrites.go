@@ -121,6 +121,9 @@ func measureLargeWrites(r *report.Run) error {
 		return nil
 	}
 	for _, l := range largeLoads {
+		if !r.Wants(l.name) {
+			continue
+		}
 		if err := l.compare(r); err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
@@ -159,7 +162,7 @@ type largeResults struct {
 
 func (l largeLoad) compare(r *report.Run) error {
 	var ours, theirs largeResults
-	for range (rounds + 1) / 2 {
+	for range fewRounds() {
 		if err := errors.Join(l.measure(r, true, &ours), l.measure(r, false, &theirs)); err != nil {
 			return err
 		}

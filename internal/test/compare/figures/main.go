@@ -1,8 +1,8 @@
 // Command figures measures whole clusters, each node on a host of its own, and prints tables in Markdown.
 //
-//	go run ./figures                                  all parts, in about an hour
+//	go run ./figures                                  all parts, in about two hours
 //	go run ./figures -only faults,keys                some parts
-//	go run ./figures -o ../../../doc/dev/performance.md  writes them into the document's rows as well
+//	go run ./figures -o ../../../doc/dev/performance.md  measures the rows of the document, and writes them into it
 //	go run ./figures -profile DIR                     CPU profiles of three nodes under load
 //
 // All hosts are on one machine, so the nodes and the clients share its processors. Hosts are network namespaces if this
@@ -34,8 +34,12 @@ var parts = []report.Part{
 	{Name: "restarts", Title: "Clusters: what a restart costs with much data, beside etcd", Measure: measureRestarts},
 	{Name: "reloads", Title: "Clusters: what a restart costs with many keys, beside etcd", Measure: measureReloads},
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},
-	{Name: "commands", Title: "Clusters: time of doozer get, at three durable nodes", Measure: measureCommands},
+	{Name: "durable", Title: "Clusters: durable writes beside another commit", Measure: measureDurableBaseline},
+	{Name: "commands", Title: "Clusters: time of commands at three durable nodes, beside etcdctl", Measure: measureCommands},
 	{Name: "disks", Title: "Clusters: writes that wait for disks, beside etcd", Measure: measureDurable},
+	{Name: "fsync", Title: "Clusters: writes on slow disks, beside etcd", Measure: measureSlowDisks},
+	{Name: "idle", Title: "Clusters: traffic without clients, beside etcd", Measure: measureIdle},
+	{Name: "bursts", Title: "Clusters: many clients write large values at once", Measure: measureBursts},
 	{Name: "seven", Title: "Clusters: durable writes at seven hosts, beside etcd", Measure: measureSeven},
 	{Name: "sites", Title: "Clusters: latency with 20 ms between the hosts, beside etcd", Measure: measureSites},
 	{Name: "far", Title: "Clusters: what a distant voter costs the others, beside etcd", Measure: measureFarVoters},
@@ -54,6 +58,9 @@ var parts = []report.Part{
 
 // rounds is how often each figure is measured.
 var rounds = 5
+
+// fewRounds is for figures that take long.
+func fewRounds() int { return (rounds + 1) / 2 }
 
 func main() {
 	flag.IntVar(&rounds, "rounds", rounds, "how often to measure each figure")
@@ -167,6 +174,10 @@ func measureFaults(r *report.Run) error {
 				continue
 			}
 			for _, clients := range []int{1, 64} {
+				when := fmt.Sprintf(", a voter is %s, %s", f.Name, counted(clients, "client"))
+				if !r.Wants(when) {
+					continue
+				}
 				var gaps, slowest []float64
 				for k := range rounds {
 					gap, slow, err := f.measure(s, clients, k%3+1)
@@ -175,7 +186,6 @@ func measureFaults(r *report.Run) error {
 					}
 					gaps, slowest = append(gaps, milliseconds(gap)), append(slowest, milliseconds(slow))
 				}
-				when := fmt.Sprintf(", a voter is %s, %s", f.Name, counted(clients, "client"))
 				r.Add(report.Plain("longest time without a write"+when, "%s", report.Spread(gaps, "ms")).EachAtMost(milliseconds(f.limit), "ms", gaps))
 				r.Add(report.Plain("slowest write"+when, "%s", report.Spread(slowest, "ms")))
 			}

@@ -98,11 +98,11 @@ func measureOutages(r *report.Run) error {
 		return nil
 	}
 	for k, o := range outages(nil) {
-		if !o.IsPossible(nil) {
+		if !o.IsPossible(nil) || !r.Wants(o.Name) {
 			continue
 		}
 		var writes, locks [2][]float64
-		for range (rounds + 1) / 2 {
+		for range fewRounds() {
 			for which, kind := range durableKinds {
 				write, lock, err := outages(kind.serves)[k].measure(r, kind)
 				if err != nil {

@@ -53,6 +53,9 @@ func compareRestarts(r *report.Run, cases ...restartCase) error {
 		return errors.New("slow lines need network namespaces, which this process cannot make")
 	}
 	for _, k := range cases {
+		if !r.Wants(k.name) {
+			continue
+		}
 		if err := k.measure(r); err != nil {
 			return fmt.Errorf("%s: %w", k.name, err)
 		}
@@ -74,8 +77,12 @@ func (k restartCase) measure(r *report.Run) error {
 		}
 	}
 	for hosts := 1; hosts <= 3; hosts++ {
+		what := fmt.Sprintf("%d of 3 hosts restart, %s", hosts, k.name)
+		if !r.Wants(what) {
+			continue
+		}
 		var pauses, sent, written [2][]float64
-		for range (rounds + 1) / 2 {
+		for range fewRounds() {
 			for which, s := range stores {
 				c, err := s.restart(hosts)
 				if err != nil {
@@ -84,7 +91,6 @@ func (k restartCase) measure(r *report.Run) error {
 				pauses[which], sent[which], written[which] = append(pauses[which], c.pause), append(sent[which], c.sent), append(written[which], c.written)
 			}
 		}
-		what := fmt.Sprintf("%d of 3 hosts restart, %s", hosts, k.name)
 		pause := report.Comparison{What: what, Unit: "s", Ours: pauses[0], Theirs: pauses[1]}
 		if hosts == 1 {
 			r.Add(pause.Figure())
@@ -159,7 +165,7 @@ func (s *restartedStore) awaitAll() error {
 type restartCost struct{ pause, sent, written float64 }
 
 func (s *restartedStore) restart(hosts int) (c restartCost, err error) {
-	before, began := s.sent(), time.Now()
+	before, began := sentOn(s.lines), time.Now()
 	if _, err := s.Sh(outageFunctions + fmt.Sprintf("down KILL $(seq %d); $launch $(seq %[1]d)", hosts)); err != nil {
 		return c, err
 	}
@@ -167,7 +173,7 @@ func (s *restartedStore) restart(hosts int) (c restartCost, err error) {
 	if err := errors.Join(err, s.awaitAll()); err != nil {
 		return c, err
 	}
-	c.pause, c.sent = written.Sub(began).Seconds(), float64(s.sent()-before)
+	c.pause, c.sent = written.Sub(began).Seconds(), float64(sentOn(s.lines)-before)
 	for n := 1; n <= hosts; n++ {
 		bytes, err := writtenBy(s.PID(n))
 		if err != nil {
@@ -178,8 +184,8 @@ func (s *restartedStore) restart(hosts int) (c restartCost, err error) {
 	return c, nil
 }
 
-func (s *restartedStore) sent() (bytes int64) {
-	for _, l := range s.lines {
+func sentOn(lines []*cluster.Line) (bytes int64) {
+	for _, l := range lines {
 		bytes += l.Sent()
 	}
 	return bytes

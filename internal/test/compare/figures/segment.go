@@ -42,7 +42,7 @@ func measureSegment(r *report.Run) error {
 		return fmt.Errorf("slow volumes need bindfs: %w", err)
 	}
 	var before, beside, atEtcd []float64
-	for range (rounds + 1) / 2 {
+	for range fewRounds() {
 		without, with, err := writeOnSlowVolumes(r, false)
 		if err != nil {
 			return err

@@ -48,6 +48,9 @@ func measureSeven(r *report.Run) error {
 		systems = append(systems, s)
 	}
 	for _, clients := range []int{manyClients, 1} {
+		if !r.Wants(counted(clients, "client")) {
+			continue
+		}
 		var rates, cpu, calls [3][]float64 // of etcd, doozerd and the baseline
 		for range rounds {
 			for which, s := range systems {

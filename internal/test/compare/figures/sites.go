@@ -64,6 +64,9 @@ func compareSites(r *report.Run, hosts int) error {
 		}
 	}
 	for _, load := range siteLoads {
+		if !r.Wants(load.name + ",") {
+			continue
+		}
 		if err := load.compare(r, clients); err != nil {
 			return err
 		}
@@ -74,7 +77,7 @@ func compareSites(r *report.Run, hosts int) error {
 // compare adds the medians of the fastest and of the slowest node. With etcd, the fastest one is the leader.
 func (l siteLoad) compare(r *report.Run, clients [2][]cluster.Client) error {
 	var fastest, slowest [2][]float64
-	for range (rounds + 1) / 2 {
+	for range fewRounds() {
 		for which := range clients {
 			medians, err := l.measure(clients[which])
 			if err != nil {

@@ -28,7 +28,7 @@ const slowSyncsFloor = 15 // seconds
 
 func measureSlowSyncs(r *report.Run) error {
 	var took []float64
-	for range (rounds + 1) / 2 {
+	for range fewRounds() {
 		span, err := timeNewSegment(r)
 		if err != nil {
 			return err

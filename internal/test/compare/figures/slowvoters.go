@@ -138,7 +138,8 @@ func (s *etcdSystem) prepare() error {
 
 // compareSlowCases measures cases with the same number of hosts beside etcd, or beside the baseline if there is one.
 func compareSlowCases(r *report.Run, cases []slowCase) error {
-	if !haveControl(r) {
+	cases = slices.DeleteFunc(cases, func(c slowCase) bool { return !r.Wants(c.name + ":") })
+	if len(cases) == 0 || !haveControl(r) {
 		return nil
 	}
 	theirBins, theirLaunch := r.Bins, "startEtcd"
@@ -173,7 +174,7 @@ func compareSlowCases(r *report.Run, cases []slowCase) error {
 func (c slowCase) compare(r *report.Run, systems [2]*etcdSystem) error {
 	var p99s, longest, large [2][]float64
 	var failed [2]int
-	for range (rounds + 1) / 2 {
+	for range fewRounds() {
 		for which, s := range systems {
 			small, other, err := c.measure(s)
 			if err != nil {

@@ -39,6 +39,9 @@ func measureThirdHost(r *report.Run) error {
 		return nil
 	}
 	for _, l := range thirdHostLoads {
+		if !r.Wants(l.name) {
+			continue
+		}
 		if err := l.compare(r); err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
@@ -63,7 +66,7 @@ func (l thirdHostLoad) inTurns(r *report.Run, do func(ctx context.Context, s *la
 		defer cancel()
 		return do(ctx, s, which)
 	}
-	for range (rounds + 1) / 2 {
+	for range fewRounds() {
 		if err := errors.Join(round(0), round(1)); err != nil {
 			return err
 		}
@@ -158,7 +161,7 @@ func measureKillAfterImport(r *report.Run) error {
 	if err != nil {
 		return err
 	}
-	const what = "a near host is killed after that import: "
+	const what = "a near host is killed after an import: "
 	r.Add(report.Comparison{What: what + "next write", Unit: "s", Ours: pause[0], Theirs: pause[1]}.Figure())
 	r.Add(report.AtMost(what+"locks lost", 0, lost[0], "%d", fmt.Sprintf(" of %d, against %d", len(pause[0]), lost[1])))
 	return nil

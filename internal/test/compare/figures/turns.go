@@ -56,6 +56,9 @@ func (t turns) cpu(what string) report.Comparison {
 
 // compareRates adds the ratio of our rate to that of another store. A goal of 0 is none.
 func compareRates(r *report.Run, what string, goal float64, clients int, ours, theirs system) error {
+	if !r.Wants(what) {
+		return nil
+	}
 	results, err := inTurns(clients, ours, theirs)
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, theirs.Logs())

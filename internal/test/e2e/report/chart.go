@@ -55,7 +55,7 @@ func chart(document string) string {
 	}
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13" text-anchor="end">
 <rect width="100%%" height="100%%" fill="#fff"/>
-<text x="%d" y="%d">doozerd divided by its peer: median and range</text>
+<text x="%d" y="%d">doozerd divided by etcd: median and range</text>
 %s%s</svg>
 `, chartWidth, y, labelEnd, rowHeight, &axis, &rows)
 }

@@ -4,10 +4,8 @@ package report
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -49,49 +47,6 @@ func (f Figure) Markdown() string {
 		verdict = f.Goal + ": **not met**"
 	}
 	return fmt.Sprintf("| %s | %s | %s |", f.What, f.Figure, verdict)
-}
-
-// ErrRows reports a row of a document for which there is no new figure.
-var ErrRows = errors.New("nothing was measured for a row")
-
-// Update writes new figures into a document. A row has the name of a figure first, and its part last. Each row of this
-// part needs a figure, and figures without a row are left out. The line that begins with "Measured with" gets [Machine].
-// The chart beside the document is drawn again.
-func Update(file, part string, figures []Figure) error {
-	file = filepath.Clean(file)
-	old, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	document, err := update(string(old), part, figures)
-	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
-	}
-	return errors.Join(os.WriteFile(file, []byte(document), 0o644), os.WriteFile(chartFile(file), []byte(chart(document)), 0o644))
-}
-
-func chartFile(document string) string { return strings.TrimSuffix(document, ".md") + ".svg" }
-
-func update(document, part string, figures []Figure) (string, error) {
-	byName := map[string]Figure{}
-	for _, f := range figures {
-		byName[f.What] = f
-	}
-	lines := strings.Split(document, "\n")
-	for k, line := range lines {
-		cells := strings.Split(strings.Trim(line, "| "), " | ")
-		switch {
-		case strings.HasPrefix(line, "Measured with "):
-			lines[k] = "Measured with " + Machine() + "."
-		case strings.HasPrefix(line, "| ") && strings.HasSuffix(line, " | `"+part+"` |"):
-			f, ok := byName[cells[0]]
-			if !ok {
-				return "", fmt.Errorf("%w: %s", ErrRows, cells[0])
-			}
-			lines[k] = fmt.Sprintf("| %s | %s | `%s` |", f.What, cmp.Or(f.cells, f.Figure), part)
-		}
-	}
-	return strings.Join(lines, "\n"), nil
 }
 
 // Machine describes this machine.

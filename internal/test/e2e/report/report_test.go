@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/version"
 )
 
 const table = `Measured with something.
 
-| writes | 1 | 1 | 1 | ` + "`figures rates`" + ` |
-| reads | 5 | ` + "`bench tcp`" + ` |
+| writes | 1 | 1 | 1 | ` + "`rates`" + ` |
+| reads | 5 | ` + "`tcp`" + ` |
 `
 
 func TestTwoDigits(t *testing.T) {
@@ -23,45 +25,64 @@ func TestTwoDigits(t *testing.T) {
 	}
 }
 
-func TestUpdate(t *testing.T) {
+var writes = Comparison{What: "writes", Unit: "/s", Ours: []float64{20, 30, 80}, Theirs: []float64{10, 10, 20}}
+
+// measureTable runs three parts for the table, of which the test gives the second. It returns the document afterwards.
+func measureTable(t *testing.T, only string, tcp func(*Run) error) (string, error) {
 	file := filepath.Join(t.TempDir(), "doc.md")
 	assert.Equal(t, nil, os.WriteFile(file, []byte(table), 0o644))
-	writes := Comparison{What: "writes", Unit: "/s", Ours: []float64{20, 30, 80}, Theirs: []float64{10, 10, 20}}
+	rates := func(r *Run) error {
+		assert.Equal(t, []bool{true, false}, []bool{r.Wants("write"), r.Wants("read")})
+		r.Add(Plain("more", "9"))
+		r.Add(writes.Figure())
+		return nil
+	}
+	other := func(*Run) error { return errors.New("the document has no row of this part") }
+	failed := new(Run).measure([]Part{{Name: "rates", Measure: rates}, {Name: "tcp", Measure: tcp}, {Name: "other", Measure: other}}, file, only)
+	text, err := os.ReadFile(file)
+	assert.Equal(t, nil, err)
+	return string(text), failed
+}
+
+func measureReads(r *Run) error {
+	r.Add(Plain("reads", "7"))
+	return nil
+}
+
+func TestGoals(t *testing.T) {
 	assert.Equal(t, []bool{true, false}, []bool{writes.AtLeast(2).Met, writes.AtMost(2).Met})
-	assert.Equal(t, nil, Update(file, "figures rates", []Figure{{What: "more", Figure: "9"}, writes.AtLeast(2)}))
-	text, err := os.ReadFile(file)
+}
+
+func TestWholeRunFillsDocument(t *testing.T) {
+	text, err := measureTable(t, "", measureReads)
 	assert.Equal(t, nil, err)
-	want := strings.Replace(table, "1 | 1 | 1", "30 /s | 10 /s | 3.0 (2.0 to 4.0)", 1)
-	assert.Equal(t, strings.Replace(want, "something", Machine(), 1), string(text))
+	changes := strings.NewReplacer("1 | 1 | 1", "30 /s | 10 /s | 3.0 (2.0 to 4.0)", "| 5 |", "| 7 |",
+		"something", "doozerd "+version.Version+" and "+Machine())
+	assert.Equal(t, changes.Replace(table), text)
 }
 
-// The figures of a baseline were written into the column of etcd.
-func TestPrintOnlyKeepsOnePartOutOfTheDocument(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "doc.md")
-	rows := "| writes | 1 | `bench first` |\n| reads | 2 | `bench second` |\n"
-	assert.Equal(t, nil, os.WriteFile(file, []byte(rows), 0o644))
-	first := Part{Name: "first", Measure: func(r *Run) error {
-		r.PrintOnly("beside the baseline")
-		r.Add(Plain("writes", "8"))
-		return nil
-	}}
-	second := Part{Name: "second", Measure: func(r *Run) error {
-		r.Add(Plain("reads", "9"))
-		return nil
-	}}
-	assert.Equal(t, nil, new(Run).measure("bench", []Part{first, second}, file, ""))
-	text, err := os.ReadFile(file)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, strings.Replace(rows, "2", "9", 1), string(text))
+func TestPartialRunRelabelsNoRow(t *testing.T) {
+	besideBaseline := func(r *Run) error {
+		r.PrintOnly("these figures must not get into the column of etcd")
+		return measureReads(r)
+	}
+	for name, c := range map[string]struct {
+		only string
+		tcp  func(*Run) error
+		want error
+	}{
+		"one part is chosen":    {"rates", measureReads, errPartialRun},
+		"a part fails":          {"", func(*Run) error { return os.ErrClosed }, os.ErrClosed},
+		"a row is not measured": {"", func(*Run) error { return nil }, ErrRows},
+		"beside a baseline":     {"", besideBaseline, ErrRows},
+	} {
+		text, err := measureTable(t, c.only, c.tcp)
+		assert.T(t, errors.Is(err, c.want), name, err)
+		assert.Equal(t, table, text, name)
+	}
 }
 
-// A row that no program makes would stay as it is and grow old.
-func TestUpdateNeedsEachRow(t *testing.T) {
-	_, err := update(table, "bench tcp", []Figure{{What: "writes", Figure: "3"}})
-	assert.T(t, errors.Is(err, ErrRows), err)
-}
-
-// TestPerformance: every row of the document says which program makes it, and the chart is current.
+// TestPerformance: every row of the document says which part makes it, and the chart is current.
 func TestPerformance(t *testing.T) {
 	file := filepath.Join("..", "..", "..", "..", "doc", "dev", "performance.md")
 	text, err := os.ReadFile(file)
@@ -70,12 +91,11 @@ func TestPerformance(t *testing.T) {
 	drawn, err := os.ReadFile(chartFile(file))
 	assert.Equal(t, nil, err)
 	assert.T(t, string(drawn) == chart(string(text)), "the chart does not show the figures of the tables")
-	rows := regexp.MustCompile("(?m)^.*\\) \\| `(\\w+) (\\w+)` \\|$").FindAllStringSubmatch(string(text), -1)
+	rows := regexp.MustCompile("(?m)^.*\\) \\| `(\\w+)` \\|$").FindAllStringSubmatch(string(text), -1)
 	assert.T(t, len(rows) > 0 && len(rows) == strings.Count(string(text), ") |"), "a figure without its part")
+	source, err := os.ReadFile(filepath.FromSlash("../../compare/figures/main.go"))
+	assert.Equal(t, nil, err)
 	for _, row := range rows {
-		program, part := row[1], row[2]
-		source, err := os.ReadFile(filepath.Join("..", map[string]string{"bench": "bench", "figures": "../compare/figures"}[program], "main.go"))
-		assert.Equal(t, nil, err)
-		assert.T(t, strings.Contains(string(source), `{Name: "`+part+`", `), row)
+		assert.T(t, strings.Contains(string(source), `{Name: "`+row[1]+`", `), row)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e"
 )
 
-// A Part is a group of figures that are measured together. Documents name it after the program: `bench txn`.
+// A Part is a group of figures that are measured together.
 type Part struct {
 	Name    string
 	Title   string
@@ -25,14 +25,27 @@ type Part struct {
 // A Run is one run of a program that measures.
 type Run struct {
 	Bins       e2e.Binaries
-	figures    []Figure // of the current part
-	printsOnly bool     // see PrintOnly
+	figures    map[string]Figure // of the current part
+	rows       map[string]int    // that the document has for the current part; nil without a document
+	printsOnly bool              // see PrintOnly
 }
 
 // Add prints a figure, and keeps it for the document.
 func (r *Run) Add(f Figure) {
-	r.figures = append(r.figures, f)
+	if !r.printsOnly {
+		r.figures[f.What] = f
+	}
 	fmt.Println(f.Markdown())
+}
+
+// Wants reports whether a figure with this text in its name must be measured. A run for a document needs only its rows.
+func (r *Run) Wants(text string) bool {
+	for name := range r.rows {
+		if strings.Contains(name, text) {
+			return true
+		}
+	}
+	return r.rows == nil
 }
 
 // PrintOnly keeps the figures of the current part out of the document, and prints the reason.
@@ -48,7 +61,7 @@ func Main(program string, parts []Part, profile func(r *Run, dir string) error) 
 	for _, p := range parts {
 		names = append(names, p.Name)
 	}
-	out := flag.String("o", "-", "document whose rows get the new figures; - only prints")
+	out := flag.String("o", "-", "measure the rows of this document, and write them into it; - prints all figures")
 	only := flag.String("only", "", "measure only these parts, separated by commas: "+strings.Join(names, ", "))
 	profiles := new(string)
 	if profile != nil {
@@ -60,7 +73,7 @@ func Main(program string, parts []Part, profile func(r *Run, dir string) error) 
 		if *profiles != "" {
 			return profile(r, *profiles)
 		}
-		return r.measure(program, parts, *out, *only)
+		return r.measure(parts, *out, *only)
 	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, program+":", err)
@@ -68,29 +81,61 @@ func Main(program string, parts []Part, profile func(r *Run, dir string) error) 
 	}
 }
 
-// measure writes each part into the document as soon as it is complete. A part that fails does not keep the others from
-// being measured.
-func (r *Run) measure(program string, parts []Part, out, only string) (failed error) {
+var errPartialRun = errors.New("a document has the figures of one run, so -o measures all its rows: leave out -only")
+
+// measure prints the chosen parts, or fills the document out. A part that fails does not keep the others from being printed.
+func (r *Run) measure(parts []Part, out, only string) (failed error) {
+	switch {
+	case out == "-":
+	case only != "":
+		return errPartialRun
+	default:
+		return r.measureDocument(parts, out)
+	}
 	parts, err := choose(parts, only)
 	if err != nil {
 		return err
 	}
 	for _, p := range parts {
-		fmt.Printf("\n## %s\n\n| what | figure | goal |\n|---|---|---|\n", p.Title)
-		r.figures = nil
-		r.printsOnly = out == "-"
-		err := p.Measure(r)
-		if load, err := os.ReadFile("/proc/loadavg"); err == nil {
-			fmt.Printf("\nLoad average at the end, with this part's own: %s\n", strings.Fields(string(load))[0])
-		}
-		if err == nil && !r.printsOnly && len(r.figures) > 0 { // there are none if a program to compare with is missing
-			err = Update(out, program+" "+p.Name, r.figures)
-		}
-		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", p.Name, err))
-		}
+		failed = errors.Join(failed, r.measurePart(p))
 	}
 	return failed
+}
+
+// measureDocument changes the document only if each row has a new figure, because one label describes all rows.
+func (r *Run) measureDocument(parts []Part, file string) error {
+	d, err := readDocument(file)
+	if err != nil {
+		return err
+	}
+	for _, p := range parts {
+		r.rows = d.rows(p.Name)
+		if len(r.rows) == 0 {
+			continue
+		}
+		err := r.measurePart(p)
+		if err == nil {
+			err = d.fill(p.Name, r.figures)
+		}
+		if err != nil {
+			return fmt.Errorf("%s is unchanged: %w", file, err)
+		}
+	}
+	return d.save(file)
+}
+
+func (r *Run) measurePart(p Part) error {
+	fmt.Printf("\n## %s\n\n| what | figure | goal |\n|---|---|---|\n", p.Title)
+	r.figures = map[string]Figure{}
+	r.printsOnly = false
+	err := p.Measure(r)
+	if load, err := os.ReadFile("/proc/loadavg"); err == nil {
+		fmt.Printf("\nLoad average at the end, with this part's own: %s\n", strings.Fields(string(load))[0])
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.Name, err)
+	}
+	return nil
 }
 
 // choose returns the parts in a list of names, or all if that is empty.
