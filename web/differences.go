@@ -81,7 +81,9 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	d, from, err := v.differenceFrom(r.Context(), dir, since)
+	room := v.oldValuesOfReader(w, r)
+	defer room.release()
+	d, from, err := v.differenceFrom(r.Context(), room, dir, since)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return

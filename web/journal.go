@@ -26,14 +26,16 @@ func (v *View) selectionOf(p string) past.Selection {
 }
 
 // differenceSince compares the files at or below p with what they were.
-func (v *View) differenceSince(ctx context.Context, p string, at past.Moment) (*past.Difference, error) {
-	return v.past.For(v.rights.User()).Since(ctx, v.selectionOf(p), at)
+func (v *View) differenceSince(ctx context.Context, room *oldValues, p string, at past.Moment) (*past.Difference, error) {
+	return readWithin(ctx, room, v.sizeOfDifference, func() (*past.Difference, error) {
+		return v.past.For(v.rights.User()).Since(ctx, v.selectionOf(p), at)
+	})
 }
 
 // differenceFrom is differenceSince for a time, or else for the first later one that is known. It returns that time.
 // The difference is nil if there is none.
-func (v *View) differenceFrom(ctx context.Context, p string, at time.Time) (*past.Difference, time.Time, error) {
-	d, err := v.differenceSince(ctx, p, past.Moment{Time: at})
+func (v *View) differenceFrom(ctx context.Context, room *oldValues, p string, at time.Time) (*past.Difference, time.Time, error) {
+	d, err := v.differenceSince(ctx, room, p, past.Moment{Time: at})
 	refusal, isRefused := errors.AsType[*past.Refusal](err)
 	if !isRefused {
 		return d, at, err
@@ -46,7 +48,7 @@ func (v *View) differenceFrom(ctx context.Context, p string, at time.Time) (*pas
 			break
 		}
 		at = refusal.Edge.Time
-		d, err = v.differenceSince(ctx, p, past.Moment{Time: at})
+		d, err = v.differenceSince(ctx, room, p, past.Moment{Time: at})
 		refusal, isRefused = errors.AsType[*past.Refusal](err)
 	}
 	if isRefused {

@@ -127,13 +127,15 @@ func pageQueryOf(args url.Values) (past.PageQuery, error) {
 }
 
 // detailsOf returns the first files of a command of the list for p. The command is named FIRST-LAST, by its revs.
-func (v *View) detailsOf(ctx context.Context, p, command string, withBound bool, maxFiles int) (*past.Details, int, error) {
+func (v *View) detailsOf(ctx context.Context, room *oldValues, p, command string, withBound bool, maxFiles int) (*past.Details, int, error) {
 	q := past.DetailsQuery{WithBound: withBound, MaxFiles: maxFiles, MaxBytes: maxCommandBytes}
 	_, err := fmt.Sscanf(command, "%d-%d", &q.First, &q.Last)
 	if err != nil || q.First < 1 || q.Last < q.First {
 		return nil, http.StatusBadRequest, errors.New("command must be two revs, such as 7-9")
 	}
-	d, err := v.past.For(v.rights.User()).Details(ctx, v.selectionOf(p), q)
+	d, err := readWithin(ctx, room, v.sizeOfCommand, func() (*past.Details, error) {
+		return v.past.For(v.rights.User()).Details(ctx, v.selectionOf(p), q)
+	})
 	switch {
 	case errors.Is(err, past.ErrUnknownCommand):
 		return nil, http.StatusGone, err
@@ -156,7 +158,9 @@ func (v *View) command(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	args := r.URL.Query()
-	d, status, err := v.detailsOf(r.Context(), dir, args.Get("command"), args.Has("locks"), MaxChanged)
+	room := v.oldValuesOfReader(w, r)
+	defer room.release()
+	d, status, err := v.detailsOf(r.Context(), room, dir, args.Get("command"), args.Has("locks"), MaxChanged)
 	if err != nil {
 		http.Error(w, err.Error(), status)
 		return

@@ -55,7 +55,9 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	target := undoTarget{args.Get("path"), args.Get("since"), args.Get("rev"), args.Get("command"), args.Has("locks")}
-	p, status, err := v.planUndo(r.Context(), target)
+	room := v.oldValuesOfReader(w, r)
+	defer room.release()
+	p, status, err := v.planUndo(r.Context(), room, target)
 	if err != nil {
 		http.Error(w, err.Error(), status)
 		return
@@ -68,7 +70,9 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 
 // undo makes the changes of a preview.
 func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status int, a editAnswer) {
-	p, status, err := v.planUndo(ctx, target)
+	room := &oldValues{gate: v.oldVersions}
+	defer room.release()
+	p, status, err := v.planUndo(ctx, room, target)
 	switch {
 	case err != nil:
 		return status, editAnswer{Error: err.Error()}
@@ -94,7 +98,7 @@ func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status
 	return status, a
 }
 
-func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, status int, err error) {
+func (v *View) planUndo(ctx context.Context, room *oldValues, target undoTarget) (p undoPreview, status int, err error) {
 	if err := checkDir(target.path); err != nil {
 		return p, http.StatusBadRequest, err
 	}
@@ -102,9 +106,9 @@ func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, 
 		return p, http.StatusBadRequest, errors.New("/ctl belongs to the servers")
 	}
 	if target.command != "" {
-		return v.planUndoOfCommand(ctx, target)
+		return v.planUndoOfCommand(ctx, room, target)
 	}
-	d, since, status, err := v.pastOf(ctx, target)
+	d, since, status, err := v.pastOf(ctx, room, target)
 	if err != nil {
 		return p, status, err
 	}
@@ -117,8 +121,8 @@ func (v *View) planUndo(ctx context.Context, target undoTarget) (p undoPreview, 
 	return p, http.StatusOK, nil
 }
 
-func (v *View) planUndoOfCommand(ctx context.Context, target undoTarget) (p undoPreview, status int, err error) {
-	d, status, err := v.detailsOf(ctx, target.path, target.command, target.withBound, maxCommandFiles)
+func (v *View) planUndoOfCommand(ctx context.Context, room *oldValues, target undoTarget) (p undoPreview, status int, err error) {
+	d, status, err := v.detailsOf(ctx, room, target.path, target.command, target.withBound, maxCommandFiles)
 	switch {
 	case err != nil:
 		return p, status, err
@@ -194,7 +198,7 @@ func (v *View) undoCommand(ctx context.Context, p undoPreview) string {
 var isPlainKey = regexp.MustCompile(`^[\w/][\w/.:-]*$`)
 
 // pastOf compares with the old state. It returns the time of that, if a time names it.
-func (v *View) pastOf(ctx context.Context, target undoTarget) (d *past.Difference, since time.Time, status int, err error) {
+func (v *View) pastOf(ctx context.Context, room *oldValues, target undoTarget) (d *past.Difference, since time.Time, status int, err error) {
 	var at past.Moment
 	switch {
 	case (target.since == "") == (target.rev == ""):
@@ -209,7 +213,7 @@ func (v *View) pastOf(ctx context.Context, target undoTarget) (d *past.Differenc
 			return nil, since, http.StatusBadRequest, cmp.Or(err, errors.New("give a later time"))
 		}
 	}
-	d, err = v.differenceSince(ctx, target.path, at)
+	d, err = v.differenceSince(ctx, room, target.path, at)
 	switch {
 	case err == nil:
 		return d, at.Time, http.StatusOK, nil

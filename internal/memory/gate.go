@@ -48,21 +48,32 @@ type Pass struct {
 
 // Enter waits for room. The error is that of ctx.
 func (g *Gate) Enter(ctx context.Context, size int64) (*Pass, error) {
+	pass, hasRoom := g.TryEnter(size)
+	if hasRoom {
+		return pass, nil
+	}
+	g.waiting.Add(1)
+	defer g.waiting.Add(-1)
+	size = min(size, g.limit)
+	if err := g.room.Acquire(ctx, size); err != nil {
+		return nil, err
+	}
+	return &Pass{gate: g, size: size}, nil
+}
+
+// TryEnter is Enter without waiting. It overtakes nobody who waits.
+func (g *Gate) TryEnter(size int64) (pass *Pass, hasRoom bool) {
 	if g == nil {
-		return nil, nil
+		return nil, true
 	}
 	for old := g.largest.Load(); size > old; old = g.largest.Load() {
 		g.largest.CompareAndSwap(old, size)
 	}
 	size = min(size, g.limit)
 	if !g.room.TryAcquire(size) {
-		g.waiting.Add(1)
-		defer g.waiting.Add(-1)
-		if err := g.room.Acquire(ctx, size); err != nil {
-			return nil, err
-		}
+		return nil, false
 	}
-	return &Pass{gate: g, size: size}, nil
+	return &Pass{gate: g, size: size}, true
 }
 
 // Largest returns the most room that one message has asked for. Tests compare it with the memory that was taken.
