@@ -80,13 +80,16 @@ func (g *Gate) TryEnter(size int64) (pass *Pass, hasRoom bool) {
 func (g *Gate) Largest() int64 { return g.largest.Load() }
 
 // OnStall calls evict once if the timeout has passed and others wait, unless Keep or Release is called before. Without
-// it, one frozen client would block all others.
+// it, one frozen client would block all others. A further call replaces the timeout, for a client that makes progress.
 func (p *Pass) OnStall(timeout time.Duration, evict func()) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.stall != nil {
+		p.stall.Stop()
+	}
 	p.stall = time.AfterFunc(timeout, func() {
 		if p.blocksOthers(timeout) {
 			evict()

@@ -39,6 +39,8 @@ type admission struct {
 	maxJSONAnswer     int64
 	decoding          *memory.Gate // of large requests with JSON
 
+	encodingEvents, unreadEvents *memory.Gate // see jsonStream
+
 	lastID    atomic.Uint64
 	exchanges sync.Map // of the HTTP requests in progress, by id
 }
@@ -48,8 +50,7 @@ type exchange struct {
 	ctx   context.Context
 	evict func()
 
-	// unwritten releases the room of the large message that a stream is writing. It is nil if the call has one answer.
-	unwritten chan func()
+	stream *jsonStream // instead of the other fields, if the call has a stream of answers
 }
 
 func newAdmission(c *Config) *admission {
@@ -58,6 +59,8 @@ func newAdmission(c *Config) *admission {
 		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.Answers()),
 		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.Answers()/2, maxJSONAnswer),
 		decoding: memory.NewGate(memory.JSONAtOnce),
+
+		encodingEvents: memory.NewGate(m.Answers()), unreadEvents: memory.NewGate(2 * m.Answers()),
 	}
 }
 
@@ -82,10 +85,9 @@ func (a *admission) admitWrite(ctx context.Context) (*memory.Pass, error) {
 // admitAnswer waits for room for a large answer: see call.reserveAnswer. conn is nil with JSON.
 func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, more int) (*memory.Pass, error) {
 	if conn == nil && a.answers != nil {
-		switch e, ok := a.exchangeOf(ctx); {
+		switch _, ok := a.exchangeOf(ctx); {
 		case !ok: // a call whose messages are small or single values
 			return nil, nil
-		case e.unwritten != nil: // a watcher cannot ask for less
 		case int64(size) > a.maxJSONAnswer:
 			return nil, status.Errorf(codes.ResourceExhausted,
 				"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once", memory.Format(a.maxJSONAnswer))
@@ -103,50 +105,11 @@ func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass
 		conn.keepUntilWritten(pass, size)
 	} else if e, ok := a.exchangeOf(ctx); ok {
 		pass.OnStall(memory.StallTimeout, e.evict)
-		e.keepUntilWritten(pass)
+		context.AfterFunc(e.ctx, pass.Release)
 	} else {
 		pass.Release()
 	}
 }
-
-// keepUntilWritten releases the room when the request ends. A stream releases it with the message, and first waits for
-// the large message before, so one slow watcher cannot take all room.
-func (e exchange) keepUntilWritten(pass *memory.Pass) {
-	stop := context.AfterFunc(e.ctx, pass.Release)
-	if e.unwritten == nil {
-		return
-	}
-	release := func() {
-		stop()
-		pass.Release()
-	}
-	select {
-	case e.unwritten <- release:
-	case <-e.ctx.Done():
-	}
-}
-
-// A streamWriter releases the room of each large message. The gateway writes a message with one call, and its JSON is longer
-// than the size for which room was reserved.
-type streamWriter struct {
-	http.ResponseWriter
-	unwritten chan func()
-}
-
-func (w streamWriter) Write(message []byte) (int, error) {
-	n, err := w.ResponseWriter.Write(message)
-	if len(message) > memory.LargeMessage {
-		select {
-		case release := <-w.unwritten:
-			release()
-		default: // only the JSON of this message is large
-		}
-	}
-	return n, err
-}
-
-// Unwrap lets the gateway flush.
-func (w streamWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // serveExchange serves a request whose call of the gateway must find e.
 func (a *admission) serveExchange(h http.Handler, w http.ResponseWriter, r *http.Request, e exchange) {
@@ -168,8 +131,8 @@ func (a *admission) handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Del(exchangeHeader)
 		if hasRequestStream(r) { // see maxStreamedJSON
-			e := exchange{r.Context(), func() { memory.Interrupt(r.Context(), w) }, make(chan func(), 1)}
-			a.serveExchange(h, streamWriter{w, e.unwritten}, r, e)
+			stream := a.newJSONStream(r.Context(), w)
+			a.serveExchange(h, stream, r, exchange{stream: stream})
 			return
 		}
 		if !strings.HasPrefix(r.URL.Path, "/v3/kv/") {

@@ -101,6 +101,10 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 		}
 	}
 	c.ctx = ctx
+	if c.conn == nil && c.long {
+		e, _ := s.admission.exchangeOf(ctx)
+		c.json = e.stream
+	}
 	defer func() { c.pass.Release() }()
 	defer c.releaseAnswer()
 	err := handle(impl, c)
@@ -152,6 +156,7 @@ type call struct {
 	pass     *memory.Pass // of the request, if that has values
 
 	answerPass *memory.Pass // of the next answer, if that was reserved
+	json       *jsonStream  // reserves instead, for a stream with JSON
 }
 
 // Context returns the context of the call.
@@ -210,6 +215,12 @@ func (c *call) releaseAnswer() {
 // SendMsg sends an answer.
 func (c *call) SendMsg(m any) error {
 	size := proto.Size(m.(proto.Message))
+	if c.json != nil {
+		if err := c.json.admit(c.ctx, size); err != nil {
+			return status.FromContextError(err).Err()
+		}
+		return c.ServerStream.SendMsg(m)
+	}
 	if c.conn != nil {
 		if err := c.conn.reserve(c.Context(), size); err != nil {
 			return err

@@ -106,7 +106,7 @@ func checkMemoryOfEachRoute(t *testing.T) {
 
 // Each watcher has its own copies of an event. The events together exceed the room, so each must also give its room back.
 func TestLargeEventsWithJSONReserveMemory(t *testing.T) {
-	const events, size = 8, 100_000
+	const events, size = 24, 100_000
 	tree := etcdtest.NewLevel2Node()
 	s, err := New(Config{Node: tree, Logger: slog.New(slog.DiscardHandler), MaxValue: wire.DefaultMaxValue, Memory: 16 << 20})
 	assert.Equal(t, nil, err)
@@ -125,7 +125,7 @@ func TestLargeEventsWithJSONReserveMemory(t *testing.T) {
 		line, err := lines.ReadString('\n')
 		assert.T(t, err == nil && len(line) > size, err, len(line))
 	}
-	assert.T(t, s.service.admission.answers.Largest() >= jsonCopies*size, "the events have reserved nothing")
+	assert.T(t, s.service.admission.encodingEvents.Largest() >= jsonCopies*size, "the events have reserved nothing")
 }
 
 func TestPartsOfNestedTransactionsAreCounted(t *testing.T) {
