@@ -81,7 +81,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	room := v.oldValuesOfReader(w, r)
+	room := v.newOldValues()
 	defer room.release()
 	d, from, err := v.differenceFrom(r.Context(), room, dir, since)
 	if err != nil {
@@ -117,7 +117,7 @@ func (v *View) changesSince(w http.ResponseWriter, r *http.Request) {
 			}
 		}})
 	}
-	v.sendList(w, r, set, "changes", changes)
+	v.sendList(room.writer(w, r), r, set, "changes", changes)
 }
 
 // authorsOfLast returns the author of the last change at each path, as far as that is known.

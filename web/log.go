@@ -158,7 +158,7 @@ func (v *View) command(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	args := r.URL.Query()
-	room := v.oldValuesOfReader(w, r)
+	room := v.newOldValues()
 	defer room.release()
 	d, status, err := v.detailsOf(r.Context(), room, dir, args.Get("command"), args.Has("locks"), MaxChanged)
 	if err != nil {
@@ -170,7 +170,7 @@ func (v *View) command(w http.ResponseWriter, r *http.Request) {
 	for _, c := range d.Changes {
 		changes = append(changes, lazyComparison(c.Path, c.Before, fileAfter(c), false))
 	}
-	v.sendList(w, r, answer, "changes", changes)
+	v.sendList(room.writer(w, r), r, answer, "changes", changes)
 }
 
 // fileAfter returns the file that a change leaves, or nil.

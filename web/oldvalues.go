@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"math"
 	"net/http"
 
 	"github.com/ha/doozerd/internal/memory"
@@ -13,16 +14,34 @@ import (
 
 // An oldValues is the reservation of one request, which must release it.
 type oldValues struct {
-	gate  *memory.Gate
-	evict func() // disconnects a reader that keeps others waiting; nil for a write, which must not end halfway
-	pass  *memory.Pass
+	gate *memory.Gate
+	pass *memory.Pass
 }
 
-func (v *View) oldValuesOfReader(w http.ResponseWriter, r *http.Request) *oldValues {
-	return &oldValues{gate: v.oldVersions, evict: func() { memory.Interrupt(r.Context(), w) }}
-}
+func (v *View) newOldValues() *oldValues { return &oldValues{gate: v.oldFiles} }
 
 func (o *oldValues) release() { o.pass.Release() }
+
+// writer returns the writer for the answer that needs the values.
+func (o *oldValues) writer(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
+	return progressWriter{w, r.Context(), o.pass}
+}
+
+// A progressWriter disconnects a reader that makes no progress while others wait for the room of a pass.
+type progressWriter struct {
+	http.ResponseWriter
+	request context.Context
+	pass    *memory.Pass
+}
+
+func (w progressWriter) Write(p []byte) (int, error) {
+	w.pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(w.request, w) })
+	defer w.pass.Keep(math.MaxInt64) // the time between two writes is not the reader's
+	return w.ResponseWriter.Write(p)
+}
+
+// Unwrap lets memory.Interrupt set deadlines.
+func (w progressWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // readWithin calls read, and reserves the memory of its result. The size is not known before, and a reservation for the
 // worst case would make ordinary pages wait. So a result without room is dropped, and read again when there is room.
@@ -38,17 +57,14 @@ func readWithin[T any](ctx context.Context, o *oldValues, sizeOf func(*T) int64,
 	}
 	var hasRoom bool
 	o.pass, hasRoom = o.gate.TryEnter(size)
-	if !hasRoom {
-		o.pass, err = o.gate.Enter(ctx, size)
-		if err != nil {
-			return nil, err
-		}
-		result, err = read()
+	if hasRoom {
+		return result, nil
 	}
-	if o.evict != nil {
-		o.pass.OnStall(memory.StallTimeout, o.evict)
+	o.pass, err = o.gate.Enter(ctx, size)
+	if err != nil {
+		return nil, err
 	}
-	return result, err
+	return read()
 }
 
 // sizeOfDifference returns the bytes of the files that are not in the history.

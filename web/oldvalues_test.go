@@ -39,7 +39,7 @@ func TestOnlyLargeValuesFromTheJournalWaitForMemory(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			v := viewWithOldValues(t, c.value, c.history)
 			check := func(name string, do func() int) {
-				others, _ := v.oldVersions.Enter(t.Context(), v.config.Memory) // the request before has released its room
+				others, _ := v.oldFiles.Enter(t.Context(), v.config.Memory) // the request before has released its room
 				status := make(chan int, 1)
 				go func() { status <- do() }()
 				synctest.Wait()
@@ -85,7 +85,29 @@ func TestStalledReaderOfOldValuesLosesItsRoom(t *testing.T) {
 		go v.ServeHTTP(w, requestOf(ctx, "/_/undo?path=/a&rev=3"))
 		synctest.Wait()
 		begun := time.Now()
-		_, err := v.oldVersions.Enter(t.Context(), v.config.Memory)
+		_, err := v.oldFiles.Enter(t.Context(), v.config.Memory)
 		assert.Equal(t, []any{nil, memory.StallTimeout}, []any{err, time.Since(begun)})
+	})
+}
+
+// A steadyReader takes half of the timeout for each write.
+type steadyReader struct{ interruptibleReader }
+
+func (*steadyReader) Write(p []byte) (int, error) {
+	time.Sleep(memory.StallTimeout / 2) // on the fake clock
+	return len(p), nil
+}
+
+func TestSteadyReaderOfOldValuesKeepsItsRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := viewWithOldValues(t, filled("x", DefaultMaxValue), 5)
+		w := &steadyReader{interruptibleReader{interrupt: func() { t.Error("the reader was disconnected") }}}
+		go v.ServeHTTP(w, requestOf(t.Context(), "/_/undo?path=/a&rev=3"))
+		synctest.Wait()
+		_, hasRoom := v.oldVersions.TryEnter(v.config.Memory)
+		assert.T(t, hasRoom, "the versions of a file would wait")
+		begun := time.Now()
+		_, err := v.oldFiles.Enter(t.Context(), v.config.Memory)
+		assert.T(t, err == nil && time.Since(begun) > memory.StallTimeout, err)
 	})
 }

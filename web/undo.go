@@ -55,7 +55,7 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	target := undoTarget{args.Get("path"), args.Get("since"), args.Get("rev"), args.Get("command"), args.Has("locks")}
-	room := v.oldValuesOfReader(w, r)
+	room := v.newOldValues()
 	defer room.release()
 	p, status, err := v.planUndo(r.Context(), room, target)
 	if err != nil {
@@ -65,12 +65,12 @@ func (v *View) previewUndo(w http.ResponseWriter, r *http.Request) {
 	if args.Has("shell") && p.Files > 0 && p.Later == 0 {
 		p.Command = v.undoCommand(r.Context(), p)
 	}
-	v.sendList(w, r, p, "changes", p.shown)
+	v.sendList(room.writer(w, r), r, p, "changes", p.shown)
 }
 
 // undo makes the changes of a preview.
 func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status int, a editAnswer) {
-	room := &oldValues{gate: v.oldVersions}
+	room := v.newOldValues()
 	defer room.release()
 	p, status, err := v.planUndo(ctx, room, target)
 	switch {

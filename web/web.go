@@ -237,6 +237,7 @@ type View struct {
 	parsing      *memory.Gate // one check of syntax at a time, because each needs a processor
 	answers      *memory.Gate // see reserve
 	oldVersions  *memory.Gate // read from the journal, and not sent yet. A request enters it before answers
+	oldFiles     *memory.Gate // the same for diffs and undos: see oldValues
 
 	// Only in the copy that a [handler] gets: the client, and its rights when the request arrived.
 	caller *access.Caller
@@ -289,6 +290,7 @@ func New(c Config) (*View, error) {
 		largeExports: memory.NewGate(maxExportBytes),
 		parsing:      memory.NewGate(foreign.SyntaxMemory(0)),
 		oldVersions:  memory.NewGate(memory.Total(c.Memory).Past()),
+		oldFiles:     memory.NewGate(memory.Total(c.Memory).Past()),
 		answers:      memory.NewGate(memory.AtMost(memory.Total(c.Memory).Answers(), maxAnswerMemory)),
 	}
 	v.auth.isRevoked = v.signouts.contains
