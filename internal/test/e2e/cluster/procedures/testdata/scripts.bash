@@ -77,6 +77,7 @@ twice typed waiting-for-a-file.1 "$strict" &
 doozer put /db/address ''
 doozer put /db/state ready
 wait $!
+echo ready | doozer set /db/state -1
 twice typed waiting-for-a-file.1 "$strict"
 
 # Both workers have read the job before either one writes.
