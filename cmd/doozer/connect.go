@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/cmd/internal/secret"
 	"github.com/ha/doozerd/internal/sys/socket"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 // withClient connects to the cluster and calls f. -timeout limits both together.
@@ -128,6 +129,7 @@ func (c *call) dial(ctx context.Context) (*client.Client, error) {
 		current, _ := c.tlsFiles.load(c.tls) // it has succeeded once
 		return c.warningOfExpiry(current)
 	}
+	go wire.Prepare() // during the round trip of TCP
 	cl, err := c.dialWithSecret(ctx, config)
 	if mistake := c.secretMistake(); errors.Is(err, client.ErrPermission) && mistake != "" {
 		err = console.Explain(err, "", "the secret in the URI "+mistake)

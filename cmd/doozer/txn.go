@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
@@ -71,15 +72,19 @@ type change struct {
 }
 
 // etcdCheck is how etcdctl compares a rev.
-var etcdCheck = regexp.MustCompile(`^mod(?:_revision)?\("?([^")]+)"?\) *= *"?(\d+)"?$`)
+var etcdCheck = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^mod(?:_revision)?\("?([^")]+)"?\) *= *"?(\d+)"?$`)
+})
 
 // likeJSON splits a put or set before a value that begins like an object or an array.
-var likeJSON = regexp.MustCompile(`(?s)^(\s*(?:put|set\s+\S+)\s+\S+\s+)([{[].*\S)\s*$`)
+var likeJSON = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)^(\s*(?:put|set\s+\S+)\s+\S+\s+)([{[].*\S)\s*$`)
+})
 
 // quoteJSON protects a value that is an object or an array from the splitting into words. If the value only begins like
 // JSON, the line stays, and invalid is the value as it was typed.
 func quoteJSON(line string) (quoted, invalid string) {
-	m := likeJSON.FindStringSubmatch(line)
+	m := likeJSON().FindStringSubmatch(line)
 	switch {
 	case m == nil:
 		return line, ""
@@ -158,7 +163,7 @@ func joinChanges(words []string) (changes []string) {
 }
 
 func (c *call) parseChange(ctx context.Context, line string) (ch change, err error) {
-	if m := etcdCheck.FindStringSubmatch(strings.TrimSpace(line)); m != nil {
+	if m := etcdCheck().FindStringSubmatch(strings.TrimSpace(line)); m != nil {
 		return ch, console.Advise(errNoChange, "To compare the rev: check "+shell.Quote(absolute(m[1]))+" "+m[2])
 	}
 	line, invalidJSON := quoteJSON(line)

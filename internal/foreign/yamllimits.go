@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"regexp"
+	"sync"
 	"time"
 )
 
@@ -21,12 +22,14 @@ const (
 	lineSearchTimeout = 5 * time.Second
 )
 
-var tagDirective = regexp.MustCompile(`%TAG[ \t]+![\w-]*!?[ \t]+([!-~]+)`)
+var tagDirective = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`%TAG[ \t]+![\w-]*!?[ \t]+([!-~]+)`)
+})
 
 // checkYAMLLimits returns an error for a text that the library must not get. The text must be UTF-8, because the library
 // also reads UTF-16. Without a parser, the content of strings and comments counts, too.
 func checkYAMLLimits(text []byte) error {
-	for i, at := range tagDirective.FindAllSubmatchIndex(text, maxTagDirectives+1) {
+	for i, at := range tagDirective().FindAllSubmatchIndex(text, maxTagDirectives+1) {
 		if i == maxTagDirectives {
 			return errorAt(lineAt(text, at[0]), "it has more than %d %%TAG directives, the limit", maxTagDirectives)
 		}

@@ -21,6 +21,12 @@ var ErrTooLong = errors.New("message does not fit a frame")
 // malformed. The scanner of skipped frames keeps the same bound.
 const maxGroups = protowire.DefaultRecursionLimit + 1
 
+// Prepare builds the tables that the library otherwise builds for the first request and the first response.
+func Prepare() {
+	proto.Size(new(Request))
+	proto.Size(new(Response))
+}
+
 // Decode makes m the message that body holds, forgetting what m was before.
 // m shares no memory with body. A field that is repeated counts once, with its
 // last value; one of an unexpected wire type counts as unknown, and unknown
