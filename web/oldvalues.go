@@ -36,7 +36,7 @@ type progressWriter struct {
 
 func (w progressWriter) Write(p []byte) (int, error) {
 	w.pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(w.request, w) })
-	defer w.pass.Keep(math.MaxInt64) // the time between two writes is not the reader's
+	defer w.pass.Keep(math.MaxInt64) // stops the timeout, because the server may be slow to make the next part
 	return w.ResponseWriter.Write(p)
 }
 

@@ -61,7 +61,7 @@ func (g *Gate) Enter(ctx context.Context, size int64) (*Pass, error) {
 	return &Pass{gate: g, size: size}, nil
 }
 
-// TryEnter is Enter without waiting. It overtakes nobody who waits.
+// TryEnter is Enter without waiting. It fails while others wait, so that they keep their order.
 func (g *Gate) TryEnter(size int64) (pass *Pass, hasRoom bool) {
 	if g == nil {
 		return nil, true
