@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/sys/jsonerr"
 	"github.com/ha/doozerd/store"
 )
 
@@ -60,7 +61,7 @@ func (e *editRequest) decode(body io.Reader) error {
 		return errors.New("it is not UTF-8")
 	}
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(e); err != nil {
-		return err
+		return jsonerr.Reword(err)
 	}
 	if len(e.Path)+len(e.Source)+len(e.Since)+len(e.Command) > editSlack {
 		return fmt.Errorf("it has more than %d KiB besides the value", editSlack>>10)
