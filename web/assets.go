@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -43,11 +44,20 @@ func loadAssets() (*assets, error) {
 		}
 		data = withoutComments(data)
 		sum.Write(data)
-		a.files[path.Base(name)] = asset{contentType: contentTypeOf(name), plain: data, gzipped: sync.OnceValue(func() []byte { return compress(data) })}
+		a.files[path.Base(name)] = asset{contentType: contentTypeOf(name), plain: data, gzipped: sync.OnceValue(func() []byte { return compressBest(data) })}
 		return nil
 	})
 	a.hash = hex.EncodeToString(sum.Sum(nil))[:12]
 	return a, err
+}
+
+// compressBest takes more time than compress for a smaller result. Each asset is compressed only once.
+func compressBest(data []byte) []byte {
+	var b bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // fails only for an invalid level
+	z.Write(data)                                         // cannot fail for a buffer
+	z.Close()
+	return b.Bytes()
 }
 
 // withoutComments removes indentation, and the text of lines that are only a comment. Browsers need neither. The lines stay, so the browser's
