@@ -23,8 +23,14 @@ PAGES     := doc/doozer.1 doc/doozerd.1
 help: ## list what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 15
 
+# An older Go builds the programs, too, but with the vulnerabilities of its library.
+.PHONY: warn-of-old-go
+warn-of-old-go:
+	@have=$$($(GO) env GOVERSION); want=$$(.ci/toolchain); printf '%s\n' "$$want" "$$have" | sort -C -t. -k2,2n -k3,3n || \
+		echo "warning: $$have may have known vulnerabilities. To build with the right Go: export GOTOOLCHAIN=$$want" >&2
+
 # Without cgo: the same programs on every host, and a tenth less memory.
-build: ## build doozerd and doozer into bin/
+build: warn-of-old-go ## build doozerd and doozer into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags='$(STAMP)' -o bin/ ./cmd/...
 
 run: build ## build, then run one node: clients on 127.0.0.1:8046, WebView on 127.0.0.1:8080
@@ -238,15 +244,19 @@ proto-fresh:
 upgrades: ## upgrade a cluster from every earlier release, and back; make test-slow leaves out one of them
 	$(GO) test -count=1 -timeout $(PATIENCE) -tags allreleases ./internal/test/e2e/cluster/upgrade
 
-LAST_RELEASE = cccf316a8c77086d1961e9f86cfdba6794072351
+LAST_RELEASE = ce3feea66b441450cb0d5f9db3bf2d7c24883da1
 
 .PHONY: compatibility
 compatibility: ## compare the public packages with those of the last release
 	@GO=$(GO) .ci/apidiff $(LAST_RELEASE)
 
-check: compatibility test test-slow race mutation-test fuzz upgrades ## all that is worth running before a release
+.PHONY: vulncheck
+vulncheck: ## look for known vulnerabilities in the programs, as this Go builds them; VULNDB=URL names another database
+	@GO=$(GO) .ci/vulncheck linux darwin
 
-dist: ## build release archives and Debian packages into dist/
+check: vulncheck compatibility test test-slow race mutation-test fuzz upgrades ## all that is worth running before a release
+
+dist: warn-of-old-go ## build release archives and Debian packages into dist/
 	@rm -rf dist; set -e; for p in $(PLATFORMS); do \
 		CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) build -trimpath -ldflags='-s -w $(STAMP)' -o dist/programs/ ./cmd/...; \
 		internal/packages/build $(VERSION) $$p dist/programs dist; rm -r dist/programs; \

@@ -4,7 +4,7 @@
 #
 # doozerd is made to be process 1: it handles signals, and reaps what "docker exec" leaves behind.
 
-FROM golang:1.26 AS build
+FROM golang:1.27.3 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -1,0 +1,44 @@
+package version
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// toolchain returns the Go that go.mod names.
+func toolchain(t *testing.T) string {
+	_, rest, found := strings.Cut(source(t, "go.mod"), "\ntoolchain ")
+	assert.T(t, found, "go.mod names no toolchain")
+	return strings.Fields(rest)[0]
+}
+
+func source(t *testing.T, file string) string {
+	text, err := os.ReadFile("../../" + file)
+	assert.Equal(t, nil, err)
+	return string(text)
+}
+
+func TestAllBuildsNameOneToolchain(t *testing.T) {
+	number := strings.TrimPrefix(toolchain(t), "go")
+	for file, before := range map[string]string{
+		"README.md":                     "GOTOOLCHAIN=go",
+		"internal/packages/Dockerfile":  "FROM golang:",
+		"internal/test/compare/go.mod":  "toolchain go",
+		"internal/test/compare/go.work": "toolchain go",
+	} {
+		assert.T(t, strings.Contains(source(t, file), before+number), file)
+	}
+}
+
+func TestMakefileWarnsOnlyOfAnOlderGo(t *testing.T) {
+	right := toolchain(t)
+	for have, warnings := range map[string]int{"go1.26.8": 1, "go1.26.20": 1, "go1.27.0": 1, right: 0, right + "0": 0, "go1.100.0": 0} {
+		out, err := exec.Command("make", "-C", "../..", "build", "GO=sh -c 'echo "+have+"'").CombinedOutput()
+		assert.Equal(t, nil, err, string(out))
+		assert.Equal(t, warnings, strings.Count(string(out), "export GOTOOLCHAIN="+right+"\n"), have)
+	}
+}
