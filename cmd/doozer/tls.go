@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/internal/pemfile"
 )
 
 // tlsOptions holds the values of the -tls options.
@@ -114,7 +115,7 @@ func (o tlsOptions) addCertificate(c *tls.Config) error {
 
 // readPEM reads a PEM file. An editor may have changed it: behind a byte order mark, the first certificate would be overlooked.
 func readPEM(name string) ([]byte, error) {
-	raw, err := os.ReadFile(name)
+	raw, err := pemfile.Read(name)
 	if err != nil {
 		return nil, err
 	}

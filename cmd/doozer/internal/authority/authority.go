@@ -24,6 +24,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/cmd/internal/pemfile"
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
@@ -82,7 +83,7 @@ func Open(dir string, now time.Time) (*Authority, error) {
 		}
 		a.Created = true
 	}
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := readPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s cannot be used: %w", certFile, keyFile, err)
 	}
@@ -93,8 +94,20 @@ func Open(dir string, now time.Time) (*Authority, error) {
 	case now.After(a.cert.NotAfter):
 		return nil, fmt.Errorf("%s has expired: name a new directory", certFile)
 	}
-	a.bundle, err = os.ReadFile(certFile)
+	a.bundle, err = pemfile.Read(certFile)
 	return a, err
+}
+
+func readPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := pemfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := pemfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // lock creates a directory, and locks it until the result is closed. A key and its certificate are two files, so two

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ha/doozerd/internal/sys/localfile"
+	"github.com/ha/doozerd/cmd/internal/pemfile"
 )
 
 // Files are the names of PEM files. That of the authorities may hold several, and
@@ -48,7 +48,7 @@ func (f Files) read() contents {
 }
 
 func read(name string) file {
-	text, err := localfile.ReadFile(name)
+	text, err := pemfile.Read(name)
 	if err != nil {
 		return file{name: name, err: err.Error()}
 	}

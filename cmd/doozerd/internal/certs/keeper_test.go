@@ -15,6 +15,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/cmd/internal/pemfile"
 	"github.com/ha/doozerd/internal/test/e2e"
 )
 
@@ -214,4 +215,15 @@ func TestFirstAuthorityToExpire(t *testing.T) {
 	r.write(r.files.Authorities, r.ca.pem+first.pem)
 	r.look(true, true, false, 1)
 	assert.T(t, first.Leaf.Equal(r.Authority()))
+}
+
+func TestHugeFileIsRefused(t *testing.T) {
+	for k := range 3 {
+		r := newRig(t)
+		file := []string{r.files.Cert, r.files.Key, r.files.Authorities}[k]
+		assert.Equal(t, nil, os.Truncate(file, pemfile.MaxSize+1))
+		_, err := Load(r.files)
+		assert.T(t, err != nil && strings.Contains(err.Error(), file+" is larger than 8 MiB"), err)
+		r.look(true, false, true, 1) // a running node keeps its certificate
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/internal/expiry"
+	"github.com/ha/doozerd/cmd/internal/pemfile"
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/internal/wire"
@@ -26,6 +27,7 @@ import (
 func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#files-and-requests")
 	doc.States("-max-value", manual.MiB(wire.DefaultMaxValue), manual.Number(server.MaxMaxValue))
+	doc.States("certificates", manual.MiB(pemfile.MaxSize))
 	doc.States("glob", manual.Number(store.MaxPath))
 	doc.States("frame", manual.Number(wire.FrameSlack), manual.MiB(wire.MaxFrame))
 	manual.Section(t, "reference.md#connections-of-clients").States("per node", manual.Number(peer.MaxProposals), manual.MiB(peer.MaxProposalBytes))
