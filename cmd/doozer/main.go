@@ -21,9 +21,11 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	_ "github.com/ha/doozerd/cmd/doozer/internal/oneprocessor"
+	"github.com/ha/doozerd/cmd/doozer/internal/zombies"
 )
 
 func main() {
+	zombies.ReapAsInit()
 	os.Exit(run(leased.UntilSignal(context.Background()), processEnv()))
 }
 

@@ -75,3 +75,33 @@ func TestLockReapsOrphans(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "exit status 143", fmt.Sprint(lock.Wait()))
 }
+
+// A container waits for a lock, and its health check leaves a process behind.
+func TestStandbyReapsOrphans(t *testing.T) {
+	need.Namespaces(t, "--pid", "--fork")
+	for _, command := range [][]string{{"lock", "/job"}, {"elect", "/job", "standby"}} {
+		n := start(t)
+		holder := doozer(t, n, "lock", "/job", "cat")
+		release, err := holder.StdinPipe()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, holder.Start())
+		exists := func(path string) bool { return doozer(t, n, "stat", path).Run() == nil }
+		eventually(t, "the lock is held", func() bool { return exists("/job") && !exists("/job.line") })
+		standby := doozer(t, n, append(command, "sh", "-c", "exit 7")...)
+		asProcess1(standby)
+		assert.Equal(t, nil, standby.Start())
+		eventually(t, "the standby waits", func() bool { return exists("/job.line") })
+
+		r, w := pipe(t)
+		check := exec.Command("nsenter", "--pid", "--target", fmt.Sprint(standby.Process.Pid), "setsid", "--fork", "cat")
+		check.Stdin = r
+		assert.Equal(t, nil, check.Run())
+		eventually(t, "the standby inherits the process", func() bool { return descendants(t, standby.Process.Pid) == 1 })
+		w.Close()
+		eventually(t, "the process is gone", func() bool { return descendants(t, standby.Process.Pid) == 0 })
+
+		release.Close()
+		assert.Equal(t, nil, holder.Wait())
+		assert.Equal(t, "exit status 7", fmt.Sprint(standby.Wait()))
+	}
+}

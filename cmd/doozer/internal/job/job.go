@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/cmd/doozer/internal/reports"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/zombies"
 )
 
 const (
@@ -126,6 +127,8 @@ func (j *job) run(ctx context.Context, token int64, s *client.Session, l leased.
 		"DOOZER_LOCK_OWNER="+j.owner(),
 		sessionsVariable+"="+sessions)
 	l.TTL, l.Warn = j.TTL, j.Console.Warn
+	resume := zombies.PauseReaping() // leased.Run reaps meanwhile
+	defer resume()
 	return leased.Run(ctx, j.Program, l)
 }
 

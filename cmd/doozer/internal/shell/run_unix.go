@@ -3,14 +3,12 @@
 package shell
 
 import (
-	"os"
 	"os/exec"
-	"os/signal"
-	"sync"
 	"syscall"
 	"time"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/process"
+	"github.com/ha/doozerd/cmd/doozer/internal/zombies"
 )
 
 // exitPulse is how often doozer looks whether the processes of a cancelled command have ended.
@@ -24,7 +22,9 @@ func runSession(cmd *exec.Cmd) error {
 		stopGroup(cmd.Process.Pid)
 		return nil
 	}
-	return runChild(cmd)
+	resume := zombies.PauseReaping()
+	defer resume()
+	return cmd.Run()
 }
 
 // stopGroup sends SIGTERM to the process group of a leader, and to each other descendant when its parent has ended.
@@ -43,46 +43,6 @@ func stopGroup(leader int) {
 		time.Sleep(exitPulse)
 	}
 	tree.Kill()
-}
-
-// childMutex is held while runChild waits for its child. The ends of all other children belong to
-// reapOrphans.
-var childMutex sync.Mutex
-
-// reapInBackground starts a goroutine that reaps orphans when they end.
-var reapInBackground = sync.OnceFunc(func() {
-	ended := make(chan os.Signal, 1)
-	signal.Notify(ended, syscall.SIGCHLD)
-	go func() {
-		for range ended {
-			childMutex.Lock()
-			reapOrphans()
-			childMutex.Unlock()
-		}
-	}()
-})
-
-// runChild runs cmd. As process 1 of a container, doozer also inherits orphaned processes. It must reap them, or
-// they remain as zombies.
-func runChild(cmd *exec.Cmd) error {
-	if os.Getpid() != 1 {
-		return cmd.Run()
-	}
-	reapInBackground()
-	childMutex.Lock()
-	defer childMutex.Unlock()
-	defer reapOrphans()
-	return cmd.Run()
-}
-
-// reapOrphans reaps all children that have ended.
-func reapOrphans() {
-	for {
-		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
-		if err != syscall.EINTR && pid <= 0 {
-			return
-		}
-	}
 }
 
 // startProbe starts a [probeScript] in a session of its own, and returns the function that ends it.
