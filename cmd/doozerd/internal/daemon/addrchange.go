@@ -48,6 +48,8 @@ func (o *Config) shouldMoveTo(next *Config) bool {
 	switch {
 	case slices.ContainsFunc(to, isPublic):
 		return false
+	case !slices.ContainsFunc(next.others, listedHost.hasPrivateAddr): // a spare route leads to public hosts, not a VPN
+		return false
 	case !next.searched.hasInterface(from): // the VPN may be down
 		return false
 	case slices.Contains(to, from): // the VPN may have lost its route to one host

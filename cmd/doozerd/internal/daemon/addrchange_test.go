@@ -50,3 +50,24 @@ func TestWaitingNodeMovesOnlyToALatePrivateNetwork(t *testing.T) {
 		})
 	}
 }
+
+// While the first link is down, a private network has the default route. A node that moved there would never come back.
+func TestWaitingNodeStaysAmongPublicHosts(t *testing.T) {
+	const public, spare = "203.0.113.1 ", "192.168.7.1 "
+	routedBy := func(source string) machine {
+		m := routedMachine(public+spare, source+source)
+		m.lookup = machineDB1(map[string]string{"db1": "127.0.1.1", "db2": "203.0.113.2", "db3": "203.0.113.3"}).lookup
+		return m
+	}
+	synctest.Test(t, func(t *testing.T) {
+		o := Defaults()
+		o.Attach = []string{"db1", "db2", "db3"}
+		assert.Equal(t, nil, o.findOwnAddress(t.Context(), routedBy(public)))
+		assert.Equal(t, "203.0.113.1:8046", o.Listen)
+		select {
+		case next := <-o.searchAgain(t.Context(), func() machine { return routedBy(spare) }):
+			t.Errorf("the node moves to %s", next.Listen)
+		case <-time.After(time.Minute):
+		}
+	})
+}

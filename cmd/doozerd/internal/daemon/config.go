@@ -29,6 +29,7 @@ type Config struct {
 	further   []netip.Addr // served beside Listen; nil unless the search has set Listen
 	leftOut   []netip.Addr // public addresses that the search has not added to further
 	searched  machine      // as the search has seen it
+	others    []listedHost // the other entries of Attach, as the search has resolved them
 
 	// Where to find the cluster, and how its members treat each other. Timeout must be much longer than Fill, which
 	// package peer checks.

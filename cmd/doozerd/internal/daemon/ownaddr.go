@@ -200,6 +200,7 @@ func (o *Config) findOwnAddress(ctx context.Context, m machine) error {
 		o.further = served[1:]
 		o.leftOut = leftOut
 		o.searched = m
+		o.others = others
 	}
 	o.Name = own[0].String()
 	return nil
@@ -253,6 +254,10 @@ var sharedAddrs = netip.MustParsePrefix("100.64.0.0/10")
 
 func isPublic(addr netip.Addr) bool {
 	return addr.IsGlobalUnicast() && !addr.IsPrivate() && !sharedAddrs.Contains(addr)
+}
+
+func (h listedHost) hasPrivateAddr() bool {
+	return slices.ContainsFunc(h.addrs, func(addr netip.Addr) bool { return !isPublic(addr) })
 }
 
 // addrsToward returns the addresses of the interfaces by which the machine reaches the hosts, and the last failure.
