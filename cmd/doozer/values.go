@@ -47,7 +47,7 @@ func define[T any](f *flag.FlagSet, to *T, name, usage, preset string, parse fun
 
 const sizeUnits = "KMGT"
 
-// parseSize is memory.Parse with the error that doozer has always printed.
+// parseSize is memory.Parse with an error in the units that the help of doozer uses.
 func parseSize(s string) (int64, error) {
 	n, err := memory.Parse(s)
 	if err != nil {

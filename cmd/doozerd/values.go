@@ -105,6 +105,18 @@ func countVar(f *flag.FlagSet, n *int, name string, most int, help string) {
 	f.Var(checked[int]{n, parse, strconv.Itoa}, name, help)
 }
 
+// bytesVar is countVar for a number of bytes, which may have a unit.
+func bytesVar(f *flag.FlagSet, n *int, name string, most int, help string) {
+	parse := func(text string) (int, error) {
+		n, err := memory.Parse(text)
+		if err != nil || n > int64(most) {
+			return 0, fmt.Errorf("must be a number from 1 to %d, or a size in that range, such as 2MiB", most)
+		}
+		return int(n), nil
+	}
+	f.Var(checked[int]{n, parse, strconv.Itoa}, name, help)
+}
+
 // sizeVar defines a flag that takes a number of bytes, with or without a unit. It has no default.
 func sizeVar(f *flag.FlagSet, size *int64, name, help string) {
 	format := func(n int64) string {

@@ -39,6 +39,9 @@ func testLimits(t *testing.T) {
 		{name: "-max-value", flags: []string{"-max-value", "10"}, talk: `
 			> SET path=/a rev=0 value=10*x < rev=9
 			> SET path=/b rev=0 value=11*x < err=OTHER detail~"the limit is 10 bytes"`},
+		{name: "-max-value with a unit", flags: []string{"-max-value", "2KiB", "-max-unread", "8M"}, talk: `
+			> SET path=/a rev=0 value=2048*x < rev=9
+			> SET path=/b rev=0 value=2049*x < err=OTHER detail~"the limit is 2048 bytes"`},
 		{name: "-max-waits", flags: []string{"-max-waits", "2"}, talk: `
 			> tag=0 WAIT path=/w rev=9
 			> tag=1 WAIT path=/w rev=9
