@@ -101,12 +101,16 @@ func timeOfGet(bins e2e.Binaries, c *cluster.Cluster, options ...string) func() 
 
 // timeOfCommand measures the median time of a command, in milliseconds.
 func timeOfCommand(program string, args ...string) func() (float64, error) {
-	const runs = 20
+	return percentileOfCommand(50, 20, func() *exec.Cmd { return exec.Command(program, args...) })
+}
+
+// percentileOfCommand measures a percentile of the times of some runs, in milliseconds.
+func percentileOfCommand(percentile, runs int, command func() *exec.Cmd) func() (float64, error) {
 	return func() (float64, error) {
 		var times []time.Duration
 		for range runs {
 			began := time.Now()
-			cmd := exec.Command(program, args...)
+			cmd := command()
 			cmd.Env = append(e2e.Environ(), "no_proxy=*", "NO_PROXY=*")
 			if err := cmd.Run(); err != nil {
 				return 0, err
@@ -114,6 +118,6 @@ func timeOfCommand(program string, args ...string) func() (float64, error) {
 			times = append(times, time.Since(began))
 		}
 		slices.Sort(times)
-		return milliseconds(times[runs/2]), nil
+		return milliseconds(times[runs*percentile/100]), nil
 	}
 }

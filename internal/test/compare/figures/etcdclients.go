@@ -36,12 +36,15 @@ func measureEtcdClients(r *report.Run) error {
 			clients int
 			do      func(*libraryClient) error
 		}{{"writes in memory", manyClients, writes}, {"writes in memory", 1, writes}, {"linearizable reads", manyClients, linearizableReads}} {
+			what := load.name + ", " + counted(load.clients, "client") + " of etcd"
+			if !r.Wants(what) {
+				continue
+			}
 			dial := dialLibrary(openEtcd, cluster.BodySize, load.do)
 			results, err := inTurns(load.clients, system{c, dial, c.EtcdAddrs(3)}, system{e, dial, e.EtcdAddrs(3)})
 			if err != nil {
 				return err
 			}
-			what := load.name + ", " + counted(load.clients, "client") + " of etcd"
 			r.Add(results.rates(what).AtLeast(1))
 			r.Add(results.cpu("CPU time of " + what).Figure())
 		}

@@ -77,18 +77,6 @@ func faultRows(usual fleetSpec) []fleetRow {
 	}
 }
 
-func sizingRows(spec fleetSpec) (rows []fleetRow) {
-	for _, size := range []struct{ clients, percent int }{{100, 5}, {500, 10}, {1000, 10}, {1000, 25}} {
-		spec.clients, spec.percent = size.clients, size.percent
-		what := fmt.Sprintf("sessions lost of %d with %g CPU, ", size.clients, float64(size.percent)/100)
-		rows = append(rows,
-			fleetRow{what + "one node is killed", lostSessions(killOne, spec)},
-			fleetRow{what + "one node is frozen", lostSessions(freezeOne, spec)},
-			fleetRow{what + "all nodes stall for 2 s", lostSessions(stallAll, spec)})
-	}
-	return rows
-}
-
 // baselineFleetRows show that earlier clients gain, too, and that an idle cluster is no slower.
 func baselineFleetRows(bins e2e.Binaries, spec fleetSpec) ([]fleetRow, error) {
 	if *baseline == "" {
@@ -136,13 +124,7 @@ func ratioAtMost(goal float64, unit string, runs int, ours, theirs func() (float
 func lostSessions(fault func(*fleetSite) error, specs ...fleetSpec) measureRow {
 	var measurements []func() (float64, error)
 	for _, spec := range specs {
-		measurements = append(measurements, spec.measure(func(s *fleetSite) (float64, error) {
-			if err := fault(s); err != nil {
-				return 0, err
-			}
-			time.Sleep(sessionsEnded)
-			return s.ask("lost")
-		}))
+		measurements = append(measurements, spec.lostAfter(fault))
 	}
 	return func(what string) (report.Figure, error) {
 		series, err := report.Interleave(fleetRounds(), measurements...)
@@ -155,6 +137,17 @@ func lostSessions(fault func(*fleetSite) error, specs ...fleetSpec) measureRow {
 		}
 		return report.Plain(what, "%s", strings.Join(texts, "; etcd: ")).MedianAtMost(0, "", series[0]), nil
 	}
+}
+
+// lostAfter returns a measurement of the sessions that a fault ends.
+func (spec fleetSpec) lostAfter(fault func(*fleetSite) error) func() (float64, error) {
+	return spec.measure(func(s *fleetSite) (float64, error) {
+		if err := fault(s); err != nil {
+			return 0, err
+		}
+		time.Sleep(sessionsEnded)
+		return s.ask("lost")
+	})
 }
 
 func killOne(s *fleetSite) error   { return s.processes[s.follower].Process.Kill() }

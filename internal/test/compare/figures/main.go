@@ -42,6 +42,8 @@ var parts = []report.Part{
 	{Name: "bursts", Title: "Clusters: many clients write large values at once", Measure: measureBursts},
 	{Name: "seven", Title: "Clusters: durable writes at seven hosts, beside etcd", Measure: measureSeven},
 	{Name: "sites", Title: "Clusters: latency with 20 ms between the hosts, beside etcd", Measure: measureSites},
+	{Name: "regions", Title: "Clusters: commands and occasional writes in three regions, beside etcd", Measure: measureRegions},
+	{Name: "zones", Title: "Clusters: commands in three zones, also while a host is off, beside etcdctl", Measure: measureZones},
 	{Name: "far", Title: "Clusters: what a distant voter costs the others, beside etcd", Measure: measureFarVoters},
 	{Name: "thin", Title: "Clusters: what a voter behind a thin link costs the others, beside etcd", Measure: measureThinVoters},
 	{Name: "third", Title: "Clusters: two near hosts and a slow third one, beside etcd", Measure: measureThirdHost},

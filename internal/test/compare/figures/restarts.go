@@ -40,12 +40,13 @@ const (
 	maxRestartShare = 5.0 // percent of the data that is sent, or written by a host
 )
 
-func measureRestarts(r *report.Run) error { return compareRestarts(r, largeValues...) }
+// measureRestarts takes many rounds, because etcd needs an election in only some of them.
+func measureRestarts(r *report.Run) error { return compareRestarts(r, 2*rounds+1, largeValues...) }
 
-func measureReloads(r *report.Run) error { return compareRestarts(r, smallKeys) }
+func measureReloads(r *report.Run) error { return compareRestarts(r, fewRounds(), smallKeys) }
 
 // compareRestarts kills one, two and three hosts, and starts them at once. The pause lasts until a new client has written.
-func compareRestarts(r *report.Run, cases ...restartCase) error {
+func compareRestarts(r *report.Run, rounds int, cases ...restartCase) error {
 	if !haveEtcd() {
 		return nil
 	}
@@ -56,14 +57,14 @@ func compareRestarts(r *report.Run, cases ...restartCase) error {
 		if !r.Wants(k.name) {
 			continue
 		}
-		if err := k.measure(r); err != nil {
+		if err := k.measure(r, rounds); err != nil {
 			return fmt.Errorf("%s: %w", k.name, err)
 		}
 	}
 	return nil
 }
 
-func (k restartCase) measure(r *report.Run) error {
+func (k restartCase) measure(r *report.Run, rounds int) error {
 	var stores [2]*restartedStore
 	for which, launch := range []string{"launchDoozerd", "launchEtcd"} {
 		c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3, Flags: noWeb, Lines: true, Env: []string{"launch=" + launch, "durable=1", "fsync="}})
@@ -82,7 +83,7 @@ func (k restartCase) measure(r *report.Run) error {
 			continue
 		}
 		var pauses, sent, written [2][]float64
-		for range fewRounds() {
+		for range rounds {
 			for which, s := range stores {
 				c, err := s.restart(hosts)
 				if err != nil {

@@ -68,6 +68,19 @@ func (c *Cluster) SetDistance(roundTrip time.Duration) {
 	w.between = between
 }
 
+// SetRoundTrip is SetDistance for one pair of hosts.
+func (c *Cluster) SetRoundTrip(a, b int, roundTrip time.Duration) {
+	w := c.emulator
+	between := w.newDirection(math.Inf(1), roundTrip/2)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.shared == nil {
+		w.shared = map[[2]byte]*direction{}
+	}
+	w.shared[[2]byte{byte(a), byte(b)}] = between
+	w.shared[[2]byte{byte(b), byte(a)}] = between
+}
+
 // SetSites puts hosts at sites, with a link of a rate in bits per second from each site to each other one. All hosts of a site
 // share its links. The result counts the bytes on all links. No sites end that. The cluster needs [Options.Lines].
 func (c *Cluster) SetSites(rate float64, sites ...[]int) (carried func() int64) {

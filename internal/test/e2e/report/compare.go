@@ -29,10 +29,12 @@ func (c Comparison) AtLeast(goal float64) Figure {
 	return f
 }
 
-// AtMost returns the figure with a ceiling for the ratio.
+// AtMost returns the figure with a ceiling for the ratio. 0 is none.
 func (c Comparison) AtMost(goal float64) Figure {
 	f := c.Figure()
-	f.Goal, f.Met = fmt.Sprint("≤ ", goal), Ratio(c.Ours, c.Theirs) <= goal
+	if goal > 0 {
+		f.Goal, f.Met = fmt.Sprint("≤ ", goal), Ratio(c.Ours, c.Theirs) <= goal
+	}
 	return f
 }
 

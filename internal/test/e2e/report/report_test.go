@@ -99,3 +99,13 @@ func TestPerformance(t *testing.T) {
 		assert.T(t, strings.Contains(string(source), `{Name: "`+row[1]+`", `), row)
 	}
 }
+
+func TestChartColoursByWinner(t *testing.T) {
+	const rows = "| a | 2 | 1 | 2.0 (1.5 to 3.0) |\n| b | 1 | 2 | 0.50 (0.40 to 0.60) |\n| c | 2 | 1 | 2.0 (0.90 to 3.0) |\n"
+	drawn := chart("## Rates: higher is better\n" + rows + "## Times: lower is better\n" + rows)
+	var colours []string
+	for _, bar := range regexp.MustCompile(`H\d+" stroke="(#\w+)" stroke-width="14"`).FindAllStringSubmatch(drawn, -1) {
+		colours = append(colours, bar[1])
+	}
+	assert.Equal(t, []string{oursAhead, theirsAhead, undecided, theirsAhead, oursAhead, undecided}, colours)
+}
