@@ -281,6 +281,8 @@ func (cl *cluster) apply(r *wire.Request) *wire.Response {
 		return file(f.rev, f.body)
 	case wire.Request_STAT:
 		return &wire.Response{Rev: &f.rev, Len: ptr(int32(len(f.body)))}
+	case wire.Request_LATEST: // a barrier, which reads the root
+		return errorResponse(wire.Response_ISDIR, "")
 	case wire.Request_WALK:
 		return cl.walk(r)
 	case wire.Request_SET, wire.Request_DEL, wire.Request_TXN:

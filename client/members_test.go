@@ -3,8 +3,11 @@ package client_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -41,4 +44,51 @@ func TestFindMembers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// connectByAddress returns a client that was given the IP address of a member, and has looked up the member's name. Then
+// the server closes each connection while isDown is set, and laterLookup answers the further lookups.
+func (cl *cluster) connectByAddress(isDown *atomic.Bool, laterLookup func(context.Context) ([]string, error)) *client.Client {
+	const given = "127.0.0.1:1"
+	cl.serve(given, slices.Repeat([]func(*remote){func(p *remote) { cl.answer(given, p) }}, 1000)...)
+	cl.decide(func(addr string, _ *wire.Request) fate { return fate{hangUp: addr == given && isDown.Load()} })
+	cl.register("member.example:1")
+	var isLater atomic.Bool
+	cfg := cl.config(given)
+	cfg.FindMembers = true
+	cfg.LookupHost = func(ctx context.Context, _ string) ([]string, error) {
+		if isLater.Load() {
+			return laterLookup(ctx)
+		}
+		return []string{"127.0.0.1"}, nil
+	}
+	c := cl.connectWith(cfg)
+	synctest.Wait()
+	isLater.Store(true)
+	return c
+}
+
+func TestClientOfAddressesFollowsTheNamesOfMembers(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		var isDown atomic.Bool
+		c := cl.connectByAddress(&isDown, func(context.Context) ([]string, error) { return []string{"b"}, nil })
+		isDown.Store(true)
+		assert.Equal(t, "b:1", cl.serverOf(c))
+	})
+}
+
+func TestClientOfAddressesNeitherAwaitsNorFloodsANameServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		var isDown atomic.Bool
+		var lookups atomic.Int32
+		c := cl.connectByAddress(&isDown, func(ctx context.Context) ([]string, error) {
+			lookups.Add(1)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		isDown.Store(true)
+		time.AfterFunc(5*time.Second, func() { isDown.Store(false) })
+		assert.Equal(t, "127.0.0.1:1", cl.serverOf(c))
+		assert.Equal(t, int32(1), lookups.Load())
+	})
 }

@@ -23,6 +23,7 @@ type command struct {
 	example    string          // a transcript, for help
 	options    []string        // the options that it uses, besides commonOptions
 	barrier    barrierRule
+	isSpread   bool // its clients use all servers evenly, and not the near ones: see prefersNear
 	run        func(context.Context, *call) error
 }
 

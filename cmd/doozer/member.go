@@ -33,8 +33,9 @@ The command says what it waits for, and returns when the change is complete. If 
 interrupted, repeat it. It refuses a change that would leave no quorum.`,
 		example: `$ doozer member replace db3.example db4.example
 the cluster tolerates the failure of 1 more host`,
-		options: []string{"json"},
-		run:     changeMember,
+		options:  []string{"json"},
+		isSpread: true,
+		run:      changeMember,
 	}
 }
 

@@ -38,9 +38,10 @@ cluster, or for the network, it waits as long as that takes to return.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
-		options: []string{"r", "resume", "t", "json", "stale"},
-		barrier: warnWithoutBarrier,
-		run:     func(ctx context.Context, c *call) error { return c.wait(ctx) },
+		options:  []string{"r", "resume", "t", "json", "stale"},
+		barrier:  warnWithoutBarrier,
+		isSpread: true,
+		run:      func(ctx context.Context, c *call) error { return c.wait(ctx) },
 	}
 }
 
@@ -98,9 +99,10 @@ With -exec, the last case is no error: doozer runs CMD for each file that matche
 exists, and then for each change.`,
 		example: `$ doozer watch '/ctl/cal/*'
 $ doozer watch -state -exec 'echo "$DOOZER_PATH: $(cat)"' '/config/**'`,
-		options: []string{"r", "resume", "state", "exec", "json", "stale"},
-		barrier: warnWithoutBarrier,
-		run:     func(ctx context.Context, c *call) error { return c.watch(ctx) },
+		options:  []string{"r", "resume", "state", "exec", "json", "stale"},
+		barrier:  warnWithoutBarrier,
+		isSpread: true,
+		run:      func(ctx context.Context, c *call) error { return c.watch(ctx) },
 	}
 }
 
