@@ -280,7 +280,8 @@ func connectionHint(err error) string {
 	case errors.As(err, &unknown):
 		return "If you trust the server, give -tlsca its certificate, or that of its authority."
 	case errors.As(err, &hostname):
-		return "If this is the right server, give -tlsname a name from its certificate."
+		return "If this is the right server, use a name from each server's certificate as its address. " +
+			"Use -tlsname only for a name that all certificates have."
 	case refusesCertificate(err):
 		return "The server requires a certificate that it trusts: give -tlscert and -tlskey."
 	case errors.As(err, &dial) && timedOut(err):
