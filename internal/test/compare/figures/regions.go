@@ -24,7 +24,7 @@ var (
 
 // These are the requests of one round at one host.
 const (
-	regionCommands   = 7
+	regionCommands   = 11
 	zoneCommands     = 20
 	occasionalWrites = 8
 )
