@@ -98,7 +98,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 		return fail(http.StatusServiceUnavailable, "nothing can be written now, because there is no majority")
 	}
 	maxBody := int64(v.config.MaxValue)*editFactor + editSlack
-	pass, _, err := v.largeEdits.EnterHTTP(w, r, maxBody)
+	pass, err := v.largeEdits.EnterHTTP(r, maxBody)
 	if err != nil {
 		return fail(http.StatusServiceUnavailable, err.Error())
 	}
@@ -117,7 +117,7 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	}
 	switch e.Op {
 	case "copy", "deltree":
-		return v.editMany(w, r, &e)
+		return v.editMany(r, &e)
 	case "undo":
 		target := undoTarget{path: e.Path, since: e.Since, command: e.Command, withBound: e.Locks}
 		if e.From != 0 {

@@ -98,7 +98,7 @@ func filesOf(snap *store.Snapshot, p string) func(func(store.Event) bool) {
 const maxCopyBytes = wire.MaxFrame - 2*store.MaxChanges*store.MaxPath
 
 // editMany proposes the changes of [editRequest.transaction].
-func (v *View) editMany(w http.ResponseWriter, r *http.Request, e *editRequest) (int, editAnswer) {
+func (v *View) editMany(r *http.Request, e *editRequest) (int, editAnswer) {
 	t, held, err := e.transaction(v.history.Snapshot())
 	if err != nil {
 		return http.StatusConflict, editAnswer{Error: err.Error()}
@@ -111,7 +111,7 @@ func (v *View) editMany(w http.ResponseWriter, r *http.Request, e *editRequest) 
 	if limit := max(share, int64(v.config.MaxValue)); int64(size) > limit {
 		return http.StatusConflict, editAnswer{Error: fmt.Sprintf("%s has more than %s: use doozer", e.Source, memory.Format(limit))}
 	}
-	pass, err := v.reserve(w, r, memory.MessageCopies*size)
+	pass, err := v.reserve(r, memory.MessageCopies*size)
 	if err != nil {
 		return http.StatusServiceUnavailable, editAnswer{Error: err.Error()}
 	}

@@ -50,7 +50,7 @@ func (v *View) export(w http.ResponseWriter, r *http.Request, snap *store.Snapsh
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
-	pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(r.Context(), w) })
+	pass.OnStall(memory.StallTimeout, memory.Evictor(r.Context()))
 	serveVersion(w, r, snap.Rev(), "application/json", etagOfDirectory(body), body)
 }
 

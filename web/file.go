@@ -135,7 +135,7 @@ func (v *View) fileHistory(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		keepForReader(w, r, pass, int(bytesFromJournal(h.Versions)))
+		keepForReader(r, pass, int(bytesFromJournal(h.Versions)))
 	} else {
 		h.Versions, h.More = v.versions(r.Context(), p, h.Oldest, h.At)
 		h.Older = hasJournal && h.Oldest > 1 && !h.More

@@ -27,29 +27,29 @@ const (
 
 // reserve waits until a request may take so many bytes, and fails only if the request has ended. The caller must
 // release the pass before it reserves again, or two requests could wait for each other.
-func (v *View) reserve(w http.ResponseWriter, r *http.Request, size int) (*memory.Pass, error) {
+func (v *View) reserve(r *http.Request, size int) (*memory.Pass, error) {
 	if size < minReservation {
 		return nil, nil
 	}
 	pass, err := v.answers.Enter(r.Context(), int64(size))
-	pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(r.Context(), w) })
+	pass.OnStall(memory.StallTimeout, memory.Evictor(r.Context()))
 	return pass, err
 }
 
 // keepForReader reduces a reservation to the bytes that stay in memory until the client has read them. So a slow reader
 // of an ordinary answer delays nobody.
-func keepForReader(w http.ResponseWriter, r *http.Request, pass *memory.Pass, size int) {
+func keepForReader(r *http.Request, pass *memory.Pass, size int) {
 	if size < minReservation {
 		pass.Release()
 		return
 	}
 	pass.Keep(int64(size))
-	pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(r.Context(), w) })
+	pass.OnStall(memory.StallTimeout, memory.Evictor(r.Context()))
 }
 
 // withMemory calls work once its memory is reserved. If the request ends first, it responds and returns false.
 func (v *View) withMemory(w http.ResponseWriter, r *http.Request, size int, work func(*memory.Pass)) bool {
-	pass, err := v.reserve(w, r, size)
+	pass, err := v.reserve(r, size)
 	if err != nil {
 		http.Error(w, "the request was cancelled", http.StatusServiceUnavailable)
 		return false

@@ -35,13 +35,10 @@ type progressWriter struct {
 }
 
 func (w progressWriter) Write(p []byte) (int, error) {
-	w.pass.OnStall(memory.StallTimeout, func() { memory.Interrupt(w.request, w) })
+	w.pass.OnStall(memory.StallTimeout, memory.Evictor(w.request))
 	defer w.pass.Keep(math.MaxInt64) // stops the timeout, because the server may be slow to make the next part
 	return w.ResponseWriter.Write(p)
 }
-
-// Unwrap lets memory.Interrupt set deadlines.
-func (w progressWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // readWithin calls read, and reserves the memory of its result. The size is not known before, and a reservation for the
 // worst case would make ordinary pages wait. So a result without room is dropped, and read again when there is room.

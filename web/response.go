@@ -97,7 +97,7 @@ func (v *View) sendJSON(w http.ResponseWriter, r *http.Request, status int, answ
 			http.Error(w, "internal error", http.StatusInternalServerError)
 			return
 		}
-		keepForReader(w, r, pass, cap(data))
+		keepForReader(r, pass, cap(data))
 		send(w, r, status, "application/json", data)
 	})
 }
@@ -120,7 +120,7 @@ func (v *View) sendList(w http.ResponseWriter, r *http.Request, answer any, name
 			if i > 0 {
 				io.WriteString(body, ",")
 			}
-			if err := v.sendElement(w, r, body, e); err != nil {
+			if err := v.sendElement(r, body, e); err != nil {
 				return // without its end, the answer is no valid JSON
 			}
 		}
@@ -128,14 +128,14 @@ func (v *View) sendList(w http.ResponseWriter, r *http.Request, answer any, name
 	})
 }
 
-func (v *View) sendElement(w http.ResponseWriter, r *http.Request, body io.Writer, e lazyElement) error {
-	pass, err := v.reserve(w, r, e.memory)
+func (v *View) sendElement(r *http.Request, body io.Writer, e lazyElement) error {
+	pass, err := v.reserve(r, e.memory)
 	if err != nil {
 		return err
 	}
 	defer pass.Release()
 	data, _ := json.Marshal(e.build()) // cannot fail for plain values
-	keepForReader(w, r, pass, cap(data))
+	keepForReader(r, pass, cap(data))
 	_, err = body.Write(data)
 	return err
 }
@@ -148,6 +148,6 @@ func (v *View) render(w http.ResponseWriter, r *http.Request, status int, name s
 		http.Error(w, "internal error", http.StatusInternalServerError)
 		return
 	}
-	keepForReader(w, r, pass, b.Cap())
+	keepForReader(r, pass, b.Cap())
 	send(w, r, status, "text/html; charset=utf-8", b.Bytes())
 }

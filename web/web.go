@@ -294,7 +294,7 @@ func New(c Config) (*View, error) {
 		answers:      memory.NewGate(memory.AtMost(memory.Total(c.Memory).Answers(), maxAnswerMemory)),
 	}
 	v.auth.isRevoked = v.signouts.contains
-	v.handler = v.routes()
+	v.handler = memory.Evictable(v.routes())
 	ctx, cancel := context.WithCancel(context.Background())
 	v.cancel = cancel
 	v.work.Go(func() { v.frames.run(ctx) })

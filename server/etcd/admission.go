@@ -47,10 +47,8 @@ type admission struct {
 
 // An exchange is an HTTP request in progress.
 type exchange struct {
-	ctx   context.Context
-	evict func()
-
-	stream *jsonStream // instead of the other fields, if the call has a stream of answers
+	ctx    context.Context
+	stream *jsonStream // instead of ctx, if the call has a stream of answers
 }
 
 func newAdmission(c *Config) *admission {
@@ -104,7 +102,7 @@ func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass
 		pass.OnStall(memory.StallTimeout, conn.cut)
 		conn.keepUntilWritten(pass, size)
 	} else if e, ok := a.exchangeOf(ctx); ok {
-		pass.OnStall(memory.StallTimeout, e.evict)
+		pass.OnStall(memory.StallTimeout, memory.Evictor(e.ctx))
 		context.AfterFunc(e.ctx, pass.Release)
 	} else {
 		pass.Release()
@@ -128,7 +126,7 @@ func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
 
 // handler limits the large calls that h serves at once.
 func (a *admission) handler(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return memory.Evictable(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Del(exchangeHeader)
 		if hasRequestStream(r) { // see maxStreamedJSON
 			stream := a.newJSONStream(r.Context(), w)
@@ -139,15 +137,15 @@ func (a *admission) handler(h http.Handler) http.Handler {
 			a.serveOther(h, w, r)
 			return
 		}
-		pass, evict, err := a.requests.EnterHTTP(w, r, a.maxRequest)
+		pass, err := a.requests.EnterHTTP(r, a.maxRequest)
 		if err != nil {
 			return // the client is gone
 		}
 		defer pass.Release()
 		decoding := a.decoding.EnterWithBody(r)
 		defer decoding.Release()
-		a.serveExchange(h, w, r, exchange{ctx: r.Context(), evict: evict})
-	})
+		a.serveExchange(h, w, r, exchange{ctx: r.Context()})
+	}))
 }
 
 // serveOther serves a call outside the KV service. Such a call may last for ever, so it keeps others waiting only briefly.

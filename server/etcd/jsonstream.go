@@ -75,7 +75,7 @@ func (s *jsonStream) Write(message []byte) (int, error) {
 // writeInParts tells a slow client from a frozen one.
 func (s *jsonStream) writeInParts(message []byte, pass *memory.Pass) (written int, err error) {
 	for part := range slices.Chunk(message, memory.LargeMessage) {
-		pass.OnStall(streamStallTimeout, func() { memory.Interrupt(s.ctx, s.ResponseWriter) })
+		pass.OnStall(streamStallTimeout, memory.Evictor(s.ctx))
 		n, err := s.ResponseWriter.Write(part)
 		written += n
 		if err != nil {
