@@ -236,7 +236,7 @@ func (v *View) allVersions(ctx context.Context, p string, rev int64) (h fileHist
 }
 
 func (v *View) maxBytesFromJournal() int64 {
-	return memory.AtMost(memory.Total(v.config.Memory).Answers(), MaxVersions*maxShownPart)
+	return memory.AtMost(memory.Total(v.config.Memory).OldVersions()/2, MaxVersions*maxShownPart)
 }
 
 func bytesFromJournal(versions []version) (size int64) {

@@ -289,9 +289,9 @@ func New(c Config) (*View, error) {
 		decoding:     memory.NewGate(memory.JSONAtOnce),
 		largeExports: memory.NewGate(maxExportBytes),
 		parsing:      memory.NewGate(foreign.SyntaxMemory(0)),
-		oldVersions:  memory.NewGate(memory.Total(c.Memory).Past()),
-		oldFiles:     memory.NewGate(memory.Total(c.Memory).Past()),
-		answers:      memory.NewGate(memory.AtMost(memory.Total(c.Memory).Answers(), maxAnswerMemory)),
+		oldVersions:  memory.NewGate(memory.Total(c.Memory).OldVersions()),
+		oldFiles:     memory.NewGate(memory.Total(c.Memory).OldFiles()),
+		answers:      memory.NewGate(memory.AtMost(memory.Total(c.Memory).WebAnswers(), maxAnswerMemory)),
 	}
 	v.auth.isRevoked = v.signouts.contains
 	v.handler = memory.Evictable(v.routes())

@@ -1,7 +1,10 @@
 // Package memory divides the memory of a node among the things that clients can make grow: the stored data, history,
-// queues and watches. The shares add up to less than the whole, which leaves room for the garbage collector.
+// queues and watches. A share bounds one kind of load. The shares add up to much more than the whole, so several kinds
+// of load together can exceed the memory. Smaller shares would disconnect more slow readers.
 //
-// It must not look at the system. The daemon finds out how much memory there is.
+// Each gate has a share with its own name. The comment of a share says if each protocol or member has one.
+//
+// The package must not look at the system. The daemon finds out how much memory there is.
 package memory
 
 import "sync/atomic"
@@ -39,11 +42,20 @@ func (t Total) Proposals() int64 { return int64(t) / 64 }
 // Requests is for the large requests that one protocol is receiving or handling. Each is in memory several times.
 func (t Total) Requests() int64 { return int64(t) / 64 }
 
-// Answers is for the large answers of one protocol, etcd's or HTTP, which are copies of the values.
-func (t Total) Answers() int64 { return int64(t) / 16 }
+// EtcdAnswers is for the large answers to clients of etcd, which are copies of the values.
+func (t Total) EtcdAnswers() int64 { return int64(t) / 16 }
 
-// OneAnswer is for an answer that exceeds Answers, and so is the only one. It has room for all data.
-func (t Total) OneAnswer() int64 { return t.Quota() + t.Answers() }
+// EncodingEvents is for the large events of etcd that are being encoded as JSON.
+func (t Total) EncodingEvents() int64 { return int64(t) / 16 }
+
+// UnreadEvents is for the JSON of those events, until the watchers have read it.
+func (t Total) UnreadEvents() int64 { return int64(t) / 8 }
+
+// WebAnswers is for the large answers of the HTTP port.
+func (t Total) WebAnswers() int64 { return int64(t) / 16 }
+
+// OneAnswer is for an answer that exceeds EtcdAnswers, and so is the only one. It has room for all data.
+func (t Total) OneAnswer() int64 { return t.Quota() + t.EtcdAnswers() }
 
 // LinkQueue is for the frames that wait for one other member.
 func (t Total) LinkQueue() int64 { return int64(t) / 64 }
@@ -51,11 +63,17 @@ func (t Total) LinkQueue() int64 { return int64(t) / 64 }
 // Watches is for the waits and watches of all clients of one protocol.
 func (t Total) Watches() int64 { return int64(t) / 32 }
 
-// Unread is for the events and responses that wait for slow clients.
+// Unread is for the events and responses that wait for the slow clients of one protocol.
 func (t Total) Unread() int64 { return int64(t) / 32 }
 
 // Past is for the files that log, undo and the WebView read from the journal.
 func (t Total) Past() int64 { return int64(t) / 8 }
+
+// OldVersions is for the versions of files that the WebView has read from the journal, and not sent yet.
+func (t Total) OldVersions() int64 { return int64(t) / 8 }
+
+// OldFiles is like OldVersions, for the files of diffs and undos.
+func (t Total) OldFiles() int64 { return int64(t) / 8 }
 
 // Names is for the names in one listing by HTTP. Each is in memory several times.
 func (t Total) Names() int64 { return int64(t) / 64 }

@@ -54,11 +54,11 @@ type exchange struct {
 func newAdmission(c *Config) *admission {
 	m := memory.Total(c.Memory)
 	return &admission{
-		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.Answers()),
-		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.Answers()/2, maxJSONAnswer),
+		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.EtcdAnswers()),
+		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.EtcdAnswers()/2, maxJSONAnswer),
 		decoding: memory.NewGate(memory.JSONAtOnce),
 
-		encodingEvents: memory.NewGate(m.Answers()), unreadEvents: memory.NewGate(2 * m.Answers()),
+		encodingEvents: memory.NewGate(m.EncodingEvents()), unreadEvents: memory.NewGate(m.UnreadEvents()),
 	}
 }
 

@@ -98,7 +98,7 @@ func (c *Config) maxValues() int {
 }
 
 func (c *Config) maxAnswer() int {
-	return int(max(smallestMaxAnswer, memory.AtMost(memory.Total(c.Memory).Answers(), largestMaxAnswer)))
+	return int(max(smallestMaxAnswer, memory.AtMost(memory.Total(c.Memory).EtcdAnswers(), largestMaxAnswer)))
 }
 
 func (c *Config) scheme() string {
