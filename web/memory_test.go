@@ -235,6 +235,19 @@ func TestStalledReaderOfAnOrdinaryAnswerDelaysNobody(t *testing.T) {
 	})
 }
 
+func TestPageOfVersionsPassesASlowReaderOfAListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTree(t, 1000, "/a", filled("a: 1\n", 100_000), "/a", filled("a: 1\n", 100_005))
+		rewritten("/names/%d"+filled("n", 4000), 330, "")(tr)
+		v := viewOf(t, Config{Node: tr, Memory: 192 << 20})
+		reading, disconnect := context.WithCancel(t.Context())
+		go v.ServeHTTP(&interruptibleReader{stalledReader{ended: reading.Done()}, disconnect}, requestOf(reading, "/_/files/names"))
+		synctest.Wait()
+		assert.Equal(t, 2, len(getJSON[fileHistory](t, v, "/_/history?path=/a&diffs").Versions))
+		assert.Equal(t, nil, reading.Err())
+	})
+}
+
 func TestVersionsFromTheJournalWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const node = 256 << 20

@@ -291,7 +291,7 @@ func New(c Config) (*View, error) {
 		parsing:      memory.NewGate(foreign.SyntaxMemory(0)),
 		oldVersions:  memory.NewGate(memory.Total(c.Memory).OldVersions()),
 		oldFiles:     memory.NewGate(memory.Total(c.Memory).OldFiles()),
-		answers:      memory.NewGate(memory.AtMost(memory.Total(c.Memory).WebAnswers(), maxAnswerMemory)),
+		answers:      memory.NewSharedGate(memory.AtMost(memory.Total(c.Memory).WebAnswers(), maxAnswerMemory)),
 	}
 	v.auth.isRevoked = v.signouts.contains
 	v.handler = memory.Evictable(v.routes())

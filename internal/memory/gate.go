@@ -23,7 +23,7 @@ const (
 // A Gate limits the bytes of the large messages that are in memory at once. Others wait in order. A message that
 // exceeds the limit passes alone. A nil Gate has no limit.
 type Gate struct {
-	limit   int64
+	limit   int64 // of the room for one message
 	room    *semaphore.Weighted
 	waiting atomic.Int32
 	largest atomic.Int64
@@ -35,6 +35,16 @@ func NewGate(share int64) *Gate {
 		return nil
 	}
 	return &Gate{limit: share, room: semaphore.NewWeighted(share)}
+}
+
+// NewSharedGate is NewGate, but one message counts as at most three quarters of the share. So the largest messages
+// still pass one at a time, but need not wait for a few slow readers of smaller ones.
+func NewSharedGate(share int64) *Gate {
+	g := NewGate(share)
+	if g != nil {
+		g.limit -= share / 4
+	}
+	return g
 }
 
 // A Pass is the room for one message. Any goroutine may call its methods, also if it is nil.

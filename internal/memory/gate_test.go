@@ -42,3 +42,9 @@ func TestGateEvictsOnlyWhoBlocksOthers(t *testing.T) {
 		assert.Equal(t, nil, err)
 	})
 }
+
+func TestLargestMessageLeavesAQuarterOfASharedGate(t *testing.T) {
+	g := NewSharedGate(100)
+	_, err := g.Enter(t.Context(), 1000)
+	assert.Equal(t, []any{nil, true, false}, []any{err, hasRoom(g, 25), hasRoom(g, 26)})
+}
