@@ -36,3 +36,13 @@ func TestDraftBeyondALimitIsNotChecked(t *testing.T) {
 		refuses("a: 1", "seconds")
 	})
 }
+
+func TestSmallNodeChecksOrdinaryYAML(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // the fake clock keeps a busy machine from reaching syntaxTimeout
+		tr := newTree(t, 10)
+		v := viewOf(t, Config{Node: tr, Writer: tr, Memory: 192 << 20})
+		services := strings.Repeat("- host: application.internal.example\n  port: 8080\n  tags: [production, europe]\n", 600)
+		draft := services + "  certificate: " + strings.Repeat("A", 3000) + "\n port: 1\n"
+		contains(t, request(v, "POST", "/_/syntax?path=/a.yml", draft).Body.String(), `"mistake":"line 1802: `)
+	})
+}

@@ -288,7 +288,7 @@ func New(c Config) (*View, error) {
 		largeEdits:   memory.NewGate(memory.Total(c.Memory).Requests()),
 		decoding:     memory.NewGate(memory.JSONAtOnce),
 		largeExports: memory.NewGate(maxExportBytes),
-		parsing:      memory.NewGate(foreign.SyntaxMemory(0)),
+		parsing:      memory.NewGate(foreign.SyntaxMemory(nil)),
 		oldVersions:  memory.NewGate(memory.Total(c.Memory).OldVersions()),
 		oldFiles:     memory.NewGate(memory.Total(c.Memory).OldFiles()),
 		answers:      memory.NewSharedGate(memory.AtMost(memory.Total(c.Memory).WebAnswers(), maxAnswerMemory)),

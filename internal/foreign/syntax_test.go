@@ -83,6 +83,10 @@ func FuzzSyntaxMemory(f *testing.F) {
 	seed("", "? ", 8958, "UML", "?\n", "")
 	seed("", "? ", 8919, "\n", "G\n", "")
 	seed("- &a [", "a,", 5000, "]\n", "- *a #\n", "")
+	seed("", "[a:\n ", 3000, "", "a,\n", "")
+	seed("", "{\n", 3000, "", "a,\n", "")
+	seed("{", "a,", 1, "", "a,", "}")
+	seed("", "?\n", 1, "", "?\n", "")
 	seed("a=", "[", 9999, "", "1,", "")
 	seed("a=", "{a=", 9999, "{", "a.", "a=1}")
 	seed("a=", "[", 1, "", "{"+strings.Repeat("a.", 90)+"a=1},", "]")
@@ -99,7 +103,7 @@ func FuzzSyntaxMemory(f *testing.F) {
 			defer cancel()
 			_ = CheckSyntax(ctx, format, text)
 		}
-		limit := SyntaxMemory(len(text))
+		limit := SyntaxMemory(text)
 		if heap.Allocated(check) <= limit {
 			return
 		}
