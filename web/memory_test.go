@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -245,6 +246,35 @@ func TestPageOfVersionsPassesASlowReaderOfAListing(t *testing.T) {
 		synctest.Wait()
 		assert.Equal(t, 2, len(getJSON[fileHistory](t, v, "/_/history?path=/a&diffs").Versions))
 		assert.Equal(t, nil, reading.Err())
+	})
+}
+
+func TestListingAndSearchHoldLittleWhileTheyWait(t *testing.T) {
+	const names = 300
+	live := func() int64 {
+		synctest.Wait()
+		runtime.GC()
+		runtime.GC() // the second collection empties each sync.Pool
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTree(t, 10)
+		name := filled("n", 4000)
+		rewritten("/a/%d"+name, names, "")(tr)
+		v := viewOf(t, Config{Node: tr, Memory: 192 << 20})
+		for _, url := range []string{"/_/files/a", "/_/find?glob=/a/*", "/_/find?text=n"} {
+			others, _ := v.answers.Enter(t.Context(), v.config.Memory)
+			before := live()
+			found := make(chan int)
+			go func() { found <- strings.Count(get(v, url).Body.String(), name) }()
+			if held := live() - before; held > int64(names*len(name)/2) {
+				t.Errorf("%s holds %d bytes", url, held)
+			}
+			others.Release()
+			assert.Equal(t, names, <-found, url)
+		}
 	})
 }
 

@@ -91,15 +91,18 @@ func redirect(w http.ResponseWriter, r *http.Request, path string) {
 }
 
 func (v *View) sendJSON(w http.ResponseWriter, r *http.Request, status int, answer any) {
-	v.withMemory(w, r, jsonCopies*jsonSize(answer), func(pass *memory.Pass) {
-		data, err := json.Marshal(answer)
-		if err != nil {
-			http.Error(w, "internal error", http.StatusInternalServerError)
-			return
-		}
-		keepForReader(r, pass, cap(data))
-		send(w, r, status, "application/json", data)
-	})
+	v.withMemory(w, r, jsonCopies*jsonSize(answer), func(pass *memory.Pass) { sendReserved(w, r, status, answer, pass) })
+}
+
+// sendReserved is sendJSON for an answer that has its reservation. A small answer needs none.
+func sendReserved(w http.ResponseWriter, r *http.Request, status int, answer any, pass *memory.Pass) {
+	data, err := json.Marshal(answer)
+	if err != nil {
+		http.Error(w, "internal error", http.StatusInternalServerError)
+		return
+	}
+	keepForReader(r, pass, cap(data))
+	send(w, r, status, "application/json", data)
 }
 
 // A lazyElement is an element of a list that is made only when it is sent.

@@ -18,16 +18,28 @@ type searchResult struct {
 	Text  string `json:"text,omitempty"`
 	More  bool   `json:"more"` // there are more than MaxFound
 	Files []*row `json:"files"`
+
+	rows, memory int  // what was found, and the bytes for encoding it
+	measures     bool // if the result needs a reservation, it is only measured
 }
 
 // add adds a row, and returns false if there is no room.
 func (s *searchResult) add(r *row) bool {
-	s.More = len(s.Files) == MaxFound
-	if !s.More {
+	s.More = s.rows == MaxFound
+	if s.More {
+		return false
+	}
+	s.rows++
+	s.memory += jsonCopies * jsonSize(r)
+	if s.isOnlyMeasured() {
+		s.Files = nil
+	} else {
 		s.Files = append(s.Files, r)
 	}
-	return !s.More
+	return true
 }
+
+func (s *searchResult) isOnlyMeasured() bool { return s.measures && s.memory >= minReservation }
 
 // find answers with the files that match a glob, or with what matches a text (see [words]), also in values if the parameter values is
 // given. The name in a row is the whole path. With keys, a glob also matches etcd keys, and their metadata is left out.
@@ -70,27 +82,41 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 			keysMatching(snap, g)(yield)
 		}
 	}
-	f := searchResult{Rev: snap.Rev(), Text: text, Files: []*row{}}
-	if text != "" {
-		largest := 0
-		if args.Has("values") {
-			for e := range files {
-				largest = max(largest, len(e.Body))
-			}
-		}
-		search := func(*memory.Pass) { wordsOf(text).find(snap, files, args.Has("values"), f.add) }
-		if !v.withMemory(w, r, foldingCopies*largest, search) {
-			return
-		}
-	} else {
-		f.Glob = g.String()
+	if text == "" {
+		v.sendFound(w, r, searchResult{Rev: snap.Rev(), Glob: g.String()}, 0, func(add func(*row) bool) {
+			files(func(e store.Event) bool { return add(rowOf(e)) })
+		})
+		return
+	}
+	largest := 0
+	if args.Has("values") {
 		for e := range files {
-			if !f.add(rowOf(e)) {
-				break
-			}
+			largest = max(largest, len(e.Body))
 		}
 	}
-	v.sendJSON(w, r, http.StatusOK, f)
+	v.sendFound(w, r, searchResult{Rev: snap.Rev(), Text: text}, foldingCopies*largest, func(add func(*row) bool) {
+		wordsOf(text).find(snap, files, args.Has("values"), add)
+	})
+}
+
+// sendFound completes a result by a search that itself takes searchMemory. A large result is first measured, and the
+// search is repeated once there is room. So a request that waits holds no rows.
+func (v *View) sendFound(w http.ResponseWriter, r *http.Request, result searchResult, searchMemory int, search func(add func(*row) bool)) {
+	result.Files = []*row{}
+	first := result
+	first.measures = true
+	if !v.withMemory(w, r, searchMemory, func(*memory.Pass) { search(first.add) }) {
+		return
+	}
+	if !first.isOnlyMeasured() {
+		sendReserved(w, r, http.StatusOK, first, nil)
+		return
+	}
+	v.withMemory(w, r, searchMemory+first.memory, func(pass *memory.Pass) {
+		whole := result
+		search(whole.add)
+		sendReserved(w, r, http.StatusOK, whole, pass)
+	})
 }
 
 func rowOf(e store.Event) *row {
