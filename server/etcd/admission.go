@@ -83,8 +83,8 @@ func (a *admission) admitWrite(ctx context.Context) (*memory.Pass, error) {
 // admitAnswer waits for room for a large answer: see call.reserveAnswer. conn is nil with JSON.
 func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, more int) (*memory.Pass, error) {
 	if conn == nil && a.answers != nil {
-		switch _, ok := a.exchangeOf(ctx); {
-		case !ok: // a call whose messages are small or single values
+		switch e, ok := a.exchangeOf(ctx); {
+		case !ok, e.stream != nil: // the messages of the call are small, or its stream reserves for them
 			return nil, nil
 		case int64(size) > a.maxJSONAnswer:
 			return nil, status.Errorf(codes.ResourceExhausted,
@@ -118,6 +118,12 @@ func (a *admission) serveExchange(h http.Handler, w http.ResponseWriter, r *http
 	h.ServeHTTP(w, r)
 }
 
+// serveStream serves a request that has a stream of answers.
+func (a *admission) serveStream(h http.Handler, w http.ResponseWriter, r *http.Request) {
+	stream := a.newJSONStream(r.Context(), w)
+	a.serveExchange(h, stream, r, exchange{stream: stream})
+}
+
 func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
 	found, _ := a.exchanges.Load(strings.Join(metadata.ValueFromIncomingContext(ctx, exchangeKey), ""))
 	e, ok := found.(exchange)
@@ -129,8 +135,7 @@ func (a *admission) handler(h http.Handler) http.Handler {
 	return memory.Evictable(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Del(exchangeHeader)
 		if hasRequestStream(r) { // see maxStreamedJSON
-			stream := a.newJSONStream(r.Context(), w)
-			a.serveExchange(h, stream, r, exchange{stream: stream})
+			a.serveStream(h, w, r)
 			return
 		}
 		if !strings.HasPrefix(r.URL.Path, "/v3/kv/") {
@@ -168,5 +173,12 @@ func (a *admission) serveOther(h http.Handler, w http.ResponseWriter, r *http.Re
 	}
 	decoding := a.decoding.EnterWithBody(r)
 	defer decoding.Release()
-	h.ServeHTTP(w, r)
+	switch r.URL.Path {
+	case "/v3/lease/leases", "/v3/lease/timetolive", "/v3/election/leader": // their answers can be large
+		a.serveExchange(h, w, r, exchange{ctx: r.Context()})
+	case "/v3/election/observe":
+		a.serveStream(h, w, r)
+	default:
+		h.ServeHTTP(w, r)
+	}
 }

@@ -22,7 +22,7 @@ type answer struct {
 
 // respond returns the response that build makes. A large one is first measured, and built once there is room for it:
 // the messages of small keys take more memory than their encoding, and any number of clients may ask at once.
-func respond[R any](ctx context.Context, s *service, build func(*answer) (*R, error)) (*R, error) {
+func respond[R any](ctx context.Context, s *service, build func(*answer) (R, error)) (none R, _ error) {
 	c := callOf(ctx)
 	a := &answer{service: s, measures: c != nil && s.admission.answers != nil}
 	resp, err := build(a)
@@ -30,12 +30,19 @@ func respond[R any](ctx context.Context, s *service, build func(*answer) (*R, er
 		return resp, err
 	}
 	if err := c.reserveAnswer(a.size, a.keys*messageOverhead); err != nil {
-		return nil, err
+		return none, err
 	}
 	return build(&answer{service: s})
 }
 
 func (a *answer) isOnlyMeasured() bool { return a.measures && a.size > memory.LargeMessage }
+
+// add counts an element of a list with its encoded size, and reports whether the caller is to build the element.
+func (a *answer) add(size int) bool {
+	a.size += size
+	a.keys++
+	return !a.isOnlyMeasured()
+}
 
 // check refuses an answer that is too large. One with all keys fits into the memory that the keys themselves may take.
 func (a *answer) check() error {

@@ -101,7 +101,7 @@ func (s *service) handleCall(impl any, stream grpc.ServerStream, info *grpc.Stre
 		}
 	}
 	c.ctx = ctx
-	if c.conn == nil && c.long {
+	if c.conn == nil && info.IsServerStream {
 		e, _ := s.admission.exchangeOf(ctx)
 		c.json = e.stream
 	}

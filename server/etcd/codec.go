@@ -9,14 +9,32 @@ import (
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
+	protobuf "google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/memory"
 )
 
 // A codec counts the parts of a transaction before it decodes them. An empty part has 2 bytes, and takes over 100 in memory.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(proto.Name)} }
+
+// Marshal encodes an answer. A large answer gets a buffer of the size that it has reserved: above 32 KiB, the smallest
+// buffer in the pool of gRPC has 1 MiB.
+func (codec) Marshal(answer any) (mem.BufferSlice, error) {
+	m := answer.(protobuf.Message)
+	size := protobuf.Size(m)
+	encoder := protobuf.MarshalOptions{UseCachedSize: true}
+	if size > memory.LargeMessage || mem.IsBelowBufferPoolingThreshold(size) {
+		data, err := encoder.Marshal(m)
+		return mem.BufferSlice{mem.SliceBuffer(data)}, err
+	}
+	pool := mem.DefaultBufferPool()
+	buffer := pool.Get(size)
+	_, err := encoder.MarshalAppend((*buffer)[:0], m)
+	return mem.BufferSlice{mem.NewBuffer(buffer, pool)}, err
+}
 
 // Unmarshal decodes a request.
 func (c codec) Unmarshal(data mem.BufferSlice, request any) error {

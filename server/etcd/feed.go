@@ -238,7 +238,7 @@ func readHistory(s *store.Store, keys keyspace.Range, from int64) (b *batch, nex
 	b = &batch{compacted: now.Compacted()}
 	seen, last := 0, from
 	for c := range changes {
-		isFull := b.size >= maxChunk || seen >= historyStep
+		isFull := b.size >= maxChunk || len(b.changes) >= historyEvents || seen >= historyStep
 		if isFull && c.Revision > last {
 			return b, c.Revision, nil
 		}

@@ -36,6 +36,8 @@ func (g *gateway) handler() (http.Handler, error) {
 	var err error
 	g.conn, err = grpc.NewClient("passthrough:///inside", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return g.pipe.DialContext(ctx) }),
+		// A growing window would collect up to 16 MiB of small messages for each client that does not read.
+		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxJSONAnswer)))
 	if err != nil {
 		return nil, err

@@ -114,8 +114,7 @@ func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequ
 	if err == nil && s.hasLevel3() {
 		left, err = askLeader(ctx, s.config.Node.LeaseTimeLeft, r.ID)
 	}
-	now := s.view()
-	resp := &pb.LeaseTimeToLiveResponse{Header: s.header(now.Revision()), ID: r.ID, TTL: -1}
+	resp := &pb.LeaseTimeToLiveResponse{Header: s.headerNow(), ID: r.ID, TTL: -1}
 	switch {
 	case errors.Is(err, keyspace.ErrNoLease):
 		return resp, nil
@@ -123,13 +122,24 @@ func (s *service) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequ
 		return nil, nodeError(err)
 	}
 	resp.GrantedTTL, resp.TTL = l.TTL, int64(left/time.Second)
-	if r.Keys {
+	if !r.Keys {
+		return resp, nil
+	}
+	resp.Keys, err = respond(ctx, s, func(a *answer) (keys [][]byte, _ error) {
+		now := s.view() // no old values stay in memory while the answer waits for room
+		resp.Header = s.header(now.Revision())
 		for k := range now.LeaseKeys(r.ID) {
 			if !rights.MayReadKeys(k.Key, nil) {
 				return nil, rpctypes.ErrGRPCPermissionDenied
 			}
-			resp.Keys = append(resp.Keys, k.Key)
+			if a.add(len(k.Key) + elementOverhead) {
+				keys = append(keys, k.Key)
+			}
 		}
+		return keys, nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return resp, nil
 }
@@ -139,12 +149,17 @@ func (s *service) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*p
 	if err := s.barrier(ctx); err != nil {
 		return nil, err
 	}
-	now, rights := s.view(), s.rightsOf(ctx)
-	resp := &pb.LeaseLeasesResponse{Header: s.header(now.Revision())}
-	for l := range now.Leases() {
-		if seesLease(rights, l) {
-			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: l.ID})
+	return respond(ctx, s, func(a *answer) (*pb.LeaseLeasesResponse, error) {
+		now, rights := s.view(), s.rightsOf(ctx)
+		resp := &pb.LeaseLeasesResponse{Header: s.header(now.Revision())}
+		for l := range now.Leases() {
+			if !seesLease(rights, l) {
+				continue
+			}
+			if a.add(elementOverhead) {
+				resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: l.ID})
+			}
 		}
-	}
-	return resp, nil
+		return resp, nil
+	})
 }

@@ -27,6 +27,9 @@ const (
 	// maxStreams is the limit of HTTP/2, at which clients would wait without an error. The limits above come first.
 	maxStreams = maxWatches + 2*maxCalls
 
+	// elementOverhead is the most that a lease, or a key besides its name, takes in an encoded list, in bytes.
+	elementOverhead = 13
+
 	// messageOverhead is about the memory of a key in an answer that is not encoded yet, in bytes.
 	messageOverhead = 144
 
@@ -49,6 +52,7 @@ const (
 	maxQueue       = 4 << 20                       // bytes of changes that wait for the watches of one stream
 	queueOverhead  = 16                            // bytes of one entry in the queue of a watch
 	historyStep    = 1 << 16                       // changes of history that one watch looks at before the others of its stream have their turn
+	historyEvents  = 256                           // that one watch builds from history and keeps while it waits for room; a revision stays whole
 
 	// How often the writer of the store compares a changed key with a watched range: at once, and more for each change.
 	maxMatches       = 1 << 16

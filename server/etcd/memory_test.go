@@ -150,3 +150,12 @@ func TestEachRequestOfAStreamHasItsOwnLimit(t *testing.T) {
 	assert.Equal(t, errStreamedJSON, decoder.Decode(new(pb.LeaseKeepAliveRequest)))
 	assert.Equal(t, context.Canceled, call.Err())
 }
+
+func TestLargeAnswerTakesWhatItHasReserved(t *testing.T) {
+	for _, size := range []int{memory.LargeMessage, 100_000} {
+		answer := &pb.SnapshotResponse{Blob: make([]byte, size)}
+		data, err := newCodec().Marshal(answer)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, proto.Size(answer), cap(data[0].ReadOnlyData()))
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
@@ -48,7 +49,10 @@ func (s *service) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer
 			return err
 		}
 		n := firstChunk(keys, sizeOfKey)
-		kvs := keyValues(keys[:n], r.KeysOnly)
+		kvs, err := respond(stream.Context(), s, func(a *answer) ([]*mvccpb.KeyValue, error) { return a.keyValues(keys[:n], r.KeysOnly) })
+		if err != nil {
+			return err
+		}
 		last.Count, last.More = max(last.Count, page.Count), page.More || n < len(keys)
 		if left -= int64(n); left == 0 || !last.More {
 			last.Kvs = kvs

@@ -62,6 +62,22 @@ func TestSlowWatchReadsTheRestFromHistory(t *testing.T) {
 	}
 }
 
+func TestWatchCatchesUpInShortStepsOfWholeRevisions(t *testing.T) {
+	const keys = 600
+	s := serviceOf(etcdtest.NewNode())
+	from := s.revision() + 1
+	for i := range keys {
+		mustPut(t, s, fmt.Sprint("k", i), "")
+	}
+	_, err := s.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
+	assert.Equal(t, nil, err)
+	f := follow(s, keyspace.Everything(), from)
+	for _, want := range []int{256, 512, 2 * keys} {
+		f.poll()
+		assert.Equal(t, want, len(f.events))
+	}
+}
+
 func TestCompactionCancelsOnlyWatchesThatAreBehind(t *testing.T) {
 	s := serviceOf(etcdtest.NewNode())
 	current := follow(s, keyspace.Everything(), s.revision()+1)
