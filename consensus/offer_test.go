@@ -56,7 +56,7 @@ func TestEarlierReleaseGetsWholeBatchesAndNoOffers(t *testing.T) {
 	assert.Equal(t, map[string]string{"b": "by name", "c": "by name", "d": "whole", "e": "by name"}, form(sent(e, Suggest)))
 }
 
-// Between releases 1.6.0 and 1.5.0, copies of one write of 1 MB filled a thin link until the write failed.
+// Further copies of a large write would fill a thin link until the write fails.
 func TestLateBatchGoesToAnEarlierReleaseOnce(t *testing.T) {
 	e := newKeepingEngine(t)
 	e.AllowNames(nil)
@@ -91,7 +91,7 @@ func offerToSlowMajority(t *testing.T, e *Engine) {
 	acknowledge(e, "b", 1)
 }
 
-// In release 1.6.0, a distant third host set the pace of two near ones.
+// A distant third host must not set the pace of two near ones.
 func TestFastMajorityWaitsForNobody(t *testing.T) {
 	e := newKeepingEngine(t)
 	proposeLarge(t, e, lagging)
@@ -101,7 +101,7 @@ func TestFastMajorityWaitsForNobody(t *testing.T) {
 	assert.Equal(t, 2, len(proposeLarge(t, e, lagging)), "c still gets offers")
 }
 
-// In a LAN, bursts of 64 writes of 1 MB left a busy voter behind all logs.
+// In a LAN, a burst of large writes must not leave a busy voter behind all logs.
 func TestBurstWaitsForABusyVoterWithAFastLink(t *testing.T) {
 	e := newKeepingEngine(t)
 	proposeLarge(t, e, DefaultBatchBytes)

@@ -395,7 +395,7 @@ func TestMajorityLostDuringVoterChange(t *testing.T) {
 }
 
 // While the voters change, a former voter and a new one may both survive, and neither is in the other's set. Then the former one escapes: it
-// knows the earlier writes. Each used to name the other one.
+// knows the earlier writes. Both must name the same survivor.
 func TestFormerVoterEscapesBeforeNewOne(t *testing.T) {
 	r := founded(t, 2, 2)
 	r.run(time.Second)

@@ -59,7 +59,7 @@ func TestSmallRequestsPassTheLargeWritesOfOtherConnections(t *testing.T) {
 	assert.Equal(t, []string{"later", "second"}, o.order()[6:])
 }
 
-// In release 1.6.0, the abandoned value replaced the acknowledged one.
+// An abandoned value must not replace a later one that was acknowledged.
 func TestNoWriteOfAClientPassesAnAbandonedOne(t *testing.T) {
 	o := &orderTest{rig: founded(t, 3, 3)}
 	first := make(chan struct{})

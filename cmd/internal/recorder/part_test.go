@@ -143,7 +143,7 @@ func TestNewPartIsStoredInPieces(t *testing.T) {
 	assert.T(t, slices.Max(pieces) < 1.6e6, "one long turn must not double the next wait", slices.Max(pieces))
 }
 
-// In release 1.6.0, a sync that took longer than pieceTime kept all pieces at their least size: 458 of them for 30 MB.
+// Pieces must grow even if each sync takes longer than pieceTime.
 func TestLatencyIsNotTakenForBandwidth(t *testing.T) {
 	for name, latencies := range map[string][]time.Duration{"steady": {110}, "long": {2000}, "varying": {110, 150, 90, 130}} {
 		synctest.Test(t, func(t *testing.T) {

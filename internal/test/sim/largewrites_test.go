@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// In release 1.5.0, renewals and heartbeats waited behind the data, and the voters sent each other further copies.
+// Renewals and heartbeats must not wait behind the data, and the voters must not send each other further copies.
 func TestSessionsStayBesideLargeWrites(t *testing.T) {
 	runDrill(t, "large-writes", 8, "sessions renewed beside large writes", "an owner crashes during its upload")
 }
