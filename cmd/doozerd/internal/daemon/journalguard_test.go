@@ -16,9 +16,12 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/internal/wire"
+	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
 
@@ -197,4 +200,41 @@ func TestPromiseDoesNotAllowAJournalThatWasNotLoaded(t *testing.T) {
 	_, err = disk.Hold(store.LeapSize)
 	assert.Equal(t, journal.ErrOtherCluster, d.guard.check())
 	assert.T(t, errors.Is(err, journal.ErrOtherCluster), err)
+}
+
+func TestNodeWithDataLeavesAForeignJournalAlone(t *testing.T) {
+	t.Parallel()
+	foreign := durableConfig(t)
+	withDaemon(t, foreign, appendTo(t, ""))
+	node, _ := testnode.Start(t, peer.Config{})
+	for name, use := range map[string]func(*daemon) error{
+		"recovery": func(d *daemon) error {
+			_, err := d.readJournal()
+			return err
+		},
+		"mark": func(d *daemon) error {
+			_, err := d.storage.UpdateMark(func(diskmark.Mark) diskmark.Mark { return diskmark.Mark{Host: d.addr} })
+			return err
+		},
+		"promise": func(d *daemon) error {
+			_, err := d.storage.Hold(store.LeapSize)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := durableConfig(t)
+			assert.Equal(t, nil, c.Validate())
+			d := &daemon{Config: &c, addr: c.Name, log: slog.New(slog.DiscardHandler), guard: c.newJournalGuard()}
+			defer d.newStorage().Release()
+			d.guard.noteStart()
+			d.guard.node.Store(node)
+
+			dir := filepath.Dir(c.Journal)
+			assert.Equal(t, nil, os.CopyFS(dir, os.DirFS(filepath.Dir(foreign.Journal))))
+			before := filesIn(t, dir)
+			err := use(d)
+			assert.T(t, errors.Is(err, journal.ErrOtherCluster), err)
+			assert.Equal(t, before, filesIn(t, dir))
+		})
+	}
 }
