@@ -34,6 +34,10 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if err != nil {
 		return d, err
 	}
+	first, err := s.Rev(ctx)
+	if err != nil {
+		return d, err
+	}
 	origin, originRev, err := s.Get(ctx, ctl.OriginPath, client.Now)
 	if err != nil {
 		return d, err
@@ -49,6 +53,9 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	d.Quorum = ctl.ParseQuorum(string(quorum))
 	if d.Rev, err = s.Rev(ctx); err != nil {
 		return d, err
+	}
+	if first == 0 || epochOf(first) != epochOf(d.Rev) { // a node tells the id of a cluster before it installs the tree
+		return d, errChanging
 	}
 	if d.Quorum.Commits() && originRev/store.LeapSize < d.Rev/store.LeapSize {
 		origin = nil // the epoch has not written it yet, so it does not say what was adopted
