@@ -178,7 +178,11 @@ func (s *running) take(step epoch.Step) (stage, error) {
 // leaveEpoch makes this node vote and confirm no more. The store stays readable.
 func (s *running) leaveEpoch() stage {
 	if c := s.core; c.HasData() {
-		s.log.Warn("leaving the epoch for the next one", "cluster", c.Cluster(), "rev", c.Disks().Applied(), "committed", c.Disks().Committed())
+		attrs := []any{"cluster", c.Cluster(), "rev", c.Disks().Applied(), "committed", c.Disks().Committed()}
+		if epoch.IsFull(c.Disks().Applied()) {
+			attrs = append(attrs, "cause", "the revs of this epoch are used up, which is no fault")
+		}
+		s.log.Warn("leaving the epoch for the next one", attrs...)
 		c.Retire()
 		s.queue.release(c.Ready().Answered)
 		s.former, s.survivingData = c, nil

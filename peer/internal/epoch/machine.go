@@ -35,6 +35,9 @@ func Of(rev int64) int64 { return rev / store.LeapSize }
 // First returns the rev with which an epoch begins.
 func First(epoch int64) int64 { return epoch * store.LeapSize }
 
+// IsFull reports whether an epoch that has reached rev must end, because its revs are used up.
+func IsFull(rev int64) bool { return rev%store.LeapSize > fullAt }
+
 // A Role is what the node is doing.
 type Role uint8
 
@@ -190,7 +193,7 @@ func (m *Machine) isStalled() bool {
 		patience = max(patience, startTime)
 	}
 	hasFailed := m.local.IsLost || m.now-m.worksAt >= patience
-	return isOutbid || hasFailed || s.Rev%store.LeapSize > fullAt
+	return isOutbid || hasFailed || IsFull(s.Rev)
 }
 
 func (m *Machine) patience() time.Duration { return Patience << m.backoff() }
