@@ -76,8 +76,8 @@ func (s *running) beginMarking(least int64, mayBeNew bool) {
 		want.ID, want.copied = s.surroundings.NewID(), c.Disks().CopiedDisk()
 	}
 	m.update.Start(host{s.environment}, func() func() {
-		mark, err := marks.UpdateMark(want.apply)
-		return func() { s.marked(mark, want.needsBarrier, err) }
+		mark, missed, err := want.storeIn(marks)
+		return func() { s.marked(mark, missed, want.needsBarrier, err) }
 	})
 }
 
@@ -86,7 +86,7 @@ func (s *running) needsIdentity() bool {
 	return isDurable && s.surroundings.Storage != nil && s.core.HasLevel3()
 }
 
-func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
+func (s *running) marked(mark diskmark.Mark, missed lostFiles, needsBarrier bool, err error) {
 	if err != nil {
 		if s.marking.log.Due(s.now, err.Error()) {
 			s.log.Warn("the disk of the journal cannot be marked now: it counts only if it has its mark already", "cause", err)
@@ -94,6 +94,7 @@ func (s *running) marked(mark diskmark.Mark, needsBarrier bool, err error) {
 		return
 	}
 	s.core.NoteMark(mark)
+	s.noteLostFiles(missed)
 	if needsBarrier {
 		s.core.Propose(nil, func(_ store.Event, err error) {
 			if err == nil && !s.marking.update.IsPending() {
@@ -115,6 +116,20 @@ type markChange struct {
 	mayBeNew      bool   // a disk without a mark of this host gets one
 
 	needsBarrier bool // set by apply: it is such a disk, and has got none
+}
+
+// storeIn applies the change to a disk. It returns the stored mark, and the files that the disk lacked before.
+func (c *markChange) storeIn(marks Marks) (mark diskmark.Mark, missed lostFiles, err error) {
+	missed.lock = true // UpdateMark asks for no change without the lock
+	mark, err = marks.UpdateMark(func(now diskmark.Mark) diskmark.Mark {
+		missed = lostFiles{mark: now.Host == ""}
+		return c.apply(now)
+	})
+	if err == nil && missed.lock {
+		found, readErr := marks.ReadMark()
+		missed.mark = readErr != nil || found.Host == ""
+	}
+	return mark, missed, err
 }
 
 // apply never lowers the rev.

@@ -83,6 +83,9 @@ func foundAlone(e *environment) (stage, error) {
 	}
 	err = storeAlone(&f, r, e.config.Addr)
 	e.release(r)
+	if errors.Is(err, errOtherDisks) {
+		return nil, e.explainOtherDisks(r)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -231,6 +234,7 @@ func (s *running) status() *membership.Status {
 	s.addOtherClusters(status)
 	s.addRivals(status)
 	s.addMismatches(status)
+	s.addLostFiles(status)
 	if s.journalAdvice != "" {
 		status.Advice = append(status.Advice, s.journalAdvice)
 	}

@@ -40,6 +40,7 @@ func TestFailedLookupNeedsNoSalvage(t *testing.T) {
 		withoutCluster: withoutCluster{e}, hosts: []link.Peer{{Addr: "db2:1"}}, failures: map[string]error{},
 		journal: &HeldJournal{Cluster: "C", Rev: 9, Quorum: "mode on\nidentity C\nsince 1\ndisk D1 db1:1\ndisk D2 db2:1\n"},
 	}
+	s.journal.Mark.Host = "db1:1"
 	e.epochs.machine.Tick(0, s.local())
 	s.unreachable("db2:1", &net.DNSError{Name: "db2", Err: "i/o timeout", IsTimeout: true})
 	cause, remedy := s.shortage()

@@ -108,6 +108,9 @@ type environment struct {
 	snapshots     int    // see journal.Fetched
 	journalAdvice string // of the journal in this process
 
+	hasMarked bool // this process has seen the lock and the mark of its disk
+	lostFiles lostFiles
+
 	epochs epochs
 	wake   func() // makes the loop take a turn soon; any goroutine may call it
 

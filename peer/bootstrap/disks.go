@@ -45,9 +45,12 @@ func (a *Assembly) chooseDisks(f *codec.Founding) bool {
 	missing := slices.DeleteFunc(lists.All(), func(host string) bool { return a.counts(f, host) })
 	a.missingDisks = missing
 	a.logOnce(slog.LevelError, "disks "+strings.Join(missing, " "), "most disks of the former cluster must show their data, so no cluster is created: start these hosts with their disks",
-		"missing", missing, "list", lists.All())
+		"missing", missing, "list", lists.All(), "remedy", movedJournalHint)
 	return false
 }
+
+// movedJournalHint explains why a disk may not count although its journal is intact.
+const movedJournalHint = "a moved journal needs the files beside it, such as journal.disk"
 
 // startsFromBackup reports whether every host of the list is a voter of f, and has nothing but a backup. Then the
 // operator has given up the disks of the former cluster.

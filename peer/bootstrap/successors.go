@@ -43,8 +43,8 @@ func (a *Assembly) Remedy(show func(string) string) string {
 	}
 	missing := a.Missing()
 	if len(missing) == 0 && len(a.missingDisks) > 0 {
-		return fmt.Sprintf("most disks of the former cluster must show their data: start %s with their disks. If they are lost, see doozer help salvage",
-			show(strings.Join(a.missingDisks, ", ")))
+		return fmt.Sprintf("most disks of the former cluster must show their data: start %s with their disks (%s). If they are lost, see doozer help salvage",
+			show(strings.Join(a.missingDisks, ", ")), movedJournalHint)
 	}
 	if len(missing) == 0 {
 		return ""

@@ -164,7 +164,7 @@ var remedies = []struct {
 	of   error
 	text string
 }{
-	{ErrCluster, "there are two clusters, perhaps because a host has escaped. Back up both. Decide whose data you keep, and restart doozerd on the hosts of the other one"},
+	{ErrCluster, "there are two clusters, perhaps because a host has escaped. Back up both. Decide whose data you keep, and restart doozerd on the hosts of the other one. If they have journals, follow the remedy for split brain instead"},
 	{ErrSecret, "start the process without a cluster again, with the secret of the other or with both (NEW--or--OLD). If the other has none, introduce the first one with SECRET--or-none"},
 	{ErrName, "start the process without a cluster again, with the -c of the other, or without the other in its list"},
 	{ErrWindow, "start the process without a cluster again, in the release of the other"},

@@ -133,7 +133,6 @@ type recorder struct {
 
 	connected   bool // the present attempt has reached a server
 	isAwaited   bool // the disks of its cluster commit the writes
-	isEmptied   bool // see warnIfEmptied
 	endReported bool // a server knows that the journal was asked to end
 
 	durable atomic.Int64           // everything up to this rev is in the current part, and on the disk; 0 if that is unknown
@@ -361,7 +360,6 @@ func (r *recorder) follow(ctx context.Context) error {
 	}
 	if isNear {
 		f.near = near
-		r.warnIfEmptied()
 	}
 	if err := f.open(ctx); err != nil {
 		f.closeMark()
@@ -435,18 +433,6 @@ func (r *recorder) acquireLock(isNear bool) error {
 	}
 	r.File, r.lock = file, lock
 	return nil
-}
-
-// warnIfEmptied warns once if the file of the lock is gone. A node marks no disk without that file, and only the next
-// process creates it again.
-func (r *recorder) warnIfEmptied() {
-	_, err := os.Stat(r.File + segments.LockSuffix)
-	wasEmptied := r.isEmptied
-	r.isEmptied = errors.Is(err, fs.ErrNotExist)
-	if r.isEmptied && !wasEmptied {
-		r.warnf("the directory of %s was emptied, so this disk does not count: if a volume is missing, mount it. "+
-			"Otherwise restart this node, but only if the cluster still takes writes: see doozer status", r.File)
-	}
 }
 
 // fileMode lets only the owner read the data of the cluster.

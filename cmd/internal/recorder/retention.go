@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
@@ -30,7 +31,7 @@ type oldFile struct {
 }
 
 // removeOld deletes old segments that are too old, or with which the journal is too large. A job does that, because
-// each is read first and no sync must wait for it.
+// each is read first and no sync must wait for it. The job also renews the times of the files that must never expire.
 func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, maxSize int64, now time.Time) {
 	old, current, err := r.listOld()
 	if err != nil {
@@ -40,6 +41,7 @@ func (r *recorder) removeOld(ctx context.Context, jobs *sync.WaitGroup, maxSize 
 	if r.retention.mu.TryLock() { // otherwise, the former job still runs
 		jobs.Go(func() {
 			defer r.retention.mu.Unlock()
+			diskmark.Touch(r.File, now)
 			r.applyLimits(ctx, old, current.Size(), maxSize, now)
 			r.findOldest()
 		})

@@ -21,8 +21,11 @@ import (
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
-// suffix follows the name of the journal.
-const suffix = ".disk"
+// These suffixes follow the name of the journal.
+const (
+	suffix     = ".disk"
+	lockSuffix = ".lock" // of the file that the writer locks
+)
 
 // A Mark says to which host of a cluster the disk of a journal belongs.
 type Mark struct {
@@ -245,8 +248,16 @@ func NewID() string { return rand.Text()[:16] }
 
 // Exists reports whether a journal has been written at a path. Nothing is marked beside a backup, or on a disk that is not mounted.
 func Exists(journal string) bool {
-	_, err := os.Stat(journal + ".lock")
+	_, err := os.Stat(journal + lockSuffix)
 	return err == nil
+}
+
+// Touch sets the times of the mark and of the lock. Neither file changes for months, and the disk stops counting if a job
+// that deletes old files takes one. Touch must create no file, or a mere copy of the journal could count as the disk.
+func Touch(journal string, now time.Time) {
+	for _, name := range []string{journal + suffix, journal + lockSuffix} {
+		_ = os.Chtimes(name, now, now) // the node reports a missing file
+	}
 }
 
 // Held is the disk of a host while its node reads the journal.

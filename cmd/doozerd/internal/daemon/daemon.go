@@ -369,7 +369,7 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		d.etcdPort.metrics.switchTo(d.requireCertificate(view))
 		d.startup.switchTo(d.requireCertificate(view))
 		if d.isAlone(node.Status()) {
-			d.log.Info(aloneAdvice)
+			d.log.Info(d.aloneAdvice())
 		}
 		d.logServing()
 		stopAnnouncing := d.announceReady(ctx, node)

@@ -69,8 +69,16 @@ func (a consensusCounters) Agreement() web.Agreement {
 	}
 }
 
-const aloneAdvice = "this node is alone, and shares its data with no other host: " +
-	"for one cluster, start each host with the list of all, such as -a db1,db2,db3"
+// aloneAdvice says how nodes that were started alone become one cluster. Their journals are of different clusters.
+func (o *Config) aloneAdvice() string {
+	const advice = "this node is alone, and shares its data with no other host: " +
+		"for one cluster, start each host with the list of all, such as -a db1,db2,db3"
+	if o.Recover == "" {
+		return advice
+	}
+	return advice + ". Only one host can keep its data: give the others an empty directory for the journal, " +
+		"and then a vote by 'doozer member add'"
+}
 
 // isAlone reports whether the node was given no other host, and none has joined it.
 func (o *Config) isAlone(s *peer.Status) bool {
@@ -103,7 +111,7 @@ func (n clusterStatus) Status() web.Status {
 		status.Former = append(status.Former, web.Member{ID: g.ID, Addr: g.Addr, Role: web.Gone, Slot: g.Slot, Lag: -1, Silence: g.For})
 	}
 	if n.config.isAlone(s) {
-		status.Advice = append(status.Advice, sentence(aloneAdvice))
+		status.Advice = append(status.Advice, sentence(n.config.aloneAdvice()))
 	}
 	for _, words := range s.Advice {
 		repeats := func(p web.Problem) bool { return strings.HasPrefix(sentence(words), strings.TrimSuffix(p.Text, ".")) }

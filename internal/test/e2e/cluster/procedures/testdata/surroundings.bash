@@ -212,7 +212,7 @@ case "$thing $when" in
 	for n in 1 2 3; do stop_node $n; start_node $n; done
 	;;
 'files gone')
-	eventually logs 'was emptied.*restart' 1
+	eventually logs 'journal.disk are missing.*restart' 1
 	each eventually shows 'was emptied.*restart'
 	stop_node 1
 	start_node 1

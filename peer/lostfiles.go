@@ -1,0 +1,93 @@
+package peer
+
+import (
+	"fmt"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/membership"
+)
+
+// This file tells the operator that the lock or the mark beside the journal is gone.
+
+// lostFiles says which of these files a disk has lost since this process has marked it.
+type lostFiles struct {
+	lock bool // no disk is marked without the lock, and only the next process creates that file
+	mark bool // the identity of the disk is lost, even if the node has written another mark since
+}
+
+// describe returns empty strings if no file is lost.
+func (l lostFiles) describe(journal string) (cause, remedy string) {
+	const withoutQuorum = "If writes fail because most hosts have lost that mark, run 'doozer backup', and see 'doozer help salvage'"
+	switch {
+	case l.lock && l.mark:
+		return fmt.Sprintf("%s.lock and %[1]s.disk are missing", journal),
+			"if a volume is missing, mount it. Otherwise restart this node, " +
+				"but only if the cluster still takes writes, or after an escape. " + withoutQuorum
+	case l.lock:
+		return journal + ".lock is missing", "restart this node, which creates that file"
+	case l.mark:
+		return journal + ".disk was deleted or damaged", "wait until the cluster has adopted this disk as a new one. " + withoutQuorum
+	}
+	return "", ""
+}
+
+// noteLostFiles takes the files that a look at the mark has missed, and logs a new loss.
+func (s *running) noteLostFiles(missed lostFiles) {
+	own, _ := s.core.Disks().Mark()
+	if !s.hasMarked { // a new disk has neither file at first
+		s.hasMarked = own.IsMarked
+		return
+	}
+	record := s.core.Disks().Record()
+	awaitsAdoption := record.Commits() && record.HasHost(s.config.Addr) && !record.Lists(own.ID)
+	if s.lostFiles.mark && awaitsAdoption {
+		missed.mark = true
+	}
+	cause, remedy := missed.describe(s.config.Journal)
+	if cause != "" && missed != s.lostFiles {
+		s.log.Warn("the disk of this host has lost a file", "cause", cause, "remedy", remedy)
+	}
+	s.lostFiles = missed
+}
+
+// addLostFiles reports a loss. The loss is a problem only if writes wait for the disks.
+func (s *running) addLostFiles(status *membership.Status) {
+	cause, remedy := s.lostFiles.describe(s.config.Journal)
+	switch {
+	case cause == "":
+	case s.core.Disks().Commits():
+		text := "the disk of " + s.config.Addr + " does not count: " + cause
+		status.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: remedy}}})
+	default:
+		status.Advice = append(status.Advice, cause+": "+remedy)
+	}
+}
+
+// hasStartedWithoutMark is false for a backup, which has no record of disks and needs no mark.
+func (s *seeking) hasStartedWithoutMark() bool {
+	j := s.journal
+	return s.former == nil && j.Quorum != "" && j.Damage == nil && j.Mark.Host == ""
+}
+
+// missingMarkAdvice is for a node that starts with the journal of a listed disk, and finds no mark.
+func missingMarkAdvice(journal string) string {
+	return journal + ".disk is missing or damaged: if you have moved the journal, stop doozerd, " +
+		"move the other files of its former directory too, and start it again"
+}
+
+// explainOtherDisks returns the error of a single host whose disk is no quorum for the journal r.
+func (e *environment) explainOtherDisks(r *Recovery) error {
+	marks := e.marks()
+	if marks == nil {
+		return errOtherDisks
+	}
+	mark, err := marks.ReadMark()
+	if err != nil || mark.Host != "" {
+		return errOtherDisks
+	}
+	advice := missingMarkAdvice(e.config.Journal)
+	if len(ctl.ParseDisks(r.Journal.Disks).All()) > 1 {
+		return fmt.Errorf("%w. Also, %s", errOtherDisks, advice)
+	}
+	return fmt.Errorf("%s. Only if that file is gone for good, see 'doozer help salvage'", advice)
+}
