@@ -4,14 +4,14 @@ import (
 	"encoding/json"
 
 	"github.com/ha/doozerd/internal/backend"
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/internal/wire"
 )
 
 func changeMembers(c *conn, r *request) error {
 	var change wire.MemberChange
 	var awaited string
-	err := jsonerr.Reword(json.Unmarshal(r.value, &change))
+	err := jsoninput.Reword(json.Unmarshal(r.value, &change))
 	if err == nil {
 		awaited, err = c.node.ChangeMembers(change.Add, change.Remove)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -89,7 +90,7 @@ func readPast(c *conn, r *request) error {
 func (c *conn) askPast(r *request) (refusal response, ok bool) {
 	c.dropPast()
 	var question past.Request
-	if len(r.value) > maxQuestion || json.Unmarshal(r.value, &question) != nil {
+	if len(r.value) > maxQuestion || jsoninput.CheckDepth(r.value) != nil || json.Unmarshal(r.value, &question) != nil {
 		return errorResponse(r.tag, otherError("malformed question about the past")), false
 	}
 	filter, err := question.Filter()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozerd/internal/linediff"
 	"github.com/ha/doozerd/internal/past"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/store"
 )
 
@@ -210,6 +211,6 @@ func redactedLines(text string) []string {
 
 // hasLines reports whether the history of a file compares this version by lines.
 func (v version) hasLines() bool {
-	isJSON := bytes.ContainsAny(v.body, "{[") && json.Valid(v.body)
+	isJSON := bytes.ContainsAny(v.body, "{[") && jsoninput.CheckDepth(v.body) == nil && json.Valid(v.body)
 	return !v.Del && v.Size <= MaxShown && isText(v.body) && !isJSON
 }

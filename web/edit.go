@@ -15,7 +15,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend"
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/store"
 )
 
@@ -60,8 +60,11 @@ func (e *editRequest) decode(body io.Reader) error {
 	if !utf8.Valid(text) {
 		return errors.New("it is not UTF-8")
 	}
+	if err := jsoninput.CheckDepth(text); err != nil {
+		return err
+	}
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(e); err != nil {
-		return jsonerr.Reword(err)
+		return jsoninput.Reword(err)
 	}
 	if len(e.Path)+len(e.Source)+len(e.Since)+len(e.Command) > editSlack {
 		return fmt.Errorf("it has more than %d KiB besides the value", editSlack>>10)

@@ -81,7 +81,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.BoolVar(&o.TLSPlain, "tlsplain", false, "also serve and use connections without TLS, while you introduce TLS or give it up")
 	f.BoolVar(&o.TLSBoot, "tlsboot", false, "use TLS for the DzNS of -b, too")
 	sizeVar(f, &o.Quota, "quota", "refuse to store more than `SIZE`, such as 512MiB (default: up to 40 % of the memory)")
-	bytesVar(f, &o.MaxValue, "max-value", server.MaxMaxValue, "refuse values of more than `N` bytes")
+	bytesVar(f, &o.MaxValue, "max-value", server.MaxMaxValue, "refuse values of more than `N` bytes, such as 2MiB")
 	countVar(f, &o.MaxConns, "max-conns", maxCount, "refuse more than `N` client connections at once")
 	countVar(f, &o.MaxWaits, "max-waits", maxCount, "refuse more than `N` waiting requests on one connection")
 	bytesVar(f, &o.MaxUnread, "max-unread", maxCount, "disconnect a client that leaves `N` bytes unread")

@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/store"
 )
 
@@ -188,7 +188,7 @@ func fileName(name string) string {
 // ParseUser reads the file of a user.
 func ParseUser(body []byte) (u User, err error) {
 	if err := json.Unmarshal(body, &u); err != nil {
-		return User{}, fmt.Errorf("malformed user: %w", jsonerr.Reword(err))
+		return User{}, fmt.Errorf("malformed user: %w", jsoninput.Reword(err))
 	}
 	return u, u.Validate()
 }
@@ -196,7 +196,7 @@ func ParseUser(body []byte) (u User, err error) {
 // ParseRole reads the file of a role.
 func ParseRole(body []byte) (r Role, err error) {
 	if err := json.Unmarshal(body, &r); err != nil {
-		return Role{}, fmt.Errorf("malformed role: %w", jsonerr.Reword(err))
+		return Role{}, fmt.Errorf("malformed role: %w", jsoninput.Reword(err))
 	}
 	return r, r.Validate()
 }

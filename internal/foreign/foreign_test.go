@@ -102,7 +102,7 @@ func TestOtherStores(t *testing.T) {
 		{`{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":true,"count":5}`, `error: line 1: it has 1 of 5 keys: leave out --limit`},
 		{`{"header":{"cluster_id":1}}`, `error: line 1: etcdctl has printed no keys`},
 		{"{\"header\":{\"cluster_id\":1},\"kvs\":[\n{\"key\":\"/a b\"}],\"count\":1}", `error: line 2: it is not what etcdctl get -w json prints: a field that needs base64 has other text`},
-		{`{"header":{"cluster_id":1},"kvs":[5]}`, `error: line 1: it is not what etcdctl get -w json prints: the JSON cannot be a number`},
+		{`{"header":{"cluster_id":1},"kvs":[5]}`, `error: line 1: it is not what etcdctl get -w json prints: a number is in the wrong place`},
 		{`[{"key":"app/","flags":0,"value":""},{"key":"app/port","flags":42,"value":"ODA4MA=="},{"key":"job/.lock","flags":3304740253564472344,"value":""}]`, `app/port=8080 ! app/ is left out: it is a folder ! job/.lock is left out: it is a lock`},
 		{`[{"LockIndex":0,"Key":"a","Flags":0,"Value":"MQ=="},{"Key":"b","Flags":0,"Value":null}]`, `a=1|b=`},
 		{`[{"key":"a","flags":0,"value":"no base64"}]`, `error: line 1: the value of a is not base64`},

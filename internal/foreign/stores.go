@@ -8,7 +8,7 @@ import (
 
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 )
 
 // detectJSON returns the format of a valid JSON object or list.
@@ -136,7 +136,7 @@ func (r *reader) etcd(text []byte) error {
 			Created        json.Number `json:"create_revision"`
 		}
 		if err := json.Unmarshal(element.text, &k); err != nil {
-			return errorAt(element.line, other+": %w", jsonerr.Reword(err))
+			return errorAt(element.line, other+": %w", jsoninput.Reword(err))
 		}
 		keys, hasValues = keys+1, hasValues || len(k.Value) > 0
 		if k.Lease != "" && k.Lease != "0" {

@@ -19,7 +19,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/store"
 )
 
@@ -132,7 +132,7 @@ func readJournal(in *input.File, rev int64) (*State, error) {
 func ScopeOf(in io.ReadSeeker, s *journal.State) (scope *access.Scope, err error) {
 	if s.Header.Scope != "" {
 		if err := json.Unmarshal([]byte(s.Header.Scope), &scope); err != nil {
-			return nil, fmt.Errorf("its scope cannot be read: %w", jsonerr.Reword(err))
+			return nil, fmt.Errorf("its scope cannot be read: %w", jsoninput.Reword(err))
 		}
 		return scope, nil
 	}

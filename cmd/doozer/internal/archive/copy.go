@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/internal/access"
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 )
 
 // A Copy has all files below a directory of the store, as of one rev.
@@ -105,7 +105,7 @@ func ScanCopy(r io.Reader, add func(client.Event) error) (c Copy, err error) {
 		case errors.Is(err, io.EOF):
 			return c, nil
 		case err != nil:
-			return c, fmt.Errorf("after %d of %d files: %w", n, header.Files, jsonerr.Reword(err))
+			return c, fmt.Errorf("after %d of %d files: %w", n, header.Files, jsoninput.Reword(err))
 		case len(body) != file.Len:
 			return c, fmt.Errorf("%s has %d bytes in it, and should have %d", file.Path, len(body), file.Len)
 		}

@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozerd/internal/sys/jsonerr"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 )
 
 // Limits of one request. doc/etcd.md has them.
@@ -166,7 +166,7 @@ func (s *Source) post(ctx context.Context, method, token string, request object,
 		return 0, s.failure(refusalOf(resp.Status, text))
 	}
 	if err := json.Unmarshal(text, answer); err != nil {
-		return 0, s.failure(fmt.Errorf("its answer is not one of etcd: %w", jsonerr.Reword(err)))
+		return 0, s.failure(fmt.Errorf("its answer is not one of etcd: %w", jsoninput.Reword(err)))
 	}
 	return len(text), nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/cmd/internal/expiry"
 	"github.com/ha/doozerd/cmd/internal/pemfile"
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/sys/jsoninput"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
@@ -28,6 +29,7 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#files-and-requests")
 	doc.States("-max-value", manual.MiB(wire.DefaultMaxValue), manual.Number(server.MaxMaxValue))
 	doc.States("certificates", manual.MiB(pemfile.MaxSize))
+	doc.States("nesting", manual.Number(jsoninput.MaxDepth))
 	doc.States("glob", manual.Number(store.MaxPath))
 	doc.States("frame", manual.Number(wire.FrameSlack), manual.MiB(wire.MaxFrame))
 	manual.Section(t, "reference.md#connections-of-clients").States("per node", manual.Number(peer.MaxProposals), manual.MiB(peer.MaxProposalBytes))

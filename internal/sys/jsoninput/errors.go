@@ -1,6 +1,6 @@
-// Package jsonerr words the errors of encoding/json for people who have written the JSON. The original texts name types of
-// Go, and change with its releases. The package decodes nothing itself.
-package jsonerr
+// Package jsoninput adds to encoding/json what JSON from users needs: a low limit of nesting, and errors that name no type
+// of Go. The package decodes nothing itself.
+package jsoninput
 
 import (
 	"encoding/base64"
@@ -31,7 +31,7 @@ func Reword(err error) error {
 		found = strings.TrimSpace(fmt.Sprintf("the %s %.*s", kind, maxQuoted, literal))
 	}
 	if wrong.Field == "" {
-		return fmt.Errorf("the JSON cannot be %s", found)
+		return fmt.Errorf("%s is in the wrong place", found)
 	}
 	return fmt.Errorf("the field %.*q cannot have %s", maxQuoted, lastName(wrong.Field), found)
 }

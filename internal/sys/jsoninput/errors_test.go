@@ -1,4 +1,4 @@
-package jsonerr
+package jsoninput
 
 import (
 	"encoding/json"
@@ -22,7 +22,7 @@ func TestErrorsNameNoTypeOfGo(t *testing.T) {
 	long := strings.Repeat("9", 1000)
 	for text, want := range map[string]string{
 		`{"rev":1}`:            `<nil>`,
-		`[]`:                   `the JSON cannot be a list`,
+		`[]`:                   `a list is in the wrong place`,
 		`{"rev":"1"}`:          `the field "rev" cannot have a string`,
 		`{"rev":1.5}`:          `the field "rev" cannot have the number 1.5`,
 		`{"rev":` + long + `}`: `the field "rev" cannot have the number ` + long[:maxQuoted],
