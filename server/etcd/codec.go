@@ -20,17 +20,33 @@ type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(proto.Name)} }
 
-// Marshal encodes an answer. A large answer gets a buffer of the size that it has reserved: above 32 KiB, the smallest
-// buffer in the pool of gRPC has 1 MiB.
+// maxPooledAnswer is the size of the largest answer whose buffer is reused, as in the pool of gRPC.
+const maxPooledAnswer = 2 << 20
+
+// largeBuffers has buffers that exceed a large answer by at most a sixteenth. Without a pool, the garbage collector
+// would slow down reads of the largest values.
+var largeBuffers = func() mem.BufferPool {
+	var sizes []int
+	for size := memory.LargeMessage; size < maxPooledAnswer; size += size / 16 {
+		sizes = append(sizes, size)
+	}
+	return mem.NewTieredBufferPool(append(sizes, maxPooledAnswer)...)
+}()
+
+// Marshal encodes an answer. A large answer must take about what it has reserved, but above 32 KiB, the smallest buffer
+// in the pool of gRPC has 1 MiB.
 func (codec) Marshal(answer any) (mem.BufferSlice, error) {
 	m := answer.(protobuf.Message)
 	size := protobuf.Size(m)
 	encoder := protobuf.MarshalOptions{UseCachedSize: true}
-	if size > memory.LargeMessage || mem.IsBelowBufferPoolingThreshold(size) {
+	if size > maxPooledAnswer || mem.IsBelowBufferPoolingThreshold(size) {
 		data, err := encoder.Marshal(m)
 		return mem.BufferSlice{mem.SliceBuffer(data)}, err
 	}
 	pool := mem.DefaultBufferPool()
+	if size > memory.LargeMessage {
+		pool = largeBuffers
+	}
 	buffer := pool.Get(size)
 	_, err := encoder.MarshalAppend((*buffer)[:0], m)
 	return mem.BufferSlice{mem.NewBuffer(buffer, pool)}, err

@@ -152,10 +152,11 @@ func TestEachRequestOfAStreamHasItsOwnLimit(t *testing.T) {
 }
 
 func TestLargeAnswerTakesWhatItHasReserved(t *testing.T) {
-	for _, size := range []int{memory.LargeMessage, 100_000} {
+	for _, size := range []int{memory.LargeMessage, 100_000, 2<<20 - 4, 2 << 20} {
 		answer := &pb.SnapshotResponse{Blob: make([]byte, size)}
 		data, err := newCodec().Marshal(answer)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, proto.Size(answer), cap(data[0].ReadOnlyData()))
+		assert.Equal(t, proto.Size(answer), data.Len())
+		assert.T(t, cap(data[0].ReadOnlyData()) <= data.Len()+data.Len()/16, size)
 	}
 }
