@@ -214,7 +214,7 @@ type stalledReader struct {
 }
 
 func (w *stalledReader) Write(p []byte) (int, error) {
-	if len(p) > memory.LargeMessage {
+	if len(p) >= memory.LargeMessage {
 		<-w.ended
 	}
 	return len(p), nil
@@ -264,16 +264,18 @@ func TestListingAndSearchHoldLittleWhileTheyWait(t *testing.T) {
 		name := filled("n", 4000)
 		rewritten("/a/%d"+name, names, "")(tr)
 		v := viewOf(t, Config{Node: tr, Memory: 192 << 20})
-		for _, url := range []string{"/_/files/a", "/_/find?glob=/a/*", "/_/find?text=n"} {
-			others, _ := v.answers.Enter(t.Context(), v.config.Memory)
+		others, _ := v.answers.Enter(t.Context(), v.config.Memory)
+		urls, found := []string{"/_/files/a", "/_/find?glob=/a/*", "/_/find?text=n"}, make(chan int)
+		for _, url := range urls {
 			before := live()
-			found := make(chan int)
 			go func() { found <- strings.Count(get(v, url).Body.String(), name) }()
 			if held := live() - before; held > int64(names*len(name)/2) {
 				t.Errorf("%s holds %d bytes", url, held)
 			}
-			others.Release()
-			assert.Equal(t, names, <-found, url)
+		}
+		others.Release()
+		for range urls {
+			assert.Equal(t, names, <-found)
 		}
 	})
 }
