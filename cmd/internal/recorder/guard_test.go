@@ -33,10 +33,10 @@ func TestNewSegmentDoesNotReplaceAJournalThatAppearsDuringItsSync(t *testing.T) 
 	c, file := startCluster(t, 1000), journalIn(t)
 	var isSwitching, hasAppeared atomic.Bool
 	defer replaceDisk(func(synced *os.File) error {
-		if synced.Name() == file+changesSuffix && exists(file+newSuffix) {
+		if filepath.Ext(synced.Name()) == changesSuffix && exists(file+newSuffix) {
 			isSwitching.Store(true)
 		}
-		if synced.Name() != file+newSuffix || !isSwitching.Load() || hasAppeared.Load() {
+		if filepath.Ext(synced.Name()) != newSuffix || !isSwitching.Load() || hasAppeared.Load() {
 			return nil
 		}
 		hasAppeared.Store(true)

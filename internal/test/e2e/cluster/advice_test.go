@@ -274,7 +274,7 @@ var destructiveSteps = map[string]struct{ pattern, script string }{
 	"empty":   {`repair the disk of [0-9.]+\.(\d):.* an empty disk`, `kill -9 $(pid $1); wake $1; ended $1; rm -r $dir/disk.$1/*; launch $1`},
 	"replace": {`member replace [0-9a-z.]*(\d):`, `crash $1; succeed $1`},
 	"escape":  {`ca=[0-9.]+\.(\d):\d+' escape`, `crash 2 3; eventually ask $1 escape $(ask $1 self)`},
-	"other":   {`(doozer salvage|move the [^,.]* away|delete [^ ]*disk|without data)`, `false`},
+	"other":   {`(doozer salvage|move the [^,.]* away|move all files out|delete [^ ]*disk|without data)`, `false`},
 }
 
 // adviceWords adds to the functions of the drills. A file in $dir/written stands for each acknowledged write.
@@ -284,6 +284,7 @@ const adviceWords = `
 	tolerant() { # as after an escape, locks may be suspended
 		for n; do
 			ask $n status -json >$dir/said 2>/dev/null || :
+			[ -s $dir/said ] || return # jq 1.6 accepts an empty input
 			jq -e '.tolerates > 0 and all(.trouble[]; startswith("locks are suspended"))' $dir/said &>/dev/null || return
 		done
 	}
@@ -330,7 +331,8 @@ const adviceWords = `
 	fi
 `
 
-// Status says what it knows of each fault. Its destructive advice loses no acknowledged write.
+// Status says what it knows of each fault. Its destructive advice loses no acknowledged write, and the cluster
+// then survives the loss of a host.
 func TestStatusAdvice(t *testing.T) {
 	need.Slow(t)
 	t.Parallel()
@@ -386,7 +388,9 @@ func (a adviceCase) run(t *testing.T) {
 		for n in ` + spaced(all) + `; do
 			[ $(ask $n get /kept) = precious ]
 			for name in $(ls $dir/written); do [ $(ask $n get /written/$name) = 1 ]; done
-		done`)
+		done
+		set -- ` + spaced(all) + `
+		crash $1; eventually ask $2 put /after 1`)
 }
 
 func spaced(hosts string) string { return strings.Join(strings.Split(hosts, ""), " ") }

@@ -1,0 +1,258 @@
+package cluster
+
+import (
+	"cmp"
+	"path/filepath"
+	"testing"
+
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+// A remedyCase causes a fault, waits for the words of a remedy, and does no more than these words say.
+type remedyCase struct {
+	name    string
+	hosts   int            // that vote; 0 means 3. One more is a spare
+	prepare string         // precedes the first start, and the script; "" gives each host a disk
+	corrupt map[int]string // if set, all nodes crash before the script, and these hosts get other values in their journals
+	script  string
+	remain  string // the hosts that must be healthy afterwards; "" means 1 to 3
+}
+
+// Scripts for remedyCase.prepare.
+const (
+	withoutDisks = `:`
+	withSecret   = `disks 1 2 3; export DOOZER_RWSECRET=write DOOZER_ROSECRET=read
+		ask() { doozer -a "doozer:?ca=$(addr $1)&sk=write" "${@:2}"; }`
+	withoutDurable = `launch() { for n; do mkdir -p lazy.$n; run $n -a $(list 1 2 3) -journal $dir/lazy.$n/journal; done; }`
+)
+
+var remedyCases = []remedyCase{
+	{name: "all locks are deleted", script: `
+		rm disk.?/journal.lock
+		for n in 1 2 3; do logs $n 'journal.lock is missing.*restart this node'; done
+		for n in 1 2 3; do advises $n 'journal.lock is missing.*restart this node'; relaunch $n; done`},
+	{name: "one mark is deleted", script: `
+		rm disk.3/journal.disk
+		logs 3 'journal.disk was deleted.*wait until the cluster has adopted this disk'`},
+	{name: "one host loses its lock and its mark", script: `
+		rm disk.3/journal.{lock,disk}
+		advises 3 'journal.disk are missing.*restart this node, but only if the cluster still takes writes'
+		ask 1 put /probe 1; relaunch 3`},
+	{name: "all hosts lose both, and one is salvaged", script: `
+		rm disk.?/journal.{lock,disk}
+		advises 1 "journal.disk are missing.*run 'doozer backup', and see 'doozer help salvage'"
+		ask 1 backup saved
+		stop 1 2 3; doozer salvage $(best); launch 1 2 3`},
+	{name: "all hosts lose both, and one escapes", script: `
+		rm disk.?/journal.{lock,disk}
+		advises 1 'doozer help escape'
+		stop 2 3; retry ask 1 escape $(ask 1 self); launch 2 3
+		advises 1 'restart this node, but only .* or after an escape'
+		relaunch 1`},
+	{name: "all marks are deleted", script: `
+		rm disk.?/journal.disk
+		advises 1 "journal.disk was deleted.*run 'doozer backup', and see 'doozer help salvage'"
+		ask 1 backup saved
+		stop 1 2 3; doozer salvage $(best); launch 1 2 3`},
+	{name: "the journals have moved without their marks", script: `
+		stop 1 2 3
+		for n in 1 2 3; do mv disk.$n former.$n; disks $n; mv former.$n/journal disk.$n; done
+		launch 1 2 3
+		for n in 1 2 3; do advises $n 'journal.disk is missing.*stop doozerd, move the other files of its former directory too, and start it again'; done
+		for n in 1 2 3; do stop $n; mv former.$n/* disk.$n; launch $n; done`},
+	{name: "deleted journals give way to a backup", script: `
+		ask 1 backup saved; crash 1 2 3; rm disk.?/journal; launch 1 2 3
+		advises 1 'or copy a backup there'
+		cp saved disk.1/journal`},
+	{name: "deleted journals give way to an empty store", script: `
+		ask 1 backup saved; crash 1 2 3; rm disk.?/journal; launch 1 2 3
+		advises 1 'To start empty on purpose, stop doozerd and delete [^ ]*journal.disk on each host'
+		stop 1 2 3; rm disk.?/journal.disk; launch 1 2 3
+		well 1; ask 1 restore saved`},
+	{name: "a journal is salvaged while the other hosts wait", script: `
+		for value in victim later last; do ask 1 put /other $value; done
+		stored last; crash 1 2 3; sed -i s/victim/viktim/ disk.[12]/journal; launch 1 2 3
+		advises 1 "stop doozerd on the host with the best journal, run 'doozer salvage [^ ]*' there, and start it again"
+		stop 3; doozer salvage disk.3/journal; launch 3`},
+	{name: "a durable host has the volume of another cluster", script: `
+		crash 1 2 3; rm -r disk.3/*; alone 3; launch 1 2 3
+		advises 3 'stop doozerd here, move all files out of its journal.s directory, and start it again'
+		stop 3; mkdir away; mv disk.3/* away; launch 3`},
+	{name: "a durable host runs a second cluster", script: `
+		crash 1 2 3; rm -r disk.3/*; run 3; serving 3; ask 3 put /foreign 1; launch 1 2
+		advises 1 'stop the nodes of the wrong one, move all files out of their journals. directories, and start them with a host of the right one in -a'
+		stop 3; mkdir away; mv disk.3/* away; run 3 -a $(list 1 3)`},
+	{name: "a foreign journal blocks a restart", prepare: withoutDurable, script: `
+		crash 1 2 3; disks 3; alone 3; doozer salvage disk.3/journal; mv disk.3/journal lazy.3; rm -r disk.3; launch 1 2 3
+		retry grep 'move the wrong file away and start that host again' log.1 log.2 log.3
+		mv lazy.3/journal away; relaunch 3`},
+	{name: "an empty cluster has set the journal aside", prepare: withoutDurable, script: `
+		crash 1 2 3; mv lazy.3 volume; rm -r lazy.?; start 1 2 3; well 1 2 3
+		stop 3; rm -r lazy.3; mv volume lazy.3; launch 3
+		advises 3 "which this one lacks: ([^ ]*) .*run 'doozer restore' with that file, on that host. Then move the file away"
+		ask 3 restore $match; mv $match away`},
+	{name: "a durable host has another name", script: `
+		stop 3; flags="$flags -c other" launch 3
+		advises 3 'start doozerd with the release and the name \(-c\) that have written the journal'
+		relaunch 3`},
+	{name: "a host is started without its list", prepare: withoutDurable, script: `
+		ask 1 put -sync /other synced; stored synced; crash 1 2 3; run 1 -l 127.0.0.1:0 -journal $dir/lazy.1/journal
+		logs 1 'start each host with the addresses of all'
+		ended 1; launch 1 2 3`},
+	{name: "the lists differ", prepare: withoutDurable, script: `
+		crash 1 2 3; launch 1; run 2 -a $(list 1 2 4) -journal $dir/lazy.2/journal
+		advises 1 'start all hosts with the same -a'
+		relaunch 2; launch 3`},
+	{name: "most hosts are gone for good", prepare: withoutDurable, script: `
+		crash 1 2 3; rm -r lazy.[23]; launch 1
+		logs 1 'start this host with only the addresses that are left'
+		stop 1; run 1 -a $(list 1) -journal $dir/lazy.1/journal; serving 1
+		start 2 3; for n in 2 3; do ask 1 member add $(addr $n); done`},
+	{name: "a durable voter is removed", hosts: 4, script: `
+		crash 4; obey 1 'if you do not replace it, remove it'`},
+	{name: "the slot of a voter is closed", hosts: 4, prepare: withoutDisks, script: `
+		crash 4; obey 1 'if you do not replace it, close its slot'`},
+	{name: "the disk of a voter is added", remain: "1234", script: `
+		disks 4; run 4 -a $(list 1 2 3 4); serving 4; stop 3
+		obey 1 'replaces a host, add it'
+		launch 3`},
+	{name: "only one host is durable", prepare: withoutDisks, script: `
+		disks 1; relaunch 1
+		advises 1 'restart the remaining hosts in turn with -journal and -durable'
+		for n in 2 3; do voting 1 2 3; disks $n; relaunch $n; serving $n; done
+		advises 1 'most disks have'`},
+	{name: "the quota is raised", prepare: `disks 1 2 3; flags="$flags -quota 1M"`, script: `
+		exceed; advises 1 'restart the nodes one by one with more memory or a higher -quota'
+		for n in 1 2 3; do flags="$flags -quota 8M" relaunch $n; serving $n; voting $n; done
+		retry grow`},
+	{name: "files are deleted for the quota", prepare: `disks 1 2 3; flags="$flags -quota 1M"`, script: `
+		exceed; advises 1 'delete files that are no longer needed'
+		for name in $(ask 1 ls /large); do ask 1 del /large/$name -1; done
+		retry grow`},
+	{name: "a host lists the ports of the WebView", prepare: `flags="$flags -w :8000"`, script: `
+		run 4 -a $net.1:8000,$net.2:8000,$(addr 4)
+		advises 4 'give -a the port of that node.s -l'
+		stop 4; run 4 -a $(list 1 2 4); serving 4
+		[ "$(ask 4 get /kept)" = precious ]`},
+	{name: "a slot has never had a voter", prepare: withoutDisks, script: `
+		ask 1 add /ctl/cal/3 </dev/null; obey 1 'if there is none for slot 3, close it'`},
+	{name: "a host has no TLS", prepare: `disks 1 2 3; [ -e ca.pem ] || certify 30 1 2 3`, script: `
+		stop 3; mv cert3.pem away; launch 3
+		logs 3 'with -tlscert if the other has that'
+		mv away cert3.pem; relaunch 3`},
+	{name: "a host in memory has another name", prepare: withoutDisks, script: `
+		stop 3; flags="$flags -c other" launch 3
+		logs 3 'again, with the -c of the other'
+		relaunch 3`},
+	{name: "a cluster in memory is split by an escape", prepare: withoutDisks, script: `
+		kill -STOP $(pid 1) $(pid 2); retry ask 3 escape $(ask 3 self); kill -CONT $(pid 1) $(pid 2)
+		advises 1 'Decide whose data you keep, and restart doozerd on the hosts of the other one'
+		crash 3; launch 3`},
+	{name: "a durable cluster is split by an escape", script: `
+		kill -STOP $(pid 1) $(pid 2); retry ask 3 escape $(ask 3 self); retry grep 'has taken over' log.3; kill -CONT $(pid 1) $(pid 2)
+		advises 1 'Decide whose data you keep, and restart doozerd on the hosts of the other one. If they have journals, follow the remedy for split brain'
+		advises 1 'stop the nodes of the wrong one, move all files out'
+		stop 1 2; for n in 1 2; do mkdir away.$n; mv disk.$n/* away.$n; done; launch 1 2`},
+	{name: "durable hosts were started alone", script: `
+		crash 1 2 3; rm -r disk.?/*
+		for n in 1 2 3; do run $n; done; serving 1 2 3; ask 1 put /kept precious
+		logs 1 'for one cluster, start each host with the list of all.*give the others an empty directory'
+		stop 1 2 3; rm disk.[23]/*; start 1 2 3
+		advises 1 'Let observers vote, by .* member add .* until there are three voters'
+		for n in 2 3; do ask 1 member add $(addr $n); done`},
+	{name: "all journals differ", corrupt: map[int]string{2: "previous", 3: "precinct"}, script: `
+		launch 1 2 3
+		advises 1 "stop all hosts, .* run 'doozer salvage' on the right one, move the others away, and start the hosts again"
+		stop 1 2 3; doozer salvage disk.1/journal; mv disk.2/journal away.2; mv disk.3/journal away.3; launch 1 2 3`},
+	{name: "journals of synced writes have moved without their marks", prepare: withoutDurable, script: `
+		ask 1 put -sync /other synced; stored synced; crash 1 2 3
+		for n in 1 2 3; do mv lazy.$n former.$n; mkdir lazy.$n; mv former.$n/journal lazy.$n; done; launch 1 2 3
+		advises 1 'with their disks .a moved journal needs the files beside it'
+		stop 1 2 3; for n in 1 2 3; do mv former.$n/* lazy.$n; done; launch 1 2 3`},
+	{name: "a host in memory has lost its list", prepare: withoutDisks, script: `
+		kill -STOP $(pid 1); crash 2 3; run 3; serving 3; kill -CONT $(pid 1)
+		logs 1 "save that by 'doozer backup' if you need it, and start this process again"
+		ask 1 backup saved; crash 1; start 1 2; ask 3 restore saved
+		for n in 1 2; do ask 3 member add $(addr $n); done`},
+	{name: "all hosts have lost their secret", prepare: withSecret, script: `
+		token=$(ask 1 grant operator -admin); stop 1 2 3; DOOZER_RWSECRET= DOOZER_ROSECRET= launch 1 2 3
+		ask() { doozer -a "doozer:?ca=$(addr $1)&sk=$token" "${@:2}"; }
+		advises 1 'start doozerd again with DOOZER_RWSECRET and DOOZER_ROSECRET'
+		relaunch 1 2 3`},
+	{name: "a separate journal may only read", prepare: withSecret, script: `
+		stop 3; mv disk.3 lazy.3; run 3 -a $(list 1 2 3) -recover $dir/lazy.3/journal
+		(exec doozer -a "doozer:?ca=$(addr 3)&sk=$DOOZER_ROSECRET" journal lazy.3/journal &>log.4) &
+		echo $! >pid.4
+		anywhere() { says 1 "$1" || says 2 "$1" || says 3 "$1"; } # the journal may follow any member
+		retry anywhere 'or stop it and start doozerd with -journal'
+		kill $(pid 4); gone $(pid 4); rm pid.4; stop 3; run 3 -a $(list 1 2 3) -journal $dir/lazy.3/journal`},
+}
+
+// remedyWords adds to adviceWords.
+const remedyWords = `
+	trap 'echo "failed: $BASH_COMMAND" >&2' ERR
+	list() { local n; for n; do addr $n; done | paste -sd,; }
+	stop() { local n; for n; do kill $(pid $n); done; ended "$@"; }
+	relaunch() { stop "$@"; launch "$@"; }
+	retry() {
+		local until=$((SECONDS + patience))
+		until "$@"; do
+			[ $SECONDS -lt $until ] || { echo "never: $*"; cat said; return 1; } >&2
+			sleep 0.3
+		done
+	}
+	well() { retry tolerant "$@"; }
+	stored() { local file; for file in {disk,lazy}.?; do [ ! -d $file ] || retry grep -qs $1 $file/journal; done; }
+
+	# advises N PATTERN waits for a remedy in the status of a host, and sets $match to the first group. obey runs its command.
+	says() { ask $1 -timeout 2s status >said 2>&1 || :; [[ $(tr -s '\n ' ' ' <said) =~ $2 ]] && match=${BASH_REMATCH[1]-}; }
+	advises() { retry says "$@"; }
+	obey() { advises $1 "$2: doozer"; eval "$(grep -m1 -A1 "$2" said | tail -n 1)"; }
+
+	# alone N leaves the journal of another cluster on a disk.
+	alone() { run $1; serving $1; ask $1 put /foreign 1; stop $1; }
+	best() { for n in 1 2 3; do doozer salvage -n disk.$n/journal; done | sort -nk7 | awk 'END { print $1 }'; }
+	grow() { head -c 50000 /dev/zero | ask 1 set /large/$RANDOM -1; }
+	exceed() { while grow; do :; done; }
+`
+
+// After each remedy, all hosts have the data, and the cluster survives the loss of a host.
+func TestRemedies(t *testing.T) {
+	need.Slow(t)
+	t.Parallel()
+	for _, r := range remedyCases {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			need.Programs(t, "jq", "openssl")
+			needHosts(t)
+			r.run(t)
+		})
+	}
+}
+
+func (r remedyCase) run(t *testing.T) {
+	founders := max(r.hosts, 3)
+	c, err := New(bins, Options{Hosts: founders + 1, Founders: founders, Flags: testFlags})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if t.Failed() {
+			t.Log(c.Logs())
+		}
+		c.Close()
+	}()
+	words := adviceWords + remedyWords + cmp.Or(r.prepare, `disks $(seq $founders)`) + "\n"
+	c.sh(t, words+`start $(seq $founders); well $(seq $founders); ask 1 put /kept precious; stored precious`)
+	if r.corrupt != nil {
+		c.sh(t, words+`crash $(seq $founders)`)
+	}
+	for n, value := range r.corrupt {
+		replaceValue(t, filepath.Join(c.File("disk", n), "journal"), "precious", value)
+	}
+	c.sh(t, words+r.script+`
+		set -- `+spaced(cmp.Or(r.remain, "123"))+`
+		well "$@"
+		for n; do [ "$(retry ask $n get -latest /kept)" = precious ]; done
+		crash $1; retry ask $2 put /after 1`)
+}
