@@ -54,7 +54,7 @@ func (t Total) UnreadEvents() int64 { return int64(t) / 8 }
 // WebAnswers is for the large answers of the HTTP port.
 func (t Total) WebAnswers() int64 { return int64(t) / 16 }
 
-// OneAnswer is for an answer that exceeds EtcdAnswers, and so is the only one. It has room for all data.
+// OneAnswer is for an answer that exceeds EtcdAnswers, and so is the only such one. It has room for all data.
 func (t Total) OneAnswer() int64 { return t.Quota() + t.EtcdAnswers() }
 
 // LinkQueue is for the frames that wait for one other member.

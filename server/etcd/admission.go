@@ -54,7 +54,7 @@ type exchange struct {
 func newAdmission(c *Config) *admission {
 	m := memory.Total(c.Memory)
 	return &admission{
-		requests: memory.NewGate(m.Requests()), answers: memory.NewGate(m.EtcdAnswers()),
+		requests: memory.NewGate(m.Requests()), answers: memory.NewSharedGate(m.EtcdAnswers()),
 		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.EtcdAnswers()/2, maxJSONAnswer),
 		decoding: memory.NewGate(memory.JSONAtOnce),
 
@@ -88,7 +88,7 @@ func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, mor
 			return nil, nil
 		case int64(size) > a.maxJSONAnswer:
 			return nil, status.Errorf(codes.ResourceExhausted,
-				"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once", memory.Format(a.maxJSONAnswer))
+				"doozerd: this node has memory for %s in an answer with JSON: ask for fewer keys at once, or use gRPC", memory.Format(a.maxJSONAnswer))
 		}
 		size *= jsonCopies
 	}
