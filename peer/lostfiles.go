@@ -15,20 +15,34 @@ type lostFiles struct {
 	mark bool // the identity of the disk is lost, even if the node has written another mark since
 }
 
-// describe returns empty strings if no file is lost.
-func (l lostFiles) describe(journal string) (cause, remedy string) {
-	const withoutQuorum = "If writes fail because most hosts have lost that mark, run 'doozer backup', and see 'doozer help salvage'"
+// cause returns "" if no file is lost.
+func (l lostFiles) cause(journal string) string {
 	switch {
 	case l.lock && l.mark:
-		return fmt.Sprintf("%s.lock and %[1]s.disk are missing", journal),
-			"if a volume is missing, mount it. Otherwise restart this node, " +
-				"but only if the cluster still takes writes, or after an escape. " + withoutQuorum
+		return fmt.Sprintf("%s.lock and %[1]s.disk are missing", journal)
 	case l.lock:
-		return journal + ".lock is missing", "restart this node, which creates that file"
+		return journal + ".lock is missing"
 	case l.mark:
-		return journal + ".disk was deleted or damaged", "wait until the cluster has adopted this disk as a new one. " + withoutQuorum
+		return journal + ".disk was deleted or damaged"
 	}
-	return "", ""
+	return ""
+}
+
+// remedy warns of a restart only where writes need the mark. A node without a quorum of disks would not serve again.
+func (l lostFiles) remedy(writesNeedDisks bool) string {
+	const withoutQuorum = "If writes fail because most hosts have lost that mark, run 'doozer backup', and see 'doozer help salvage'"
+	switch {
+	case !l.mark:
+		return "restart this node, which creates the .lock file"
+	case l.lock && writesNeedDisks:
+		return "if a volume is missing, mount it. Otherwise restart this node, " +
+			"but only if the cluster still takes writes, or after an escape. " + withoutQuorum
+	case l.lock:
+		return "if a volume is missing, mount it. Otherwise restart this node, but only if the cluster still takes writes"
+	case writesNeedDisks:
+		return "do not restart this node. If writes work, wait until the cluster has adopted this disk as a new one. " + withoutQuorum
+	}
+	return "wait until this node has written that file again"
 }
 
 // noteLostFiles takes the files that a look at the mark has missed, and logs a new loss.
@@ -43,20 +57,20 @@ func (s *running) noteLostFiles(missed lostFiles) {
 	if s.lostFiles.mark && awaitsAdoption {
 		missed.mark = true
 	}
-	cause, remedy := missed.describe(s.config.Journal)
+	cause := missed.cause(s.config.Journal)
 	if cause != "" && missed != s.lostFiles {
-		s.log.Warn("the disk of this host has lost a file", "cause", cause, "remedy", remedy)
+		s.log.Warn("the disk of this host has lost a file", "cause", cause, "remedy", missed.remedy(record.Commits()))
 	}
 	s.lostFiles = missed
 }
 
 // addLostFiles reports a loss. The loss is a problem only if writes wait for the disks.
 func (s *running) addLostFiles(status *membership.Status) {
-	cause, remedy := s.lostFiles.describe(s.config.Journal)
+	cause, remedy := s.lostFiles.cause(s.config.Journal), s.lostFiles.remedy(s.core.Disks().Commits())
 	switch {
 	case cause == "":
 	case s.core.Disks().Commits():
-		text := "the disk of " + s.config.Addr + " does not count: " + cause
+		text := "the disk of " + s.config.Addr + " has lost a file: " + cause
 		status.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: remedy}}})
 	default:
 		status.Advice = append(status.Advice, cause+": "+remedy)
@@ -72,7 +86,7 @@ func (s *seeking) hasStartedWithoutMark() bool {
 // missingMarkAdvice is for a node that starts with the journal of a listed disk, and finds no mark.
 func missingMarkAdvice(journal string) string {
 	return journal + ".disk is missing or damaged: if you have moved the journal, stop doozerd, " +
-		"move the other files of its former directory too, and start it again"
+		"move all files that begin with its name too, and start it again"
 }
 
 // explainOtherDisks returns the error of a single host whose disk is no quorum for the journal r.

@@ -35,3 +35,10 @@ func TestSingleHostNamesTheMarkOnlyIfItIsMissing(t *testing.T) {
 	assert.Equal(t, nil, f.Store(diskmark.Mark{Host: "B:1", Hosts: "B:1 C:1 D:1"}))
 	assert.Equal(t, errOtherDisks, e.explainOtherDisks(r))
 }
+
+func TestOnlyTheLostMarkOfADurableNodeLeadsToSalvage(t *testing.T) {
+	for _, lost := range []lostFiles{{lock: true}, {mark: true}, {lock: true, mark: true}} {
+		assert.Equal(t, lost.mark, strings.Contains(lost.remedy(true), "salvage"), lost)
+		assert.T(t, !strings.Contains(lost.remedy(false), "salvage"), lost)
+	}
+}

@@ -63,8 +63,8 @@ func (s *running) absentHosts(dialled []link.Peer) (absent []link.Peer) {
 }
 
 // chooseSide is the remedy for two histories. No node can tell which one is right.
-const chooseSide = "back up both clusters, and compare their data. Then stop the nodes of the wrong one, move all " +
-	"files out of their journals' directories, and start them with a host of the right one in -a"
+const chooseSide = "back up both clusters, and compare their data. Then stop the nodes of the wrong one, move away all " +
+	"files that begin with their journals' names, and start them with a host of the right one in -a"
 
 // addOtherClusters reports a split brain.
 func (s *running) addOtherClusters(status *membership.Status) {

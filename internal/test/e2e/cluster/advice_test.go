@@ -274,7 +274,7 @@ var destructiveSteps = map[string]struct{ pattern, script string }{
 	"empty":   {`repair the disk of [0-9.]+\.(\d):.* an empty disk`, `kill -9 $(pid $1); wake $1; ended $1; rm -r $dir/disk.$1/*; launch $1`},
 	"replace": {`member replace [0-9a-z.]*(\d):`, `crash $1; succeed $1`},
 	"escape":  {`ca=[0-9.]+\.(\d):\d+' escape`, `crash 2 3; eventually ask $1 escape $(ask $1 self)`},
-	"other":   {`(doozer salvage|move the [^,.]* away|move all files out|delete [^ ]*disk|without data)`, `false`},
+	"other":   {`(doozer salvage|move the [^,.]* away|move away all files|delete [^ ]*disk|without data)`, `false`},
 }
 
 // adviceWords adds to the functions of the drills. A file in $dir/written stands for each acknowledged write.

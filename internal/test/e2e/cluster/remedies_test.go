@@ -58,8 +58,8 @@ var remedyCases = []remedyCase{
 		stop 1 2 3
 		for n in 1 2 3; do mv disk.$n former.$n; disks $n; mv former.$n/journal disk.$n; done
 		launch 1 2 3
-		for n in 1 2 3; do advises $n 'journal.disk is missing.*stop doozerd, move the other files of its former directory too, and start it again'; done
-		for n in 1 2 3; do stop $n; mv former.$n/* disk.$n; launch $n; done`},
+		for n in 1 2 3; do advises $n 'journal.disk is missing.*stop doozerd, move all files that begin with its name too, and start it again'; done
+		for n in 1 2 3; do stop $n; mv former.$n/journal* disk.$n; launch $n; done`},
 	{name: "deleted journals give way to a backup", script: `
 		ask 1 backup saved; crash 1 2 3; rm disk.?/journal; launch 1 2 3
 		advises 1 'or copy a backup there'
@@ -76,12 +76,12 @@ var remedyCases = []remedyCase{
 		stop 3; doozer salvage disk.3/journal; launch 3`},
 	{name: "a durable host has the volume of another cluster", script: `
 		crash 1 2 3; rm -r disk.3/*; alone 3; launch 1 2 3
-		advises 3 'stop doozerd here, move all files out of its journal.s directory, and start it again'
-		stop 3; mkdir away; mv disk.3/* away; launch 3`},
+		advises 3 'stop doozerd here, move away all files that begin with its journal.s name, and start it again'
+		stop 3; mkdir away; mv disk.3/journal* away; launch 3`},
 	{name: "a durable host runs a second cluster", script: `
 		crash 1 2 3; rm -r disk.3/*; run 3; serving 3; ask 3 put /foreign 1; launch 1 2
-		advises 1 'stop the nodes of the wrong one, move all files out of their journals. directories, and start them with a host of the right one in -a'
-		stop 3; mkdir away; mv disk.3/* away; run 3 -a $(list 1 3)`},
+		advises 1 'stop the nodes of the wrong one, move away all files that begin with their journals. names, and start them with a host of the right one in -a'
+		stop 3; mkdir away; mv disk.3/journal* away; run 3 -a $(list 1 3)`},
 	{name: "a foreign journal blocks a restart", prepare: withoutDurable, script: `
 		crash 1 2 3; disks 3; alone 3; doozer salvage disk.3/journal; mv disk.3/journal lazy.3; rm -r disk.3; launch 1 2 3
 		retry grep 'move the wrong file away and start that host again' log.1 log.2 log.3
@@ -151,8 +151,8 @@ var remedyCases = []remedyCase{
 	{name: "a durable cluster is split by an escape", script: `
 		kill -STOP $(pid 1) $(pid 2); retry ask 3 escape $(ask 3 self); retry grep 'has taken over' log.3; kill -CONT $(pid 1) $(pid 2)
 		advises 1 'Decide whose data you keep, and restart doozerd on the hosts of the other one. If they have journals, follow the remedy for split brain'
-		advises 1 'stop the nodes of the wrong one, move all files out'
-		stop 1 2; for n in 1 2; do mkdir away.$n; mv disk.$n/* away.$n; done; launch 1 2`},
+		advises 1 'stop the nodes of the wrong one, move away all files'
+		stop 1 2; for n in 1 2; do mkdir away.$n; mv disk.$n/journal* away.$n; done; launch 1 2`},
 	{name: "durable hosts were started alone", script: `
 		crash 1 2 3; rm -r disk.?/*
 		for n in 1 2 3; do run $n; done; serving 1 2 3; ask 1 put /kept precious
@@ -168,7 +168,7 @@ var remedyCases = []remedyCase{
 		ask 1 put -sync /other synced; stored synced; crash 1 2 3
 		for n in 1 2 3; do mv lazy.$n former.$n; mkdir lazy.$n; mv former.$n/journal lazy.$n; done; launch 1 2 3
 		advises 1 'with their disks .a moved journal needs the files beside it'
-		stop 1 2 3; for n in 1 2 3; do mv former.$n/* lazy.$n; done; launch 1 2 3`},
+		stop 1 2 3; for n in 1 2 3; do mv former.$n/journal* lazy.$n; done; launch 1 2 3`},
 	{name: "a host in memory has lost its list", prepare: withoutDisks, script: `
 		kill -STOP $(pid 1); crash 2 3; run 3; serving 3; kill -CONT $(pid 1)
 		logs 1 "save that by 'doozer backup' if you need it, and start this process again"
