@@ -356,9 +356,16 @@ func (s *running) logGreeting(m recovery.Message) {
 
 // logExpectedBy logs from time to time that the member of another cluster at addr expects this host.
 func (s *running) logExpectedBy(addr string) {
-	if s.mayBeSecondCluster() && s.refusedLog.Due(s.core.Clock(), "another cluster") {
-		s.log.Warn("a member of another cluster expects this host: if it belongs to that one, start doozerd again with this option", "option", "-a "+addr)
+	if !s.mayBeSecondCluster() || !s.refusedLog.Due(s.core.Clock(), "another cluster") {
+		return
 	}
+	const text = "a member of another cluster expects this host: if it belongs to that one, "
+	if s.config.Recover == nil {
+		s.log.Warn(text+"start doozerd again with this option", "option", "-a "+addr)
+		return
+	}
+	// A host with a journal must be in its own list, and the journal now has the data of the second cluster.
+	s.log.Warn(text+"stop doozerd, move all files out of its journal's directory, and start it with all hosts in -a", "member", addr)
 }
 
 // mayBeSecondCluster reports whether this node has created an empty cluster without a look at other hosts. A cluster with an origin has the

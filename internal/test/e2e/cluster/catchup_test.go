@@ -96,6 +96,11 @@ func TestOneHostNeverOutvotesTwo(t *testing.T) {
 }
 
 func replaceValue(t *testing.T, file, from, to string) {
+	rewriteJournal(t, file, func(r *journal.Record) { r.Body = bytes.ReplaceAll(r.Body, []byte(from), []byte(to)) })
+}
+
+// rewriteJournal changes each record of a file, and keeps the checksums valid.
+func rewriteJournal(t *testing.T, file string, change func(*journal.Record)) {
 	content, err := os.ReadFile(file)
 	assert.Equal(t, nil, err)
 	r, err := journal.NewReader(bytes.NewReader(content))
@@ -105,7 +110,7 @@ func replaceValue(t *testing.T, file, from, to string) {
 	for err == nil {
 		var record journal.Record
 		if record, err = r.Next(); err == nil {
-			record.Body = bytes.ReplaceAll(record.Body, []byte(from), []byte(to))
+			change(&record)
 			err = w.Write(record)
 		}
 	}

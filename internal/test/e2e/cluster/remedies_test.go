@@ -5,25 +5,33 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/store"
 )
 
 // A remedyCase causes a fault, waits for the words of a remedy, and does no more than these words say.
 type remedyCase struct {
-	name    string
-	hosts   int            // that vote; 0 means 3. One more is a spare
-	prepare string         // precedes the first start, and the script; "" gives each host a disk
-	corrupt map[int]string // if set, all nodes crash before the script, and these hosts get other values in their journals
-	script  string
-	remain  string // the hosts that must be healthy afterwards; "" means 1 to 3
+	name     string
+	hosts    int            // that vote; 0 means 3. Two more are spares
+	prepare  string         // precedes the first start, and the script; "" gives each host a disk
+	corrupt  map[int]string // if set, all nodes crash before the script, and these hosts get other values in their journals
+	lowLevel bool           // the script begins with a cluster below level 3: see lowerLevel
+	script   string
+	remain   string // the hosts that must be healthy afterwards; "" means 1 to 3
 }
 
 // Scripts for remedyCase.prepare.
 const (
+	onLoopback   = `net=127.${net#10.} yard=; ` // there, a node without -a does not wait for members that dial it
 	withoutDisks = `:`
 	withSecret   = `disks 1 2 3; export DOOZER_RWSECRET=write DOOZER_ROSECRET=read
 		ask() { doozer -a "doozer:?ca=$(addr $1)&sk=write" "${@:2}"; }`
-	withoutDurable = `launch() { for n; do mkdir -p lazy.$n; run $n -a $(list 1 2 3) -journal $dir/lazy.$n/journal; done; }`
+	withTLS           = `disks 1 2 3; [ -e ca.pem ] || certify 30 1 2 3`
+	withoutPrivileges = `disks 1 2 3
+		host() { echo nsenter --net=/run/netns/$yard$1 setpriv --bounding-set -dac_override,-dac_read_search; }`
+	withoutEviction = `disks 1 2 3; flags="$flags -timeout 600"`
+	withoutDurable  = `launch() { for n; do mkdir -p lazy.$n; run $n -a $(list 1 2 3) -journal $dir/lazy.$n/journal; done; }`
 )
 
 var remedyCases = []remedyCase{
@@ -136,7 +144,7 @@ var remedyCases = []remedyCase{
 		[ "$(ask 4 get /kept)" = precious ]`},
 	{name: "a slot has never had a voter", prepare: withoutDisks, script: `
 		ask 1 add /ctl/cal/3 </dev/null; obey 1 'if there is none for slot 3, close it'`},
-	{name: "a host has no TLS", prepare: `disks 1 2 3; [ -e ca.pem ] || certify 30 1 2 3`, script: `
+	{name: "a host has no TLS", prepare: withTLS, script: `
 		stop 3; mv cert3.pem away; launch 3
 		logs 3 'with -tlscert if the other has that'
 		mv away cert3.pem; relaunch 3`},
@@ -180,12 +188,124 @@ var remedyCases = []remedyCase{
 		advises 1 'start doozerd again with DOOZER_RWSECRET and DOOZER_ROSECRET'
 		relaunch 1 2 3`},
 	{name: "a separate journal may only read", prepare: withSecret, script: `
-		stop 3; mv disk.3 lazy.3; run 3 -a $(list 1 2 3) -recover $dir/lazy.3/journal
-		(exec doozer -a "doozer:?ca=$(addr 3)&sk=$DOOZER_ROSECRET" journal lazy.3/journal &>log.4) &
-		echo $! >pid.4
-		anywhere() { says 1 "$1" || says 2 "$1" || says 3 "$1"; } # the journal may follow any member
+		stop 3; mv disk.3 lazy.3; run 3 -a $(list 1 2 3) -recover $dir/lazy.3/journal; record $DOOZER_ROSECRET
 		retry anywhere 'or stop it and start doozerd with -journal'
 		kill $(pid 4); gone $(pid 4); rm pid.4; stop 3; run 3 -a $(list 1 2 3) -journal $dir/lazy.3/journal`},
+	{name: "another cluster expects a host in memory", prepare: onLoopback + withoutDisks, script: `
+		crash 3; run 3
+		retry logged 3 'expects this host: if it belongs to that one, start doozerd again with this option" option="([^"]*)"'
+		stop 3; run 3 $match`},
+	{name: "another cluster expects a durable host", prepare: onLoopback + `disks 1 2 3`, script: `
+		crash 3; rm -r disk.3/*; run 3; retry ask 3 put /foreign 1
+		logs 3 'expects this host: .*stop doozerd, move all files out of its journal.s directory, and start it with all hosts in -a'
+		stop 3; mkdir away; mv disk.3/* away; launch 3`},
+	{name: "another cluster expects a host with a journal", prepare: onLoopback + withoutDurable, script: `
+		crash 3; rm -r lazy.3/*; run 3 -journal $dir/lazy.3/journal; retry ask 3 put -sync /foreign 1
+		logs 3 'expects this host: .*stop doozerd, move all files out of its journal.s directory, and start it with all hosts in -a'
+		stop 3; mkdir away; mv lazy.3/* away; launch 3`},
+	{name: "a member was started for other hosts", script: `
+		run 5 -a $(list 1); serving 5; disks 4; run 4 -a $(list 4 5)
+		advises 1 'was started for other hosts.*Otherwise add a host of this cluster to its -a'
+		stop 4; run 4 -a $(list 1 4 5); serving 4`},
+	{name: "a slot that names no member is deleted", prepare: withoutEviction, script: `
+		ask 1 put /ctl/cal/3 nobody; advises 1 'slot ([^ ]*) names "nobody", which is no member: empty or delete it'
+		ask 1 del $match -1`},
+	{name: "a slot that names no member is emptied", prepare: withoutEviction, script: `
+		ask 1 put /ctl/cal/3 nobody; advises 1 'slot ([^ ]*) names "nobody", which is no member: empty or delete it'
+		ask 1 set $match -1 </dev/null; obey 1 'if there is none for slot 3, close it'`},
+	{name: "files block the level that a change of disks needs", lowLevel: true, remain: "124", script: `
+		disks 4; run 4 -a $(list 1 2 4); serving 4
+		retry refuses 'run doozer upgrade first' ask 1 member replace $(addr 3) $(addr 4)
+		retry refuses 'cannot be raised: /ctl/level: .*delete the files in it' ask 1 upgrade
+		ask 1 del /ctl/level/file -1; retry ask 1 upgrade
+		retry ask 1 member replace $(addr 3) $(addr 4); stop 3`},
+	{name: "a host is replaced below level 3", lowLevel: true, remain: "124", script: `
+		crash 3; disks 4; run 4 -a $(list 1 2 4); serving 4
+		retry refuses 'If a host is down, restart the others in turn with the new list' ask 1 member replace $(addr 3) $(addr 4)
+		for n in 1 2; do voting 1 2 4; stop $n; run $n -a $(list 1 2 4); serving $n; done`},
+	{name: "members ask clients for different secrets", prepare: withSecret + `; export DOOZER_PEERSECRET=peer`, script: `
+		DOOZER_RWSECRET=other DOOZER_ROSECRET= relaunch 3
+		advises 1 'start one of them again with the DOOZER_RWSECRET of the other'
+		advises 1 'start it again with the same DOOZER_ROSECRET'
+		relaunch 3`},
+	{name: "a member asks clients for no certificate", script: `
+		flags=${flags% -tlsclients} relaunch 3
+		advises 1 'start it again with -tlsclients'
+		relaunch 3; well 3; retry fails says 1 -tlsclients`,
+		prepare: withTLS + `; flags="$flags -tlsclients"; export DOOZER_TLSCERT=cert1.pem DOOZER_TLSKEY=key1.pem`},
+	{name: "an observer has no room", script: `
+		for n in 1 2; do head -c 900000 /dev/zero | ask 1 set /large/$n -1; done
+		run 4 -a $(list 1 2 3) -quota 1M; logs 4 'Give it more memory, or a higher -quota if it has enough'
+		ended 4; run 4 -a $(list 1 2 3) -quota 8M
+		[ "$(retry ask 4 get -latest /kept)" = precious ]; stop 4`},
+	{name: "too few open files are allowed", prepare: `disks 1 2 3; flags="$flags -max-conns 300"`, script: `
+		limited() { stop 3; (ulimit -n $1; start 3); }
+		limited 256; logged 3 'raise the limit \(ulimit -n\), or lower -max-conns.* clients=([0-9]+)'
+		flags="$flags -max-conns $match" limited 256; fails logged 3 ulimit
+		limited 1024; fails logged 3 ulimit`},
+	{name: "the DzNS remembers a dead cluster", prepare: withoutDisks, script: `
+		ask 1 backup saved; crash 1 2 3; run 4 -c dzns; serving 4
+		launch() { for n; do run $n -b "doozer:?ca=$(addr 4)"; done; }
+		start 1; crash 1; launch 1
+		retry logged 1 'if it is dead, delete ([^ ]*) at the DzNS and start again'
+		ended 1; ask 4 del $match -1; start 1; start 2 3
+		ask 1 restore saved; for n in 2 3; do ask 1 member add $(addr $n); done`},
+	{name: "a host has the certificate of another authority", prepare: withTLS, script: `
+		stop 3; mkdir other; dir=$dir/other certify 30 3; cp other/{cert,key}3.pem .
+		run 3 -a $(list 1 2 3) -tlsca other/ca.pem
+		logs 3 'give both a valid certificate for the host of their -l, and the authority of the other.s to -tlsca'
+		cat ca.pem other/ca.pem >both; cp both other/ca.pem; mv both ca.pem`},
+	{name: "clients list two clusters", script: `
+		run 4; serving 4
+		retry refuses 'give clients only the hosts of one cluster, in -a' doozer -a $(list 1 2 3 4) status
+		retry doozer -a $(list 1 2 3) status`},
+	{name: "late volumes are mounted", script: `
+		crash 1 2 3; detach 1 2 3; start 1 2 3; well 1 2 3; attach 1
+		advises 1 'mount all volumes, stop all nodes, and only then start them'
+		attach 2 3; stop 1 2 3; launch 1 2 3`},
+	{name: "a late volume is unmounted", script: `
+		ask 1 put /kept former; crash 1 2 3; detach 1 2 3; start 1 2 3; well 1 2 3; ask 1 put /kept precious; attach 3
+		advises 3 'To keep the data that the nodes have now, unmount that volume'
+		retry umount disk.3`},
+	{name: "directories of journals are missing", script: `
+		crash 1 2 3; detach 2; rm -r disk.[23]; launch 1
+		for n in 2 3; do run $n -a $(list 1 2 3) -journal $dir/disk.$n/journal -durable; done
+		for n in 2 3; do logs $n 'create the directory of the journal or mount its disk, and restart doozerd'; done
+		disks 2 3; attach 2; crash 2 3; launch 2 3`},
+	{name: "the last voter is gone for good", prepare: withoutDurable + `; flags="$flags -timeout 60"`, remain: "124", script: `
+		stop 1; stop 2; cut 3; crash 3; launch 1 2
+		advises 1 'accept the loss of its writes: restart the other hosts with doozerd -a ([^ ]*[0-9])'
+		stop 1 2; for n in 1 2; do run $n -a $match -journal $dir/lazy.$n/journal; done; serving 1 2
+		run 4 -a $(list 1 2 4) -journal $dir/journal; serving 4; ask 1 member add $(addr 4)`},
+	{name: "the original of a copied disk is brought back", script: `
+		crash 1 2 3; rm -r disk.2; cp -a disk.3 disk.2; launch 1 2
+		advises 1 "bring back $(addr 3), which may still have the original"
+		launch 3`},
+	{name: "a disk moves on to an unused address", remain: "124", script: `
+		crash 1 2 3; rm -r disk.2; mv disk.3 disk.2; launch 1 2
+		advises 1 'move it to an address that the cluster has not used'
+		stop 2; mv disk.2 disk.4; disks 2; run 4 -a $(list 1 2 4)
+		advises 1 'restart doozerd with -a ([^ ]*) on each of these hosts that has another list, and start those that are down'
+		stop 1; for n in 1 2; do run $n -a $match; done`},
+	{name: "the journals get their permissions back", prepare: withoutPrivileges, script: `
+		crash 1 2 3; chmod 0 disk.?/journal; launch 1 2 3
+		for n in 1 2 3; do advises $n 'the owner and permissions of the journal.s files and directory'; done
+		chmod u+rw disk.?/journal`},
+	{name: "all files get their permissions back", prepare: withoutPrivileges, script: `
+		crash 1 2 3; chmod 0 disk.?/journal*; launch 1 2 3
+		for n in 1 2 3; do advises $n 'the owner and permissions of the journal.s files and directory, and restart doozerd'; done
+		chmod u+rwX disk.?/journal*; relaunch 1 2 3`},
+	{name: "a host introduces the first secret", script: `
+		DOOZER_RWSECRET=first relaunch 3; logs 3 'introduce the first one with SECRET--or-none'
+		DOOZER_RWSECRET=first--or-none relaunch 3`},
+	{name: "a host introduces TLS", script: `
+		mkdir tls; dir=$dir/tls certify 30 3; flags="$flags -tlscert tls/cert3.pem -tlskey tls/key3.pem -tlsca tls/ca.pem"
+		relaunch 3; logs 3 'To introduce TLS host by host, add -tlsplain'
+		flags="$flags -tlsplain" relaunch 3`},
+	{name: "a separate journal gets the secret for writing", prepare: withSecret, script: `
+		stop 3; mv disk.3 lazy.3; run 3 -a $(list 1 2 3) -recover $dir/lazy.3/journal; record $DOOZER_ROSECRET
+		retry anywhere 'give doozer journal the administrator.s secret there'
+		kill $(pid 4); gone $(pid 4); record $DOOZER_RWSECRET`},
 }
 
 // remedyWords adds to adviceWords.
@@ -209,6 +329,18 @@ const remedyWords = `
 	advises() { retry says "$@"; }
 	obey() { advises $1 "$2: doozer"; eval "$(grep -m1 -A1 "$2" said | tail -n 1)"; }
 
+	# logged N PATTERN is like says, for the log of the newest process. refuses PATTERN COMMAND... looks at an error.
+	logged() { [[ $(tail -c +$(($(<from.$1) + 1)) log.$1) =~ $2 ]] && match=${BASH_REMATCH[1]-}; }
+	refuses() { fails "${@:2}" &>said && [[ $(tr -s '\n ' ' ' <said) =~ $1 ]]; }
+
+	# record SECRET runs a separate journal for host 3. The journal may follow any member, so anywhere asks all.
+	record() { (exec doozer -a "doozer:?ca=$(addr 3)&sk=$1" journal lazy.3/journal &>log.4) & echo $! >pid.4; }
+	anywhere() { says 1 "$1" || says 2 "$1" || says 3 "$1"; }
+
+	# detach N... turns disks into volumes that are not mounted. attach N... mounts them until the script ends.
+	detach() { local n; for n; do mv disk.$n volume.$n; disks $n; done; }
+	attach() { local n; trap 'umount --lazy disk.? || :' EXIT; for n; do mount --bind volume.$n disk.$n; done; }
+
 	# alone N leaves the journal of another cluster on a disk.
 	alone() { run $1; serving $1; ask $1 put /foreign 1; stop $1; }
 	best() { for n in 1 2 3; do doozer salvage -n disk.$n/journal; done | sort -nk7 | awk 'END { print $1 }'; }
@@ -223,7 +355,7 @@ func TestRemedies(t *testing.T) {
 	for _, r := range remedyCases {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
-			need.Programs(t, "jq", "openssl")
+			need.Programs(t, "jq", "openssl", "setpriv")
 			needHosts(t)
 			r.run(t)
 		})
@@ -232,7 +364,7 @@ func TestRemedies(t *testing.T) {
 
 func (r remedyCase) run(t *testing.T) {
 	founders := max(r.hosts, 3)
-	c, err := New(bins, Options{Hosts: founders + 1, Founders: founders, Flags: testFlags})
+	c, err := New(bins, Options{Hosts: founders + 2, Founders: founders, Flags: testFlags})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,6 +376,9 @@ func (r remedyCase) run(t *testing.T) {
 	}()
 	words := adviceWords + remedyWords + cmp.Or(r.prepare, `disks $(seq $founders)`) + "\n"
 	c.sh(t, words+`start $(seq $founders); well $(seq $founders); ask 1 put /kept precious; stored precious`)
+	if r.lowLevel {
+		lowerLevel(t, c, words)
+	}
 	if r.corrupt != nil {
 		c.sh(t, words+`crash $(seq $founders)`)
 	}
@@ -255,4 +390,17 @@ func (r remedyCase) run(t *testing.T) {
 		well "$@"
 		for n; do [ "$(retry ask $n get -latest /kept)" = precious ]; done
 		crash $1; retry ask $2 put /after 1`)
+}
+
+// lowerLevel restarts three durable hosts from a backup in which [store.LevelPath] is a directory, as releases before
+// level 3 allowed.
+func lowerLevel(t *testing.T, c *Cluster, words string) {
+	c.sh(t, words+`ask 1 backup saved; crash 1 2 3; rm -r disk.?/*`)
+	rewriteJournal(t, filepath.Join(c.dir, "saved"), func(r *journal.Record) {
+		r.Key = nil
+		if r.Path == store.LevelPath {
+			r.Path += "/file"
+		}
+	})
+	c.sh(t, words+`for n in 1 2 3; do cp saved disk.$n/journal; done; start 1 2 3; well 1 2 3`)
 }
