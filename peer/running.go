@@ -365,7 +365,7 @@ func (s *running) logExpectedBy(addr string) {
 		return
 	}
 	// A host with a journal must be in its own list, and the journal now has the data of the second cluster.
-	s.log.Warn(text+"stop doozerd, move all files out of its journal's directory, and start it with all hosts in -a", "member", addr)
+	s.log.Warn(text+"stop doozerd, move away all files that begin with its journal's name, and start it with all hosts in -a", "member", addr)
 }
 
 // mayBeSecondCluster reports whether this node has created an empty cluster without a look at other hosts. A cluster with an origin has the

@@ -197,12 +197,12 @@ var remedyCases = []remedyCase{
 		stop 3; run 3 $match`},
 	{name: "another cluster expects a durable host", prepare: onLoopback + `disks 1 2 3`, script: `
 		crash 3; rm -r disk.3/*; run 3; retry ask 3 put /foreign 1
-		logs 3 'expects this host: .*stop doozerd, move all files out of its journal.s directory, and start it with all hosts in -a'
-		stop 3; mkdir away; mv disk.3/* away; launch 3`},
+		logs 3 'expects this host: .*stop doozerd, move away all files that begin with its journal.s name, and start it with all hosts in -a'
+		stop 3; mkdir away; mv disk.3/journal* away; launch 3`},
 	{name: "another cluster expects a host with a journal", prepare: onLoopback + withoutDurable, script: `
 		crash 3; rm -r lazy.3/*; run 3 -journal $dir/lazy.3/journal; retry ask 3 put -sync /foreign 1
-		logs 3 'expects this host: .*stop doozerd, move all files out of its journal.s directory, and start it with all hosts in -a'
-		stop 3; mkdir away; mv lazy.3/* away; launch 3`},
+		logs 3 'expects this host: .*stop doozerd, move away all files that begin with its journal.s name, and start it with all hosts in -a'
+		stop 3; mkdir away; mv lazy.3/journal* away; launch 3`},
 	{name: "a member was started for other hosts", script: `
 		run 5 -a $(list 1); serving 5; disks 4; run 4 -a $(list 4 5)
 		advises 1 'was started for other hosts.*Otherwise add a host of this cluster to its -a'
