@@ -59,14 +59,17 @@ func (s *running) noteLostFiles(missed lostFiles) {
 	}
 	cause := missed.cause(s.config.Journal)
 	if cause != "" && missed != s.lostFiles {
-		s.log.Warn("the disk of this host has lost a file", "cause", cause, "remedy", missed.remedy(record.Commits()))
+		s.log.Warn("the disk of this host has lost a file", "cause", cause, "remedy", missed.remedy(s.writesNeedDisks()))
 	}
 	s.lostFiles = missed
 }
 
+// writesNeedDisks is also true after an escape, while a durable cluster waits for all its disks.
+func (s *running) writesNeedDisks() bool { return s.config.Durable || s.core.Disks().Commits() }
+
 // addLostFiles reports a loss. The loss is a problem only if writes wait for the disks.
 func (s *running) addLostFiles(status *membership.Status) {
-	cause, remedy := s.lostFiles.cause(s.config.Journal), s.lostFiles.remedy(s.core.Disks().Commits())
+	cause, remedy := s.lostFiles.cause(s.config.Journal), s.lostFiles.remedy(s.writesNeedDisks())
 	switch {
 	case cause == "":
 	case s.core.Disks().Commits():
