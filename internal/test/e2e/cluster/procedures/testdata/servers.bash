@@ -175,10 +175,13 @@ order() {
 run_gunicorn() {
 	: >orders
 	shop 'echo >>orders'
+	echo "os.system('echo >>workers')" >>shop.py # a worker loses the signals that come while it starts
 	start 'curl -fsS 127.0.0.1:8001/' "${gunicorn[@]}"
+	eventually prints '2 workers' wc -l workers
 	order 8001
 	send grep 'Handling signal' log
 	note_client
+	[ "$signal" != HUP ] || eventually prints '4 workers' wc -l workers
 	[ "$signal" != HUP ] || eventually curl -fsS 127.0.0.1:8001/
 	note_status
 	note orders "$(wc -l <orders)"
