@@ -100,6 +100,7 @@ func TestProgress(t *testing.T) {
 
 func TestWatchRefusals(t *testing.T) {
 	r := newRig(t)
+	r.ctx = t.Context() // with the race detector, so many watches take minutes on a busy machine
 	open := func() (create func(*pb.WatchCreateRequest) string, end func()) {
 		ctx, cancel := context.WithCancel(r.Context())
 		stream, err := pb.NewWatchClient(r.client.ActiveConnection()).Watch(ctx)
