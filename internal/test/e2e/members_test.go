@@ -307,6 +307,9 @@ func testObserverMovesOn(t *testing.T) {
 func testDuplicateBodies(t *testing.T) {
 	nodes := three(t, "-hist", "100000")
 	c := dial(t, nodes[0].Addr)
+	for _, n := range []*Node{nodes[2], nodes[1], nodes[0]} { // a slow member may have repeated a write of its registration
+		assert.Equal(t, "", call(t, dial(t, n.Addr), "NOP"))
+	}
 	before := ask(t, c, "REV").Rev
 	won := oneWinner(t, nodes)
 	assert.Equal(t, "", call(t, c, "NOP"))
