@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// reaping is held for writing while ReapAsInit collects zombies, and for reading while others need the status of a child.
-var reaping sync.RWMutex
+// reaping is held while zombies are collected, and while other code needs the status of a child.
+var reaping sync.Mutex
 
 // ReapAsInit reaps, from now on, the orphans that doozer inherits as process 1 of a container. They would remain as zombies.
 func ReapAsInit() {
@@ -26,9 +26,16 @@ func ReapAsInit() {
 }
 
 // PauseReaping keeps [ReapAsInit] from taking the exit status of a child. Call it before the child starts. Calls must not nest.
+// resume reaps before it returns, because the next pause may begin at once and last for long.
 func PauseReaping() (resume func()) {
-	reaping.RLock()
-	return reaping.RUnlock
+	if os.Getpid() != 1 {
+		return func() {}
+	}
+	reaping.Lock()
+	return func() {
+		reaping.Unlock()
+		reapZombies()
+	}
 }
 
 func reapZombies() {
