@@ -45,7 +45,7 @@ func barColour(heading, lowest, highest string) string {
 }
 
 func legend(y int) (svg string) {
-	for k, key := range []struct{ colour, meaning string }{{oursAhead, "doozerd is ahead"}, {theirsAhead, "etcd is ahead"}, {undecided, "neither in all rounds"}} {
+	for k, key := range []struct{ colour, meaning string }{{oursAhead, "doozerd is ahead"}, {theirsAhead, "etcd is ahead"}, {undecided, "no clear winner"}} {
 		x := labelEnd + k*keyWidth
 		svg += fmt.Sprintf(`<path d="M%d %dh14" stroke="%s" stroke-width="14"/><text x="%d" y="%d" text-anchor="start">%s</text>`+"\n",
 			x, y-4, key.colour, x+20, y, key.meaning)
