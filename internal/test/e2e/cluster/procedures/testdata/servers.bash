@@ -153,6 +153,7 @@ run_redis() {
 shop() {
 	cat >shop.py <<-END
 		import os, subprocess, time
+		os.system('echo >>workers')
 		def application(request, respond):
 		    if request['PATH_INFO'] == '/order':
 		        open('begun', 'w').close()
@@ -165,8 +166,15 @@ shop() {
 }
 gunicorn=(gunicorn --bind 127.0.0.1:8001 --workers 2 --timeout 0 --graceful-timeout "$patience" shop)
 
-order() {
+# await_shop PORT COUNT waits until COUNT workers have started in all, and the application answers. A worker of gunicorn
+# loses the signals that come while it starts, so the answer of one worker is not enough.
+await_shop() {
+	eventually prints "$2 workers" wc -l workers
 	eventually curl -fsS "127.0.0.1:$1/"
+}
+
+order() {
+	await_shop "$1" 2
 	curl -fsS "127.0.0.1:$1/order" &>client.log &
 	client=$!
 	eventually test -e begun
@@ -175,14 +183,11 @@ order() {
 run_gunicorn() {
 	: >orders
 	shop 'echo >>orders'
-	echo "os.system('echo >>workers')" >>shop.py # a worker loses the signals that come while it starts
 	start 'curl -fsS 127.0.0.1:8001/' "${gunicorn[@]}"
-	eventually prints '2 workers' wc -l workers
 	order 8001
 	send grep 'Handling signal' log
 	note_client
-	[ "$signal" != HUP ] || eventually prints '4 workers' wc -l workers
-	[ "$signal" != HUP ] || eventually curl -fsS 127.0.0.1:8001/
+	[ "$signal" != HUP ] || await_shop 8001 4
 	note_status
 	note orders "$(wc -l <orders)"
 }
@@ -235,7 +240,7 @@ run_supervisord() {
 	note_client
 	if [ "$signal" = HUP ]; then
 		eventually prints 2 grep -c "spawned: 'shop'" log
-		eventually curl -fsS 127.0.0.1:8001/
+		await_shop 8001 4
 	fi
 	note_status
 	redis-server --appendonly yes --port 6380 >again.log &
