@@ -3,6 +3,7 @@ package version
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -40,5 +41,27 @@ func TestMakefileWarnsOnlyOfAnOlderGo(t *testing.T) {
 		out, err := exec.Command("make", "-C", "../..", "build", "GO=sh -c 'echo "+have+"'").CombinedOutput()
 		assert.Equal(t, nil, err, string(out))
 		assert.Equal(t, warnings, strings.Count(string(out), "export GOTOOLCHAIN="+right+"\n"), have)
+	}
+}
+
+// offlineGo is an older Go that cannot fetch the toolchain of go.mod.
+const offlineGo = `[ "$GOTOOLCHAIN" = local ] || { echo cannot download >&2; exit 1; }; echo go1.26.8`
+
+func TestOfflineBuildFetchesOnceAndAdvisesTheLocalGo(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "go")
+	assert.Equal(t, nil, os.WriteFile(script, []byte(offlineGo), 0o644))
+	for _, c := range []struct {
+		target, setting string
+		fetches         int
+	}{{"build", "auto", 1}, {"build", "local", 0}, {"help", "auto", 0}} {
+		cmd := exec.Command("make", "-C", "../..", c.target, "GO=sh '"+script+"'")
+		cmd.Env = append(os.Environ(), "MAKEFLAGS=", "GOTOOLCHAIN="+c.setting)
+		out, err := cmd.CombinedOutput()
+		said := string(out)
+		assert.Equal(t, c.fetches, strings.Count(said, "cannot download"), c, said)
+		assert.Equal(t, c.fetches > 0, err != nil, c, said)
+		if err != nil {
+			assert.T(t, strings.Contains(said, "GOTOOLCHAIN=local") && !strings.Contains(said, "GOTOOLCHAIN=go"), said)
+		}
 	}
 }
