@@ -136,6 +136,18 @@ func TestYAML(t *testing.T) {
 	})
 }
 
+func TestYAMLErrorNamesATab(t *testing.T) {
+	check(t, Source{Dir: "/d", Name: "a.yml"}, []example{
+		{"a:\n\tb: 1\n", `error: line 2: it is indented with a tab`},
+		{"\ta: 1", `error: line 1: it is indented with a tab`},
+		{"a:\r\n  b:\r\n  \tc: 1\r\nd: 2", `error: line 3: it is indented with a tab`},
+		{"a:\n  b: 1\n\tc: 2\n", `error: line 3: found a tab character`},
+		{"a:\t@b", `error: line 1: found character that cannot start any token`},
+		{"a: [\n\t@b]", `error: line 2: found character that cannot start any token`},
+		{"a: [\n\t1]", `a=[1]`},
+	})
+}
+
 func TestTOML(t *testing.T) {
 	check(t, Source{Dir: "/d", Name: "a.toml"}, []example{
 		{"v = 1.10\nn = 1_000\nh = 0x1F\nt = 1979-05-27 07:32:00Z\ns = \"a\\tb\" # tab\nr = 'C:\\d'", "h=0x1F|n=1_000|r=C:\\d|s=a\tb|t=1979-05-27 07:32:00Z|v=1.10"},
