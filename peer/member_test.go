@@ -443,6 +443,36 @@ func TestSilentVoterIsEvictedAndReplaced(t *testing.T) {
 	assert.Equal(t, nil, r.set("D", "/x", "1"))
 }
 
+// observerOfDeadVoter returns a rig in which D has just announced that it is writable, in the slot of the voter that it followed.
+func observerOfDeadVoter(t *testing.T) (r *rig, survivor string) {
+	r = founded(t, 3, 3)
+	r.join("D", "10.0.0.4:1", "C")
+	r.run(time.Second)
+	r.kill(r.cores["D"].Engine().Upstream())
+	r.until("D says that it is writable", 10*time.Second, func() bool { return r.file("D", nodePath("D", "writable")) == "true" })
+	return r, r.order[0]
+}
+
+func TestSuccessorOfDeadUpstreamStaysWritable(t *testing.T) {
+	r, _ := observerOfDeadVoter(t)
+	assert.Equal(t, nil, r.set("D", "/x", "1"))
+	r.run(2*rigTimeout, func() { assert.T(t, r.cores["D"].Writable()) })
+}
+
+// The file is no promise for the next write: a stalled node learns of its eviction after its clients have read the file.
+func TestStalledVoterShowsWritableAndThenRefusesAWrite(t *testing.T) {
+	r, survivor := observerOfDeadVoter(t)
+	r.run(time.Second)
+	r.cut["D"] = true
+	r.until("D is evicted", 10*time.Second, func() bool { return !isRegistered(r.cores[survivor].Store().Snapshot(), "D") })
+	delete(r.cut, "D")
+	assert.Equal(t, "true", r.file("D", nodePath("D", "writable")))
+	assert.Equal(t, ErrReadOnly, r.set("D", "/refused", "1"))
+	r.until("D is a voter again", 10*time.Second, r.cores["D"].Writable)
+	assert.Equal(t, nil, r.set("D", "/x", "1"))
+	assert.Equal(t, "", r.file("D", "/refused"))
+}
+
 func TestEvictedVoterRejoins(t *testing.T) {
 	r := founded(t, 3, 3)
 	r.cut["B"] = true
