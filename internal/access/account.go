@@ -44,7 +44,7 @@ type scope struct {
 
 	// The same keys, for views: files and prefixes as store.Snapshot.Only takes them, and the other ranges.
 	keyFiles  []string
-	otherKeys keySet
+	otherKeys keySubset
 }
 
 func (s *scope) add(r Rule) {
@@ -53,9 +53,10 @@ func (s *scope) add(r Rule) {
 		s.keys.add(keys)
 		files := keys.files()
 		if s.keyFiles = append(s.keyFiles, files...); files == nil {
-			s.otherKeys.add(keys)
+			s.otherKeys.ranges.add(keys)
 		}
 	}
+	s.otherKeys.whole = s.keys
 	if r.Path == "" {
 		return
 	}
@@ -67,7 +68,8 @@ func (s *scope) add(r Rule) {
 
 // has reports whether s includes a path outside /ctl, and all that is below it.
 func (s *scope) has(path string) bool {
-	return slices.ContainsFunc(s.roots, func(root string) bool { return isWithin(path, root) }) || s.keys.hasFile(path)
+	return slices.ContainsFunc(s.roots, func(root string) bool { return isWithin(path, root) }) ||
+		s.keys.hasFile(path) || s.keys.hasPlace(path)
 }
 
 // isWithin reports whether path is root or below it.

@@ -86,14 +86,24 @@ func (s keySet) hasFile(path string) bool {
 	return false
 }
 
-// mayHaveFiles reports whether a file of a key in s can have a path that begins with prefix.
+// hasPlace reports whether path is in the queue of a lock on a key in s. The directory of the queue has the name of
+// another key, which nobody can put meanwhile. So s must have both keys.
+func (s keySet) hasPlace(path string) bool {
+	if !strings.HasPrefix(path, etcdfile.Dir) {
+		return false
+	}
+	lock, _, isPlace := strings.Cut(path, queueSuffix+"/")
+	return isPlace && s.hasFile(lock) && s.hasFile(lock+queueSuffix)
+}
+
+// mayHaveFiles reports whether a file of a key in s, or of its queue, can have a path that begins with prefix.
 func (s keySet) mayHaveFiles(prefix string) bool {
 	for _, dir := range keyDirs {
 		name, isInDir := strings.CutPrefix(prefix, dir)
 		key, isKey := etcdfile.Key(name)
 		switch {
-		case isInDir && strings.Contains(name, "/"): // keys are no directories
-			return false
+		case isInDir && strings.Contains(name, "/"): // keys are no directories, but their queues are
+			return s.hasPlace(prefix)
 		case isInDir && isKey && !strings.HasSuffix(name, etcdfile.OtherName):
 			return slices.ContainsFunc(s, func(r keyRange) bool {
 				return strings.HasPrefix(r.from, string(key)) || r.from <= string(key) && (r.to == "" || string(key) < r.to)
@@ -131,21 +141,24 @@ func (r keyRange) files() (paths []string) {
 	return paths
 }
 
+// A keySubset is some ranges of a set. Only the whole set decides about a queue, whose two keys may be in different ranges.
+type keySubset struct{ ranges, whole keySet }
+
 // appendFiles appends the paths in tree that belong to the keys in s. It visits each of them.
-func (s keySet) appendFiles(paths []string, tree *store.Snapshot) []string {
-	for _, r := range s {
+func (s keySubset) appendFiles(paths []string, tree *store.Snapshot) []string {
+	for _, r := range s.ranges {
 		for _, dir := range keyDirs {
 			first := dir + etcdfile.Name([]byte(r.prefix()))
 			if r.to == r.from+"\x00" {
 				paths = append(paths, first, first+etcdfile.OtherName)
 				continue
 			}
-			g, err := store.ParseGlob(first + "*")
+			g, err := store.ParseGlob(first + "**")
 			if err != nil {
 				continue // no file has such a long name
 			}
 			for e := range tree.All(g) {
-				if s.hasFile(e.Path) {
+				if s.ranges.hasFile(e.Path) || s.whole.hasPlace(e.Path) {
 					paths = append(paths, e.Path)
 				}
 			}
