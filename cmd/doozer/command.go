@@ -175,6 +175,10 @@ func (cmd command) misplaced(o *options) (err error) {
 		switch {
 		case name == "ttl":
 			err = console.Advise(err, "hold PATH PROGRAM has a file that vanishes with the program. PROGRAM may be the id of a process.")
+		case name == "etcd" && cmd.name == "grant":
+			err = console.Advise(err, prefixAdvice("readwrite", "PREFIX"))
+		case name == "etcd" && o.directory:
+			err = console.Advise(err, "del -etcd KEY -1 deletes one key, and etcdctl del --prefix PREFIX many.")
 		case name == "exec" && cmd.name == "render":
 			err = console.Advise(err, "render -reload CMD runs CMD after each change of the local file.")
 		}

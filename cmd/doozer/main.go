@@ -112,11 +112,13 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	}
 	args = cmd.addBody(o, args)
 	args = cmd.takeTemplate(o, args)
-	if !o.etcd { // a prefix of keys is any text
+	if !o.etcd { // a key or a prefix is any text
 		cmd.sortFirst(args)
 		cmd.trimSlashes(args)
 	}
 	switch {
+	case err != nil && cmd.name == "grant" && o.ruleAdvice != "":
+		return nil, usageMistake(err.Error(), exitError, o.ruleAdvice)
 	case err != nil:
 		return nil, badOption(err, name, words)
 	case o.help:
@@ -127,7 +129,11 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 		return nil, wrongArguments(cmd, o, args)
 	}
 	run := func(ctx context.Context, c *call) error {
-		return console.WithPath(cmd.subject(args), c.explainAccess(cmd.run(ctx, c)))
+		if err := cmd.translateKey(o, c.args); err != nil {
+			return err
+		}
+		c.warnIfCreatesNoKey(cmd, words)
+		return console.WithPath(cmd.subject(c.args), c.explainAccess(cmd.run(ctx, c)))
 	}
 	return &call{
 		env: e, options: o, command: cmd.name, args: args, barrier: cmd.barrierFor(o), run: run,

@@ -72,6 +72,7 @@ type options struct {
 	etcd         bool
 	who          bool
 	rules        []access.Rule // of -read and -write
+	ruleAdvice   string        // for the value of -read or -write that was refused
 	certificate  bool
 	newToken     bool
 	keepOld      time.Duration
@@ -134,7 +135,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.since, "since", o.since, "log, undo: begin at this `TIME`, such as yesterday, 02:40 or 3h")
 	f.StringVar(&o.until, "until", o.until, "log: end at this `TIME`")
 	f.BoolVar(&o.diff, "diff", o.diff, "log, import -n: print how the values change")
-	f.BoolVar(&o.etcd, "etcd", o.etcd, "log, restore, undo: select etcd keys by a prefix instead of a path")
+	f.BoolVar(&o.etcd, "etcd", o.etcd, "PATH is an etcd key; for log, restore and undo, a prefix of keys")
 	f.BoolVar(&o.who, "who", o.who, "log: also print the user and the address of each change")
 	f.Func("read", "grant, revoke: the right to read at and below `PATH`; may be repeated", o.addRule(false))
 	f.Func("write", "grant, revoke: the right to write at and below `PATH`; may be repeated", o.addRule(true))

@@ -30,7 +30,7 @@ from what it has, and a line on standard error says that this may be old. With -
 instead. With -stale, the server asks nobody.`,
 		example: `$ doozer get /message
 hello, world`,
-		options: []string{"r", "latest", "json", "stale"},
+		options: []string{"r", "latest", "json", "stale", "etcd"},
 		barrier: warnWithoutBarrier,
 		run: func(ctx context.Context, c *call) error {
 			if c.latest && c.rev != client.Now {
@@ -83,7 +83,7 @@ file was changed.`,
 9 13
 $ doozer stat /ctl
 d 4`,
-		options: []string{"r", "json", "stale"},
+		options: []string{"r", "json", "stale", "etcd"},
 		barrier: warnWithoutBarrier,
 		run:     func(ctx context.Context, c *call) error { return c.withClient(ctx, c.stat) },
 	}

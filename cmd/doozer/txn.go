@@ -57,6 +57,11 @@ twice, be below another, or be in /ctl. There may be 256 changes.`,
 			if err != nil {
 				return err
 			}
+			for _, ch := range changes {
+				if ch.op == "set" {
+					c.warnIfNoKey(ch.path, nil)
+				}
+			}
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
 				return c.commit(ctx, cl, changes)
 			})

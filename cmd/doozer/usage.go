@@ -54,7 +54,7 @@ const usageJobs = `
 Examples:
   Write a text             doozer put /web/port 8080
   Lock a cron job          doozer lock -n -keep 30s /lock/nightly ./nightly.sh
-  Elect a master           doozer elect /db/master 10.0.0.5:3306 ./db.sh
+  Elect a master           doozer elect /db/master 10.0.0.5:6379 ./db.sh
   Find the master          doozer get /db/master
   Register a service       doozer hold /service/web/10.0.0.7:8080 ./web
   Only while it is healthy doozer hold -check 'curl -fsS localhost:8080' /service/web/7 ./web
@@ -110,6 +110,8 @@ func writeOptions(w io.Writer, command string, wanted func(*flag.Flag) bool) {
 	columns.Flush()
 }
 
+const etcdPrefixMeaning = "select etcd keys by a prefix instead of a path"
+
 // ownMeanings explains the options whose meaning depends on the command. The key "" stands for the other commands.
 var ownMeanings = map[string]map[string]string{
 	"check": {
@@ -119,6 +121,12 @@ var ownMeanings = map[string]map[string]string{
 	"diff": {
 		"import": "with -n, also print how the values change",
 		"":       "print how the values change",
+	},
+	"etcd": {
+		"log":     etcdPrefixMeaning,
+		"restore": etcdPrefixMeaning,
+		"undo":    etcdPrefixMeaning,
+		"":        "PATH is an etcd key, exactly as for etcdctl",
 	},
 	"keep-old": {"": "with -new-token, the old token stays valid for this TIME"},
 	"n": {

@@ -31,7 +31,10 @@ valid for that time, so that programs can change over. A user has at most one ol
 -cert, a verified client certificate whose common name is USER is enough, and a new user gets no
 token.
 
-An existing user keeps its token and its other paths.`,
+An existing user keeps its token and its other paths. A prefix of keys without a leading slash needs
+a role:
+
+` + roleCommands("read", "traefik"),
 		example: "$ doozer grant billing -write /billing -read /shared\nbilling-6JXN4QWZLK3T7RBHVD2MYCPA5E",
 		options: []string{"read", "write", "admin", "cert", "new-token", "keep-old", "json"},
 		barrier: requireBarrier,
@@ -337,15 +340,24 @@ func rightsOf(u *access.User) string {
 
 // addRule returns the function that parses the value of -read or -write.
 func (o *options) addRule(write bool) func(string) error {
-	return func(path string) error {
-		if len(path) > 1 {
-			path = strings.TrimSuffix(path, "/")
-		}
-		rule := access.Rule{Path: path, Read: true, Write: write}
-		if strings.ContainsAny(path, "*?") {
-			return errors.New("give a path without wildcards: it includes all that is below it")
+	return func(value string) error {
+		rule, err := parseRule(value, write)
+		if err != nil {
+			o.ruleAdvice = adviceForRule(value, write)
+			return err
 		}
 		o.rules = append(o.rules, rule)
-		return rule.Validate()
+		return nil
 	}
+}
+
+func parseRule(path string, write bool) (access.Rule, error) {
+	if strings.ContainsAny(path, "*?") {
+		return access.Rule{}, errors.New("give a path without wildcards: it includes all that is below it")
+	}
+	if len(path) > 1 {
+		path = strings.TrimSuffix(path, "/")
+	}
+	rule := access.Rule{Path: path, Read: true, Write: write}
+	return rule, rule.Validate()
 }

@@ -27,7 +27,7 @@ func putCommand() command {
 can see the arguments of a process, so write a secret with set.`,
 		example: `$ doozer put /web/port 8080
 12`,
-		options: []string{"json", "sync"},
+		options: []string{"json", "sync", "etcd"},
 		run: func(ctx context.Context, c *call) error {
 			path, value := c.args[0], c.args[1]
 			if file := c.fileMeant(value); file != "" {
@@ -92,7 +92,7 @@ Each host needs doozerd -journal FILE. If the disks take longer than
 10
 $ doozer set /nginx.conf -1 nginx.conf
 11`,
-		options: []string{"json", "sync"},
+		options: []string{"json", "sync", "etcd"},
 		run: func(ctx context.Context, c *call) error {
 			rev, err := parseRev(c.args[1])
 			if err != nil {
@@ -132,7 +132,7 @@ and prints its rev. Directories are created as needed. If the file exists, nothi
 changes and the exit status is 1.`,
 		example: `$ echo "hello, world" | doozer add /message
 9`,
-		options: []string{"json", "sync"},
+		options: []string{"json", "sync", "etcd"},
 		run: func(ctx context.Context, c *call) error {
 			return c.write(ctx, client.Missing, c.fileArgument(1))
 		},
@@ -248,7 +248,7 @@ func delCommand() command {
 changed since REV, nothing is deleted and the exit status is 1. With REV -1, it is
 deleted in any case. It is no error if there is no such file: txn can check for one.`,
 		example: `$ doozer del /message 10`,
-		options: []string{"r"},
+		options: []string{"r", "etcd"},
 		run: func(ctx context.Context, c *call) error {
 			rev, err := parseRev(c.args[1])
 			if err != nil {
