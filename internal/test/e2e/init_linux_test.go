@@ -105,3 +105,28 @@ func TestStandbyReapsOrphans(t *testing.T) {
 		assert.Equal(t, "exit status 7", fmt.Sprint(standby.Wait()))
 	}
 }
+
+// Each check leaves orphans. One reaper takes those of a standby, and another one those of a master.
+func TestOrphansOfChecksAreReaped(t *testing.T) {
+	need.Namespaces(t, "--pid", "--fork")
+	// A check passes only after the file healthy exists. kill -0 also finds a zombie.
+	const check = `if [ ! -e orphan ]; then sleep 600 & echo $! >pid; mv pid orphan
+		elif ! kill -0 "$(cat orphan)"; then rm orphan; touch reaped; fi; test -e healthy`
+	elect := doozer(t, start(t), "elect", "-ttl", "60s", "-interval", "50ms", "-check", check, "/job", "me", "sh", "-c", "touch master; exec cat")
+	elect.Dir = t.TempDir()
+	asProcess1(elect)
+	input, err := elect.StdinPipe()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, elect.Start())
+	take := func(name string) func() bool {
+		return func() bool { return os.Remove(filepath.Join(elect.Dir, name)) == nil }
+	}
+	eventually(t, "the standby reaps an orphan", take("reaped"))
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(elect.Dir, "healthy"), nil, 0o644))
+	eventually(t, "the program runs", take("master"))
+	for range 3 { // the first two may still be orphans of the standby
+		eventually(t, "the master reaps an orphan", take("reaped"))
+	}
+	input.Close()
+	assert.Equal(t, nil, elect.Wait())
+}
