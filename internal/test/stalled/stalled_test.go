@@ -38,8 +38,10 @@ const (
 const (
 	little    = 128 << 10
 	part      = 512 << 10 // a part of a watch that catches up, or an ordinary page
-	uncounted = 1 << 20   // an HTTP answer that is too small to count, or a compressor
+	uncounted = 1 << 20   // an HTTP answer that is too small to count
 	noShare   = 2 << 20   // grows with the data of the row
+
+	compressed = 64 << 20 / clients // only 64 of the clients get a compressor
 )
 
 type row struct {
@@ -105,7 +107,7 @@ func tables() []table {
 		}, []row{
 			{"value", get("/_/files/a/0"), little},
 			{"raw", get("/_/raw?path=/a/0"), little},
-			{"compressed", getEncoded("/_/raw?path=/a/0", "gzip"), uncounted},
+			{"compressed", getEncoded("/_/raw?path=/a/0", "gzip"), compressed},
 			{"export", get("/_/files/a?export"), little},
 			{"events", get("/events?rev=1"), little},
 			{"file", get("/_/file?path=/a/0"), part},
