@@ -60,13 +60,18 @@ func compressBest(data []byte) []byte {
 	return b.Bytes()
 }
 
-// withoutComments removes indentation, and the text of lines that are only a comment. Browsers need neither. The lines stay, so the browser's
-// errors name the right ones.
+// withoutComments removes indentation, and most comments. Browsers need neither. The lines stay, so the
+// browser's errors name the right ones.
 func withoutComments(data []byte) []byte {
 	short := make([]byte, 0, len(data))
 	for line := range bytes.Lines(data) {
-		if line = bytes.TrimLeft(line, " \t"); bytes.HasPrefix(line, []byte("//")) {
+		line = bytes.TrimLeft(line, " \t")
+		code, comment, hasComment := bytes.Cut(line, []byte(" // "))
+		switch {
+		case bytes.HasPrefix(line, []byte("//")), bytes.HasPrefix(line, []byte("/*")) && bytes.HasSuffix(line, []byte("*/\n")):
 			line = []byte("\n")
+		case hasComment && !bytes.ContainsAny(comment, "\"'`"): // a quote could end a string that has the slashes
+			line = append(slices.Clip(code), '\n')
 		}
 		short = append(short, line...)
 	}

@@ -35,3 +35,8 @@ func TestAssetsAreCached(t *testing.T) {
 	assert.Equal(t, http.StatusNotFound, get(v, "/_/a/"+v.assets.hash+"/page.html").Code)
 	assert.NotEqual(t, fmt.Sprintf("%x", sha256.Sum256(nil))[:len(v.assets.hash)], v.assets.hash, "the hash is that of nothing")
 }
+
+func TestScriptsLoseOnlyTheirComments(t *testing.T) {
+	const script = "// first\n  a(); // why\nb(\"x // y\");\n"
+	assert.Equal(t, "\na();\nb(\"x // y\");\n", string(withoutComments([]byte(script))))
+}
