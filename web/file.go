@@ -237,11 +237,15 @@ func eventViewOf(e store.Event) eventView {
 	return view
 }
 
-// eventAt answers with the event of a rev.
+// eventAt answers with the event of a rev. For the parameter step, see [View.step].
 func (v *View) eventAt(w http.ResponseWriter, r *http.Request) {
 	rev, err := strconv.ParseInt(r.URL.Query().Get("rev"), 10, 64)
 	if err != nil || rev < 1 || rev > v.history.Rev() {
 		http.Error(w, errRevUnavailable.Error(), http.StatusGone)
+		return
+	}
+	if r.URL.Query().Has("step") {
+		v.step(w, r, rev)
 		return
 	}
 	e, known := v.history.oldEvent(rev)

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"iter"
 	"net/http"
 	"strings"
 
@@ -42,7 +43,8 @@ func (s *searchResult) add(r *row) bool {
 func (s *searchResult) isOnlyMeasured() bool { return s.measures && s.memory >= minReservation }
 
 // find answers with the files that match a glob, or with what matches a text (see [words]), also in values if the parameter values is
-// given. The name in a row is the whole path. With keys, a glob also matches etcd keys, and their metadata is left out.
+// given. The name in a row is the whole path. With keys, a glob also matches etcd keys, and their metadata is left out. With ctllast,
+// the files in /ctl come after all others, so they cannot crowd those out.
 func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
 	text := args.Get("text")
@@ -82,6 +84,9 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 			keysMatching(snap, g)(yield)
 		}
 	}
+	if args.Has("ctllast") {
+		files = withCtlLast(files, snap, g)
+	}
 	if text == "" {
 		v.sendFound(w, r, searchResult{Rev: snap.Rev(), Glob: g.String()}, 0, func(add func(*row) bool) {
 			files(func(e store.Event) bool { return add(rowOf(e)) })
@@ -97,6 +102,30 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	v.sendFound(w, r, searchResult{Rev: snap.Rev(), Text: text}, foldingCopies*largest, func(add func(*row) bool) {
 		wordsOf(text).find(snap, files, args.Has("values"), add)
 	})
+}
+
+var ctlFiles = store.MustParseGlob("/ctl/**")
+
+// withCtlLast reorders the files of snap that match g. It walks /ctl a second time, and so holds no files.
+func withCtlLast(files iter.Seq[store.Event], snap *store.Snapshot, g *store.Glob) iter.Seq[store.Event] {
+	return func(yield func(store.Event) bool) {
+		hasCtl := false
+		for e := range files {
+			if store.IsInCtl(e.Path) {
+				hasCtl = true
+			} else if !yield(e) {
+				return
+			}
+		}
+		if !hasCtl {
+			return
+		}
+		for e := range snap.All(ctlFiles) {
+			if g.Match(e.Path) && !yield(e) {
+				return
+			}
+		}
+	}
 }
 
 // sendFound completes a result by a search that itself takes searchMemory. A large result is first measured, and the

@@ -49,3 +49,16 @@ func TestFind(t *testing.T) {
 	assert.Equal(t, MaxFound, len(f.Files))
 	assert.Equal(t, http.StatusBadRequest, get(v, "/_/find?glob=[").Code)
 }
+
+func TestHitsInCtlCrowdOutNoOthers(t *testing.T) {
+	tr := newTree(t, 10, "/web/app", "", "/ctl/name", "")
+	for i := range MaxFound {
+		tr.set(fmt.Sprintf("/ctl/node/%d/applied", i), "")
+	}
+	v := viewOf(t, Config{Node: tr})
+	for _, search := range []string{"/_/find?text=app", "/_/find?glob=/**app**"} {
+		found := getJSON[searchResult](t, v, search+"&ctllast=1")
+		assert.Equal(t, []any{"/web/app", "/ctl/node/0/applied", true}, []any{found.Files[0].Name, found.Files[1].Name, found.More})
+		assert.Equal(t, "/ctl/node/0/applied", getJSON[searchResult](t, v, search).Files[0].Name)
+	}
+}

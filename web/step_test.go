@@ -1,0 +1,46 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// stepsFrom returns the revs to which steps lead, until there is no further one.
+func stepsFrom(t *testing.T, v *View, rev int64, by int) (revs []int64) {
+	t.Helper()
+	for {
+		next := getJSON[stepTarget](t, v, fmt.Sprintf("/_/event?rev=%d&step=%d", rev, by)).Rev
+		if next == 0 {
+			return revs
+		}
+		assert.NotEqual(t, rev, next)
+		assert.Equal(t, http.StatusOK, get(v, fmt.Sprint("/_/list?dir=/&rev=", next)).Code, next)
+		rev = next
+		revs = append(revs, rev)
+	}
+}
+
+func TestStepsSkipPulsesAndTakeWholeTransactions(t *testing.T) {
+	const pulse = "/ctl/node/A/applied"
+	tr := newTree(t, 100, "/ctl/name", "test", pulse, "", "/a", "rev 3", pulse, "")
+	tr.transact("/b", "/c", "/d") // revs 5 to 7
+	tr.set(pulse, "")
+	tr.del("/a") // rev 9
+	tr.set(pulse, "")
+	v := viewOf(t, Config{Node: tr})
+	assert.Equal(t, []int64{7, 3, 2}, stepsFrom(t, v, 10, -1))
+	assert.Equal(t, []int64{7, 3, 2}, stepsFrom(t, v, 9, -1))
+	assert.Equal(t, []int64{3, 7, 9}, stepsFrom(t, v, 1, 1))
+	assert.Equal(t, http.StatusBadRequest, get(v, "/_/event?rev=3&step=2").Code)
+}
+
+func TestStepsEndWhereTheHistoryEnds(t *testing.T) {
+	tr := newTree(t, 10)
+	for i := range 20 {
+		tr.transact(fmt.Sprint("/a", i), fmt.Sprint("/b", i), fmt.Sprint("/c", i))
+	}
+	assert.Equal(t, []int64{57, 54}, stepsFrom(t, viewOf(t, Config{Node: tr}), 60, -1)[:2])
+}
