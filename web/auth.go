@@ -98,7 +98,7 @@ type signinForm struct {
 	Root             string // see rootFrom
 	Next             string // the page to open after signing in
 	Write            bool   // only a secret for writing is accepted
-	Wrong            bool
+	Wrong            string // why the last attempt was refused
 }
 
 func (v *View) signinPage(w http.ResponseWriter, r *http.Request) {
@@ -121,8 +121,16 @@ func (v *View) signin(w http.ResponseWriter, r *http.Request) {
 		v.auth.Refused(r.RemoteAddr)
 	}
 	rights := v.auth.Caller(r.RemoteAddr, shown).Rights()
-	if isUseless := rights.Level() <= v.auth.Anonymous() && rights.User() == ""; isUseless || f.Write && !rights.WritesAny() {
-		f.Wrong = true
+	isUseless := rights.Level() <= v.auth.Anonymous() && rights.User() == ""
+	switch {
+	case shown.IsZero():
+		f.Wrong = "This cluster has no such token or secret."
+	case f.Write && !rights.WritesAny():
+		f.Wrong = "This token or secret has no right to write."
+	case isUseless:
+		f.Wrong = "This secret gives no more rights than you have without it."
+	}
+	if f.Wrong != "" {
 		v.showSigninForm(w, r, f)
 		return
 	}

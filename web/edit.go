@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/sys/jsoninput"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
 
@@ -77,6 +78,8 @@ type editAnswer struct {
 	Rev   int64  `json:"rev,omitempty"`
 	Error string `json:"error,omitempty"`
 	Left  string `json:"left,omitempty"` // names the files of sessions and leases that the edit has left alone
+
+	MayHappen bool `json:"mayHappen,omitempty"` // the change was proposed, and Error does not rule it out
 }
 
 // edit changes files. [http.CrossOriginProtection] has refused requests from
@@ -210,7 +213,7 @@ func (v *View) await(ctx context.Context, begin func(context.Context, func(store
 	case o := <-decided:
 		switch {
 		case o.err != nil:
-			return http.StatusServiceUnavailable, editAnswer{Error: unavailable(o.err)}
+			return http.StatusServiceUnavailable, editAnswer{Error: unavailable(o.err), MayHappen: mayHappenAfter(o.err)}
 		case errors.Is(o.event.Err, store.ErrRevoked):
 			return http.StatusForbidden, editAnswer{Error: denial(v.caller, access.ToWrite)}
 		case o.event.Err != nil:
@@ -218,8 +221,13 @@ func (v *View) await(ctx context.Context, begin func(context.Context, func(store
 		}
 		return http.StatusOK, editAnswer{Rev: o.event.Rev}
 	case <-ctx.Done():
-		return http.StatusGatewayTimeout, editAnswer{Error: "no majority answers in time: the change may still happen"}
+		return http.StatusGatewayTimeout, editAnswer{Error: "no majority answers in time: the change may still happen", MayHappen: true}
 	}
+}
+
+// mayHappenAfter reports whether a proposal that has ended with err may have changed files, or may still do so.
+func mayHappenAfter(err error) bool {
+	return !backend.IsReadOnly(err) && !backend.IsForbidden(err) && !errors.Is(err, backend.TimeoutError(wire.DetailNoMajority))
 }
 
 // unavailable explains why a node did not accept a write.

@@ -265,3 +265,16 @@ func TestEditOfADirectoryLeavesLocks(t *testing.T) {
 	}
 	assert.Equal(t, "/copy/setting "+held, strings.Join(files, " "))
 }
+
+func TestEditSaysWhetherItMayStillHappen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		closed := errors.New("closed")
+		for by, want := range map[Writer]bool{
+			refusingWriter{}: true, refusingWriter{closed}: false, failingWriter{closed}: true, failingWriter{readOnly{closed}}: false,
+		} {
+			v := viewOf(t, Config{Node: newTree(t, 10), Writer: by})
+			answer := request(v, "POST", "/_/edit", `{"op":"set","path":"/a"}`, "Content-Type", "application/json").Body.String()
+			assert.Equal(t, want, strings.Contains(answer, `"mayHappen":true`), answer)
+		}
+	})
+}

@@ -37,7 +37,7 @@ func TestSignin(t *testing.T) {
 	}
 	wrong := form("secret", "x", "next", "/a")
 	assert.Equal(t, http.StatusUnauthorized, wrong.Code)
-	contains(t, wrong.Body.String(), "That is not it.")
+	contains(t, wrong.Body.String(), "This cluster has no such token or secret.")
 	assert.Equal(t, 0, len(wrong.Result().Cookies()))
 
 	right := form("secret", "r", "next", "/a")
@@ -101,5 +101,13 @@ func TestSigninRedirectsLocally(t *testing.T) {
 		"/a?rev=3": "/a?rev=3", "": "/", "http://evil.example/": "/", "//evil.example": "/", `/\evil.example`: "/", "javascript:x": "/", "/\t/evil.example": "/",
 	} {
 		assert.Equal(t, want, localPath(next))
+	}
+}
+
+func TestSigninSaysThatASecretMayNotWrite(t *testing.T) {
+	v := viewOf(t, Config{Node: newTree(t, 10), Name: "local", RWSecret: "w", ROSecret: "r"})
+	page := request(v, "POST", "/_/signin", "secret=r&write=1", "Content-Type", "application/x-www-form-urlencoded").Body.String()
+	for _, part := range []string{"has no right to write", "<h1><img", "doozerd</h1>", "Cluster <b>local</b>"} {
+		contains(t, page, part)
 	}
 }

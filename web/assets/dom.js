@@ -59,7 +59,7 @@ function become(old, fresh) {
 }
 
 // isReaders reports whether the reader can change an attribute.
-const isReaders = (e, name) => e.nodeName === "DETAILS" && name === "open";
+const isReaders = (e, name) => e.nodeName === "DETAILS" && name === "open" || e.nodeName === "TEXTAREA" && name === "style";
 
 // inPage returns the handler of a link that opens something in this page, unless the reader wants another tab.
 export const inPage = (open) => (event) => {
@@ -100,17 +100,26 @@ export function icon(name) {
     svg("path", {d: paths[name], fill: "none", stroke: "currentColor", "stroke-width": 1.5, "stroke-linecap": "round", "stroke-linejoin": "round"}));
 }
 
+// copyText puts exactly this text into the clipboard, or throws an error.
 export async function copyText(text) {
   if (navigator.clipboard) {
     await navigator.clipboard.writeText(text);
     return;
   }
   const area = el("textarea", {class: "offscreen"}); // without TLS, browsers have no other way
-  area.value = text;
+  let isCopied = false;
+  // A text area would change line ends, so it only provides the selection that a copy needs.
+  area.value = " ";
+  area.oncopy = (event) => {
+    event.clipboardData.setData("text/plain", text);
+    event.preventDefault();
+    isCopied = true;
+  };
   (document.querySelector("dialog[open]") ?? document.body).append(area); // nothing behind a dialog can be selected
   area.select();
   document.execCommand("copy");
   area.remove();
+  if (!isCopied) throw new Error("not copied");
 }
 
 // commandBox shows a command for a shell, with a button that copies it.

@@ -1,7 +1,7 @@
 // The panel with one file: its value, its history, its session, and the buttons to edit it.
 import {el, icon, renew, inPage, copyText, note, unreachable} from "./dom.js";
 import {number, bytes, timeOf} from "./text.js";
-import {ask, Failure} from "./server.js";
+import {ask, get, Failure} from "./server.js";
 import {hrefOf, parentOf, nameOf, join, urlOf, here, isKey, keysRoot} from "./paths.js";
 import {titled} from "./keys.js";
 import {covered, redacted, revealed} from "./masks.js";
@@ -23,8 +23,8 @@ function whyNotEditable({invisible, text, c: isCut, t = ""}) {
 }
 
 export class FilePanel {
-  constructor({boot, notice, rev, onClose, onOpen, onRev}) {
-    Object.assign(this, {boot, notice, rev, onClose, onOpen, onRev});
+  constructor({boot, notice, rev, lacksQuorum, onClose, onOpen, onRev}) {
+    Object.assign(this, {boot, notice, rev, lacksQuorum, onClose, onOpen, onRev});
     this.path = null;
     this.tab = "value";
     this.raw = false;
@@ -163,6 +163,7 @@ export class FilePanel {
     if (!script || this.path !== file.path || this.rev() !== null || this.editor.draft) return;
     this.form ??= new script.Form(this.editor);
     this.editor.begin(file);
+    this.form.focus();
   }
 
   top() {
@@ -230,18 +231,19 @@ export class FilePanel {
 
   value(file) {
     const json = file.text && !file.c && layout(file.t) !== null && layout(file.t) !== file.t;
-    const link = this.linkOf("/_/raw", file);
+    // With the attribute download, the stream stays open, but an error would not be shown. An old rev may have left the history.
+    const link = {href: urlOf("/_/raw") + "?" + new URLSearchParams(this.query()), download: !file.text && this.rev() === null};
     const permalink = hrefOf(this.path, file.at);
     const actions = el("div", {class: "actions"},
       this.action("copy", "Copy value", () => this.copyValue(file), "copy"),
       el("a", {class: "action", "data-key": "permalink", href: permalink, title: "This path at this rev, for as long as that is in history"}, "Permalink"),
-      el("a", {class: "action", "data-key": "raw", href: link}, "Raw"),
+      el("a", {class: "action", "data-key": "raw", ...link}, "Raw"),
       json && this.action("layout", this.raw ? "Lay out" : "As stored", () => {
         this.raw = !this.raw;
         this.draw();
       }),
       ...this.changers(file));
-    const cut = file.c && el("p", {class: "cut"}, "Only the beginning is shown. ", el("a", {href: link}, "All " + bytes(file.size)));
+    const cut = file.c && el("p", {class: "cut"}, "Only the beginning is shown. ", el("a", link, "All " + bytes(file.size)));
     return el("div", {class: "value-tab", role: "tabpanel"}, actions, covered(this.path, file.secret, () => redacted(this.path, file, (v) => this.box("value", v, this.raw))), cut);
   }
 
@@ -258,9 +260,8 @@ export class FilePanel {
     return versionList(this, this.history);
   }
 
-  linkOf(path, file) {
-    return urlOf(path) + "?" + new URLSearchParams({path: this.path, rev: file.at});
-  }
+  // query names the file for the server. A live page gives no rev, because the rev at which it has loaded the file leaves the history.
+  query() { return {path: this.path, ...this.rev() !== null && {rev: this.rev()}}; }
 
   canWrite() { return this.boot.edit && mayWrite(this.boot, this.path) && this.rev() === null; }
 
@@ -276,7 +277,7 @@ export class FilePanel {
     if (isSession) return [this.action("end", "End session", () => this.editor.confirmEnd(file), null, "danger")];
     const obstacle = whyNotEditable(file);
     return [
-      !obstacle && this.action("edit", "Edit", () => this.edit(file)),
+      !obstacle && this.action("edit", "Edit", () => this.edit(file), null, "main"),
       this.action("duplicate", "Duplicate", () => copy(this.path, this.onOpen)),
       this.action("delete", "Delete", () => this.editor.confirmDelete(file), null, "danger"),
       obstacle && el("p", {class: "no-edit quiet"}, "This file cannot be edited here, because " + obstacle + ". To replace it: ",
@@ -284,15 +285,23 @@ export class FilePanel {
     ].filter(Boolean);
   }
 
+  // A browser may allow a copy only right after the click. So a large value is kept for a second click.
   async copyValue(file) {
+    if (file.size === 0) return note("Not copied: the value is empty.");
+    const mustLoad = file.text && file.c && !file.whole;
     try {
-      let text = file.t || "";
-      if (!file.text) text = hexLines(file.t).join("\n");
-      else if (file.c) text = await (await fetch(this.linkOf("/_/raw", file))).text();
-      await copyText(text);
+      if (mustLoad) {
+        const answer = await get("/_/raw", this.query());
+        file.whole = new TextDecoder("utf-8", {fatal: true, ignoreBOM: true}).decode(await answer.arrayBuffer());
+      }
+    } catch (e) {
+      return note("Not copied: " + e.message);
+    }
+    try {
+      await copyText(file.text ? file.whole ?? file.t : hexLines(file.t).join("\n"));
       note(file.text ? "Copied the value." : "Copied the bytes that are shown.");
     } catch {
-      note("The browser does not allow copying.");
+      note(mustLoad ? "Not copied yet. Click again." : "The browser does not allow copying.");
     }
   }
 }

@@ -61,7 +61,7 @@ export class Finder {
     clearTimeout(this.timer);
     this.timer = 0;
     try {
-      const found = await ask("/_/find", {...query, keys: 1, ...this.rev() !== null && {rev: this.rev()}});
+      const found = await ask("/_/find", {...query, keys: 1, ctllast: 1, ...this.rev() !== null && {rev: this.rev()}});
       if (query === this.query) this.draw(found);
     } catch (e) {
       if (query !== this.query) return;

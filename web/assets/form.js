@@ -9,6 +9,11 @@ import {numbered, withLineLinks, selectLine} from "./lines.js";
 
 const settleFor = 250; // milliseconds without a key after which the form shows what follows from the text
 
+const shortLines = 14; // the height of the editor, unless it fills the panel
+const shortLength = 1000; // characters that fit into these lines if they wrap
+
+const isLong = ({t = ""}) => t.length > shortLength || t.split("\n").length > shortLines;
+
 const conditionOf = ({from}) => from.rev ? "if it is still at rev " + number(from.rev) : "if there is still none";
 
 // A Form shows the draft of an Editor.
@@ -19,8 +24,9 @@ export class Form {
     const {draft, panel} = this.editor;
     const overtaken = this.overtaken(draft);
     const {doubt} = draft;
+    const waiting = panel.lacksQuorum() ? "waiting for a quorum" : "waiting for an answer";
     this.check(draft);
-    const area = el("textarea", {"data-key": "area", spellcheck: "false", "aria-label": "Value", rows: "14", readonly: draft.saving, oninput: (event) => {
+    const area = el("textarea", {"data-key": "area", spellcheck: "false", "aria-label": "Value", rows: shortLines, class: isLong(draft.from) && "long", readonly: draft.saving, oninput: (event) => {
       draft.text = event.target.value;
       clearTimeout(this.typing);
       this.typing = setTimeout(() => this.editor.draft === draft && panel.draw(), settleFor);
@@ -33,9 +39,17 @@ export class Form {
     el("p", {class: "doubt", "data-key": "doubt", role: "status", hidden: !doubt}, ...withLineLinks(doubt ?? "", (line) => this.select(line))),
     el("div", {class: "actions"},
       el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
-      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? "waiting for a quorum" : conditionOf(draft)),
-      panel.action("cancel", "Cancel", () => this.editor.discard(), null, "apart")),
+      overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? waiting : conditionOf(draft)),
+      // What was sent cannot be recalled.
+      !draft.saving && panel.action("cancel", draft.isUndecided ? "Close" : "Cancel", () => this.editor.discard(), null, "apart")),
     overtaken && this.choice(draft));
+  }
+
+  // focus puts the cursor at the top of a long text, and at the end of a short one.
+  focus() {
+    const area = this.panel.element.querySelector("textarea"), at = area.matches(".long") ? 0 : area.value.length;
+    area.setSelectionRange(at, at);
+    area.focus();
   }
 
   select(line) { selectLine(this.panel.element.querySelector("textarea"), line); }
@@ -69,7 +83,7 @@ export class Form {
       dialog.close();
       this.select(line);
     };
-    const dialog = openDialog("Save these changes?", el("p", {class: "path"}, panel.path, el("span", {class: "quiet"}, " in " + panel.boot.name)),
+    const dialog = openDialog("Save these changes?", el("p", {class: "path"}, panel.path, el("span", {class: "quiet"}, " in cluster " + panel.boot.name)),
       this.editor.warning(from), difference(panel, {rev: "mine", t: text, size: text.length}, from.rev ? from : null),
       doubt && el("p", {class: "doubt"}, ...withLineLinks(doubt, toLine)),
       el("div", {class: "actions"},

@@ -51,6 +51,14 @@ export function otherViews(members, time, {protocol, port}) {
     .map((view) => ({...view, origin: protocol + "//" + view.host + (port && ":" + port)}));
 }
 
+// withHint gives a field for a date or a time a placeholder. WebKit draws the present date into an empty field.
+function withHint(field, hint) {
+  field.addEventListener("blur", () => markEmpty(field));
+  return el("div", {class: "hinted", "data-hint": hint}, field);
+}
+
+const markEmpty = (field) => field.parentElement.classList.toggle("empty", field.value === "");
+
 const idOf = ({first, last}) => first + "-" + last;
 
 export class HistoryPage {
@@ -68,7 +76,7 @@ export class HistoryPage {
       };
       const day = el("input", {name, type: "date", class: "field", "aria-label": label + ", day", onchange});
       const hour = el("input", {name: name + "-time", type: "time", class: "field", "aria-label": label + ", time", onchange});
-      return {day, hour, element: el("div", {class: "filter"}, el("span", {}, label), day, hour)};
+      return {day, hour, element: el("div", {class: "filter"}, el("span", {}, label), withHint(day, "any day"), withHint(hour, "any time"))};
     };
     const since = limit("since", "From"), until = limit("until", "To");
     this.fields = {user, since, until, locks};
@@ -107,6 +115,7 @@ export class HistoryPage {
       const time = timeIn(filter[name], Date.now(), name === "until"), {day, hour, element} = this.fields[name];
       if (time) this.query[name] = time.toISOString();
       if (!element.contains(document.activeElement)) [day.value, hour.value] = time ? fieldsOf(time, name === "until") : ["", ""];
+      [day, hour].forEach(markEmpty);
     }
     if (filter.entry) this.query.before = Number(filter.entry) + 1;
     for (const {button, isOn} of this.spans) button.setAttribute("aria-pressed", String(isOn()));

@@ -36,7 +36,7 @@ export class Layout {
         el("div", {class: "right"}, banner.state, themeButton(), this.who, this.signOut)),
       banner.element,
       el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.undoButton, this.dirTools, this.newButton, this.historyButton)),
-      pastBar.element, main,
+      pastBar.element, main, el("div", {id: "writes", role: "status"}),
       el("footer", {}, el("span", {}, "doozerd " + boot.version), this.addr, this.id, boot.open && el("b", {class: "open"}, boot.open)),
       el("p", {id: "note", role: "status"}), el("p", {id: "announced", class: "offscreen", role: "status"}));
   }

@@ -7,12 +7,13 @@ import {asKeyTree} from "./keys.js";
 
 // A Model has the directories below a root.
 export class Model {
-  constructor({root, rev, frozen, folds, keepOpen, onChange}) {
+  constructor({root, rev, frozen, folds, keepOpen, onChange, onGone}) {
     this.rev = rev;
     this.frozen = frozen; // stays at this rev
     this.folds = folds;
     this.keepOpen = keepOpen; // paths that were open before, and should be again
     this.onChange = onChange;
+    this.onGone = onGone;
     this.root = new Dir(root, 0, null);
     this.root.valid = false;
     this.framesMeanwhile = []; // frames that have arrived during a request
@@ -185,7 +186,8 @@ export class Model {
       if (list.rev !== rev) dir.valid = false; // the rev has left history meanwhile: start again
       dir.loading = false;
       this.take(list);
-    } catch {
+    } catch (e) {
+      if (this.frozen && e.status === 410) this.onGone(e.message);
       this.pause(dir, 1000);
     } finally {
       dir.loading = false;

@@ -1,5 +1,6 @@
 // The stream of frames from the server, and its state.
 import {urlOf} from "./paths.js";
+import {isSignedOut} from "./server.js";
 
 const deadAfter = 30000; // milliseconds; the server sends a message every ten seconds
 const againAfter = 1000; // milliseconds before a failed stream is opened again, at first
@@ -34,8 +35,10 @@ export class Stream {
     this.reports = {all: [], count: 0};
     document.addEventListener("visibilitychange", () => this.seen());
     addEventListener("online", () => this.wake());
-    addEventListener("pagehide", () => this.source && this.source.close());
+    addEventListener("pagehide", () => this.close());
     addEventListener("pageshow", (e) => e.persisted && this.wake());
+    // Firefox and WebKit close the connection without an event when a navigation begins, even if the page stays, as for a download.
+    addEventListener("beforeunload", () => setTimeout(() => this.open(), againAfter));
     this.open();
   }
 
@@ -49,6 +52,8 @@ export class Stream {
 
   open() {
     this.close();
+    // A tab that is opened in the background gets no visibilitychange, and would keep its connection for ever.
+    if (document.hidden) return;
     // The rev is for the first connection. When the browser reconnects by itself, it sends the last id.
     const source = new EventSource(urlOf("/_/stream") + "?" + new URLSearchParams({cluster: this.cluster, rev: this.rev}));
     this.source = source;
@@ -124,12 +129,7 @@ export class Stream {
     this.close();
     this.timer = setTimeout(() => this.open(), this.again);
     this.again = Math.min(2 * this.again, againAtMost);
-    try {
-      const answer = await fetch(urlOf("/_/event?rev=1"));
-      if (answer.status === 401) this.become("refused");
-    } catch {
-      // still lost
-    }
+    if (await isSignedOut()) this.become("refused");
   }
 
   restart() {
@@ -145,7 +145,7 @@ export class Stream {
   seen() {
     clearTimeout(this.sleep);
     if (!document.hidden) {
-      if (!this.source && this.state === "asleep") this.open();
+      if (!this.source) this.open();
       return;
     }
     this.sleep = setTimeout(() => {

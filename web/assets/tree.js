@@ -232,8 +232,9 @@ export class Tree {
   // heat highlights a row that has just changed. If the row gets another element, the animation continues.
   heat(line, row, now) {
     const age = now - row.hot;
-    line.hot = age < hotFor;
     const e = line.element;
+    // The nodes write into /ctl all the time.
+    line.hot = age < hotFor && (line.path !== "/ctl" || e.matches(".open"));
     if (!line.hot) {
       e.classList.remove("hot");
       line.heated = null;

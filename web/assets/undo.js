@@ -4,7 +4,8 @@ import {number, count} from "./text.js";
 import {ask} from "./server.js";
 import {titled, titleOf} from "./keys.js";
 import {changeBox} from "./change.js";
-import {askToConfirm, change, openDialog} from "./edit.js";
+import {askToConfirm, openDialog} from "./edit.js";
+import {change} from "./writes.js";
 
 const unfolded = 5; // differences
 
@@ -37,7 +38,7 @@ export async function undo(path, when, cluster, onDone = () => {}) {
   if (!plan) return;
   details.push(el("p", {class: "quiet"}, "If one of them changes meanwhile, nothing is written."));
   askToConfirm({title: "Put " + count(files, "file", "files") + " back?", path: titleOf(path), cluster, details, label: "Undo", onConfirm: async () => {
-    const failed = await change({op: "undo", path, plan, from: when.rev, command: when.command, locks: Boolean(when.locks)});
+    const {failed} = await change({op: "undo", path, plan, from: when.rev, command: when.command, locks: Boolean(when.locks)});
     note(failed ?? "Undone.");
     if (!failed) onDone();
   }});

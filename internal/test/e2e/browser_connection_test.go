@@ -179,3 +179,20 @@ func (l *line) carry(from *net.TCPConn, to net.Conn) {
 		}
 	}
 }
+
+// Without TLS, a browser has six connections for a node. A headless browser hides no tab, so the test pretends that.
+func TestBrowserBackgroundTabsTakeNoConnection(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.set("/a", "first")
+	s.must(s.page.BeforeScripts(`Object.defineProperty(document, "hidden", {value: true, configurable: true});
+		window.streams = 0;
+		window.EventSource = class extends EventSource { constructor(url) { super(url); streams++; } }`))
+	s.must(s.page.Go("/a"))
+	s.says(".panel", "first")
+	assert.Equal(t, 0, eval[int](s, "streams"))
+	s.set("/a", "meanwhile")
+	s.script(`delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`)
+	s.says(".panel", "meanwhile")
+	s.arrived()
+}

@@ -258,3 +258,30 @@ func TestBrowserConflict(t *testing.T) {
 	s.wait(`!document.querySelector(".missing")`)
 	assert.Equal(t, "ONE\ntwo", ask(t, s.conn, "GET path=/a").Value)
 }
+
+func TestBrowserEditorFillsThePanelAndKeepsItsSize(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 1200, Height: 1000})
+	s.set("/a.json", "["+strings.Repeat("1,\n", 200)+"1]")
+	s.show("/a.json")
+	s.must(s.page.Click(`.main[data-key="edit"]`))
+	s.wait(`window.area = document.querySelector("textarea")`)
+	assert.Equal(t, []int{0, 0}, eval[[]int](s, `[area.scrollTop, area.selectionEnd]`))
+	s.wait(`(({clientHeight, scrollHeight}) => area.offsetHeight > 0.75 * clientHeight && scrollHeight === clientHeight)(area.closest(".panel"))`)
+
+	s.script(`area.style.height = "900px"`) // as a drag of its corner does
+	s.must(s.page.Type("textarea", "x"))
+	s.says(".doubt", "not valid JSON") // the form was drawn again
+	assert.Equal(t, 900, eval[int](s, `area.offsetHeight`))
+}
+
+func TestBrowserNarrowFileHasNoToolsOfItsDirectory(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 360, Height: 740, Phone: true})
+	s.set("/app/a", "1")
+	s.show("/app/a")
+	const hasBin = `document.querySelector("#delete-dir").checkVisibility()`
+	assert.Equal(t, false, eval[bool](s, hasBin))
+	s.must(s.page.Click(`[data-key="close"]`))
+	s.wait(hasBin)
+}

@@ -25,7 +25,7 @@ func TestBrowserOldRevs(t *testing.T) {
 	s.wait(rowOf("/app/a") + `.querySelector(".value").textContent === "first"`)
 	assert.Equal(t, false, eval[bool](s, `Boolean(`+rowOf("/app/b")+`)`))
 	s.wait(`document.querySelector(".happened").textContent === "set /app/a"`)
-	s.must(s.page.Click(`[aria-label="One rev on"]`))
+	s.must(s.page.Click(`[aria-label="Next change"]`))
 	s.wait(rowOf("/app/a") + `.querySelector(".value").textContent === "second"`)
 	s.wait(fmt.Sprintf(`location.search === "?rev=%d"`, first+1))
 	s.set("/app/c", "not yet there") // the past stays as it is
@@ -267,4 +267,43 @@ func TestBrowserUndoFromTheJournal(t *testing.T) {
 	s.says("dialog", "Put 1 file back?")
 	s.must(s.page.Click(`[data-key="confirm"]`))
 	s.wait(rowOf("/app/port") + `.innerText.includes("8080")`)
+}
+
+func TestBrowserStepsSkipCtl(t *testing.T) {
+	need.Slow(t)
+	flags := []string{"-hist", "10", "-journal", filepath.Join(t.TempDir(), "journal"), "-durable"}
+	s := newSite(t, Options{Flags: flags}, browser.Options{})
+	var revs []int64
+	for i := range 20 { // only the journal has the first ones
+		revs = append(revs, s.set("/a", fmt.Sprint("value ", i)))
+		s.set("/ctl/note", "")
+	}
+	isAt := func(rev int64) {
+		t.Helper()
+		s.wait(fmt.Sprintf(`location.search === "?rev=%d"`, rev))
+	}
+	s.show("/")
+	s.must(s.page.Key(strings.Repeat("[", 19)))
+	isAt(revs[0])
+	s.says(".rows", "value 0")
+	s.must(s.page.Key(strings.Repeat("]", 20)))
+	s.says("#note", "There is no later change.")
+	isAt(revs[19])
+
+	s.show(fmt.Sprint("/ctl?rev=", revs[19]))
+	s.must(s.page.Key("]"))
+	isAt(revs[19] + 1)
+}
+
+func TestBrowserSaysThatAnOldTreeIsGone(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-hist", "10"}}, browser.Options{})
+	s.show(fmt.Sprint("/app?rev=", s.set("/app/a", "")))
+	for range 20 {
+		s.set("/other", "")
+	}
+	s.must(s.page.Click(".crumbs a"))
+	s.says("#note", "history")
+	s.show("/")
+	s.page.Errors() // status 410
 }

@@ -154,3 +154,30 @@ func TestBrowserNamesInURLs(t *testing.T) {
 	s.wait(`document.querySelector(".missing")`)
 	assert.Equal(t, int64(0), ask(t, s.conn, "GET path=/n/x_y%%20").Rev)
 }
+
+func TestBrowserCopiesALargeValueOrSaysWhyNot(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-hist", "10"}}, browser.Options{})
+	value := strings.Repeat("a line of a long list\r\n", 14000)
+	s.set("/list", value)
+	s.show("/list")
+	for range 20 { // the rev of the page leaves the history
+		s.set("/other", "")
+		s.arrived()
+	}
+	s.script(`delete Navigator.prototype.clipboard; // as without TLS
+		addEventListener("copy", (event) => window.copied = event.clipboardData.getData("text/plain"));
+		window.fetched = fetch;
+		window.fetch = (url, options) => url.startsWith("/_/raw") ? new Response("too busy", {status: 503}) : fetched(url, options)`)
+	s.must(s.page.Click(`[data-key="copy"]`))
+	s.says("#note", "Not copied: too busy")
+
+	s.script(`window.fetch = fetched; document.execCommand = () => false`) // the click is too long ago
+	s.must(s.page.Click(`[data-key="copy"]`))
+	s.says("#note", "Not copied yet. Click again.")
+
+	s.script(`delete document.execCommand`)
+	s.must(s.page.Click(`[data-key="copy"]`))
+	s.says("#note", "Copied the value.")
+	assert.T(t, eval[string](s, "copied") == value)
+}

@@ -164,6 +164,7 @@ func TestBrowserFoldsAreRemembered(t *testing.T) {
 func TestBrowserKeys(t *testing.T) {
 	need.Slow(t)
 	s := newSite(t, Options{}, browser.Options{})
+	s.set("/app/config", "v")
 	s.set("/app/config", "w")
 	s.show("/")
 	s.must(s.page.Key("/"))
@@ -266,4 +267,20 @@ func TestBrowserWhatStaysIsLeft(t *testing.T) {
 	s.wait(fmt.Sprintf(`document.querySelector(".facts-list dd").textContent === "%d"`, s.rev()))
 	kept("tbody .id")
 	assert.Equal(t, s.node.ID, eval[string](s, `getSelection().toString().trim()`))
+}
+
+func TestBrowserCtlStaysInTheBackground(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.set("/web/note", "")
+	s.show("/")
+	s.wait(rowOf("/ctl") + `.matches(":not(.open)")`)
+	s.script(`const now = Date.now(); Date.now = () => now`) // a highlight stays
+	s.set("/ctl/note", "")
+	s.set("/web/note", "changed")
+	s.wait(rowOf("/web/note") + `.matches(".hot")`)
+	assert.Equal(t, false, eval[bool](s, rowOf("/ctl")+`.matches(".hot")`))
+
+	s.must(s.page.Type("#search", "note"))
+	s.wait(`[...document.querySelectorAll(".found a")].map((a) => a.textContent).join() === "/web/note,/ctl/note"`)
 }

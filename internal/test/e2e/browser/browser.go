@@ -164,6 +164,11 @@ func (p *Page) begin(o Options) error {
 	)
 }
 
+// BeforeScripts runs a script in each document that is loaded from now on, before the document's own scripts.
+func (p *Page) BeforeScripts(script string) error {
+	return call(p.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: script})
+}
+
 // Darken sets whether the system has the dark scheme.
 func (p *Page) Darken(dark bool) error {
 	scheme := "light"
