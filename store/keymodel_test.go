@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
+	"github.com/ha/doozerd/internal/test/threshold"
 )
 
 // A modelKey is a key in plain values. Its Version is 0 if it is missing.
@@ -174,16 +175,21 @@ type keyPair struct {
 	choose func(n int) int
 	store  *Store
 	model  keyModel
+
+	crossed threshold.Record // may be nil
 }
 
 func newKeyPair(t *testing.T, choose func(n int) int) *keyPair {
-	return &keyPair{t, choose, keyStore(), keyModel{keys: map[string]modelKey{}, leases: map[int64]bool{}, revision: 1}}
+	return &keyPair{t, choose, keyStore(), keyModel{keys: map[string]modelKey{}, leases: map[int64]bool{}, revision: 1}, nil}
 }
 
-// key returns one of 155 keys. Their files have another order.
+// key returns one of 155 keys, or rarely one that needs a compact name. Their files have another order.
 func (p *keyPair) key() (key []byte) {
 	for range 1 + min(p.choose(6), 2) {
 		key = append(key, "\x00/0a\xff"[p.choose(5)])
+	}
+	if p.choose(200) == 1 {
+		key = append(key, strings.Repeat(" ", MaxPath/3)...)
 	}
 	return key
 }
@@ -192,7 +198,10 @@ func (p *keyPair) keys() keyspace.Range {
 	return keyspace.Range{Key: p.key(), End: [][]byte{nil, nil, {0}, p.key()}[p.choose(4)]}
 }
 
-func (p *keyPair) value() []byte   { return []byte(strings.Repeat("v", p.choose(3))) }
+func (p *keyPair) value() []byte {
+	return []byte(strings.Repeat("v", []int{0, 1, 2, 0, 1, 2, maxPacked - 2, 5 * maxPacked}[p.choose(8)]))
+}
+
 func (p *keyPair) lease() int64    { return []int64{1, 2, -1}[p.choose(3)] }
 func (p *keyPair) revision() int64 { return max(p.model.revision+1-int64(p.choose(60)), 1) }
 
@@ -239,6 +248,7 @@ func (p *keyPair) apply(t *keyspace.Txn) {
 
 func (p *keyPair) plain(op keyspace.Op, r *keyspace.Result) modelResult {
 	plain := modelResult{succeeded: r.Succeeded, revision: r.Revision, keys: plainKeys(r.Prev)}
+	p.crossed.Note("minBulk", len(r.Prev) > minBulk)
 	if op.Kind == keyspace.Get {
 		plain.keys = keysAt(p.t, r.View, op.Revision, op.Range)
 	}
@@ -261,14 +271,20 @@ func (p *keyPair) step() {
 	case n == 2:
 		p.apply(keyspace.Do(keyspace.Op{Kind: keyspace.Revoke, Lease: p.lease()}))
 	case n < 6:
-		p.apply(keyspace.Do(keyspace.Lease{ID: p.lease(), TTL: 5}.Op(keyspace.Grant)))
+		ttl := keyspace.ShortTTL + int64(p.choose(2))
+		p.crossed.Note("ShortTTL", ttl > keyspace.ShortTTL)
+		p.apply(keyspace.Do(keyspace.Lease{ID: p.lease(), TTL: ttl}.Op(keyspace.Grant)))
 	case n == 6:
 		p.store = installed(p.t, carriedWithKeys(p.t, p.store, 1+p.choose(2000)))
 	case n == 7:
 		p.native()
 	case n < 14:
 		t, lease := keyspace.Do(), int64(p.choose(3))
-		for range 40 {
+		count := 40
+		if p.choose(20) == 1 {
+			count = maxSmallTransaction + 1
+		}
+		for range count {
 			t.Then = append(t.Then, keyspace.Op{Kind: keyspace.Put, Range: keyspace.Range{Key: p.key()}, Lease: lease})
 		}
 		p.apply(t)
@@ -299,12 +315,31 @@ func (p *keyPair) compare() {
 	assert.Equal(p.t, len(m.leases), len(slices.Collect(v.Leases())))
 	want := slices.DeleteFunc(slices.Clone(m.changes), func(c modelChange) bool { return c.revision < revision })
 	assert.T(p.t, slices.Equal(want, changesFrom(p.t, v, revision)), revision)
+	p.noteThresholds()
+}
+
+func (p *keyPair) noteThresholds() {
+	k := p.store.Snapshot().keys
+	p.crossed.Note("fanout", !k.byKey.isLeaf())
+	p.crossed.Note("minIndexDistance", len(k.log.history.indexes) > 0)
+	p.crossed.Note("fewChanges", k.log.recent.Load() != nil)
+	p.crossed.Note("maxSmallTransaction", p.store.history().overflow.Load() != nil)
+	if k.Compacted > 0 {
+		p.crossed.Note("droppedShare", k.log.dropped == 0)
+	}
+	for _, key := range p.model.keys {
+		p.crossed.Note("maxPacked", len(key.key)+len(key.value) > maxPacked)
+		p.crossed.Note("compactFrom", len(key.key) > MaxPath/3)
+	}
 }
 
 func TestKeysAgainstModel(t *testing.T) {
+	crossed := threshold.Require(t, "fanout", "minIndexDistance", "fewChanges", "maxSmallTransaction", "droppedShare", "maxPacked",
+		"compactFrom", "minBulk", "ShortTTL")
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := newKeyPair(t, rand.New(rand.NewPCG(seed, 4)).IntN)
+			p.crossed = crossed
 			for range 250 {
 				p.step()
 				p.compare()

@@ -325,9 +325,9 @@ func (s *Store) FilesAt(rev int64) (*Snapshot, error) {
 	if rev > s.Snapshot().rev {
 		return nil, ErrFuture
 	}
-	v, err := s.history().changes.upTo(rev)
+	v, err := s.history().withFilesOf(rev)
 	if err != nil {
-		return s.At(rev)
+		return nil, err
 	}
 	files := *v.tree()
 	files.rev = rev

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/test/threshold"
 	"github.com/ha/doozerd/store"
 )
 
@@ -49,8 +51,8 @@ func stateOfKeys(tree *store.Snapshot) []any {
 	return []any{v.Revision(), v.Compacted(), tree.Size(), slices.Collect(v.Ascend(keyspace.Everything())), slices.Collect(v.Leases()), slices.Collect(changes)}
 }
 
-// segmentOfKeys returns a segment with the state of s and some random changes.
-func segmentOfKeys(t *testing.T, r *rand.Rand, s *store.Store) []byte {
+// segmentOfKeys returns a segment with the state of s and the changes that work makes.
+func segmentOfKeys(t *testing.T, s *store.Store, work func()) []byte {
 	var file bytes.Buffer
 	w, _ := NewWriterFor(&file, Record{}, true)
 	write := func(r Record) { assert.Equal(t, nil, w.Write(r)) }
@@ -63,31 +65,71 @@ func segmentOfKeys(t *testing.T, r *rand.Rand, s *store.Store) []byte {
 	for e := range tree.Files(0) {
 		write(FileOf(&e))
 	}
-	if tree.HasLevel3() {
-		e, _ := KeyHistoryEvent(tree, 0)
+	for offset, hasMore := 0, tree.HasLevel3(); hasMore; hasMore = offset > 0 {
+		var e store.Event
+		e, offset = KeyHistoryEvent(tree, offset)
 		write(FileOf(&e))
 	}
 	write(Record{Kind: StateEnd, Rev: tree.Rev()})
-	for range 1 + r.IntN(15) {
-		changeKeys(r, s)
-	}
+	work()
 	assert.Equal(t, nil, w.Flush())
 	return file.Bytes()
+}
+
+// recovered returns the store of the next epoch, which has only a segment of s with the changes that work makes.
+func recovered(t *testing.T, s *store.Store, work func()) *store.Store {
+	state, err := ReadState(bytes.NewReader(segmentOfKeys(t, s, work)), Latest)
+	assert.Equal(t, nil, err)
+	b, err := state.Builder(nil, 4, 1<<20)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, b.Jump((s.Snapshot().Rev()/store.LeapSize+1)*store.LeapSize))
+	next := store.New(4)
+	assert.Equal(t, nil, next.Install(b))
+	return next
 }
 
 func TestCounterAndHistoryOfKeysContinueAfterRecoveries(t *testing.T) {
 	for seed := range uint64(40) {
 		r, s := rand.New(rand.NewPCG(seed, 1)), store.New(4)
-		for epoch := range int64(5) {
-			state, err := ReadState(bytes.NewReader(segmentOfKeys(t, r, s)), Latest)
+		for epoch := range 5 {
+			next := recovered(t, s, func() {
+				for range 1 + r.IntN(15) {
+					changeKeys(r, s)
+				}
+			})
+			assert.Equal(t, stateOfKeys(s.Snapshot()), stateOfKeys(next.Snapshot()), seed, epoch)
+			s = next
+		}
+	}
+}
+
+func TestKeysOfMixedSizesContinueAfterRecoveries(t *testing.T) {
+	crossed := threshold.Require(t, "keyHistorySize", "writeSize", "MaxUndos", "MaxChanges")
+	for seed := range uint64(4) {
+		r, s := rand.New(rand.NewPCG(seed, 2)), store.New(4)
+		s.Apply(store.RaiseLevel().Append(nil))
+		for epoch, kind := range append(r.Perm(4), 0) {
+			count := []int{1, 1, store.MaxChanges + 2, keyspace.MaxUndos + 1}[kind]
+			value := bytes.Repeat([]byte{byte(epoch)}, []int{1, writeSize + 1, 2000, 1}[kind])
+			puts := keyspace.Do()
+			for i := range count {
+				puts.Then = append(puts.Then, keyspace.Op{Kind: keyspace.Put, Range: keyspace.Range{Key: fmt.Append(nil, i)}, Value: value})
+			}
+			_, secondPart := KeyHistoryEvent(s.Snapshot(), 0)
+			crossed.Note("keyHistorySize", secondPart > 0)
+			next := recovered(t, s, func() {
+				assert.Equal(t, nil, s.Apply(puts.Append(nil)).Err)
+				for range r.IntN(8) {
+					changeKeys(r, s)
+				}
+			})
+			assert.T(t, reflect.DeepEqual(stateOfKeys(s.Snapshot()), stateOfKeys(next.Snapshot())), seed, epoch)
+			part, err := keyspace.DecodeHistoryPart(next.Snapshot().Keys().HistoryPart(0, MaxRecord).Append(nil))
 			assert.Equal(t, nil, err)
-			b, err := state.Builder(nil, 4, 1<<20)
-			assert.Equal(t, nil, err)
-			assert.Equal(t, nil, b.Jump((epoch+1)*store.LeapSize))
-			want := stateOfKeys(s.Snapshot())
-			s = store.New(4)
-			assert.Equal(t, nil, s.Install(b))
-			assert.Equal(t, want, stateOfKeys(s.Snapshot()), seed, epoch)
+			crossed.Note("MaxUndos", !part.IsLast)
+			crossed.Note("writeSize", len(value) > writeSize)
+			crossed.Note("MaxChanges", count > store.MaxChanges)
+			s = next
 		}
 	}
 }
