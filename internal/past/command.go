@@ -284,5 +284,8 @@ func (q *question) sinceLastCommand(segments int, isAll bool) (*Difference, erro
 	case f.last.isDoubtful():
 		return nil, &Refusal{Reason: Uncertain, Rev: f.last.First - 1}
 	}
+	if err := q.verifyFormer(f.last.First-1, f.former.files); err != nil {
+		return nil, err
+	}
 	return q.compare(f.last.First-1, f.former.files)
 }

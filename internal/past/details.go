@@ -67,6 +67,9 @@ func (r *Reader) Details(ctx context.Context, s Selection, query DetailsQuery) (
 			former[c.Path] = c.Before
 		}
 	}
+	if err := q.verifyFormer(query.First-1, former); err != nil {
+		return nil, err
+	}
 	d.Undo, err = q.compare(query.First-1, former)
 	return d, err
 }

@@ -3,6 +3,7 @@ package past
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"math"
 	"slices"
@@ -30,6 +31,8 @@ type History struct {
 	File  func(path string, rev int64) (*store.Event, error)
 	Files iter.Seq2[store.Event, error]
 	Tree  *store.Snapshot // at Rev; nil in a client
+
+	treeAt func(rev int64) (*store.Snapshot, error) // see verify.go; nil in a client
 }
 
 // addBefores sets Change.Before.
@@ -101,10 +104,10 @@ func InStore(s *store.Store, cluster func() string) func(context.Context, Filter
 
 func readStore(s *store.Store, f Filter) *History {
 	now := s.Snapshot()
-	h := &History{Rev: now.Rev(), Tree: now}
+	h := &History{Rev: now.Rev(), Tree: now, treeAt: s.FilesAt}
 	marks := h.addChanges(s, f)
 	base := h.findEdge(s, marks) // afterwards, so that no change after the edge had left
-	if base == nil {
+	if base == nil || mayBeReplaced(s, h.Rev) {
 		return nil
 	}
 	h.addCtl(s, f)
@@ -130,20 +133,33 @@ func readStore(s *store.Store, f Filter) *History {
 	return h
 }
 
-// A mark is the end of a transaction outside /ctl, whether or not it is selected.
+// mayBeReplaced reports whether a snapshot may have replaced the history since rev was the newest one. The new history can
+// reach back further than the changes that were read from the old one. It has whole versions only from the snapshot on.
+func mayBeReplaced(s *store.Store, rev int64) bool {
+	_, err := s.At(rev)
+	return errors.Is(err, store.ErrTooLate)
+}
+
+// A mark is a transaction that changes a file outside /ctl, whether or not it is selected. Its revs in /ctl count, too.
 type mark struct{ first, last, time int64 }
 
 // addChanges adds the selected changes outside /ctl. It returns the marks of all, the oldest first.
 func (h *History) addChanges(s *store.Store, f Filter) (marks []mark) {
-	var later store.Event
-	for e := range s.LastChanges(h.Rev) {
-		isSame := e.More && (e.Rev+1 == later.Rev || e.Author != nil && e.Author == later.Author && e.Changed == later.Changed)
-		if !isSame || len(marks) == 0 {
-			marks = append(marks, mark{last: e.Rev, time: millis(e.When())})
+	last, isMarked := h.Rev, false // of the transaction that is being read
+	for e := range s.LastEvents(h.Rev) {
+		if !e.More {
+			last, isMarked = e.Rev, false
 		}
-		marks[len(marks)-1].first, later = e.Rev, e
-		if f.Has(e.Path) {
-			h.Changes = append(h.Changes, Change{Event: e})
+		isOutside := !store.IsInCtl(e.Path)
+		if isOutside && !isMarked {
+			marks = append(marks, mark{last: last, time: millis(e.When())})
+			isMarked = true
+		}
+		if isMarked {
+			marks[len(marks)-1].first = e.Rev
+		}
+		if isOutside && f.Has(e.Path) {
+			h.Changes = append(h.Changes, Change{Event: *e})
 		}
 	}
 	slices.Reverse(marks)
@@ -183,15 +199,17 @@ func (h *History) findEdge(s *store.Store, marks []mark) *store.Snapshot {
 
 var ctlFiles = store.MustParseGlob("/ctl/**")
 
+// ctlBytesAtOnce is how many bytes of events addCtl reads in one step.
+const ctlBytesAtOnce = 64 << 10
+
 // addCtl adds the selected changes in /ctl. The oldest one there also shows since when nothing else has happened.
 func (h *History) addCtl(s *store.Store, f Filter) {
-	const atOnce = 64 << 10
 	next := firstCtlRev(s, max(h.Edge.Rev, 1), h.Rev)
 	if f.HasCtl {
 		h.CtlSince = next - 1
 	}
 	for isFirst := true; next <= h.Rev && (isFirst || f.HasCtl); isFirst = false {
-		events, after, err := s.Events(ctlFiles, next, h.Rev, atOnce)
+		events, after, err := s.Events(ctlFiles, next, h.Rev, ctlBytesAtOnce)
 		if err != nil && f.HasCtl {
 			h.CtlSince = next
 		}

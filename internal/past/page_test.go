@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/test/threshold"
 	"github.com/ha/doozerd/store"
 )
 
@@ -109,11 +110,16 @@ func randomCommand(r *rand.Rand, h *host) {
 // refuse. History, the journal or a gap may end anywhere.
 func TestPageAndUndoAgreeOnCommands(t *testing.T) {
 	agreed, cut := 0, 0
+	crossed := threshold.Require(t, "deletionGap", "CommandGap", "doubtGap")
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		h := newHost(t, 3+r.IntN(12))
 		for step := range 30 {
-			h.pass([]time.Duration{0, 500, 1500, 5000, 60_000}[r.IntN(5)] * time.Millisecond)
+			pause := []time.Duration{0, 500, 1500, 5000, 60_000}[r.IntN(5)] * time.Millisecond
+			crossed.Note("deletionGap", pause > deletionGap && pause < CommandGap)
+			crossed.Note("CommandGap", pause > CommandGap && pause < doubtGap)
+			crossed.Note("doubtGap", pause > doubtGap)
+			h.pass(pause)
 			if seed%3 == 2 && r.IntN(8) == 0 {
 				h.stop()
 				randomCommand(r, h)

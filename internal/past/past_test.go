@@ -39,6 +39,7 @@ func must[T any](value T, err error) T {
 type host struct {
 	store   *store.Store
 	history int
+	limits  store.Limits // from the next restart on
 	cluster string
 	now     time.Time
 	file    string
@@ -121,20 +122,25 @@ func (h *host) rotate() {
 
 // restart replaces the store by one with the same files, and the last changes of its history.
 func (h *host) restart(changes int) {
-	tree := h.store.Snapshot()
+	b := snapshotOf(h.store, changes)
+	h.store = store.NewLimited(h.history, h.limits)
+	must(0, h.store.Install(b))
+}
+
+func snapshotOf(s *store.Store, changes int) *store.Builder {
+	tree := s.Snapshot()
 	b := store.NewBuilder(tree.Rev())
 	for file := range tree.Files(0) {
 		must(0, b.Add(file))
 	}
 	if changes > 0 {
-		log := h.store.UndoLog(tree.Rev(), changes, 1<<20)
+		log := s.UndoLog(tree.Rev(), changes, 1<<20)
 		b.BeginPast(log.Since, log.CtlSince)
 		for _, u := range log.Changes {
 			must(0, b.AddUndo(u))
 		}
 	}
-	h.store = store.New(h.history)
-	must(0, h.store.Install(b))
+	return b
 }
 
 // recover begins another cluster with the same files. The journal has one more change, which that has not kept.

@@ -2,12 +2,16 @@ package undo
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 	"pgregory.net/rapid"
 
+	"github.com/ha/doozerd/internal/test/threshold"
 	"github.com/ha/doozerd/store"
 )
 
@@ -55,6 +59,39 @@ func TestPlanRestoresAnyTree(t *testing.T) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})
+}
+
+// Files replace directories and the reverse, also across the limits of transactions.
+func TestPlanRestoresTreesOfMixedSizes(t *testing.T) {
+	crossed := threshold.Require(t, "MaxChanges", "MaxBytes")
+	for seed := range uint64(30) {
+		r, s := rand.New(rand.NewPCG(seed, 1)), store.New(1)
+		scramble := func() {
+			n := []int{1, 5, store.MaxChanges + 1, 700}[r.IntN(4)]
+			body := fmt.Sprint(r.Int(), strings.Repeat("v", r.IntN(3)*MaxBytes/n))
+			for i := range n {
+				paths, k := []string{fmt.Sprint("/", i), fmt.Sprint("/", i, "/x")}, r.IntN(2)
+				write(s, store.Del, paths[k], "")
+				write(s, store.Set, paths[1-k], body)
+			}
+		}
+		scramble()
+		past, want := files(s), values(s)
+		scramble()
+		total := 0
+		for _, txn := range Transactions(Plan(past, files(s)), 0) {
+			size := 0
+			for _, c := range txn {
+				size += len(c.Body)
+			}
+			total += size
+			assert.T(t, len(txn) == 1 || size <= MaxBytes, seed)
+			assert.Equal(t, nil, s.Apply(txn.Append(nil)).Err, seed)
+			crossed.Note("MaxChanges", len(txn) == store.MaxChanges)
+		}
+		crossed.Note("MaxBytes", total > MaxBytes)
+		assert.T(t, maps.Equal(want, values(s)), seed)
+	}
 }
 
 func TestLaterWritesAreNeverOverwritten(t *testing.T) {

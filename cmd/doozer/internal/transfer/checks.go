@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
 	"github.com/ha/doozerd/cmd/doozer/internal/rights"
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/past/undo"
 	"github.com/ha/doozerd/internal/wire"
@@ -68,7 +69,11 @@ func (p *plan) checkSorted(ctx context.Context, cl *client.Client, hasAttrs bool
 	for _, f := range p.set {
 		isKey := hasAttrs && p.keys.attrs[f.path] != nil && status.Level >= store.LevelKeys
 		if status.MaxValue > 0 && f.after > status.MaxValue && !isKey {
-			return fmt.Errorf("nothing was written: %s is larger than %d bytes, the limit of doozerd -max-value", f.path, status.MaxValue)
+			err := fmt.Errorf("nothing was written: %s is larger than %d bytes, the limit of doozerd -max-value", f.path, status.MaxValue)
+			if _, isOfKey := etcdfile.KeyOf(f.path); isOfKey && !hasAttrs && status.Level >= store.LevelKeys {
+				return fmt.Errorf("%w. restore takes such a key from a journal: doozer restore -r REV -etcd JOURNAL PREFIX", err)
+			}
+			return err
 		}
 		if f.before == undo.Absent && status.Quota > 0 {
 			created = append(created, f.path)
