@@ -175,7 +175,7 @@ func (n need) isMetBy(rights *access.Rights) bool {
 // visible returns a snapshot in which r finds only what the client may read, or nil if it may not ask any more.
 func (c *conn) visible(s *store.Snapshot, r *request) *store.Snapshot {
 	switch rights := c.rights(); {
-	case r.glob == nil && rights.SeesAll(r.path), r.glob != nil && rights.SeesAllOf(r.glob):
+	case r.glob == nil && rights.SeesAllAt(s, r.path), r.glob != nil && rights.SeesAllOf(r.glob):
 		return s
 	case r.isAllowedBy(rights):
 		return rights.View(s)

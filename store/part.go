@@ -12,9 +12,18 @@ import (
 // are in the part. It sorts paths. A path that ends in * stands for all entries of its directory whose names begin like
 // that. The cost depends on their number, and not on what is below them.
 func (s *Snapshot) Only(paths []string) *Snapshot {
+	return s.only(paths, func(_ string, dir *node, prefixes []string) *node {
+		return dir.beginningWith(prefixes, "", endOfNames)
+	})
+}
+
+// A prefixSelector returns the part of a directory that some prefixes stand for, or nil. The path ends with a slash.
+type prefixSelector func(path string, dir *node, prefixes []string) *node
+
+func (s *Snapshot) only(paths []string, selectPrefixes prefixSelector) *Snapshot {
 	slices.SortFunc(paths, ComparePaths)
 	part := &Snapshot{rev: s.rev, root: emptyDir()}
-	if root := s.root.only(paths, 0); root != nil {
+	if root := s.root.only(paths, 0, selectPrefixes); root != nil {
 		part.root = root
 	}
 	for _, path := range paths {
@@ -26,7 +35,7 @@ func (s *Snapshot) Only(paths []string) *Snapshot {
 }
 
 // only returns the part of e that has these sorted paths, or nil if that is empty. Their first n bytes are the path of e.
-func (e *entry) only(paths []string, n int) *entry {
+func (e *entry) only(paths []string, n int, selectPrefixes prefixSelector) *entry {
 	switch {
 	case e == nil || len(paths) == 0:
 		return nil
@@ -40,6 +49,7 @@ func (e *entry) only(paths []string, n int) *entry {
 		return name
 	}
 	var prefixes []string
+	dirPath := paths[0][:n+1]
 	dir, isEmpty := newOpenDir(""), true
 	for len(paths) > 0 {
 		name, count := nameIn(paths[0]), 1
@@ -48,13 +58,13 @@ func (e *entry) only(paths []string, n int) *entry {
 		}
 		if prefix, isPrefix := strings.CutSuffix(name, "*"); isPrefix {
 			prefixes = append(prefixes, prefix)
-		} else if child := e.sub.get(name).only(paths[:count], n+1+len(name)); child != nil {
+		} else if child := e.sub.get(name).only(paths[:count], n+1+len(name), selectPrefixes); child != nil {
 			dir.add(name, child)
 			isEmpty = false
 		}
 		paths = paths[count:]
 	}
-	part := e.sub.beginningWith(prefixes, "", endOfNames)
+	part := selectPrefixes(dirPath, e.sub, prefixes)
 	switch {
 	case part == nil && isEmpty:
 		return nil

@@ -42,9 +42,9 @@ type scope struct {
 	roots []string // files, and directories with all that is below them
 	keys  keySet
 
-	// The same keys, for views: files and prefixes as store.Snapshot.Only takes them, and the other ranges.
+	// The same keys, for views: files and prefixes as store.Snapshot.OnlyKeys takes them, and the other ranges.
 	keyFiles  []string
-	otherKeys keySubset
+	otherKeys keySet
 }
 
 func (s *scope) add(r Rule) {
@@ -53,10 +53,9 @@ func (s *scope) add(r Rule) {
 		s.keys.add(keys)
 		files := keys.files()
 		if s.keyFiles = append(s.keyFiles, files...); files == nil {
-			s.otherKeys.ranges.add(keys)
+			s.otherKeys.add(keys)
 		}
 	}
-	s.otherKeys.whole = s.keys
 	if r.Path == "" {
 		return
 	}

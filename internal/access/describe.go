@@ -55,7 +55,7 @@ func (r *Rights) WritablePaths() []string {
 	}
 	writes := &r.user.writes
 	paths := slices.Concat(writes.roots, writes.keyFiles)
-	for _, keys := range writes.otherKeys.ranges {
+	for _, keys := range writes.otherKeys {
 		paths = append(paths, etcdfile.Dir+etcdfile.Name([]byte(keys.prefix()))+"*")
 	}
 	return paths

@@ -11,6 +11,10 @@ import (
 // keyDirs have a file for each key of etcd: its value, and its description.
 var keyDirs = [...]string{etcdfile.Dir, etcdfile.AboutDir}
 
+func isInKeyDir(path string) bool {
+	return strings.HasPrefix(path, etcdfile.Dir) || strings.HasPrefix(path, etcdfile.AboutDir)
+}
+
 // A keyRange is the keys from one up to but not including another. An empty to has no limit.
 type keyRange struct{ from, to string }
 
@@ -118,7 +122,7 @@ func (s keySet) mayHaveFiles(prefix string) bool {
 // maxFilePrefix is the length up to which the names of files begin alike if their keys do.
 const maxFilePrefix = 128
 
-// files returns the files of r as store.Snapshot.Only takes them. It returns nil unless r is a key or a prefix.
+// files returns the files of r as store.Snapshot.OnlyKeys takes them. It returns nil unless r is a key or a prefix.
 func (r keyRange) files() (paths []string) {
 	prefix, n := r.from, len(r.from)
 	switch {
@@ -141,24 +145,14 @@ func (r keyRange) files() (paths []string) {
 	return paths
 }
 
-// A keySubset is some ranges of a set. Only the whole set decides about a queue, whose two keys may be in different ranges.
-type keySubset struct{ ranges, whole keySet }
-
-// appendFiles appends the paths in tree that belong to the keys in s. It visits each of them.
-func (s keySubset) appendFiles(paths []string, tree *store.Snapshot) []string {
-	for _, r := range s.ranges {
+// appendOtherKeys appends the paths in tree that belong to otherKeys. It visits each of them.
+func (s *scope) appendOtherKeys(paths []string, tree *store.Snapshot) []string {
+	for _, r := range s.otherKeys {
+		prefix := r.prefix()
+		name := etcdfile.Name([]byte(prefix[:min(len(prefix), maxFilePrefix)]))
 		for _, dir := range keyDirs {
-			first := dir + etcdfile.Name([]byte(r.prefix()))
-			if r.to == r.from+"\x00" {
-				paths = append(paths, first, first+etcdfile.OtherName)
-				continue
-			}
-			g, err := store.ParseGlob(first + "**")
-			if err != nil {
-				continue // no file has such a long name
-			}
-			for e := range tree.All(g) {
-				if s.ranges.hasFile(e.Path) || s.whole.hasPlace(e.Path) {
+			for e := range tree.All(store.MustParseGlob(dir + name + "**")) {
+				if s.otherKeys.hasFile(e.Path) || s.keys.hasPlace(e.Path) { // a queue needs two keys, which different rules may name
 					paths = append(paths, e.Path)
 				}
 			}

@@ -18,7 +18,8 @@ var public = []string{
 
 var sessionFiles = store.MustParseGlob(store.SessionDir + "*")
 
-// SeesAll reports whether the caller may read path and all that is below it.
+// SeesAll reports whether the caller may read path and all that is below it. The exception is a directory with the name
+// of a key: see SeesAllAt.
 func (r *Rights) SeesAll(path string) bool {
 	switch {
 	case r.level == Admin:
@@ -33,6 +34,24 @@ func (r *Rights) SeesAll(path string) bool {
 	return r.user.reads.has(path)
 }
 
+// SeesAllAt is SeesAll for a path that may be a directory of s. The right to a key includes no directory of the same name.
+func (r *Rights) SeesAllAt(s *store.Snapshot, path string) bool {
+	return r.SeesAll(path) && !r.isHiddenDir(s, path)
+}
+
+// isHiddenDir reports whether s has a directory in the place of a key, and the caller may not read all of the directory.
+func (r *Rights) isHiddenDir(s *store.Snapshot, path string) bool {
+	if r.level > None || !isInKeyDir(path) {
+		return false
+	}
+	rev, _ := s.Stat(path)
+	return rev == store.Dir && !r.seesDir(path)
+}
+
+// seesDir reports whether the caller may read all that a directory can have. No rule names the empty entry, so only the
+// right to a whole directory includes that entry.
+func (r *Rights) seesDir(path string) bool { return r.SeesAll(path) && r.SeesAll(path+"/") }
+
 // SeesAllOf reports whether the caller may read every file that can match g.
 func (r *Rights) SeesAllOf(g *store.Glob) bool {
 	prefix := g.Prefix()
@@ -42,7 +61,7 @@ func (r *Rights) SeesAllOf(g *store.Glob) bool {
 	case r.level == Reader:
 		return !mayBeWithin(prefix, ctl.AccessDir)
 	}
-	return r.SeesAll(prefix[:max(1, strings.LastIndexByte(prefix, '/'))])
+	return r.seesDir(prefix[:max(1, strings.LastIndexByte(prefix, '/'))])
 }
 
 // mayBeWithin reports whether a path that begins with prefix can be root or below it.
@@ -125,7 +144,7 @@ func (r *Rights) View(s *store.Snapshot) *store.Snapshot {
 			return c.view
 		}
 	}
-	c := &cachedView{of: *s, view: s.Only(r.readable(s))}
+	c := &cachedView{of: *s, view: s.OnlyKeys(r.readable(s), r.seesDir)}
 	r.user.lastView.Store(new(weak.Make(c)))
 	return c.view
 }
@@ -139,7 +158,9 @@ func (r *Rights) readable(s *store.Snapshot) []string {
 		}
 	}
 	if !slices.Contains(r.user.reads.roots, "/") {
-		return r.user.reads.otherKeys.appendFiles(slices.Concat(paths, r.user.reads.roots, r.user.reads.keyFiles), s)
+		paths = slices.Concat(paths, r.user.reads.roots, r.user.reads.keyFiles)
+		paths = slices.DeleteFunc(paths, func(path string) bool { return r.isHiddenDir(s, path) })
+		return r.user.reads.appendOtherKeys(paths, s)
 	}
 	for i := 0; ; i++ {
 		name, err := s.Entry("/", i)
