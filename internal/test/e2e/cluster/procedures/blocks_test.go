@@ -105,6 +105,12 @@ func TestEveryBlockIsTested(t *testing.T) {
 	for _, script := range scripts {
 		lines = append(lines, twoCopies.FindAllString(read(t, script), -1)...)
 	}
+	// The hosts of these scripts each run a copy.
+	scripts, err = filepath.Glob("testdata/programs/*.sh")
+	assert.Equal(t, nil, err)
+	for _, script := range scripts {
+		lines = append(lines, read(t, script))
+	}
 	tested, all := blockName.FindAllString(strings.Join(lines, "\n"), -1), blocks(t)
 	for name, commands := range all {
 		if !slices.Contains(tested, name) && exempt[name] == "" {

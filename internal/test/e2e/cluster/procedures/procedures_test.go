@@ -109,6 +109,15 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
+func TestCommandsAndEtcdctlMeanTheSameKey(t *testing.T) {
+	need.Slow(t)
+	need.Root(t)
+	need.Namespaces(t, "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc")
+	need.Programs(t, "ip", "etcdctl")
+	t.Parallel()
+	run(t, "testdata/recipes.bash", "testdata/keys.bash", "bash")
+}
+
 // run runs a script in namespaces of its own. All its processes end with it.
 func run(t *testing.T, script string, args ...string) {
 	dir := t.TempDir()

@@ -285,6 +285,7 @@ exits 1 typed a-file-that-expires.2 's/\+ 3600/- 1/'
 # Host N has the address 127.0.0.1N. Its redis-cli talks to its own server.
 redis_cli=$(command -v redis-cli)
 program bin/redis-cli "exec $redis_cli -h \$ADDRESS \"\$@\""
+export HOSTS='127.0.0.11 127.0.0.12 127.0.0.13'
 saved a-master-for-a-database.1 promote.sh
 redis() { "$redis_cli" -e -h "127.0.0.1$1" "${@:2}"; }
 is_replica() { redis "$1" role | grep -x slave; }
@@ -325,9 +326,21 @@ doozer unlock /db/master
 exits 124 wait "${candidates[2]}"
 eventually is_replica 2
 
+# An empty candidate resigns, and nobody copies it. This one is a master already, so Redis would not refuse a copy.
+mkdir redis3
+start_redis 3
+redis 3 replicaof no one
+promoted=$(doozer get /db/promoted)
+nominate 3 2>resigned
+eventually grep 'has newer data' resigned
+exits 1 wait "${candidates[3]}"
+has /db/promoted "$promoted"
+for n in 1 2; do prints second redis $n get key; done
+
 # If doozer is killed, its server stays a master until there is another one.
 nominate 1
 eventually leads 1 third
+exits 1 grep -F 127.0.0.13 redis1/log redis2/log
 kill -KILL "${candidates[1]}"
 eventually exits 2 exists /db/master
 redis 1 role | grep -x master

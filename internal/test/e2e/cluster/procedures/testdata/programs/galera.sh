@@ -1,0 +1,50 @@
+# Each writer that elect names has all confirmed rows.
+. "${script%/*}/network.bash"
+token=$(doozer grant db -write /db)
+applied
+export HOME=/var
+printf '%s\n' '[client]' user=admin password=admin connect-timeout=2 >/var/.my.cnf
+printf '%s\n' '[mariadbd]' user=nobody skip-name-resolve innodb-log-file-size=8M binlog-format=ROW innodb-autoinc-lock-mode=2 \
+	wsrep-on wsrep-sync-wait=1 wsrep-provider=/usr/lib/galera/libgalera_smm.so wsrep-provider-options=gcache.size=16M \
+	wsrep-cluster-address=gcomm://10.0.0.7,10.0.0.8,10.0.0.9 >/var/server.cnf
+printf '%s;\n' 'FLUSH PRIVILEGES' "GRANT ALL ON *.* TO admin IDENTIFIED BY 'admin'" 'CREATE DATABASE app' \
+	'CREATE TABLE app.t (n INT PRIMARY KEY)' >/var/init.sql
+TMPDIR=/var/host7 mariadb-install-db --no-defaults --user=nobody --datadir=/var/data --skip-test-db --skip-name-resolve \
+	--innodb-log-file-size=8M --extra-file=/var/init.sql >installed
+
+sql() { mariadb -h "10.0.0.$1" -Nse "$2"; }
+
+# elected_is_not N puts the host that is elected into $writer.
+elected_is_not() { writer=$(doozer get -latest /db/master | cut -d. -f4) && [ "${writer:-$1}" != "$1" ]; }
+
+# goes_on requires all confirmed rows in the first answer of the writer, and adds more.
+rows=0
+goes_on() {
+	eventually sql "$writer" 'SELECT COUNT(*) FROM app.t'
+	[ "$(<said)" = $rows ]
+	eventually sql "$writer" "$(seq -f 'REPLACE INTO app.t VALUES (%g);' $((rows + 1)) $((rows + 20)))"
+	rows=$((rows + 20))
+}
+
+first=--wsrep-new-cluster
+for n in 7 8 9; do
+	cp -a /var/data /var/host$n
+	supervised $n "$(text a-writer-for-galera.1)" &
+	on $n 'TMPDIR=$PWD mariadbd --defaults-file=/var/server.cnf --datadir=$PWD/data --socket=$PWD/socket \
+		--wsrep-node-address=$ADDRESS 2>log '$first &
+	first=
+	eventually sql $n 'SELECT * FROM app.t' || { tail -n 30 /var/host$n/log; false; }
+done
+eventually elected_is_not 0
+goes_on
+
+dies "$writer"
+eventually elected_is_not "$writer"
+goes_on
+
+# A server that has left Galera still answers, but fails the check.
+sql "$writer" "SET GLOBAL wsrep_cluster_address = ''"
+former=$writer
+eventually elected_is_not "$former"
+sql "$former" "SHOW STATUS LIKE 'wsrep_ready'" | grep -w OFF
+goes_on
