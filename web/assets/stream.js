@@ -6,6 +6,7 @@ const deadAfter = 30000; // milliseconds; the server sends a message every ten s
 const againAfter = 1000; // milliseconds before a failed stream is opened again, at first
 const againAtMost = 15000;
 const jitter = 2000; // milliseconds by which two reports of a problem may differ about its beginning
+const afterNavigation = [1000, 10000]; // milliseconds; a busy browser may begin a navigation after the first of them
 const hiddenFor = 20000; // milliseconds after which a hidden page closes its connection
 
 // A Lag measures how much longer messages are on their way than the fastest one was. The clocks of the two sides may differ.
@@ -38,7 +39,7 @@ export class Stream {
     addEventListener("pagehide", () => this.close());
     addEventListener("pageshow", (e) => e.persisted && this.wake());
     // Firefox and WebKit close the connection without an event when a navigation begins, even if the page stays, as for a download.
-    addEventListener("beforeunload", () => setTimeout(() => this.open(), againAfter));
+    addEventListener("beforeunload", () => afterNavigation.forEach((delay) => setTimeout(() => this.open(), delay)));
     this.open();
   }
 
