@@ -56,6 +56,7 @@ var parts = []report.Part{
 	{Name: "fleet", Title: "Clusters: many clients with TLS at small nodes, beside etcd", Measure: measureFleet},
 	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},
 	{Name: "holders", Title: "Clusters: a program has a lock, and another one waits", Measure: measureHolders},
+	{Name: "masters", Title: "Clusters: time from a fault of a master until the next one runs, beside etcdctl", Measure: measureMasters},
 }
 
 // rounds is how often each figure is measured.
