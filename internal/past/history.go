@@ -33,6 +33,8 @@ type History struct {
 	Tree  *store.Snapshot // at Rev; nil in a client
 
 	treeAt func(rev int64) (*store.Snapshot, error) // see verify.go; nil in a client
+
+	shortenedTo int64 // the changes up to this rev are left out for lack of memory; usually 0
 }
 
 // addBefores sets Change.Before.
@@ -91,6 +93,7 @@ func InStore(s *store.Store, cluster func() string) func(context.Context, Filter
 		for ctx.Err() == nil {
 			h := readStore(s, f)
 			if h == nil {
+				f.memory.release()
 				continue // a snapshot has replaced the history meanwhile
 			}
 			if cluster != nil {
@@ -143,9 +146,16 @@ func mayBeReplaced(s *store.Store, rev int64) bool {
 // A mark is a transaction that changes a file outside /ctl, whether or not it is selected. Its revs in /ctl count, too.
 type mark struct{ first, last, time int64 }
 
+// changeMemory is about what a question needs for each change of the history, in bytes. The store has the values.
+const changeMemory = 3 * fileOverhead
+
 // addChanges adds the selected changes outside /ctl. It returns the marks of all, the oldest first.
+//
+// After a large transaction, there may be any number of changes. Those beyond the usual length of the history count
+// toward the limit of memory. If they do not fit, the history ends before them, and the journal has to answer.
 func (h *History) addChanges(s *store.Store, f Filter) (marks []mark) {
 	last, isMarked := h.Rev, false // of the transaction that is being read
+	usualEdge := int64(0)
 	for e := range s.LastEvents(h.Rev) {
 		if !e.More {
 			last, isMarked = e.Rev, false
@@ -158,9 +168,18 @@ func (h *History) addChanges(s *store.Store, f Filter) (marks []mark) {
 		if isMarked {
 			marks[len(marks)-1].first = e.Rev
 		}
-		if isOutside && f.Has(e.Path) {
-			h.Changes = append(h.Changes, Change{Event: *e})
+		if !isOutside || !f.Has(e.Path) {
+			continue
 		}
+		if len(h.Changes) >= s.History() {
+			usualEdge = cmp.Or(usualEdge, last)
+			if err := f.memory.grow(changeMemory); err != nil {
+				f.memory.release()
+				h.Changes, h.shortenedTo = slices.Clone(h.Changes[:s.History()]), usualEdge
+				break
+			}
+		}
+		h.Changes = append(h.Changes, Change{Event: *e})
 	}
 	slices.Reverse(marks)
 	slices.Reverse(h.Changes)
@@ -175,7 +194,7 @@ func (h *History) addChanges(s *store.Store, f Filter) (marks []mark) {
 
 // findEdge sets the edge and drops the changes up to there. It returns the files at the edge, or nil if they are gone.
 func (h *History) findEdge(s *store.Store, marks []mark) *store.Snapshot {
-	rev := firstRev(1, h.Rev, func(rev int64) bool {
+	rev := firstRev(max(1, h.shortenedTo), h.Rev, func(rev int64) bool {
 		_, err := s.FilesAt(rev)
 		return err == nil
 	})

@@ -489,6 +489,7 @@ func (q *question) closeUnlessCurrent(s *segment) {
 }
 
 func (q *question) close() {
+	q.filter.memory.release()
 	q.current.close()
 	if q.hasTurn {
 		q.limits.leave(q.user)

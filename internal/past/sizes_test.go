@@ -37,7 +37,7 @@ type madeTransaction struct {
 
 func TestPastOfMixedSizes(t *testing.T) {
 	crossed := threshold.Require(t, "overflow", "history", "HistoryBytes", "refusal", "maxKeptValue", "maxSampleValue", "maxSamples",
-		"maxNamed", "MaxFiles", "transaction that begins in /ctl", "ctlBytesAtOnce")
+		"maxNamed", "MaxFiles", "MaxBytes", "transaction that begins in /ctl", "ctlBytesAtOnce")
 	for seed := range uint64(9) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &sizedModel{host: newHost(t, []int{8, 100, 500}[seed/3%3]), t: t, r: rand.New(rand.NewPCG(seed, 4)), crossed: crossed}
@@ -118,6 +118,7 @@ func (m *sizedModel) compare() {
 	config := m.config()
 	if m.r.IntN(3) == 0 {
 		config.Journal = ""
+		config.MaxBytes = m.r.Int64N(2) * 400 * changeMemory
 	}
 	reader, s := New(config), []Selection{{Path: "/a"}, {Keys: []byte("/k/")}, {Path: "/"}}[m.r.IntN(3)]
 	i := max(0, len(m.made)-1-[]int{0, 1, 2, 4, 30}[m.r.IntN(5)])
@@ -140,7 +141,8 @@ func (m *sizedModel) compare() {
 
 func (m *sizedModel) isRefused(reader *Reader, err error) bool {
 	m.t.Helper()
-	assert.T(m.t, err == nil || !reader.HasJournal() && errors.As(err, new(*Refusal)), err)
+	assert.T(m.t, err == nil || !reader.HasJournal() && (errors.As(err, new(*Refusal)) || errors.As(err, new(tooLargeError))), err)
+	m.crossed.Note("MaxBytes", err != nil && strings.Contains(err.Error(), "lacks the memory"))
 	m.crossed.Note("refusal", err != nil)
 	return err != nil
 }
@@ -248,4 +250,25 @@ func TestReviewOfManyBytesIsPartial(t *testing.T) {
 		review := must(ReviewAfter(t.Context(), New(h.config()), Selection{Path: "/a"}, 1, isComplete))
 		assert.Equal(t, []bool{isComplete, isComplete}, []bool{review.Changes == writes, !review.IsPartial})
 	}
+}
+
+func TestLargeTransactionInTheHistoryCountsTowardTheMemory(t *testing.T) {
+	const keys = 1000
+	h := newHost(t, 8)
+	h.apply("", store.RaiseLevel().Append(nil))
+	for i := range keys {
+		h.apply("one:1", keyChange(keyspace.Put, fmt.Sprintf("/k/%03d", i), "v", 0))
+	}
+	before := Moment{Rev: h.store.Snapshot().Rev()}
+	h.apply("one:2", keyspace.Do(keyspace.Op{Kind: keyspace.Delete, Range: keyspace.Everything()}).Append(nil))
+	config, all := h.config(), Selection{Keys: []byte("/k/")}
+	config.MaxBytes = keys * changeMemory / 2
+	assert.Equal(t, keys, len(must(New(config).Since(t.Context(), all, before)).Past))
+
+	config.Journal = ""
+	reader := New(config)
+	_, err := reader.Since(t.Context(), all, before)
+	assert.T(t, strings.Contains(fmt.Sprint(err), "name a smaller directory or prefix"), err)
+	assert.Equal(t, keys/10, len(must(reader.Since(t.Context(), Selection{Keys: []byte("/k/1")}, before)).Past))
+	assert.Equal(t, int64(0), reader.limits.bytes.Load())
 }
