@@ -46,3 +46,7 @@ func TestManualLimitsOfPages(t *testing.T) {
 	doc.States("diff of a file", manual.Number(maxDiffLines), manual.Number(maxDiffBytes>>10), manual.Number(maxDiffLine>>10))
 	doc.States("lines of a value", manual.Number(maxComparedLines))
 }
+
+func TestManualCompressors(t *testing.T) {
+	manual.Section(t, "reference.md#memory").States("unread compressed", manual.Number(maxCompressors))
+}

@@ -149,7 +149,8 @@ func unlockCommand() command {
 		args:    []string{"SESSION"},
 		summary: "end the session of a program that hangs",
 		help: `Marks a session to be ended. It is not renewed any more, so its owner exits, or at least
-stops using its locks. Then all files of the session vanish. That takes up to 1.2 times its ttl.
+stops using its locks. Then all files of the session vanish. That takes up to 1.2 times its ttl,
+or longer if a node fails meanwhile.
 
 SESSION is an id from the output of sessions, or the path of a file that the session has.
 
