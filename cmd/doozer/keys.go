@@ -24,9 +24,6 @@ import (
 // prefixCommands take a prefix with -etcd. All other commands with the option take one key.
 var prefixCommands = []string{"log", "restore", "undo"}
 
-// creatingCommands create the file that their first argument names.
-var creatingCommands = []string{"add", "elect", "hold", "lock", "put", "set", "touch"}
-
 // translateKey replaces a key in the first argument by the path of its file.
 func (cmd command) translateKey(o *options, args []string) error {
 	if !o.etcd || slices.Contains(prefixCommands, cmd.name) {
@@ -59,38 +56,33 @@ func keyMeant(path string) (key string, isMistake bool) {
 	return name, true
 }
 
-// warnIfNoKey warns if clients of etcd will not see the file at path, although it looks like a key. words follow the
-// name of the command. They are nil if the command has no -etcd.
-func (c *call) warnIfNoKey(path string, words []string) {
+// warnIfNoKey warns if clients of etcd will not see the file at path, although it looks like a key. It shows how cmd names
+// the key. The other arguments are placeholders, because a value may be large or secret, and warnings end up in logs.
+func (c *call) warnIfNoKey(path string, cmd command) {
 	key, isMistake := keyMeant(path)
 	if !isMistake {
 		return
 	}
-	command := c.command
-	if words == nil {
-		command, words = "put", []string{path, "VALUE"}
-	}
-	at := slices.Index(words, path)
-	line := append([]string{c.Name, command, "-etcd"}, words[:at]...)
-	if strings.HasPrefix(key, "-") && !slices.Contains(line, "--") {
+	line := []string{c.Name, cmd.name, "-etcd"}
+	if strings.HasPrefix(key, "-") {
 		line = append(line, "--")
 	}
-	line = slices.Concat(line, []string{key}, words[at+1:])
-	discreet := c.Console
-	discreet.Stderr = secretHider{c.Stderr}
-	discreet.Warn("%s is no key, so clients of etcd will not find it. Name the key, with a leading slash if it has one: %s",
-		path, console.Visible([]byte(shell.Line(line))))
+	line = append(line, key)
+	c.Warn("%s is no key, so clients of etcd will not find it. Name the key, with a leading slash if it has one: %s %s",
+		path, shell.Line(line), strings.Join(cmd.args[1:], " "))
 }
 
-// warnIfCreatesNoKey is warnIfNoKey for the first argument of a command.
-func (c *call) warnIfCreatesNoKey(cmd command, words []string) {
-	if !slices.Contains(creatingCommands, cmd.name) {
-		return
+// warnIfCreatesNoKey is warnIfNoKey for the first argument of a command. For a command without -etcd, it shows the most
+// similar one.
+func (c *call) warnIfCreatesNoKey(cmd command) {
+	switch cmd.name {
+	case "add", "elect", "hold", "put", "set":
+		c.warnIfNoKey(c.args[0], cmd)
+	case "lock":
+		c.warnIfNoKey(c.args[0], electCommand())
+	case "touch":
+		c.warnIfNoKey(c.args[0], putCommand())
 	}
-	if !cmd.uses("etcd") {
-		words = nil
-	}
-	c.warnIfNoKey(c.args[0], words)
 }
 
 // explainQueue names the missing right if a user may use a key, and is still refused the lock on the key.

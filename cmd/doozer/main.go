@@ -132,7 +132,7 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 		if err := cmd.translateKey(o, c.args); err != nil {
 			return err
 		}
-		c.warnIfCreatesNoKey(cmd, words)
+		c.warnIfCreatesNoKey(cmd)
 		return console.WithPath(cmd.subject(c.args), c.explainAccess(cmd.run(ctx, c)))
 	}
 	return &call{

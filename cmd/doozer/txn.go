@@ -59,7 +59,7 @@ twice, be below another, or be in /ctl. There may be 256 changes.`,
 			}
 			for _, ch := range changes {
 				if ch.op == "set" {
-					c.warnIfNoKey(ch.path, nil)
+					c.warnIfNoKey(ch.path, putCommand())
 				}
 			}
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
