@@ -289,7 +289,13 @@ export HOSTS='127.0.0.11 127.0.0.12 127.0.0.13'
 saved a-master-for-a-database.1 promote.sh
 redis() { "$redis_cli" -e -h "127.0.0.1$1" "${@:2}"; }
 is_replica() { redis "$1" role | grep -x slave; }
-leads() { has /db/master "127.0.0.1$1" && redis "$1" set key "$2" && prints "$2" redis $((3 - $1)) get key; }
+offset() { redis "$1" info replication | grep ^master_repl_offset; }
+
+# The replica may have the value from an earlier attempt, and still lag. Its candidate would resign, and is not restarted.
+leads() {
+	has /db/master "127.0.0.1$1" && redis "$1" set key "$2" && prints "$2" redis $((3 - $1)) get key &&
+		[ "$(offset 1)" = "$(offset 2)" ]
+}
 nominate() {
 	ADDRESS=127.0.0.1$1 "$shell" -euc "exec $(grep elect a-master-for-a-database.2)" &
 	candidates[$1]=$!
@@ -334,6 +340,13 @@ promoted=$(doozer get /db/promoted)
 nominate 3 2>resigned
 eventually grep 'has newer data' resigned
 exits 1 wait "${candidates[3]}"
+
+# It also resigns if it cannot compare, as on a host without the program timeout.
+mkdir lacking
+program lacking/timeout 'echo timeout: not found >&2; exit 127'
+PATH=$PWD/lacking:$PATH nominate 3
+eventually exits 1 kill -0 "${candidates[3]}"
+exits 127 wait "${candidates[3]}"
 has /db/promoted "$promoted"
 for n in 1 2; do prints second redis $n get key; done
 
