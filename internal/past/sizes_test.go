@@ -260,9 +260,13 @@ func TestLargeTransactionInTheHistoryCountsTowardTheMemory(t *testing.T) {
 		h.apply("one:1", keyChange(keyspace.Put, fmt.Sprintf("/k/%03d", i), "v", 0))
 	}
 	before := Moment{Rev: h.store.Snapshot().Rev()}
+	h.pass(time.Minute)
 	h.apply("one:2", keyspace.Do(keyspace.Op{Kind: keyspace.Delete, Range: keyspace.Everything()}).Append(nil))
 	config, all := h.config(), Selection{Keys: []byte("/k/")}
-	config.MaxBytes = keys * changeMemory / 2
+	config.MaxBytes = keys * changeMemory // the changes just fit, and must leave room for the answer
+	assert.Equal(t, keys, len(must(New(config).Since(t.Context(), all, Moment{})).Past))
+
+	config.MaxBytes /= 2
 	assert.Equal(t, keys, len(must(New(config).Since(t.Context(), all, before)).Past))
 
 	config.Journal = ""
@@ -271,4 +275,5 @@ func TestLargeTransactionInTheHistoryCountsTowardTheMemory(t *testing.T) {
 	assert.T(t, strings.Contains(fmt.Sprint(err), "name a smaller directory or prefix"), err)
 	assert.Equal(t, keys/10, len(must(reader.Since(t.Context(), Selection{Keys: []byte("/k/1")}, before)).Past))
 	assert.Equal(t, int64(0), reader.limits.bytes.Load())
+	assert.Equal(t, int64(0), reader.ofHistory.bytes.Load())
 }

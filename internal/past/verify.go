@@ -35,7 +35,8 @@ func (q *question) verifyFormer(rev int64, former map[string]*store.Event) error
 		return nil
 	}
 	for path, file := range former {
-		if agrees(then, path, file) {
+		isOfLaterRev := file != nil && file.Rev > rev // a key may have lost its lease during the command
+		if isOfLaterRev || agrees(then, path, file) {
 			continue
 		}
 		old, _ := then.File(path)

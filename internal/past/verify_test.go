@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -92,4 +93,18 @@ func TestLongerHistoryArrivesDuringAQuestion(t *testing.T) {
 		return nil
 	}))
 	assert.Equal(t, writes, listed)
+}
+
+func TestKeyMayLoseItsLeaseDuringACommand(t *testing.T) {
+	h := newHost(t, 100)
+	h.apply("", store.RaiseLevel().Append(nil))
+	h.apply("", keyspace.Do(keyspace.Lease{ID: 7, TTL: 1000}.Op(keyspace.Grant)).Append(nil))
+	h.apply("one:1", keyChange(keyspace.Put, "/first", "1", 0))
+	for i, lease := range []int64{7, 0, 0} {
+		h.apply("one:1", keyChange(keyspace.Put, "/job", fmt.Sprint(i), lease))
+	}
+	keys := Selection{Keys: []byte("/")}
+	d, err := New(h.config()).Since(t.Context(), keys, Moment{})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, map[string]string{"/etcd/kv/:job": "1"}, afterUndo(h, keys, d)) // undo leaves out changes that concern a lease
 }
