@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozerd/internal/past"
 )
 
 // stepsFrom returns the revs to which steps lead, until there is no further one.
@@ -43,4 +44,18 @@ func TestStepsEndWhereTheHistoryEnds(t *testing.T) {
 		tr.transact(fmt.Sprint("/a", i), fmt.Sprint("/b", i), fmt.Sprint("/c", i))
 	}
 	assert.Equal(t, []int64{57, 54}, stepsFrom(t, viewOf(t, Config{Node: tr}), 60, -1)[:2])
+}
+
+// A steady stream of new files is one command, which may begin anywhere in the journal.
+func TestStepBackBesideASteadyWriterNeedsNoJournal(t *testing.T) {
+	tr := newTree(t, 1000)
+	for i := range 2000 {
+		tr.set(fmt.Sprint("/a/", i), "")
+	}
+	v := viewOf(t, Config{Node: tr})
+	v.past = past.New(past.Config{History: past.InStore(tr.store, nil), Journal: "journal", IsOwn: true, Segments: func(string) ([]string, error) {
+		t.Error("the journal is read")
+		return nil, nil
+	}})
+	assert.Equal(t, int64(1999), getJSON[stepTarget](t, v, "/_/event?rev=2000&step=-1").Rev)
 }

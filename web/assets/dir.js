@@ -32,6 +32,7 @@ export class Dir {
     this.open = new Map(); // its open subdirectories, by name
     this.valid = true; // false: the rows may be out of date, and must be loaded again
     this.loading = false;
+    this.isGone = false; // the reader was told that its rev has left the history
     this.notBefore = 0; // time of the next request at the earliest
     if (isKeyDir(path)) Object.assign(this, {count: Math.min(total, 1), valid: false}); // its row counts keys, not entries
   }

@@ -103,13 +103,13 @@ export class Form {
   }
 
   // choice shows what somebody else has changed, and what saving would change now. It stands below the text and its buttons, so that
-  // nothing moves when it appears.
+  // nothing moves when it appears. Below a long text the differences are out of sight, and so must be the buttons.
   choice(draft) {
     const {panel} = this, now = panel.file;
     if (now.rev < 0) return null;
     const both = now.rev && now.text && !now.c ? merge(draft.from.t || "", draft.text, now.t || "") : null;
     const {text, lost} = both ?? {text: draft.text, lost: 1};
-    return el("section", {class: "choice"},
+    return el("section", {class: isLong(draft.from) ? "choice" : "choice in-sight"},
       el("h3", {}, lost ? "If you save yours, it replaces theirs" : "If you save both, this changes"),
       el("div", {"data-key": "mine"}, difference(panel, {rev: "mine", t: text, size: text.length}, now.rev ? now : draft.from)),
       el("h3", {}, now.rev ? "What they have changed, at rev " + number(now.rev) : "What they have changed"),

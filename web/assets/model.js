@@ -187,12 +187,21 @@ export class Model {
       dir.loading = false;
       this.take(list);
     } catch (e) {
-      if (this.frozen && e.status === 410) this.onGone(e.message);
+      if (this.frozen && e.status === 410) this.lose(dir, e.message);
       this.pause(dir, 1000);
     } finally {
       dir.loading = false;
       if (--this.pendingLists === 0) this.framesMeanwhile = [];
     }
+  }
+
+  // lose tells the reader once that a directory has left the history. /ctl leaves it first, while the rest of the tree is right.
+  lose(dir, why) {
+    if (dir.path === "/ctl" && dir !== this.root) {
+      this.fold(this.root, "ctl");
+      this.onGone("/ctl is no longer known at this rev.");
+    } else if (!dir.isGone) this.onGone("Not answered: " + why);
+    dir.isGone = true;
   }
 
   // Frames.

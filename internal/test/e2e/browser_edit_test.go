@@ -285,3 +285,18 @@ func TestBrowserNarrowFileHasNoToolsOfItsDirectory(t *testing.T) {
 	s.must(s.page.Click(`[data-key="close"]`))
 	s.wait(hasBin)
 }
+
+// An editor that fills the panel leaves no room for the differences. The reader must pass them on the way to the buttons.
+func TestBrowserConflictInALongFileOffersNoBlindChoice(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 1300, Height: 800})
+	lines := strings.Repeat("line\n", 20)
+	s.set("/a", lines)
+	s.show("/a")
+	s.must(s.page.Click(`[data-key="edit"]`))
+	s.must(s.page.Type("textarea", "mine"))
+	s.set("/a", "theirs"+lines)
+	s.says(`[data-key="theirs"]`, "theirs")
+	s.script(`window.boxOf = (key) => document.querySelector("[data-key=" + key + "]").getBoundingClientRect()`)
+	assert.T(t, eval[bool](s, `boxOf("save-mine").top >= boxOf("theirs").bottom`))
+}

@@ -307,3 +307,25 @@ func TestBrowserSaysThatAnOldTreeIsGone(t *testing.T) {
 	s.show("/")
 	s.page.Errors() // status 410
 }
+
+// The other files are known for longer than /ctl, so on a quiet cluster the first step leads to such a tree.
+func TestBrowserClosesCtlInATreeThatLacksIt(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-hist", "10"}}, browser.Options{})
+	s.set("/a", "older")
+	s.set("/a", "newer")
+	for range 20 {
+		s.set("/ctl/note", "")
+	}
+	s.show("/")
+	s.must(s.page.Click(`[data-path="/ctl"]`))
+	s.wait(rowOf("/ctl/note"))
+	s.must(s.page.Key("["))
+	s.says(".rows", "older")
+	s.wait(`document.querySelector("#note").textContent`)
+	assert.Equal(t, "/ctl is no longer known at this rev.", eval[string](s, `document.querySelector("#note").textContent`))
+	s.wait(rowOf("/ctl") + `.matches(":not(.open)")`)
+	s.must(s.page.Click("#live-button"))
+	s.wait(rowOf("/ctl/note"))
+	s.page.Errors() // status 410
+}
