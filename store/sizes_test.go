@@ -226,7 +226,7 @@ func (p *sizedPair) compareFiles(s *Store, rev int64, isKept bool) {
 	p.crossed.Note("pathCapacity", slices.ContainsFunc(got, func(e Event) bool { return len(e.Path) > pathCapacity }))
 }
 
-// compareEvents reads the events after rev, as a watch does. A reader who has got the files of rev must get all of them.
+// compareEvents reads the events after rev, as a watch does. A reader that has read the files of rev must get every event.
 func (p *sizedPair) compareEvents(s *Store, rev int64, hasFiles bool) {
 	g := MustParseGlob([]string{"/**", "/etcd/**", "/a/**", "/held/*", "/etcd/kv/a:1", "/ctl/x/*", "/a/*1/**/l?ng"}[p.r.IntN(7)])
 	pattern := globRegexp(g.String())

@@ -40,7 +40,7 @@ export class Form {
     el("div", {class: "actions"},
       el("button", {class: "action main", "data-key": "save", disabled: Boolean(overtaken) || draft.saving}, draft.saving ? "Saving…" : draft.from.session ? "Overwrite" : "Save"),
       overtaken ? el("span", {class: "problem", "data-key": "overtaken", role: "alert"}, overtaken) : el("span", {class: "quiet"}, draft.saving ? waiting : conditionOf(draft)),
-      // What was sent cannot be recalled.
+      // A sent write cannot be canceled.
       !draft.saving && panel.action("cancel", draft.isUndecided ? "Close" : "Cancel", () => this.editor.discard(), null, "apart")),
     overtaken && this.choice(draft));
   }

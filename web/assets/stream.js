@@ -53,7 +53,7 @@ export class Stream {
 
   open() {
     this.close();
-    // A tab that is opened in the background gets no visibilitychange, and would keep its connection for ever.
+    // A tab that is opened in the background gets no visibilitychange, and would keep its connection forever.
     if (document.hidden) return;
     // The rev is for the first connection. When the browser reconnects by itself, it sends the last id.
     const source = new EventSource(urlOf("/_/stream") + "?" + new URLSearchParams({cluster: this.cluster, rev: this.rev}));

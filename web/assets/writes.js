@@ -1,4 +1,4 @@
-// Writes. One that was sent cannot be recalled, so the foot of the page lists those that are slow, and those whose outcome is unknown.
+// A write that was sent cannot be canceled, so the foot of the page lists those that are slow, and those whose outcome is unknown.
 import {el, renew} from "./dom.js";
 import {urlOf} from "./paths.js";
 
