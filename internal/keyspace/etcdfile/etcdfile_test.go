@@ -19,3 +19,20 @@ func TestNameOfKey(t *testing.T) {
 		assert.Equal(t, false, ok, other)
 	}
 }
+
+func TestFirstPath(t *testing.T) {
+	for path, first := range map[string]string{
+		Dir + ":a":    Dir + ":a",
+		Dir + ":a%":   Dir + ":a",
+		Dir + "%zz%":  Dir + "%zz%",
+		"/config/50%": "/config/50%",
+	} {
+		assert.Equal(t, first, FirstPath(path))
+	}
+}
+
+// A question about any directory calls FirstPath for each key of a large delete.
+func TestFirstPathDoesNotDecodeAFirstName(t *testing.T) {
+	path := Dir + Name([]byte("/registry/services/endpoints/default/web:8080"))
+	assert.Equal(t, 0.0, testing.AllocsPerRun(10, func() { FirstPath(path) }))
+}

@@ -30,8 +30,12 @@ func KeyAt(path string) (string, bool) {
 
 // FirstPath returns the path with the first name of a key. Any other path stays as it is.
 func FirstPath(path string) string {
+	first, hasSuffix := strings.CutSuffix(path, OtherName)
+	if !hasSuffix { // spares the decoding of most keys
+		return path
+	}
 	if _, ok := KeyAt(path); ok {
-		return strings.TrimSuffix(path, OtherName)
+		return first
 	}
 	return path
 }
