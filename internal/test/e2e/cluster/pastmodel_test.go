@@ -89,6 +89,8 @@ func (m *pastModel) step() {
 	m.crossed.Note("restart", kind == 0)
 	switch kind {
 	case 0:
+		// The rev of the last state may be that of a pulse, which survives a crash only if a write follows.
+		m.mustRun("", "put", "/restart", value)
 		hosts := []string{fmt.Sprint(m.host), "$(seq $founders)"}[m.r.IntN(2)]
 		m.sh(m.t, EtcdFunctions+"set -- "+hosts+`; for n; do kill -9 $(pid $n); done; ended "$@"; serve "$@"`)
 	case 1, 2:
