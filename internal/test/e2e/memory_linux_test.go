@@ -44,8 +44,14 @@ var largeValue = bytes.Repeat([]byte("v"), 500_000)
 
 // cappedBins returns programs whose doozerd cannot allocate more than limit bytes.
 func cappedBins(t *testing.T, limit int) Binaries {
-	capped := Binaries{Doozerd: filepath.Join(t.TempDir(), "doozerd"), Doozer: bins.Doozer}
-	script := fmt.Sprintf("#!/bin/sh\nulimit -c 0\nulimit -d %d\nexec '%s' \"$@\"\n", limit>>10, bins.Doozerd)
+	plain := bins
+	if len(racedPrograms()) > 0 { // the race detector alone needs more than the limit
+		var err error
+		plain, err = Build(t.TempDir())
+		assert.Equal(t, nil, err)
+	}
+	capped := Binaries{Doozerd: filepath.Join(t.TempDir(), "doozerd"), Doozer: plain.Doozer}
+	script := fmt.Sprintf("#!/bin/sh\nulimit -c 0\nulimit -d %d\nexec '%s' \"$@\"\n", limit>>10, plain.Doozerd)
 	syscall.ForkLock.RLock() // a child of another test must not inherit the open file: then it could not be executed
 	defer syscall.ForkLock.RUnlock()
 	assert.Equal(t, nil, os.WriteFile(capped.Doozerd, []byte(script), 0o755))
