@@ -68,6 +68,23 @@ func TestPastIsExactThroughAllPorts(t *testing.T) {
 	}
 }
 
+// A node cannot know what happened between the end of its journal and a crash.
+func TestUndoRefusesARevThatARecoveryHasLeftOut(t *testing.T) {
+	need.Slow(t)
+	t.Parallel()
+	m := &pastModel{t: t, host: 1, Cluster: newCluster(t, Options{Hosts: 1, Env: []string{"durable=yes"}})}
+	m.sh(t, EtcdFunctions+`serve 1`)
+	written := strings.TrimSpace(m.mustRun("", "put", "/a", "old"))
+	m.sh(t, EtcdFunctions+`kill -9 $(pid 1); ended 1; serve 1`)
+	m.mustRun("", "put", "/a", "new")
+
+	_, stderr, err := m.run("", "undo", "/a", "100000")
+	assert.T(t, err != nil && strings.Contains(stderr, "there is no rev 100000: a recovery has left it out"), stderr)
+	assert.Equal(t, "new", m.mustRun("", "get", "/a"))
+	m.mustRun("", "undo", "/a", written)
+	assert.Equal(t, "old", m.mustRun("", "get", "/a"))
+}
+
 func (m *pastModel) present() map[string]string { return maps.Clone(m.states[len(m.states)-1].files) }
 
 // note adds the state after a command, which the cluster must have, too.
