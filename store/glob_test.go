@@ -138,10 +138,15 @@ func FuzzGlob(f *testing.F) {
 		f.Add(pattern, "/e/x/a")
 		f.Add(pattern, "/aaaa/aa\n/ab")
 	}
-	good := regexp.MustCompile(`\A(/|(/[a-zA-Z0-9.?*-]+)+)\z`)
+	f.Add("/_:@+=,~%*", "/_:@+=,~%a")
+	f.Add("/ctl/_*", "/ctl/a")
+	f.Add("/ctl/?*", "/ctl/a")
+	good := regexp.MustCompile(`\A(/|(/[a-zA-Z0-9._:@+=,~%?*-]+)+)\z`)
+	ctl := regexp.MustCompile(`\A/ctl/[a-zA-Z0-9./?*-]+\z`)
 	f.Fuzz(func(t *testing.T, pattern, path string) {
 		g, err := ParseGlob(pattern)
-		if want := len(pattern) <= MaxPath && good.MatchString(pattern); (err == nil) != want {
+		want := len(pattern) <= MaxPath && good.MatchString(pattern) && (!strings.HasPrefix(pattern, "/ctl/") || ctl.MatchString(pattern))
+		if (err == nil) != want {
 			t.Fatalf("ParseGlob(%q): %v, want good: %v", pattern, err, want)
 		}
 		if err != nil || len(pattern) > 900 { // regexp has a limit of its own
