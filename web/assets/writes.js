@@ -1,4 +1,4 @@
-// A write that was sent cannot be canceled, so the foot of the page lists those that are slow, and those whose outcome is unknown.
+// A write that was sent cannot be canceled, so the footer lists slow writes, and writes whose outcome is unknown.
 import {el, renew} from "./dom.js";
 import {urlOf} from "./paths.js";
 
