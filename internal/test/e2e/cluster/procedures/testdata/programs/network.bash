@@ -1,11 +1,12 @@
-# The production cluster with -etcd, and hosts 7, 8 and 9 for its clients. Host N has a network of its own with the
+# The production cluster with $options, and hosts 7, 8 and 9 for its clients. Host N has a network of its own with the
 # address 10.0.0.N, and the directory /var/hostN.
 mount -t tmpfs none /run
 ln -s /run /var/run
 chmod 755 /var
 ip link add hub address 02:00:00:00:00:01 type bridge # by default, the address changes when a host dies
 ip link set hub up
-printf '%s\n' '127.0.0.1 localhost ns1.example' >hosts
+printf '%s\n' '127.0.0.1 localhost' '10.0.0.9 ns1.example' >hosts
+ip addr add 10.0.0.100/24 dev hub # the first address is the source of the script's requests, so no node may have it
 for n in 1 2 3; do
 	ip addr add 10.0.0.$n/24 dev hub
 	echo "10.0.0.$n db$n.example" >>hosts
@@ -18,7 +19,7 @@ for n in 7 8 9; do
 	ip netns exec host$n sh -ec "ip link set lo up; ip addr add 10.0.0.$n/24 dev eth0; ip link set eth0 up"
 	echo "10.0.0.$n host$n" >>hosts
 done
-options='-etcd HOST:2379' production
+production
 
 # on N COMMANDS runs a script at a host, whose only secret is $token.
 on() {
@@ -26,8 +27,17 @@ on() {
 		"ADDRESS=10.0.0.$1" "$shell" -euc "$2"
 }
 
-# supervised N COMMAND restarts a command whenever it exits.
-supervised() { on "$1" "while :; do $2 || :; sleep 1; done"; }
+# supervised N NAME COMMAND starts a command at a host, and restarts it whenever it exits.
+supervised() { on "$1" "while :; do $3 & echo \$! >>$2.pids; wait \$! || :; sleep 1; done" & }
+pid_of() { tail -n 1 "/var/host$1/$2.pids"; }
+
+# restart SIGNAL N NAME ends a supervised command, and returns when its successor has started.
+restart() {
+	local pid
+	pid=$(pid_of "$2" "$3")
+	kill "-$1" "$pid" || : # it may have exited by itself
+	eventually fails lists "$pid" pid_of "$2" "$3"
+}
 
 # dies N cuts the link first, so that no process of the host can end its session.
 dies() {
@@ -48,17 +58,23 @@ lists() {
 serve() {
 	program "/var/host$1/web" 'exec python3 -m http.server 8080 2>/dev/null'
 	echo "10.0.0.$1" | tee "/var/host$1/health" >"/var/host$1/index.html"
-	on "$1" "$(text "$2" "${3-}; s/host7/host$1/; s/10.0.0.7/10.0.0.$1/")" &
+	supervised "$1" web "$(text "$2" "${3-}; s/host7/host$1/; s/10.0.0.7/10.0.0.$1/")"
 }
 
-# follows_health COMMAND... requires that a command prints the addresses of the healthy ones of hosts 7 and 8. Host 8 dies.
+# follows_health COMMAND... requires that a command prints the addresses of the healthy ones of hosts 7 and 8.
 follows_health() {
 	eventually lists '10.0.0.7 10.0.0.8' "$@"
 	rm /var/host7/health
 	eventually lists 10.0.0.8 "$@"
-	crash "${pids[1]}"
 	touch /var/host7/health
 	eventually lists '10.0.0.7 10.0.0.8' "$@"
-	dies 8
-	eventually lists 10.0.0.7 "$@"
 }
+
+# start_traefik starts Traefik at host 9, with the configuration on standard input.
+start_traefik() {
+	cat - <(echo 'global: {checkNewVersion: false, sendAnonymousUsage: false}') >/var/host9/traefik.yml
+	supervised 9 traefik traefik
+}
+
+# proxied prints the responses to four requests through Traefik, and any errors.
+proxied() { curl -sS -m 10 -w '\n' -H 'Host: web.example' 'http://10.0.0.9/?[1-4]' 2>&1 | grep .; }
