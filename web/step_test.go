@@ -59,3 +59,14 @@ func TestStepBackBesideASteadyWriterNeedsNoJournal(t *testing.T) {
 	}})
 	assert.Equal(t, int64(1999), getJSON[stepTarget](t, v, "/_/event?rev=2000&step=-1").Rev)
 }
+
+func TestStepsStayInTheirDirectory(t *testing.T) {
+	for dir, file := range map[string]string{"/app": "/app/a", "/etcd/kv/:app:*": "/etcd/kv/:app:a"} {
+		tr := newTree(t, 100, "/ctl/name", "test", file, "rev 2", "/apple", "", file, "rev 4", "/etcd/kv/:apple", "")
+		v := viewOf(t, Config{Node: tr})
+		for query, want := range map[string]int64{"rev=5&step=-1": 2, "rev=2&step=1": 4, "rev=4&step=1": 0} {
+			assert.Equal(t, want, getJSON[stepTarget](t, v, "/_/event?dir="+dir+"&"+query).Rev, dir, query)
+		}
+		assert.Equal(t, http.StatusBadRequest, get(v, "/_/event?rev=5&step=-1&dir=app").Code)
+	}
+}

@@ -329,3 +329,29 @@ func TestBrowserClosesCtlInATreeThatLacksIt(t *testing.T) {
 	s.wait(rowOf("/ctl/note"))
 	s.page.Errors() // status 410
 }
+
+func TestBrowserStepsStayInTheOpenDirectory(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	former := s.set("/app/mode", "former")
+	s.set("/other", "1")
+	present := s.set("/app/mode", "present")
+	s.set("/other", "2")
+	s.show("/app")
+	s.must(s.page.Key("["))
+	s.wait(`location.search`)
+	assert.Equal(t, fmt.Sprint("?rev=", former), eval[string](s, `location.search`))
+	s.must(s.page.Key("]]"))
+	s.says("#note", "There is no later change in /app.")
+	assert.Equal(t, fmt.Sprint("?rev=", present), eval[string](s, `location.search`))
+
+	// A search that the server has paused says how far it has come, and continues from there.
+	s.show("/app")
+	s.script(fmt.Sprintf(`const fetched = fetch, resumed = new Promise((resolve) => window.resume = resolve);
+		const paused = [Response.json({rev: 0, searchedTo: %d})];
+		window.fetch = async (url, options) => url.includes("step=") && paused.pop() || resumed.then(() => fetched(url, options))`, present))
+	s.must(s.page.Key("["))
+	s.says("#note", fmt.Sprintf("Searching the journal before rev %d…", present))
+	s.script(`resume()`)
+	s.says(".rows", "former")
+}

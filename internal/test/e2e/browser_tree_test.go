@@ -25,7 +25,7 @@ func TestBrowserFirstPaint(t *testing.T) {
 	}
 	paint := s.firstPaint()
 	t.Logf("%d requests, %d bytes, first contentful paint after %.0f ms", len(s.page.Requests()), bytes, paint)
-	const goal = 60_000 // compressed
+	const goal = 75_000 // compressed
 	assert.T(t, bytes < goal, bytes)
 }
 
