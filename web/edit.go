@@ -144,7 +144,11 @@ func (v *View) doEdit(w http.ResponseWriter, r *http.Request) (int, editAnswer) 
 	if err != nil {
 		return fail(http.StatusBadRequest, err.Error())
 	}
-	return v.propose(r.Context(), m)
+	status, a := v.propose(r.Context(), m)
+	if a.Error == store.ErrRevMismatch.Error() {
+		a.MayHappen = v.mayBeResent(m, a.Rev)
+	}
+	return status, a
 }
 
 // valueAt returns the value that a file had at a rev.

@@ -37,7 +37,7 @@ func TestEdit(t *testing.T) {
 		{`{"op":"set","path":"/a","rev":1,"value":"2"}`, 200, editAnswer{Rev: 2}},
 		{`{"op":"set","path":"/a","rev":1,"value":"3"}`, 409, editAnswer{Rev: 3, Error: "rev mismatch"}},
 		{`{"op":"set","path":"/new/file","rev":0,"value":""}`, 200, editAnswer{Rev: 4}},
-		{`{"op":"set","path":"/new/file","rev":0,"value":""}`, 409, editAnswer{Rev: 5, Error: "rev mismatch"}},
+		{`{"op":"set","path":"/new/file","rev":0,"value":""}`, 409, editAnswer{Rev: 5, Error: "rev mismatch", MayHappen: true}},
 		{`{"op":"del","path":"/a","rev":1}`, 409, editAnswer{Rev: 6, Error: "rev mismatch"}},
 		{`{"op":"del","path":"/a","rev":2}`, 200, editAnswer{Rev: 7}},
 		{`{"op":"set","path":"/a/b","rev":0,"value":"12345678901"}`, 400, editAnswer{Error: "value too large: the limit is 10 bytes"}},

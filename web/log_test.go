@@ -124,14 +124,14 @@ func TestCommandThatHistoryCutsIsNotUndone(t *testing.T) {
 
 func TestShellCommandIsOfferedOnlyIfItDoesExactlyTheSame(t *testing.T) {
 	for _, c := range []struct{ command, later, want string }{
-		{"/app/a=2", "/app/b=3", "doozer undo /app/a 3"},
+		{"/app/a=2", "/app/b=3", "doozer -a 'db1:8046' undo /app/a 3"},
 		{"/app/a=2", "/app/a=3", ""},
-		{"/app/a=2 /app/b=2", "/other=3", "doozer undo /app 3"},
+		{"/app/a=2 /app/b=2", "/other=3", "doozer -a 'db1:8046' undo /app 3"},
 		{"/app/a=2 /app/b=2", "/app/c=3", ""},
-		{"/etcd/kv/:r:a=2 /etcd/kv/:r:b=2", "/etcd/kv/:s=3", "doozer undo -etcd /r/ 3"},
+		{"/etcd/kv/:r:a=2 /etcd/kv/:r:b=2", "/etcd/kv/:s=3", "doozer -a 'db1:8046' undo -etcd /r/ 3"},
 	} {
 		tr := newTree(t, 100, "/ctl/name", "test", "/app/a", "1", "/app/b", "1")
-		v := viewOf(t, Config{Node: tr})
+		v := viewOf(t, Config{Node: tr, Addr: "db1:8046"})
 		setAll(tr, "deploy:1", strings.Fields(c.command)...)
 		_, id := newestCommand(t, v, "/")
 		setAll(tr, "person:1", c.later)

@@ -29,6 +29,8 @@ type boot struct {
 	Addr      string `json:"addr"`
 	Version   string `json:"version"`
 
+	CommandPrefix string `json:"commandPrefix"`
+
 	Rev    int64  `json:"rev"`    // the newest
 	Oldest int64  `json:"oldest"` // the oldest one in history
 	At     string `json:"at"`     // the rev asked for; empty: the newest
@@ -71,7 +73,7 @@ func (v *View) bootAt(now *store.Snapshot, r *http.Request) boot {
 		ClusterID: v.config.ClusterID(), Name: v.config.Name, Node: v.config.Node.ID(), Addr: v.config.Addr, Version: v.config.Version,
 		Rev: now.Rev(), Oldest: v.history.oldestFilesRev(), At: r.URL.Query().Get("rev"),
 		Edit: v.config.Writer != nil, Journal: v.past.HasJournal() || v.config.PastAuthor != nil, reader: v.readerOf(r),
-		Open: v.openTo(r),
+		Open: v.openTo(r), CommandPrefix: v.commandPrefix(),
 	}
 	if last := v.history.lastChange(now.Rev()); !last.When().IsZero() {
 		b.Last = new(eventViewOf(last))

@@ -76,8 +76,10 @@ func (v *View) undo(ctx context.Context, target undoTarget, plan string) (status
 	switch {
 	case err != nil:
 		return status, editAnswer{Error: err.Error()}
-	case p.Plan != plan:
-		return http.StatusConflict, editAnswer{Error: "something has changed since the difference was shown, so nothing was written"}
+	case p.Plan != plan && p.Files == 0:
+		return http.StatusConflict, editAnswer{Error: "these files have already been put back"}
+	case p.Plan != plan: // an earlier copy of this request may be among the changes: see mayBeResent
+		return http.StatusConflict, editAnswer{Error: "the files have changed since the difference was shown: open the undo again to see what remains"}
 	}
 	for _, t := range p.transactions { // a refusal must come before the first write
 		if err := v.rights.Check(ctx, t...); err != nil {
@@ -191,7 +193,7 @@ func (v *View) undoCommand(ctx context.Context, p undoPreview) string {
 	if err != nil || !slices.EqualFunc(undo.Plan(d.Past, d.Now), p.changes, isSame) {
 		return ""
 	}
-	return fmt.Sprintf("doozer undo %s %d", target, d.Rev)
+	return fmt.Sprintf("%s undo %s %d", v.commandPrefix(), target, d.Rev)
 }
 
 // isPlainKey matches the keys that need no quotes in a shell. No path needs any.

@@ -281,7 +281,7 @@ export class FilePanel {
       this.action("duplicate", "Duplicate", () => copy(this.path, this.onOpen)),
       this.action("delete", "Delete", () => this.editor.confirmDelete(file), null, "danger"),
       obstacle && el("p", {class: "no-edit quiet"}, "This file cannot be edited here, because " + obstacle + ". To replace it: ",
-        el("code", {}, "doozer set " + file.path + " " + file.rev + " FILE")),
+        el("code", {}, this.boot.commandPrefix + " set " + file.path + " " + file.rev + " FILE")),
     ].filter(Boolean);
   }
 

@@ -32,7 +32,7 @@ export class Form {
       this.typing = setTimeout(() => this.editor.draft === draft && panel.draw(), settleFor);
     }});
     area.value = draft.text;
-    return el("form", {class: "edit", onsubmit: (event) => {
+    return el("form", {class: overtaken ? "edit in-conflict" : "edit", onsubmit: (event) => {
       event.preventDefault();
       this.submit(draft);
     }}, this.editor.warning(draft.from), draft.problem && el("p", {class: "problem", "data-key": "problem", role: "alert"}, draft.problem), numbered(area),
@@ -103,13 +103,13 @@ export class Form {
   }
 
   // choice shows what somebody else has changed, and what saving would change now. It stands below the text and its buttons, so that
-  // nothing moves when it appears. Below a long text the differences are out of sight, and so must be the buttons.
+  // the text does not move when it appears. A long editor shrinks to make room for the differences.
   choice(draft) {
     const {panel} = this, now = panel.file;
     if (now.rev < 0) return null;
     const both = now.rev && now.text && !now.c ? merge(draft.from.t || "", draft.text, now.t || "") : null;
     const {text, lost} = both ?? {text: draft.text, lost: 1};
-    return el("section", {class: isLong(draft.from) ? "choice" : "choice in-sight"},
+    return el("section", {class: "choice"},
       el("h3", {}, lost ? "If you save yours, it replaces theirs" : "If you save both, this changes"),
       el("div", {"data-key": "mine"}, difference(panel, {rev: "mine", t: text, size: text.length}, now.rev ? now : draft.from)),
       el("h3", {}, now.rev ? "What they have changed, at rev " + number(now.rev) : "What they have changed"),

@@ -15,6 +15,17 @@ function decoded(name) {
   });
 }
 
+// fileOfTyped returns the file that a typed path means. Below keysRoot, slashes belong to the key, and a key has only one spelling.
+export function fileOfTyped(path) {
+  const stem = keysRoot + "/";
+  if (!path.startsWith(stem)) return path;
+  const name = path.slice(stem.length).replace(/%[0-7][0-9A-F]/g, (escaped) => {
+    const plain = decodeURIComponent(escaped);
+    return /[\w.@+=,~/-]/.test(plain) ? plain : escaped;
+  });
+  return stem + name.replaceAll("/", ":");
+}
+
 // labelOf returns the name of a path within its directory.
 export function labelOf(path) {
   if (!isKey(path)) return nameOf(path);

@@ -11,7 +11,7 @@ const hotFor = 2600; // milliseconds for which a change is highlighted
 const tallest = 12e6; // pixels; browsers limit the height of an element
 
 export class Tree {
-  constructor({onOpen, onDrawn, hrefRev, hasJournal, addr, readsAll}) {
+  constructor({onOpen, onDrawn, hrefRev, hasJournal, readsAll}) {
     this.readsAll = readsAll;
     this.onOpen = onOpen;
     this.onDrawn = onDrawn;
@@ -28,8 +28,9 @@ export class Tree {
       el("span", {class: "changed"}, "Changed"), el("span", {class: "author"}, "By"), el("span", {class: "rev"}, "Rev"));
     this.sizer = el("div", {class: "sizer", role: "presentation"});
     this.empty = el("p", {class: "nothing"}, "Nothing here.");
+    this.firstCommand = el("pre", {class: "body"});
     this.welcome = el("section", {class: "welcome", hidden: true}, el("h2", {}, "No files yet"), el("p", {}, "Write the first one from a shell. It appears here at once."),
-      el("pre", {class: "body"}, "doozer -a '" + addr + "' put /hello world"));
+      this.firstCommand);
     this.box = el("div", {class: "rows", role: "tree", tabindex: "0", "aria-label": "Tree", "aria-multiselectable": "false"}, this.sizer, this.empty);
     this.element = el("section", {class: "tree"}, this.welcome, this.head, this.box);
     this.box.addEventListener("scroll", () => this.draw(), {passive: true});
@@ -38,6 +39,8 @@ export class Tree {
     this.box.addEventListener("focus", () => this.draw());
     new ResizeObserver(() => this.draw()).observe(this.box);
   }
+
+  suggest(commandPrefix) { this.firstCommand.textContent = commandPrefix + " put /hello world"; }
 
   show(model) {
     this.model = model;

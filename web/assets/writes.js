@@ -26,6 +26,7 @@ export async function change(request) {
   if (!error) undecided.delete(nameOf(request));
   draw();
   if (!error) return {left};
+  if (error === "rev mismatch" && mayHappen) return {failed: "This change may already have been made. Check the file's history.", isUndecided: true};
   if (error === "rev mismatch") return {failed: "Somebody else has changed the file since. Nothing was written."};
   return {failed: sentence(mayHappen ? "not confirmed: " + error : error), isUndecided: mayHappen};
 }

@@ -286,7 +286,7 @@ func TestBrowserNarrowFileHasNoToolsOfItsDirectory(t *testing.T) {
 	s.wait(hasBin)
 }
 
-// An editor that fills the panel leaves no room for the differences. The reader must pass them on the way to the buttons.
+// An editor that fills the panel must make room for the differences.
 func TestBrowserConflictInALongFileOffersNoBlindChoice(t *testing.T) {
 	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 1300, Height: 800})
@@ -299,4 +299,51 @@ func TestBrowserConflictInALongFileOffersNoBlindChoice(t *testing.T) {
 	s.says(`[data-key="theirs"]`, "theirs")
 	s.script(`window.boxOf = (key) => document.querySelector("[data-key=" + key + "]").getBoundingClientRect()`)
 	assert.T(t, eval[bool](s, `boxOf("save-mine").top >= boxOf("theirs").bottom`))
+}
+
+func TestBrowserConflictButtonsNeedNoScrolling(t *testing.T) {
+	need.Slow(t)
+	for name, size := range map[string]browser.Options{"laptop": {Width: 1300, Height: 700}, "phone": phoneSize} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, Options{Flags: []string{"-web-edit"}}, size)
+			for _, lines := range []int{200, 10} {
+				s.set("/a", strings.Repeat("line\n", lines))
+				s.show("/a")
+				s.must(s.page.Click(`[data-key="edit"]`))
+				s.must(s.page.Type("textarea", "mine"))
+				s.set("/a", strings.Repeat("theirs\n", lines))
+				s.says(`[data-key="theirs"]`, "theirs")
+				assert.T(t, eval[bool](s, `[...document.querySelectorAll(".choice .actions button")].filter((button) => {
+					const {x, width, bottom} = button.getBoundingClientRect();
+					return document.elementFromPoint(x + width / 2, bottom - 2) === button;
+				}).length === 2`), lines)
+				s.must(s.page.Click(`[data-key="take-theirs"]`))
+			}
+		})
+	}
+}
+
+func TestBrowserNewFileAmongKeysCreatesAKey(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
+	s.set("/etcd/kv/web:rule", "any")
+	for _, c := range []struct{ page, typed, key, file string }{
+		{"/etcd/kv", "web/service", "web/service", "web:service"},
+		{"/etcd/kv/web:*", "hosts/%41%3A80", "web/hosts/A:80", "web:hosts:A%3A80"},
+		{"/", "etcd/kv//skydns/web", "/skydns/web", ":skydns:web"},
+	} {
+		s.show(c.page)
+		s.must(s.page.Click("#new-file"))
+		s.must(s.page.Type("dialog input", c.typed))
+		assert.Equal(t, c.key, eval[string](s, `document.querySelector("dialog code")?.innerText ?? ""`))
+		s.must(s.page.Click("dialog .main"))
+		s.must(s.page.Click(`[data-key="create"]`))
+		s.must(s.page.Type("textarea", "new"))
+		s.must(s.page.Click(`[data-key="save"]`))
+		s.says("#note", "Saved.")
+		assert.Equal(t, "new", ask(t, s.conn, "GET path=/etcd/kv/%s", c.file).Value)
+	}
+	s.must(s.page.Click("#new-file"))
+	s.must(s.page.Type("dialog input", "etcd/kv/100%"))
+	s.wait(`document.querySelector("dialog input:invalid")`)
 }

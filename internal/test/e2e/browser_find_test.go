@@ -105,3 +105,18 @@ func TestBrowserDirectories(t *testing.T) {
 	assert.Equal(t, int64(0), ask(t, s.conn, "STAT path=/lock/a").Rev)
 	assert.T(t, !strings.Contains(strings.Join(s.page.Errors(), "\n"), "Uncaught"))
 }
+
+func TestBrowserNarrowSearchShowsItsHits(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 500, Height: 760})
+	s.set("/app/conf", "")
+	s.set("/app/port", "1")
+	s.show("/app/conf")
+	s.must(s.page.Click(`[data-key="edit"]`))
+	s.must(s.page.Type("textarea", "draft"))
+	s.must(s.page.Type("#search", "port"))
+	s.wait(`location.search === "?find=port" && document.querySelector(".found li")`)
+	assert.T(t, eval[bool](s, `document.querySelector(".found li").checkVisibility()`))
+	s.script(`history.back()`)
+	s.wait(`document.querySelector(".panel:not([hidden]) textarea")?.value === "draft"`)
+}

@@ -59,7 +59,7 @@ func TestBrowserSaysWhyAFileHasNoEdit(t *testing.T) {
 		rev := s.set("/a", value)
 		s.show("/a")
 		s.says(".no-edit", why)
-		s.says(".no-edit", fmt.Sprintf("doozer set /a %d FILE", rev))
+		s.says(".no-edit", fmt.Sprintf("doozer -a '%s' set /a %d FILE", s.node.Addr, rev))
 	}
 	s.inspect("no-edit")
 }

@@ -76,7 +76,8 @@ func TestBrowserMasksAndUndo(t *testing.T) {
 	isHidden()
 	s.set("/app/port", "2")
 	s.must(s.page.Click(`[data-key="confirm"]`))
-	s.says("#note", "nothing was written")
+	s.says("#note", "have changed since the difference was shown")
+	assert.Equal(t, "2", ask(t, s.conn, "GET path=/app/port").Value)
 	s.page.Errors() // the status 409
 	s.must(s.page.Click("#undo-dir"))
 	s.must(s.page.Click(`[data-key="confirm"]`))

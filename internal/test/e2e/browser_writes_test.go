@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -77,4 +78,32 @@ func TestBrowserDeletesAndUndosStayInSight(t *testing.T) {
 		s.must(s.page.Click("#writes button"))
 		s.wait(`!document.querySelector("#writes p")`)
 	}
+}
+
+// A browser resends a request by itself if the connection breaks before the response.
+func TestBrowserDoesNotDenyAResentWrite(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
+	confirmTwice := func(want string) {
+		t.Helper()
+		s.holdWrites()
+		s.must(s.page.Click(`[data-key="confirm"]`))
+		s.wait(`held.length === 1`)
+		s.script(`held[0].deliver().then(held[0].deliver).then(held[0].answer)`)
+		s.wait(`document.querySelector("#note").textContent`)
+		assert.Equal(t, want, eval[string](s, `document.querySelector("#note").textContent`))
+		assert.Equal(t, "one", ask(t, s.conn, "GET path=/app/a").Value)
+		s.page.Errors() // status 409
+	}
+	rev := s.set("/app/a", "one")
+	s.set("/app/a", "two")
+	s.show("/app/a")
+	s.must(s.page.Click(`[data-key="tab-history"]`))
+	s.must(s.page.Click(`[data-key^="revert"]`))
+	confirmTwice("This change may already have been made. Check the file's history.")
+
+	s.set("/app/a", "three")
+	s.show(fmt.Sprint("/app?rev=", rev))
+	s.must(s.page.Click("#undo-dir"))
+	confirmTwice("These files have already been put back.")
 }

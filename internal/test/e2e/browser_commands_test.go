@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	"github.com/ha/doozerd/internal/test/e2e/browser"
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+// pasteAtOtherCluster runs the text of an element in a shell whose DOOZER_URI names a second cluster. The command must set
+// /hello to want in the cluster of the page, and nowhere else.
+func (s *site) pasteAtOtherCluster(selector, want string) {
+	t := s.t
+	t.Helper()
+	other := startWith(t, Options{})
+	otherConn := dial(t, other.Addr)
+	ask(t, otherConn, "SET path=/hello rev=-1 value=untouched")
+
+	element := fmt.Sprintf("document.querySelector(%q)", selector)
+	s.wait(element)
+	sh := exec.CommandContext(t.Context(), "sh", "-c", eval[string](s, element+".textContent"))
+	sh.Dir = t.TempDir()
+	sh.Env = append(Environ(), "DOOZER_URI="+other.Addr, "PATH="+filepath.Dir(bins.Doozer))
+	s.must(os.WriteFile(filepath.Join(sh.Dir, "FILE"), []byte("from the file"), 0o600))
+	out, err := sh.CombinedOutput()
+	assert.Equal(t, nil, err, sh.Args, string(out))
+	assert.Equal(t, "untouched", ask(t, otherConn, "GET path=/hello").Value, sh.Args)
+	assert.Equal(t, want, ask(t, s.conn, "GET path=/hello").Value, sh.Args)
+}
+
+func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
+	need.Slow(t)
+	t.Run("put", func(t *testing.T) {
+		s := newSite(t, Options{}, browser.Options{})
+		s.show("/")
+		s.pasteAtOtherCluster(".welcome pre", "world")
+	})
+	t.Run("set", func(t *testing.T) {
+		s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
+		s.set("/hello", "\xff")
+		s.show("/hello")
+		s.pasteAtOtherCluster(".no-edit code", "from the file")
+	})
+	t.Run("undo", func(t *testing.T) {
+		s := newSite(t, Options{}, browser.Options{})
+		s.set("/hello", "good")
+		ask(t, dial(t, s.node.Addr), "SET path=/hello rev=-1 value=bad")
+		s.show("/?history=1")
+		s.must(s.page.Click(`[data-key="explain"]`))
+		s.pasteAtOtherCluster("dialog .command code", "good")
+	})
+}
