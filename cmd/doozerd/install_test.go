@@ -65,7 +65,7 @@ func TestInstallationExamples(t *testing.T) {
 	const settings = `DOOZERD_OPTIONS="([^"]*)"`
 	for _, v := range []struct{ file, options string }{
 		{"doc/install.md", settings},
-		{"doc/install.md", `(?s) doozerd (-listen .*?)\n\n`},
+		{"doc/containers.md", `(?s) doozerd (-listen .*?)\n\n`},
 		{"internal/packages/root/etc/doozer/doozerd.conf", settings},
 		{"doc/compose.yml", `(?s) command: >-\n(.*?) ports:`},
 		{"doc/kubernetes.yml", `(?s) args:\n(.*?) volumeMounts:`},

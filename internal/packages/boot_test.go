@@ -36,7 +36,7 @@ func runScript(t *testing.T, script string, args ...string) {
 	}
 }
 
-// Three hosts with a real systemd follow install.md, and run the units of scripts.md. Then they restart, reboot, upgrade
+// Three hosts with a real systemd follow install.md, and run the units of systemd.md. Then they restart, reboot, upgrade
 // the package and remove it.
 func TestServiceUnderSystemd(t *testing.T) {
 	t.Parallel()
@@ -79,7 +79,7 @@ func readDoc(t *testing.T, name string) string {
 func TestDockerRunFormsCluster(t *testing.T) {
 	t.Parallel()
 	command := regexp.MustCompile(`(?s)docker run .* -p (\S+) .*\n +doozerd (-.*?)\n\n`)
-	found := command.FindStringSubmatch(readDoc(t, "install.md"))
+	found := command.FindStringSubmatch(readDoc(t, "containers.md"))
 	assert.T(t, found != nil)
 	var containers []container
 	for _, name := range []string{"db1.example", "db2.example", "db3.example"} {

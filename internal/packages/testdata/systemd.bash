@@ -88,7 +88,7 @@ check_cluster() {
 
 eval "$(block run.md 'doozer cert')" &>/dev/null
 eval "$(block run.md 'openssl rand')"
-eval "$(block run.md 'export DOOZER_URI')" &>/dev/null </dev/null || : # its doozer status finds no node yet
+eval "$(block run.md 'export DOOZER_URI' | grep -o 'export .*')"
 
 for n in 1 2 3; do
 	root=disks/root$n
@@ -120,7 +120,7 @@ as_nobody='setpriv --reuid nobody --regid nogroup --clear-groups'
 [ "$(on 1 "DOOZER_ROSECRET=$DOOZER_ROSECRET $as_nobody doozer -tlsca /etc/doozer/ca.pem -a db1.example get /written")" = first ]
 on 1 "$as_nobody test ! -r /etc/doozer/key.pem"
 
-echo 'The units of scripts.md work as printed.'
+echo 'The units of systemd.md work as printed.'
 . "$units"
 
 echo 'Each host restarts its service.'

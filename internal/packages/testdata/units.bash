@@ -1,4 +1,4 @@
-# A part of systemd.bash. Hosts 1 and 2 start, reload and stop the units of scripts.md, with TLS and a team's token.
+# A part of systemd.bash. Hosts 1 and 2 start, reload and stop the units of systemd.md, with TLS and a team's token.
 # One script stands in for the servers. Only its parent may stop its worker, by SIGUSR1.
 cat >server <<'END'
 #!/bin/bash
@@ -21,9 +21,9 @@ stop_unit() { on "$1" "systemctl stop $2; [ \$(systemctl show --value -p ActiveS
 
 for n in 1 2; do
 	root=/proc/${init[n]}/root
-	block scripts.md '# /etc/doozer/client.env' | sed "s/TOKEN/$token/" >$root/etc/doozer/client.env
+	block systemd.md '# /etc/doozer/client.env' | sed "s/TOKEN/$token/" >$root/etc/doozer/client.env
 	for unit in scheduler web upstream; do
-		block scripts.md "# /etc/systemd/system/$unit.service" >$root/etc/systemd/system/$unit.service
+		block systemd.md "# /etc/systemd/system/$unit.service" >$root/etc/systemd/system/$unit.service
 	done
 	install server $root/usr/local/bin/scheduler
 	install server $root/usr/local/bin/web

@@ -78,7 +78,7 @@ var scenarios = []scenario{
 		steps: []step{stop('c'), restart('a', "abd"), restart('b', "abd")},
 	},
 
-	// "Move disks" in doc/run.md.
+	// "Move disks" in doc/moving.md.
 	{
 		name: "the only disk moves", listed: "a", ballots: 2, budget: aWrite, endsWith: "b",
 		steps: []step{move('a', 'b', "b")},
@@ -117,7 +117,7 @@ var scenarios = []scenario{
 		steps: []step{exchange('b', 'c')},
 	},
 
-	// "Rename hosts" in doc/run.md.
+	// "Rename hosts" in doc/moving.md.
 	{
 		name: "renamed in turn", isSlow: true,
 		listed: "abc", aliases: "da eb fc", ballots: 1, budget: budget{changes: 3}, endsWith: "def",
@@ -133,7 +133,7 @@ var scenarios = []scenario{
 		steps: []step{clone('c', 'd', "defg")},
 	},
 
-	// "Copied disks" in doc/repair.md.
+	// "Copied disks" in doc/clones.md.
 	{
 		name: "a clone has a list of its own", listed: "abc", ballots: 1, budget: aChange, copies: "d",
 		steps: []step{clone('c', 'd', "def")},
@@ -161,7 +161,7 @@ var scenarios = []scenario{
 		steps: []step{mountForeign('c')},
 	},
 
-	// The assumptions of "Guarantees" in doc/repair.md. Each violation shows that one is needed, and that a rule can fail.
+	// The assumptions of doc/guarantees.md. Each violation shows that one is needed, and that a rule can fail.
 	{
 		name: "-a names a copy", isSlow: true, listed: "abc", ballots: 1, budget: aWrite, breaks: keepsCommitted,
 		steps: []step{clone('c', 'd', "abd"), restart('a', "abd")},

@@ -16,7 +16,7 @@ import (
 )
 
 func TestManualLimits(t *testing.T) {
-	manual.Section(t, "etcd.md#migration").States("answer may take", manual.Time(RequestTimeout), manual.MiB(MaxAnswer))
+	manual.Section(t, "etcd.md#migration").States("single response", manual.Time(RequestTimeout), manual.MiB(MaxAnswer))
 }
 
 // readFrom reads the keys of a server that gives these answers in turn. One that begins with ! has the status 400.

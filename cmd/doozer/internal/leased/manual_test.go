@@ -18,7 +18,7 @@ func TestManualLimits(t *testing.T) {
 	doc.States("process group", manual.Time(ExitPatience))
 	doc.States("systemd", manual.Time(SameTerm))
 
-	signals := manual.Section(t, "scripts.md#signals")
+	signals := manual.Section(t, "supervision.md#signals")
 	signals.States("the program exits", manual.Time(ExitPatience))
 	signals.States("the lock is lost", manual.Time(Lease{TTL: ttl}.grace()))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/process"
 )
 
-// A phase says how far a job is from its end. doc/scripts.md has this table for users.
+// A phase says how far a job is from its end. doc/supervision.md has this table for users.
 //
 //	event                                who gets what                             next phase
 //	SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2    the command                               the same

@@ -23,7 +23,7 @@ const (
 	// overloadMemory is how long the status reports an overload after its end.
 	overloadMemory = time.Minute
 
-	overloadRemedy = `give doozerd more CPU time, or a certificate with a P-256 key: see "Sizing" in run.md`
+	overloadRemedy = `give doozerd more CPU time, or a certificate with a P-256 key: see sizing.md`
 )
 
 // handshakes makes the TLS handshakes of all ports wait for the work of open connections, and reports an overload.

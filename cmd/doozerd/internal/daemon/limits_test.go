@@ -69,7 +69,8 @@ func TestManualLimits(t *testing.T) {
 
 // The manual says when a certificate that was replaced is used, and when the log warns of one.
 func TestManualCertificates(t *testing.T) {
-	manual.Section(t, "security.md#tls").States("SIGHUP", manual.Time(2*reloadInterval), manual.Time(expiry.Notice))
+	manual.Section(t, "security.md#tls").States("SIGHUP", manual.Time(2*reloadInterval))
+	manual.Section(t, "security.md#tls").States("expires", manual.Time(expiry.Notice))
 	manual.Section(t, "reference.md#metrics").States("wrong_secrets", manual.Time(wrongSecretsLogInterval))
 	manual.Section(t, "reference.md#health-checks").States("/livez", manual.Time(stuckAfter))
 }

@@ -44,7 +44,7 @@ type harm struct {
 
 func (h *harm) reset() { *h = harm{injuries: map[int]injury{}} }
 
-// guarantee is the table of doc/repair.md: the worst outcome if the hosts of a cluster have these injuries. Disaster
+// guarantee is the table of doc/guarantees.md: the worst outcome if the hosts of a cluster have these injuries. Disaster
 // recovery is not in it, because only an operator begins that.
 func guarantee(storage Storage, hosts []injury) Outcome {
 	var all injury

@@ -156,7 +156,7 @@ func TestWaitForALockNamesTheQuorum(t *testing.T) {
 	play(t, 1, Scenario{Spec: Spec{Size: 3, Storage: Durable}, Next: func(_ *Site, round int) (Fault, bool) { return f, round == 0 }})
 }
 
-// The cases are the rows of the table in doc/repair.md.
+// The cases are the rows of the table in doc/guarantees.md.
 func TestGuarantees(t *testing.T) {
 	const u, s, c = unreachable, stopped, crashed
 	for name, row := range map[string]struct {

@@ -79,19 +79,19 @@ func blocks(t *testing.T) map[string]string {
 
 // exempt has the blocks that this package does not run as two copies in both shells, each with the reason.
 var exempt = map[string]string{
-	"quick-start.1":               "It runs the tests themselves. TestReadme starts the node of make run.",
-	"debian-package.1":            "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
-	"debian-package.3":            "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
-	"containers-and-kubernetes.1": "It needs a container engine and a public registry. TestDockerRunFormsCluster uses its arguments.",
-	"containers-and-kubernetes.2": "It is a Dockerfile.",
-	"debian-package.2":            "It is a file of settings. TestServiceUnderSystemd installs it.",
-	"units-for-systemd.1":         "It is a file of settings. TestServiceUnderSystemd installs it.",
-	"units-for-systemd.2":         "It is a unit. TestServiceUnderSystemd starts, reloads and stops it.",
-	"units-for-systemd.3":         "It is a unit. TestServiceUnderSystemd starts, reloads and stops it.",
-	"units-for-systemd.4":         "It is a unit. TestServiceUnderSystemd starts, reloads and stops it.",
-	"monitor.2":                   "It is a configuration of Prometheus. TestSameCommandOnEveryHost loads it.",
-	"http.1":                      "It is a configuration of nginx.",
-	"uris.1":                      "It is a URI.",
+	"quick-start.1":       "It runs the tests themselves. TestReadme starts the node of make run.",
+	"debian-package.1":    "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
+	"debian-package.3":    "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
+	"docker.1":            "It needs a container engine and a public registry. TestDockerRunFormsCluster uses its arguments.",
+	"your-own-image.1":    "It is a Dockerfile.",
+	"debian-package.2":    "It is a file of settings. TestServiceUnderSystemd installs it.",
+	"units-for-systemd.1": "It is a file of settings. TestServiceUnderSystemd installs it.",
+	"units-for-systemd.2": "It is a unit. TestServiceUnderSystemd starts, reloads and stops it.",
+	"units-for-systemd.3": "It is a unit. TestServiceUnderSystemd starts, reloads and stops it.",
+	"units-for-systemd.4": "It is a unit. TestServiceUnderSystemd starts, reloads and stops it.",
+	"monitor.2":           "It is a configuration of Prometheus. TestSameCommandOnEveryHost loads it.",
+	"http.1":              "It is a configuration of nginx.",
+	"uris.1":              "It is a URI.",
 
 	"how-do-i-put-the-webview-behind-a-sign-on-.1": "It is a configuration of nginx. faq.sh loads it.",
 }

@@ -12,7 +12,7 @@ import (
 
 // A difference is an intended one between a server alone and under doozer.
 type difference struct {
-	name string // as in scripts.md
+	name string // as in supervision.md
 	seen string
 }
 
@@ -57,7 +57,7 @@ func TestServersBehaveAsAlone(t *testing.T) {
 	need.Root(t)
 	need.Namespaces(t, "--net", "--mount", "--ipc", "--pid", "--fork", "--mount-proc")
 	need.Programs(t, "ip", "curl", "setpriv", "pgrep", "pg_ctlcluster", "redis-server", "nginx", "gunicorn", "supervisord")
-	page := read(t, repository+"doc/scripts.md")
+	page := read(t, repository+"doc/supervision.md")
 	for _, row := range serverRows {
 		starters := []string{"alone", "hold", "elect", "elect-check"}
 		if row.signal == "TERM" {

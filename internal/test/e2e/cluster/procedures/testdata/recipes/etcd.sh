@@ -9,9 +9,9 @@ has /etcd/kv/:app:limit 100
 DOOZER_RWSECRET=wrong refused 'authentication failed' doozerd-in-place-of-etcd.1
 
 # etcdctl would ask for the password on the terminal.
-either 'already exists' 'doozerd-in-place-of-etcd.1 operation.1' 's/user add root/& --new-user-password=word/'
+either 'already exists' 'doozerd-in-place-of-etcd.1 authentication.1' 's/user add root/& --new-user-password=word/'
 user=root:word new user list | grep -x root
-both operation.2
+both authentication.2
 doozer users | grep 'apiserver.*admin'
 
 doozer cert certs old1.example >/dev/null
@@ -24,14 +24,14 @@ old put /other/key moved
 # The status of a pipe is that of import, which must notice that its source has failed.
 export ETCDCTL_ENDPOINTS=https://old1.example:2379 ETCDCTL_CACERT=ca.pem
 program stubs/consul 'echo "[{\"key\": \"from/consul\", \"flags\": 0, \"value\": \"eWVz\"}]"'
-either "$conflict" migration.3
+either "$conflict" copy-only-some-keys.1
 unset ETCDCTL_ENDPOINTS ETCDCTL_CACERT
 has /etcd/kv/:app:prefix copied
 has /etcd/kv/:other:key ''
 doozer show /etcd/kv | grep 'from:consul.*yes'
 program stubs/consul 'exit 1'
-refused 'it is empty' migration.3 1d
-ETCDCTL_CACERT=missing.pem refused 'it is empty' migration.3 2d
+refused 'it is empty' copy-only-some-keys.1 1d
+ETCDCTL_CACERT=missing.pem refused 'it is empty' copy-only-some-keys.1 2d
 
 for name in root app; do
 	old user add $name:old
@@ -40,18 +40,18 @@ for name in root app; do
 done
 old role grant-permission app --prefix read /other/
 old auth enable
-OLD_PASSWORD=wrong refused 'authentication failed' migration.1
+OLD_PASSWORD=wrong refused 'authentication failed' copy-the-data.1
 has /etcd/kv/:other:key ''
 
 # If both copies write a key, its version is wrong, and both must notice that. The manual then says to repeat the import.
-copies migration.1
-for n in 1 2; do wait "${running[n]}" || grep -qE "$conflict" out$n || report migration.1; done
-once migration.1
+copies copy-the-data.1
+for n in 1 2; do wait "${running[n]}" || grep -qE "$conflict" out$n || report copy-the-data.1; done
+once copy-the-data.1
 has /etcd/kv/:other:key moved
 new get -w json /other/key | grep '"version":1,'
 
 # Step 3 has ETCDCTL_CACERT from step 2.
-refused app-password 'migration.1 migration.2' /import/d
+refused app-password 'copy-the-data.1 copy-the-data.2' /import/d
 echo new >app-password
-both 'migration.1 migration.2' /import/d
+both 'copy-the-data.1 copy-the-data.2' /import/d
 [ "$(user=app:new new get --print-value-only /other/key)" = moved ]
