@@ -322,7 +322,7 @@ func TestBrowserClosesCtlInATreeThatLacksIt(t *testing.T) {
 	s.wait(rowOf("/ctl/note"))
 	s.must(s.page.Key("["))
 	s.says(".rows", "older")
-	s.wait(`document.querySelector("#note").textContent`)
+	s.says("#note", "/ctl")
 	assert.Equal(t, "/ctl is no longer known at this rev.", eval[string](s, `document.querySelector("#note").textContent`))
 	s.wait(rowOf("/ctl") + `.matches(":not(.open)")`)
 	s.must(s.page.Click("#live-button"))
@@ -351,7 +351,7 @@ func TestBrowserStepsStayInTheOpenDirectory(t *testing.T) {
 		const paused = [Response.json({rev: 0, searchedTo: %d})];
 		window.fetch = async (url, options) => url.includes("step=") && paused.pop() || resumed.then(() => fetched(url, options))`, present))
 	s.must(s.page.Key("["))
-	s.says("#note", fmt.Sprintf("Searching the journal before rev %d…", present))
+	s.says("#note", fmt.Sprintf("Searching the changes before rev %d…", present))
 	s.script(`resume()`)
 	s.says(".rows", "former")
 }

@@ -13,7 +13,8 @@ serve 8 coredns.3
 
 # query [OPTION...] sends one query, without the retries that would hide a failure.
 query() { once coredns.4 "s/\$/ +tries=1 +time=2 $*/"; }
-has_status() { query +noshort +time=30 | grep "status: $1"; }
+whole_response() { once coredns.4 's/\+short/+tries=1 +time=30/'; }
+has_status() { whole_response | grep "status: $1"; }
 eventually lists '10.0.0.7 10.0.0.8' query
 
 # This client uses an address for a second after the query, as one with a cache does.
@@ -61,7 +62,7 @@ doozer show '/etcd/kv/:skydns:*' | grep host7
 # Caches may keep a missing name for 30 seconds.
 dies 7
 eventually has_status NXDOMAIN
-query +noshort | grep -E '\s30\s+IN\s+SOA\s.* 30$'
+whole_response | grep -E '\s30\s+IN\s+SOA\s.* 30$'
 
 # The standby of a limited user takes the name over.
 ip link set to8 master hub

@@ -58,7 +58,7 @@ before_the_cluster restart_candidates
 replaces_desynced_writer
 
 # Nobody is elected while all servers are desynced.
-nobody_is_elected() { doozer stat /db/master 2>&1 | grep NOENT; }
+nobody_is_elected() { doozer stat /db/master 2>&1 | grep 'No such file'; }
 for n in 7 8 9; do sql $n 'SET GLOBAL wsrep_desync = ON'; done
 eventually nobody_is_elected
 for n in 7 8 9; do sql $n 'SET GLOBAL wsrep_desync = OFF'; done
