@@ -42,7 +42,8 @@ func divideFiles(files, maxConns int, forEtcd bool) connLimits {
 		handshakes:   max(1, min(files/16, link.DefaultMaxHandshakes)),
 	}
 	if forEtcd {
-		c.etcd = max(1, min(files/4, etcd.DefaultMaxConns))
+		wanted := max(etcd.DefaultMaxConns, maxConns/4) // the defaults of the two ports have this ratio
+		c.etcd = max(1, min(files/4, wanted))
 	}
 	left := files - c.etcd - ownFiles - min(files/8, maxMemberFiles) - c.web - c.unidentified - c.handshakes
 	c.clients = max(1, min(left, maxConns))

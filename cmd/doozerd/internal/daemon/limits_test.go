@@ -99,3 +99,10 @@ func TestWarningAboutOpenFiles(t *testing.T) {
 		t.Fatalf("no warning: %s", b.String())
 	}
 }
+
+// The alert about refused connections advises a higher -max-conns, which had no effect on etcd's port.
+func TestMaxConnsRaisesLimitOfEtcdPort(t *testing.T) {
+	for maxConns, want := range map[int]int{100: 4096, server.DefaultMaxConns: 4096, 32768: 8192, 1 << 20: 25_000} {
+		assert.Equal(t, want, divideFiles(100_000, maxConns, true).etcd, maxConns)
+	}
+}
