@@ -72,6 +72,9 @@ const (
 	joinTimeout      = 30 * time.Second // for which a request waits until the node has joined its cluster
 	closeTimeout     = 2 * time.Second
 
+	drainTimeout    = 500 * time.Millisecond // for which a stopping node keeps its vote for the calls in progress
+	handOverTimeout = 2 * time.Second        // after the drain, until a node that is still a voter admits gRPC clients again
+
 	progressInterval = time.Minute           // between two reports of a watch that has asked for them
 	progressRetry    = 10 * time.Millisecond // until a requested report is tried again, while the store delivers events
 

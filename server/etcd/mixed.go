@@ -90,7 +90,7 @@ func (s *Server) newRelay(outer *clientConn) *http.Transport {
 			inner := newClientConn(far, outer.count)
 			inner.outer = outer
 			context.AfterFunc(outer.life, func() { inner.Close() })
-			s.binary.put(inner)
+			s.fallback.conns.put(inner)
 			return near, nil
 		},
 	}

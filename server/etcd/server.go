@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -115,11 +116,16 @@ type Server struct {
 	conns   connCounters
 	health  *health.Server
 
-	grpc *grpc.Server // for clients
+	// A gRPC server can send GOAWAY only to all its clients, and serves nobody afterwards. So a second server has the clients
+	// that cannot move to another node: HTTP proxies, and the clients of a stopping node that remains a voter.
+	primary, fallback grpcServer
+
 	http *http.Server
+	text *queue // the connections for http
 	json gateway
 
-	binary, text *queue // the connections for grpc and for http
+	isDraining atomic.Bool   // primary takes no more connections
+	resumed    chan struct{} // closed when fallback takes these connections
 
 	closing sync.Once
 	closed  chan struct{}
@@ -128,11 +134,8 @@ type Server struct {
 // New returns a server. It does nothing before [Server.Serve].
 func New(c Config) (*Server, error) {
 	service := newService(c)
-	s := &Server{config: service.config, service: service, health: health.NewServer(), closed: service.closing}
-	s.grpc = s.newGRPC(grpc.NumStreamWorkers(workers), grpc.MaxConcurrentStreams(maxStreams), grpc.ConnectionTimeout(helloTimeout), grpc.MaxHeaderListSize(maxHeader),
-		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepAlive, Timeout: keepAliveTimeout}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
+	s := &Server{config: service.config, service: service, health: health.NewServer(), closed: service.closing, resumed: make(chan struct{})}
+	s.primary, s.fallback = s.newGRPCForClients(), s.newGRPCForClients()
 	s.json = gateway{service: s.service, inner: s.newGRPC(), pipe: bufconn.Listen(64 << 10)}
 	handler, err := s.json.handler()
 	if err != nil {
@@ -153,6 +156,26 @@ func New(c Config) (*Server, error) {
 	return s, nil
 }
 
+// A grpcServer serves the connections of a queue.
+type grpcServer struct {
+	*grpc.Server
+	conns *queue
+}
+
+func (g *grpcServer) start(addr net.Addr) {
+	g.conns = newQueue(addr)
+	go g.Serve(g.conns)
+}
+
+func (s *Server) newGRPCForClients() grpcServer {
+	return grpcServer{Server: s.newGRPC(
+		grpc.NumStreamWorkers(workers), grpc.MaxConcurrentStreams(maxStreams), grpc.ConnectionTimeout(helloTimeout), grpc.MaxHeaderListSize(maxHeader),
+		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepAlive, Timeout: keepAliveTimeout}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
+	)}
+}
+
 func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
 	g := grpc.NewServer(append(options, grpc.ForceServerCodecV2(newCodec()), grpc.MaxRecvMsgSize(s.config.maxRequest()+messageSlack))...)
 	for _, d := range services {
@@ -167,8 +190,9 @@ func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
 
 // Serve serves the connections that l accepts until [Server.Close]. It closes l.
 func (s *Server) Serve(l net.Listener) error {
-	s.binary, s.text = newQueue(l.Addr()), newQueue(l.Addr())
-	go s.grpc.Serve(s.binary)
+	s.primary.start(l.Addr())
+	s.fallback.start(l.Addr())
+	s.text = newQueue(l.Addr())
 	go s.http.Serve(s.text)
 	go s.json.inner.Serve(s.json.pipe)
 	go s.service.advertise(s.closed)
@@ -213,31 +237,13 @@ func (s *Server) sort(conn *clientConn) {
 	switch {
 	case string(first) != http2.ClientPreface[:4] || offersHTTP1(conn):
 		s.text.put(conn)
+	case s.isDraining.Load():
+		s.holdUntilResumed(conn)
 	case s.awaitJoin(context.Background()): // meanwhile the client prefers other servers, because its handshake is not complete
-		s.binary.put(conn)
+		s.primary.conns.put(conn)
 	default:
 		conn.Close()
 	}
-}
-
-// BeginShutdown says that the node hands over its duties. The server keeps serving until [Server.Close].
-func (s *Server) BeginShutdown() { s.json.isStopping.Store(true) }
-
-// Close ends all connections. Calls in progress have a short time to end.
-func (s *Server) Close() {
-	s.closing.Do(func() {
-		s.BeginShutdown()
-		close(s.closed)
-		s.health.Shutdown()
-		force := time.AfterFunc(closeTimeout, s.grpc.Stop)
-		defer force.Stop()
-		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-		defer cancel()
-		s.http.Shutdown(ctx)
-		s.http.Close()
-		s.grpc.GracefulStop()
-		s.json.close()
-	})
 }
 
 // A queue is a listener for connections that were accepted before.

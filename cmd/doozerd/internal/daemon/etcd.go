@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/ha/doozerd/internal/sys/socket"
 	"github.com/ha/doozerd/peer"
@@ -81,7 +82,7 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 		Quota:        node.Quota,
 		MaxConns:     d.limits.etcd,
 		Durable:      d.Durable,
-		Joined:       node.Joined(),
+		Joined:       roleSettled(node),
 		Metrics:      &d.etcdPort.metrics,
 		HasQuorum:    func() bool { return node.Status().Majority },
 		Live:         liveCheck(node, d.Fill),
@@ -93,6 +94,34 @@ func (d *daemon) newEtcdServer(node *peer.Node, times etcd.Times) error {
 	}
 	d.etcdPort.server = s
 	return nil
+}
+
+const (
+	votePatience = 3 * time.Second // for which etcd's clients wait at a node that is about to become a voter
+	votePoll     = 10 * time.Millisecond
+)
+
+// roleSettled returns a channel that is closed when the node has joined, and is a voter or will remain an observer. Every
+// node joins as an observer, and etcd's clients do not repeat a write that an observer has refused.
+func roleSettled(node *peer.Node) <-chan struct{} {
+	settled := make(chan struct{})
+	go func() {
+		select {
+		case <-node.Joined():
+			lack := lackOf(node)
+			awaitVote(func() bool { return !node.Writable() && lack() != nil })
+			close(settled)
+		case <-node.Done():
+		}
+	}()
+	return settled
+}
+
+// awaitVote waits for at most votePatience, because a node cannot become a voter without a quorum, and must still serve reads.
+func awaitVote(isAboutToVote func() bool) {
+	for begin := time.Now(); isAboutToVote() && time.Since(begin) < votePatience; {
+		<-time.After(votePoll)
+	}
 }
 
 // A lateView is a WebView that is created for its first request. Without -w, only the metrics on the port of etcd need one.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -148,4 +149,14 @@ func TestEtcdProbesAnswerWhileTheNodeLooksForItsCluster(t *testing.T) {
 		answer := askPort(t, browser, "GET", "http://"+c.Etcd+path, "", "")
 		assert.T(t, strings.HasPrefix(answer, "HTTP/1.1 "+want), path, answer)
 	}
+}
+
+func TestEtcdClientsWaitUntilTheNodeVotes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for votesAfter, want := range map[time.Duration]time.Duration{0: 0, time.Second: time.Second, time.Minute: votePatience} {
+			joined := time.Now()
+			awaitVote(func() bool { return time.Since(joined) < votesAfter })
+			assert.Equal(t, want, time.Since(joined))
+		}
+	})
 }

@@ -1,0 +1,69 @@
+package etcd
+
+import (
+	"context"
+	"time"
+)
+
+// This file stops the server in two steps. etcd's clients do not repeat a write that an observer has refused, so they must
+// have moved to other nodes before this node gives up its vote.
+
+// BeginShutdown sends GOAWAY to gRPC clients, and waits a short time for their calls to end. The node must keep its vote
+// until BeginShutdown returns. Open streams, JSON and the calls of HTTP proxies are served until [Server.Close].
+func (s *Server) BeginShutdown() {
+	wasStopping := s.json.isStopping.Swap(true)
+	if wasStopping || !s.mayGiveUpVote() {
+		return
+	}
+	s.isDraining.Store(true)
+	ctx, drained := context.WithTimeout(context.Background(), drainTimeout)
+	go func() {
+		defer drained()
+		s.primary.GracefulStop()
+	}()
+	<-ctx.Done()
+	time.AfterFunc(handOverTimeout, s.resumeIfVoter)
+}
+
+// mayGiveUpVote reports whether the node is one of several voters. The clients of any other node gain nothing by moving.
+func (s *Server) mayGiveUpVote() bool {
+	return s.config.Node.Writable() && len(votersOf(s.service.store.Snapshot())) > 1
+}
+
+// resumeIfVoter admits gRPC clients again if no other node has taken over. This node may then have the last copy of the data.
+func (s *Server) resumeIfVoter() {
+	if s.config.Node.Writable() {
+		close(s.resumed)
+	}
+}
+
+// holdUntilResumed delays the handshake of a new gRPC connection, so that the client prefers other nodes.
+func (s *Server) holdUntilResumed(conn *clientConn) {
+	select {
+	case <-s.resumed:
+		s.fallback.conns.put(conn)
+	case <-s.closed:
+		conn.Close()
+	}
+}
+
+// Close ends all connections. Calls in progress have a short time to end.
+func (s *Server) Close() {
+	s.closing.Do(func() {
+		s.json.isStopping.Store(true)
+		close(s.closed)
+		s.health.Shutdown()
+		force := time.AfterFunc(closeTimeout, func() {
+			s.primary.Stop()
+			s.fallback.Stop()
+		})
+		defer force.Stop()
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		s.http.Shutdown(ctx)
+		s.http.Close()
+		s.primary.GracefulStop()
+		s.fallback.GracefulStop()
+		s.json.close()
+	})
+}
