@@ -91,6 +91,7 @@ type Controller struct {
 	idAtAddr       map[string]string        // process id by dialled address; "" if nobody listens there
 	refusals       map[string]string        // what helps against it that this node and the process at an address refuse each other
 	linkClosedAt   map[string]time.Duration // when the remote kernel closed the link, by id; removed once the process is heard again
+	messageAt      map[string]time.Duration // when the last message arrived, by id
 	switchingUntil time.Duration            // until then an observer assumes that one of the new voters is alive
 	noMajority     bool                     // the state that was logged last
 
@@ -135,6 +136,7 @@ func New(c Config, s *store.Store) *Controller {
 		vacancies:    map[string]vacancy{},
 		idAtAddr:     map[string]string{},
 		refusals:     map[string]string{},
+		messageAt:    map[string]time.Duration{},
 		linkClosedAt: map[string]time.Duration{},
 	}
 }
@@ -269,6 +271,7 @@ func (c *Controller) Lost(id string) { c.linkClosedAt[id] = c.now }
 // Heard says that a message came from id. Messages may still arrive that the process sent before its link was
 // closed, so the process counts as alive only if the message comes a fill delay later.
 func (c *Controller) Heard(id string) {
+	c.messageAt[id] = c.now
 	if at, ok := c.linkClosedAt[id]; ok && c.now-at >= c.config.FillDelay {
 		delete(c.linkClosedAt, id)
 	}

@@ -88,3 +88,22 @@ func TestClientsCannotBlockLeasesOrCompaction(t *testing.T) {
 		assert.Equal(t, nil, CheckClientWrite(empty, store.Mutation{Op: store.Set, Path: path}), path)
 	}
 }
+
+func TestMajoritySendsWhileMessagesArrive(t *testing.T) {
+	engine, err := consensus.New(consensus.Config{ID: "A", Rand: rand.New(rand.NewPCG(1, 1))}, consensus.Founding("A", "B", "C"))
+	assert.Equal(t, nil, err)
+	c := New(Config{ID: "A", FillDelay: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}, store.New(10))
+	c.Begin(engine)
+	c.Heard("OBSERVER")
+	assert.T(t, !c.MajoritySends(), "no other voter sends")
+	c.Heard("B")
+	assert.T(t, c.MajoritySends())
+	c.now += time.Second
+	assert.T(t, !c.MajoritySends(), "B is silent")
+	c.Heard("C")
+	c.forgetFormer(&view{voters: engine.Voters()})
+	assert.T(t, c.MajoritySends())
+	assert.Equal(t, 1, len(c.messageAt))
+	c.Lost("C")
+	assert.T(t, !c.MajoritySends(), "C has exited")
+}

@@ -102,6 +102,7 @@ func (c *Controller) owesReport(from string) bool {
 
 // forgetFormer drops the records about processes that are no current voters.
 func (c *Controller) forgetFormer(v *view) {
+	maps.DeleteFunc(c.messageAt, func(id string, _ time.Duration) bool { return !c.isSending(id) }) // a former voter may still decide
 	maps.DeleteFunc(c.linkClosedAt, func(id string, _ time.Duration) bool { return !slices.Contains(v.voters, id) })
 	maps.DeleteFunc(c.silence.reports, func(id string, _ silenceReport) bool { return !slices.Contains(v.voters, id) })
 }

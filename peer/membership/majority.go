@@ -14,6 +14,29 @@ func (c *Controller) Majority() bool {
 	return c.withoutMajority() == nil
 }
 
+// MajoritySends reports whether messages keep arriving from a majority of the voters, this node included. Unlike
+// [Controller.Majority], it does not ask how long the messages were under way.
+func (c *Controller) MajoritySends() bool {
+	for voters := range c.engine.Deciding() {
+		senders := 0
+		for _, id := range voters {
+			if id == c.config.ID || c.isSending(id) {
+				senders++
+			}
+		}
+		if senders < majority(len(voters)) {
+			return false
+		}
+	}
+	return true
+}
+
+// isSending reports whether a message has arrived from id a moment ago, and its link has not been closed.
+func (c *Controller) isSending(id string) bool {
+	at, ok := c.messageAt[id]
+	return ok && c.now-at < liveSilence*c.config.FillDelay && !c.isGone(id)
+}
+
 // DoubtsMajority reports whether this observer has not heard of a majority for as long as a voter would wait for it.
 func (c *Controller) DoubtsMajority() bool {
 	return !c.Decides() && c.engine.MajoritySilence() >= c.silenceLimit()

@@ -209,3 +209,37 @@ func TestManyCheckpointsDoNotDelayAnExpiry(t *testing.T) {
 func TestManualOnLeases(t *testing.T) {
 	manual.Section(t, "etcd.md").States("expire", manual.Time(maxLeaseMargin), manual.Time(checkpointInterval))
 }
+
+// Each renewal failed after renewPatience, and the late answer was dropped. So a slow cluster ended every lease.
+func TestRenewalOfLeaseWaitsForSlowLeader(t *testing.T) {
+	lease := func(k *Keeper, done func(time.Duration, error)) { k.RenewLease(20, done) }
+	session := func(k *Keeper, done func(time.Duration, error)) { k.Renew("S", done) }
+	for name, row := range map[string]struct {
+		renew func(*Keeper, func(time.Duration, error))
+		heard []string
+		delay time.Duration
+		want  error
+	}{
+		"the leader is slow":          {lease, []string{"A", "B"}, 6 * time.Second, nil},
+		"the leader is too slow":      {lease, []string{"A", "B"}, 8 * time.Second, errNotRenewed},
+		"the node is cut off":         {lease, nil, 3 * time.Second, errNotRenewed},
+		"a session asks another node": {session, []string{"A", "B"}, 3 * time.Second, errNotRenewed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := withLeases(t, 20)
+			c.open("A", "S")
+			c.heard = row.heard
+			var answers []error
+			b := c.keepers["B"]
+			row.renew(b, func(_ time.Duration, err error) { answers = append(answers, err) })
+			for range row.delay / step { // no note is delivered
+				c.clock += step
+				b.Tick(b.now + step)
+				b.Flush()
+			}
+			c.heard = []string{"A", "B"}
+			c.pass(time.Second, c.heard...)
+			assert.Equal(t, []error{row.want}, answers)
+		})
+	}
+}

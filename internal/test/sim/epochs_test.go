@@ -3,9 +3,11 @@ package sim
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/test/need"
 )
 
@@ -39,6 +41,23 @@ func TestConnectedMajorityServesInPartialPartitions(t *testing.T) {
 	}
 }
 
+// Members that only heard each other late began one epoch after the other, and hardly wrote.
+func TestSlowClusterKeepsWriting(t *testing.T) {
+	const runs = 6
+	for drill, most := range map[string]struct{ epochs, idlePeriods int }{"late-messages": {2, 3}, "late-messages-crash": {5, 6}} {
+		runDrill(t, drill, runs)
+		epochs, idlePeriods := 0, 0
+		for _, seed := range first(runs, seedsOf(drill)) {
+			epochs += runOnce(seed).happened[usedEpoch]
+			idlePeriods += runOnce(seed).happened[idlePeriod]
+		}
+		if epochs > runs*most.epochs || idlePeriods > runs*most.idlePeriods {
+			t.Errorf("%s: %d runs have used %d epochs, and had %d periods without a write", drill, runs, epochs, idlePeriods)
+		}
+	}
+	runDrill(t, "late-messages-crash", runs, "a starved host is restarted")
+}
+
 // runStory lets something happen to three healthy durable hosts that random faults rarely arrange. They must heal.
 func runStory(t *testing.T, story func(d *epochs, a, b *host)) (happened map[string]int) {
 	w := newWorld(first(1, seedsOf("salvage"))[0], nil)
@@ -66,4 +85,43 @@ func TestAdviceCompletesAMoveWhileAHostIsDown(t *testing.T) {
 		d.awaitService("the advice does not help")
 	})
 	assert.T(t, happened["%v gets the advised list %v"] > 0)
+}
+
+// A slow epoch gets 30 seconds. An epoch in which only the voters or only the disk hosts have a quorum must end much sooner.
+func TestFailedEpochIsNotTakenForSlow(t *testing.T) {
+	const soon = 12 * time.Second
+	expectNextEpoch := func(d *epochs, h *host) {
+		former := h.process.stepper.Cluster()
+		d.runFor(soon)
+		if h.process.stepper.Cluster() == former {
+			d.w.fail("%v is still in the failed epoch", h)
+		}
+	}
+	t.Run("the voters are silent", func(t *testing.T) {
+		runStory(t, func(d *epochs, a, _ *host) {
+			d.runFor(soon) // all hosts become voters
+			d.w.interceptMessage = func(*consensus.Message, func()) {}
+			expectNextEpoch(d, a)
+			d.w.interceptMessage = nil
+		})
+	})
+	t.Run("the other disks have begun the next epoch", func(t *testing.T) {
+		runStory(t, func(d *epochs, a, _ *host) {
+			others := d.hosts[1:]
+			for _, h := range others { // a becomes the only voter
+				d.runFor(soon)
+				d.stop(h, func() {})
+				d.await("a node does not stop", func() string { return unless(!h.runs(), "%v runs", h) })
+			}
+			d.cut(d.hosts[:1], others, 1)
+			d.cut(others, d.hosts[:1], 1)
+			for _, h := range others {
+				d.start(h)
+			}
+			d.awaitWrite("the restarted hosts begin no epoch")
+			clear(d.cuts)
+			d.applyCuts()
+			expectNextEpoch(d, a)
+		})
+	})
 }

@@ -19,7 +19,9 @@ const totalWeight = 1000
 
 var scenarios = []scenario{
 	// Durable clusters, as the manual recommends them.
-	{"epochs", 390, planEpochs, journaled(epochStages)},
+	{"epochs", 384, planEpochs, journaled(epochStages)},
+	{"late-messages", 3, planLateMessages, starved(func(*epochs) {})},
+	{"late-messages-crash", 3, planLateMessages, starved((*epochs).crashOne)},
 	{"wrong-value", 55, planWrongValue, journaled(wrongValueStages)},
 	{"salvage", 40, planSalvage, journaled(salvageStages)},
 	{"partial-durable", 15, planPartialDurable, journaled(partialDurableStages)},

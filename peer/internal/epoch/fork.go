@@ -8,13 +8,13 @@ import (
 
 // This file lets package explorer continue one machine in many ways. A node does not use it.
 
-// Fork returns a copy of m that has forgotten all other hosts. If isDue is set, its wait for the lead has ended at the
-// time now. Otherwise the wait does not end.
+// Fork returns a copy of m that has forgotten all other hosts. If isDue is set, its waits for the lead and for a slow
+// epoch have ended at the time now. Otherwise the waits do not end.
 func (m *Machine) Fork(now time.Duration, isDue bool) *Machine {
 	c := New(m.self.ID, m.self.Addr)
 	*c.self, c.local = *m.self, m.local
 	if !isDue {
-		c.idleAt = 2 * now
+		c.idleAt, c.worksAt = 2*now, now
 	}
 	return c
 }

@@ -19,6 +19,7 @@ const (
 	turnTime    = 300 * time.Millisecond // a host leaves the lead to each one before it
 	Patience    = time.Second            // for a cluster or a ballot; it doubles with each ballot in a row
 	startTime   = 3 * time.Second        // for a new epoch to work for the first time
+	slowTime    = 30 * time.Second       // for an epoch whose members only answer late
 	askTime     = 3 * time.Second / 2    // for the hosts of both lists to answer a host whose disk has moved
 	maxBackoff  = 4                      // doublings
 	forgetAfter = 2 * time.Second        // a silent host no longer counts
@@ -61,6 +62,7 @@ type Local struct {
 	Open   bool // it is a voter, and hears a quorum of the voters
 	Works  bool // the voters have a quorum, and the disk hosts confirm the epoch
 	IsLost bool // voters have exited, and the rest have no quorum
+	IsLive bool // messages keep arriving from a quorum of the voters and of the disk hosts, however late
 
 	// Of a seeker or an assembler.
 	Busy    bool  // it waits for its disk
@@ -188,12 +190,27 @@ func (m *Machine) isStalled() bool {
 	isOutbid := s.Promised > Of(s.Rev) || slices.ContainsFunc(m.others, func(h *Host) bool {
 		return h.Promised > Of(s.Rev) && h.isInLineWith(s) && h.conflict == NoConflict
 	})
+	return isOutbid || m.hasFailed() || IsFull(s.Rev)
+}
+
+// hasFailed reports whether this member has waited long enough for its epoch to work.
+func (m *Machine) hasFailed() bool {
+	outage := m.now - m.worksAt
+	if m.isOnlySlow() {
+		return outage >= slowTime
+	}
 	patience := m.patience()
 	if m.ballots > 0 {
 		patience = max(patience, startTime)
 	}
-	hasFailed := m.local.IsLost || m.now-m.worksAt >= patience
-	return isOutbid || hasFailed || IsFull(s.Rev)
+	return m.local.IsLost || outage >= patience
+}
+
+// isOnlySlow reports whether the next epoch would have the same members, and so be as slow as this one. A restarted host
+// changes that: the host may be fast, and can become a voter at once only in a new epoch.
+func (m *Machine) isOnlySlow() bool {
+	isRestarted := func(h *Host) bool { return h.Ready && !h.Member }
+	return m.local.IsLive && !slices.ContainsFunc(m.others, isRestarted)
 }
 
 func (m *Machine) patience() time.Duration { return Patience << m.backoff() }

@@ -248,3 +248,28 @@ func TestSourceMayBeSilentAfterALongLoad(t *testing.T) {
 	run(b, c)
 	assert.Equal(t, int64(2), b.Stored) // it has exited
 }
+
+// Members that heard each other late began one epoch after the other, and each was as slow as the last.
+func TestSlowEpochGetsMoreTime(t *testing.T) {
+	for what, row := range map[string]struct {
+		isLive, isLost bool
+		other          *Host
+		want           time.Duration
+	}{
+		"no quorum sends":                    {false, false, stateOf("B", stalled), Patience},
+		"a quorum sends late":                {true, false, stateOf("B", stalled), slowTime},
+		"the same, and a voter has exited":   {true, true, stateOf("B", stalled), slowTime},
+		"a restarted host reads its journal": {true, false, stateOf("B", busy), slowTime},
+		"a restarted host asks for an epoch": {true, false, stateOf("B"), Patience},
+		"a higher epoch has been promised":   {true, false, stateOf("B", stalled, promised(1, "")), RepeatEvery},
+	} {
+		h := member("A", 5)
+		h.hear()
+		begun := h.now
+		h.Works, h.IsLive, h.IsLost = false, row.isLive, row.isLost
+		for !h.Asks() && h.now < never {
+			h.hear(row.other)
+		}
+		assert.Equal(t, row.want, h.now-begun, what)
+	}
+}

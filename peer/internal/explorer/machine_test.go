@@ -35,8 +35,14 @@ type tick struct {
 	least, stored, shown int8 // see epoch.Local
 	disk                 byte
 	list                 letters
-	isMember, isOpen     bool
-	isDue                bool // its wait for the lead has ended
+	isMember             bool
+	timing
+}
+
+// A timing is what the clock and the failure detector tell a machine.
+type timing struct {
+	isDue  bool // its wait for the lead has ended
+	isLive bool // it takes its epoch for merely slow: see epoch.Local
 }
 
 // An outcome is what a machine makes of a tick.
@@ -65,10 +71,10 @@ func (w *world) boot(k int, h host, list letters) host {
 	return host{journal: h.journal, disk: h.disk, promise: h.promise, list: list, life: life, machine: machine}
 }
 
-func (w *world) tick(h *host, v view, isDue bool) outcome {
-	t := tick{machine: h.machine, data: h.data(), view: v, disk: h.disk, list: h.list, least: h.promise, isDue: isDue}
+func (w *world) tick(h *host, v view, when timing) outcome {
+	t := tick{machine: h.machine, data: h.data(), view: v, disk: h.disk, list: h.list, least: h.promise, timing: when}
 	if h.isMember {
-		t.isMember, t.isOpen = true, true
+		t.isMember = true
 	} else {
 		t.stored, t.shown = h.promise, h.shown
 		if h.memory != 0 { // the process has forgotten its votes in the epoch that it has left
@@ -88,11 +94,11 @@ func (w *world) tickMachine(t tick) outcome {
 		}
 	}
 	l := epoch.Local{
-		Data: w.entries.all[t.data].EpochData, Disk: nameOf(t.disk), Hosts: t.list.addrs(), Open: t.isOpen,
+		Data: w.entries.all[t.data].EpochData, Disk: nameOf(t.disk), Hosts: t.list.addrs(), Open: t.isMember,
 		Least: int64(t.least), Stored: int64(t.stored), Shown: int64(t.shown),
 	}
-	if t.isMember { // it is always ready for a ballot, because safety must not rest on a failure detector
-		l.Role, l.IsLost = epoch.Member, true
+	if t.isMember { // it may always be ready for a ballot, because safety must not rest on a failure detector
+		l.Role, l.IsLost, l.IsLive = epoch.Member, true, t.isLive
 	}
 	step := m.Tick(now, l)
 	o := outcome{machine: w.keep(m), kind: step.Kind, epoch: int8(step.Epoch)}
@@ -124,11 +130,14 @@ func (w *world) eachView(s state, k int, happens func(event, state)) {
 	}
 	h := w.host(&s, k)
 	for _, v := range views {
-		happens(event{hears, k, v}, w.run(s, k, h, v, false))
+		happens(event{hears, k, v}, w.run(s, k, h, v, timing{}))
+		if w.slowEpochs && h.isMember {
+			happens(event{hears, k, v}, w.run(s, k, h, v, timing{isLive: true}))
+		}
 		if w.messages.all[h.machine].Promised >= w.ballots {
 			continue
 		}
-		after := w.run(s, k, h, v, true)
+		after := w.run(s, k, h, v, timing{isDue: true})
 		if w.messages.all[w.host(&after, k).machine].Promised <= w.ballots {
 			happens(event{hears, k, v}, after)
 		}
@@ -136,13 +145,14 @@ func (w *world) eachView(s state, k int, happens func(event, state)) {
 }
 
 // settle lets the machine of the host k notice that the host has become h.
-func (w *world) settle(s state, k int, h host) state { return w.run(s, k, h, view{}, false) }
+func (w *world) settle(s state, k int, h host) state { return w.run(s, k, h, view{}, timing{}) }
 
 // run carries out the steps of a machine until the machine waits.
-func (w *world) run(s state, k int, h host, v view, isDue bool) state {
+func (w *world) run(s state, k int, h host, v view, when timing) state {
 	for n := range maxTicks {
 		before := h.machine
-		o := w.tick(&h, v, isDue && n == 0)
+		o := w.tick(&h, v, when)
+		when.isDue = false
 		h.machine = o.machine
 		switch {
 		case o.kind == epoch.Wait, o.kind == epoch.Assemble:

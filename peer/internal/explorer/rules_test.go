@@ -202,7 +202,7 @@ func (w *world) firstAction(s state, isDue bool) state {
 		}
 		others := all
 		others[k] = 0
-		next := w.run(s, k, h, others, isDue)
+		next := w.run(s, k, h, others, timing{isDue: isDue})
 		if next == s && h.isMember {
 			next = w.store(w.apply(s, k), k)
 		}

@@ -18,9 +18,10 @@ type scenario struct {
 	add, remove string // the arguments of doozer member, which runs until it has succeeded
 	aliases     string // pairs such as "da": the name d leads to the host a
 
-	ballots   int64 // the highest number of a ballot
-	budget          // of the events that need no operator
-	slowDisks bool  // other events happen while a disk stores a promise or a change
+	ballots    int64 // the highest number of a ballot
+	budget           // of the events that need no operator
+	slowDisks  bool  // other events happen while a disk stores a promise or a change
+	slowEpochs bool  // at each step, a member may or may not take its epoch for merely slow
 
 	tolerates bool   // the cluster also heals without any one host
 	endsWith  string // the hosts of the record when the cluster has healed; "" allows any
@@ -49,6 +50,12 @@ var scenarios = []scenario{
 		listed: "abc", ballots: 2, budget: budget{writes: 1, crashes: 1}, tolerates: true,
 	},
 	{name: "three ballots", isSlow: true, listed: "abc", ballots: 3, budget: aWrite},
+	{name: "a slow epoch", listed: "abc", ballots: 1, budget: aWrite, slowEpochs: true, tolerates: true},
+	{name: "two slow epochs", isSlow: true, listed: "abc", ballots: 2, budget: aWrite, slowEpochs: true, tolerates: true},
+	{
+		name: "a slow epoch and a crash", isSlow: true,
+		listed: "abc", ballots: 1, budget: budget{writes: 1, crashes: 1}, slowEpochs: true, tolerates: true,
+	},
 
 	// "Add, replace or remove a host" in doc/run.md.
 	{
@@ -111,6 +118,11 @@ var scenarios = []scenario{
 		name:   "a disk moves beside a dead host",
 		listed: "abc", ballots: 1, budget: budget{writes: 1, changes: 1}, endsWith: "abd",
 		steps: []step{stop('b'), move('c', 'd', "abd"), restart('a', "abd")},
+	},
+	{
+		name: "a disk moves in a slow epoch", isSlow: true,
+		listed: "abc", ballots: 1, budget: aChange, slowEpochs: true, endsWith: "abd",
+		steps: []step{move('c', 'd', "abd")},
 	},
 	{
 		name: "two disks change places", listed: "abc", ballots: 1, budget: aChange, endsWith: "abc",
