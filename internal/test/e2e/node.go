@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -91,6 +92,8 @@ type Node struct {
 	err    error
 	killed bool
 
+	isSignalled atomic.Bool // its end is expected
+
 	lastCopy chan struct{} // closed once the node says that it waits because it may have the only copy of the data
 }
 
@@ -151,7 +154,7 @@ type Serving struct {
 // follow collects stderr, passes on the serving line, and reaps the process.
 func (n *Node) follow(stderr io.Reader, serving chan<- Serving) {
 	lines := bufio.NewReader(stderr)
-	served, lastCopy := false, false
+	addr, served, lastCopy := "", false, false
 	for {
 		text, err := lines.ReadBytes('\n')
 		n.stderr.Write(text)
@@ -159,7 +162,7 @@ func (n *Node) follow(stderr io.Reader, serving chan<- Serving) {
 		if json.Unmarshal(text, &line) == nil {
 			switch {
 			case !served && line.Msg == "serving":
-				served = true
+				addr, served = line.Addr, true
 				serving <- line
 			case !lastCopy && strings.HasPrefix(line.Msg, "this node may have the only copy"):
 				lastCopy = true
@@ -171,6 +174,9 @@ func (n *Node) follow(stderr io.Reader, serving chan<- Serving) {
 		}
 	}
 	n.err = n.cmd.Wait()
+	if served && !n.isSignalled.Load() {
+		ReportExit(addr, n.cmd.ProcessState, n.Stderr())
+	}
 	close(n.exited)
 }
 
@@ -186,6 +192,7 @@ func (n *Node) StopBy(sig os.Signal) error {
 	if n.killed {
 		return n.complaints()
 	}
+	n.isSignalled.Store(true)
 	signalled := n.cmd.Process.Signal(sig)
 	if err := n.wait(); err != nil {
 		return err
@@ -210,6 +217,7 @@ func (n *Node) End() error {
 // Kill ends the node at once.
 func (n *Node) Kill() error {
 	n.killed = true
+	n.isSignalled.Store(true)
 	n.cmd.Process.Kill()
 	return n.wait()
 }

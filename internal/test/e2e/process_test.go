@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -26,6 +27,7 @@ type process struct {
 	cmd       *exec.Cmd
 	addr, web string // of the client port, and the URL of the WebView
 	ended     chan error
+	logFile   string // of its standard error, unless that is a pipe
 }
 
 // newProcess returns one that is not started yet. stderr may be nil.
@@ -36,8 +38,15 @@ func newProcess(t *testing.T, stderr *os.File, flags ...string) *process {
 	p.web = "http://" + web
 	p.cmd = exec.Command(bins.Doozerd, append([]string{"-l", p.addr, "-w", web}, flags...)...)
 	p.cmd.Env = Environ()
-	if stderr != nil {
-		p.cmd.Stderr = stderr
+	if stderr == nil {
+		var err error
+		stderr, err = os.Create(filepath.Join(t.TempDir(), "log"))
+		assert.Equal(t, nil, err)
+		t.Cleanup(func() { stderr.Close() })
+	}
+	p.cmd.Stderr = stderr
+	if info, err := stderr.Stat(); err == nil && info.Mode().IsRegular() {
+		p.logFile = stderr.Name()
 	}
 	return p
 }
@@ -61,8 +70,19 @@ func (p *process) runBy(program string, args ...string) {
 func (p *process) begin(t *testing.T) {
 	t.Helper()
 	assert.Equal(t, nil, p.cmd.Start())
-	go func() { p.ended <- p.cmd.Wait() }()
-	t.Cleanup(func() { p.cmd.Process.Kill() })
+	var exit atomic.Pointer[os.ProcessState]
+	go func() {
+		err := p.cmd.Wait()
+		exit.Store(p.cmd.ProcessState)
+		p.ended <- err
+	}()
+	t.Cleanup(func() {
+		if status := exit.Load(); status != nil && t.Failed() {
+			log, _ := os.ReadFile(p.logFile) // a pipe leaves no log
+			ReportExit(p.addr, status, string(log))
+		}
+		p.cmd.Process.Kill()
+	})
 }
 
 // await waits until a probe finds all well.
@@ -231,4 +251,17 @@ func TestHangUpBeforeThereIsACluster(t *testing.T) {
 func TestQuit(t *testing.T) {
 	p := launch(t, nil)
 	p.end(t, syscall.SIGQUIT)
+}
+
+// A node that had not joined its cluster exited without a word.
+func TestSignalBeforeJoiningIsLogged(t *testing.T) {
+	t.Parallel()
+	p := newProcess(t, nil, "-a", freeAddr(t))
+	p.begin(t)
+	p.await(t, "/livez")
+	p.end(t, syscall.SIGTERM)
+	log, err := os.ReadFile(p.logFile)
+	assert.Equal(t, nil, err)
+	assert.T(t, !strings.Contains(string(log), "msg=serving"), string(log))
+	assert.Equal(t, 1, strings.Count(string(log), `msg=stopping cause="signal: terminated"`), string(log))
 }

@@ -77,6 +77,7 @@ func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) 
 	if o.searchesList() {
 		err := o.awaitOwnAddress(ctx, thisMachine, log)
 		if ctx.Err() != nil {
+			logStop(ctx, log)
 			return nil
 		}
 		if err == nil {
@@ -99,12 +100,18 @@ func Run(ctx context.Context, o *Config, log *slog.Logger, logs *logbuf.Writer) 
 			select {
 			case <-time.After(ownSearchInterval):
 			case <-ctx.Done():
+				logStop(ctx, log)
 				return nil
 			}
 		default:
 			return err
 		}
 	}
+}
+
+// logStop logs why ctx has ended. Without this message, a node that gets a signal would seem to exit for no reason.
+func logStop(ctx context.Context, log *slog.Logger) {
+	log.Info("stopping", "cause", context.Cause(ctx))
 }
 
 // runNode runs one node. It first does everything that can fail on this machine, and only then contacts other hosts.
@@ -154,6 +161,7 @@ func runNode(ctx context.Context, o *Config, guard *journalGuard, manager servic
 	attach, byDzNS, err := discovery.Find(ctx, d.discovery())
 	switch {
 	case ctx.Err() != nil: // a signal came before the node joined
+		logStop(ctx, log)
 		return nil
 	case err != nil:
 		return err
@@ -365,7 +373,9 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 	defer d.keepJournal(node)()
 	d.etcdPort.serve()
 	err := d.awaitJoined(ctx, node)
-	if err == nil && ctx.Err() == nil {
+	if ctx.Err() != nil {
+		logStop(ctx, d.log)
+	} else if err == nil {
 		d.etcdPort.metrics.switchTo(d.requireCertificate(view))
 		d.startup.switchTo(d.requireCertificate(view))
 		if d.isAlone(node.Status()) {
@@ -383,7 +393,7 @@ func (d *daemon) serveUntilEnd(ctx context.Context, node *peer.Node, port *serve
 		}
 		select {
 		case <-ctx.Done():
-			d.log.Info("stopping", "cause", context.Cause(ctx))
+			logStop(ctx, d.log)
 			d.etcdPort.beginShutdown()
 			d.handOver(node, port)
 		case err = <-failed:

@@ -29,7 +29,7 @@ func compareHeaders(ctx context.Context, bins e2e.Binaries, counts tally) error 
 		return err
 	}
 	defer reference.Close()
-	subject, err := cluster.New(bins, cluster.Options{Hosts: 2, Flags: "-w false"})
+	subject, err := cluster.New(bins, cluster.Options{Hosts: 2, MustRun: true, Flags: "-w false"})
 	if err != nil {
 		return err
 	}

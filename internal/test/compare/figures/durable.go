@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -92,30 +91,20 @@ func rateOf(l *cluster.Load) float64 {
 // startDurable starts three nodes whose writes wait for disks. It returns when a write is on the disks. The nodes keep their journals below
 // a directory.
 func startDurable(r *report.Run, below string) (d *durable, stop func(), err error) {
-	c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3})
+	c, err := cluster.New(r.Bins, cluster.Options{Hosts: 3, MustRun: true, Flags: noWeb})
 	if err != nil {
 		return nil, func() {}, err
 	}
-	var running []*exec.Cmd
-	stop = func() {
-		for _, cmd := range running {
-			cluster.KillGroup(cmd)
-			_ = cmd.Wait() // it was killed
-		}
-		c.Close()
-	}
+	stop = c.Close
 	dir, err := os.MkdirTemp(below, "journals-")
 	if err != nil {
 		return nil, stop, err
 	}
 	for _, n := range cluster.UpTo(3) {
 		file := filepath.Join(dir, fmt.Sprint("journal", n))
-		node := c.DaemonCommand(n, file)
-		node.Args = append(node.Args, "-durable")
-		if err := node.Start(); err != nil {
+		if err := c.Launch(n, "-durable -recover "+file); err != nil {
 			return nil, stop, err
 		}
-		running = append(running, node)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

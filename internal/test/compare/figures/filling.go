@@ -70,7 +70,7 @@ func fillBoth(r *report.Run) (results [2]filling, err error) {
 		return results, err
 	}
 	defer os.RemoveAll(dir)
-	ours, err := cluster.StartForEtcdClients(r.Bins, cluster.Options{Hosts: 3, Flags: noWeb}, true)
+	ours, err := cluster.StartForEtcdClients(r.Bins, cluster.Options{Hosts: 3, MustRun: true, Flags: noWeb}, true)
 	if err != nil {
 		return results, err
 	}

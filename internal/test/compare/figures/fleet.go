@@ -150,7 +150,11 @@ func (spec fleetSpec) lostAfter(fault func(*fleetSite) error) func() (float64, e
 	})
 }
 
-func killOne(s *fleetSite) error   { return s.processes[s.follower].Process.Kill() }
+func killOne(s *fleetSite) error {
+	s.stop(s.follower, syscall.SIGKILL)
+	return nil
+}
+
 func freezeOne(s *fleetSite) error { return s.processes[s.follower].Process.Signal(syscall.SIGSTOP) }
 
 func stallAll(s *fleetSite) error {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -42,11 +43,17 @@ type fleetSite struct {
 	fleetSpec
 	dir       string
 	web       http.Client
-	processes [4]*exec.Cmd // the nodes, and then the clients
+	processes [4]*fleetProcess // the nodes, and then the clients
 	limits    [4]*cluster.Limit
 	follower  int // a node that does not time the sessions
 	commands  io.Writer
 	answers   io.Reader
+}
+
+type fleetProcess struct {
+	*exec.Cmd
+	isStopped atomic.Bool
+	ended     chan struct{}
 }
 
 const fleetNodes = 3
@@ -117,7 +124,7 @@ func (s *fleetSite) close() {
 func (s *fleetSite) command(n int, program, args string) *exec.Cmd {
 	cmd := s.limits[n].Command(fmt.Sprintf(`exec "$0" %s 2>>log%d`, args, n), program)
 	cmd.Dir, cmd.Env = s.dir, e2e.Environ()
-	s.processes[n] = cmd
+	s.processes[n] = &fleetProcess{Cmd: cmd, ended: make(chan struct{})}
 	return cmd
 }
 
@@ -143,13 +150,32 @@ func (s *fleetSite) start(n int) error {
 	if err := os.MkdirAll(filepath.Join(s.dir, host), 0o700); err != nil {
 		return err
 	}
-	return s.command(n, s.server, strings.ReplaceAll(args, "HOST", host)).Start()
+	s.command(n, s.server, strings.ReplaceAll(args, "HOST", host))
+	return s.launch(n)
+}
+
+// launch starts process n, and reports if a node ends before it is stopped.
+func (s *fleetSite) launch(n int) error {
+	p := s.processes[n]
+	if err := p.Start(); err != nil {
+		return err
+	}
+	go func() {
+		defer close(p.ended)
+		_ = p.Wait() // ProcessState has the result
+		if n < fleetNodes && !p.isStopped.Load() {
+			e2e.ReportExit(fleetAddrs("%s")[n], p.ProcessState, s.log(n))
+		}
+	}()
+	return nil
 }
 
 // stop ends process n, if it runs.
 func (s *fleetSite) stop(n int, signal syscall.Signal) {
-	if p := s.processes[n]; p != nil && p.Process != nil && p.Process.Signal(signal) == nil {
-		_ = p.Wait() // it reports the signal
+	if p := s.processes[n]; p != nil && p.Process != nil {
+		p.isStopped.Store(true)
+		_ = p.Process.Signal(signal) // it may have ended
+		<-p.ended
 	}
 }
 
@@ -207,7 +233,7 @@ func (s *fleetSite) startClients() error {
 	cmd := s.command(fleetNodes, s.program, fmt.Sprintf("-n %d -tlsca cert.pem %s", s.clients, servers))
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+	if err := errors.Join(inErr, outErr, s.launch(fleetNodes)); err != nil {
 		return err
 	}
 	s.commands, s.answers = in, bufio.NewReader(out)

@@ -49,7 +49,7 @@ func measureHolders(r *report.Run) error {
 		return nil
 	}
 	hosts := servers + len(holderFaults)
-	c, err := cluster.New(r.Bins, cluster.Options{Hosts: hosts, Founders: servers, Flags: noWeb})
+	c, err := cluster.New(r.Bins, cluster.Options{Hosts: hosts, MustRun: true, Founders: servers, Flags: noWeb})
 	if err != nil {
 		return err
 	}

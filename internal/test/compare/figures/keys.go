@@ -238,7 +238,7 @@ func (*keyStore) deleteAll(ctx context.Context, c *etcd.Client, _ int) error {
 // measureRetained measures how the live heap of a node grows with the history of its keys.
 func measureRetained(r *report.Run) error {
 	const changes = 10_000 // in a round; the first one also fills the history of files
-	c, err := cluster.StartForEtcdClients(r.Bins, cluster.Options{Hosts: 1, Flags: "-w true -web-pprof"}, false)
+	c, err := cluster.StartForEtcdClients(r.Bins, cluster.Options{Hosts: 1, MustRun: true, Flags: "-w true -web-pprof"}, false)
 	if err != nil {
 		return err
 	}

@@ -37,6 +37,7 @@ type Options struct {
 	Shell    string // runs the scripts: "dash", or "" for bash
 	Env      []string
 	Secret   string // of the clients, or ""
+	MustRun  bool   // each node should still run at the end, so even an end by a signal is reported
 	Netem    bool   // the wires can be made rough: see the words rough and smooth
 	Lines    bool   // hosts can be put behind slow lines: see SetLine
 	Loopback string // the first three bytes of the hosts' addresses, such as "127.1.2", for hosts without a network of their own; "": only if there are no others
@@ -209,9 +210,11 @@ func (c *Cluster) Running() (hosts []int) {
 	return hosts
 }
 
+// killed is the exit status after SIGKILL: 128 and the number of the signal.
+const killed = "137"
+
 // ended returns an error for each process that has ended without being stopped or killed.
 func (c *Cluster) ended() error {
-	const killed = "137" // 128 and the number of the signal
 	var errs []error
 	for n := 1; n <= c.Hosts; n++ {
 		text, err := os.ReadFile(c.File("status", n))
@@ -235,15 +238,35 @@ func (c *Cluster) Log(n int) string {
 	return string(text)
 }
 
-// Logs returns the ends of the logs of all nodes.
+// exitStatus returns the exit status of the last node on host n, or "" if that node has not ended.
+func (c *Cluster) exitStatus(n int) string {
+	text, _ := os.ReadFile(c.File("status", n)) // the file is missing until a node is started
+	return strings.TrimSpace(string(text))
+}
+
+// Logs returns the ends of the logs of all nodes, with the exit status of each node that has ended.
 func (c *Cluster) Logs() string {
-	const most = 60 // lines of each
 	var all strings.Builder
 	for n := 1; n <= c.Hosts; n++ {
-		lines := strings.SplitAfter(c.Log(n), "\n")
-		fmt.Fprintf(&all, "--- host %d, %s\n%s", n, c.Addr(n), strings.Join(lines[max(0, len(lines)-most):], ""))
+		fmt.Fprintf(&all, "--- host %d, %s", n, c.Addr(n))
+		if status := c.exitStatus(n); status != "" {
+			fmt.Fprint(&all, ", has ended with status ", status)
+		}
+		fmt.Fprint(&all, "\n", e2e.LogTail(c.Log(n)))
 	}
 	return all.String()
+}
+
+// reportExits reports the nodes that have ended unexpectedly. Most scripts send SIGTERM or SIGKILL themselves.
+func (c *Cluster) reportExits() {
+	for n := 1; n <= c.Hosts; n++ {
+		status := c.exitStatus(n)
+		isBySignal := status == "0" || status == killed
+		isExpected := isBySignal && !c.MustRun
+		if status != "" && !isExpected {
+			e2e.ReportExit(c.Addr(n), "exit status "+status, c.Log(n))
+		}
+	}
 }
 
 // Complaints returns an error for each panic and data race in the logs.
@@ -259,6 +282,7 @@ func (c *Cluster) Complaints() error {
 
 // Close kills the nodes and removes the hosts.
 func (c *Cluster) Close() {
+	c.reportExits()
 	for _, n := range c.Running() {
 		if p, err := os.FindProcess(c.PID(n)); err == nil {
 			_ = p.Kill() // a stopped one, too; it may have ended meanwhile

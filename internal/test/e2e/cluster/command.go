@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"os/exec"
+	"strings"
 	"syscall"
 
 	"github.com/ha/doozerd/internal/test/e2e"
@@ -18,17 +19,10 @@ func (c *Cluster) Command(n int, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// DaemonCommand returns the command of the node on host n, whose list has all hosts. If journal is not "", the node can go on with
-// the data in that file.
-func (c *Cluster) DaemonCommand(n int, journal string) *exec.Cmd {
-	args := []string{"-w", "false", "-l", c.Addr(n)}
-	if journal != "" {
-		args = append(args, "-recover", journal)
-	}
-	for _, addr := range c.Addrs(c.Hosts) {
-		args = append(args, "-a", addr)
-	}
-	return ownGroup(c.Command(n, c.bins.Doozerd, args...))
+// Launch starts the node on host n with further flags, and with all hosts in its list. It does not wait until the node serves.
+func (c *Cluster) Launch(n int, flags string) error {
+	_, err := c.Sh(fmt.Sprintf("run %d -a %s %s", n, strings.Join(c.Addrs(c.Hosts), " -a "), flags))
+	return err
 }
 
 // JournalCommand returns a command that keeps a journal of the node on host n. It starts again if it fails.
@@ -49,5 +43,5 @@ func ownGroup(cmd *exec.Cmd) *exec.Cmd {
 	return cmd
 }
 
-// KillGroup kills a command that DaemonCommand or JournalCommand has returned. The caller waits for it.
+// KillGroup kills a command that JournalCommand has returned. The caller waits for it.
 func KillGroup(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

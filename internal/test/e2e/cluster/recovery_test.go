@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -111,20 +110,11 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 // A node that keeps its journal itself has no history after a restart. It must get what it has missed from the others.
 func TestJournalHasWhatARestartedNodeMissed(t *testing.T) {
 	t.Parallel()
-	c, dir := newCluster(t, Options{Hosts: 3}), t.TempDir()
-	file := func(n int) string { return filepath.Join(dir, fmt.Sprint("journal", n)) }
+	c := newCluster(t, Options{Hosts: 3, Flags: "-w false"})
+	file := func(n int) string { return filepath.Join(c.dir, fmt.Sprint("journal", n)) }
 	start := func(n int) (stop func()) {
-		cmd := c.DaemonCommand(n, "")
-		cmd.Args = append(cmd.Args, "-journal", file(n))
-		assert.Equal(t, nil, cmd.Start())
-		t.Cleanup(func() {
-			KillGroup(cmd)
-			_ = cmd.Wait() // it was killed
-		})
-		return func() {
-			assert.Equal(t, nil, cmd.Process.Signal(syscall.SIGTERM))
-			assert.Equal(t, nil, cmd.Wait())
-		}
+		assert.Equal(t, nil, c.Launch(n, "-journal "+file(n)))
+		return func() { sh(t, c, fmt.Sprintf("kill $(pid %d); ended %[1]d; [ $(status %[1]d) = 0 ]", n)) }
 	}
 	stop := start(1)
 	start(2)

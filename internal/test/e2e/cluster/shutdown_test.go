@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
+
+	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/test/need"
 )
@@ -30,4 +33,13 @@ func TestStoppingNodeDoesNotAnswerARenewalWithAnError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err, c.Logs())
 	}
+}
+
+func TestLogsShowHowANodeHasEnded(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, Options{Hosts: 1})
+	_, err := c.Sh("start 1; kill -9 $(pid 1); ended 1")
+	assert.Equal(t, nil, err)
+	logs := c.Logs()
+	assert.T(t, strings.Contains(logs, "has ended with status 137") && strings.Contains(logs, "msg=serving"), logs)
 }

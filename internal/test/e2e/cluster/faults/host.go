@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/need"
 )
@@ -198,6 +199,7 @@ func (s *Site) supervise(n int, v *service, p *process) {
 		s.Note("host %d: the process has ended: %v", n, err)
 		s.tell(func(o observer) { o.ended(n, err == nil, !p.cmd.ProcessState.Exited()) })
 		if !p.signalled.Load() && !s.MayExit {
+			e2e.ReportExit(s.Cluster.Addr(n), p.cmd.ProcessState, s.Cluster.Log(n))
 			s.Fail(fmt.Errorf("the node on host %d has exited: %v", n, p.cmd.ProcessState))
 		}
 	}
