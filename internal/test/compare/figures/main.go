@@ -31,6 +31,8 @@ var parts = []report.Part{
 	{Name: "filling", Title: "Clusters: three durable nodes get 500,000 keys, beside etcd", Measure: measureFilling},
 	{Name: "retained", Title: "The history of keys", Measure: measureRetained},
 	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
+	{Name: "rolling", Title: "Clusters: writes of etcd's client during a rolling restart, beside etcd", Measure: measureRolling},
+	{Name: "late", Title: "Clusters: writes while messages arrive late, beside etcd", Measure: measureLate},
 	{Name: "restarts", Title: "Clusters: what a restart costs with much data, beside etcd", Measure: measureRestarts},
 	{Name: "reloads", Title: "Clusters: what a restart costs with many keys, beside etcd", Measure: measureReloads},
 	{Name: "baseline", Title: "Clusters: beside another commit", Measure: measureBaseline},

@@ -60,14 +60,51 @@ const (
 
 // A durableKind is doozerd or etcd, with fsync and default timeouts.
 type durableKind struct {
+	name   string
 	server func(*faults.Site, int) []string // nil for doozerd
 	addr   func(*faults.Site, int) string
 	open   opener
 }
 
 var durableKinds = [2]durableKind{
-	{nil, func(s *faults.Site, n int) string { return s.Cluster.Addr(n) }, openDoozer},
-	{etcdCommand, (*faults.Site).EtcdAddr, openEtcd},
+	{"doozerd", nil, func(s *faults.Site, n int) string { return s.Cluster.Addr(n) }, openDoozer},
+	{"etcd", etcdCommand, (*faults.Site).EtcdAddr, openEtcd},
+}
+
+const baselineName = "baseline"
+
+// comparedKinds returns doozerd and its control: see haveControl.
+func comparedKinds() [2]durableKind {
+	kinds := durableKinds
+	if *baseline != "" {
+		kinds[1] = kinds[0]
+		kinds[1].name = baselineName
+	}
+	return kinds
+}
+
+// withSite runs a durable cluster of this kind while do runs.
+func (kind durableKind) withSite(r *report.Run, spec faults.Spec, do func(*faults.Site) error) (err error) {
+	bins := r.Bins
+	if kind.name == baselineName {
+		if bins, err = baselinePrograms(); err != nil {
+			return err
+		}
+	}
+	spec.Storage, spec.Server = faults.Durable, kind.server
+	s, err := faults.NewSite(bins, spec)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	err = faults.Steps(faults.Start(faults.All), kind.serves)(s, s.Members())
+	if err == nil {
+		err = do(s)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, s.Cluster.Logs())
+	}
+	return nil
 }
 
 func etcdCommand(s *faults.Site, n int) []string {
@@ -94,7 +131,7 @@ func (kind durableKind) serves(s *faults.Site, hosts []int) error {
 
 // measureOutages measures the time from the start of the processes until a new client has written, and until it has a lock.
 func measureOutages(r *report.Run) error {
-	if !haveEtcd() {
+	if !haveControl(r) {
 		return nil
 	}
 	for k, o := range outages(nil) {
@@ -103,7 +140,7 @@ func measureOutages(r *report.Run) error {
 		}
 		var writes, locks [2][]float64
 		for range fewRounds() {
-			for which, kind := range durableKinds {
+			for which, kind := range comparedKinds() {
 				write, lock, err := outages(kind.serves)[k].measure(r, kind)
 				if err != nil {
 					return fmt.Errorf("%s: %w", o.Name, err)
@@ -121,25 +158,19 @@ func measureOutages(r *report.Run) error {
 }
 
 func (o outage) measure(r *report.Run, kind durableKind) (write, lock time.Duration, err error) {
-	s, err := faults.NewSite(r.Bins, faults.Spec{Size: o.hosts, Storage: faults.Durable, Server: kind.server})
-	if err != nil {
-		return 0, 0, err
-	}
-	defer s.Close()
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("%w\n%s", err, s.Cluster.Logs())
+	err = kind.withSite(r, faults.Spec{Size: o.hosts}, func(s *faults.Site) error {
+		if err := o.Inject(s, s.Members()); err != nil {
+			return err
 		}
-	}()
-	if err := faults.Steps(faults.Start(faults.All), kind.serves, o.Inject)(s, s.Members()); err != nil {
-		return 0, 0, err
-	}
-	began := time.Now()
-	if err := o.Heal(s, s.Members()); err != nil {
-		return 0, 0, err
-	}
-	written, locked, err := probe(kind.open, kind.addr(s, 1))
-	return written.Sub(began), locked.Sub(began), err
+		began := time.Now()
+		if err := o.Heal(s, s.Members()); err != nil {
+			return err
+		}
+		written, locked, err := probe(kind.open, kind.addr(s, 1))
+		write, lock = written.Sub(began), locked.Sub(began)
+		return err
+	})
+	return write, lock, err
 }
 
 // probe returns when the first of ever new clients has written, and when the first has also taken a lock.
