@@ -13,13 +13,13 @@ import (
 )
 
 // pasteAtOtherCluster runs the text of an element in a shell whose DOOZER_URI names a second cluster. The command must set
-// /hello to want in the cluster of the page, and nowhere else.
-func (s *site) pasteAtOtherCluster(selector, want string) {
+// path to want in the cluster of the page, and nowhere else.
+func (s *site) pasteAtOtherCluster(selector, path, want string) {
 	t := s.t
 	t.Helper()
 	other := startWith(t, Options{})
 	otherConn := dial(t, other.Addr)
-	ask(t, otherConn, "SET path=/hello rev=-1 value=untouched")
+	ask(t, otherConn, "SET path=%s rev=-1 value=untouched", path)
 
 	element := fmt.Sprintf("document.querySelector(%q)", selector)
 	s.wait(element)
@@ -29,8 +29,8 @@ func (s *site) pasteAtOtherCluster(selector, want string) {
 	s.must(os.WriteFile(filepath.Join(sh.Dir, "FILE"), []byte("from the file"), 0o600))
 	out, err := sh.CombinedOutput()
 	assert.Equal(t, nil, err, sh.Args, string(out))
-	assert.Equal(t, "untouched", ask(t, otherConn, "GET path=/hello").Value, sh.Args)
-	assert.Equal(t, want, ask(t, s.conn, "GET path=/hello").Value, sh.Args)
+	assert.Equal(t, "untouched", ask(t, otherConn, "GET path=%s", path).Value, sh.Args)
+	assert.Equal(t, want, ask(t, s.conn, "GET path=%s", path).Value, sh.Args)
 }
 
 func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
@@ -38,13 +38,13 @@ func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
 	t.Run("put", func(t *testing.T) {
 		s := newSite(t, Options{}, browser.Options{})
 		s.show("/")
-		s.pasteAtOtherCluster(".welcome pre", "world")
+		s.pasteAtOtherCluster(".welcome pre", "/hello", "world")
 	})
 	t.Run("set", func(t *testing.T) {
 		s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
 		s.set("/hello", "\xff")
 		s.show("/hello")
-		s.pasteAtOtherCluster(".no-edit code", "from the file")
+		s.pasteAtOtherCluster(".no-edit code", "/hello", "from the file")
 	})
 	t.Run("undo", func(t *testing.T) {
 		s := newSite(t, Options{}, browser.Options{})
@@ -52,6 +52,6 @@ func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
 		ask(t, dial(t, s.node.Addr), "SET path=/hello rev=-1 value=bad")
 		s.show("/?history=1")
 		s.must(s.page.Click(`[data-key="explain"]`))
-		s.pasteAtOtherCluster("dialog .command code", "good")
+		s.pasteAtOtherCluster("dialog .command code", "/hello", "good")
 	})
 }

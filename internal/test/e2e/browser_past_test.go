@@ -184,10 +184,7 @@ func TestBrowserHistoryForDailyUse(t *testing.T) {
 	s.must(doozer(t, s.node, "put", "/app/port", "80").Run())
 	s.show("/app?history")
 	s.must(s.page.Click(entry + `[data-key="explain"]`))
-	s.wait(`document.querySelector("dialog .command")`)
-	words := strings.Fields(eval[string](s, `document.querySelector("dialog .command code").textContent`))
-	s.must(doozer(t, s.node, words[1:]...).Run())
-	assert.Equal(t, "5s", string(ask(t, s.conn, "GET path=/app/timeout").Value))
+	s.pasteAtOtherCluster("dialog .command code", "/app/timeout", "5s")
 }
 
 func TestBrowserHistoryHasGrantsAndBrokenLocks(t *testing.T) {
