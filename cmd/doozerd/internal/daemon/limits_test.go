@@ -48,6 +48,8 @@ func TestManualLimits(t *testing.T) {
 	doc.States("frames", manual.Number(link.DefaultMaxQueueFrames), manual.MiB(link.DefaultMaxQueueBytes))
 	doc.States("idle", manual.Time(link.DefaultSilence))
 
+	manual.Section(t, "etcd-reference.md").States("starting node", manual.Time(votePatience))
+
 	doc = manual.Section(t, "reference.md#http")
 	doc.States("connections", manual.Number(maxWebConns))
 	doc.States("streams", manual.Number(web.DefaultMaxStreams))
