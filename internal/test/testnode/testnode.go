@@ -52,7 +52,8 @@ func Serve(l net.Listener, p peer.Config, config func(*peer.Node) server.Config)
 	go func() { served <- srv.Serve(l) }()
 	rev := int64(FirstRev)
 	if p.Recover != nil {
-		rev += store.LeapSize
+		leaps := n.Applied().Snapshot().Rev() / store.LeapSize // the older the journal, the more
+		rev += leaps * store.LeapSize
 	}
 	applied := make(chan struct{})
 	n.Store().AwaitRev(rev, func(*store.Snapshot, error) { close(applied) })

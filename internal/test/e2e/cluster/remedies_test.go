@@ -166,7 +166,7 @@ var remedyCases = []remedyCase{
 		for n in 1 2 3; do run $n; done; serving 1 2 3; ask 1 put /kept precious
 		logs 1 'for one cluster, start each host with the list of all.*give the others an empty directory'
 		stop 1 2 3; rm disk.[23]/*; start 1 2 3
-		advises 1 'Let observers vote, by .* member add .* until there are three voters'
+		advises 1 'Let observers vote until there are three voters: doozer .* member add '
 		for n in 2 3; do ask 1 member add $(addr $n); done`},
 	{name: "all journals differ", corrupt: map[int]string{2: "previous", 3: "precinct"}, script: `
 		launch 1 2 3
