@@ -186,7 +186,27 @@ func (s Source) readAs(format Format, text []byte) (Result, error) {
 	if err != nil {
 		return Result{Format: format}, err
 	}
+	if p.maxSize != maxJSONSize { // in JSON, such a space is a syntax error
+		r.warnOfNoBreakSpaces(string(text))
+	}
 	return r.Result, nil
+}
+
+// warnOfNoBreakSpaces names the lines in which a no-break space follows the separator of a setting. Text that was copied
+// from a web page often has one. YAML, for example, then reads the key and the value as one text.
+func (r *reader) warnOfNoBreakSpaces(text string) {
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		line = strings.TrimLeft(line, " \t")
+		separator := strings.IndexAny(line, ":=")
+		if separator < 0 || strings.ContainsAny(line[:1], "#;!") {
+			continue
+		}
+		if strings.HasPrefix(strings.TrimLeft(line[separator+1:], " \t"), "\u00a0") {
+			r.warn("line %d: a no-break space (U+00A0) follows %q. If it is not meant as text, replace it with an ordinary space", number, line[separator])
+		}
+	}
 }
 
 func firstInvalid(text []byte) (offset int) {

@@ -312,3 +312,13 @@ func TestManualLimits(t *testing.T) {
 	doc.States("aliases", manual.MiB(maxExpansion))
 	doc.States("paths", manual.MiB(maxPathBytes))
 }
+
+func TestNoBreakSpaceAfterASeparatorGetsAWarning(t *testing.T) {
+	check(t, Source{Dir: "/d", Format: YAML}, []example{
+		{"db:\n  host:\u00a0db1", "db=host:\u00a0db1 ! line 2: a no-break space"},
+		{"# note:\u00a0text\nprice: 5\u00a0EUR\nquoted: 'a:\u00a0b'", "price=5\u00a0EUR|quoted=a:\u00a0b"},
+	})
+	for _, format := range []Format{Properties, Dotenv} {
+		check(t, Source{Dir: "/d", Format: format}, []example{{"a=1\nhost=\u00a0db1", "a=1|host=\u00a0db1 ! line 2: a no-break space"}})
+	}
+}
