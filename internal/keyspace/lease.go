@@ -110,7 +110,10 @@ func ParseLease(path string, body []byte) (Lease, bool) {
 }
 
 // IsForData reports whether a key of the lease is data that expires. Otherwise the key belongs to a running program,
-// as a lock does: its lease is short, or the key is NAME/LEASE, as in the queue of a lock. The zero Lease is short.
+// as a lock does: its lease is short, or its name ends with the id of the lease, as in the queue of a lock. The zero
+// Lease is short.
 func (l Lease) IsForData(key []byte) bool {
-	return l.TTL > ShortTTL && !strings.HasSuffix(string(key), fmt.Sprintf("/%x", l.ID))
+	isEtcdLock := strings.HasSuffix(string(key), fmt.Sprintf("/%x", l.ID))
+	isVitessLock := strings.HasSuffix(string(key), fmt.Sprintf("/locks/%d", l.ID))
+	return l.TTL > ShortTTL && !isEtcdLock && !isVitessLock
 }
