@@ -83,7 +83,7 @@ func TestDurableWithoutJournalsIsAProblem(t *testing.T) {
 	}
 	assert.Equal(t, 0, len(a.Status().Trouble)) // the others have not said yet which journals there are
 	r.run(disks.HearJournals + disks.ShareInterval)
-	assert.T(t, strings.HasSuffix(strings.Join(a.Status().Trouble, "|"), "but no host has a journal: start doozerd with -journal FILE on each"))
+	assert.T(t, strings.HasSuffix(strings.Join(a.Status().Trouble, "|"), "but no host has a working journal: each needs -journal FILE, and permission to write to the directory of FILE"))
 	r.storing(threeHosts, "A", "B")()
 	r.run(6 * time.Second) // the members tell each other every 5 seconds
 	assert.T(t, strings.HasSuffix(strings.Join(a.Status().Trouble, "|"), "missing is 10.0.0.3:1"))

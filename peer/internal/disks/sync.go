@@ -196,7 +196,7 @@ func (t *Tracker) missingDisks() string {
 func (t *Tracker) missingJournals() string {
 	hosts := strings.Fields(t.journals.longestList(t.node.Cluster(), t.raw))
 	if len(hosts) == 0 {
-		return "no host has a journal: start doozerd with -journal FILE on each"
+		return "no host has a working journal: each needs -journal FILE, and permission to write to the directory of FILE"
 	}
 	hosts = slices.DeleteFunc(hosts, func(host string) bool { return t.journalOf(host) != nil })
 	if len(hosts) == 0 {
