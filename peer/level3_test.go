@@ -37,7 +37,7 @@ func TestEarlierReleasePreventsUsers(t *testing.T) {
 
 func TestFirstUserRaisesLevelForGood(t *testing.T) {
 	r := upgraded(t, 2, 3)
-	assert.T(t, strings.Contains(strings.Join(r.cores["A"].Status().Advice, "\n"), "doozer upgrade"))
+	assert.T(t, strings.Contains(strings.Join(r.cores["A"].Status().Advice, "\n"), "run: doozer upgrade -a '10.0.0.1:1'"))
 	assert.Equal(t, nil, r.grant("A"))
 	assert.Equal(t, nil, r.transact("B", "/a", "/b"))
 	assert.Equal(t, nil, r.write("A", store.Mutation{Op: store.Del, Path: ctl.AccessDir + "/user/a", Guard: store.Clobber}))

@@ -116,7 +116,7 @@ func (c *Controller) fewVoters(s *Status) string {
 		command = c.MemberCommand("add", observers[0])
 	}
 	if command != "" {
-		words += `. Let observers vote, by "` + command + `", until there are three voters`
+		words += ". Let observers vote until there are three voters: " + command
 	}
 	return words
 }

@@ -323,5 +323,6 @@ func (l *level) describe() string {
 			return fmt.Sprintf("level %d: %s", level, l.tooOld(old, next))
 		}
 	}
-	return fmt.Sprintf("level %d: a downgrade is still possible. To use all features of %s, and give that up, run: doozer upgrade", level, level3Release)
+	return fmt.Sprintf("level %d: a downgrade is still possible. To use all features of %s, and give that up, run: doozer upgrade -a '%s'",
+		level, level3Release, l.core.config.Addr)
 }

@@ -157,7 +157,11 @@ func roleOf(m peer.MemberStatus) web.Role {
 	return web.Observer
 }
 
-// sentence adds a capital letter and a full stop to text.
+// sentence adds a capital letter to text, and a full stop unless the text ends with a command that people paste.
 func sentence(text string) string {
-	return strings.ToUpper(text[:1]) + text[1:] + "."
+	text = strings.ToUpper(text[:1]) + text[1:]
+	if strings.Contains(text, ": doozer -a ") || strings.Contains(text, ": doozer upgrade -a ") {
+		return text
+	}
+	return text + "."
 }
