@@ -34,6 +34,9 @@ type Review struct {
 	LeftOut     []string
 	MoreLeftOut bool
 
+	// HasLostLeasedKeys says that a key which had a lease at the moment of the undo stays changed or deleted.
+	HasLostLeasedKeys bool
+
 	// Skipped is the last change, if the undo takes back nothing of its transaction. Otherwise it is nil.
 	Skipped *Change
 
@@ -64,6 +67,23 @@ func ReviewAfter(ctx context.Context, source Source, s Selection, rev int64, isC
 		return r, nil
 	}
 	return r, err
+}
+
+// Reconcile makes LeftOut agree with the plan for a difference. The changes alone can mislead: the plan puts back a file
+// that had a lease only in between, and a partial review has not seen all files. Call it before AddKeys.
+func (r *Review) Reconcile(d *Difference) {
+	for _, c := range undo.Plan(d.Past, d.Now) {
+		if i := slices.Index(r.LeftOut, etcdfile.FirstPath(c.Path)); i >= 0 {
+			r.LeftOut = slices.Delete(r.LeftOut, i, i+1)
+			r.MoreLeftOut = false // the plan may have the unnamed files, too
+		}
+	}
+	for _, c := range undo.LeftOut(d.Past, d.Now) {
+		r.nameLeftOut(c.Path)
+		if c.Past != nil && c.Past.Key.HasLease() {
+			r.HasLostLeasedKeys = true
+		}
+	}
 }
 
 // AddKeys adds the changes of the etcd keys that are named like a path, or like the files below it. They are in another
@@ -104,12 +124,17 @@ func (r *Review) leaveOut(c Change) {
 		r.lastLeftOut = &c
 	}
 	r.findSkipped()
+	r.nameLeftOut(c.Path)
+}
+
+func (r *Review) nameLeftOut(path string) {
+	path = etcdfile.FirstPath(path)
 	switch {
-	case slices.Contains(r.LeftOut, c.Path):
+	case slices.Contains(r.LeftOut, path):
 	case len(r.LeftOut) == maxNamed:
 		r.MoreLeftOut = true
 	default:
-		r.LeftOut = append(r.LeftOut, c.Path)
+		r.LeftOut = append(r.LeftOut, path)
 	}
 }
 

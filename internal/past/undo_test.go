@@ -215,3 +215,16 @@ func TestMemoryFollowsWhatHasChanged(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, want, h.undone(d))
 }
+
+func TestRefusalOfALostRevNamesTheLastStoredOne(t *testing.T) {
+	h := newHost(t, 100)
+	h.write("host:1", "/a/x=old")
+	stored := h.store.Snapshot().Rev()
+	h.recover()
+	h.write("host:2", "/a/x=new")
+	source, s := remote(New(h.config())), Selection{Path: "/a"}
+
+	_, err := source.Since(t.Context(), s, Moment{Rev: stored + 1})
+	assert.Equal(t, &Refusal{Reason: NoSuchRev, Rev: h.store.Snapshot().Rev(), LastStored: stored}, err)
+	assert.Equal(t, map[string]string{"/a/x": "old"}, h.undone(must(source.Since(t.Context(), s, Moment{Rev: stored}))))
+}

@@ -26,7 +26,33 @@ type Change struct {
 // Plan compares the same selection of files in two states. The result is [Sorted].
 //
 // Files of sessions and leases are left alone: a restored lock would have no owner. So are /ctl and the metadata of etcd keys.
-func Plan(past, now []store.Event) []Change {
+func Plan(past, now []store.Event) (plan []Change) {
+	pairs := pairFiles(past, now)
+	for _, c := range pairs {
+		if !c.isExempt() && !c.isVoid() {
+			plan = append(plan, *c)
+		}
+	}
+	for i := range now { // an older file of a deleted key would become its value
+		if c := pairs[etcdfile.FirstPath(now[i].Path)]; c.Past == nil && c.Now != &now[i] && !c.isExempt() {
+			plan = append(plan, Change{Path: now[i].Path, Now: &now[i]})
+		}
+	}
+	return Sorted(plan)
+}
+
+// LeftOut returns the changes that [Plan] omits because their files belong to sessions or leases. The result is [Sorted].
+func LeftOut(past, now []store.Event) (omitted []Change) {
+	for _, c := range pairFiles(past, now) {
+		if c.isExempt() && !IsExempt(c.Path) && !c.isVoid() {
+			omitted = append(omitted, *c)
+		}
+	}
+	return Sorted(omitted)
+}
+
+// pairFiles returns both states of each file. A key is listed under its first name.
+func pairFiles(past, now []store.Event) map[string]*Change {
 	pairs := map[string]*Change{}
 	pairOf := func(path string) *Change {
 		first := etcdfile.FirstPath(path)
@@ -35,7 +61,6 @@ func Plan(past, now []store.Event) []Change {
 		}
 		return pairs[first]
 	}
-	var plan []Change
 	for i := range past {
 		if c := pairOf(past[i].Path); c.Past == nil || c.Past.Rev < past[i].Rev {
 			c.Past = &past[i]
@@ -46,17 +71,7 @@ func Plan(past, now []store.Event) []Change {
 			c.Path, c.Now = now[i].Path, &now[i]
 		}
 	}
-	for _, c := range pairs {
-		if !c.isExempt() && !c.isVoid() {
-			plan = append(plan, *c)
-		}
-	}
-	for i := range now { // an older file of a deleted key would become its value
-		if c := pairOf(now[i].Path); c.Past == nil && c.Now != &now[i] && !c.isExempt() {
-			plan = append(plan, Change{Path: now[i].Path, Now: &now[i]})
-		}
-	}
-	return Sorted(plan)
+	return pairs
 }
 
 // Sorted sorts changes as a plan has them. Deletions come first, because a file may be in the way of a directory. Each
