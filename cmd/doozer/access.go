@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"net/url"
 	"slices"
@@ -38,8 +37,7 @@ func (c *call) secretOfReplacedURI(u client.URI) []string {
 	isOther := func(addr string) bool {
 		return !slices.ContainsFunc(replaced.Addrs, func(known string) bool { return strings.EqualFold(known, addr) })
 	}
-	usesDzNS := u.Name != "" && c.bootURI != "" // which may name any host
-	if replaced.Secret == nil || usesDzNS || slices.ContainsFunc(u.Addrs, isOther) {
+	if replaced.Secret == nil || c.usesDzNS(u) || slices.ContainsFunc(u.Addrs, isOther) { // a DzNS may name any host
 		return nil
 	}
 	return []string{*replaced.Secret}
@@ -69,7 +67,7 @@ func (c *call) dialWithSecret(ctx context.Context, config client.Config) (*clien
 	return c.dialHost(ctx, config)
 }
 
-// explainAccess adds to err the line that gives the server what it asks for: a secret, or TLS.
+// explainAccess adds to err how to send the secret that the server asks for.
 func (c *call) explainAccess(err error) error {
 	u, uriErr := client.ParseURI(c.uri)
 	known := console.Known(err)
@@ -89,8 +87,6 @@ func (c *call) explainAccess(err error) error {
 		return console.Advise(err, "No secret was sent. To send one: export "+uriVariable+"='"+strings.Join(u.Addrs, ",")+"&sk=SECRET'")
 	case errors.Is(err, syscall.ECONNREFUSED) && c.uri == defaultURI: // perhaps the shell has cut off the URI
 		return console.Advise(err, "Is doozerd running there? To reach another host, put its URI in quotes: export "+uriVariable+"='HOST:PORT&sk=SECRET'")
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return console.Advise(err, "If you trust the server, take the certificate of its authority: "+c.lineWithAuthority())
 	}
 	return err
 }
@@ -101,13 +97,4 @@ func denialOf(err error) string {
 		return answer.Reason
 	}
 	return ""
-}
-
-// lineWithAuthority returns the command as it was typed, with -tlsca.
-func (c *call) lineWithAuthority() string {
-	words := slices.DeleteFunc(slices.Clone(c.env.args), func(word string) bool { return word == "-tls" || word == "--tls" })
-	if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, "sk=") }) { // no secret belongs into a log
-		words = []string{"..."}
-	}
-	return shell.Line(append([]string{c.Name, "-tlsca", "ca.pem"}, words...))
 }

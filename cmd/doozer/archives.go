@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -114,7 +113,7 @@ GREETING='good morning'`,
 			}
 			if target := c.fileArgument(1); !c.json && c.format == "" && c.Terminal.Stderr && strings.HasSuffix(target, ".json") && !isThere(target) {
 				err := fmt.Errorf("%s would become a directory, with a slash at its end as its name", target)
-				return console.Advise(err, "For one file: "+shell.Line([]string{c.Name, "export", "-json", c.args[0], target}))
+				return console.Advise(err, "To write one file, add -json.")
 			}
 			return c.transferTo(1).Export(ctx, c.args[0], c.outputArgument(1), c.json)
 		},
@@ -206,8 +205,8 @@ func (c *call) importFiles(ctx context.Context) error {
 	}
 	err := &client.Error{Code: client.BadPath}
 	file := strings.TrimPrefix(dir, "@") // as other programs have it
-	if meant := path.Join("/", path.Base(file)); len(c.args) == 1 && isThere(file) && store.CheckPath(meant) == nil {
-		return console.Advise(err, fmt.Sprintf("To copy %s to the cluster: %s", shell.Quote(file), t.ImportLine(ctx, meant, file)))
+	if len(c.args) == 1 && isThere(file) {
+		return console.Advise(err, "PATH is missing. Put the target directory in the cluster before the local name "+shell.Quote(file)+".")
 	}
 	return err
 }
@@ -254,7 +253,7 @@ $ doozer restore backup /config`,
 			err := transfer.Restore{Transfer: c.transfer(), File: c.args[0], Path: path, DeleteOthers: c.deleteOthers}.Run(ctx)
 			if errors.Is(err, transfer.ErrAbsent) {
 				if rev := revBeforeDeletion(ctx, c.args[0], path); rev > 0 {
-					err = console.Advise(err, fmt.Sprintf("To restore what was there before it was deleted: %s restore -r %d %s %s", c.Name, rev, shell.Quote(c.args[0]), path))
+					err = console.Advise(err, fmt.Sprintf("To restore what was there before it was deleted, repeat the command with -r %d", rev))
 				}
 			}
 			return err

@@ -13,7 +13,6 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/version"
 )
@@ -21,12 +20,15 @@ import (
 func nopCommand() command {
 	return command{
 		name:    "nop",
-		summary: "check that the cluster accepts writes",
-		help: `Asks the cluster to agree on a change that does nothing. When the command returns, the
-cluster accepts writes, and the server has applied everything that was decided before. The
-rev stays the same.`,
-		example: `$ doozer nop && echo the cluster takes writes
-the cluster takes writes`,
+		summary: "check that the server reaches a quorum",
+		help: `Asks the cluster to agree on a change that does nothing. When the command returns, a quorum of
+the voters has answered, and the server has applied everything that was decided before. The
+rev stays the same.
+
+nop stores nothing, so it can succeed while writes fail: for example, in a new cluster that cannot
+write to its journal directories. status reports such problems.`,
+		example: `$ doozer nop && echo the cluster has a quorum
+the cluster has a quorum`,
 		barrier: skipBarrier,
 		run: func(ctx context.Context, c *call) error {
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return cl.Nop(ctx) })
@@ -243,7 +245,13 @@ func (c *call) unlock(ctx context.Context, cl *client.Client) error {
 func (c *call) explainUnbound(ctx context.Context, cl *client.Client, path string) error {
 	err := fmt.Errorf("no session has %s", path)
 	if rev, _, statErr := cl.Stat(ctx, path, client.Now); statErr == nil && rev > client.Missing {
-		return console.Advise(err, fmt.Sprintf("It is an ordinary file. To delete it: %s del %s %d", c.Name, shell.Quote(path), rev))
+		return console.Advise(err, "It is an ordinary file. "+c.deleteAdvice(path, rev))
 	}
 	return err
+}
+
+// deleteAdvice says how to delete an ordinary file that is in the place of a lock. The rev spares a lock that somebody
+// takes before the user runs the command.
+func (c *call) deleteAdvice(path string, rev int64) string {
+	return "To delete the file: " + c.suggest("del", path, fmt.Sprint(rev))
 }

@@ -179,6 +179,8 @@ func (cmd command) misplaced(o *options) (err error) {
 			err = console.Advise(err, prefixAdvice("readwrite", "PREFIX"))
 		case name == "etcd" && o.directory:
 			err = console.Advise(err, "del -etcd KEY -1 deletes one key, and etcdctl del --prefix PREFIX many.")
+		case name == "etcd":
+			err = console.Advise(err, keyFileAdvice)
 		case name == "exec" && cmd.name == "render":
 			err = console.Advise(err, "render -reload CMD runs CMD after each change of the local file.")
 		}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 
@@ -103,6 +104,9 @@ func report(ctx context.Context, e env, err error) int {
 }
 
 func printError(e env, err error) {
+	if errors.As(err, new(*exec.Error)) { // it repeats PROGRAM, which may be a whole line with a URI
+		e.Stderr = secretHider{e.Stderr}
+	}
 	lines := "Error: " + message(err) + "\n"
 	switch {
 	case !mayTakeEffect(err):

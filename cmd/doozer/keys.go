@@ -24,6 +24,10 @@ import (
 // prefixCommands take a prefix with -etcd. All other commands with the option take one key.
 var prefixCommands = []string{"log", "restore", "undo"}
 
+// keyFileAdvice follows the name of the program in an error of a command that does not take -etcd.
+const keyFileAdvice = `stores each key as a file: the key /a/b is /etcd/kv/:a:b. Name the file instead.
+For a prefix, show, watch, wait and render take a glob such as '/etcd/kv/:a:*'.`
+
 // translateKey replaces a key in the first argument by the path of its file.
 func (cmd command) translateKey(o *options, args []string) error {
 	if !o.etcd || slices.Contains(prefixCommands, cmd.name) {
@@ -57,19 +61,18 @@ func keyMeant(path string) (key string, isMistake bool) {
 }
 
 // warnIfNoKey warns if clients of etcd will not see the file at path, although it looks like a key. It shows how cmd names
-// the key. The other arguments are placeholders, because a value may be large or secret, and warnings end up in logs.
+// the key.
 func (c *call) warnIfNoKey(path string, cmd command) {
 	key, isMistake := keyMeant(path)
 	if !isMistake {
 		return
 	}
-	line := []string{c.Name, cmd.name, "-etcd"}
+	name := shell.Quote(key)
 	if strings.HasPrefix(key, "-") {
-		line = append(line, "--")
+		name = "-- " + name
 	}
-	line = append(line, key)
-	c.Warn("%s is no key, so clients of etcd will not find it. Name the key, with a leading slash if it has one: %s %s",
-		path, shell.Line(line), strings.Join(cmd.args[1:], " "))
+	c.Warn("%s is no key, so clients of etcd will not find it. Use %s with -etcd %s in place of the path, and add a leading slash if the key has one",
+		path, cmd.name, name)
 }
 
 // warnIfCreatesNoKey is warnIfNoKey for the first argument of a command. For a command without -etcd, it shows the most
@@ -101,8 +104,8 @@ func (c *call) explainQueue(ctx context.Context, cl *client.Client, refusal erro
 	if err != nil || scope == nil || !scope.Reads()(path) || !scope.Writes()(path) {
 		return refusal
 	}
-	return console.Advise(refusal, fmt.Sprintf("User %s may write this key, but not its queue, %s. An administrator allows both: %s",
-		scope.User, path+lineDirectory, shell.Line([]string{c.Name, "grant", scope.User, "-write", path})))
+	return console.Advise(refusal, fmt.Sprintf("User %s may write this key, but not its queue, %s. An administrator can allow both with grant and the option -write %s",
+		scope.User, path+lineDirectory, path))
 }
 
 // roleCommands returns the commands of etcdctl that give a user a right to the keys with a prefix.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/archive"
@@ -53,7 +54,8 @@ this host, and no server is needed.
 -since begins at a TIME, and -until ends before one: 2026-12-21, 2026-12-21T02:40, 02:40, yesterday,
 today, 3h or 2d.
 -diff prints what each change has changed. undo takes changes back.
-With -etcd, GLOB is a prefix of etcd keys, and the lines have keys instead of paths.`,
+With -etcd, GLOB is a prefix of etcd keys, and the lines have keys instead of paths. With -json,
+the field key is omitted for a key that is not valid UTF-8. The field path identifies every key.`,
 		example: `$ doozer log -since yesterday -diff '/config/**'
 2026-12-21 02:40:13  4711  /config/port  5
     -8080
@@ -72,7 +74,7 @@ func (c *call) log(ctx context.Context) error {
 	selection := c.pastSelection(wanted)
 	if _, err := selection.Filter(); err != nil {
 		if _, noTime := parseSince(wanted, time.Now()); noTime == nil {
-			err = console.Advise(err, fmt.Sprintf("To begin at this time: %s log -since %s", c.Name, shell.Quote(wanted)))
+			err = console.Advise(err, "To begin at this time, put -since before it.")
 		}
 		return err
 	}
@@ -87,7 +89,7 @@ func (c *call) log(ctx context.Context) error {
 	if file := c.namedJournal(); file != "" {
 		err := input.WithPath(ctx, c.Console, file, func(path string) error { return c.logOfFile(ctx, path, selection, span) })
 		if errors.Is(err, fs.ErrNotExist) {
-			err = console.Advise(err, fmt.Sprintf("To write a journal from now on: %s journal %s", c.Name, shell.Quote(file)))
+			err = console.Advise(err, "To keep a journal from now on, use the journal command, or start doozerd with -journal.")
 		}
 		return err
 	}
@@ -101,14 +103,14 @@ func (c *call) log(ctx context.Context) error {
 			if e.InJournal || e.After > 0 {
 				return missingInJournal(e)
 			}
-			return c.missingInHistory(ctx, cl, e)
+			return missingInHistory(ctx, cl, e)
 		})
 	})
 }
 
 func (c *call) logOfFile(ctx context.Context, file string, s past.Selection, span past.Span) error {
 	if state := backupIn(file); state != nil {
-		c.Warn("%s is a backup, and has no changes. To see its files, which are as of %v: %s", file, past.Moment{Time: state.Time}, shell.Line([]string{c.Name, "inspect", file, "/"}))
+		c.Warn("%s is a backup, and has no changes. To see its files, which are as of %v, use inspect FILE /", file, past.Moment{Time: state.Time})
 		return nil
 	}
 	return c.printChanges(ctx, offline(file), s, span, func(e *past.Edge) string {
@@ -207,7 +209,7 @@ func missingInJournal(e *past.Edge) (text string) {
 // A logObject is a change in JSON.
 type logObject struct {
 	eventObject
-	Key    string           `json:"key,omitempty"` // with -etcd
+	Key    string           `json:"key,omitempty"` // with -etcd, unless JSON cannot hold its bytes
 	User   string           `json:"user,omitempty"`
 	Addr   string           `json:"addr,omitempty"`
 	Before *archive.Content `json:"before,omitempty"` // with -diff: what the file was, if there was one
@@ -220,8 +222,8 @@ func (c *call) printChange(out io.Writer, change past.Change) error {
 	if change.Op == store.Del {
 		object.Op, length = "del", "deleted"
 	}
-	if c.etcd {
-		object.Key, _ = etcdfile.KeyAt(change.Path)
+	if key, _ := etcdfile.KeyAt(change.Path); c.etcd && utf8.ValidString(key) {
+		object.Key = key
 	}
 	if c.who || c.isForPeople() { // scripts rely on the columns without these
 		length += "  " + console.Printable(cmp.Or(object.User, "-")+"  "+cmp.Or(object.Addr, "-"))
@@ -252,32 +254,15 @@ func indentDiff(before, after []byte) string {
 }
 
 // missingInHistory says that the history has no older changes any more, and where they are.
-func (c *call) missingInHistory(ctx context.Context, cl *client.Client, e *past.Edge) string {
+func missingInHistory(ctx context.Context, cl *client.Client, e *past.Edge) string {
 	text := fmt.Sprintf("changes up to rev %d are missing, because the server keeps only the last ones", e.Rev)
 	if e.Cause != "" {
 		return text + ", and its journal cannot be read: " + console.Printable(e.Cause)
 	}
 	if file, _ := findJournal(ctx, cl, ""); file != "" {
-		return text + ". To see them: " + c.logLine(file)
+		return text + ". To see them, add -journal " + shell.Quote(file)
 	}
 	return text + ". doozerd -journal FILE keeps them from now on"
-}
-
-// logLine returns the command that reads a journal for the same changes.
-func (c *call) logLine(file string) string {
-	words := []string{c.Name, "log", "-journal", file}
-	for _, option := range []textOption{{"-since", &c.since}, {"-until", &c.until}} {
-		if *option.value != "" {
-			words = append(words, option.name, *option.value)
-		}
-	}
-	if c.diff {
-		words = append(words, "-diff")
-	}
-	if c.etcd {
-		words = append(words, "-etcd")
-	}
-	return shell.Line(append(words, c.args...))
 }
 
 // revBeforeDeletion returns the rev before the last files at and below a path were deleted, 0 if the journal does not tell.

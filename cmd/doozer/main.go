@@ -70,6 +70,8 @@ type call struct {
 	barrier barrierRule
 	run     func(context.Context, *call) error
 
+	namedCluster client.URI // of -a or DOOZER_URI. Connecting may add a secret and addresses to options.uri
+
 	dialConfig client.Config // of the connection, without addresses, secret and TLS
 	outage     *outageLog    // nil unless the command runs for long
 
@@ -85,7 +87,7 @@ func parse(e env) (*call, error) {
 	rest, err := o.parse("", e.args)
 	switch {
 	case err != nil:
-		return nil, badOption(err, "", nil)
+		return nil, badOption(err, "")
 	case o.version:
 		return &call{env: e, run: printVersion}, nil
 	case o.help:
@@ -105,8 +107,7 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	if !ok {
 		return nil, unknownCommand(name, args)
 	}
-	words := args
-	args, err := o.parseAll(cmd, words)
+	args, err := o.parseAll(cmd, args)
 	if o.directory {
 		cmd = deleteAllCommand()
 	}
@@ -120,11 +121,11 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	case err != nil && cmd.name == "grant" && o.ruleAdvice != "":
 		return nil, usageMistake(err.Error(), exitError, o.ruleAdvice)
 	case err != nil:
-		return nil, badOption(err, name, words)
+		return nil, badOption(err, name)
 	case o.help:
 		return &call{env: e, args: []string{cmd.name}, run: printHelp}, nil
 	case cmd.misplaced(o) != nil:
-		return nil, badOption(cmd.misplaced(o), name, words)
+		return nil, badOption(cmd.misplaced(o), name)
 	case !cmd.takes(len(args)):
 		return nil, wrongArguments(cmd, o, args)
 	}
@@ -135,9 +136,11 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 		c.warnIfCreatesNoKey(cmd)
 		return console.WithPath(cmd.subject(c.args), c.explainAccess(cmd.run(ctx, c)))
 	}
+	cluster, _ := client.ParseURI(o.uri) // connecting reports an invalid URI
+	e.Target = o.describeTarget(cluster)
 	return &call{
 		env: e, options: o, command: cmd.name, args: args, barrier: cmd.barrierFor(o), run: run,
-		expiryWarning: new(sync.Once),
+		namedCluster: cluster, expiryWarning: new(sync.Once),
 	}, nil
 }
 

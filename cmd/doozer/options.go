@@ -83,7 +83,6 @@ type options struct {
 	tlsFiles     *tlsFiles // of tls
 
 	given map[string]bool // the names of the options in the command line
-	typed []string        // the options behind the name of the command, with their values
 }
 
 // defaultOptions returns the options of an empty command line. The URIs come from the environment.
@@ -212,11 +211,6 @@ func (o *options) parseAll(cmd command, words []string) (args []string, err erro
 			return nil, err
 		}
 		parsed := words[:len(words)-len(rest)]
-		for _, word := range parsed {
-			if word != "--" {
-				o.typed = append(o.typed, word)
-			}
-		}
 		isEnd := len(parsed) > 0 && parsed[len(parsed)-1] == "--"
 		for words = rest; len(words) > 0 && (isEnd || !cmd.allowsOption(len(args), words)); words = words[1:] {
 			isEnd = isEnd || cmd.argument(len(args)) == "PROGRAM..." || cmd.argument(len(args)) == "BODY" && isProgram(words) // the rest belongs to the program

@@ -49,14 +49,14 @@ func (c *call) askForUndo(ctx context.Context, source past.Source, s past.Select
 	isLast := at.Rev == 0 && at.Time.IsZero()
 	d, err := source.Since(ctx, s, at)
 	if refusal, ok := errors.AsType[*past.Refusal](err); ok && refusal.Reason == past.NoChange {
-		if _, err := c.reviewUndo(ctx, source, s, refusal.Edge.Rev, isLast); err != nil {
+		if _, err := c.reviewUndo(ctx, source, s, &past.Difference{Rev: refusal.Edge.Rev}, isLast); err != nil {
 			return nil, err
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	review, err := c.reviewUndo(ctx, source, s, d.Rev, isLast)
+	review, err := c.reviewUndo(ctx, source, s, d, isLast)
 	return &undoBasis{d, review}, err
 }
 
@@ -138,6 +138,10 @@ func (c *call) differenceInJournal(ctx context.Context, cl *client.Client, file 
 	return d, explainJournalAccess(err)
 }
 
+// maxLostRevs is how many revs a crash can plausibly lose. A number that is further from the last stored rev is a mistake,
+// such as a Unix time, and must not lead to an undo of everything since an old recovery.
+const maxLostRevs = 1_000_000
+
 // explainRefusal says why a source does not know a moment.
 func (c *call) explainRefusal(r *past.Refusal, at past.Moment, source string) error {
 	edge := fmt.Sprintf("rev %d", r.Edge.Rev)
@@ -154,16 +158,20 @@ func (c *call) explainRefusal(r *past.Refusal, at past.Moment, source string) er
 		return fmt.Errorf("%s is of another cluster, and ends before %v", source, at)
 	case r.Reason == past.NoSuchRev && at.Rev > r.Rev:
 		return fmt.Errorf("there is no rev %d yet: the newest is %d", at.Rev, r.Rev)
+	case r.Reason == past.NoSuchRev && r.LastStored > 0 && at.Rev-r.LastStored <= maxLostRevs:
+		err := fmt.Errorf("there is no rev %d: a recovery has left it out", at.Rev)
+		return console.Advise(err, fmt.Sprintf("The last stored rev before that recovery is %d. To undo all changes since then: %s",
+			r.LastStored, c.suggest("undo", c.args[0], fmt.Sprint(r.LastStored))))
 	case r.Reason == past.NoSuchRev:
 		return fmt.Errorf("there is no rev %d: a recovery has left it out", at.Rev)
 	case r.Reason == past.Unordered:
 		err := fmt.Errorf("a clock was wrong, or a large write was under way: the changes in %s after rev %d "+
 			"are not in the order of their times, so nothing was changed: give a rev", c.args[0], r.Rev)
-		return console.Advise(err, c.pastLine("log", "-who", c.args[0])+" shows the changes, with their revs in the second column.")
+		return console.Advise(err, "log -who shows the changes, with their revs in the second column.")
 	case r.Reason == past.Uncertain:
 		err := fmt.Errorf("it is not certain where the last command in %s began, so nothing was changed: give a rev or a time", c.args[0])
-		return console.Advise(err, fmt.Sprintf("%s shows the changes. To undo those after rev %d: %s",
-			c.pastLine("log", "-who", c.args[0]), r.Rev, c.pastLine("undo", c.args[0], fmt.Sprint(r.Rev))))
+		return console.Advise(err, fmt.Sprintf("log -who shows the changes. To undo those after rev %d: %s",
+			r.Rev, c.suggest("undo", c.args[0], fmt.Sprint(r.Rev))))
 	case r.Reason == past.NoChange && r.Edge.IsBeginning():
 		return fmt.Errorf("%s has no change of %s", source, c.args[0])
 	case r.Reason == past.NoChange:
@@ -173,15 +181,6 @@ func (c *call) explainRefusal(r *past.Refusal, at past.Moment, source string) er
 		return console.Advise(err, fmt.Sprintf("The rev %d is known, if you want to undo these changes, too. The journal of another server may have them.", r.Edge.After))
 	}
 	return fmt.Errorf("%s does not reach back to %v: it begins with %s", source, at, edge)
-}
-
-// pastLine returns a command line for the same kind of selection.
-func (c *call) pastLine(command string, words ...string) string {
-	line := []string{c.Name, command}
-	if c.etcd {
-		line = append(line, "-etcd")
-	}
-	return shell.Line(append(line, words...))
 }
 
 func explainJournalAccess(err error) error {

@@ -43,6 +43,7 @@ func salvageJournal(ctx context.Context, c *call) error {
 	if err != nil || c.dryRun {
 		return console.AsOutputError(err)
 	}
+	c.Target = "Journal on this host: " + console.Printable(c.args[0])
 	if err := c.Confirm(ctx, []string{"All later writes of the cluster will be lost."}, "nothing was changed"); err != nil {
 		return err
 	}

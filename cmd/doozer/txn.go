@@ -138,7 +138,7 @@ func (c *call) readChanges(ctx context.Context) (changes []change, err error) {
 		if err != nil {
 			err = fmt.Errorf("%s %d: %w", unit, i+1, err)
 			if len(c.args) > 0 && !strings.Contains(line, " ") {
-				err = console.Advise(err, "Put each change into quotes: "+shell.Line(append([]string{c.Name, "txn"}, joinChanges(c.args)...)))
+				err = console.Advise(err, "Put each change into quotes, as in 'put PATH VALUE' 'del PATH REV'.")
 			}
 			return nil, err
 		}
@@ -156,16 +156,8 @@ func hasChange(line string) bool {
 	return text != "" && text[0] != '#'
 }
 
-// joinChanges returns the changes in words that are not in quotes. Each begins with a verb, and has at least three words.
-func joinChanges(words []string) (changes []string) {
-	begin := 0
-	for i := range words {
-		if isVerb := slices.Contains([]string{"check", "set", "put", "del"}, words[i]); isVerb && i-begin >= 3 {
-			changes, begin = append(changes, shell.Line(words[begin:i])), i
-		}
-	}
-	return append(changes, shell.Line(words[begin:]))
-}
+// startsWithRev reports whether words are -1 and a text, as set has them. Another number may be part of a text.
+func startsWithRev(words []string) bool { return len(words) == 2 && words[0] == "-1" }
 
 func (c *call) parseChange(ctx context.Context, line string) (ch change, err error) {
 	if m := etcdCheck().FindStringSubmatch(strings.TrimSpace(line)); m != nil {
@@ -193,7 +185,7 @@ func (c *call) parseChange(ctx context.Context, line string) (ch change, err err
 		err = console.Advise(cmp.Or(err, errNoChange), "To write this text in any case: "+shell.Line([]string{"put", ch.path, words[2]}))
 	case err != nil:
 	case words[0] == "put" && startsWithRev(value):
-		err = console.Advise(errNoChange, noRev+shell.Line([]string{"put", ch.path, value[1]}))
+		err = console.Advise(errNoChange, "put takes no REV: "+shell.Line([]string{"put", ch.path, value[1]}))
 	case (ch.op == "check" || ch.op == "del") && len(value) == 0:
 	case ch.op == "set" && len(value) == 1:
 		ch.body = []byte(value[0])

@@ -50,6 +50,7 @@ set /config/port
     -8081
     +8080
 This puts 1 file back as of rev 4710.
+Server: 127.0.0.1:8046
 Continue? [y/N] y
 1 file put back as of rev 4710.
 $ doozer undo -etcd /apisix/routes/ 02:40`,
@@ -86,6 +87,10 @@ func (c *call) undo(ctx context.Context) error {
 		return err
 	}
 	c.tellReview(d.review, len(plan) > 0)
+	if len(plan) == 0 && len(d.review.LeftOut) > 0 {
+		c.Warn("nothing to undo, but what is left out has changed since rev %d", d.Rev)
+		return nil
+	}
 	if len(plan) == 0 {
 		c.Warn("nothing to undo: %s is as it was at rev %d. Without WHEN, undo takes back the last change", c.args[0], d.Rev)
 		return nil

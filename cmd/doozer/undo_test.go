@@ -45,3 +45,14 @@ func TestUndoKeepsChangeMadeWhileItAsks(t *testing.T) {
 		assert.Equal(t, want, string(body))
 	}
 }
+
+func TestUndoSuggestsNothingForAUnixTime(t *testing.T) {
+	c := startCluster(t, peer.Config{}, false)
+	c.mustRun("put /app/a old", "backup DIR/backup")
+	c.restart()
+	c.mustRun("put /app/a new")
+	_, said := c.run("undo -journal DIR/backup /app 5000")
+	assert.T(t, strings.Contains(said, ": doozer undo "), said)
+	_, said = c.run("undo -journal DIR/backup /app 1800000000")
+	assert.Equal(t, "Error: there is no rev 1800000000: a recovery has left it out\n", said)
+}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
@@ -20,39 +20,57 @@ import (
 // errSkipped reports that undo cannot take back the last command.
 var errSkipped = errors.New("nothing was changed")
 
-// reviewUndo describes the changes after rev. isLast says that the user has asked for the last command.
-func (c *call) reviewUndo(ctx context.Context, source past.Source, s past.Selection, rev int64, isLast bool) (*past.Review, error) {
-	r, err := past.ReviewAfter(ctx, source, s, rev, isLast)
+// reviewUndo describes the changes that have made a difference. isLast says that the user has asked for the last command.
+func (c *call) reviewUndo(ctx context.Context, source past.Source, s past.Selection, d *past.Difference, isLast bool) (*past.Review, error) {
+	r, err := past.ReviewAfter(ctx, source, s, d.Rev, isLast)
 	if err != nil && !isLast && ctx.Err() == nil { // the old state is exact without it
-		return &past.Review{IsPartial: true}, nil
-	}
-	hasKeys := c.etcd || s.Path == "/" || strings.HasPrefix(s.Path+"/", "/etcd/")
-	if err == nil && !hasKeys {
-		err = r.AddKeys(ctx, source, s.Path, rev)
-		if errors.Is(err, client.ErrPermission) { // such a user cannot have written them
-			err = nil
-		}
+		r = &past.Review{IsPartial: true}
+		r.Reconcile(d)
+		return r, nil
 	}
 	if err != nil {
 		return nil, err
 	}
+	r.Reconcile(d)
+	if !c.selectsKeys() {
+		err := r.AddKeys(ctx, source, s.Path, d.Rev)
+		if err != nil && !errors.Is(err, client.ErrPermission) { // such a user cannot have written them
+			return nil, err
+		}
+	}
 	if isLast && r.Skipped != nil {
-		return nil, c.explainSkipped(r, rev)
+		return nil, c.explainSkipped(r, d.Rev)
 	}
 	return r, nil
+}
+
+// selectsKeys reports whether the argument of undo can select etcd keys.
+func (c *call) selectsKeys() bool {
+	return c.etcd || c.args[0] == "/" || strings.HasPrefix(c.args[0]+"/", "/etcd/")
+}
+
+// undoKeysLine returns the command that takes back the last change of the keys that are named like the argument of undo.
+func (c *call) undoKeysLine(lastKey, lastPath string) string {
+	if lastKey == c.args[0] {
+		return c.suggest("undo", lastPath) // as a prefix, /app would also select /apple
+	}
+	return c.withEtcd().suggest("undo", c.args[0]+"/")
 }
 
 func (c *call) explainSkipped(r *past.Review, rev int64) error {
 	last := r.Skipped
 	what := c.leftOutName(last.Path) + ", which belongs to a session or a lease"
 	var advice []string
-	if key, isKey := etcdfile.KeyAt(last.Path); isKey && !c.etcd && c.args[0] != "/" {
+	if key, isKey := etcdfile.KeyAt(last.Path); isKey && !c.selectsKeys() {
 		what = c.leftOutName(last.Path)
-		advice = append(advice, "To take that back: "+shell.Line([]string{c.Name, "undo", "-etcd", key}))
+		advice = append(advice, "To take that back: "+c.undoKeysLine(key, last.Path))
+	}
+	if last.Before != nil && last.Before.Key.HasLease() {
+		advice = append(advice, restoreAdvice+".")
 	}
 	if r.Changes > 0 {
 		advice = append(advice, fmt.Sprintf("To take back the command before (%s): %s",
-			describeChanges(r), c.pastLine("undo", c.args[0], fmt.Sprint(rev))))
+			describeChanges(r), c.suggest("undo", c.args[0], fmt.Sprint(rev))))
 	}
 	user, addr := last.Author.Texts()
 	err := fmt.Errorf("%w: the last command in %s (%v, by %s) has changed %s", errSkipped,
@@ -83,7 +101,13 @@ func (c *call) tellReview(r *past.Review, hasPlan bool) {
 		reason += ", or need -etcd"
 	}
 	c.Warn("left out, because %s: %s", reason, strings.Join(names, ", "))
+	if r.HasLostLeasedKeys {
+		c.Warn("%s", restoreAdvice)
+	}
 }
+
+// restoreAdvice is for the keys that undo leaves out.
+var restoreAdvice = fmt.Sprintf("restore can bring back keys with leases of more than %d seconds, from a backup or with -r REV from a journal", keyspace.ShortTTL)
 
 func (c *call) leftOutName(path string) string {
 	if key, isKey := etcdfile.KeyAt(path); isKey {

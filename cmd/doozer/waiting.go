@@ -22,7 +22,8 @@ const maxWaitingStatus = 1 << 20
 func (c *call) whyClosed(ctx context.Context, addr string, secure *tls.Config) string {
 	answer := c.earlyStatus(ctx, addr, secure)
 	if answer == nil {
-		return "closes each connection: its log says whether it waits for its cluster or has too many connections"
+		return "closes each connection: its log says whether it waits for its cluster or has too many connections. " +
+			"A proxy or a published port that reaches no server behaves the same: in a container, doozerd needs -listen :8046"
 	}
 	if detail := answer.GetErrDetail(); strings.HasPrefix(detail, wire.DetailTooManyConns) {
 		return "has " + console.Printable(detail) + ". End idle clients, or raise -max-conns and the limit of open files"

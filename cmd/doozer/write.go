@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
-	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
@@ -30,11 +29,11 @@ can see the arguments of a process, so write a secret with set.`,
 		options: []string{"json", "sync", "etcd"},
 		run: func(ctx context.Context, c *call) error {
 			path, value := c.args[0], c.args[1]
-			if file := c.fileMeant(value); file != "" {
-				c.Warn("the value is the text %s. For the content of the file: %s set %s -1 %s", console.Printable(value), c.Name, shell.Quote(path), shell.Quote(file))
+			if c.fileMeant(value) != "" {
+				c.Warn("the value is the text %s. To write the content of the file, use set PATH REV FILE", console.Printable(value))
 			}
 			if value == input.Stdio && input.IsRedirected(c.Console) {
-				c.Warn("the value is the text -. For standard input: %s set %s -1", c.Name, shell.Quote(path))
+				c.Warn("the value is the text -. To write standard input, use set PATH REV")
 			}
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
 				rev, err := cl.Set(ctx, path, client.Clobber, []byte(value))
@@ -47,16 +46,8 @@ can see the arguments of a process, so write a secret with set.`,
 	}
 }
 
-// noRev is the advice for somebody who calls put as set.
-const noRev = "put takes no REV: "
-
-// startsWithRev reports whether words are -1 and a text, as set has them. Another number may be part of a text.
-func startsWithRev(words []string) bool { return len(words) == 2 && words[0] == "-1" }
-
-// putLine returns the command that writes a text.
-func (c *call) putLine(text string) string {
-	return fmt.Sprintf("%s put %s %s", c.Name, shell.Quote(absolute(c.args[0])), shell.Quote(text))
-}
+// textAdvice is for somebody who calls set as put.
+const textAdvice = "To write a text without a revision check, use put PATH VALUE."
 
 // fileMeant returns the local file that a person may have meant with a text: @ and its name, as for consul, or at a
 // terminal its name. Scripts often store the names of files.
@@ -96,30 +87,14 @@ $ doozer set /nginx.conf -1 nginx.conf
 		run: func(ctx context.Context, c *call) error {
 			rev, err := parseRev(c.args[1])
 			if err != nil {
-				return console.Advise(err, c.setLine(client.Clobber, strings.Join(c.args[1:], " ")))
+				return console.Advise(err, "The arguments are PATH REV [FILE]. REV is the file's revision, or -1 to skip the check. "+textAdvice)
 			}
 			if len(c.args) == 2 && rev > client.Missing && c.Terminal.Stdin && c.Terminal.Stderr {
-				c.Warn("%d is the REV, not the text. To write it as the text, press Ctrl-C, and type: %s", rev, c.putLine(c.args[1]))
+				c.Warn("%d is the REV, not the text. To write it as the text, press Ctrl-C, and use put instead of set", rev)
 			}
 			return c.write(ctx, rev, c.fileArgument(2))
 		},
 	}
-}
-
-// setLine returns the command that sets the file of the first argument to value, which is the name of a local file or else a text.
-func (c *call) setLine(guard int64, value string) string {
-	path := shell.Quote(absolute(c.args[0]))
-	command := fmt.Sprintf("%s set %s %d", c.Name, path, guard)
-	if guard == client.Missing {
-		command = fmt.Sprintf("%s add %s", c.Name, path)
-	}
-	switch _, err := os.Stat(value); {
-	case err == nil:
-		return "To write this local file: " + command + " " + shell.Quote(value)
-	case guard == client.Clobber:
-		return "To write this text: " + c.putLine(value)
-	}
-	return "To write this text: printf %s " + shell.Quote(value) + " | " + command
 }
 
 func addCommand() command {
@@ -144,7 +119,7 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 	path := c.args[0]
 	body, err := input.Body(ctx, c.Console, file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return console.Advise(err, c.setLine(guard, file))
+		return console.Advise(err, "FILE is the name of a local file. Without FILE, the value is read from standard input. "+textAdvice)
 	}
 	if err != nil {
 		return err
@@ -161,13 +136,13 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 		if err != nil {
 			err = explainMismatch(path, guard, err)
 			if isNoText && isMismatch(err) {
-				err = console.Advise(err, hint(err)+"\n"+c.setLine(client.Clobber, c.args[1]))
+				err = console.Advise(err, hint(err)+"\n"+textAdvice)
 			}
 			return err
 		}
 		if mayBeMistake {
-			c.Warn("standard input was empty, so %s is empty now. If %s was meant as the text: %s. To take the change back: %s undo %s",
-				path, c.args[1], c.putLine(c.args[1]), c.Name, shell.Quote(path))
+			c.Warn("standard input was empty, so %s is empty now. If %s was meant as the text, you need \"doozer put\". To take the change back: %s",
+				path, c.args[1], c.suggest("undo", path, fmt.Sprint(rev-1)))
 		} else if len(body) == 0 && file == input.Stdio && c.Terminal.Stderr {
 			fmt.Fprintf(c.Stderr, "Standard input was empty, so %s is empty now.\n", path)
 		}
@@ -192,7 +167,7 @@ func (c *call) checkReached(ctx context.Context, cl *client.Client, rev int64) e
 	if now, err := cl.Rev(ctx); err != nil || rev <= now {
 		return err
 	}
-	return console.Advise(fmt.Errorf("the cluster has not reached rev %d, and standard input is empty", rev), c.setLine(client.Clobber, c.args[1]))
+	return console.Advise(fmt.Errorf("the cluster has not reached rev %d, and standard input is empty", rev), textAdvice)
 }
 
 // finishWrite ends a command whose write was acknowledged. A script must not take a failure of the output or of -sync for
@@ -252,7 +227,7 @@ deleted in any case. It is no error if there is no such file: txn can check for 
 		run: func(ctx context.Context, c *call) error {
 			rev, err := parseRev(c.args[1])
 			if err != nil {
-				return console.Advise(err, fmt.Sprintf("To delete it in any case: %s del %s -1", c.Name, shell.Quote(c.args[0])))
+				return console.Advise(err, "REV is the file's revision, or -1 to skip the check.")
 			}
 			return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
 				if c.Terminal.Stderr {
@@ -262,7 +237,7 @@ deleted in any case. It is no error if there is no such file: txn can check for 
 				}
 				err := cl.Del(ctx, c.args[0], rev)
 				if errors.Is(err, client.ErrIsDir) {
-					return console.Explain(err, c.args[0], fmt.Sprintf("this is a directory. To delete all that is in it: %s del -r %s", c.Name, shell.Quote(c.args[0])))
+					return console.Explain(err, c.args[0], "this is a directory. To delete everything in it, use del -r without REV")
 				}
 				return explainMismatch(c.args[0], rev, err)
 			})
@@ -402,6 +377,6 @@ const defaultHistory = 2000
 // tellUndo says how to get the files of an earlier rev back, if the server still has that rev.
 func (c *call) tellUndo(ctx context.Context, cl *client.Client, rev int64) {
 	if _, _, err := cl.Stat(ctx, c.args[0], rev); err == nil {
-		fmt.Fprintf(c.Stderr, "To get them back, before %d other changes: %s undo %s %d\n", defaultHistory, c.Name, c.args[0], rev)
+		fmt.Fprintf(c.Stderr, "To get them back, before %d other changes: %s\n", defaultHistory, c.suggest("undo", c.args[0], fmt.Sprint(rev)))
 	}
 }

@@ -26,6 +26,7 @@ import (
 // A Console has the standard files of the process. Tests replace them.
 type Console struct {
 	Name           string // by which doozer was called, without directories
+	Target         string // a line that tells the user of Confirm where the changes are made
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Terminal       Terminals
@@ -110,6 +111,7 @@ func (c Console) Confirm(ctx context.Context, changes []string, refusal string) 
 	if more := len(changes) - maxShown; more > 0 {
 		fmt.Fprintf(c.Stderr, "and %d more: -n lists all\n", more)
 	}
+	fmt.Fprintln(c.Stderr, c.Target)
 	fmt.Fprint(c.Stderr, "Continue? [y/N] ")
 	answer, err := Until(ctx, func() (string, error) { return bufio.NewReader(c.Stdin).ReadString('\n') })
 	switch strings.ToLower(strings.TrimSpace(answer)) {

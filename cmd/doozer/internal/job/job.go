@@ -54,6 +54,9 @@ type Config struct {
 	// Dial connects later: for Hold if there is no client yet, and for the reports of Lock to another cluster.
 	Dial func(context.Context) (*client.Client, error)
 
+	// DeleteAdvice tells the user how to delete an ordinary file that blocks a lock. The text ends with a command.
+	DeleteAdvice func(path string, rev int64) string
+
 	// Drain is for Hold: SIGTERM deletes the file, and reaches the program so much later; 0: at once.
 	Drain time.Duration
 
@@ -75,13 +78,10 @@ func newJob(command string, cl *client.Client, config Config) *job {
 	return &job{config, cl, reports.New(command, config.Path, config.Console.Warn)}
 }
 
-// words returns the program with its arguments, as the user has typed them.
-func (j *job) words() []string { return j.Program.Args }
-
 // owner returns the name of the holder, for people.
 func (j *job) owner() string {
 	host, _ := os.Hostname() // without a name, the server still knows the address
-	name := fmt.Sprintf("%s on %s, pid %d", filepath.Base(j.words()[0]), host, os.Getpid())
+	name := fmt.Sprintf("%s on %s, pid %d", filepath.Base(j.Program.Args[0]), host, os.Getpid())
 	return strings.ToValidUTF8(name[:min(len(name), maxOwner)], "")
 }
 
@@ -149,6 +149,8 @@ func (j *job) lostError(cause error) error {
 		why = "the renewal of its session came too late"
 	case errors.Is(cause, client.ErrNoSession):
 		why = "somebody has ended the session"
+	case errors.Is(cause, client.ErrLockLost): // a hypervisor may stop all clocks, and then an expiry looks like a deletion
+		why += ", or the lock expired while this machine was paused"
 	}
 	return fmt.Errorf("%s was lost, so the program was ended: %s", j.Path, why)
 }

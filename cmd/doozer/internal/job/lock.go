@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/leased"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 )
 
 // holderDelay is how long Lock waits before it says for whom.
@@ -212,10 +213,12 @@ func (j *job) lock(ctx context.Context, s *client.Session) (*client.Lock, error)
 	waiting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer time.AfterFunc(holderDelay, func() {
-		j.printHolder(waiting, "Waiting: ")
 		if err := j.findDeadlock(waiting); err != nil {
 			stop(err)
+			return
 		}
+		j.printHolder(waiting, "Waiting: ")
+		j.warnIfOverwritten(waiting)
 	}).Stop()
 	l, err := s.Elect(waiting, j.Path, j.Body)
 	if err != nil && waiting.Err() != nil {
@@ -256,20 +259,37 @@ func (j *job) findDeadlock(ctx context.Context) error {
 	return nil
 }
 
+// warnIfOverwritten warns whenever an etcd client takes the awaited key out of its session, until ctx ends. The standby
+// keeps waiting, so that deleting the key is enough to get a master again.
+func (j *job) warnIfOverwritten(ctx context.Context) {
+	if _, isKey := etcdfile.KeyAt(j.Path); !isKey {
+		return
+	}
+	for ev, err := range j.client.WatchState(ctx, j.Path) {
+		if err != nil {
+			return // the wait itself reports what is wrong
+		}
+		if ev.IsSet() && ev.Session == "" {
+			j.Console.Warn("a put has turned %s into an ordinary file, so nobody can be elected while it exists. %s",
+				j.Path, j.DeleteAdvice(j.Path, ev.Rev))
+		}
+	}
+}
+
 // deadlock returns an error if the file of ev was not created by a lock, or by a lock under which this command runs.
 func (j *job) deadlock(ev client.Event) error {
 	switch {
 	case ev.Session == "":
 		return console.Advise(
 			fmt.Errorf("%s is an ordinary file, not a lock: no session has it, so it would never become free", j.Path),
-			fmt.Sprintf("Choose another path, or delete it: %s del %s %d", j.Console.Name, shell.Quote(j.Path), ev.Rev),
+			"Choose another path if the file is needed. "+j.DeleteAdvice(j.Path, ev.Rev),
 		)
 	case shell.Getenv(j.Program.Env, pathVariable) == "": // somebody has removed what lock has put into the environment
 		return nil
 	case slices.Contains(strings.Fields(shell.Getenv(j.Program.Env, sessionsVariable)), ev.Session):
 		return BusyError{console.Advise(
 			fmt.Errorf("this command runs under the lock %s already, so it would wait for itself", j.Path),
-			"Run the program without another lock: "+shell.Line(j.words()),
+			"Run the program without another lock.",
 		)}
 	}
 	return nil

@@ -163,13 +163,9 @@ func (r *Renderer) canContinue(err error) bool {
 	return true
 }
 
-// templateLines returns the commands that make a simple template for the directory, and use it.
-func (r *Renderer) templateLines() string {
-	words := []string{r.Console.Name, "render", "-template", "all.tmpl"}
-	if r.Once {
-		words = append(words, "-once")
-	}
-	return fmt.Sprintf(`For example: echo '{{range files %q}}{{.Name}}={{.Body}}{{println}}{{end}}' >all.tmpl; %s`, r.Glob, shell.Line(append(words, r.Glob, r.File)))
+// exampleTemplate shows a simple template for the directory.
+func (r *Renderer) exampleTemplate() string {
+	return fmt.Sprintf(`For example, a template file may contain: {{range files %q}}{{.Name}}={{.Body}}{{println}}{{end}}`, r.Glob)
 }
 
 // updateFile renders the sources, which are as of rev, to the local file, and runs -reload.
@@ -188,7 +184,7 @@ func (r *Renderer) updateFile(ctx context.Context, rev int64) error {
 	}
 	if r.isDirectory && (r.template == nil || !r.Empty) {
 		err = fmt.Errorf("%s is a directory: name one file, or give a -template, which can read all of them", r.Glob)
-		err = console.Advise(err, r.templateLines())
+		err = console.Advise(err, r.exampleTemplate())
 	}
 	if file == input.Stdio {
 		if err != nil {

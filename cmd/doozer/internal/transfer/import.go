@@ -7,12 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sync/semaphore"
@@ -22,7 +20,6 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/parallel"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
-	"github.com/ha/doozerd/cmd/doozer/internal/shell"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/past/undo"
@@ -244,42 +241,9 @@ func (im *importer) settleUnfit(ctx context.Context) error {
 		}
 		return nil
 	}
-	err := unfitError{unfit.Err("nothing was written, because the store cannot have these files")}
-	return console.Advise(err, "To copy the others: "+im.importLine(im.dir, im.source, true))
+	err := unfit.Err("nothing was written, because the store cannot have these files")
+	return console.Advise(err, "To copy the others, add -partial.")
 }
-
-// importLine returns the command that imports a source.
-func (t Transfer) importLine(dir, source string, partial bool) string {
-	words := []string{t.Console.Name, "import"}
-	if t.DryRun {
-		words = append(words, "-n")
-	}
-	if t.Mirror {
-		words = append(words, "-delete")
-	}
-	if partial {
-		words = append(words, "-partial")
-	}
-	if t.Format != "" {
-		words = append(words, "-format", string(t.Format))
-	}
-	if t.Document != 0 {
-		words = append(words, "-document", strconv.Itoa(t.Document))
-	}
-	return shell.Line(append(words, dir, source))
-}
-
-// ImportLine returns the command that imports as much of a local source as the store can have.
-func (t Transfer) ImportLine(ctx context.Context, dir, source string) string {
-	t.Console.Stderr = io.Discard // the command itself will say what there is to say
-	im := importer{Transfer: t, dir: dir, source: source}
-	defer im.close()
-	_, err := im.readSource(ctx)
-	return t.importLine(dir, source, errors.As(err, new(unfitError)))
-}
-
-// An unfitError lists files that the store cannot have.
-type unfitError struct{ error }
 
 // parent returns the directory of path, "" for a name at the root.
 func parent(path string) string { return path[:max(0, strings.LastIndex(path, "/"))] }

@@ -106,7 +106,7 @@ func (im *importer) settleSpared() error {
 		problems.Add(path, im.leftOut[path])
 	}
 	err := problems.Err("nothing was changed, because the store has files where a part of the source is left out")
-	return console.Advise(err, "To keep these files and copy the others: "+im.importLine(im.dir, im.source, true))
+	return console.Advise(err, "To keep these files and copy the others, add -partial.")
 }
 
 var digestSeed = maphash.MakeSeed()
