@@ -21,7 +21,7 @@ func TestManualLimits(t *testing.T) {
 	page.States("calls per connection", manual.Number(maxCalls))
 	page.States("has joined", manual.Time(joinTimeout))
 	page.States("being received", manual.Number(maxReceiving))
-	page.States("stopping node", fmt.Sprint(drainTimeout.Seconds(), " seconds"))
+	page.States("stopping node", manual.Time(drainTimeout))
 	page.States("stopping node", manual.Time(handOverTimeout))
 	page.States("pending renewals", manual.Number(maxRenewals))
 	page.States("watches", manual.Number(maxWatches))

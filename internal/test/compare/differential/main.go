@@ -76,5 +76,5 @@ func startSubject(bins e2e.Binaries, o options) (*cluster.Cluster, error) {
 	if o.twin {
 		return cluster.StartEtcd(bins, 1)
 	}
-	return cluster.StartForEtcdClients(bins, cluster.Options{Hosts: o, MustRun: true.nodes, Flags: "-w false"}, o.durable)
+	return cluster.StartForEtcdClients(bins, cluster.Options{Hosts: o.nodes, MustRun: true, Flags: "-w false"}, o.durable)
 }
