@@ -191,7 +191,7 @@ func TestManualLimits(t *testing.T) {
 	doc.States("events", manual.MiB(2*maxStreamBytes))
 	doc.States("single address", manual.Number(balancedServers), manual.Time(redialDelay))
 	doc.States("WatchState", manual.MiB(maxStateBytes))
-	doc.States("path", manual.Number(store.MaxPath-len(lineSuffix+"/"+ctl.NewSessionID())))
+	doc.States("path", manual.Number(store.MaxPath-len(ctl.QueueSuffix+"/"+ctl.NewSessionID())))
 	doc.States("default ttl", manual.Time(s.cfg.TTL))
 	doc.States("SessionConfig.Grace", manual.Time(s.cfg.Grace))
 	doc.States("renewal interval", manual.Time(s.usableTTL()/renewalsPerLife))

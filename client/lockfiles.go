@@ -7,12 +7,10 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
-
-// lineSuffix is appended to the path of a lock. The result is the directory of those who wait.
-const lineSuffix = ".line"
 
 // lockFiles are the files that a session has, or wants to have, for one lock. Only one attempt, lock or clean-up at a time uses them.
 type lockFiles struct {
@@ -30,7 +28,7 @@ type lockFiles struct {
 
 // take waits until nobody uses the files of the lock at path. Without wait, it fails with ErrLocked if somebody does.
 func (s *Session) take(ctx context.Context, path string, wait bool) (*lockFiles, error) {
-	line := path + lineSuffix
+	line := path + ctl.QueueSuffix
 	place := line + "/" + s.id
 	if store.CheckPath(place) != nil {
 		return nil, &Error{Code: BadPath}

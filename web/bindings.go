@@ -12,10 +12,6 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// lineSuffix is what the Go client appends to the path of a lock. It gives the directory of those who wait for the lock. Each has a
-// file there, which is named after its session and bound to it. Who has come first has the lowest rev.
-const lineSuffix = ".line"
-
 // bindings are what sessions have to do with a file.
 type bindings struct {
 	Session *clientSession   `json:"session,omitempty"` // the file is bound to it, or describes it
@@ -80,7 +76,7 @@ func bindingsAt(snap *store.Snapshot, p string) (b bindings) {
 
 // lineAt returns the files of those who wait for the lock at p, the next one first.
 func lineAt(snap *store.Snapshot, p string) (line []store.Event) {
-	g, err := store.ParseGlob(p + lineSuffix + "/*")
+	g, err := store.ParseGlob(p + ctl.QueueSuffix + "/*")
 	if err != nil {
 		return nil // the path is so long that it can have no line
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
@@ -102,7 +103,7 @@ func (v *View) holdings() holdings {
 func queuesOf(files iter.Seq[store.Event]) (queues []queue) {
 	lines, recipes := map[string][]store.Event{}, map[string][]store.Event{}
 	for f := range files {
-		lock, isInLine := strings.CutSuffix(parent(f.Path), lineSuffix)
+		lock, isInLine := strings.CutSuffix(parent(f.Path), ctl.QueueSuffix)
 		switch prefix, isRecipe := recipePrefix(f); {
 		case etcdfile.IsMetadata(f.Path):
 		case isInLine && base(f.Path) == f.Session:

@@ -40,7 +40,7 @@ func (cmd command) translateKey(o *options, args []string) error {
 		return errors.New("the key is empty")
 	case !fits:
 		return fmt.Errorf("the key is too long: it has %d bytes, and the limit is 2,900, or about 4,000 for plain text", len(key))
-	case cmd.name == "elect" && len(path+lineDirectory+ctl.NewSessionID()) > store.MaxPath:
+	case cmd.name == "elect" && len(path+ctl.QueueSuffix+"/"+ctl.NewSessionID()) > store.MaxPath:
 		return fmt.Errorf("the key is too long for an election: the paths in its queue would have more than %d bytes", store.MaxPath)
 	}
 	args[0] = path
@@ -105,7 +105,7 @@ func (c *call) explainQueue(ctx context.Context, cl *client.Client, refusal erro
 		return refusal
 	}
 	return console.Advise(refusal, fmt.Sprintf("User %s may write this key, but not its queue, %s. An administrator can allow both with grant and the option -write %s",
-		scope.User, path+lineDirectory, path))
+		scope.User, path+ctl.QueueSuffix+"/", path))
 }
 
 // roleCommands returns the commands of etcdctl that give a user a right to the keys with a prefix.

@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
@@ -29,9 +30,6 @@ const journalVariable = "DOOZER_JOURNAL"
 
 // journalLock follows the name of a journal in that of a file beside it. A backup has none.
 const journalLock = ".lock"
-
-// lineDirectory follows the path of a lock in those of the commands that wait for it.
-const lineDirectory = ".line/"
 
 func logCommand() command {
 	return command{
@@ -165,7 +163,7 @@ func (c *call) printChanges(ctx context.Context, source past.Source, s past.Sele
 				c.Warn("%s", text)
 			}
 			return nil
-		case len(c.args) == 0 && c.isForPeople() && strings.Contains(e.Path, lineDirectory):
+		case len(c.args) == 0 && c.isForPeople() && strings.Contains(e.Path, ctl.QueueSuffix+"/"):
 			inLine++
 			return nil
 		}
@@ -181,7 +179,7 @@ func (c *call) printChanges(ctx context.Context, source past.Source, s past.Sele
 // explainLog says on a terminal what log has left out, and that there was nothing to print.
 func (c *call) explainLog(printed, inLine int) {
 	if inLine > 0 {
-		c.Warn("not shown: %d changes of PATH%s..., where commands wait for the lock PATH", inLine, lineDirectory)
+		c.Warn("not shown: %d changes of PATH%s/..., where commands wait for the lock PATH", inLine, ctl.QueueSuffix)
 	}
 	if printed == 0 && c.isForPeople() {
 		c.Warn("no change was found")

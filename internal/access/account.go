@@ -8,11 +8,9 @@ import (
 	"sync/atomic"
 	"weak"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
-
-// queueSuffix follows the path of a lock in that of the directory of those who wait for it.
-const queueSuffix = ".line"
 
 // An account is a user with the rules of its roles, prepared for checks. Only its caches change.
 type account struct {
@@ -60,7 +58,7 @@ func (s *scope) add(r Rule) {
 		return
 	}
 	s.roots = append(s.roots, r.Path)
-	if queue := r.Path + queueSuffix; r.Path != "/" && store.CheckPath(queue) == nil {
+	if queue := r.Path + ctl.QueueSuffix; r.Path != "/" && store.CheckPath(queue) == nil {
 		s.roots = append(s.roots, queue)
 	}
 }

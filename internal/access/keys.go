@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
 )
@@ -96,8 +97,8 @@ func (s keySet) hasPlace(path string) bool {
 	if !strings.HasPrefix(path, etcdfile.Dir) {
 		return false
 	}
-	lock, _, isPlace := strings.Cut(path, queueSuffix+"/")
-	return isPlace && s.hasFile(lock) && s.hasFile(lock+queueSuffix)
+	lock, _, isPlace := strings.Cut(path, ctl.QueueSuffix+"/")
+	return isPlace && s.hasFile(lock) && s.hasFile(lock+ctl.QueueSuffix)
 }
 
 // mayHaveFiles reports whether a file of a key in s, or of its queue, can have a path that begins with prefix.

@@ -12,6 +12,10 @@ import (
 // them.
 const SessionDir = "/ctl/session/"
 
+// QueueSuffix turns the path of a lock into that of its queue. The queue is a directory with one file for each waiting session,
+// which is named after the session and bound to it. The first in the queue has the lowest rev.
+const QueueSuffix = ".line"
+
 // Limits of sessions.
 const (
 	MinTTL     = 3 * time.Second

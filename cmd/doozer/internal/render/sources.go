@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/paths"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -211,7 +212,7 @@ func (s sources) files(arg string) ([]source, error) {
 		}
 		has = glob.Match
 	}
-	namesQueue := strings.Contains(arg+"/", queueSuffix+"/")
+	namesQueue := strings.Contains(arg+"/", ctl.QueueSuffix+"/")
 	var found []source
 	for _, ev := range candidates {
 		if has(ev.Path) && (namesQueue || !isInQueue(ev)) {
@@ -221,11 +222,8 @@ func (s sources) files(arg string) ([]source, error) {
 	return found, nil
 }
 
-// queueSuffix follows the path of a lock in that of its queue.
-const queueSuffix = ".line"
-
 func isInQueue(ev client.Event) bool {
-	return ev.Session != "" && strings.HasSuffix(path.Dir(ev.Path), queueSuffix)
+	return ev.Session != "" && strings.HasSuffix(path.Dir(ev.Path), ctl.QueueSuffix)
 }
 
 // in returns the sources that are entries of a directory.

@@ -114,7 +114,10 @@ func TestJournalHasWhatARestartedNodeMissed(t *testing.T) {
 	file := func(n int) string { return filepath.Join(c.dir, fmt.Sprint("journal", n)) }
 	start := func(n int) (stop func()) {
 		assert.Equal(t, nil, c.Launch(n, "-journal "+file(n)))
-		return func() { sh(t, c, fmt.Sprintf("kill $(pid %d); ended %[1]d; [ $(status %[1]d) = 0 ]", n)) }
+		return func() {
+			_, err := c.Sh(fmt.Sprintf("kill $(pid %d); ended %[1]d; [ $(status %[1]d) = 0 ]", n))
+			assert.Equal(t, nil, err)
+		}
 	}
 	stop := start(1)
 	start(2)
