@@ -42,6 +42,9 @@ type testCluster struct {
 func startCluster(t *testing.T, config peer.Config, isProtected bool) *testCluster {
 	c := &testCluster{t: t, dir: t.TempDir(), isProtected: isProtected}
 	c.serve(config)
+	if !config.KeepLevel {
+		c.mustRun("upgrade") // otherwise the node may record its level in the middle of a test
+	}
 	return c
 }
 
@@ -135,7 +138,6 @@ func (c *testCluster) putKey(key, value string, lease int64) {
 }
 
 func (c *testCluster) propose(op keyspace.Op) {
-	c.mustRun("upgrade")
 	done := make(chan error, 1)
 	err := c.node.ProposeKeys(c.t.Context(), nil, keyspace.Do(op), func(_ *keyspace.Result, err error) { done <- err })
 	assert.Equal(c.t, nil, err)
