@@ -17,18 +17,13 @@ import (
 // Explain a mistake in words where that is enough. The user then edits the original line, which keeps its pipe, its
 // sudo and its variables. Suggest a line only if it has something that is hard to find, such as a rev.
 
-var (
-	// connectionOptions are repeated in every suggestion.
-	connectionOptions = []string{"tls", "tlsca", "tlscert", "tlskey", "tlsname"}
-
-	// scopeOptions are repeated in a suggestion of the same command. They mean something else for other commands.
-	scopeOptions = []string{"n", "journal", "etcd"}
-)
+// scopeOptions are repeated in a suggestion of the same command. They mean something else for other commands.
+var scopeOptions = []string{"n", "journal", "etcd"}
 
 // suggest returns a command line for the same cluster, quoted for a shell. The caller must print nothing after it on
 // the same line, and needs a row in TestSuggestionsAreSafeToPaste.
 func (c *call) suggest(command string, args ...string) string {
-	words := slices.Concat([]string{c.Name, command}, c.clusterOptions(), c.repeatOptions(connectionOptions))
+	words := slices.Concat([]string{c.Name, command}, c.clusterOptions(), c.connectionOptions())
 	if command == c.command {
 		words = append(words, c.repeatOptions(scopeOptions)...)
 	}
@@ -61,6 +56,21 @@ func (c *call) clusterOptions() []string {
 		cluster.Secret = nil // the pasted command finds it: see secretOfReplacedURI
 	}
 	return []string{"-a", redactedURI(cluster)}
+}
+
+// connectionOptions returns the TLS options in effect, including those from the environment. A variable may have been
+// set for one command only, and without TLS the pasted command would send its secret in plain text.
+func (o *options) connectionOptions() []string {
+	var unset []string // typed only to override a variable
+	if !o.tls.on {
+		unset = append(unset, "tls")
+	}
+	for _, option := range o.tls.texts() {
+		if *option.value == "" {
+			unset = append(unset, option.name)
+		}
+	}
+	return append(o.tls.args(), o.repeatOptions(unset)...)
 }
 
 // repeatOptions returns those of the named options that the user has typed, with their values.

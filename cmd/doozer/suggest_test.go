@@ -154,6 +154,8 @@ func TestMistakesAreExplainedInWords(t *testing.T) {
 	for typed, want := range map[string]string{
 		"rm -r ''":                            "del -r DIRECTORY",
 		"del -r ''":                           "BAD_PATH",
+		"del -r /app//a":                      "names may contain",
+		"del -r app/a/..":                     "names may contain",
 		"del -r -n /app /b":                   "Unexpected argument /b",
 		"del -etcd --prefix /app/":            "etcdctl del --prefix",
 		"del /app -1":                         "del -r without REV",
@@ -179,6 +181,9 @@ func TestSuggestionsAndPromptsNameTheCluster(t *testing.T) {
 		{"", "", "-a 127.0.0.1:8046", "Server: 127.0.0.1:8046"},
 		{"DOOZER_URI=a,::1&sk=hush", "", "-a 'a:8046,[::1]:8046'", "Server: a:8046, [::1]:8046"},
 		{"DOOZER_TLS=1", "-tls=false -a doozer:?sk=hush&ca=a", "-a 'a:8046&sk=SECRET' -tls=false", "Server: a:8046"},
+		{"DOOZER_TLS=1", "-a a&sk=hush", "-a 'a:8046&sk=SECRET' -tls", "Server: a:8046"},
+		{"DOOZER_TLSCA=ca.pem", "-a a -tlsname n", "-a a:8046 -tlsca ca.pem -tlsname n", "Server: a:8046"},
+		{"DOOZER_TLSCA=ca.pem", "-a a -tlsca=", "-a a:8046 -tlsca ''", "Server: a:8046"},
 		{"DOOZER_BOOT_URI=ns&sk=hush", "-a doozer:?cn=c", "-a 'doozer:?cn=c' -b 'ns:8046&sk=SECRET'", "Cluster: c, from the DzNS at ns:8046"},
 	} {
 		e := env{environ: []string{row.environ}, args: strings.Fields(row.typed + " status")}
