@@ -178,7 +178,7 @@ func (c Config) Validate() error {
 	case c.Logger == nil:
 		return errors.New("server: a logger is required")
 	case c.ROSecret != "" && c.RWSecret == "":
-		return errors.New("server: the reading secret (DOOZER_ROSECRET) without the administrator's secret" +
+		return errors.New("server: the read-only secret (DOOZER_ROSECRET) without the administrator's secret" +
 			" (DOOZER_RWSECRET) would let everybody write: set both, or only the administrator's secret")
 	case c.MaxValue < 0 || c.MaxValue > MaxMaxValue:
 		return fmt.Errorf("server: a value limit of %d bytes, which is not 1 to %d", c.MaxValue, MaxMaxValue)

@@ -169,7 +169,7 @@ func (c Config) Validate() error {
 	case c.Node == nil:
 		return errors.New("web: a node is required")
 	case c.ROSecret != "" && c.RWSecret == "":
-		return errors.New("web: the reading secret needs the administrator's secret")
+		return errors.New("web: the read-only secret needs the administrator's secret")
 	case c.MaxStreams < 0:
 		return fmt.Errorf("web: %d streams: must not be negative", c.MaxStreams)
 	case c.MaxValue < 0:

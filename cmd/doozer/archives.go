@@ -54,18 +54,17 @@ func backupCommand() command {
 		name:    "backup",
 		args:    []string{"[FILE]"},
 		summary: "write all files of the cluster to one local file",
-		help: `Writes all files, as of one rev, to the local FILE, and prints on standard error how many they
-are. FILE is replaced when the new backup is complete and on the disk; until then, and after
-an error, it stays as it is. If it has files of another cluster, as after a total loss, it is
-kept as FILE.ID, with the id of that cluster. Without FILE, or with -, the backup goes to
-standard output.
+		help: `Writes all files, as of one rev, to the local FILE, and prints their number on standard error. FILE
+is replaced when the new backup is complete and on the disk; until then, and after an error, it
+stays as it is. If it has files of another cluster, as after a total loss, it is kept as FILE.ID,
+with the id of that cluster. Without FILE, or with -, the backup goes to standard output.
 
 With the token of a user, the backup has only what that user may read. It records and prints this
 scope, and does not replace a FILE that has more.
 
-restore writes the files back, and inspect shows what is in FILE. Keep backups on another host
-than those of the cluster: run backup there, and name a host of the cluster with -a. A pipe to that
-host would empty the last backup when no server answers.`,
+restore writes the files back, and inspect shows what is in FILE. Keep backups on a host outside the
+cluster: run backup there, and name a host of the cluster with -a. Do not redirect the output over
+the previous backup: if no server answers, that leaves an empty file.`,
 		example: `$ doozer -a db1:8046 backup /var/backups/doozer
 12 files with 3410 bytes, as of rev 1207.`,
 		options: []string{"r", "stale"},
@@ -88,15 +87,16 @@ with -, they go to standard output, also as JSON.
 -format writes only names and values, for other programs, to TARGET or to standard output:
 
   json     one nested object of strings
-  dotenv   lines NAME=VALUE, which sh and import read alike. No value runs as a command
+  dotenv   lines NAME=VALUE, which sh and import parse identically. No value runs as a command
 
-Compose, systemd, Node.js and python-dotenv read dotenv alike, too, unless a value has $, \, or an
-apostrophe together with " or a backtick. docker run --env-file keeps the quotes.
+Compose, systemd, Node.js and python-dotenv also parse it the same way, unless a value has $, \, or
+an apostrophe together with " or a backtick. docker run --env-file keeps the quotes.
 
-import reads both formats back. If one cannot hold a name or a value, the error names the file.
+import reads both formats back. If a format cannot represent a name or a value, the error names the
+file.
 
 /ctl, which belongs to the servers, is left out, and so are the files of sessions: a copied lock
-would have no owner who frees it.`,
+would have no owner to release it.`,
 		example: `$ doozer export / copy
 $ doozer export -json / copy.json
 $ doozer export -format dotenv /env/web
@@ -126,7 +126,7 @@ func importCommand() command {
 		args:    []string{"PATH", "[SOURCE]"},
 		summary: "copy local files, or the output of export, to a directory",
 		help: `Copies all files in and below the local directory SOURCE to the directory PATH. A link to a
-file counts as that file. Links to directories and what is no regular file are left out, with a
+file counts as that file. Links to directories and special files are skipped, with a
 warning. So is the data of version control, such as .git, but only a terminal and -n mention it.
 SOURCE may also be a file, or - for standard input, and may be compressed with gzip. It is the
 output of export -json, or has one of these formats:
@@ -139,18 +139,18 @@ output of export -json, or has one of these formats:
   consul       the output of "consul kv export"
   pairs        a JSON list like [{"key": "port", "value": "8080"}]
 
-Without -format, the extension or the content decides, and standard error names the format. If
-that is not certain, nothing is written. An object, a table or a section becomes a directory, and
-each other value a file, as it is written: no, 010 and 1.10 stay so. A list becomes JSON. import
-never runs a command and never reads the environment. Where programs read a line differently,
-it warns or refuses. Of a file with several documents, as Spring has them, -document 2 takes the
-second.
+Without -format, the extension or the content decides, and standard error names the format. If that
+is not certain, nothing is written. An object, a table or a section becomes a directory, and each
+other value a file, as it is written: values such as no, 010 and 1.10 are not converted. A list
+becomes JSON. import never runs a command and never reads the environment. Where programs read a
+line differently, it warns or refuses. If a file contains several documents, as Spring's files may,
+-document 2 selects the second.
 
 The slashes in a key separate the names of directories. /etcd/kv takes any key: there, clients of
-doozerd -etcd find it. Left out are keys with a lease, and the locks and folders of Consul.
+doozerd -etcd find it. Keys with a lease are skipped, as are Consul's locks and folders.
 
-First, all names and sizes are checked: if the store cannot have some files, they are listed and
-nothing is written, or with -partial only the others. On a terminal, it asks. Nothing is written
+First, all names and sizes are checked: if some files cannot be stored, they are listed and nothing
+is written. With -partial, the valid files are written. On a terminal, it asks. Nothing is written
 either if the quota has no room for all files, or the user may not write one of them.
 
 Files that already have the right content are not written again, so after a failure just repeat
@@ -158,13 +158,13 @@ the command. /ctl, which belongs to the servers, is left out. Up to 256 changes,
 together, happen in one atomic step. undo takes an import back.
 
 Files that are only in the store stay. With -delete they are deleted, so that PATH equals SOURCE.
-The exit status is 1 if somebody else has prevented that meanwhile. -delete leaves the files of
+The exit status is 1 if a concurrent write prevents that. -delete leaves the files of
 sessions and leases, and refuses an empty SOURCE. If the store has files where a link or a key of
 SOURCE is left out, nothing is changed. With -partial, these files stay.
 
 SOURCE may be the URL of a running etcd if PATH is /etcd/kv. Then import copies all keys of one
 revision, all leases with their ids and the time that they have left, and all users and roles, but
-no passwords. It signs in by the variables ETCDCTL_USER (root:PASSWORD), ETCDCTL_PASSWORD,
+no passwords. It authenticates with the variables ETCDCTL_USER (root:PASSWORD), ETCDCTL_PASSWORD,
 ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY. It refuses to copy a protected etcd into a cluster
 that anybody may read. At the end it compares both, and fails if keys differ. -delete also deletes
 the keys that only the cluster has.
@@ -270,7 +270,7 @@ func journalCommand() command {
 log shows the changes. After a power cut of all servers, doozerd -recover FILE starts with the data.
 
 doozerd -journal FILE does the same without another process. This command is for hosts without a
-server. It is a client, so it needs a secret and -tlsca if others need them.
+server. It is a client, so it needs a secret and -tlsca if the cluster requires them.
 
 FILE begins with the state of the cluster. When it has grown, a new FILE begins, and the old one is
 called FILE.REV. Old ones are deleted after the time of -maxage, and earlier if all together are

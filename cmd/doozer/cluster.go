@@ -106,8 +106,9 @@ func versionCommand() command {
 	return command{
 		name:    "version",
 		summary: "print the version of doozer",
-		help: `Prints the version of doozer itself, as -v does, and behind -g its commit, if the build has
-recorded that. status has the version of each server, and with -json the commit of the one asked.`,
+		help: `Prints the version of doozer itself, as -v does, followed by -g and the commit, if the build
+recorded one. status has the version of each server, and with -json the commit of the connected
+server.`,
 		example: "$ doozer version\ndoozer " + version.Version + "-g0123456789ab",
 		run:     printVersion,
 	}

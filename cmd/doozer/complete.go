@@ -29,7 +29,7 @@ func completionCommand() command {
 		args:    []string{"SHELL"},
 		summary: "print the completion script for bash, zsh or fish",
 		help: `Prints a script with which SHELL completes commands, options, and the paths in the
-cluster. SHELL is bash, zsh or fish. Add this line to the file of your shell:
+cluster. SHELL is bash, zsh or fish. Add this line to your shell's startup file:
 
   bash  ~/.bashrc                    source <(doozer completion bash)
   zsh   ~/.zshrc, after compinit     source <(doozer completion zsh)

@@ -231,10 +231,10 @@ func reason(err error) string {
 		{client.ErrNoEnt, "there is no such file or directory"},
 		{client.ErrUnknownVerb, "the server does not know this request yet: all servers need release 1.2.0 or later"},
 		{client.ErrNoSession, "there is no such session, or it was marked to end: sessions lists them"},
-		{client.ErrBadPath, "a path is / or like /a/b; names have letters, digits and . - _ : @ + = , ~ %, but in /ctl only letters, digits, . and -"},
-		{client.ErrBadGlob, "a glob is a path that may also contain * and ?"},
+		{client.ErrBadPath, "a path must be / or have the form /a/b; names may contain letters, digits and . - _ : @ + = , ~ % (in /ctl, only letters, digits, dots and hyphens)"},
+		{client.ErrBadGlob, "a glob begins with a slash, like a path, and may contain * and ? as wildcards"},
 		{client.ErrTooLate, "the server's history no longer has that rev: use a later one"},
-		{client.ErrReadOnly, "only observers were reached. doozer status shows the voters: name one in the URI, or start one again if all have ended"},
+		{client.ErrReadOnly, "only observers were reached. doozer status shows the voters: name one in the URI, or restart one if all have stopped"},
 	} {
 		if errors.Is(err, known.answer) {
 			return known.why
@@ -254,7 +254,7 @@ func whyDenied(reason string) string {
 // otherPath returns the path that was probably meant, "" if there is none.
 func otherPath(name string, err error) string {
 	if meant := absolute(name); errors.Is(err, client.ErrBadPath) && meant != name {
-		return "a path is / or like /a/b. Did you mean " + meant + "?"
+		return "a path must have the form /a/b. Did you mean " + meant + "?"
 	}
 	return ""
 }
@@ -282,20 +282,20 @@ func connectionHint(err error) string {
 	case errors.As(err, &notTLS):
 		return "The server does not use TLS: leave out the -tls options."
 	case errors.As(err, &unknown):
-		return "If you trust the server, give -tlsca its certificate, or that of its authority."
+		return "If you trust the server, pass its certificate or its CA's certificate with -tlsca FILE."
 	case errors.As(err, &hostname):
 		return "If this is the right server, use a name from each server's certificate as its address. " +
 			"Use -tlsname only for a name that all certificates have."
 	case refusesCertificate(err):
-		return "The server requires a certificate that it trusts: give -tlscert and -tlskey."
+		return "The server requires a certificate that it trusts: pass -tlscert and -tlskey."
 	case errors.As(err, &dial) && timedOut(err):
 		return "Is that the client port of doozerd (8046 by default)? A firewall may also block it."
 	case errors.As(err, &dial) && socket.ClosedByServer(err):
 		return "The server may still be joining its cluster, or it does not use TLS."
 	case errors.As(err, &resolve):
-		return "Check the name, the name servers and /etc/hosts. To reach another cluster, give -a or " + uriVariable + "."
+		return "Check the name, the name servers and /etc/hosts. To reach another cluster, set -a or " + uriVariable + "."
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "Is doozerd running there? To reach another cluster, give -a or " + uriVariable + "."
+		return "Is doozerd running there? To reach another cluster, set -a or " + uriVariable + "."
 	}
 	return ""
 }

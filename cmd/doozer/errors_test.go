@@ -83,11 +83,11 @@ func TestReportServerError(t *testing.T) {
 		stderr string
 	}{
 		{&client.Error{Code: client.Other, Detail: "permission denied"}, "Error: OTHER: permission denied\n/x: the secret or token does not allow this: .*&sk=SECRET.*\n"},
-		{&client.Error{Code: client.Other, Detail: "invalid glob pattern: x"}, "Error: OTHER: invalid glob pattern: x\n/x: a glob is a path .*\n"},
+		{&client.Error{Code: client.Other, Detail: "invalid glob pattern: x"}, "Error: OTHER: invalid glob pattern: x\n/x: a glob begins with a slash.*\n"},
 		{&client.Error{Code: client.Other, Detail: "outcome unknown: x"}, "Error: OTHER: outcome unknown: x\nThe write of /x may have happened, .* If you repeat it .*\n"},
-		{&client.Error{Code: client.BadPath}, "Error: BAD_PATH\n/x: a path is / or .*\n"},
+		{&client.Error{Code: client.BadPath}, "Error: BAD_PATH\n/x: a path must be / or .*\n"},
 		{console.WithPath("/a_b", &client.Error{Code: client.BadPath}), "Error: BAD_PATH\n/a_b: servers before release 1\\.2\\.0 .*\n"},
-		{console.WithPath("/ctl/a_b", &client.Error{Code: client.BadPath}), "Error: BAD_PATH\n/ctl/a_b: a path is / or .*\n"},
+		{console.WithPath("/ctl/a_b", &client.Error{Code: client.BadPath}), "Error: BAD_PATH\n/ctl/a_b: a path must be / or .*\n"},
 		{&client.Error{Code: client.TooLate}, "Error: TOO_LATE\n/x: .* use a later one\\.\n"},
 		{&client.Error{Code: client.ReadOnly}, "Error: READONLY\n/x: only observers were reached\\. doozer status .*\n"},
 		{&client.Error{Code: client.IsDir}, "Error: ISDIR\n/x: this is a directory.*\n"},
@@ -175,7 +175,7 @@ func TestRefusalAtTheDefaultAddressShowsAQuotedURI(t *testing.T) {
 	c := &call{options: defaultOptions(env{})}
 	assert.T(t, strings.HasSuffix(hint(c.explainAccess(refused)), " export DOOZER_URI='HOST:PORT&sk=SECRET'"))
 	c.uri = "doozer:?ca=10.0.0.1:8046"
-	assert.Equal(t, "Is doozerd running there? To reach another cluster, give -a or DOOZER_URI.", hint(c.explainAccess(refused)))
+	assert.Equal(t, "Is doozerd running there? To reach another cluster, set -a or DOOZER_URI.", hint(c.explainAccess(refused)))
 }
 
 func TestRefusedTokenIsReportedOnceAmidAnOutage(t *testing.T) {

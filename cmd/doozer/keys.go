@@ -71,7 +71,7 @@ func (c *call) warnIfNoKey(path string, cmd command) {
 	if strings.HasPrefix(key, "-") {
 		name = "-- " + name
 	}
-	c.Warn("%s is no key, so clients of etcd will not find it. Use %s with -etcd %s in place of the path, and add a leading slash if the key has one",
+	c.Warn("%s is not a key, so clients of etcd will not find it. Use %s with -etcd %s in place of the path, and add a leading slash if the key has one",
 		path, cmd.name, name)
 }
 

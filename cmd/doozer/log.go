@@ -44,10 +44,10 @@ On a terminal, with -who and with -json, it adds the author of the change: the u
 of the client. The user is admin for the administrator's secret, and - without a secret. Both are -
 if the change has no author, as when the cluster itself has made it.
 
-The changes come from the server: from its history, and before that from its journal. What it lacks
-comes from the other given servers. A user sees those of the files that it may read now. Standard
-error says which changes are missing. With -journal or DOOZER_JOURNAL, they come from that file on
-this host, and no server is needed.
+The changes come from the server: from its history, and before that from its journal. Changes that
+it lacks come from the other servers in the URI. A user sees only the changes of files that the user
+may currently read. Standard error says which changes are missing. With -journal or DOOZER_JOURNAL,
+they come from that file on this host, and no server is needed.
 
 -since begins at a TIME, and -until ends before one: 2026-12-21, 2026-12-21T02:40, 02:40, yesterday,
 today, 3h or 2d.

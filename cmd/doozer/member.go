@@ -19,14 +19,15 @@ func memberCommand() command {
 		name:    "member",
 		args:    []string{"ACTION", "[HOST]..."},
 		summary: "add, remove or replace a host",
-		help: `Changes the voters and, with -durable, the disks of the quorum. Nothing is restarted.
+		help: `Changes the voters and, with -durable, the journals that count toward the quorum. Nothing is
+restarted.
 
   member add NEW
   member remove OLD
   member replace OLD NEW
   member list             the same as status
 
-A host is the address of its -l, or its id. Start doozerd on NEW with the options of the others,
+Name a host by its -l address, or by its id. Start doozerd on NEW with the options of the others,
 and the new list in -a. OLD may be down.
 
 The command says what it waits for, and returns when the change is complete. If it is
@@ -44,8 +45,8 @@ func upgradeCommand() command {
 		name:    "upgrade",
 		summary: "complete an upgrade: raise the level of the cluster",
 		help: `Turns on the features that need release 1.3.0 or later on all members. Afterwards, releases before
-1.3.0 can neither join nor read the journals, and the level cannot be lowered. It fails if a member
-is too old. A new cluster does not need it.`,
+1.3.0 can neither join nor read the journals, and the cluster feature level cannot be lowered. It
+fails if a member is too old. A new cluster does not need it.`,
 		example: `$ doozer upgrade
 the cluster is at level 3`,
 		options: []string{"json"},

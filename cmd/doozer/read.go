@@ -19,15 +19,15 @@ func getCommand() command {
 		name:    "get",
 		args:    []string{"PATH"},
 		summary: "print a file",
-		help: `Prints the body of the file PATH, without adding a line feed. If there is no such file,
-it prints nothing and the exit status is 0. Rev 0 in get -json tells it from an empty
-one. On a terminal, doozer ends the last line, says if there is no such file, and shows control
-characters as text, such as \u001b.
+		help: `Prints the body of the file PATH, without adding a line feed. If there is no such file, it prints
+nothing and the exit status is 0. To distinguish a missing file from an empty one, use -json: a
+missing file has rev 0. On a terminal, doozer ends the last line, says if there is no such file, and
+shows control characters as text, such as \u001b.
 
-Like all commands, get sees every write that was acknowledged before it began, because the
-server first asks a quorum of the voters. If no server can do so within a second, one answers
-from what it has, and a line on standard error says that this may be old. With -latest, get fails
-instead. With -stale, the server asks nobody.`,
+Like all commands, get sees every write that was acknowledged before it began, because the server
+first asks a quorum of the voters. If no server can do so within a second, one answers from its
+local copy, and standard error warns that the value may be stale. With -latest, get fails instead.
+With -stale, the server does not contact the voters.`,
 		example: `$ doozer get /message
 hello, world`,
 		options: []string{"r", "latest", "json", "stale", "etcd"},
@@ -109,8 +109,8 @@ func lsCommand() command {
 		name:    "ls",
 		args:    []string{"[PATH]"},
 		summary: "list the entries of a directory",
-		help: `Prints the names in the directory PATH, or else in /, one per line. Those of directories end
-with a slash. find also lists what is below them, and show prints the files.`,
+		help: `Prints the names in the directory PATH, or else in /, one per line. Directory names end with a
+slash. find also lists what is below them, and show prints the files.`,
 		example: `$ doozer ls /config
 app.conf
 db/`,

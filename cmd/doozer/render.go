@@ -57,8 +57,8 @@ standard input and in the file $DOOZER_FILE, which has the extension of FILE. -r
 start, and after each replacement. Either is killed after 10 minutes. After a failure, doozer tries
 again every 10 seconds.
 
-$DOOZER_FILE of -check is beside FILE. A server that watches that directory may load it, even if
-the check fails. Then render to another directory, and let -reload put a copy in place.
+$DOOZER_FILE is in the same directory as FILE. A server that watches that directory may load it,
+even if the check fails. Then render to another directory, and let -reload put a copy in place.
 
 With -collect 5s, FILE is replaced at most every 5 seconds, however many services register.`,
 		example: `$ cat hosts.tmpl

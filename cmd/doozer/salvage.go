@@ -14,15 +14,15 @@ func salvageCommand() command {
 		name:    "salvage",
 		args:    []string{"FILE"},
 		summary: "accept the loss of a disk quorum: continue from one journal",
-		help: `The last resort if most disks of a durable cluster are damaged or gone. It makes the readable
-part of the journal FILE the data of the cluster. Acknowledged writes after that are lost, all
-files get a new rev, and locks are suspended for 72 seconds.
+		help: `The last resort if most journal directories of a durable cluster are damaged or lost. It makes the
+readable part of the journal FILE the data of the cluster. Acknowledged writes after that are lost,
+all files get a new rev, and locks are suspended for 72 seconds.
 
 Stop doozerd on all hosts. Compare their journals with -n, which changes nothing. Run the
-command on one host only: that with the highest rev. Then start all hosts as usual.
+command on one host only: the one with the highest rev. Then start all hosts as usual.
 
-Make sure that the missing disks never return: they could form a second cluster. The old file
-is kept as FILE.before-salvage. On a terminal, the command asks first.`,
+Make sure that the missing journals are never used again: they could form a second cluster. The old
+file is kept as FILE.before-salvage. On a terminal, the command asks first.`,
 		example: `$ doozer salvage /var/lib/doozer/journal
 /var/lib/doozer/journal is readable up to rev 1207, written 2026-03-01T02:00:00Z`,
 		options: []string{"n"},

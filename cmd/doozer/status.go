@@ -40,7 +40,7 @@ voter.
 
 Below the table are the journals that follow this server (see journal). If writes wait for disks
 (see set -sync), each disk follows, with the time of its last fsync. A voter says how many more
-hosts may fail. Then come the problems, and what helps. If there are any, the exit status is 2.
+hosts may fail. Problems and their remedies follow. If there are any problems, the exit status is 2.
 Advice for the operator may follow, which does not change the exit status. From 80 % of the
 quota on, an administrator also sees the largest directories.
 

@@ -138,7 +138,7 @@ func (c *call) readChanges(ctx context.Context) (changes []change, err error) {
 		if err != nil {
 			err = fmt.Errorf("%s %d: %w", unit, i+1, err)
 			if len(c.args) > 0 && !strings.Contains(line, " ") {
-				err = console.Advise(err, "Put each change into quotes, as in 'put PATH VALUE' 'del PATH REV'.")
+				err = console.Advise(err, "Quote each change, as in 'put PATH VALUE' 'del PATH REV'.")
 			}
 			return nil, err
 		}

@@ -39,7 +39,8 @@ times, undo asks for a rev.
 It prints the difference first. On a terminal, it then asks; with -n, it stops there. If one of the
 files changes after that, nothing is written, and the exit status is 1. Up to 256 files, of 1 MiB
 together, change in one transaction. More take several: rights, the quota and conflicts are checked
-first. Only a write of somebody else between two of them stops the rest.
+first. If another client makes a conflicting write between two transactions, the remaining ones are
+not applied.
 
 The old state comes from the server: from its history, and before that from its journal. If no
 given server has it, it comes from the journal of -journal or DOOZER_JOURNAL, or from one that

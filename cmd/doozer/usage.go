@@ -28,8 +28,8 @@ Environment:
   DOOZER_BOOT_URI  the DzNS, unless -b is given
   DOOZER_JOURNAL   the journal for log and undo, unless -journal is given
   DOOZER_RWSECRET  the administrator's secret, unless the URI has a secret or a token
-  DOOZER_ROSECRET  the reading secret, unless the URI has one or the server accepts DOOZER_RWSECRET
-  DOOZER_TLSCA     the value of -tlsca; so each option for TLS has a variable
+  DOOZER_ROSECRET  the read-only secret, unless the URI has one or DOOZER_RWSECRET is accepted
+  DOOZER_TLSCA     the value of -tlsca; the other TLS options have similar variables
 A URI is 'HOST:PORT,HOST:PORT&sk=SECRET', or in full 'doozer:?ca=HOST:PORT&ca=HOST:PORT&sk=SECRET'.
 The shell needs the quotes. For a server of this host, 'sk=SECRET' is enough.
 Other users can see the arguments of a process, so put a URI with a secret into the environment.
@@ -37,8 +37,8 @@ Other users can see the arguments of a process, so put a URI with a secret into 
 Exit status:
   0    done
   1    the rev of the file does not allow the write (REV_MISMATCH)
-  2    any other error, also a wrong option or value
-  75   others have the lock
+  2    any other error, including an invalid option or value
+  75   another process holds the lock
   124  the lock was lost, so the program was killed
   126  the program to run is not executable
   127  no such command, or a wrong number of arguments

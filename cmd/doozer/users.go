@@ -20,12 +20,12 @@ func grantCommand() command {
 		name:    "grant",
 		args:    []string{"USER"},
 		summary: "let a user read or write below some paths; print its token",
-		help: `Lets USER read below each path of -read, and read and write below each path of -write. A path
-includes the keys of etcd that look like it. With -admin, USER is an administrator: it may do all
-that the administrator's secret allows to a client, under its own name. etcd's clients know this
+		help: `Lets USER read below each path of -read, and read and write below each path of -write. A path such
+as /app also covers etcd keys such as /app/port. With -admin, USER is an administrator: it may do
+all that the administrator's secret allows to a client, under its own name. etcd's clients know this
 right as the role root. grant needs the administrator's secret, or the token of an administrator.
 
-For a new user, it prints a token, which goes where a secret goes: 'HOST:PORT&sk=TOKEN'. The
+For a new user, it prints a token, which clients use in place of a secret: 'HOST:PORT&sk=TOKEN'. The
 token cannot be shown again. -new-token replaces it at once. With -keep-old, the old token stays
 valid for that time, so that programs can change over. A user has at most one old token. With
 -cert, a verified client certificate whose common name is USER is enough, and a new user gets no
@@ -51,7 +51,7 @@ func revokeCommand() command {
 With -admin, USER is no longer an administrator. Each path must be one that users lists for
 USER. If a wider rule would still give the right, revoke changes nothing, and names that rule.
 
-Only what needs a lost right ends. Such watches are cancelled, and no such write is applied after
+Watches that need a revoked right are cancelled, and no write that needs it is applied after
 revoke has returned. A session or lease with a file that USER may not write any more expires after
 its ttl, with all its files. The other files of a deleted user stay.`,
 		example: "$ doozer revoke billing",
@@ -65,7 +65,7 @@ func usersCommand() command {
 	return command{
 		name:    "users",
 		summary: "list the users and their rights",
-		help: `Prints a line for each user: its name, how it proves who it is, and the paths that it may read
+		help: `Prints a line for each user: its name, how it authenticates, and the paths that it may read
 and write. Roles are those of etcd: "etcdctl role get" shows them. The command needs the
 administrator's secret, or the token of an administrator.`,
 		example: "$ doozer users\nbilling  token  write /billing, read /shared",

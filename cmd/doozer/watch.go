@@ -31,10 +31,10 @@ cluster, and an error.
 In a GLOB, ? stands for one byte of a name, * for any number of them, and ** for any
 number of bytes, slashes included.
 
-If the server fails or loses its quorum, doozer continues at another member. If none works,
-standard error says so. doozer exits with an error if all hosts refuse connections for 10
-seconds, or if the servers that answer are a new cluster without the old data. For a durable
-cluster, or for the network, it waits as long as that takes to return.`,
+If the server fails or loses its quorum, doozer continues at another member. If none works, standard
+error says so. doozer exits with an error if all hosts refuse connections for 10 seconds, or if the
+servers that answer are a new cluster without the old data. If the cluster is durable, or the
+network is down, doozer waits indefinitely for the servers to return.`,
 		example: `$ doozer wait -t 1m '/ctl/cal/*'
 /ctl/cal/1 57 set 16
 TT6N4GSNJCGJUYTE`,
@@ -72,10 +72,10 @@ func watchCommand() command {
 Changes are printed immediately and in order, as records: see wait. If GLOB is the path
 of a directory, that means all files below it. For a rev in the future, and -resume, see wait.
 
-With -state, the files that match come first, as if each had just been set. So the output
-always has what a copy of these files needs. No change is missing between the two. If the watch
-falls so far behind that changes are lost, it warns, and prints how the files differ now:
-first those that are deleted, then those that are new or changed.
+With -state, the files that match come first, as if each had just been set. No change is missed
+between that list and the changes that follow, so the output is enough to maintain a copy of the
+files. If the watch falls so far behind that changes are lost, it warns, and prints how the files
+differ now: first those that are deleted, then those that are new or changed.
 
 With -exec CMD, the shell runs CMD for each change, one after the other, with the body on
 standard input and these variables:
@@ -95,7 +95,7 @@ standard error says so. The watch exits with an error if
   - without -state, no server has the next change of these files any more (TOO_LATE), or
   - the servers that answer are a new cluster without the old data.
 
-With -exec, the last case is no error: doozer runs CMD for each file that matches and
+With -exec, the last case is not an error: doozer runs CMD for each file that matches and
 exists, and then for each change.`,
 		example: `$ doozer watch '/ctl/cal/*'
 $ doozer watch -state -exec 'echo "$DOOZER_PATH: $(cat)"' '/config/**'`,

@@ -47,7 +47,7 @@ can see the arguments of a process, so write a secret with set.`,
 }
 
 // textAdvice is for somebody who calls set as put.
-const textAdvice = "To write a text without a revision check, use put PATH VALUE."
+const textAdvice = "To write a literal value without a revision check, use put PATH VALUE."
 
 // fileMeant returns the local file that a person may have meant with a text: @ and its name, as for consul, or at a
 // terminal its name. Scripts often store the names of files.
@@ -69,14 +69,14 @@ func setCommand() command {
 		summary: "set a file from standard input or FILE if it has not changed since REV",
 		help: `Sets the file PATH to the content of the local FILE, or else of standard input, and prints
 its new rev. If the file has changed since REV, nothing is written and the exit status is
-1. REV 0 means that the file must not exist. With REV -1, it is set in any case. A missing file
+1. REV 0 means that the file must not exist. With REV -1, it is set unconditionally. A missing file
 passes every REV, so a file that was deleted since REV is created again.
 
 In a script, use FILE rather than a pipe: if the program before the pipe fails, standard
 input is empty, and doozer writes an empty file. It then prints a warning, unless REV is
 exactly the rev of the file, or is -1 and no content is lost.
 
-With -sync, doozer exits when a quorum has the change on disk: no power cut takes it back.
+With -sync, doozer exits when a quorum has the change on disk: the change then survives a power cut.
 Each host needs doozerd -journal FILE. If the disks take longer than
 10 seconds, the exit status is 2, but the file is written.`,
 		example: `$ echo "hello again" | doozer set /message 9
@@ -193,7 +193,7 @@ func touchCommand() command {
 		name:    "touch",
 		args:    []string{"PATH"},
 		summary: "give a file a new rev, or create an empty one",
-		help: `Sets the file PATH to the body that it has. So it gets a new rev, and clients that wait for
+		help: `Sets the file PATH to its current content. The file gets a new rev, and clients that wait for
 a change are notified. If there is no such file, an empty one is created. If another client
 changes the file at the same moment, nothing is written and the exit status is 1.
 
@@ -219,9 +219,9 @@ func delCommand() command {
 		name:    "del",
 		args:    []string{"PATH", "REV"},
 		summary: "delete a file if it has not changed since REV",
-		help: `Deletes the file PATH, and directories above it that become empty. If the file has
-changed since REV, nothing is deleted and the exit status is 1. With REV -1, it is
-deleted in any case. It is no error if there is no such file: txn can check for one.`,
+		help: `Deletes the file PATH, and directories above it that become empty. If the file has changed since
+REV, nothing is deleted and the exit status is 1. With REV -1, it is deleted unconditionally. It is
+not an error if there is no such file: txn can check for one.`,
 		example: `$ doozer del /message 10`,
 		options: []string{"r", "etcd"},
 		run: func(ctx context.Context, c *call) error {
@@ -252,11 +252,11 @@ func deleteAllCommand() command {
 		args:    []string{"PATH"},
 		summary: "delete a directory and everything in it",
 		help: `Deletes all files in and below the directory PATH that exist when the command starts.
-It is no error if there are none. If the command fails, repeat it to delete the rest.
+It is not an error if there are none. If the command fails, repeat it to delete the rest.
 
-Locks, their queues and registered services stay, and standard error names them. So do
-etcd's locks, and keys with leases of up to 60 seconds. Without its file, a lock would have
-two holders. unlock ends a session.
+Locks, their queues and registered services are kept, and listed on standard error. So are etcd's
+locks, and keys with leases of up to 60 seconds. Without its file, a lock would have two holders.
+unlock ends a session.
 
 With -n, it only prints what it would delete. It never deletes /ctl, which belongs to
 the servers. On a terminal, it asks before it deletes more than 10 files. Then it says on standard

@@ -59,13 +59,13 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.Listen, "listen", "", "listen on `ADDR` instead, such as 0.0.0.0:8046; other hosts still use -l")
 	f.Var((*repeated)(&o.Attach), "a", "attach to the member at `ADDR`, or list all hosts of the cluster: db1,db2,db3")
 	f.StringVar(&o.Boot, "b", o.Boot, "find the cluster by the DzNS at this doozer `URI`, if no member of -a answers")
-	f.StringVar(&o.Cluster, "c", o.Cluster, "the `NAME` of the cluster, the same at all members")
+	f.StringVar(&o.Cluster, "c", o.Cluster, "the `NAME` of the cluster, the same on all members")
 	f.StringVar(&o.Recover, "recover", "", "after all members have exited, recover from the journal or backup `FILE`")
 	f.StringVar(&o.Journal, "journal", "", "keep a journal of all changes in `FILE`, and recover from it after all members have exited")
 	ageVar(f, &o.JournalMaxAge, "journal-maxage", "delete a segment of the journal this `TIME` after its last change (default: 30d)")
 	sizeVar(f, &o.JournalMaxSize, "journal-maxsize", "delete the oldest segments if all exceed this `SIZE` (default: 1GiB)")
 	f.BoolVar(&o.Durable, "durable", false, "acknowledge writes when a quorum has them on disk, in their journals")
-	f.StringVar(&o.Web, "w", "", "serve the WebView and /metrics on `ADDR` (host:port); false: neither")
+	f.StringVar(&o.Web, "w", "", "serve the WebView and /metrics on `ADDR` (host:port); false disables both")
 	f.Var((*repeated)(&o.WebName), "web-name", "let browsers use this host `NAME` for the WebView, such as a proxy's; may be repeated")
 	f.BoolVar(&o.WebEdit, "web-edit", false, "allow writes in the WebView, and by HTTP at /_/files/PATH")
 	f.BoolVar(&o.WebProf, "web-pprof", false, "serve profiles of the process at /debug/pprof/ of the WebView")
@@ -78,7 +78,7 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.TLSKey, "tlskey", "", "the PEM `FILE` with the private key of -tlscert")
 	f.StringVar(&o.TLSCA, "tlsca", "", "the PEM `FILE` with the CAs that sign the certificates of members and clients")
 	f.BoolVar(&o.TLSClients, "tlsclients", false, "serve only clients with a certificate signed by -tlsca")
-	f.BoolVar(&o.TLSPlain, "tlsplain", false, "also serve and use connections without TLS, while you introduce TLS or give it up")
+	f.BoolVar(&o.TLSPlain, "tlsplain", false, "also serve and use connections without TLS, while you turn TLS on or off")
 	f.BoolVar(&o.TLSBoot, "tlsboot", false, "use TLS for the DzNS of -b, too")
 	sizeVar(f, &o.Quota, "quota", "refuse to store more than `SIZE`, such as 512MiB (default: up to 40 % of the memory)")
 	bytesVar(f, &o.MaxValue, "max-value", server.MaxMaxValue, "refuse values of more than `N` bytes, such as 2MiB")
@@ -90,7 +90,7 @@ func (o *options) flags() *flag.FlagSet {
 	choiceVar(f, &o.logLevel, "log-level", "log messages of this `LEVEL` and above: debug, info, warn or error", "info", "debug", "warn", "error")
 	choiceVar(f, &o.logFormat, "log-format", "log as `FORMAT`: text or json", "text", "json")
 	f.BoolVar(&o.version, "v", false, "print the version on stdout and exit")
-	f.BoolVar(&o.help, "h", false, "print this and exit")
+	f.BoolVar(&o.help, "h", false, "print this help and exit")
 	return f
 }
 

@@ -42,14 +42,14 @@ const usageEnd = `
 An ADDR is HOST:PORT. In -l and -a, the port defaults to ` + wire.DefaultPort + `. Without -l, a node finds itself in
 a list of several hosts, by its name or by an address of its interfaces.
 
--w defaults to the host of -l and port ` + daemon.DefaultWebPort + ` (with -listen, to the host of that). If this
-default port is in use, there is no WebView. An address that is given with -w must be free.
+-w defaults to the host of -l and port ` + daemon.DefaultWebPort + ` (or to the host of -listen, if set). If this
+default port is in use, there is no WebView. An explicit -w address must be free.
 
 Environment:
   DOOZER_BOOT_URI       default of -b
   DOOZER_RWSECRET       the administrator's secret: clients need it, or a token, to write
-  DOOZER_ROSECRET       the reading secret: with it set, reading needs a secret or a token, too
-  DOOZER_PEERSECRET     the members' secret: members prove it to each other (default:
+  DOOZER_ROSECRET       the read-only secret: if it is set, reads also need a secret or a token
+  DOOZER_PEERSECRET     the peer secret, by which members authenticate each other (default:
                         DOOZER_RWSECRET)
 While you change a secret, set its variable to NEW` + daemon.OrOther + `OLD: both are accepted.
 
@@ -58,12 +58,12 @@ Examples:
   doozerd -w :8080 -a db1,db2,db3                   (the same on each of three hosts)
   doozerd -a db1,db2,db3 -journal FILE -durable     (and the data survives a power cut)
 
-Jobs of an operator. Restart one host at a time, and wait until doozer status exits with 0:
+Common tasks. Use a rolling restart: after each host, wait until doozer status exits with 0.
   Survive a power cut  Start doozerd with -journal FILE -durable on each host. Without -durable, the
                        last 0.2 seconds can be lost. Without a journal, all data is lost
   Replace a host       Start doozerd on the new host with the new -a list. Then run
                        doozer member replace OLD NEW, and stop the old host
-  Upgrade              Restart doozerd with the new program: see upgrade.md
+  Upgrade              Restart doozerd with the new binary: see upgrade.md
   Add a secret         Restart with DOOZER_RWSECRET=NEW` + daemon.OrNone + `. Give it to the clients, as in
                        DOOZER_URI='HOST:PORT&sk=NEW'. Then restart with DOOZER_RWSECRET=NEW
   Introduce TLS        Make certificates with doozer cert. Restart with -tlscert, -tlskey, -tlsca and
