@@ -69,6 +69,9 @@ func (c *testCluster) serve(config peer.Config) {
 	assert.Equal(c.t, nil, err)
 	c.t.Cleanup(stop)
 	c.node = node
+	if !config.KeepLevel {
+		c.mustRun("upgrade") // otherwise the level rises in the background, while a test compares states
+	}
 }
 
 // restart replaces the cluster by a successor with the same files, as after a crash.
