@@ -3,6 +3,7 @@ package peer
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -24,6 +25,18 @@ func TestLogSaysThatTheRevsOfAnEpochAreUsedUp(t *testing.T) {
 		assert.T(t, strings.Contains(log, "leaving the epoch"), log)
 		assert.Equal(t, isFull, strings.Contains(log, "the revs of this epoch are used up"), log)
 	}
+}
+
+// Moved disks count only in the next epoch, so a quorum of the voters alone is no reason to keep the present one.
+func TestEpochIsNotLiveWithoutAQuorumOfDisks(t *testing.T) {
+	r := committing(t)
+	a := &running{environment: newEnvironment(r.config("A", "A:1").withDefaults()), core: r.cores["A"]}
+	assert.T(t, a.local().IsLive)
+	r.giveDisk("B", "c")
+	r.giveDisk("C", "b")
+	r.store("ABC", 5*time.Second)
+	assert.T(t, a.core.Members().MajoritySends())
+	assert.T(t, !a.local().IsLive)
 }
 
 // idleLinks is for a stage that dials, and sends nothing.

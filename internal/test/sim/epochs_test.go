@@ -87,41 +87,27 @@ func TestAdviceCompletesAMoveWhileAHostIsDown(t *testing.T) {
 	assert.T(t, happened["%v gets the advised list %v"] > 0)
 }
 
-// A slow epoch gets 30 seconds. An epoch in which only the voters or only the disk hosts have a quorum must end much sooner.
+// A slow epoch gets 30 seconds. If the voters are silent, the epoch must end much sooner, even though its disk hosts confirm it.
 func TestFailedEpochIsNotTakenForSlow(t *testing.T) {
 	const soon = 12 * time.Second
-	expectNextEpoch := func(d *epochs, h *host) {
-		former := h.process.stepper.Cluster()
+	runStory(t, func(d *epochs, a, _ *host) {
+		d.runFor(soon) // all hosts become voters
+		former := a.process.stepper.Cluster()
+		d.w.interceptMessage = func(*consensus.Message, func()) {}
 		d.runFor(soon)
-		if h.process.stepper.Cluster() == former {
-			d.w.fail("%v is still in the failed epoch", h)
+		d.w.interceptMessage = nil
+		if a.process.stepper.Cluster() == former {
+			d.w.fail("%v is still in the failed epoch", a)
 		}
-	}
-	t.Run("the voters are silent", func(t *testing.T) {
-		runStory(t, func(d *epochs, a, _ *host) {
-			d.runFor(soon) // all hosts become voters
-			d.w.interceptMessage = func(*consensus.Message, func()) {}
-			expectNextEpoch(d, a)
-			d.w.interceptMessage = nil
-		})
 	})
-	t.Run("the other disks have begun the next epoch", func(t *testing.T) {
-		runStory(t, func(d *epochs, a, _ *host) {
-			others := d.hosts[1:]
-			for _, h := range others { // a becomes the only voter
-				d.runFor(soon)
-				d.stop(h, func() {})
-				d.await("a node does not stop", func() string { return unless(!h.runs(), "%v runs", h) })
-			}
-			d.cut(d.hosts[:1], others, 1)
-			d.cut(others, d.hosts[:1], 1)
-			for _, h := range others {
-				d.start(h)
-			}
-			d.awaitWrite("the restarted hosts begin no epoch")
-			clear(d.cuts)
-			d.applyCuts()
-			expectNextEpoch(d, a)
-		})
+}
+
+// The simulator left the hosts of an unfinished removal switched off, and then expected the remaining host to have a quorum.
+func TestRemovalCompletesAfterAPowerCut(t *testing.T) {
+	runStory(t, func(d *epochs, _, _ *host) {
+		d.killAll()
+		removed := d.hosts[1:]
+		d.hosts, d.retired, d.removing = d.hosts[:1], removed, removed
+		d.w.when(lookEvery, func() bool { return d.askForChange(nil, removed) }, func() { d.removing = nil })
 	})
 }
