@@ -3,6 +3,7 @@
 # SPELLING is names, addresses or debian. KIND is plain, production, or scraped for production with Prometheus.
 set -eEu
 trap 'echo "failed: $BASH_COMMAND, in line $LINENO" >&2' ERR
+. "${0%/*}/exits.bash"
 cd "$1"
 count=$2 spelling=$3 kind=$4 hosts=()
 export no_proxy='*'
@@ -45,7 +46,7 @@ for n in $(seq "$count"); do
 		ip link set lo up; ip link set eth0 up; nsenter --target 1 --net ip link set to$n master hub up
 		$(<start-the-nodes.1)
 		cd certs/${hosts[n - 1]}; exec $command" >"db$n.log" 2>&1 &
-	last=$!
+	pids[n]=$!
 done
 
 tolerates() { doozer -a "$1" status -json | grep "\"tolerates\":$((count / 2))"; }
@@ -53,7 +54,7 @@ for host in "${hosts[@]}"; do eventually tolerates "$host"; done
 doozer put /config/port 8080 >/dev/null
 
 # On the host itself, its name reaches the node, too.
-[ "$(nsenter --target $last --net --mount doozer -a "${hosts[-1]}" get /config/port)" = 8080 ]
+[ "$(nsenter --target "${pids[count]}" --net --mount doozer -a "${hosts[-1]}" get /config/port)" = 8080 ]
 
 if [ "$kind" = plain ]; then
 	[ "$(curl -fsS "$page/_/files/config/port")" = 8080 ]

@@ -1,5 +1,6 @@
 # A script for recipes.bash. etcdctl reads what each command writes with -etcd, and the other way round.
 doozerd -w false -etcd 127.0.0.1:2379 2>db1.log &
+pids[1]=$!
 export ETCDCTL_DIAL_TIMEOUT=${patience}s ETCDCTL_COMMAND_TIMEOUT=${patience}s
 eventually etcdctl del none
 program value 'exec etcdctl get --print-value-only -- "$key"'

@@ -3,6 +3,7 @@
 # SED selects lines, or fills in placeholders.
 set -eEu
 trap 'echo "failed: $BASH_COMMAND, in line $LINENO of ${BASH_SOURCE[0]##*/}, from lines ${BASH_LINENO[*]}" >&2' ERR
+. "${0%/*}/exits.bash"
 script=$(realpath "$2") shell=$(command -v "$3") source=$(realpath ../../../../..)
 cd "$1"
 ip link set lo up
@@ -12,8 +13,7 @@ mount --bind hosts /etc/hosts
 mkdir -p var/lib var/backups stubs
 mount --bind var /var
 export no_proxy='*' PATH=$PWD/stubs:$PATH
-pids=() # of the nodes, by host
-as=()   # a command that runs the shell
+as=() # a command that runs the shell
 
 eventually() {
 	local until=$((SECONDS + patience))
@@ -75,6 +75,7 @@ one_serves() {
 	eventually one_has_ended || report "$@" || return
 	if kill -0 "${running[1]}" 2>/dev/null; then n=2; else n=1; fi
 	server=${running[3 - n]}
+	keep_log "$server" out$((3 - n))
 	fails wait "${running[n]}" && grep -qE "$taken" out$n && kill -0 "$server" || report "$@"
 }
 one_has_ended() { ! kill -0 "${running[1]}" || ! kill -0 "${running[2]}"; }

@@ -2,12 +2,12 @@
 # Starts three nodes without journals, secrets or TLS, and secures them by the steps of security.md.
 set -eEu
 trap 'echo "failed: $BASH_COMMAND, in line $LINENO" >&2' ERR
+. "${0%/*}/exits.bash"
 cd "$1"
 ip link set lo up
 for n in 1 2 3; do echo "127.0.0.1$n db$n.example"; done >hosts
 mount --bind hosts /etc/hosts
 export DOOZER_URI=db1.example,db2.example,db3.example
-pids=()
 
 eventually() {
 	local until=$((SECONDS + patience))

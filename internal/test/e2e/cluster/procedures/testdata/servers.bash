@@ -4,6 +4,7 @@
 # lasts until there is a file named go.
 set -eEu
 trap 'echo "failed: $BASH_COMMAND, in line $LINENO" >&2; tail -n 20 *log >&2' ERR
+. "${0%/*}/exits.bash"
 signal=$3 starter=$4 seen=$5 status=
 ip link set lo up
 mount -t tmpfs tmpfs /dev/shm
@@ -250,6 +251,7 @@ run_supervisord() {
 
 if [ "$starter" != alone ]; then
 	doozerd -w false 2>"$1/db1.log" &
+	pids[1]=$!
 	eventually doozer nop
 fi
 "run_$2"

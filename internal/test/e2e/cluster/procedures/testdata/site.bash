@@ -2,6 +2,7 @@
 # Starts the production cluster on db1 to db3, runs SCRIPT, and lets one more host fail.
 set -eEu
 trap 'echo "failed: $BASH_COMMAND, in line $LINENO of ${BASH_SOURCE[0]##*/}, from lines ${BASH_LINENO[*]}" >&2' ERR
+. "${0%/*}/exits.bash"
 script=$(realpath "$2")
 cd "$1"
 ip link set lo up
@@ -12,7 +13,6 @@ mount --bind var /var
 export no_proxy='*'
 
 shells=(bash dash)
-pids=()      # of the nodes, by host
 list='1 2 3' # the hosts in -a
 edit=        # a script of sed for the command of the nodes
 

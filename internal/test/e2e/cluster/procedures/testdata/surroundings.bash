@@ -97,7 +97,13 @@ create_host() {
 
 # supervise N NAME COMMAND... starts a service whenever it ends. As in the package, a node stays down after status 0 or 2.
 supervise() {
-	on "$1" bash -c 'while "$@"; [[ $1$? != doozerd[02] ]]; do sleep 1; done' - "${@:3}" >>"$2$1.log" 2>&1 &
+	on "$1" bash -c 'while :; do
+		"$@"
+		status=$?
+		[ "$1" != doozerd ] || echo "the node ended with exit status $status"
+		[[ $1$status != doozerd[02] ]] || break
+		sleep 1
+	done' - "${@:3}" >>"$2$1.log" 2>&1 &
 }
 
 start_node() {

@@ -1,7 +1,10 @@
 # A cluster registers at a DzNS, is found by its name, and is deleted there.
 ip addr add 10.0.0.2/32 dev lo
 refused 'ns1.example' several-clusters.2
-for n in 1 2; do doozerd -l ns$n.example -w false -a ns1.example,ns2.example 2>db$n.log & done
+for n in 1 2; do
+	doozerd -l ns$n.example -w false -a ns1.example,ns2.example 2>db$n.log &
+	pids[n]=$!
+done
 for n in 1 2; do eventually doozer -a ns$n.example nop; done
 refused app several-clusters.1 1d
 

@@ -9,6 +9,7 @@ export DOOZER_URI=db1
 voters() { [ "$(doozer status | grep -c ' voter ')" = "$1" ]; }
 votes() { doozer status | grep "127.0.0.$1:8046 *voter"; }
 doozerd -l 127.0.0.14 -w false -a db1 2>db4.log &
+pids[4]=$!
 eventually doozer -a 127.0.0.14 self
 fourth=$(<said)
 both slots.1 '/# list/!d'
