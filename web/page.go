@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/store"
 )
@@ -30,6 +31,7 @@ type boot struct {
 	Version   string `json:"version"`
 
 	CommandPrefix string `json:"commandPrefix"`
+	QueueSuffix   string `json:"queueSuffix"`
 
 	Rev    int64  `json:"rev"`    // the newest
 	Oldest int64  `json:"oldest"` // the oldest one in history
@@ -73,7 +75,7 @@ func (v *View) bootAt(now *store.Snapshot, r *http.Request) boot {
 		ClusterID: v.config.ClusterID(), Name: v.config.Name, Node: v.config.Node.ID(), Addr: v.config.Addr, Version: v.config.Version,
 		Rev: now.Rev(), Oldest: v.history.oldestFilesRev(), At: r.URL.Query().Get("rev"),
 		Edit: v.config.Writer != nil, Journal: v.past.HasJournal() || v.config.PastAuthor != nil, reader: v.readerOf(r),
-		Open: v.openTo(r), CommandPrefix: v.commandPrefix(),
+		Open: v.openTo(r), CommandPrefix: v.commandPrefix(), QueueSuffix: ctl.QueueSuffix,
 	}
 	if last := v.history.lastChange(now.Rev()); !last.When().IsZero() {
 		b.Last = new(eventViewOf(last))

@@ -80,7 +80,7 @@ export class FilePanel {
   // isTouched reports whether a frame may have changed the file, its session, or the line of those who wait for it.
   isTouched({all, dirs = [], rows = []}) {
     const {session, line} = this.file || {};
-    const above = isKey(this.path) ? keysRoot : parentOf(this.path), lineDir = this.path + ".line";
+    const above = isKey(this.path) ? keysRoot : parentOf(this.path), lineDir = this.path + this.boot.queueSuffix;
     const related = new Set([this.path, ...session ? [sessionPath(session), ...session.files || []] : []]);
     return all || dirs.some(({d}) => session || d === above || d === lineDir) || rows.some(({d, n, now}) =>
       related.has(join(d, n)) || session && now?.b === session.id || d === lineDir && (line || now?.b));
