@@ -45,5 +45,6 @@ func TestMakefileStampsTheCommit(t *testing.T) {
 		out, err := exec.Command("make", "-n", "-C", "../..", target, "COMMIT=0123456789ab").CombinedOutput()
 		assert.Equal(t, nil, err, string(out))
 		assert.T(t, strings.Contains(string(out), "-X github.com/ha/doozerd/internal/version.stamped=0123456789ab"), string(out))
+		assert.T(t, strings.Contains(string(out), "-funcalign=64"), "the stamp must not replace the other flags", string(out))
 	}
 }
