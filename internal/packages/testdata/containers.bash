@@ -25,9 +25,12 @@ for n in 1 2 3; do
 			}
 		END
 	fi
-	nsenter --net=/run/netns/$n unshare --mount --uts --pid --fork sh -ec \
-		"echo container >/proc/sys/kernel/hostname; mount --bind var$n /var; exec \"\$@\"" sh \
-		env -i "${variables[@]}" "$(command -v doozerd)" "${args[@]}" 2>&1 | sed -u "s/^/$n: /" &
+	{
+		nsenter --net=/run/netns/$n unshare --mount --uts --pid --fork sh -ec \
+			"echo container >/proc/sys/kernel/hostname; mount --bind var$n /var; exec \"\$@\"" sh \
+			env -i "${variables[@]}" "$(command -v doozerd)" "${args[@]}" && : # set -e must not end this group
+		echo "the node ended with exit status $?"
+	} 2>&1 | sed -u "s/^/$n: /" &
 done
 
 export "${variables[@]}"

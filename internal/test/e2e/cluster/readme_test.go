@@ -57,7 +57,14 @@ func session(commands []typed) string {
 // readerFunctions has what a reader does: start a program in another terminal, and look whether the nodes serve before the next command.
 const readerFunctions = `
 	set -euo pipefail
-	trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait' EXIT # the next node may need the same port
+	trap 'report_node; kill -9 $(jobs -p) 2>/dev/null || true; wait' EXIT # the next node may need the same port
+	report_node() {
+		local status=0
+		if [ -z "${node-}" ] || kill -0 "$node" 2>/dev/null; then return 0; fi
+		wait "$node" || status=$?
+		echo "the node ended with exit status $status"
+		tail -n 15 run
+	}
 	terminal() {
 		local file=$1
 		shift
@@ -74,7 +81,7 @@ func TestReadme(t *testing.T) {
 	home := t.TempDir()
 	assert.Equal(t, nil, os.Symlink(filepath.Dir(bins.Doozerd), filepath.Join(home, "bin")))
 	commands := append(commandsOf(t, "Quick start"), commandsOf(t, "What it is for")...)
-	script := fmt.Sprintf("terminal run %s\nshows run msg=serving\n%s", runRecipe(t), session(commands))
+	script := fmt.Sprintf("terminal run %s\nnode=$!\nshows run msg=serving\n%s", runRecipe(t), session(commands))
 	shell := exec.Command("bash", "-c", readerFunctions+script)
 	shell.Dir = home
 	shell.Env = append(e2e.Environ(), fmt.Sprint("patience=", e2e.Patience.Seconds()))

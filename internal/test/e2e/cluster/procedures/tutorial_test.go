@@ -31,6 +31,7 @@ func TestTutorial(t *testing.T) {
 		t.Run(shell, func(t *testing.T) {
 			t.Parallel()
 			r := newReader(t, shell)
+			defer r.reportNodes()
 			for _, match := range element.FindAllStringSubmatch(read(t, repository+"doc/tutorial.md"), -1) {
 				events, commands, _ := strings.Cut(match[4], "    $ ")
 				r.awaitEvents(events)
@@ -79,6 +80,18 @@ func (r *reader) enter(command string) string {
 	fmt.Fprintf(r.keyboard, "rm -f \"$TMPDIR/said\"; { %s\n} </dev/null >\"$TMPDIR/said\" 2>&1; echo\n", command)
 	assert.T(r.T, r.prompts.Scan(), "the shell has ended at "+command)
 	return read(r.T, r.source+"/said")
+}
+
+// reportNodes prints the end of each node's log if the test has failed, and the exit status of each node that has ended.
+func (r *reader) reportNodes() {
+	if !r.Failed() {
+		return
+	}
+	r.Log(r.enter(`tail -n 15 log?
+		for n in 1 2 3; do
+			read pid <pid$n || continue
+			kill -0 $pid 2>/dev/null || { wait $pid; echo "node $n ended with exit status $?"; }
+		done`))
 }
 
 func (r *reader) follow(command, shown string) {

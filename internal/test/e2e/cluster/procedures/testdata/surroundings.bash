@@ -22,6 +22,7 @@ each() { local n; for n in 1 2 3; do "$@" $n; done; }
 on() { nsenter --target "${anchors[$1]}" --net --uts --mount --wd "${@:2}"; }
 ask() { doozer -timeout 5s -a "db$1" "${@:2}"; }
 logs() { grep -- "$1" "db$2.log"; }
+logs_anything() { logs . "$1" | grep -v '^the node ended'; } # supervise writes these lines
 shows() { ask "$2" status >status 2>&1 || :; cat status; tr -s '\n ' ' ' <status | grep -qi -- "$1"; }
 listens() { on "$2" ss -Hltn | grep -F "$1"; }
 checksums() { find volume? -type f -exec cksum {} + | sort; }
@@ -187,7 +188,7 @@ if [ "$when" = late ]; then
 	checksums >at-the-cut
 	each "take_$thing"
 	each boot
-	each eventually logs .
+	each eventually logs_anything
 	write_for 3
 else
 	each "take_$thing"
