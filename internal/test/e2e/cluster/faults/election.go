@@ -103,7 +103,9 @@ func (e *Election) awaitMaster() (k int, err error) {
 			return err
 		}
 		files, err := walk(ctx, cl, e.path+"**", client.Now)
-		files = slices.DeleteFunc(files, func(f client.Event) bool { return f.Path != e.path && !strings.HasPrefix(f.Path, e.path+ctl.QueueSuffix+"/") })
+		files = slices.DeleteFunc(files, func(f client.Event) bool {
+			return f.Path != e.path && !strings.HasPrefix(f.Path, e.path+ctl.QueueSuffix+"/")
+		})
 		if err != nil || len(files) < len(e.candidates) || files[0].Path != e.path {
 			return errors.Join(err, fmt.Errorf("it has %d files", len(files)))
 		}
