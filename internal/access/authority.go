@@ -144,9 +144,10 @@ func (a *Authority) BySecret(text string) (found Credential) {
 // and a refusal is final for the client. Without a quorum, the users of this node count.
 func (a *Authority) ByNewSecret(ctx context.Context, text string) Credential {
 	found := a.BySecret(text)
-	if found.WhyNoToken() == "" || a.config.TryBarrier == nil || a.config.TryBarrier(ctx) != nil {
+	if found.WhyNoToken() == "" || a.config.TryBarrier == nil {
 		return found
 	}
+	_ = a.config.TryBarrier(ctx) // the token may arrive even if the barrier times out
 	return a.BySecret(text)
 }
 
