@@ -231,7 +231,7 @@ func assemble(e *environment, addrs []string) (stage, error) {
 		others = e.config.Attach
 	}
 	a, err := bootstrap.NewAssembly(bootstrap.AssemblyConfig{
-		ID: e.config.ID, Addr: e.config.Addr, Addrs: addrs, Others: others, Patience: e.config.Patience,
+		ID: e.config.ID, Addr: e.config.Addr, Addrs: addrs, Others: others, Patience: e.config.Patience, Durable: e.config.Durable,
 		Recover: e.surroundings.ReadJournal != nil, Left: left, NewCluster: e.surroundings.NewID, Logger: e.log,
 	})
 	if err != nil {

@@ -114,6 +114,10 @@ type AssemblyConfig struct {
 	// Recover says that this process may have a journal. The caller reads it when [Assembly.NeedsJournal] says so.
 	Recover bool
 
+	// Durable says that writes wait for the disks. The process then takes part in founding an empty cluster only while no host
+	// of the list is missing, whatever Patience says.
+	Durable bool
+
 	// Left is the id of the lost cluster that this process has left; "" if there is none. The process has its data in memory, and
 	// [Assembly.SetJournal] says what that is.
 	Left string

@@ -196,7 +196,7 @@ func (a *Assembly) propose() {
 		a.chosen = a.choose()
 	}
 	if a.chosen == nil || !a.mayAccept(a.chosen) {
-		if a.firstToStore == 0 { // the disk has failed, so another founding is needed
+		if a.firstToStore == 0 { // the disk has failed or a host is missing, so another founding is needed
 			a.chosen = nil
 		}
 		return

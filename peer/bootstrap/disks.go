@@ -84,7 +84,7 @@ func (a *Assembly) mayAccept(f *codec.Founding) bool {
 		return true
 	case own == nil: // it is still being read
 		return false
-	case refuses(a.config.ID, own, f):
+	case refuses(a.config.ID, own, f), a.mayHideData(f):
 		return false
 	case slices.Contains(f.Disks, a.config.ID) && own.Least < f.First:
 		a.firstToStore = f.First

@@ -23,7 +23,7 @@ import (
 //     configuration. A host that refuses connections counts as one that does not answer: it may only need longer to start.
 //   - A process neither promises nor accepts before it has read its own journal, and accepts no founding that is older.
 //   - A missing journal means nothing. If all are missing, the cluster is empty. If one is damaged and no other has data,
-//     nothing is founded.
+//     nothing is founded. An empty durable cluster needs all hosts: see empty.go.
 
 // NeedsJournal reports whether this process needs to know its own journal now. It does not as long as it may find a member to
 // join, unless a process with another list may wait for the journal.
