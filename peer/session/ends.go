@@ -18,16 +18,29 @@ func (k *Keeper) Changed(e store.Event) {
 	k.changedUpTo = e.Rev
 }
 
-// scan ends the sessions that were not renewed. Clients cannot renew while this node hears no majority, so it then gives every
-// session new time.
-func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
-	if !majority {
-		for _, e := range c.sessions {
-			e.renewed = k.now
-		}
-		c.suspendedSince = 0
+// expire ends the sessions and leases that were not renewed. Without a quorum, clients cannot renew, and nothing ends.
+func (k *Keeper) expire(c *lessor, tree *store.Snapshot, hasQuorum bool) {
+	elapsed := k.now - c.scanned
+	c.scanned = k.now
+	if !hasQuorum {
+		k.rewindLeases(c, elapsed)
+		k.rewindSessions(c, elapsed)
+		c.suspendedSince = 0 // another escape may follow, and needs a whole suspension
 		return
 	}
+	k.scanLeases(c)
+	k.scan(c, tree)
+}
+
+// rewindSessions runs the timers of all sessions back for the length of an outage, but not below zero.
+func (k *Keeper) rewindSessions(c *lessor, outage time.Duration) {
+	for _, e := range c.sessions {
+		e.renewed = min(e.renewed+postponement(outage), k.now)
+	}
+}
+
+// scan ends the sessions that were not renewed.
+func (k *Keeper) scan(c *lessor, tree *store.Snapshot) {
 	suspended := k.suspended(c, tree)
 	if !k.config.HasSessions() {
 		if suspended {
@@ -46,7 +59,7 @@ func (k *Keeper) scan(c *lessor, tree *store.Snapshot, majority bool) {
 		id := strings.TrimPrefix(f.Path, store.SessionDir)
 		e := c.session(id, f.Rev, f.Body, k.now)
 		e.seen = k.now
-		expired := suspended || k.now-e.renewed >= patience(e.file.TTL)
+		expired := suspended || e.ending > 0 || k.now-e.renewed >= patience(e.file.TTL)
 		proposed := e.ending != 0 && k.now-e.ending < endRetry
 		if expired && !proposed && revs < maxEndRevs {
 			files, _ := tree.SessionFiles(id)

@@ -162,7 +162,7 @@ func TestLeaseWithoutACheckpointHasItsWholeTTL(t *testing.T) {
 	c.expiresIn(900, 15*time.Minute+maxLeaseMargin)
 }
 
-// A moment without a majority gives all leases new time, but the proposed end may still be decided.
+// A moment without a majority postpones the expiry of all leases, but the proposed end may still be decided.
 func TestLostEndOfALeaseIsRepeated(t *testing.T) {
 	c := withLeases(t, 10)
 	c.withheld()

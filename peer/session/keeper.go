@@ -91,6 +91,7 @@ type lessor struct {
 	sessions       map[string]*lease
 	checked        bool          // sessions has what the tree has
 	due            time.Duration // until then, none of them has to end
+	scanned        time.Duration // when Keeper.expire last ran
 	suspendedSince time.Duration // 0 if sessions are not suspended
 
 	leases leaseTimers // of etcd's clients
@@ -155,7 +156,7 @@ func (k *Keeper) inCharge() *lessor {
 		k.lessor = nil
 	}
 	if id == k.config.ID && k.lessor == nil {
-		k.lessor = &lessor{rev: rev, sessions: map[string]*lease{}}
+		k.lessor = &lessor{rev: rev, sessions: map[string]*lease{}, scanned: k.now}
 	}
 	return k.lessor
 }
@@ -326,8 +327,7 @@ func (k *Keeper) Tick(now time.Duration) {
 		return
 	}
 	if c := k.inCharge(); c != nil {
-		k.scanLeases(c, len(voters) > 0)
-		k.scan(c, tree, len(voters) > 0)
+		k.expire(c, tree, len(voters) > 0)
 		return
 	}
 	k.takeCharge(voters)

@@ -47,7 +47,6 @@ type leaseTimers struct {
 	watching *store.Watcher // nil once the tree was replaced
 	byID     map[int64]*leaseTimer
 	heap     timerHeap
-	scanned  time.Duration
 }
 
 // timers returns the timers of the leader c. They are empty below level 3.
@@ -57,7 +56,7 @@ func (k *Keeper) timers(c *lessor) *leaseTimers {
 		return l
 	}
 	before := l.byID
-	*l = leaseTimers{scanned: k.now}
+	*l = leaseTimers{}
 	keys := k.config.Store.Snapshot().Keys()
 	if keys == nil {
 		return l
@@ -153,16 +152,19 @@ func (k *Keeper) renewLease(c *lessor, t *leaseTimer, r request) {
 	}
 }
 
-// scanLeases ends the leases that have expired, and writes the checkpoints that are due.
-func (k *Keeper) scanLeases(c *lessor, majority bool) {
-	l := k.timers(c)
-	elapsed := k.now - l.scanned
-	if l.scanned = k.now; !majority {
-		for _, t := range l.heap { // clients cannot renew now, and will need some time afterwards
-			t.end = max(t.end+elapsed, k.now+seconds(min(t.TTL, keyspace.ShortTTL)))
-		}
-		return
+// rewindLeases runs the timers of all leases back for the length of an outage. A timer stands still once its lease has the whole
+// ttl left, or [keyspace.ShortTTL], which is enough for any client to reconnect.
+func (k *Keeper) rewindLeases(c *lessor, outage time.Duration) {
+	for _, t := range k.timers(c).heap {
+		limit := k.now + seconds(min(t.TTL, keyspace.ShortTTL))
+		rewound := min(t.end+postponement(outage), limit)
+		t.end = max(t.end+outage, rewound)
 	}
+}
+
+// scanLeases ends the leases that have expired, and writes the checkpoints that are due.
+func (k *Keeper) scanLeases(c *lessor) {
+	l := k.timers(c)
 	for ends, checkpoints := 0, 0; len(l.heap) > 0 && l.heap[0].due <= k.now && ends < maxLeaseWrites; {
 		t := l.heap[0]
 		switch {

@@ -19,14 +19,16 @@ const totalWeight = 1000
 
 var scenarios = []scenario{
 	// Durable clusters, as the manual recommends them.
-	{"epochs", 384, planEpochs, journaled(epochStages)},
+	{"epochs", 381, planEpochs, journaled(epochStages)},
+	{"quorum-pauses-durable", 3, planDurableQuorumPauses, journaled(durableQuorumPauseStages)},
 	{"late-messages", 3, planLateMessages, starved(func(*epochs) {})},
 	{"late-messages-crash", 3, planLateMessages, starved((*epochs).crashOne)},
 	{"wrong-value", 55, planWrongValue, journaled(wrongValueStages)},
 	{"salvage", 40, planSalvage, journaled(salvageStages)},
 	{"partial-durable", 15, planPartialDurable, journaled(partialDurableStages)},
 	// Random faults.
-	{"random", 144, planRandomFaults, randomStages},
+	{"random", 141, planRandomFaults, randomStages},
+	{"quorum-pauses", 3, planQuorumPauses, quorumPauseStages},
 	{"partial", 10, planPartial, partialStages},
 	// One fault that lasts.
 	{"dead", 5, planSilentVoter, founded((*world).crashVictim)},
