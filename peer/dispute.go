@@ -126,7 +126,7 @@ func (e *environment) describeDispute() (cause, remedy string) {
 		e.config.Addr, membership.Printable(strings.Join(hosts, ", ")))
 	if silent := e.epochs.machine.Shortage().Silent; len(silent) > 0 {
 		return cause, "bring back " + membership.Printable(strings.Join(silent, ", ")) +
-			", whose disk decides that. Only if it is gone for good, see repair.md"
+			", so that a quorum can determine which copy is correct. Only if that is impossible, see Symptoms in repair.md"
 	}
 	return cause, "if that lasts, stop all hosts, compare their journals with 'doozer inspect', run 'doozer salvage' on " +
 		"the right one, move the others away, and start the hosts again"

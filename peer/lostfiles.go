@@ -30,7 +30,7 @@ func (l lostFiles) cause(journal string) string {
 
 // remedy warns of a restart only where writes need the mark. A node without a quorum of disks would not serve again.
 func (l lostFiles) remedy(writesNeedDisks bool) string {
-	const withoutQuorum = "If writes fail because most hosts have lost that mark, run 'doozer backup', and see 'doozer help salvage'"
+	const withoutQuorum = "If writes fail because most hosts have lost the .disk file, run 'doozer backup', and see 'doozer help salvage'"
 	switch {
 	case !l.mark:
 		return "restart this node, which creates the .lock file"
@@ -106,5 +106,5 @@ func (e *environment) explainOtherDisks(r *Recovery) error {
 	if len(ctl.ParseDisks(r.Journal.Disks).All()) > 1 {
 		return fmt.Errorf("%w. Also, %s", errOtherDisks, advice)
 	}
-	return fmt.Errorf("%s. Only if that file is gone for good, see 'doozer help salvage'", advice)
+	return fmt.Errorf("%s. Only if that file is gone permanently, see 'doozer help salvage'", advice)
 }

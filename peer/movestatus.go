@@ -35,7 +35,7 @@ func describeMoves(record ctl.Quorum, moves map[string]string) (cause, remedy st
 	hosts := record.Moved(moves).Hosts().All()
 	if slices.Equal(hosts, record.Hosts().All()) {
 		return cause, "bring back " + printableList(vacated, ",") + ", which may still have the original. " +
-			"If that is impossible, and the disk is no copy, move it to an address that the cluster has not used"
+			"If that is impossible, and the disk is not a copy, move it to an address that the cluster has not used"
 	}
 	return cause, fmt.Sprintf("after a move, restart doozerd with -a %s on each of these hosts that has another list, "+
 		"and start those that are down. Never list a copy: stop its node, and bring back %s instead",
@@ -65,7 +65,7 @@ func (s *running) addMoves(status *membership.Status) {
 		// The move explains why hosts and disks are missing. So its remedy replaces theirs, and comes before the last resort.
 		for i := range status.Problems {
 			p := &status.Problems[i]
-			p.Steps = slices.DeleteFunc(p.Steps, func(step membership.Step) bool { return step != disks.LastResort })
+			p.Steps = slices.DeleteFunc(p.Steps, func(step membership.Step) bool { return !disks.IsLastResort(step) })
 		}
 		outage.Steps = slices.Concat(steps, outage.Steps)
 	}

@@ -62,9 +62,10 @@ func (s *running) absentHosts(dialled []link.Peer) (absent []link.Peer) {
 	return absent
 }
 
-// chooseSide is the remedy for two histories. No node can tell which one is right.
-const chooseSide = "back up both clusters, and compare their data. Then stop the nodes of the wrong one, move away all " +
-	"files that begin with their journals' names, and start them with a host of the right one in -a"
+// chooseSide is the remedy for two histories. No node can tell which one is right. A node that is emptied while
+// others of the wrong cluster still run would join them again.
+const chooseSide = "back up both clusters, and compare their data. Then stop all nodes of the wrong one, move away all " +
+	"files that begin with their journals' names, and only then start them with a host of the right one in -a. See Split brain in repair.md"
 
 // addOtherClusters reports a split brain.
 func (s *running) addOtherClusters(status *membership.Status) {
@@ -81,7 +82,7 @@ func (s *running) addOtherClusters(status *membership.Status) {
 		host, remedy := membership.Printable(addr), chooseSide
 		if slices.ContainsFunc(status.Disks, func(d membership.DiskStatus) bool { return d.Host == addr }) {
 			// When a quorum of the disks has moved, the unmoved host stays in its epoch. Emptying the moved disks loses writes.
-			remedy = "if disks have just moved, empty none: restart " + host + " with the -a that its status shows. Otherwise " + remedy
+			remedy = "if journals have just moved to other hosts, do not clear any journal directory: restart " + host + " with the -a that its status shows. Otherwise " + remedy
 		}
 		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + host, For: s.now - seen.first,
 			Steps: []membership.Step{{Text: remedy}}})

@@ -56,7 +56,7 @@ func (e *environment) addMissingSecrets(s *membership.Status) {
 	text := "clients without a token are refused: the users of this cluster were protected by a secret, and this node was started without " + names
 	s.Add(membership.Problem{Text: text, Urgent: true, Steps: []membership.Step{
 		{Text: "start doozerd again with " + names},
-		{Text: "or, to give a secret up, start it once with SECRET--or-none as the value"},
+		{Text: "or, to remove a secret, start the node once with SECRET--or-none as the value"},
 	}})
 	e.missingSecretsLog.Do(func() { e.log.Error(text) })
 }

@@ -291,7 +291,7 @@ func TestStatusBetweenClusters(t *testing.T) {
 	assert.Equal(t, nil, err)
 	s := next.(*assembling).statusBetween()
 	assert.Equal(t, 1, len(s.Trouble))
-	assert.T(t, strings.HasPrefix(s.Problems[0].Steps[0].Text, "10.0.0.2:1 is silent: "), s.Problems)
+	assert.T(t, strings.HasPrefix(s.Problems[0].Steps[0].Text, "10.0.0.2:1 is unreachable: "), s.Problems)
 	for _, m := range s.Members {
 		assert.Equal(t, m.Self, m.Known)
 	}

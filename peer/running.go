@@ -359,7 +359,7 @@ func (s *running) logExpectedBy(addr string) {
 	if !s.mayBeSecondCluster() || !s.refusedLog.Due(s.core.Clock(), "another cluster") {
 		return
 	}
-	const text = "a member of another cluster expects this host: if it belongs to that one, "
+	const text = "a member of another cluster expects this host: if it belongs to that one, save any data that you need from this node with 'doozer backup'. Then "
 	if s.config.Recover == nil {
 		s.log.Warn(text+"start doozerd again with this option", "option", "-a "+addr)
 		return

@@ -25,7 +25,9 @@ func addSuspension(s *membership.Status, tree *store.Snapshot) {
 		return
 	}
 	seconds := (ctl.LongestBefore(body) * 6 / 5).Seconds()
-	s.Add(membership.Problem{Text: "locks are suspended: clients of the lost cluster may still hold some", Steps: []membership.Step{
-		{Text: fmt.Sprintf("wait: this ends after %.0f seconds without a further failure", seconds)},
-	}})
+	remedy := fmt.Sprintf("wait: locks are available again after %.0f seconds without a further failure", seconds)
+	if s.WriteProblem() != nil { // the end of the suspension is a write
+		remedy = fmt.Sprintf("locks are available again about %.0f seconds after writes have resumed", seconds)
+	}
+	s.Add(membership.Problem{Text: "locks are suspended: clients of the lost cluster may still hold some", Steps: []membership.Step{{Text: remedy}}})
 }

@@ -215,11 +215,11 @@ func TestStatusSaysThatHostIsRefused(t *testing.T) {
 	e := newEnvironment(r.configs["A"])
 	e.connect(noLinks{})
 	step := func() string { return a.Status().Problems[0].Steps[0].Text }
-	usual := addr + " is silent: check that host, its doozerd, and the network and firewalls on the way"
+	usual := addr + " is unreachable: check that host, its doozerd, and the network and firewalls in between"
 	assert.Equal(t, usual, step())
 	refusal := &link.Refusal{Err: link.ErrSecret, Other: link.Remote{ID: "D", Addr: addr}, Member: link.NoMember}
 	(&running{environment: e, core: a}).unreachable(addr, refusal)
-	assert.Equal(t, "doozerd runs on "+addr+", but it and the others refuse each other: "+link.Remedy(refusal), step())
+	assert.Equal(t, "doozerd runs on "+addr+", but that node and the members refuse each other: "+link.Remedy(refusal), step())
 	a.Refused(addr)
 	assert.Equal(t, usual, step())
 
@@ -233,7 +233,7 @@ func TestStatusNamesWaitingObserver(t *testing.T) {
 	r := observed(t, 3, rigTimeout)
 	r.kill("C")
 	r.run(leastSilence + time.Second)
-	assert.Equal(t, "wait: 10.0.0.14:1 takes its place by itself", r.cores["A"].Status().Problems[0].Steps[0].Text)
+	assert.Equal(t, "wait: 10.0.0.14:1 takes its slot automatically", r.cores["A"].Status().Problems[0].Steps[0].Text)
 	r.run(2 * rigTimeout)
 	assert.Equal(t, 0, len(r.cores["A"].Status().Problems))
 	r.kill("D")
@@ -335,7 +335,7 @@ func TestStatusSaysWhatHelpsAgainstLostMajority(t *testing.T) {
 		assert.Equal(t, "nothing can be written: no answer from 10.0.0.1:1, 10.0.0.3:1 and 10.0.0.5:1", p[0].Text)
 		assert.T(t, p[0].For > 9*time.Second && p[0].For < 11*time.Second, p[0].For)
 		// Those that have ended cannot vote again, and wait for each other before they create the next cluster.
-		assert.Equal(t, "start doozerd on 10.0.0.1:1 or 10.0.0.3:1 or 10.0.0.5:1: writes then go on by themselves within "+
+		assert.Equal(t, "start doozerd on 10.0.0.1:1 or 10.0.0.3:1 or 10.0.0.5:1: writes then resume automatically within "+
 			manual.Time(bootstrap.DefaultPatience), p[0].Steps[0].Text)
 		assert.Equal(t, "doozer -a 'doozer:?ca=10.0.0.2:1' escape B", p[0].Steps[1].Command)
 		assert.Equal(t, "voter 10.0.0.1:1 has ended", p[1].Text)

@@ -86,7 +86,10 @@ func escapeCommand() command {
 		summary: "recover from a lost majority: make the server a cluster of one",
 		help: `Recovers a cluster that has permanently lost its quorum. The server ID,
 to which doozer must be connected, becomes a cluster of one with the data that it has.
-The other servers join it.
+The other voters join it. Observers may need a restart.
+
+A durable cluster then accepts no writes until all hosts in -a run again. To continue without
+them, restart the server with the options that "doozer status" shows.
 
 Choose the voter with the highest rev in "doozer status". Writes that only the
 lost voters had are lost.

@@ -19,7 +19,7 @@ readable part of the journal FILE the data of the cluster. Acknowledged writes a
 all files get a new rev, and locks are suspended for 72 seconds.
 
 Stop doozerd on all hosts. Compare their journals with -n, which changes nothing. Run the
-command on one host only: the one with the highest rev. Then start all hosts as usual.
+command on one host only: the one with the highest rev. Then start all hosts, that one first.
 
 Make sure that the missing journals are never used again: they could form a second cluster. The old
 file is kept as FILE.before-salvage. On a terminal, the command asks first.`,
@@ -38,6 +38,13 @@ func salvageJournal(ctx context.Context, c *call) error {
 	defer p.Close()
 	if p.Damage != nil {
 		c.Warn("%v", p.Damage)
+	}
+	original, err := p.BeforeSalvage()
+	if err != nil {
+		return err
+	}
+	if original > 0 {
+		c.Warn("this journal has already been salvaged, which has raised its rev. Its data ends at rev %d: compare that rev with the other hosts", original)
 	}
 	_, err = fmt.Fprintf(c.Stdout, "%s is readable up to rev %d, written %s\n", p.Source, p.Rev, p.Time.UTC().Format(time.RFC3339))
 	if err != nil || c.dryRun {

@@ -77,7 +77,7 @@ func (c *call) status(ctx context.Context, cl *client.Client, list client.URI) e
 		return err
 	}
 	if left, err := job.SuspensionLeft(ctx, cl); err == nil && left > 0 && !c.json {
-		fmt.Fprintf(c.Stdout, "nobody can get a lock for up to %v more: after an escape or a recovery, clients of lost servers may still have some\n", left.Round(time.Second))
+		fmt.Fprintf(c.Stdout, "nobody can get a lock for up to %v more: after an escape or a recovery, clients of the lost servers may still hold locks\n", left.Round(time.Second))
 	}
 	if len(s.Trouble) == 0 && c.Terminal.Stderr {
 		fmt.Fprintln(c.Stderr, "The cluster works. Lines below the table are for your information.")

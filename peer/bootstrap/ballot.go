@@ -307,7 +307,7 @@ func (a *Assembly) isObsolete(f *codec.Founding) bool {
 
 // warnUndecided logs once that an accepted founding keeps another one from being proposed.
 func (a *Assembly) warnUndecided(f *codec.Founding) {
-	a.logOnce(slog.LevelWarn, f.Cluster, "waiting for hosts that may have created the cluster already: if some of them are gone for good, restart the others",
+	a.logOnce(slog.LevelWarn, f.Cluster, "waiting for hosts that may have created the cluster already: reconnect them. Only if some are gone permanently, restart the other nodes",
 		"cluster", f.Cluster, "voters", f.Voters)
 }
 

@@ -196,7 +196,7 @@ func TestBlockerLogIsRateLimited(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 	assert.Equal(t, 2*int(10*time.Minute/reminderInterval), len(lines))
 	assert.T(t, strings.Contains(lines[0], `It has the data, so do not stop it`), lines[0])
-	assert.T(t, strings.Contains(lines[0], `addr=e:1 cause="the secret is not proven, at 0" remedy="start the process without a cluster again, with the secret of the other or with both (NEW--or--OLD). If the other has none, introduce the first one with SECRET--or-none"`), lines[0])
+	assert.T(t, strings.Contains(lines[0], `addr=e:1 cause="the secret is not proven, at 0" remedy="restart the node that has not joined, with the members' secret or with both (NEW--or--OLD). If the members have no secret, introduce the first one with SECRET--or-none"`), lines[0])
 }
 
 // Two processes of which only one uses TLS find different causes in turn.

@@ -203,7 +203,7 @@ func TestRemedyNamesMissingDisks(t *testing.T) {
 	data, empty := onDisk("FORMER", 50, 0), codec.Journal{Counts: true}
 	m := withJournals(t, data, data, empty, empty, empty)
 	m.proposed()
-	assert.Equal(t, "most disks of the former cluster must show their data: start c:1, d:1, e:1 with their disks "+
-		"(a moved journal needs the files beside it, such as journal.disk). If they are lost, see doozer help salvage",
+	assert.Equal(t, "the cluster needs a quorum of its journals: start c:1, d:1, e:1 with their disks "+
+		"(a moved journal needs the files beside it, such as journal.disk). Only if those disks are gone permanently, see 'doozer help salvage'",
 		m.Remedy(func(text string) string { return text }))
 }

@@ -134,8 +134,9 @@ func (a *Assembly) chooseJournal(f *codec.Founding) bool {
 		case newest == nil || recovery.IsBetter(l.journal, newest.journal):
 			newest = l
 		case !recovery.IsNewer(newest.journal, l.journal):
-			a.logOnce(slog.LevelError, l.journal.Cluster, "two hosts have journals of different clusters, so no cluster is created: move the wrong file away and start that host again",
-				"addr", newest.addr, "has", newest.journal, "other", l.addr, "which has", l.journal)
+			a.logOnce(slog.LevelError, l.journal.Cluster, "two hosts have journals of different clusters, so no cluster is created",
+				"addr", newest.addr, "has", newest.journal, "other", l.addr, "which has", l.journal,
+				"remedy", chooseBetween(newest, l, strings.Clone))
 			return false
 		}
 	}

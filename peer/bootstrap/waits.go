@@ -160,16 +160,16 @@ func (a *Assembly) logWait(set reason) bool {
 		case a.now-w.since < warnTime:
 		case r == noPromise:
 			a.logOnce(slog.LevelWarn, l.id, "a process of the list does not answer: it may be a member with the data, so no new cluster is created yet",
-				"addr", w.addr, "id", l.id, "for", a.config.Patience)
+				"addr", w.addr, "id", l.id, "for", a.waitLimit())
 		case r == noJournal && w.addr != a.config.Addr:
 			a.logOnce(slog.LevelWarn, "journal "+w.addr, "a host of the list has not shown its journal, which may have newer data: no cluster is created yet",
-				"addr", w.addr, "for", a.config.Patience)
+				"addr", w.addr, "for", a.waitLimit())
 		case r == silentSuccessor:
 			a.logOnce(slog.LevelWarn, "successor "+w.addr, "this host has left a running cluster whose voter is unreachable, so no new cluster is created, however long that lasts",
 				"addr", w.addr, "remedy", a.Remedy(func(addr string) string { return addr }))
 		case r == outsiderJournal:
 			a.logOnce(slog.LevelWarn, "journal "+w.addr, "a host that was not a voter may have the newest journal: no cluster is created yet",
-				"addr", w.addr, "for", a.config.Patience)
+				"addr", w.addr, "for", a.waitLimit())
 		}
 	}
 	return r != 0
@@ -182,7 +182,7 @@ func (a *Assembly) warnUnreachable(l *candidate) {
 	}
 	a.warned[l.addr] = true
 	a.config.Logger.Warn("an address of the list is out of reach: a member with the data may be there, so no new cluster is created yet",
-		"addr", l.addr, "cause", l.cause, "for", a.config.Patience)
+		"addr", l.addr, "cause", l.cause, "for", a.waitLimit())
 }
 
 // warnFewHosts logs from time to time on which hosts doozerd is missing.

@@ -157,18 +157,18 @@ func Remedy(cause error) string {
 			return r.text
 		}
 	}
-	return "give both a valid certificate for the host of their -l, and the authority of the other's to -tlsca"
+	return "give each node a valid certificate for the host in its -l, and put the CA of the other node into its -tlsca"
 }
 
 var remedies = []struct {
 	of   error
 	text string
 }{
-	{ErrCluster, "there are two clusters, perhaps because a host has escaped. Back up both. Decide whose data you keep, and restart doozerd on the hosts of the other one. If they have journals, follow the remedy for split brain instead"},
-	{ErrSecret, "start the process without a cluster again, with the secret of the other or with both (NEW--or--OLD). If the other has none, introduce the first one with SECRET--or-none"},
-	{ErrName, "start the process without a cluster again, with the -c of the other, or without the other in its list"},
-	{ErrWindow, "start the process without a cluster again, in the release of the other"},
-	{ErrVersion, "start the process without a cluster again, in the release of the other: a cluster that has used transactions needs release 1.2.0 or later, and one with users 1.3.0"},
-	{ErrTLS, "start the process without a cluster again: with -tlscert if the other has that, or else without. To introduce TLS host by host, add -tlsplain"},
-	{ErrProtocol, "this is not the port of members: give -a the port of that node's -l, which is 8046 by default"},
+	{ErrCluster, "there are two clusters, perhaps because somebody has run doozer escape. Back up both. Decide whose data you keep, and restart doozerd on the hosts of the other one. If they have journals, follow the remedy for split brain instead"},
+	{ErrSecret, "restart the node that has not joined, with the members' secret or with both (NEW--or--OLD). If the members have no secret, introduce the first one with SECRET--or-none"},
+	{ErrName, "restart the node that has not joined, with the other node's cluster name (-c), or without that node in -a"},
+	{ErrWindow, "restart the node that has not joined, with the same release as the members"},
+	{ErrVersion, "restart the node that has not joined, with the same release as the members: a cluster that has used transactions needs release 1.2.0 or later, and one with users 1.3.0"},
+	{ErrTLS, "restart the node that has not joined: with -tlscert if the members use TLS, and otherwise without. To introduce TLS host by host, add -tlsplain"},
+	{ErrProtocol, "this is not the port that members use: give -a the port of that node's -l, which is 8046 by default"},
 }

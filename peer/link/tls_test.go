@@ -136,7 +136,7 @@ func TestPortForHTTPIsNoBadCertificate(t *testing.T) {
 	defer web.Close()
 	a := start(t, "A", withSecret("s"), func(c *Config) { c.TLS = &tls.Config{RootCAs: ca.pool, NextProtos: []string{"member"}} })
 	remedy := Remedy(a.refusal(Peer{Addr: web.Listener.Addr().String()}, ErrProtocol))
-	assert.T(t, strings.HasPrefix(remedy, "this is not the port of members"), remedy)
+	assert.T(t, strings.HasPrefix(remedy, "this is not the port that members use"), remedy)
 }
 
 func TestTLSOnOneSideOnly(t *testing.T) {

@@ -49,6 +49,8 @@ type Config struct {
 	IsDurable func() bool
 	// MayVote reports whether this node may claim a free slot now. nil means yes.
 	MayVote func() bool
+	// AwaitsAllHosts reports whether writes wait until all hosts of -a run, as in a durable cluster after an escape. nil means no.
+	AwaitsAllHosts func() bool
 
 	// Fetch begins to fetch a snapshot from a process. It returns false if another fetch is under way.
 	Fetch func(from string) bool
@@ -116,6 +118,9 @@ func New(c Config, s *store.Store) *Controller {
 	}
 	if c.HasJournal == nil {
 		c.HasJournal = func() bool { return false }
+	}
+	if c.AwaitsAllHosts == nil {
+		c.AwaitsAllHosts = func() bool { return false }
 	}
 	if c.MayVote == nil {
 		c.MayVote = func() bool { return true }

@@ -110,7 +110,7 @@ func (c *Controller) fewVoters(s *Status) string {
 	if len(voters) > 1 {
 		number = "two voters"
 	}
-	words := number + " only: when " + strings.Join(voters, " or ") + " ends, nothing can be written"
+	words := number + " only: when " + strings.Join(voters, " or ") + " stops, nothing can be written"
 	command := c.command(c.writableMember(), "touch "+c.newSlot())
 	if c.isDurable() {
 		command = c.MemberCommand("add", observers[0])
@@ -150,7 +150,7 @@ func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
 	case c.refusals[m.Addr] != "":
 		p.Steps = c.steps(m.Addr, isClosed)
 	case s.Majority && next != "" && !c.isDurable(): // its disk would not count
-		p.Steps = []Step{{Text: "wait: " + next + " takes its place by itself"}}
+		p.Steps = []Step{{Text: "wait: " + next + " takes its slot automatically"}}
 	case s.Majority, reach.IsLookup(c.config.DialFailure(m.Addr)):
 		p.Steps = c.steps(m.Addr, isClosed)
 	}
@@ -172,7 +172,7 @@ func (c *Controller) steps(addr string, hasEnded bool) []Step {
 	host, failure := Printable(addr), c.config.DialFailure(addr)
 	switch {
 	case c.refusals[addr] != "":
-		return []Step{{Text: "doozerd runs on " + host + ", but it and the others refuse each other: " + c.refusals[addr]}}
+		return []Step{{Text: "doozerd runs on " + host + ", but that node and the members refuse each other: " + c.refusals[addr]}}
 	case failure == nil && hasEnded:
 		return []Step{{Text: "start doozerd on " + host}}
 	}
@@ -209,7 +209,7 @@ func (c *Controller) lostMajority(voters []string) Problem {
 	}
 	survivor := cmp.Or(c.newestOf(heard), c.config.ID)
 	p.Steps = append(p.Steps,
-		Step{Text: "last resort, if that is impossible: make sure that doozerd is stopped there, and let " + c.hostOf(survivor) + " go on alone", Command: c.command(survivor, "escape "+survivor)},
+		Step{Text: "last resort, if that is impossible: make sure that doozerd is stopped there, and force a new cluster on " + c.hostOf(survivor), Command: c.command(survivor, "escape "+survivor)},
 		Step{Text: "after that, start doozerd on " + list(missing)})
 	return p
 }
@@ -219,16 +219,16 @@ func (c *Controller) lostMajority(voters []string) Problem {
 // next cluster together.
 func bringBack(needed int, silent, ended []string) string {
 	const (
-		goesOn       = ": writes then go on by themselves"
+		goesOn       = ": writes then resume automatically"
 		goesOnWithin = goesOn + " within 2 minutes" // the patience of package bootstrap, for hosts that stay away
 	)
 	switch {
 	case len(silent) > needed:
-		return "wake " + someOf(needed, silent) + ", or repair the network" + goesOn
+		return "bring back " + someOf(needed, silent) + ", or repair the network" + goesOn
 	case len(silent) == needed:
-		return "wake " + list(silent) + ", or repair the network" + goesOn
+		return "bring back " + list(silent) + ", or repair the network" + goesOn
 	case len(silent) > 0:
-		return "wake " + list(silent) + ", or repair the network, and start doozerd on " + list(ended) + goesOnWithin
+		return "bring back " + list(silent) + ", or repair the network, and start doozerd on " + list(ended) + goesOnWithin
 	case len(ended) > needed:
 		return "start doozerd on " + someOf(needed, ended) + goesOnWithin
 	}
@@ -247,7 +247,7 @@ func someOf(n int, hosts []string) string {
 func (c *Controller) lostMajorityOfOthers() Problem {
 	p := Problem{Text: "nothing can be written: the voters have no majority", For: c.engine.MajoritySilence(), Urgent: true}
 	if heard := c.heardVoters(); len(heard) > 0 {
-		p.Steps = []Step{{Text: "this is an observer: ask the voter " + c.hostOf(heard[0]) + " for what to do", Command: c.command(heard[0], "status")}}
+		p.Steps = []Step{{Text: "this is an observer: ask the voter " + c.hostOf(heard[0]) + " for the remedy", Command: c.command(heard[0], "status")}}
 	}
 	return p
 }
@@ -346,16 +346,18 @@ func (c *Controller) goneVoters() (gone []GoneVoter) {
 }
 
 // findFreeSlots adds the free slots. Trouble only counts them, and a problem names the last voter. Without a majority, nobody
-// can take or close a slot.
+// can take or close a slot. While writes wait for all hosts, no slot can be closed either, and the status of the disks
+// has the remedy.
 func (c *Controller) findFreeSlots(s *Status) {
 	free := len(c.roster.free())
 	if free == 0 {
 		return
 	}
 	var problems []Problem
+	hasRemedy := s.Majority && !c.config.AwaitsAllHosts()
 	for _, g := range s.Gone {
 		p := Problem{Text: "voter " + Printable(g.Addr) + " is gone", Member: g.ID, For: g.For}
-		if s.Majority {
+		if hasRemedy {
 			path := calDir + g.Slot
 			p.Steps = append(c.steps(g.Addr, true),
 				Step{Text: "or, if you do not replace it, close its slot", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", path, revOf(c.store.Snapshot(), path)))})
@@ -367,7 +369,7 @@ func (c *Controller) findFreeSlots(s *Status) {
 	}
 	if unknown := free - len(s.Gone); unknown > 0 {
 		p := Problem{Text: fmt.Sprintf("slots without a voter: %d", unknown)}
-		if s.Majority {
+		if hasRemedy {
 			p.Steps = c.fillOrClose(s)
 		}
 		problems = append(problems, p)
@@ -394,7 +396,7 @@ func (c *Controller) fillOrClose(s *Status) []Step {
 	for _, l := range c.roster.free() {
 		name := l.path[len(calDir):]
 		if !slices.ContainsFunc(s.Gone, func(g GoneVoter) bool { return g.Slot == name }) && inShell().MatchString(name) {
-			steps = append(steps, Step{Text: "or, if there is none for slot " + name + ", close it", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", l.path, l.rev))})
+			steps = append(steps, Step{Text: "or, if no host will take slot " + name + ", close it", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", l.path, l.rev))})
 		}
 	}
 	return steps

@@ -14,7 +14,7 @@ import (
 
 // Hosts that were started one by one attach to the first one as observers. Without it, nothing can be written.
 func TestFewVotersGetAdvice(t *testing.T) {
-	const oneVoter = "one voter only: when 10.0.0.1:8046 ends, nothing can be written. Let observers vote until there are three voters: " +
+	const oneVoter = "one voter only: when 10.0.0.1:8046 stops, nothing can be written. Let observers vote until there are three voters: " +
 		"doozer -a 'doozer:?ca=10.0.0.1:8046' touch /ctl/cal/1"
 	for _, tt := range []struct {
 		members string

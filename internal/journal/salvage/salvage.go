@@ -25,9 +25,6 @@ import (
 )
 
 const (
-	// leaps is how many epochs the lost disks may have begun without this one. Clients may know their revs.
-	leaps = 256
-
 	// lockPatience is how long a process that is exiting may still have the mark.
 	lockPatience = time.Second
 
@@ -103,6 +100,20 @@ func (p *Plan) read() error {
 	return nil
 }
 
+// BeforeSalvage returns the rev at which the data ended before an earlier salvage, if no cluster has used the result
+// yet, or else 0. Rev is then higher than that of any other journal, however old the data is.
+func (p *Plan) BeforeSalvage() (int64, error) {
+	for e, err := range p.state.Files() {
+		if err != nil {
+			return 0, fmt.Errorf("%s: %w", p.Source, err)
+		}
+		if e.Path == ctl.OriginPath {
+			return ctl.ParseOrigin(e.Body).BeforeSalvage(p.Rev), nil
+		}
+	}
+	return 0, nil
+}
+
 // Close releases the files.
 func (p *Plan) Close() {
 	for _, c := range p.held {
@@ -135,7 +146,7 @@ func (p *Plan) Apply(now time.Time) (kept string, err error) {
 // the disk has promised.
 func Successor(state *journal.State, least int64, now time.Time) (*store.Snapshot, error) {
 	rev, err := max(state.Rev, least), error(nil)
-	for range leaps {
+	for range ctl.SalvageLeaps {
 		if rev, err = store.NextLeap(rev); err != nil {
 			return nil, err
 		}

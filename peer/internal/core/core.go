@@ -334,7 +334,7 @@ func (c *Core) note(n codec.Note) {
 }
 
 // uploadAdvice keeps an operator from restarting healthy hosts.
-const uploadAdvice = "this node is sending a large value, so the others may only seem silent: ask another node before you act"
+const uploadAdvice = "this node is sending a large value, so the other nodes may only seem unreachable: ask another node before you act"
 
 // Status returns how this node sees itself and its cluster.
 func (c *Core) Status() *membership.Status {

@@ -267,7 +267,8 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 		if m.former != "" && !m.ended {
 			text := fmt.Sprintf("the journal %s has data of another cluster, which this one lacks: %s", host, membership.Printable(m.former))
 			s.Add(membership.Problem{Text: text, Steps: []membership.Step{
-				{Text: "if the data is missing, run 'doozer restore' with that file, on that host. Then move the file away"},
+				{Text: "if the data is missing, run 'doozer restore' with that file, on that host. " +
+					"That does not restore users: to get them back, too, see Start from a backup in repair.md. Afterwards, move the file away"},
 			}})
 		}
 		switch role := roleOf(m); {
@@ -287,7 +288,7 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 
 // journalRemedy returns the step for a journal that reports a problem.
 func journalRemedy(problem string, isDurable bool) string {
-	const repair = "remove the cause on that host, such as a full disk: the journal then goes on by itself. "
+	const repair = "remove the cause on that host, such as a full disk: the journal then resumes automatically. "
 	switch {
 	case problem == journal.ErrOtherCluster.Error():
 		return journal.OtherClusterRemedy

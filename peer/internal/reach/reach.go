@@ -20,7 +20,7 @@ func Remedy(host string, failure error) string {
 	case errors.Is(failure, link.ErrProtocol):
 		return host + " answers, but " + link.Remedy(failure)
 	}
-	return host + " is silent: check that host, its doozerd, and the network and firewalls on the way"
+	return host + " is unreachable: check that host, its doozerd, and the network and firewalls in between"
 }
 
 // IsLookup reports whether no host was dialled, because its name has no address.

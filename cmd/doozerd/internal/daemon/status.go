@@ -76,8 +76,8 @@ func (o *Config) aloneAdvice() string {
 	if o.Recover == "" {
 		return advice
 	}
-	return advice + ". Only one host can keep its data: give the others an empty directory for the journal, " +
-		"and then a vote by 'doozer member add'"
+	return advice + ". Only one host can keep its data: back up the others, give them an empty journal directory, " +
+		"and then make them voters with 'doozer member add'"
 }
 
 // isAlone reports whether the node was given no other host, and none has joined it.

@@ -51,7 +51,7 @@ const (
 	healthy    = `^exit 0\n`
 	unhealthy  = `^exit 2\n`
 	refuses    = `start doozerd on @3, which refuses connections`
-	silent     = `@3 is silent: check`
+	silent     = `@3 is unreachable: check`
 	blamesDisk = `(repair|check the load and the latency of) the disk`
 )
 
@@ -183,12 +183,12 @@ var adviceCases = []adviceCase{
 	{
 		name: "-a has the ports of the WebView", prepare: script(`certify 30 1 2 3 4`), flags: "-w :8000",
 		fault: `run 4 -a $net.1:8000,$net.2:8000,$(addr 4)`, never: `certificate`, heal: `crash 4`,
-		says: map[string][]string{"4": {`:8000 answers, but this is not the port of members`}},
+		says: map[string][]string{"4": {`:8000 answers, but this is not the port that members use`}},
 	},
 	{
 		name:  "the last disk is on a new host",
 		fault: `crash 1 2 3; mv $dir/disk.3 $dir/disk.4; run 4 -a $(addr 4)`,
-		says:  map[string][]string{"4": {`gone for good, see 'doozer help salvage'`}},
+		says:  map[string][]string{"4": {`gone permanently, see 'doozer help salvage'`}},
 		heal:  `crash 4; mv $dir/disk.4 $dir/disk.3; launch 1 2 3`,
 	},
 	{
@@ -212,14 +212,14 @@ var adviceCases = []adviceCase{
 	{
 		name: "a host is cut off", drills: []string{"A partitioned host"}, flags: "-timeout 60",
 		fault: `cut 3 1; cut 3 2; write 1`, never: `start doozerd|` + blamesDisk,
-		says:     map[string][]string{"12": {silent}, "3": {`@1 is silent`, `@2 is silent`}},
+		says:     map[string][]string{"12": {silent}, "3": {`@1 is unreachable`, `@2 is unreachable`}},
 		destroys: []string{"replace"}, remain: "124",
 	},
 	{
 		name: "a minority is cut off", drills: []string{"A partitioned minority"}, hosts: 5, flags: "-timeout 60",
 		fault: `for n in 4 5; do for m in 1 2 3; do cut $n $m; done; done; write 1`, never: `start doozerd|` + blamesDisk,
 		says: map[string][]string{
-			"123": {`@4 is silent`, `@5 is silent`, `member replace @4`, `member replace @5`},
+			"123": {`@4 is unreachable`, `@5 is unreachable`, `member replace @4`, `member replace @5`},
 			"45":  {`nothing can be written`, silent},
 		},
 		destroys: []string{"replace"}, remain: "12367",
@@ -232,7 +232,7 @@ var adviceCases = []adviceCase{
 	{
 		name: "two hosts are parted", drills: []string{"A partial partition"}, inMemory: true,
 		fault: `cut 1 3; write 1; write 3`, never: `start doozerd`, heal: `heal 1`,
-		says: map[string][]string{"1": {silent}, "2": {healthy}, "3": {`@1 is silent`}},
+		says: map[string][]string{"1": {silent}, "2": {healthy}, "3": {`@1 is unreachable`}},
 	},
 	{
 		name: "packets are lost", drills: []string{"Packet loss and jitter"}, inMemory: true, flags: "-timeout 60",
@@ -260,7 +260,7 @@ var adviceCases = []adviceCase{
 	{
 		name: "the quorum is lost", drills: []string{"Quorum loss", "The survivor escapes"}, inMemory: true,
 		fault:    `ask 1 nop; kill -STOP $(pid 2) $(pid 3)`,
-		says:     map[string][]string{"1": {`no majority`, `wake @. or @., or repair the network`}},
+		says:     map[string][]string{"1": {`no majority`, `bring back @. or @., or repair the network`}},
 		destroys: []string{"escape"}, heal: `launch 2 3`,
 	},
 	{
@@ -271,7 +271,7 @@ var adviceCases = []adviceCase{
 
 // destructiveSteps are the steps that delete, empty or replace something. $1 is the first group of the pattern.
 var destructiveSteps = map[string]struct{ pattern, script string }{
-	"empty":   {`repair the disk of [0-9.]+\.(\d):.* an empty disk`, `kill -9 $(pid $1); wake $1; ended $1; rm -r $dir/disk.$1/*; launch $1`},
+	"empty":   {`repair the disk of [0-9.]+\.(\d):.* an empty journal directory`, `kill -9 $(pid $1); wake $1; ended $1; rm -r $dir/disk.$1/*; launch $1`},
 	"replace": {`member replace [0-9a-z.]*(\d):`, `crash $1; succeed $1`},
 	"escape":  {`ca=[0-9.]+\.(\d):\d+' escape`, `crash 2 3; eventually ask $1 escape $(ask $1 self)`},
 	"other":   {`(doozer salvage|move the [^,.]* away|move away all files|delete [^ ]*disk|without data)`, `false`},

@@ -80,7 +80,7 @@ var remedyCases = []remedyCase{
 	{name: "a journal is salvaged while the other hosts wait", script: `
 		for value in victim later last; do ask 1 put /other $value; done
 		stored last; crash 1 2 3; sed -i s/victim/viktim/ disk.[12]/journal; launch 1 2 3
-		advises 1 "stop doozerd on the host with the best journal, run 'doozer salvage [^ ]*' there, and start it again"
+		advises 1 "stop doozerd on the host with the newest journal, run 'doozer salvage [^ ]*' there, and start it again"
 		stop 3; doozer salvage disk.3/journal; launch 3`},
 	{name: "a durable host has the volume of another cluster", script: `
 		crash 1 2 3; rm -r disk.3/*; alone 3; launch 1 2 3
@@ -88,16 +88,16 @@ var remedyCases = []remedyCase{
 		stop 3; mkdir away; mv disk.3/journal* away; launch 3`},
 	{name: "a durable host runs a second cluster", script: `
 		crash 1 2 3; rm -r disk.3/*; run 3; serving 3; ask 3 put /foreign 1; launch 1 2
-		advises 1 'stop the nodes of the wrong one, move away all files that begin with their journals. names, and start them with a host of the right one in -a'
+		advises 1 'stop all nodes of the wrong one, move away all files that begin with their journals. names, and only then start them with a host of the right one in -a'
 		stop 3; mkdir away; mv disk.3/journal* away; run 3 -a $(list 1 3)`},
 	{name: "a foreign journal blocks a restart", prepare: withoutDurable, script: `
 		crash 1 2 3; disks 3; alone 3; doozer salvage disk.3/journal; mv disk.3/journal lazy.3; rm -r disk.3; launch 1 2 3
-		retry grep 'move the wrong file away and start that host again' log.1 log.2 log.3
-		mv lazy.3/journal away; relaunch 3`},
+		advises 1 'journals of different clusters: .*keep the one with your data. On the other host, stop doozerd, move away'
+		stop 3; mkdir away; mv lazy.3/journal* away; launch 3`},
 	{name: "an empty cluster has set the journal aside", prepare: withoutDurable, script: `
 		crash 1 2 3; mv lazy.3 volume; rm -r lazy.?; start 1 2 3; well 1 2 3
 		stop 3; rm -r lazy.3; mv volume lazy.3; launch 3
-		advises 3 "which this one lacks: ([^ ]*) .*run 'doozer restore' with that file, on that host. Then move the file away"
+		advises 3 "which this one lacks: ([^ ]*) .*run 'doozer restore' with that file, on that host.* Afterwards, move the file away"
 		ask 3 restore $match; mv $match away`},
 	{name: "a durable host has another name", script: `
 		stop 3; flags="$flags -c other" launch 3
@@ -126,7 +126,7 @@ var remedyCases = []remedyCase{
 		launch 3`},
 	{name: "only one host is durable", prepare: withoutDisks, script: `
 		disks 1; relaunch 1
-		advises 1 'restart the remaining hosts in turn with -journal and -durable'
+		advises 1 'restart the remaining hosts, one at a time, with -journal and -durable'
 		for n in 2 3; do voting 1 2 3; disks $n; relaunch $n; serving $n; done
 		advises 1 'most disks have'`},
 	{name: "the quota is raised", prepare: `disks 1 2 3; flags="$flags -quota 1M"`, script: `
@@ -143,14 +143,14 @@ var remedyCases = []remedyCase{
 		stop 4; run 4 -a $(list 1 2 4); serving 4
 		[ "$(ask 4 get /kept)" = precious ]`},
 	{name: "a slot has never had a voter", prepare: withoutDisks, script: `
-		ask 1 add /ctl/cal/3 </dev/null; obey 1 'if there is none for slot 3, close it'`},
+		ask 1 add /ctl/cal/3 </dev/null; obey 1 'if no host will take slot 3, close it'`},
 	{name: "a host has no TLS", prepare: withTLS, script: `
 		stop 3; mv cert3.pem away; launch 3
-		logs 3 'with -tlscert if the other has that'
+		logs 3 'with -tlscert if the members use TLS'
 		mv away cert3.pem; relaunch 3`},
 	{name: "a host in memory has another name", prepare: withoutDisks, script: `
 		stop 3; flags="$flags -c other" launch 3
-		logs 3 'again, with the -c of the other'
+		logs 3 'restart the node that has not joined, with the other node.s cluster name'
 		relaunch 3`},
 	{name: "a cluster in memory is split by an escape", prepare: withoutDisks, script: `
 		kill -STOP $(pid 1) $(pid 2); retry ask 3 escape $(ask 3 self); kill -CONT $(pid 1) $(pid 2)
@@ -159,12 +159,12 @@ var remedyCases = []remedyCase{
 	{name: "a durable cluster is split by an escape", script: `
 		kill -STOP $(pid 1) $(pid 2); retry ask 3 escape $(ask 3 self); retry grep 'has taken over' log.3; kill -CONT $(pid 1) $(pid 2)
 		advises 1 'Decide whose data you keep, and restart doozerd on the hosts of the other one. If they have journals, follow the remedy for split brain'
-		advises 1 'stop the nodes of the wrong one, move away all files'
+		advises 1 'stop all nodes of the wrong one, move away all files'
 		stop 1 2; for n in 1 2; do mkdir away.$n; mv disk.$n/journal* away.$n; done; launch 1 2`},
 	{name: "durable hosts were started alone", script: `
 		crash 1 2 3; rm -r disk.?/*
 		for n in 1 2 3; do run $n; done; serving 1 2 3; ask 1 put /kept precious
-		logs 1 'for one cluster, start each host with the list of all.*give the others an empty directory'
+		logs 1 'for one cluster, start each host with the list of all.*back up the others, give them an empty journal directory'
 		stop 1 2 3; rm disk.[23]/*; start 1 2 3
 		advises 1 'Let observers vote until there are three voters: doozer .* member add '
 		for n in 2 3; do ask 1 member add $(addr $n); done`},
@@ -193,7 +193,7 @@ var remedyCases = []remedyCase{
 		kill $(pid 4); gone $(pid 4); rm pid.4; stop 3; run 3 -a $(list 1 2 3) -journal $dir/lazy.3/journal`},
 	{name: "another cluster expects a host in memory", prepare: onLoopback + withoutDisks, script: `
 		crash 3; run 3
-		retry logged 3 'expects this host: if it belongs to that one, start doozerd again with this option" option="([^"]*)"'
+		retry logged 3 'expects this host: [^"]*Then start doozerd again with this option" option="([^"]*)"'
 		stop 3; run 3 $match`},
 	{name: "another cluster expects a durable host", prepare: onLoopback + `disks 1 2 3`, script: `
 		crash 3; rm -r disk.3/*; run 3; retry ask 3 put /foreign 1
@@ -212,7 +212,7 @@ var remedyCases = []remedyCase{
 		ask 1 del $match -1`},
 	{name: "a slot that names no member is emptied", prepare: withoutEviction, script: `
 		ask 1 put /ctl/cal/3 nobody; advises 1 'slot ([^ ]*) names "nobody", which is no member: empty or delete it'
-		ask 1 set $match -1 </dev/null; obey 1 'if there is none for slot 3, close it'`},
+		ask 1 set $match -1 </dev/null; obey 1 'if no host will take slot 3, close it'`},
 	{name: "files block the level that a change of disks needs", lowLevel: true, remain: "124", script: `
 		disks 4; run 4 -a $(list 1 2 4); serving 4
 		retry refuses 'run doozer upgrade first' ask 1 member replace $(addr 3) $(addr 4)
@@ -253,7 +253,7 @@ var remedyCases = []remedyCase{
 	{name: "a host has the certificate of another authority", prepare: withTLS, script: `
 		stop 3; mkdir other; dir=$dir/other certify 30 3; cp other/{cert,key}3.pem .
 		run 3 -a $(list 1 2 3) -tlsca other/ca.pem
-		logs 3 'give both a valid certificate for the host of their -l, and the authority of the other.s to -tlsca'
+		logs 3 'give each node a valid certificate for the host in its -l, and put the CA of the other node into its -tlsca'
 		cat ca.pem other/ca.pem >both; cp both other/ca.pem; mv both ca.pem`},
 	{name: "clients list two clusters", script: `
 		run 4; serving 4
@@ -263,6 +263,44 @@ var remedyCases = []remedyCase{
 		crash 1 2 3; detach 1 2 3; start 1 2 3; well 1 2 3; attach 1
 		advises 1 'mount all volumes, stop all nodes, and only then start them'
 		attach 2 3; stop 1 2 3; launch 1 2 3`},
+	{name: "late volumes are mounted host by host", script: `
+		crash 1 2 3; detach 1 2 3; start 1 2 3; well 1 2 3; stop 1; attach 1; launch 1
+		advises 1 'To keep this journal.s data, .*stop all nodes, mount their original volumes, and only then start them.*Only to give up'
+		stop 1 2 3; attach 2 3; launch 1 2 3`},
+	{name: "outdated disks return after a salvage", script: `
+		ask 1 put /kept former; stored former; crash 1 2 3; detach 1 2; doozer salvage disk.3/journal
+		start 1 2 3; well 1 2 3; ask 3 put /kept precious; stored precious; crash 1 2 3
+		for n in 1 2; do rm -r disk.$n; mv volume.$n disk.$n; done; start 1 2; launch 3
+		advises 3 'To keep this journal.s data.*see Split brain in repair.md'
+		stop 1 2; for n in 1 2; do mv disk.$n away.$n; disks $n; done; launch 1 2
+		advises 3 'doozer help salvage'
+		stop 1 2 3; doozer salvage disk.3/journal; launch 1 2 3`},
+	{name: "two journals are salvaged", script: `
+		ask 1 put /kept former; stored former; crash 1; ask 2 put /kept precious; crash 2 3; rm -r disk.3/*
+		doozer salvage disk.1/journal; doozer salvage -n disk.1/journal 2>said; grep 'already been salvaged' said
+		doozer salvage disk.2/journal; launch 1 2 3
+		advises 3 "salvaged on two hosts.*Keep the journal of $(addr 2). On the other host, stop doozerd, move away all files"
+		stop 1; mkdir away; mv disk.1/journal* away; launch 1`},
+	{name: "a host continues alone after an escape", script: `
+		crash 2 3; rm -r disk.[23]/*; retry ask 1 escape $(ask 1 self)
+		advises 1 'continue alone: restart this node with (-l [^ ]* -a [^ ]*) '
+		stop 1; run 1 $match; retry ask 1 put /alone 1
+		start 2 3; for n in 2 3; do ask 1 member add $(addr $n); done`},
+	{name: "three of five hosts continue after an escape", hosts: 5, script: `
+		crash 3 4 5; rm -r disk.[345]/*; retry ask 1 escape $(ask 1 self); launch 3
+		advises 1 "restart the remaining nodes, one at a time, with -a $(list 1 2 3)"
+		for n in 1 2 3; do voting 1 2 3; stop $n; run $n -a $(list 1 2 3); serving $n; done
+		retry ask 1 put /probe 1
+		for slot in $(ask 1 ls /ctl/cal); do [ "$(ask 1 get /ctl/cal/$slot)" ] || ask 1 del /ctl/cal/$slot -1; done`},
+	{name: "a host is gone before a start from a backup", script: `
+		ask 1 backup saved; crash 1 2 3; rm -r disk.?/*; cp saved disk.1/journal; launch 1 2
+		advises 2 'start doozerd on .* Only if that host is gone permanently, restart the other nodes without it in -a'
+		stop 1 2; for n in 1 2; do run $n -a $(list 1 2); done; retry ask 1 put /probe 1
+		start 3; ask 1 member add $(addr 3)`},
+	{name: "an evicted host takes its slot back", script: `
+		run 4 -a $(list 1 2 3); serving 4; cut 3; voting 4; heal 3
+		advises 1 "if $(addr 3) remains an observer, restart doozerd there"
+		relaunch 3`},
 	{name: "a late volume is unmounted", script: `
 		ask 1 put /kept former; crash 1 2 3; detach 1 2 3; start 1 2 3; well 1 2 3; ask 1 put /kept precious; attach 3
 		advises 3 'To keep the data that the nodes have now, unmount that volume'

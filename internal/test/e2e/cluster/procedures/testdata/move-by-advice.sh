@@ -24,7 +24,7 @@ mv disk4 disk6
 list='1 5 6'
 start 5 6
 eventually ask 5 put /config/moved two
-eventually prints 'empty none: restart db1.example:8046 with the -a' ask 5 status
+eventually prints 'do not clear any journal directory: restart db1.example:8046 with the -a' ask 5 status
 follow 1
 tolerant
 [ "$(ask 1 get -latest /config/moved)" = two ]

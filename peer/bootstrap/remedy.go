@@ -1,0 +1,98 @@
+package bootstrap
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer/internal/reach"
+	"github.com/ha/doozerd/peer/link"
+)
+
+// This file tells the operator how to end a wait for missing hosts. A remedy first says how to bring a host back, and
+// only then how to give it up. It suggests waiting only if the wait ends by itself.
+
+// Remedy tells the operator how to end the wait. It is "" if no host or disk is missing, and no mistake is known.
+// show formats addresses, which may come from other processes.
+func (a *Assembly) Remedy(show func(string) string) string {
+	if mistake := a.mistake(show); mistake != "" {
+		return mistake
+	}
+	missing := a.Missing()
+	if len(missing) == 0 && len(a.missingDisks) > 0 {
+		return fmt.Sprintf("the cluster needs a quorum of its journals: start %s with their disks (%s). "+
+			"Only if those disks are gone permanently, see 'doozer help salvage'",
+			show(strings.Join(a.missingDisks, ", ")), movedJournalHint)
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	bringBack := a.reach(missing, show)
+	switch {
+	case a.awaitsSuccessor(missing):
+		rest := slices.DeleteFunc(slices.Clone(a.Addrs()), func(addr string) bool { return slices.Contains(missing, addr) })
+		for i := range rest {
+			rest[i] = show(rest[i])
+		}
+		return fmt.Sprintf("the cluster may still run on %s: %s. If such a host is gone permanently, "+
+			"accept the loss of its writes: restart the other hosts with doozerd -a %s",
+			show(strings.Join(missing, " and ")), bringBack, strings.Join(rest, ","))
+	case a.config.Durable:
+		return bringBack + ". A new durable cluster needs all hosts in -a, and a missing host may have the data. " +
+			"Only if that host is gone permanently, restart the other nodes without it in -a"
+	case a.canFoundWithoutMissing():
+		return fmt.Sprintf("%s. Or wait: after %v, the running nodes continue without the missing hosts and their data",
+			bringBack, a.config.Patience)
+	}
+	return bringBack
+}
+
+// awaitsSuccessor reports whether this process or another one waits for a missing host that may still serve.
+func (a *Assembly) awaitsSuccessor(missing []string) bool {
+	_, reported := a.waits(reportedBlocker)
+	isSuccessor := func(w wait) bool { return a.at(w.addr) != nil && slices.Contains(missing, w.addr) }
+	return a.mustWait(silentSuccessor) || slices.ContainsFunc(reported, isSuccessor)
+}
+
+// canFoundWithoutMissing reports whether the processes that are present found a cluster once the patience is over.
+func (a *Assembly) canFoundWithoutMissing() bool {
+	hasDisk := func(host string) bool {
+		l := a.at(host)
+		return l != nil && l.hasData() && l.journal.Counts
+	}
+	lacksDisks := slices.ContainsFunc(a.candidates, func(l candidate) bool {
+		if !l.hasData() {
+			return false
+		}
+		lists := ctl.ParseDisks(l.journal.Disks)
+		return lists.Exists() && !lists.HasMajority(hasDisk)
+	})
+	mayBeFounded := a.accepted.value != nil // only the voters of that founding can tell
+	return a.present() >= a.majority() && !a.needsAllHosts() && !lacksDisks && !mayBeFounded
+}
+
+// waitLimit says in the log for how long a missing host is waited for.
+func (a *Assembly) waitLimit() string {
+	if a.canFoundWithoutMissing() {
+		return a.config.Patience.String()
+	}
+	return "as long as the host is needed"
+}
+
+// reach says what to do about each of some missing hosts.
+func (a *Assembly) reach(missing []string, show func(string) string) string {
+	var remedies []string
+	for _, addr := range missing {
+		var failure error
+		switch l := a.at(addr); {
+		case l == nil:
+		case l.presence == vacant:
+			failure = link.ErrNobody
+		case l.presence == silent:
+			failure = l.cause
+		}
+		remedies = append(remedies, reach.Remedy(show(addr), failure))
+	}
+	return strings.Join(remedies, "; ")
+}
