@@ -145,6 +145,9 @@ func (p *process) Hold(least int64) (peer.HeldJournal, error) {
 	if j := p.disk.journal; j != nil {
 		held.Cluster, held.Rev, held.Committed = j.cluster, j.tree.Rev(), j.committed
 		held.Origin, held.Quorum = bodyOf(j.tree, ctl.OriginPath), bodyOf(j.tree, ctl.QuorumPath)
+		if j.isBackup {
+			held.Quorum = ""
+		}
 		if j.isDamaged {
 			held.Damage = errDamaged
 		}

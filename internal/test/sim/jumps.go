@@ -37,8 +37,10 @@ func (g *ledger) jump(p *process, tree *store.Snapshot) {
 }
 
 // beginAgain checks that a watch from before a revision jump is refused, and lets it begin after all that was seen.
+// A watch at the node that has escaped has followed the jump by itself.
 func (v *epochWatch) beginAgain(p *process) {
-	if _, _, err := p.view().Events(v.glob, v.last+1, p.shown, 1); !errors.Is(err, store.ErrTooLate) {
+	_, _, err := p.view().Events(v.glob, v.last+1, p.shown, 1)
+	if !errors.Is(err, store.ErrTooLate) && v.last < v.jumpedTo {
 		v.w.fail("the watch of %v after rev %d continues across a revision jump: %v", v.glob, v.last, err)
 	}
 	v.after, v.last, v.events = v.seen.rev, v.seen.rev, nil

@@ -68,8 +68,8 @@ func (d *epochs) ruinDisk(h *host, hasOthers bool) {
 	}
 }
 
-// salvage does what doozer salvage does, at the host whose journal is readable up to the highest rev.
-func (d *epochs) salvage() {
+// salvageNewest does what doozer salvage does, at the host whose journal is readable up to the highest rev.
+func (d *epochs) salvageNewest() {
 	hosts := slices.DeleteFunc(d.shuffled(d.hosts), func(h *host) bool { return h.disk.journal == nil })
 	h := slices.MaxFunc(hosts, func(a, b *host) int { return cmp.Compare(a.disk.journal.tree.Rev(), b.disk.journal.tree.Rev()) })
 	d.w.trace("the operator salvages the journal of %v", h)
@@ -89,6 +89,10 @@ func (d *epochs) salvage() {
 	}
 	id := d.newID()
 	h.disk.journal, h.disk.mark = &segment{first: id, cluster: id, state: tree, tree: tree, isBackup: true}, diskmark.Mark{}
+}
+
+func (d *epochs) salvage() {
+	d.salvageNewest()
 	d.startAll()
 	d.await("the salvaged cluster does not become durable", func() string {
 		if d.jumpedTo == 0 || d.seen.log == nil {

@@ -24,7 +24,11 @@ var scenarios = []scenario{
 	{"late-messages", 3, planLateMessages, starved(func(*epochs) {})},
 	{"late-messages-crash", 3, planLateMessages, starved((*epochs).crashOne)},
 	{"wrong-value", 55, planWrongValue, journaled(wrongValueStages)},
-	{"salvage", 40, planSalvage, journaled(salvageStages)},
+	{"salvage", 24, planSalvage, journaled(salvageStages)},
+	{"slow-operator-escape", 4, planSlowOperator, slowly((*slowOperator).repairByEscape)},
+	{"slow-operator-salvage", 4, planSlowOperator, slowly((*slowOperator).repairBySalvage)},
+	{"slow-operator-backup", 4, planSlowOperator, slowly((*slowOperator).repairFromBackup)},
+	{"slow-operator-emptied", 4, planSlowOperator, slowly((*slowOperator).repairEmptiedDisks)},
 	{"partial-durable", 15, planPartialDurable, journaled(partialDurableStages)},
 	// Random faults.
 	{"random", 141, planRandomFaults, randomStages},

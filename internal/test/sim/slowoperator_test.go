@@ -1,0 +1,109 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/peer/membership"
+)
+
+func TestSlowOperatorKeepsTheData(t *testing.T) {
+	for procedure, event := range map[string]string{
+		"escape":  "the operator has let %v escape",
+		"salvage": "a surviving journal is outdated",
+		"backup":  "another host gets an older backup",
+		"emptied": "most hosts start with empty disks",
+	} {
+		runDrill(t, "slow-operator-"+procedure, 6, event, "the operator takes a long pause",
+			"a node is stopped between two steps", "a node crashes between two steps")
+	}
+}
+
+// runDisaster lets a story happen to three durable hosts. They must be healthy afterwards.
+func runDisaster(t *testing.T, story func(o *slowOperator, a, b, c *host)) {
+	t.Helper()
+	w := newWorld(first(1, seedsOf("slow-operator-escape"))[0], nil)
+	w.plan.voters, w.plan.closesLinks, w.plan.timeout, w.plan.latency = 3, true, shortTimeout, "lan"
+	w.scenario.stages = slowly(func(o *slowOperator) { story(o, o.hosts[0], o.hosts[1], o.hosts[2]) })
+	assert.Equal(t, nil, w.simulate().Err)
+}
+
+// checkRemedies checks the remedies in the status of h, once they have settled. Those in says must come in this order.
+func (o *slowOperator) checkRemedies(h *host, says []string, never ...string) {
+	o.runFor(15 * time.Second)
+	var steps []membership.Step
+	for _, p := range h.process.stepper.Status().Problems {
+		steps = append(steps, p.Steps...)
+	}
+	all := fmt.Sprint(steps)
+	rest := all
+	for _, words := range says {
+		_, after, found := strings.Cut(rest, words)
+		if !found {
+			o.w.fail("%v does not say %q: %s", h, words, all)
+		}
+		rest = after
+	}
+	for _, words := range never {
+		if strings.Contains(all, words) {
+			o.w.fail("%v says %q: %s", h, words, all)
+		}
+	}
+}
+
+// The status suggested closing slots, which fails, and waiting for locks that never came.
+func TestStatusAfterEscapeSaysHowToContinueAlone(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, b, c *host) {
+		o.destroyDisks(a, b)
+		o.escapeAt(c.process)
+		o.checkRemedies(c, []string{"start doozerd on " + a.addr, "restart this node with -l " + c.addr + " -a " + c.addr}, "/ctl/cal", "wait")
+		o.hosts = []*host{c}
+		o.restartNow(o.hosts)
+	})
+}
+
+// The status suggested waiting for disks that are never filled, and then an escape that the node refuses.
+func TestStatusBesideMostDisksEmptySuggestsWhatWorks(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, b, c *host) {
+		for _, h := range []*host{a, b} {
+			o.stop(h)
+			h.disk, h.off = o.newDisk(), false
+		}
+		o.startAll()
+		o.checkRemedies(c, []string{"doozer help escape", "mount the original disk"}, "wait")
+		o.restartNow([]*host{c})
+		o.checkRemedies(c, []string{"doozer help salvage"}, "wait", "escape")
+		o.salvageAndStart()
+	})
+}
+
+func TestCrashUndoesEscapeAndSalvageRecovers(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, b, c *host) {
+		o.destroyDisks(a, b)
+		o.escapeAt(c.process)
+		o.restartNow(o.hosts)
+		o.checkRemedies(c, []string{"doozer help salvage"})
+		o.salvageAndStart()
+	})
+}
+
+// The status suggested adding the observer, which has no disk.
+func TestStatusAdvisesRestartOfEvictedHost(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, _, c *host) {
+		observer := o.newHost()
+		o.guests = append(o.guests, observer)
+		o.start(observer)
+		o.cut([]*host{c}, o.allHosts(), 1)
+		o.cut(o.allHosts(), []*host{c}, 1)
+		o.await("no eviction", func() string { return unless(observer.process.writable(), "the observer does not vote") })
+		o.checkRemedies(a, []string{observer.addr + " has no journal"}, "member add", c.addr+" "+observer.addr)
+		clear(o.cuts)
+		o.applyCuts()
+		o.checkRemedies(a, []string{c.addr + " remains an observer, restart doozerd there"}, "member add")
+		o.restartNow([]*host{c})
+	})
+}
