@@ -138,3 +138,12 @@ func TestMkdirAll(t *testing.T) {
 	assert.Equal(t, []string{"old", "old/a"}, synced)
 	assert.T(t, errors.Is(MkdirAll("file/a"), fs.ErrExist))
 }
+
+func TestMkdirAllAcceptsADirectoryCreatedMeanwhile(t *testing.T) {
+	tree(t, []string{"file"}, nil, nil)
+	original := Sync
+	t.Cleanup(func() { Sync = original })
+	Sync = func(*os.File) error { return os.MkdirAll("a/b", 0o700) } // runs between the creation of a and of a/b
+	assert.Equal(t, nil, MkdirAll("a/b/c"))
+	assert.T(t, errors.Is(MkdirAll("file"), fs.ErrExist))
+}
