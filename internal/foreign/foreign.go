@@ -141,6 +141,9 @@ func MaxSize(start []byte) int {
 // Read returns the files that a text describes. With an error, the result has only the format.
 func (s Source) Read(text []byte) (Result, error) {
 	result, err := s.read(text)
+	if err != nil && (result.Format == "" || result.Format == YAML || result.Format == TOML) {
+		err = s.explainNoBreakSpaces(text, err)
+	}
 	if s.Add == nil {
 		return result, err
 	}
@@ -190,23 +193,6 @@ func (s Source) readAs(format Format, text []byte) (Result, error) {
 		r.warnOfNoBreakSpaces(string(text))
 	}
 	return r.Result, nil
-}
-
-// warnOfNoBreakSpaces names the lines in which a no-break space follows the separator of a setting. Text that was copied
-// from a web page often has one. YAML, for example, then reads the key and the value as one text.
-func (r *reader) warnOfNoBreakSpaces(text string) {
-	number := 0
-	for line := range strings.Lines(text) {
-		number++
-		line = strings.TrimLeft(line, " \t")
-		separator := strings.IndexAny(line, ":=")
-		if separator < 0 || strings.ContainsAny(line[:1], "#;!") {
-			continue
-		}
-		if strings.HasPrefix(strings.TrimLeft(line[separator+1:], " \t"), "\u00a0") {
-			r.warn("line %d: a no-break space (U+00A0) follows %q. If it is not meant as text, replace it with an ordinary space", number, line[separator])
-		}
-	}
 }
 
 func firstInvalid(text []byte) (offset int) {

@@ -322,3 +322,21 @@ func TestNoBreakSpaceAfterASeparatorGetsAWarning(t *testing.T) {
 		check(t, Source{Dir: "/d", Format: format}, []example{{"a=1\nhost=\u00a0db1", "a=1|host=\u00a0db1 ! line 2: a no-break space"}})
 	}
 }
+
+func TestErrorNamesTheNoBreakSpacesThatCauseIt(t *testing.T) {
+	for _, row := range []struct{ name, text, want string }{
+		{"a.yaml", "port:_80\nhost: db1\n", "line 1"},
+		{"a.toml", "a = 1\nport =_80\n", "line 2"},
+		{"a.toml", "[db]\n__port = 80\nhost_= 'a'\n", "lines 2, 3"},
+		{"a.toml", "a =_1\nb = another error\n", "line 1"},
+		{"a.toml", "_\n_\n_\n_\n_\n_\na = 1", "lines 1, 2, 3, 4, 5, …"},
+		{"unknown", "port:_80\n", "line 1"},
+		{"a.toml", "price = '5_EUR'\nb = another error\n", ""},
+	} {
+		_, err := Source{Dir: "/d", Name: row.name}.Read([]byte(strings.ReplaceAll(row.text, "_", "\u00a0")))
+		assert.T(t, err != nil, row.text)
+		_, hint, _ := strings.Cut(err.Error(), "no-break space (U+00A0) in ")
+		lines, _, _ := strings.Cut(hint, ":")
+		assert.Equal(t, row.want, lines, row.text, err)
+	}
+}

@@ -1,0 +1,66 @@
+package foreign
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+const noBreakSpace = "\u00a0"
+
+// warnOfNoBreakSpaces names the lines in which a no-break space follows the separator of a setting. Text that was copied
+// from a web page often has one. YAML, for example, then reads the key and the value as one text.
+func (r *reader) warnOfNoBreakSpaces(text string) {
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		line = strings.TrimLeft(line, " \t")
+		separator := strings.IndexAny(line, ":=")
+		if separator < 0 || strings.ContainsAny(line[:1], "#;!") {
+			continue
+		}
+		if strings.HasPrefix(strings.TrimLeft(line[separator+1:], " \t"), noBreakSpace) {
+			r.warn("line %d: a no-break space (U+00A0) follows %q. If it is not meant as text, replace it with an ordinary space", number, line[separator])
+		}
+	}
+}
+
+// explainNoBreakSpaces adds to err the lines that have no-break spaces, unless the text fails in the same way with
+// ordinary spaces. The parser's own message often names a later line, in which nothing is wrong.
+func (s Source) explainNoBreakSpaces(text []byte, err error) error {
+	if len(text) > maxConfigSize || !bytes.Contains(text, []byte(noBreakSpace)) {
+		return err
+	}
+	s.Add = nil // the altered text must not be imported
+	_, remaining := s.read(bytes.ReplaceAll(text, []byte(noBreakSpace), []byte(" ")))
+	if remaining != nil && remaining.Error() == err.Error() {
+		return err
+	}
+	return fmt.Errorf("%w. There is a no-break space (U+00A0) in %s: unless it is meant as text, replace it with an ordinary space",
+		err, linesWithNoBreakSpaces(text))
+}
+
+// maxNamedLines is how many lines with no-break spaces an error lists.
+const maxNamedLines = 5
+
+// linesWithNoBreakSpaces returns a text such as "line 2" or "lines 2, 7".
+func linesWithNoBreakSpaces(text []byte) string {
+	var numbers []string
+	number := 0
+	for line := range strings.Lines(withLineFeeds(text)) {
+		number++
+		if !strings.Contains(line, noBreakSpace) {
+			continue
+		}
+		if len(numbers) == maxNamedLines {
+			numbers = append(numbers, "…")
+			break
+		}
+		numbers = append(numbers, strconv.Itoa(number))
+	}
+	if len(numbers) == 1 {
+		return "line " + numbers[0]
+	}
+	return "lines " + strings.Join(numbers, ", ")
+}
