@@ -323,6 +323,21 @@ func TestBrowserConflictButtonsNeedNoScrolling(t *testing.T) {
 	}
 }
 
+func TestBrowserConflictOnAPhoneShowsTheirValue(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{Width: 375, Height: 667})
+	s.set("/app/limit", "100")
+	s.show("/app/limit")
+	s.must(s.page.Click(`[data-key="edit"]`))
+	s.must(s.page.Type("textarea", "5"))
+	s.set("/app/limit", "777")
+	s.says(`[data-key="theirs"]`, "777")
+	assert.T(t, eval[bool](s, `["[data-key=theirs] .added", "[data-key=save-mine]"].every((selector) => {
+		const element = document.querySelector(selector), {x, y, width, height} = element.getBoundingClientRect();
+		return element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+	})`))
+}
+
 func TestBrowserNewFileAmongKeysCreatesAKey(t *testing.T) {
 	need.Slow(t)
 	s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
