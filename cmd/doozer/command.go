@@ -123,9 +123,20 @@ func (cmd command) subject(args []string) string {
 // directoryCommands take the path of a directory, where a slash at the end is usual.
 var directoryCommands = []string{"del -r", "export", "find", "import", "inspect", "log", "ls", "render", "restore", "show", "stat", "undo", "wait", "watch"}
 
-// trimSlashes removes the slash at the end of directories.
-func (cmd command) trimSlashes(args []string) {
+// isDestructive reports whether the command can delete or revert a whole directory.
+func (cmd command) isDestructive(o *options) bool {
+	return o.directory || o.deleteOthers || cmd.name == "restore" || cmd.name == "undo"
+}
+
+// trimSlashes removes the slash at the end of directories. A path with an empty name stays invalid, so that neither the
+// command nor its error message takes "/app/$EMPTY/" for the parent directory. Only commands that are not destructive
+// accept // for the root, as in "$root/".
+func (cmd command) trimSlashes(o *options, args []string) {
 	for i := range args {
+		meansRoot := args[i] == "//" && !cmd.isDestructive(o)
+		if hasEmptyName(args[i]) && !meansRoot {
+			continue
+		}
 		kind := strings.Trim(cmd.argument(i), "[]")
 		if slices.Contains(directoryCommands, cmd.name) && (kind == "PATH" || kind == "GLOB") && len(args[i]) > 1 {
 			args[i] = strings.TrimSuffix(args[i], "/")

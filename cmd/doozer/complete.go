@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/internal/cmdline"
 )
 
 // Shell completion has two parts: a script for each shell, and the hidden command that
@@ -139,7 +140,7 @@ func (l *line) skipOptions(words []string) (rest []string) {
 		}
 		option := table.Lookup(name)
 		switch {
-		case option == nil || isSwitch(option):
+		case option == nil || cmdline.IsBool(option):
 			continue
 		case !valued && len(rest) == 1:
 			l.pendingOption = option
@@ -158,11 +159,6 @@ func cutOption(word string) (name, value string, valued, ok bool) {
 	name = strings.TrimPrefix(name, "-")
 	name, value, valued = strings.Cut(name, "=")
 	return name, value, valued, dashed && name != ""
-}
-
-func isSwitch(f *flag.Flag) bool {
-	b, ok := f.Value.(interface{ IsBoolFlag() bool })
-	return ok && b.IsBoolFlag()
 }
 
 // candidates returns the candidates for the last word.

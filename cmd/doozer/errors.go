@@ -251,8 +251,11 @@ func whyDenied(reason string) string {
 	return reason + ": put the right one into the URI 'HOST:PORT&sk=SECRET', preferably in " + uriVariable
 }
 
-// otherPath returns the path that was probably meant, "" if there is none.
+// otherPath explains BAD_PATH if a different path was probably meant. Otherwise it returns "".
 func otherPath(name string, err error) string {
+	if errors.Is(err, client.ErrBadPath) && hasEmptyName(name) {
+		return emptyNameHint
+	}
 	if meant := absolute(name); errors.Is(err, client.ErrBadPath) && meant != name {
 		return "a path must have the form /a/b. Did you mean " + meant + "?"
 	}

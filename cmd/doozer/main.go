@@ -115,7 +115,7 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 	args = cmd.takeTemplate(o, args)
 	if !o.etcd { // a key or a prefix is any text
 		cmd.sortFirst(args)
-		cmd.trimSlashes(args)
+		cmd.trimSlashes(o, args)
 	}
 	switch {
 	case err != nil && cmd.name == "grant" && o.ruleAdvice != "":
@@ -134,6 +134,7 @@ func (o *options) parseCommand(e env, name string, args []string) (*call, error)
 			return err
 		}
 		c.warnIfCreatesNoKey(cmd)
+		c.warnOfIgnoredSettings(cmd)
 		return console.WithPath(cmd.subject(c.args), c.explainAccess(cmd.run(ctx, c)))
 	}
 	cluster, _ := client.ParseURI(o.uri) // connecting reports an invalid URI

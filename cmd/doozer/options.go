@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/internal/cmdline"
 	"github.com/ha/doozerd/cmd/internal/duration"
 	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/access"
@@ -182,7 +183,7 @@ func (o *options) parse(command string, args []string) (rest []string, err error
 	if command == "lock" || command == "elect" {
 		define(f, &o.waitTimeout, "w", "", "", duration.Parse) // as flock has it
 	}
-	err = f.Parse(args)
+	err = cmdline.Parse(f, args, "body")
 	f.Visit(func(set *flag.Flag) { o.given[set.Name] = true })
 	if o.given["w"] {
 		delete(o.given, "w")

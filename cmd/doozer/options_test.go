@@ -1,6 +1,9 @@
 package main
 
 import (
+	"flag"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -29,5 +32,27 @@ func TestURIOfAddress(t *testing.T) {
 	}
 	for _, given := range []string{"", "doozer:", "db1:", "db1:http", "http://db1/", "a&b=c", "&sk=b"} {
 		assert.Equal(t, given, wire.ExpandURI(given))
+	}
+}
+
+// A shell drops an empty variable, so that the next option takes the place of the value.
+func TestNoOptionTakesAnotherAsItsValue(t *testing.T) {
+	for _, command := range []string{"", "undo", "del", "lock", "grant"} {
+		flags := defaultOptions(env{}).flagsBehind(command)
+		flags.VisitAll(func(first *flag.Flag) {
+			placeholder, _ := flag.UnquoteUsage(first)
+			flags.VisitAll(func(second *flag.Flag) {
+				line := fmt.Sprintf("%s -%s -%s", command, first.Name, second.Name)
+				_, err := parse(env{args: strings.Fields(line)})
+				isRefused := strings.HasPrefix(fmt.Sprint(err), "-"+first.Name+" needs a value")
+				assert.Equal(t, placeholder != "" && first.Name != "body", isRefused, line, err)
+			})
+		})
+	}
+	for line, isValid := range map[string]bool{
+		"undo /app -journal -n": false, "undo -journal=-n /app": true, "get -r -1 /app": true, "lock /l echo -journal -n": true,
+	} {
+		_, err := parse(env{args: strings.Fields(line)})
+		assert.Equal(t, isValid, err == nil, line, err)
 	}
 }

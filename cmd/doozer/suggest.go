@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/internal/cmdline"
 )
 
 // This file builds the command lines that messages suggest. People paste these lines, so each must act on the cluster
@@ -80,11 +81,11 @@ func (o *options) repeatOptions(names []string) (words []string) {
 		if !o.given[name] {
 			continue
 		}
-		value := flags.Lookup(name).Value
-		switch _, isBool := value.(interface{ IsBoolFlag() bool }); {
-		case !isBool:
-			words = append(words, "-"+name, value.String())
-		case value.String() == "true":
+		option := flags.Lookup(name)
+		switch value := option.Value.String(); {
+		case !cmdline.IsBool(option):
+			words = append(words, cmdline.Format(name, value)...)
+		case value == "true":
 			words = append(words, "-"+name)
 		default:
 			words = append(words, "-"+name+"=false")

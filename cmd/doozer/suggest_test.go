@@ -6,6 +6,7 @@ import (
 	"go/parser"
 	"go/token"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,6 +37,9 @@ var afterFileAndKeys = after("put /app/a bad", "txn 'put /etcd/kv/:app:a bad' 'p
 
 var suggestionCases = []suggestionCase{
 	{caller: "tellUndo 1", typed: "del -r /app/d", lead: "other changes", want: "/app/d/x=old /app/d/y=old"},
+	{caller: "warnEmptied 1", prepare: createEmptyFile, typed: "set /app/a -1 DIR/empty", lead: "To take the change back", want: "/app/a=old"},
+	{caller: "warnEmptied 1", prepare: createEmptyFile, typed: "set -etcd /app/a -1 DIR/empty", lead: "To take the change back", want: "/etcd/kv/:app:a=old"},
+	{caller: "warnEmptied 1", typed: "txn 'check /x 0' 'del /none -1' 'put /b new' 'put /app/a < -'", lead: "To take the change back", want: "/app/a=old"},
 	{caller: "write 1", typed: "set /app/a -1", lead: "To take the change back", want: "/app/a=old"},
 	{caller: "write 1", typed: "set -etcd /app/a -1", lead: "To take the change back", want: "/etcd/kv/:app:a=old"},
 	{caller: "deleteAdvice 1", typed: "unlock /app/a", lead: "To delete the file", want: "-/app/a"},
@@ -73,6 +77,10 @@ var suggestionCases = []suggestionCase{
 		typed: "undo /new", lead: `To undo those after rev \d+`, want: "-/new/0 -/new/1 -/new/2",
 	},
 	{caller: "completeCommands 1", config: peer.Config{KeepLevel: true}, typed: "status", lead: "run", want: "level=3"},
+}
+
+func createEmptyFile(c *testCluster) {
+	assert.Equal(c.t, nil, os.WriteFile(filepath.Join(c.dir, "empty"), nil, 0o600))
 }
 
 // interleaveCommands lets one client write in the middle of another client's command.
@@ -154,7 +162,7 @@ func TestMistakesAreExplainedInWords(t *testing.T) {
 	for typed, want := range map[string]string{
 		"rm -r ''":                            "del -r DIRECTORY",
 		"del -r ''":                           "BAD_PATH",
-		"del -r /app//a":                      "names may contain",
+		"del -r /app//a":                      "cannot contain //",
 		"del -r app/a/..":                     "names may contain",
 		"del -r -n /app /b":                   "Unexpected argument /b",
 		"del -etcd --prefix /app/":            "etcdctl del --prefix",
@@ -184,6 +192,7 @@ func TestSuggestionsAndPromptsNameTheCluster(t *testing.T) {
 		{"DOOZER_TLS=1", "-a a&sk=hush", "-a 'a:8046&sk=SECRET' -tls", "Server: a:8046"},
 		{"DOOZER_TLSCA=ca.pem", "-a a -tlsname n", "-a a:8046 -tlsca ca.pem -tlsname n", "Server: a:8046"},
 		{"DOOZER_TLSCA=ca.pem", "-a a -tlsca=", "-a a:8046 -tlsca ''", "Server: a:8046"},
+		{"DOOZER_TLSCA=-n", "-a a", "-a a:8046 -tlsca=-n", "Server: a:8046"},
 		{"DOOZER_BOOT_URI=ns&sk=hush", "-a doozer:?cn=c", "-a 'doozer:?cn=c' -b 'ns:8046&sk=SECRET'", "Cluster: c, from the DzNS at ns:8046"},
 	} {
 		e := env{environ: []string{row.environ}, args: strings.Fields(row.typed + " status")}
@@ -193,4 +202,17 @@ func TestSuggestionsAndPromptsNameTheCluster(t *testing.T) {
 		assert.Equal(t, "doozer upgrade "+row.options, c.suggest("upgrade"))
 		assert.Equal(t, row.target, c.Target)
 	}
+}
+
+// The largest deletions push their own beginning out of the server's history.
+func TestDeletionBeyondTheHistoryPrintsItsUndoLine(t *testing.T) {
+	c := startCluster(t, peer.Config{History: 2}, false)
+	c.mustRun("txn 'put /a 1' 'put /b 2' 'put /c 3' 'put /d 4' 'put /e 5'")
+	before := c.rev()
+	c.mustRun("del /a -1", "del /b -1", "del /c -1", "del /d -1", "del /e -1")
+	var said strings.Builder
+	deletion, err := parse(c.env("del -r /", &said))
+	assert.Equal(t, nil, err)
+	deletion.tellUndo(t.Context(), c.dial(), before)
+	assert.Equal(t, fmt.Sprintf("To get them back, if the cluster has a journal: doozer undo -a %s / %d\n", c.addr, before), said.String())
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozerd/cmd/doozer/internal/input"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/internal/cmdline"
 	"github.com/ha/doozerd/cmd/internal/pemfile"
 )
 
@@ -63,7 +64,7 @@ func (o tlsOptions) args() (args []string) {
 	}
 	for _, option := range o.texts() {
 		if *option.value != "" {
-			args = append(args, "-"+option.name, *option.value)
+			args = append(args, cmdline.Format(option.name, *option.value)...)
 		}
 	}
 	return args

@@ -41,6 +41,9 @@ for standard input, which passes any variable unchanged:
 
   printf %s "$value" | doozer txn 'check /app/db 12' 'put /app/db < -'
 
+Only one change can read standard input, unless that is a terminal. If an empty FILE other than
+/dev/null replaces content, doozer prints a warning.
+
 Empty lines, and lines that begin with #, are left out.
 
 With -sync, it exits when a quorum has the changes on disk: see set.
@@ -74,7 +77,10 @@ type change struct {
 	op, path string
 	rev      int64
 	body     []byte
+	source   string // the local file from which body was read; "" for a literal value
 }
+
+func (ch change) readsStdin() bool { return ch.source == input.Stdio }
 
 // etcdCheck is how etcdctl compares a rev.
 var etcdCheck = sync.OnceValue(func() *regexp.Regexp {
@@ -142,6 +148,10 @@ func (c *call) readChanges(ctx context.Context) (changes []change, err error) {
 			}
 			return nil, err
 		}
+		// A terminal can supply another value after each Ctrl-D.
+		if ch.readsStdin() && !c.Terminal.Stdin && slices.ContainsFunc(changes, change.readsStdin) {
+			return nil, fmt.Errorf("%s %d: an earlier change has already read standard input: take this value from a file", unit, i+1)
+		}
 		changes = append(changes, ch)
 	}
 	if len(changes) == 0 {
@@ -194,7 +204,8 @@ func (c *call) parseChange(ctx context.Context, line string) (ch change, err err
 			c.Warn("the value of %s is not valid JSON, so it loses its quotes. To keep them, see %s help txn", console.Printable(ch.path), c.Name)
 		}
 	case ch.op == "set" && len(value) == 2 && value[0] == "<":
-		ch.body, err = c.readValue(ctx, value[1])
+		ch.source = value[1]
+		ch.body, err = c.readValue(ctx, ch.source)
 	case ch.op == "set" && len(value) > 1:
 		command := words[:len(words)-len(value)]
 		meant := cmp.Or(invalidJSON, strings.Join(value, " "))
@@ -218,6 +229,10 @@ func (c *call) explainText(line, value string) {
 	if !strings.HasSuffix(strings.TrimSpace(line), " "+value) { // it was in quotes
 		return
 	}
+	if value == "<" {
+		c.Warn("no file name follows <, so the value is the text <. If you mean that text, put it in quotes")
+		return
+	}
 	if file, isLike := strings.CutPrefix(value, "<"); isLike {
 		if info, err := os.Stat(file); err == nil && !info.IsDir() {
 			c.Warn("the value is the text %s. For the content of the file, put a space behind <", console.Printable(value))
@@ -229,7 +244,9 @@ func (c *call) explainText(line, value string) {
 
 func (c *call) commit(ctx context.Context, cl *client.Client, changes []change) error {
 	txn := cl.Txn()
-	for _, ch := range changes {
+	losesContent := make([]bool, len(changes))
+	for i, ch := range changes {
+		losesContent[i] = isEmptyInput(ch.source, ch.body) && hasContent(ctx, cl, ch.path)
 		switch ch.op {
 		case "check":
 			txn.Check(ch.path, ch.rev)
@@ -248,12 +265,22 @@ func (c *call) commit(ctx context.Context, cl *client.Client, changes []change) 
 		if ch.op == "check" {
 			continue
 		}
+		if losesContent[i] {
+			c.warnEmptied(ch.source, ch.path, revBefore(changes, revs))
+		}
 		if err := c.printTo(&lines, fmt.Appendln(nil, ch.path, revs[i]), map[string]any{"path": ch.path, "rev": revs[i]}); err != nil {
 			return err
 		}
 	}
 	_, err = c.Stdout.Write(lines.Bytes())
 	return c.finishWrite(ctx, cl, slices.Max(revs), console.AsOutputError(err))
+}
+
+// revBefore returns the last rev before a transaction that has written. A rev within the transaction would not do for
+// undo, because it stands for the state after all of the changes.
+func revBefore(changes []change, revs []int64) int64 {
+	firstWrite := slices.IndexFunc(changes, func(ch change) bool { return ch.op != "check" })
+	return revs[firstWrite] - 1
 }
 
 // explainChange adds to err the path of the change that failed, and the reason.

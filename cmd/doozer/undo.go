@@ -27,7 +27,8 @@ func undoCommand() command {
 		help: `Puts the file or directory PATH back as it was at WHEN: a rev, or a time such as 10m (ago), 02:40,
 'yesterday 14:00' or 2026-12-21T02:40, in the local time zone. A day without a time stands for its
 beginning. -r REV and -since TIME mean the same as WHEN. Files that were created since then are
-deleted. With -etcd, PATH is a prefix of etcd keys.
+deleted. With -etcd, PATH is a prefix of etcd keys. A plain number is a rev in WHEN, but a number
+of seconds in -since.
 
 Without WHEN, it undoes the last command: one write, one transaction, all of an import, a restore or
 a del -r, or deletions within a second of each other. If it is not certain where that command began,

@@ -22,6 +22,9 @@ Reads, writes and watches the files of a doozerd cluster.
 Options, anywhere before a PROGRAM:
 `
 
+// timeNote follows each list of options that has a TIME.
+const timeNote = "In a TIME, a number without a unit means seconds, also in 1h30. For 90 minutes, write 1h30m.\n"
+
 const usageTail = `
 Environment:
   DOOZER_URI       the cluster, unless -a is given
@@ -100,14 +103,19 @@ func writeUsageAfter(w io.Writer, beginning []byte) error {
 // defaults of an empty environment, since DOOZER_URI may contain a secret.
 func writeOptions(w io.Writer, command string, wanted func(*flag.Flag) bool) {
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	hasTime := false
 	defaultOptions(env{}).flagsBehind(command).VisitAll(func(f *flag.Flag) {
 		if wanted(f) {
 			arg, meaning := flag.UnquoteUsage(f)
+			hasTime = hasTime || arg == "TIME"
 			meaning = meaningFor(command, f.Name, meaning)
 			fmt.Fprintf(columns, "  %s\t%s\n", strings.TrimSpace("-"+f.Name+" "+arg), meaning+defaultNote(f))
 		}
 	})
 	columns.Flush()
+	if hasTime {
+		fmt.Fprint(w, "\n"+timeNote)
+	}
 }
 
 const etcdPrefixMeaning = "select etcd keys by a prefix instead of a path"

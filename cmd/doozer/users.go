@@ -355,6 +355,9 @@ func parseRule(path string, write bool) (access.Rule, error) {
 	if strings.ContainsAny(path, "*?") {
 		return access.Rule{}, errors.New("give a path without wildcards: it includes all that is below it")
 	}
+	if hasEmptyName(path) {
+		return access.Rule{}, errors.New(emptyNameHint)
+	}
 	if len(path) > 1 {
 		path = strings.TrimSuffix(path, "/")
 	}

@@ -72,9 +72,10 @@ its new rev. If the file has changed since REV, nothing is written and the exit 
 1. REV 0 means that the file must not exist. With REV -1, it is set unconditionally. A missing file
 passes every REV, so a file that was deleted since REV is created again.
 
-In a script, use FILE rather than a pipe: if the program before the pipe fails, standard
-input is empty, and doozer writes an empty file. It then prints a warning, unless REV is
-exactly the rev of the file, or is -1 and no content is lost.
+In a script, write a program's output to FILE, and run set only if the program has succeeded. With
+a pipe, a program that fails leaves standard input empty, and doozer writes an empty file. If an
+empty input replaces content, doozer prints a warning, unless REV is exactly the rev of the file,
+or FILE is /dev/null.
 
 With -sync, doozer exits when a quorum has the change on disk: the change then survives a power cut.
 Each host needs doozerd -journal FILE. If the disks take longer than
@@ -131,7 +132,8 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 				return err
 			}
 		}
-		mayBeMistake := len(body) == 0 && file == input.Stdio && c.command == "set" && !meansToEmpty(ctx, cl, path, guard)
+		mayBeMistake := isEmptyInput(file, body) && c.command == "set" && !meansToEmpty(ctx, cl, path, guard)
+		losesContent := mayBeMistake && hasContent(ctx, cl, path)
 		rev, err := cl.Set(ctx, path, guard, body)
 		if err != nil {
 			err = explainMismatch(path, guard, err)
@@ -140,10 +142,13 @@ func (c *call) write(ctx context.Context, guard int64, file string) error {
 			}
 			return err
 		}
-		if mayBeMistake {
+		switch {
+		case mayBeMistake && file == input.Stdio:
 			c.Warn("standard input was empty, so %s is empty now. If %s was meant as the text, you need \"doozer put\". To take the change back: %s",
 				path, c.args[1], c.suggest("undo", path, fmt.Sprint(rev-1)))
-		} else if len(body) == 0 && file == input.Stdio && c.Terminal.Stderr {
+		case losesContent:
+			c.warnEmptied(file, path, rev-1)
+		case len(body) == 0 && file == input.Stdio && c.Terminal.Stderr:
 			fmt.Fprintf(c.Stderr, "Standard input was empty, so %s is empty now.\n", path)
 		}
 		return c.finishWrite(ctx, cl, rev, c.printRev(rev))
@@ -156,6 +161,23 @@ func meansToEmpty(ctx context.Context, cl *client.Client, path string, guard int
 	rev, length, err := cl.Stat(ctx, path, client.Now)
 	staysEmpty := guard == client.Clobber && length == 0
 	return err == nil && (rev == guard || staysEmpty)
+}
+
+// isEmptyInput reports whether a value may be the output of a program that has failed. source is the local file from
+// which the value was read, or "" for a literal value.
+func isEmptyInput(source string, body []byte) bool {
+	return len(body) == 0 && source != "" && source != os.DevNull
+}
+
+func hasContent(ctx context.Context, cl *client.Client, path string) bool {
+	_, length, err := cl.Stat(ctx, path, client.Now)
+	return err == nil && length > 0
+}
+
+// warnEmptied reports that an empty input has replaced the content that path had at the rev before.
+func (c *call) warnEmptied(source, path string, before int64) {
+	c.Warn("%s was empty, so %s is empty now. To take the change back: %s",
+		console.Printable(input.DisplayName(source)), path, c.suggest("undo", path, fmt.Sprint(before)))
 }
 
 // checkReached returns an error if the cluster has not reached a rev. Nobody can have read that, so a text was meant, and the file must not
@@ -260,8 +282,8 @@ unlock ends a session.
 
 With -n, it only prints what it would delete. It never deletes /ctl, which belongs to
 the servers. On a terminal, it asks before it deletes more than 10 files. Then it says on standard
-error how to get them back. By default, undo finds them for 30 days if the servers keep journals,
-and otherwise for the next 2000 changes.`,
+error how to get them back; if PATH is /, it says so in a script, too. By default, undo finds them
+for 30 days if the servers keep journals, and otherwise for the next 2000 changes.`,
 		example: `$ doozer del -r -n /config
 del /config/app.conf
 $ doozer del -r /config`,
@@ -299,7 +321,8 @@ func (c *call) deleteAll(ctx context.Context, cl *client.Client) error {
 		}
 	}
 	err = c.transfer().Delete(ctx, cl, files)
-	if err == nil && len(files) > 0 && !c.dryRun && c.Terminal.Stderr { // cron would send a mail otherwise
+	isRoutine := !c.Terminal.Stderr && c.args[0] != "/" // cron would mail the output of each cleanup
+	if err == nil && len(files) > 0 && !c.dryRun && !isRoutine {
 		c.tellUndo(ctx, cl, rev)
 	}
 	return err
@@ -374,9 +397,11 @@ func (c *call) confirmDelete(ctx context.Context, files []string) error {
 // defaultHistory is how many changes outside of /ctl a server keeps, unless -hist of doozerd says otherwise.
 const defaultHistory = 2000
 
-// tellUndo says how to get the files of an earlier rev back, if the server still has that rev.
+// tellUndo says how to get the files of an earlier rev back.
 func (c *call) tellUndo(ctx context.Context, cl *client.Client, rev int64) {
-	if _, _, err := cl.Stat(ctx, c.args[0], rev); err == nil {
-		fmt.Fprintf(c.Stderr, "To get them back, before %d other changes: %s\n", defaultHistory, c.suggest("undo", c.args[0], fmt.Sprint(rev)))
+	condition := fmt.Sprintf("before %d other changes", defaultHistory)
+	if _, _, err := cl.Stat(ctx, c.args[0], rev); errors.Is(err, client.ErrTooLate) {
+		condition = "if the cluster has a journal"
 	}
+	fmt.Fprintf(c.Stderr, "To get them back, %s: %s\n", condition, c.suggest("undo", c.args[0], fmt.Sprint(rev)))
 }

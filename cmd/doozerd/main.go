@@ -52,7 +52,11 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 	go limitProcessors()
 	o.Reload = surviveTerminal()
 	reapOrphans()
-	return daemon.Run(untilSignal(), &o.Config, newLog(o, stderr), stderr)
+	log := newLog(o, stderr)
+	for _, name := range o.ignored {
+		log.Warn("-" + name + " is empty, so it has no effect")
+	}
+	return daemon.Run(untilSignal(), &o.Config, log, stderr)
 }
 
 // newLog returns the log of the process. The default logger and package log write to it, too.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
+	"github.com/ha/doozerd/cmd/internal/cmdline"
 	"github.com/ha/doozerd/server"
 )
 
@@ -28,6 +29,7 @@ type options struct {
 
 	help, version       bool
 	logLevel, logFormat string
+	ignored             []string // the names of the options that have no effect because they are empty
 }
 
 func defaultOptions() *options { return &options{Config: daemon.Defaults()} }
@@ -37,7 +39,7 @@ func parse(args []string, getenv func(string) string) (*options, error) {
 	o := defaultOptions()
 	o.ReadEnvironment(getenv)
 	f := o.flags()
-	err := f.Parse(args)
+	err := cmdline.Parse(f, args)
 	switch {
 	case o.help || errors.Is(err, errHelp):
 		return nil, errHelp
@@ -48,7 +50,20 @@ func parse(args []string, getenv func(string) string) (*options, error) {
 	}
 	o.IsUnnamed = true
 	f.Visit(func(given *flag.Flag) { o.IsUnnamed = o.IsUnnamed && given.Name != "l" })
+	o.ignored = emptyOptions(f)
 	return o, nil
+}
+
+// emptyOptions returns the names of the options that were given an empty text. It omits -b, whose empty value overrides
+// DOOZER_BOOT_URI.
+func emptyOptions(f *flag.FlagSet) (names []string) {
+	f.Visit(func(given *flag.Flag) {
+		value, ok := given.Value.(flag.Getter)
+		if ok && value.Get() == "" && given.Name != "b" {
+			names = append(names, given.Name)
+		}
+	})
+	return names
 }
 
 // flags returns the flags that set o. The current values of o are their defaults.

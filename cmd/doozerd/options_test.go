@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"errors"
+	"flag"
 	"strings"
 	"testing"
 
@@ -71,4 +73,19 @@ func TestAgeOfJournalNeedsAUnit(t *testing.T) {
 func TestBlanksInListsAreIgnored(t *testing.T) {
 	o := optionsOf(t, "-a", "db1, db2 ,\tdb3", "-web-name", " a, b")
 	assert.Equal(t, [][]string{{"db1", "db2", "db3"}, {"a", "b"}}, [][]string{o.Attach, o.WebName})
+}
+
+// A shell drops an empty variable, so that the next option takes the place of the value.
+func TestNoOptionTakesAnotherAsItsValue(t *testing.T) {
+	flags := defaultOptions().flags()
+	flags.VisitAll(func(first *flag.Flag) {
+		placeholder, _ := flag.UnquoteUsage(first)
+		flags.VisitAll(func(second *flag.Flag) {
+			args := []string{"-" + first.Name, "-" + second.Name}
+			_, err := parse(args, func(string) string { return "" })
+			isRefused := errors.Is(err, errUsage) && strings.HasPrefix(err.Error(), args[0]+" needs a value")
+			assert.Equal(t, placeholder != "", isRefused, args, err)
+		})
+	})
+	assert.Equal(t, "-durable", optionsOf(t, "-journal=-durable").Journal)
 }

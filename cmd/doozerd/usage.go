@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/cmd/doozerd/internal/daemon"
+	"github.com/ha/doozerd/cmd/internal/cmdline"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -23,7 +24,7 @@ func printUsage(w io.Writer) {
 
 func flagUsage(w io.Writer, f *flag.Flag) {
 	arg, text := flag.UnquoteUsage(f)
-	if isBoolFlag(f) {
+	if cmdline.IsBool(f) {
 		arg = ""
 	} else if f.DefValue != "" {
 		text += " (default " + f.DefValue + ")"
@@ -32,15 +33,11 @@ func flagUsage(w io.Writer, f *flag.Flag) {
 	fmt.Fprintf(w, "  %-*s%s\n", usageColumn, head, text)
 }
 
-// isBoolFlag reports whether f needs no value.
-func isBoolFlag(f *flag.Flag) bool {
-	b, ok := f.Value.(interface{ IsBoolFlag() bool })
-	return ok && b.IsBoolFlag()
-}
-
 const usageEnd = `
 An ADDR is HOST:PORT. In -l and -a, the port defaults to ` + wire.DefaultPort + `. Without -l, a node finds itself in
 a list of several hosts, by its name or by an address of its interfaces.
+
+A TIME needs a unit, as in 12h or 30d. In 1h30, the 30 means seconds: for 90 minutes, write 1h30m.
 
 -w defaults to the host of -l and port ` + daemon.DefaultWebPort + ` (or to the host of -listen, if set). If this
 default port is in use, there is no WebView. An explicit -w address must be free.
