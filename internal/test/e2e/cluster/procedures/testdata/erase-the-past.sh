@@ -2,6 +2,15 @@ doozer put /config/smtp password-by-mistake
 doozer put /config/smtp host
 doozer log -diff /config | grep -- +password-by-mistake
 
+edit=$with_etcd rolling
+as_root() { etcdctl_at 1 "root:$DOOZER_RWSECRET" "$@"; }
+put_key() { as_root put -w json "$@" | sed -E 's/.*"revision":([0-9]+).*/\1/'; }
+leaked=$(put_key smtp password-by-mistake)
+as_root del smtp
+prints password-by-mistake as_root get --rev "$leaked" smtp
+as_root compact "$(put_key other 1)"
+prints compacted as_root get --rev "$leaked" smtp
+
 edit='s/doozerd /doozerd -hist 1 -journal-maxage 5s /'
 rolling
 doozer put /config/other 1

@@ -4,11 +4,17 @@ doozer grant billing -write /billing >/dev/null
 doozer backup users.backup
 
 # The drill needs none of the variables of the cluster, even if the backup has users.
-drill() { env -i PATH="$PATH" TMPDIR="$PWD" "$1" -euc "$(sed "s,/var/backups/doozer,$2," restore-drill.1)"; }
+drill() { env -i PATH="$PATH" TMPDIR="$PWD" "$1" -euc "$(sed "s,/var/backups/doozer-??,$2," restore-drill.1)"; }
 for shell in dash bash; do
 	drill $shell users.backup >found
 	grep -qx /config/later found
 done
+
+# The drill takes the newest hourly backup, whatever its name.
+cp users.backup /var/backups/doozer-00
+cp users.backup /var/backups/doozer-23
+touch -d '1 hour ago' /var/backups/doozer-??
+cp /var/backups/doozer /var/backups/doozer-01
 typed restore-drill.1 >found
 grep -qx /config/precious found
 fails grep -q later found

@@ -66,6 +66,14 @@ eventually() {
 
 ask() { doozer -timeout "$patience" -a "db$1.example" "${@:2}"; }
 page() { curl -sS --cacert certs/ca.pem -H "Authorization: Bearer $DOOZER_ROSECRET" "https://db$1.example:8000$2"; }
+
+# etcdctl_at N USER:PASSWORD ARGUMENT... needs a node that was started with $with_etcd in $edit.
+with_etcd='s/-durable/& -etcd $(basename "$PWD"):2379/' # a node runs in the directory of its certificate
+etcdctl_at() {
+	ETCDCTL_API=3 etcdctl --endpoints "https://db$1.example:2379" --cacert "certs/db$1.example/ca.pem" --user "$2" \
+		--dial-timeout "${patience}s" --command-timeout "${patience}s" "${@:3}"
+}
+
 fails() { ! "$@"; }
 
 # prints PATTERN COMMAND... succeeds if the output matches, whatever the exit status is.

@@ -32,6 +32,7 @@ token=$(grep -ohE 'billing-[A-Z0-9]{20,}' out1 out2)
 both users.2 "s/billing-[A-Z0-9]+/$token/"
 refused 'permission denied' users.2
 refused 'permission denied' users.2 "s/billing-[A-Z0-9]+/$token/; s,/billing/,/shared/,"
+DOOZER_URI="$DOOZER_URI&sk=$DOOZER_RWSECRET" refused 'permission denied' users.2 "s/billing-[A-Z0-9]+/$token/; s,/billing/,/shared/,"
 both users.3
 printed '/billing/currency  3  billing  '
 both log-and-undo.1
