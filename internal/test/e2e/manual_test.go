@@ -20,7 +20,7 @@ import (
 func manual(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	files := []string{"../../../README.md"}
+	files := []string{"../../../README.md", "../../../.github/CONTRIBUTING.md"}
 	for _, dir := range []string{"../../../doc", "../../../doc/dev"} {
 		found, err := filepath.Glob(dir + "/*.md")
 		assert.Equal(t, nil, err)
