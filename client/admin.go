@@ -6,8 +6,8 @@ import (
 	"github.com/ha/doozerd/internal/wire"
 )
 
-// Status returns the state of the server and of its cluster as that server sees it, as JSON: see
-// doc/repair.md.
+// Status returns the state of the server and of its cluster as that server sees it, as JSON. The section "Status" of
+// doc/reference.md describes the fields.
 func (c *Client) Status(ctx context.Context) ([]byte, error) {
 	status, _, err := c.Get(ctx, wire.StatusPath, Now)
 	return status, err
@@ -20,8 +20,9 @@ func (c *Client) ReportStored(ctx context.Context, journal string, rev int64) er
 	return err
 }
 
-// ReportJournal is ReportStored for the journals of this project. It reports whether somebody waits for the disks. With await, the server
-// answers as soon as that is so, or after half a minute.
+// ReportJournal is for internal use by doozer's own journals. Other programs should call [Client.ReportStored].
+// ReportJournal sends a journal's progress to the server, and reports whether any client is waiting for the disks. With
+// await, the server responds as soon as a client is waiting, or after half a minute.
 func (c *Client) ReportJournal(ctx context.Context, r *wire.JournalReport, await bool) (wanted bool, err error) {
 	q := r.Request()
 	if await {

@@ -28,7 +28,7 @@ var (
 	ErrNotStored   = errors.New("written, but not on a majority of disks") // it is in memory, and a power cut of all hosts may take it back
 	ErrUnknownRev  = errors.New("unknown rev")                             // a watch resumes at a rev that the cluster never had
 	ErrNoSpace     = errors.New("over quota")                              // the write adds data, and the cluster has no room for it
-	ErrSuspended   = errors.New("sessions are suspended")                  // for 72 seconds after an escape or a recovery: try again later
+	ErrSuspended   = errors.New("sessions are suspended")                  // for up to 72 seconds after a revision jump: see [Client.OpenSession]
 )
 
 // Errors that the client detects.
@@ -57,7 +57,7 @@ var (
 	// ErrInvalidURI means that a URI is not a doozer URI or has no address.
 	ErrInvalidURI = errors.New("invalid uri")
 
-	// ErrUnknownName means that the DzNS has no address for the cluster name.
+	// ErrUnknownName means that the name service (see [DialURI]) has no address for the cluster name.
 	ErrUnknownName = errors.New("unknown cluster name")
 
 	// ErrSessionExpired means that no server has renewed a session in time. Others may get what it held.

@@ -156,7 +156,7 @@ func (q *voterQueue) requeue(s endpoint, fault error) bool {
 	switch {
 	case !q.isRepeated:
 	case s == ownServer && !q.hasRefused && errors.As(fault, new(*Error)):
-		// While the cluster replaces the voter in charge of sessions, the others would refuse as well.
+		// While the cluster replaces the session leader, the others would refuse as well.
 		q.hasRefused = true
 		q.next = slices.Insert(q.next, 0, ownServer)
 	default:

@@ -21,17 +21,18 @@ type Lock struct {
 }
 
 // Lock waits until the session has the lock at path, and returns it. The lock is a file that is bound to the session; its body names
-// the owner of the session. Those who wait stand in line: each has a file in the directory PATH.line. A lock that this session holds
-// already counts as taken.
+// the owner of the session. Waiting sessions form a queue: each has a file in the directory PATH.line.
+//
+// Locks are not reentrant. If this session already holds the lock, Lock blocks until it is unlocked.
 //
 // Lock waits through every error for which [IsTemporary] is true, as long as the session lives. If ctx ends first, the
-// session leaves the line.
+// session leaves the queue.
 func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
 	return s.lock(ctx, path, []byte(s.cfg.Owner), true)
 }
 
-// TryLock is like [Session.Lock], but fails with [ErrLocked] if the lock is taken. It does not stand in line: it may get a lock that
-// has just become free before those who wait.
+// TryLock is like [Session.Lock], but fails with [ErrLocked] if the lock is held, even by this session. It does not
+// join the queue, so it may get a newly released lock ahead of the waiting sessions.
 func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 	return s.lock(ctx, path, []byte(s.cfg.Owner), false)
 }

@@ -12,7 +12,7 @@ import (
 
 // A session is renewed three times in the time for which it can live without that. If the client's server does not answer in a
 // quarter of that time, the client also asks the other servers. With the default TTL, that is longer than a cluster needs to replace
-// the voter that is in charge of sessions.
+// the session leader.
 const (
 	renewalsPerLife = 3
 	patiencePerLife = 4

@@ -61,8 +61,9 @@ func parseAddr(ca string) (string, error) {
 
 // DialURI connects to the cluster that a URI names. Both URIs may have the short form of [Dial].
 //
-// If bootURI is not empty and the URI has a cluster name (cn), DialURI looks up the addresses at
-// the DzNS that bootURI names, and ignores those in the URI. Otherwise it ignores the name.
+// If bootURI is not empty and the URI has a cluster name (cn), DialURI looks up the addresses in a name service, and
+// ignores those in the URI. Otherwise it ignores the name. The name service (DzNS) is the doozer cluster at bootURI,
+// which has the addresses in the files /ctl/ns/NAME/*.
 //
 // base provides TLS and the times. The URI provides addresses and secret. The DzNS gets the secret
 // in bootURI and not that of the cluster.

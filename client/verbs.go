@@ -62,8 +62,8 @@ type Event struct {
 	// changes by the cluster itself. User is empty for an anonymous client.
 	User, Addr string
 
-	// Time is when the file was changed, in milliseconds, by the clock of the server that took the
-	// change. All servers tell the same. It is zero if the server does not know it, and for events of
+	// Time is when the file was changed, by the clock of the server that accepted the change. Its precision is one
+	// millisecond, and all servers report the same value. It is zero if the server does not know it, and for events of
 	// Wait.
 	Time time.Time
 }
@@ -95,8 +95,8 @@ func (c *Client) Get(ctx context.Context, path string, rev int64) (body []byte, 
 	return p.GetValue(), p.GetRev(), err
 }
 
-// File is Get with more of what the server knows: the file as an event, with Time. A missing file has rev
-// [Missing].
+// File reads a file like [Client.Get], but returns it as an [Event], which includes the time of its last change. A
+// missing file has rev [Missing].
 func (c *Client) File(ctx context.Context, path string, rev int64) (Event, error) {
 	return c.file(ctx, path, readAt(wire.Request_GET, path, rev))
 }
@@ -186,7 +186,7 @@ type Info struct {
 	Time time.Time // see [Event]; zero for a directory
 }
 
-// Info is Stat with more of what the server knows.
+// Info returns the rev and the length of a file or directory, like [Client.Stat], and the time of a file's last change.
 func (c *Client) Info(ctx context.Context, path string, rev int64) (Info, error) {
 	p, err := c.do(ctx, withTimes(readAt(wire.Request_STAT, path, rev)))
 	return Info{p.GetRev(), int(p.GetLen()), timeOf(p)}, err

@@ -15,9 +15,9 @@ import (
 // one.
 const maxStateBytes = 8 << 20
 
-// Watch yields every event at or after rev that matches the glob, in order and exactly once. With
-// [Now] it begins at the present rev. When its server is lost, it continues at another address.
-// While nothing matches, its server tells it from time to time up to which rev that is so; after a
+// Watch yields every event at or after rev that matches the glob, in order and exactly once. [Now] includes the current
+// rev, so the first event may be a change that was made before the call. When its server is lost, it continues at
+// another address. While nothing matches, its server tells it from time to time up to which rev that is so; after a
 // long silence it can therefore continue even if no server has the old revs in its history.
 //
 // Watch ends when the loop does, or with an error, as the last pair:
@@ -32,10 +32,10 @@ func (c *Client) Watch(ctx context.Context, glob string, rev int64) iter.Seq2[Ev
 	return watch(ctx, watcher{c: c, glob: glob, next: rev})
 }
 
-// Resume is Watch for a program that continues an earlier watch, for example with a rev from a file: it has seen the rev
-// before rev. Watch waits for a rev that the cluster has not reached. Resume then ends with an error that is both
-// [ErrUnknownRev] and [ErrNewCluster]. A server that merely lags does not cause
-// that error. A new cluster that has already passed rev is not detected.
+// Resume continues an earlier watch, for example from a position that the program has saved in a file. Pass the last
+// rev that the program has seen, plus one. Resume differs from [Client.Watch] if the cluster has not reached rev-1:
+// Watch would wait, but Resume ends with an error that is both [ErrUnknownRev] and [ErrNewCluster]. A server that
+// merely lags does not cause that error. A new cluster that has already passed rev is not detected.
 func (c *Client) Resume(ctx context.Context, glob string, rev int64) iter.Seq2[Event, error] {
 	return watch(ctx, watcher{c: c, glob: glob, next: rev, resumes: true})
 }

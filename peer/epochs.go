@@ -29,15 +29,15 @@ type epochs struct {
 
 	differing map[string]string // the addresses of the members that had other data than this host, by id
 
-	joins             int           // attempts since this node was last a member
-	otherClusterUntil time.Duration // until then, a member of another cluster counts as near
+	joins             int           // attempts to join since this node was last a member
+	otherClusterUntil time.Duration // until then, a contact with another cluster counts as recent: see hidesCluster
 }
 
 // An epochStage is a stage that takes part in the view change.
 type epochStage interface {
 	local() epoch.Local
 
-	// take takes a step. It returns the next stage, or nil.
+	// take carries out a step of the view change. It returns the next stage, or nil.
 	take(step epoch.Step) (stage, error)
 }
 
@@ -68,7 +68,8 @@ func (d *driver) stepEpochs() {
 	}
 }
 
-// needsJournal reports whether the loaded journal must stay as it is. A join may fail, and a load may take minutes.
+// needsJournal reports whether the loaded journal must stay as it is. The journal stays loaded during a join, because
+// the join may fail, and loading again may take minutes.
 func (d *driver) needsJournal() bool {
 	if r, ok := d.stage.(*running); ok {
 		return !r.core.HasData()
@@ -100,7 +101,7 @@ func (e *environment) sendEpochState() {
 	}
 }
 
-// takeEpochStates gives the machine its notes.
+// takeEpochStates passes the states that another host has sent to the machine.
 func (e *environment) takeEpochStates(from link.Remote, notes []codec.Note) {
 	for k := range notes {
 		if n := &notes[k]; n.Kind == codec.EpochOf {
@@ -135,7 +136,8 @@ func (e *environment) epochHosts() (hosts []link.Peer) {
 	return hosts
 }
 
-// leastEpoch returns the lowest epoch that this process may join. It has forgotten its votes in the one that it has left.
+// leastEpoch returns the lowest epoch that this process may join. The process must not rejoin the epoch that it has
+// left, because it has forgotten its votes there.
 func (e *environment) leastEpoch() int64 {
 	if e.former == nil {
 		return 0
@@ -176,7 +178,7 @@ func (s *running) take(step epoch.Step) (stage, error) {
 	return s.leaveEpoch(), nil // the machine repeats the step
 }
 
-// leaveEpoch makes this node vote and confirm no more. The store stays readable.
+// leaveEpoch stops this node from voting in its epoch, and from confirming it. The store stays readable.
 func (s *running) leaveEpoch() stage {
 	if c := s.core; c.HasData() {
 		attrs := []any{"cluster", c.Cluster(), "rev", c.Disks().Applied(), "committed", c.Disks().Committed()}
@@ -194,7 +196,8 @@ func (s *running) leaveEpoch() stage {
 	return newSeeking(s.environment, nil)
 }
 
-// hidesCluster reports whether the links must not name the cluster. Members of different epochs refuse each other.
+// hidesCluster reports whether the links must omit the cluster id from their handshakes. Members of different epochs
+// would otherwise refuse each other, and could not exchange their states.
 func (s *running) hidesCluster() bool {
 	return s.core.SeesOtherCluster() || s.epochs.machine.Asks() && s.now < s.epochs.otherClusterUntil
 }
@@ -226,7 +229,9 @@ func (s *assembling) take(step epoch.Step) (stage, error) {
 	return newSeeking(s.environment, s), nil
 }
 
-// isCommitted is isCurrent in a cluster whose disks commit. A node that is about to vote would refuse writes until then.
+// isCommitted reports whether a node of a durable cluster may start serving clients. The start of the epoch must be
+// committed. The node also waits, for at most registrationWait, until it is registered and has taken any slot that is
+// free for it. Without a slot, it would refuse writes.
 func (s *running) isCommitted() bool {
 	c := s.core
 	isRegistered := membership.IsRegistered(s.store.Committed().Snapshot(), s.config.ID)

@@ -11,7 +11,7 @@ const maxIdleWorkers = 64
 
 // A workerPool runs each job on its own goroutine, at once. A goroutine that has finished its job
 // waits for another: its stack has grown already, and growing a new one costs as much as most jobs. With a new goroutine
-// for each job, BenchmarkSet takes 6 to 12 % more processor time.
+// for each job, a SET takes 6 to 12 % more processor time.
 type workerPool struct {
 	ctx     context.Context // when it ends, idle goroutines end
 	jobs    chan job

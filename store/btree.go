@@ -6,7 +6,7 @@ import (
 )
 
 // fanout is the maximum number of items or children of a node. With fewer, a large directory has more levels. With
-// more, a change copies more, and each rev in history takes more memory. See BenchmarkApply and BenchmarkMemory.
+// more, a change copies more, and each rev in history takes more memory. See BenchmarkApply.
 const fanout = 32
 
 // Two neighbours become one node after a removal if they have at most mergeAt items or children together.

@@ -15,7 +15,7 @@ const (
 	// SessionDir is the directory of the sessions.
 	SessionDir = ctlDir + "/session/"
 
-	// KeeperPath is a file that names the voter in charge of all sessions.
+	// KeeperPath is a file that names the session leader: the voter that times all sessions.
 	KeeperPath = ctlDir + "/keeper"
 
 	// SuspendedPath is a file after an escape. While it exists, no file can be bound.

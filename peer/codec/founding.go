@@ -19,7 +19,7 @@ type Founding struct {
 	Source  string
 	Journal *Journal // of Source; nil for an empty cluster
 
-	First int64    // the rev with which the cluster begins; 0 if nobody stores it
+	First int64    // the cluster's first rev; 0 if the founding sets none, as for an empty cluster
 	Disks []string // ids of the voters whose disks count: each stores First before it accepts
 }
 

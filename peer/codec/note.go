@@ -64,7 +64,7 @@ const (
 	PartOf
 	// Assembling is a message between processes that have no cluster yet.
 	Assembling
-	// Renew asks the voter in charge of sessions to renew some.
+	// Renew asks the session leader to renew some sessions.
 	Renew
 	// Renewed answers Renew.
 	Renewed

@@ -6,7 +6,7 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 )
 
-// This file lets package explorer continue one machine in many ways. A node does not use it.
+// This file lets package explorer copy a machine, to try different events on each copy. A node does not use it.
 
 // Fork returns a copy of m that has forgotten all other hosts. If isDue is set, its waits for the lead and for a slow
 // epoch have ended at the time now. Otherwise the waits do not end.

@@ -17,7 +17,7 @@ type Host struct {
 	record  ctl.Quorum
 	origin  ctl.Ancestors
 	heardAt time.Duration
-	isOwed  bool // an answer
+	isOwed  bool // the process has asked for this host's state, and has not been sent it yet
 
 	// See findConflicts.
 	conflict   Conflict
@@ -42,14 +42,14 @@ func (h *Host) setData(d codec.EpochData) {
 	h.EpochData = d
 }
 
-// isRelated reports whether the data of two hosts comes from one cluster. No data is related to all.
+// isRelated reports whether the data of two hosts comes from one cluster. A host without data is related to every host.
 func (h *Host) isRelated(other *Host) bool {
 	isEmpty := h.Cluster == "" || other.Cluster == ""
 	return isEmpty || h.descendsFrom(other) || other.descendsFrom(h)
 }
 
-// canReplaceDataOf reports whether another host may take its snapshot from h. A member that is behind that host's journal
-// may never catch up, and may not even know the record.
+// canReplaceDataOf reports whether other may join h and take its data. A member that is behind other's journal may
+// never catch up, and may not even have applied the quorum record.
 func (h *Host) canReplaceDataOf(other *Host) bool {
 	isBehind := h.Cluster == other.Cluster && h.Rev < other.Rev
 	return !isBehind && h.isRelated(other)
@@ -70,7 +70,7 @@ func (h *Host) isInLineWith(other *Host) bool {
 	return h.isRelated(other)
 }
 
-// newest returns the related host with the newest data. That may be this one.
+// newest returns the related host with the newest data. The result may be this host.
 func (m *Machine) newest() *Host {
 	newest := m.self
 	for _, h := range m.others {
@@ -81,7 +81,7 @@ func (m *Machine) newest() *Host {
 	return newest
 }
 
-// hostsIf returns some of the hosts that are not ignored, this one included, by id.
+// hostsIf returns the wanted hosts, sorted by id. It considers this host, and all others that are not ignored.
 func (m *Machine) hostsIf(wanted func(*Host) bool) []*Host {
 	k, _ := slices.BinarySearchFunc(m.others, m.self.ID, (*Host).compareID)
 	return only(slices.Concat(m.others[:k], []*Host{m.self}, m.others[k:]), func(h *Host) bool {
@@ -98,7 +98,7 @@ func (m *Machine) HearsRecord() bool {
 	return slices.ContainsFunc(m.others, func(h *Host) bool { return h.record.Continues() })
 }
 
-// Addrs returns where the disks were last, by the own record and by the newest one.
+// Addrs returns the addresses of the disks in this host's quorum record, and in the newest known quorum record.
 func (m *Machine) Addrs() []string {
 	if m.IsApart() {
 		return nil
@@ -106,17 +106,17 @@ func (m *Machine) Addrs() []string {
 	return slices.Concat(m.self.record.Hosts().All(), m.hostsToAsk(m.newest().record))
 }
 
-// HasHost reports whether the own record has a disk at an address.
+// HasHost reports whether this host's quorum record has a disk at an address.
 func (m *Machine) HasHost(addr string) bool { return m.self.record.HasHost(addr) }
 
 // A Shortage says why no epoch begins. Its fields are addresses.
 type Shortage struct {
-	Silent  []string // of listed disks that no host shows; nobody answers there
-	Lost    []string // the same, but a host answers there with an empty, damaged or other disk
-	Busy    []string // the same, but the host there is still reading its disk
-	Foreign []string // of hosts with the data of a cluster that this host may not join
+	Silent  []string // no host reports the listed disk, and nobody responds at its address
+	Lost    []string // the host at a listed address has an empty, damaged or different disk
+	Busy    []string // the host at a listed address is still reading its disk
+	Foreign []string // the host has the data of a cluster that this host may not join
 
-	HasQuorum bool // the disks that are shown or being read are enough
+	HasQuorum bool // the disks that are reported or still being read form a quorum
 }
 
 // Shortage returns what is missing now.

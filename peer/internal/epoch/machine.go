@@ -3,6 +3,10 @@
 //
 // The package is pure. It must not rely on time or on silence for safety. It keeps this invariant: at most one process
 // begins an epoch, from a journal with everything that an earlier epoch has committed or can still commit.
+//
+// In this package, a record is the quorum record: the file /ctl/quorum, which lists the cluster's disks. A host shows its
+// journal when it reports the journal's last rev to a leader, after storing its promise. Two hosts are in line if their
+// data has the same lineage, with no forced recovery in between.
 package epoch
 
 import (
@@ -16,14 +20,14 @@ import (
 // Times and limits. They matter only for progress.
 const (
 	RepeatEvery = 100 * time.Millisecond // a host without a working cluster repeats its state
-	turnTime    = 300 * time.Millisecond // a host leaves the lead to each one before it
-	Patience    = time.Second            // for a cluster or a ballot; it doubles with each ballot in a row
-	startTime   = 3 * time.Second        // for a new epoch to work for the first time
-	slowTime    = 30 * time.Second       // for an epoch whose members only answer late
-	askTime     = 3 * time.Second / 2    // for the hosts of both lists to answer a host whose disk has moved
-	maxBackoff  = 4                      // doublings
+	turnTime    = 300 * time.Millisecond // before a host leads a ballot, it waits this long for each host with a lower id
+	Patience    = time.Second            // timeout of a failing epoch or a ballot; doubles with each consecutive ballot
+	startTime   = 3 * time.Second        // minimum timeout of an epoch that has not worked yet
+	slowTime    = 30 * time.Second       // timeout of an epoch whose members respond, but late
+	askTime     = 3 * time.Second / 2    // a moved host waits this long for the hosts in -a and in its quorum record
+	maxBackoff  = 4                      // how often a timeout may double
 	forgetAfter = 2 * time.Second        // a silent host no longer counts
-	loadTimeout = time.Minute            // for the source to load its journal; it doubles, too
+	loadTimeout = time.Minute            // the source may take this long to load its journal; doubles like Patience
 	MaxHosts    = 1024
 
 	// fullAt is the number of revs after which an epoch ends, long before it reaches the revs of the next one.
@@ -58,25 +62,28 @@ type Local struct {
 	Least int64    // the lowest epoch in which the node may take part
 	Hosts []string // the list of -a
 
-	// Of a member.
+	// These fields are set only for a member.
 	Open   bool // it is a voter, and hears a quorum of the voters
 	Works  bool // the voters have a quorum, and the disk hosts confirm the epoch
 	IsLost bool // voters have exited, and the rest have no quorum
 	IsLive bool // messages keep arriving from a quorum of the voters and of the disk hosts, however late
 
-	// Of a seeker or an assembler.
+	// These fields are set only for a seeker or an assembler.
 	Busy    bool  // it waits for its disk
 	Damaged bool  // the journal has lost data
 	Moved   bool  // the disk was last used at another address, or with another list of -a
 	Stored  int64 // the epoch that the disk has promised
-	Shown   int64 // the epoch that the disk has promised for the first time just before Data was read
+
+	// Shown is the epoch for which Data is a valid response to the leader: this process stored the promise, and then read
+	// Data. It is 0 if the promise was already on disk, because an earlier process may have made it to another leader.
+	Shown int64
 }
 
 // A Step is what the node must do now. Tick repeats it until Local shows that it is done.
 type Step struct {
 	Kind  StepKind
 	Epoch int64
-	Via   *Host // of Join
+	Via   *Host // the member to join, if Kind is Join
 }
 
 // StepKind is the kind of a Step.
@@ -99,11 +106,11 @@ type Machine struct {
 	self   *Host
 	others []*Host // by id
 
-	mismatches map[string]int64 // the epochs in which processes have had other data than this one, by id
+	mismatches map[string]int64 // by process id: the epoch in which that process's data differed from this node's
 
 	startedAt time.Duration // when this node first had the data of a durable cluster
-	ballots   int           // since the cluster has last worked
-	worksAt   time.Duration // when it last worked, or this node was no member of it
+	ballots   int           // number of ballots since the cluster last worked
+	worksAt   time.Duration // when the cluster last worked, or this node was last outside it
 	idleAt    time.Duration // when this node last had no reason to lead
 	loadingAt time.Duration // when a source was last known to load its journal
 	joinFrom  time.Duration // before this time, it joins no cluster
@@ -132,10 +139,10 @@ func (m *Machine) Tick(now time.Duration, l Local) Step {
 	return step
 }
 
-// observe brings the own state up to date.
+// observe updates the state that this host announces.
 func (m *Machine) observe(l Local) {
 	s := m.self
-	if m.local.Role == Joiner && l.Role == Seeker { // the member may be one that cannot hear this host
+	if m.local.Role == Joiner && l.Role == Seeker { // the join has failed, perhaps because the member cannot hear this host
 		m.joinFrom = m.now + Patience
 	}
 	if l.Works || m.local.Role != Member {
@@ -163,13 +170,14 @@ func (m *Machine) observe(l Local) {
 	s.Asks = s.Ready || l.Role == Seeker || l.Role == Assembler && m.isNeededByOthers()
 }
 
-// isNeededByOthers reports whether others must keep hearing this assembler. A host with an empty disk that forgets a forced
-// successor, and hears the former record, leaves the assembly.
+// isNeededByOthers reports whether this assembler must keep sending its state. Otherwise, after a forced recovery, a
+// host with an empty disk would hear only the old cluster's quorum record, and would leave the assembly.
 func (m *Machine) isNeededByOthers() bool {
 	return m.self.record.Continues() || m.self.Cluster != "" && m.HearsRecord()
 }
 
-// setOwnData keeps the committed rev of the former epoch until the next one has its own.
+// setOwnData updates the description of this host's data. It keeps the previous epoch's committed rev until the new
+// epoch has committed a change.
 func (m *Machine) setOwnData(d codec.EpochData) {
 	s := m.self
 	committed := s.Committed
@@ -180,8 +188,8 @@ func (m *Machine) setOwnData(d codec.EpochData) {
 	}
 }
 
-// isStalled reports whether this member wants another epoch. So does one that hears of a higher promise: a host cannot
-// take that back, so it could never join.
+// isStalled reports whether this member wants another epoch. One reason is that some host has promised a higher epoch:
+// a promise cannot be withdrawn, so that host could never join the current epoch.
 func (m *Machine) isStalled() bool {
 	s := m.self
 	if !s.record.Continues() && !m.newest().record.Continues() {
@@ -260,7 +268,8 @@ func (m *Machine) joinable() (best *Host) {
 	return best
 }
 
-// fallBack decides what to do if the newest data has no record. A damaged journal may have lost that.
+// fallBack decides what to do if the newest data has no quorum record. If that data is this host's damaged journal, the
+// host waits, because the damage may have destroyed the quorum record.
 func (m *Machine) fallBack(newest *Host) Step {
 	isDoubtful := newest == m.self && m.local.Damaged
 	mayCatchUp := m.self.Member && newest.Member
@@ -289,7 +298,7 @@ func (m *Machine) Take(now time.Duration, id, addr string, s *codec.EpochState) 
 	}
 }
 
-// Repeat makes the state due, because a link has just opened.
+// Repeat makes the next Output send the state again. Call it when a link has opened.
 func (m *Machine) Repeat() {
 	m.sendAt = 0
 	for _, h := range m.others {
@@ -302,8 +311,8 @@ func (m *Machine) Forget(id string) {
 	m.others = slices.DeleteFunc(m.others, func(h *Host) bool { return h.ID == id })
 }
 
-// Output returns the state to send, if one is due. It goes to the processes to and, if toAll is set, to all others to
-// which the node has a link.
+// Output returns the state to send, if one is due. The caller sends it to the returned processes and, if toAll is set,
+// to all others to which the node has a link.
 func (m *Machine) Output() (state *codec.EpochState, to []codec.Voter, toAll bool) {
 	s := m.self
 	isDue := s.EpochStance != m.sent || s.Asks && m.now >= m.sendAt
