@@ -23,7 +23,7 @@ func KeyHistoryEvent(tree *store.Snapshot, offset int) (e store.Event, next int)
 	return store.Event{Path: KeyHistoryPath, Body: p.Append(nil)}, next
 }
 
-// fileOf returns a file of the state. That of the level gets the counters of the state.
+// fileOf returns a file of the snapshot. That of the level gets the counters of the snapshot.
 func (s *State) fileOf(r Record) store.Event {
 	e := eventOf(r)
 	if e.Key != nil && e.Path == store.LevelPath {

@@ -41,7 +41,7 @@ func Load(in io.Reader, rev int64, c LoadConfig) (*Loaded, error) {
 // Builder returns the tree for a store. It may be called once.
 func (l *Loaded) Builder() (*store.Builder, error) { return l.Tree.Finish(l.End.Rev, nil) }
 
-// Builder loads the tree of the state with its history.
+// Builder loads the tree of the snapshot with its history.
 func (s *State) Builder(similar *store.Snapshot, maxChanges, maxBytes int) (*store.Builder, error) {
 	if _, err := s.in.Seek(0, io.SeekStart); err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ type Reader struct {
 	offset int64 // of the next record
 	header Record
 	last   Kind  // of the record before
-	rev    int64 // of the state and the changes so far
+	rev    int64 // of the snapshot and the changes so far
 	buf    []byte
 	err    error
 	synced int64 // see Synced
@@ -211,7 +211,7 @@ func (r *Reader) mayFollow(next Record) bool {
 
 func (r *Reader) damage(cause error) error { return &DamageError{Offset: r.offset, cause: cause} }
 
-// A Mark is a place in a file: behind the state, and between two records.
+// A Mark is a place in a file: after the snapshot, and between two records.
 type Mark struct {
 	Offset int64
 	sum    uint32 // checksum of the record before

@@ -16,12 +16,12 @@ import (
 // A Kind is what a record tells. The numbers are part of the format.
 type Kind uint8
 
-// Kinds of records. A file has them in this order: one Header, the File records of the state in directory order, one
+// Kinds of records. A file has them in this order: one Header, the File records of the snapshot in directory order, one
 // StateEnd, and then any number of the others in the order of their revs.
 const (
 	Header   Kind = 1 + iota // Cluster, Name, Time
-	File                     // Rev, Path, Body, Session, Time: a file of the state
-	StateEnd                 // Rev: that of the state. Time. Body: see EncodeUndoLog
+	File                     // Rev, Path, Body, Session, Time: a file of the snapshot
+	StateEnd                 // Rev: that of the snapshot. Time. Body: see EncodeUndoLog
 	Set                      // Rev, Path, Body, Session, More, Time: a file was set
 	Del                      // Rev, Path, More, Time: a file was deleted
 	Position                 // Rev, Time: the records before this one tell everything up to this rev

@@ -30,7 +30,7 @@ type State struct {
 
 	LogIndex uint64 // the state has everything up to there; 0 if that is unknown
 
-	// Begin ends the state with which the file begins: its rev and its time. Changes is how many later changes are part of
+	// Begin ends the snapshot with which the file begins: its rev and its time. Changes is how many later changes are part of
 	// the state. A backup has none.
 	Begin   Record
 	Changes int
@@ -41,7 +41,7 @@ type State struct {
 	Damage error
 
 	in      io.ReadSeeker
-	changed map[string]change // the last change of each path since the state with which the file begins
+	changed map[string]change // the last change of each path since the snapshot with which the file begins
 
 	counters keyspace.Counters // of keys, as the changes show them
 }
@@ -81,7 +81,7 @@ func (s *State) read(c change, r *Reader) (Record, error) {
 
 // ReadState reads and checks the file up to rev, and returns the state at rev or the newest one before it. It never returns a
 // part of a transaction. Bodies of unchanged files stay in the file. The error is that of [NewReader], ErrTooEarly, or a
-// *DamageError if the file has no complete state.
+// *DamageError if the file has no complete snapshot.
 func ReadState(in io.ReadSeeker, rev int64) (*State, error) {
 	r, err := readAgain(in)
 	if err != nil {

@@ -10,19 +10,19 @@ import (
 	"github.com/ha/doozerd/internal/journal"
 )
 
-// Nobody reads the current part until a restart needs it. So the journal of a node checks it from time to time, while the
+// Nobody reads the current segment until a restart needs it. So the journal of a node checks it from time to time, while the
 // memory of the node can still replace it.
 
-// CheckInterval is the time between two checks of the current part.
+// CheckInterval is the time between two checks of the current segment.
 var CheckInterval = 10 * time.Minute
 
 // checkRate is how many bytes a check reads in a second.
 const checkRate = 32 << 20
 
-// A damage is why a part cannot be read.
+// A damage is why a segment cannot be read.
 type damage struct {
-	part  *part
-	cause error
+	segment *segment
+	cause   error
 }
 
 // checkIfDue begins a check.
@@ -31,7 +31,7 @@ func (f *follower) checkIfDue(ctx context.Context, jobs *sync.WaitGroup, now tim
 		return
 	}
 	f.checked = now
-	p := f.part
+	p := f.segment
 	jobs.Go(func() {
 		if err := p.check(ctx); err != nil {
 			select {
@@ -42,8 +42,8 @@ func (f *follower) checkIfDue(ctx context.Context, jobs *sync.WaitGroup, now tim
 	})
 }
 
-// check reads what the disk has of the part, slowly.
-func (p *part) check(ctx context.Context) error {
+// check reads what the disk has of the segment, slowly.
+func (p *segment) check(ctx context.Context) error {
 	size := p.storedSize()
 	read, err := journal.Summarize(&slowReader{ctx, io.NewSectionReader(p.file, 0, size)})
 	if err == nil && read.Size != size {
@@ -52,9 +52,9 @@ func (p *part) check(ctx context.Context) error {
 	return err
 }
 
-// noteDamage makes a new part begin, unless that has happened during the check.
+// noteDamage makes a new segment begin, unless that has happened during the check.
 func (f *follower) noteDamage(d damage) {
-	if d.part == f.part {
+	if d.segment == f.segment {
 		f.isSuspect, f.buildAfter = true, time.Time{}
 		f.warnf("%s: %v: the journal begins again from memory. Check the disk", f.File, d.cause)
 	}

@@ -17,7 +17,7 @@ type comparison struct {
 	snapshots int         // see [journal.Fetched]
 }
 
-// isCompared reports whether the current part leads to the tree of the node. A client has no tree to compare.
+// isCompared reports whether the current segment leads to the tree of the node. A client has no tree to compare.
 func (f *follower) isCompared() bool {
 	if f.near == nil {
 		return true
@@ -26,17 +26,18 @@ func (f *follower) isCompared() bool {
 	return err == nil && os.SameFile(f.compared.file, info) && f.compared.snapshots == f.cluster.Snapshots
 }
 
-// mayContinue reports whether changes may be appended to a current part with this scope. Without a disk quorum, one that
-// was not compared gets the missed changes for the sake of its history, and a new part replaces it at once.
+// mayContinue reports whether changes may be appended to a current segment with this scope. Without a disk quorum, one that
+// was not compared gets the missed changes for the sake of its history, and a new segment replaces it at once.
 func (f *follower) mayContinue(scope string) bool {
 	isDurable := f.Durable || f.cluster.Quorum.Commits()
 	return scope == f.cluster.Scope && (f.isCompared() || !isDurable)
 }
 
-// errRescoped means that the header of the part no longer says what it has.
+// errRescoped means that the header of the segment no longer says what it has.
 var errRescoped = errors.New("the journal may read another part of the cluster now")
 
-// watchScope returns errRescoped when the scope changes. That of the reading secret does with the first user.
+// watchScope returns errRescoped when the scope changes. For example, the scope of the read-only secret changes when
+// the cluster gets its first user.
 func (f *follower) watchScope(ctx context.Context) error {
 	for f.near == nil {
 		select {

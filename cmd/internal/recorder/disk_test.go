@@ -60,15 +60,15 @@ func TestDiskRefusesOlderCluster(t *testing.T) {
 	r := c.record(file, nil)
 	defer r.stop()
 	r.expect(errRefused.Error())
-	assert.Equal(t, 0, len(partsOf(t, file)))
+	assert.Equal(t, 0, len(segmentsOf(t, file)))
 	waitFor(t, func() bool { return len(c.Status().Trouble) > 0 })
 }
 
-func partsOf(t *testing.T, file string) []string {
+func segmentsOf(t *testing.T, file string) []string {
 	t.Helper()
-	parts, err := segments.List(file)
+	names, err := segments.List(file)
 	assert.Equal(t, nil, err)
-	return parts
+	return names
 }
 
 // While the node reads the journal, nothing is stored, and nothing counts as stored.

@@ -13,7 +13,7 @@ import (
 
 func epochOf(rev int64) int64 { return rev / store.LeapSize }
 
-// followsEpochs reports whether a part can continue in the next epoch. Only a node knows what it has fetched for that.
+// followsEpochs reports whether a segment can continue in the next epoch. Only a node knows what it has fetched for that.
 func (f *follower) followsEpochs() bool { return f.near != nil && f.cluster.Quorum.Commits() }
 
 // spansEpochs reports whether only epochs may lie between a place and the cluster, and no forced recovery.
@@ -21,7 +21,7 @@ func (f *follower) spansEpochs(end journal.Place) bool {
 	return f.followsEpochs() && end.Rev >= f.cluster.Quorum.Since
 }
 
-// adoptedEnd returns the place at which a part can go on. Its Rev is 0 if there is none. found may be nil.
+// adoptedEnd returns the place at which a segment can go on. Its Rev is 0 if there is none. found may be nil.
 func (f *follower) adoptedEnd(found *Found) (end journal.Place, err error) {
 	if found == nil || !found.IsWhole() || found.End.Cluster != f.cluster.Cluster && !found.IsContinued() {
 		return end, nil
@@ -39,10 +39,10 @@ func (f *follower) adoptedEnd(found *Found) (end journal.Place, err error) {
 	return end, nil
 }
 
-// epochBegunBy returns the id of the epoch whose first change is ev, or "" unless that epoch continues the part and
+// epochBegunBy returns the id of the epoch whose first change is ev, or "" unless that epoch continues the segment and
 // leads to the cluster. The caller holds f.mu.
 func (f *follower) epochBegunBy(ev *store.Event) string {
-	end, origin := f.part.end, ctl.ParseOrigin(ev.Body)
+	end, origin := f.segment.end, ctl.ParseOrigin(ev.Body)
 	if !f.spansEpochs(end) || ev.Path != ctl.OriginPath || len(origin) == 0 || !origin[:1].Includes(end.Cluster, end.Change) {
 		return ""
 	}
@@ -50,7 +50,7 @@ func (f *follower) epochBegunBy(ev *store.Event) string {
 	return epoch.Cluster
 }
 
-// isOfThisLine reports whether a part is of an epoch of the durable cluster that is followed.
+// isOfThisLine reports whether a segment is of an epoch of the durable cluster that is followed.
 func (f *follower) isOfThisLine(found *Found) bool {
 	identity := f.cluster.Quorum.Identity
 	return identity != "" && (found.Identity == identity || found.Header.Cluster == identity)
@@ -68,7 +68,7 @@ func (f *follower) mayHaveReported(found *Found) int64 {
 	return math.MaxInt64
 }
 
-// keepIdentity is called before a part with everything up to rev becomes the current one. If that may be less than the
+// keepIdentity is called before a segment with everything up to rev becomes the current one. If that may be less than the
 // disk has reported, it gets a new identity. Otherwise a recovery could count on it for a write that it has lost.
 func (f *follower) keepIdentity(mark diskmark.Mark, rev int64) (diskmark.Mark, error) {
 	if mark.ID != "" && rev < f.reported {

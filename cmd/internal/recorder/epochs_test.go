@@ -56,7 +56,7 @@ func TestTailsThatNoEpochHasAdoptedAreSetAside(t *testing.T) {
 		return ctl.Quorum{Mode: ctl.QuorumOn, Identity: identity, Since: 1, Current: []ctl.Disk{{ID: "D", Addr: host}}}
 	}
 	segment := func(identity string, first, last int64) string {
-		p, err := createPart(fmt.Sprintf("%s.%d", file, last), journal.Record{Cluster: []string{"A", "X", "B"}[epochOf(first)]})
+		p, err := createSegment(fmt.Sprintf("%s.%d", file, last), journal.Record{Cluster: []string{"A", "X", "B"}[epochOf(first)]})
 		assert.Equal(t, nil, err)
 		defer p.close()
 		assert.Equal(t, nil, p.write(journal.Record{Kind: journal.File, Rev: 1, Path: ctl.QuorumPath, Body: []byte(record(identity).String())}))
@@ -76,7 +76,7 @@ func TestTailsThatNoEpochHasAdoptedAreSetAside(t *testing.T) {
 	f := &follower{recorder: &recorder{Config: Config{File: file, Log: func(string) {}, Warn: func(text string) { t.Error(text) }}}}
 	f.cluster = Description{Rev: 3 * epoch, Quorum: record("OURS"), Origin: ctl.Ancestors{{Cluster: "B", Rev: 2*epoch + 1}, {Cluster: "A", Rev: 3}}}
 	f.dropTails()
-	assert.Equal(t, []string{file + ".3", foreign, whole}, partsOf(t, file))
+	assert.Equal(t, []string{file + ".3", foreign, whole}, segmentsOf(t, file))
 	revs, _ := revsOf(t, file)
 	assert.Equal(t, []int64{2, 3, 2*epoch + 1}, revs)
 	for last, want := range map[int64][]int64{5: {4, 5}, 7: {6, 7}, epoch + 2: {epoch + 1, epoch + 2}} {

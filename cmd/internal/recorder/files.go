@@ -6,8 +6,8 @@ import (
 	"github.com/ha/doozerd/internal/journal/segments"
 )
 
-// Suffixes of the files beside the current part. A file that begins after its state is not complete has the first one, and the
-// changes have the second one as long as there is no current part.
+// Suffixes of the temporary files beside the current segment. The first is for a new segment that is not complete yet.
+// The second is for the file that collects the changes while there is no current segment.
 const (
 	newSuffix     = ".new"
 	changesSuffix = ".changes"
@@ -15,8 +15,8 @@ const (
 
 // Files that are no part of the journal have one of these between its name and their last rev.
 const (
-	droppedInfix = ".dropped-" // a tail that no epoch has adopted. It is kept as long as old parts
-	corruptInfix = ".corrupt-" // a part that a quorum has outvoted. It is never deleted: it may be the only good copy
+	droppedInfix = ".dropped-" // a tail that no epoch has adopted. It is kept as long as old segments
+	corruptInfix = ".corrupt-" // a segment that a quorum has outvoted. It is never deleted: it may be the only good copy
 )
 
 // isDropped reports whether name is a tail of a journal.

@@ -20,8 +20,8 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// Parts follow each other without a gap, and the oldest are deleted.
-func TestJournalInParts(t *testing.T) {
+// Segments follow each other without a gap, and the oldest are deleted.
+func TestJournalInSegments(t *testing.T) {
 	defer setTendInterval(time.Millisecond)()
 	c := startCluster(t, 100000)
 	file := journalIn(t)
@@ -39,16 +39,16 @@ func TestJournalInParts(t *testing.T) {
 	assert.Equal(t, []any{1000, 0}, []any{len(revs), warnings})
 	assert.T(t, slices.IsSorted(revs))
 	assert.Equal(t, want[4], revs[999])
-	parts, err := segments.List(file)
+	names, err := segments.List(file)
 	assert.Equal(t, nil, err)
-	assert.T(t, len(parts) >= 6, parts)
+	assert.T(t, len(names) >= 6, names)
 
 	r = c.record(file, func(config *Config) { config.MaxSize = 1 })
 	r.expect(goesOn)
 	waitFor(t, func() bool {
-		parts, err := segments.List(file)
+		names, err := segments.List(file)
 		assert.Equal(t, nil, err)
-		return len(parts) == 2 // the newest old one stays
+		return len(names) == 2 // the newest old one stays
 	})
 	r.stop()
 	c.expectSame(file)
@@ -60,7 +60,7 @@ func TestJournalInParts(t *testing.T) {
 // writeSegment writes a file with an empty snapshot at rev, followed by records. It was last changed at a time.
 func writeSegment(t *testing.T, name string, changed time.Time, rev int64, records ...journal.Record) (size int64) {
 	t.Helper()
-	p, err := createPart(name, journal.Record{Cluster: "CLUSTER", Time: changed})
+	p, err := createSegment(name, journal.Record{Cluster: "CLUSTER", Time: changed})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: rev, Time: changed}))
 	for _, r := range records {
@@ -91,7 +91,7 @@ func clean(t *testing.T, c Config, now time.Time) (left, log []string) {
 	return left, log
 }
 
-func TestOldPartsAreDeleted(t *testing.T) {
+func TestOldSegmentsAreDeleted(t *testing.T) {
 	file, now := journalIn(t), time.Now()
 	var size int64
 	for i, rev := range []int64{5, 70, 70, 80, 5, 90, 90} {
@@ -171,7 +171,7 @@ func TestOnlySegmentsAreDeleted(t *testing.T) {
 }
 
 // Without hard links, the journal still begins again.
-func TestPartsWithoutHardLinks(t *testing.T) {
+func TestSegmentsWithoutHardLinks(t *testing.T) {
 	defer setTendInterval(time.Millisecond)()
 	defer func(before func(string, string) error) { localfile.Link = before }(localfile.Link)
 	localfile.Link = func(string, string) error { return syscall.EPERM }
@@ -187,7 +187,7 @@ func TestPartsWithoutHardLinks(t *testing.T) {
 	assert.Equal(t, []any{200, 0}, []any{len(revs), warnings})
 }
 
-// A link leads to the journal, with all its parts. While its target is missing, its disk may not be mounted, so the recorder waits.
+// A link leads to the journal, with all its segments. While its target is missing, its disk may not be mounted, so the recorder waits.
 func TestJournalBehindLink(t *testing.T) {
 	defer setTendInterval(time.Millisecond)()
 	c := startCluster(t, 100000)

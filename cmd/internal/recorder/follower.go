@@ -23,10 +23,10 @@ const (
 	// positionInterval is the time after which the journal says up to which rev nothing has happened.
 	positionInterval = time.Minute
 
-	// cleanInterval is the longest time between two searches for parts that are too old.
+	// cleanInterval is the longest time between two searches for segments that are too old.
 	cleanInterval = time.Hour
 
-	// stateRetry is the time after which a state is taken again that could not be written.
+	// stateRetry is the time after which a snapshot is taken again that could not be written.
 	stateRetry = 10 * time.Minute
 
 	// outpacedRetry is the same after errOutpaced.
@@ -37,56 +37,56 @@ var (
 	// errLeap means that the rev has leapt, so each file has a new one. The server has escaped from a lost majority.
 	errLeap = errors.New("the cluster has escaped from a lost majority")
 
-	// errMarked means that the disk was marked for this cluster after the files for a new part were read.
+	// errMarked means that the disk was marked for this cluster after the files for a new segment were read.
 	errMarked = errors.New("the disk has just been marked for this cluster")
 
 	// errMissed means that changes have left the history of the servers before they came.
 	errMissed = errors.New("the servers' history does not reach back far enough")
 )
 
-// A phase says what the part is to which the changes are written.
+// A phase says what the segment is to which the changes are written.
 type phase int
 
 const (
-	// collecting: it is FILE.changes. There is no current part that can go on. The changes wait there for a new one.
+	// collecting: it is FILE.changes. There is no current segment that can go on. The changes wait there for a new one.
 	collecting phase = iota
 
-	// recording: it is the current part, FILE, and this process has stored it. Only then is anything reported as stored.
+	// recording: it is the current segment, FILE, and this process has stored it. Only then is anything reported as stored.
 	recording
 )
 
 // A follower records what one source has. Three goroutines share it: one writes each change that comes, another one stores them, and
-// the third one takes a new state when it is time for that.
+// the third one takes a new snapshot when it is time for that.
 type follower struct {
 	*recorder
 	source  Source
 	near    *nodeSource // the source if it is in this process: then the goroutine that stores also takes the events; else nil
 	cluster Description // of the source
 
-	former  string        // the name that the file gets when another one takes its place; "" if there is none to keep
-	least   int64         // a new part must have everything up to this rev before it takes the place of the file
-	changed chan struct{} // has an element if there may be changes to store
-	hurry   chan struct{} // has an element when somebody begins to wait for the disks
-	stored  chan struct{} // has an element if somebody waits for what was stored
-	built   chan *newPart // a new part with its state, or an error
-	damaged chan damage   // what check has found
+	former  string           // the name that the file gets when another one takes its place; "" if there is none to keep
+	least   int64            // a new segment must have everything up to this rev before it takes the place of the file
+	changed chan struct{}    // has an element if there may be changes to store
+	hurry   chan struct{}    // has an element when somebody begins to wait for the disks
+	stored  chan struct{}    // has an element if somebody waits for what was stored
+	built   chan *newSegment // a new segment with its snapshot, or an error
+	damaged chan damage      // what check has found
 
 	// Used only by the goroutine that stores.
 	phase      phase
-	reported   int64     // see mayHaveReported; 0 once there is a current part
-	isBuilding bool      // a new part is being made
-	buildAfter time.Time // no new part is begun before
-	isSmall    bool      // the volume may get full within the limits of the journal
-	isSuspect  bool      // the current part is damaged or was not compared, so a new one is due
-	room       int64     // see measureRoom; 0 if it is unknown
-	successor  *newPart  // takes the place of part as soon as it can; or nil
-	resumedAt  int64     // the rev of a part that goes on, until the log says so
+	reported   int64       // see mayHaveReported; 0 once there is a current segment
+	isBuilding bool        // a new segment is being made
+	buildAfter time.Time   // no new segment is begun before
+	isSmall    bool        // the volume may get full within the limits of the journal
+	isSuspect  bool        // the current segment is damaged or was not compared, so a new one is due
+	room       int64       // see measureRoom; 0 if it is unknown
+	successor  *newSegment // takes the place of segment as soon as it can; or nil
+	resumedAt  int64       // the rev of a segment that goes on, until the log says so
 	cleaned    time.Time
 	marked     *diskmark.File // the mark of the disk, unlocked between two looks; nil if there is none
 	positioned time.Time
 
 	mu      sync.Mutex // guards what follows
-	part    *part
+	segment *segment
 	seen    int64  // everything up to this rev has come, and was written unless it was a pulse
 	index   uint64 // log index of seen; 0 if it is unknown
 	dirty   bool   // there are changes to store
@@ -94,7 +94,7 @@ type follower struct {
 	reached chan struct{}
 }
 
-// open decides what to do with the journal that is there, and opens the part in which the changes are written.
+// open decides what to do with the journal that is there, and opens the segment in which the changes are written.
 func (f *follower) open(ctx context.Context) error {
 	f.removeTemporary()
 	f.durable.Store(0)
@@ -121,13 +121,13 @@ func (f *follower) open(ctx context.Context) error {
 		f.replace(found)
 	}
 	f.seen = f.cluster.Rev
-	if f.part, err = createPart(f.File+changesSuffix, f.header()); err != nil {
+	if f.segment, err = createSegment(f.File+changesSuffix, f.header()); err != nil {
 		return err
 	}
-	return f.part.endState(journal.Record{Kind: journal.StateEnd, Rev: f.seen, Time: time.Now()})
+	return f.segment.endState(journal.Record{Kind: journal.StateEnd, Rev: f.seen, Time: time.Now()})
 }
 
-// goOn goes on with the current part that this process has written. It returns false if that is impossible.
+// goOn goes on with the current segment that this process has written. It returns false if that is impossible.
 func (f *follower) goOn() bool {
 	p := f.current
 	f.current = nil
@@ -145,9 +145,9 @@ func (f *follower) goOn() bool {
 	return true
 }
 
-// continueWith makes p, which the disk has, the part to which the changes are written.
-func (f *follower) continueWith(p *part) {
-	f.phase, f.part, f.seen, f.index, f.resumedAt = recording, p, p.rev, p.logIndex, p.rev
+// continueWith makes p, which the disk has, the segment to which the changes are written.
+func (f *follower) continueWith(p *segment) {
+	f.phase, f.segment, f.seen, f.index, f.resumedAt = recording, p, p.rev, p.logIndex, p.rev
 	f.isSuspect = !f.isCompared()
 	f.durable.Store(p.rev)
 	f.noteWorks()
@@ -163,7 +163,7 @@ func (f *follower) mayGoOn(end journal.Place) bool {
 	return isAdopted && !f.missed
 }
 
-// replace decides under which name a part is kept that cannot be continued, and logs the reason.
+// replace decides under which name a segment is kept that cannot be continued, and logs the reason.
 func (f *follower) replace(found *Found) {
 	end := found.End
 	f.former = fmt.Sprintf("%s.%d", f.File, end.Rev)
@@ -237,7 +237,7 @@ func (f *follower) run(ctx context.Context) error {
 	return ignoreEnd(ctx, watchErr)
 }
 
-// close closes the files, and removes the temporary ones. The next attempt can go on with the current part, unless that is doubtful.
+// close closes the files, and removes the temporary ones. The next attempt can go on with the current segment, unless that is doubtful.
 func (f *follower) close() {
 	f.closeMark()
 	select {
@@ -245,10 +245,10 @@ func (f *follower) close() {
 	default:
 	}
 	f.successor.discard()
-	if f.phase == recording && !f.part.doubtful.Load() {
-		f.current = f.part
+	if f.phase == recording && !f.segment.doubtful.Load() {
+		f.current = f.segment
 	} else {
-		f.part.close()
+		f.segment.close()
 	}
 	f.removeTemporary()
 }
@@ -329,7 +329,7 @@ func (f *follower) recordOne(ev *store.Event) error {
 	if !store.IsPulse(ev.Path) {
 		record := recordOf(ev)
 		record.Cluster, record.Committed = epoch, f.newlyCommitted()
-		if err := f.part.write(record); err != nil {
+		if err := f.segment.write(record); err != nil {
 			return err
 		}
 		f.dirty = true
@@ -337,19 +337,19 @@ func (f *follower) recordOne(ev *store.Event) error {
 	if !ev.More { // a part of a transaction does not count
 		f.seen, f.index = ev.Rev, ev.LogIndex
 	}
-	if f.index > 0 && f.part.logIndex == 0 { // a pulse is the first change of which that is known
+	if f.index > 0 && f.segment.logIndex == 0 { // a pulse is the first change of which that is known
 		f.dirty = true
 	}
 	return nil
 }
 
-// newlyCommitted returns the newest committed change that the part has, or 0 if it already says so. The caller holds f.mu.
+// newlyCommitted returns the newest committed change that the segment has, or 0 if it already says so. The caller holds f.mu.
 func (f *follower) newlyCommitted() int64 {
 	if f.near == nil {
 		return 0
 	}
 	rev := f.near.node.LastCommitted()
-	if rev <= f.part.committed || rev > f.seen {
+	if rev <= f.segment.committed || rev > f.seen {
 		return 0
 	}
 	return rev
@@ -362,17 +362,17 @@ func (f *follower) noteCommitted() error {
 	defer f.mu.Unlock()
 	position := f.position()
 	position.Committed = f.newlyCommitted()
-	if position.Committed == 0 || f.seen < f.part.rev {
+	if position.Committed == 0 || f.seen < f.segment.rev {
 		return nil
 	}
-	if err := f.part.write(position); err != nil {
+	if err := f.segment.write(position); err != nil {
 		return err
 	}
-	return f.part.w.Flush()
+	return f.segment.w.Flush()
 }
 
-// writePosition writes up to where a part has everything that has come, unless its last record says so. The caller holds f.mu.
-func (f *follower) writePosition(p *part) error {
+// writePosition writes up to where a segment has everything that has come, unless its last record says so. The caller holds f.mu.
+func (f *follower) writePosition(p *segment) error {
 	if f.seen < p.rev || f.seen == p.rev && f.index == p.logIndex {
 		return nil
 	}
@@ -383,7 +383,7 @@ func (f *follower) position() journal.Record {
 	return journal.Record{Kind: journal.Position, Rev: f.seen, Time: time.Now(), LogIndex: f.index}
 }
 
-// markDirty makes the other goroutine store the part. The caller holds f.mu.
+// markDirty makes the other goroutine store the segment. The caller holds f.mu.
 func (f *follower) markDirty() {
 	if f.dirty {
 		return
@@ -395,7 +395,7 @@ func (f *follower) markDirty() {
 func (f *follower) signalChange() {
 	select {
 	case f.changed <- struct{}{}:
-	default: // it will store the part anyway
+	default: // it will store the segment anyway
 	}
 }
 

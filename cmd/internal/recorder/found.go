@@ -12,9 +12,9 @@ import (
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
-// This file continues a current part that another process has written.
+// This file continues a current segment that another process has written.
 
-// A Found is a part that somebody has read.
+// A Found is a segment that somebody has read.
 type Found struct {
 	*journal.Summary
 	Info fs.FileInfo // from before it was read
@@ -25,7 +25,7 @@ func (f *Found) isOf(info fs.FileInfo) bool {
 	return f != nil && os.SameFile(f.Info, info) && f.Info.Size() == info.Size() && f.Info.ModTime().Equal(info.ModTime())
 }
 
-// examine reads and checks a whole part, unless known describes it. It returns nil if the file is missing or empty.
+// examine reads and checks a whole segment, unless known describes it. It returns nil if the file is missing or empty.
 func examine(name string, known *Found) (*Found, error) {
 	file, err := localfile.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -49,7 +49,7 @@ func examine(name string, known *Found) (*Found, error) {
 	return &Found{summary, info}, nil
 }
 
-// resume continues a part at a place. When it returns nil, the disk has the part up to there.
+// resume continues a segment at a place. When it returns nil, the disk has the segment up to there.
 func (f *follower) resume(found *Found, at journal.Place, mark diskmark.Mark) error {
 	defer f.warnIfSlow()()
 	if _, err := f.keepIdentity(mark, found.End.Rev); err != nil {
@@ -69,14 +69,14 @@ func (f *follower) resume(found *Found, at journal.Place, mark diskmark.Mark) er
 	return nil
 }
 
-// reopen opens the part, and stores it up to a place. Nobody knows whether the disk has what is read from the file,
+// reopen opens the segment, and stores it up to a place. Nobody knows whether the disk has what is read from the file,
 // except where a later record says so. So the rest is written again.
-func (f *Found) reopen(name string, at journal.Place) (*part, error) {
+func (f *Found) reopen(name string, at journal.Place) (*segment, error) {
 	file, err := localfile.OpenFile(name, os.O_RDWR, fileMode)
 	if err != nil {
 		return nil, err
 	}
-	p := &part{name: name, file: file, out: localfile.NewAppender(file), stateSize: f.StateSize, version: f.Version, committed: f.Committed}
+	p := &segment{name: name, file: file, out: localfile.NewAppender(file), stateSize: f.StateSize, version: f.Version, committed: f.Committed}
 	p.scope = f.Header.Scope
 	p.began = f.Header.Time
 	if onlyZerosFollow := at.Offset == f.Size && f.Damage == nil && f.IsContinued(); onlyZerosFollow {

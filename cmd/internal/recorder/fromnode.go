@@ -51,7 +51,7 @@ type nodeSource struct {
 	others     func(context.Context) (Source, error)
 	cluster    string                  // as Describe has found it
 	snapshots  int                     // likewise
-	maxHistory atomic.Int64            // bytes of each history in a state; 0 if the volume is no limit
+	maxHistory atomic.Int64            // bytes of each history in a snapshot; 0 if the volume is no limit
 	arrived    chan struct{}           // has an element if there may be events to take
 	open       atomic.Pointer[backlog] // the last one that has followed history; nil before the first
 }
@@ -81,7 +81,7 @@ func (s *nodeSource) Rev(context.Context) (int64, error) {
 	return s.node.Applied().Snapshot().Rev(), nil
 }
 
-// filesAtOnce is after how many files of a state other goroutines may run, so that the node serves its clients meanwhile.
+// filesAtOnce is after how many files of a snapshot other goroutines may run, so that the node serves its clients meanwhile.
 const filesAtOnce = 64
 
 func (s *nodeSource) State(ctx context.Context) iter.Seq2[store.Event, error] {
@@ -146,7 +146,7 @@ func (s *nodeSource) history(rev int64) []byte {
 
 func (s *nodeSource) historyLimit() int64 { return cmp.Or(s.maxHistory.Load(), math.MaxInt64) }
 
-// errOutpaced means that the node had no memory to keep a state until it was written.
+// errOutpaced means that the node had no memory to keep a snapshot until it was written.
 var errOutpaced = errors.New("clients change the files faster than the disk stores them")
 
 // filesFrom returns some files from a rank on. The caller does not keep the whole tree in memory while it waits for the disk.

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The changes of clients wait behind all that a new part gives to the disk, and all hosts begin a new part at the same time. So a
-// new part is stored in pieces, which take turns with the syncs of the current part.
+// The changes of clients wait behind all that a new segment gives to the disk, and all hosts begin a new segment at the same time. So a
+// new segment is stored in pieces, which take turns with the syncs of the current segment.
 
 const (
 	pieceTime = 100 * time.Millisecond // what the disk should take for a piece
@@ -33,11 +33,11 @@ func (m *fairMutex) Lock() {
 	m.Mutex.Lock()
 }
 
-// A pacer writes to a new part.
+// A pacer writes to a new segment.
 type pacer struct {
 	to      io.Writer
-	sync    func() error // of the new part
-	current *part        // nil if nobody waits for its syncs; then the pacer only writes
+	sync    func() error // of the new segment
+	current *segment     // nil if nobody waits for its syncs; then the pacer only writes
 
 	keepsTurn bool // the caller holds current.syncing, and the pacer releases the lock only after each piece
 
@@ -45,12 +45,12 @@ type pacer struct {
 
 	piece    int64 // the size of the piece that is being written
 	unsynced int64 // how much of it is written
-	seen     int64 // the stored size of the current part after the last piece
-	debt     int64 // what the new part must still store for the turns of the current part
+	seen     int64 // the stored size of the current segment after the last piece
+	debt     int64 // what the new segment must still store for the turns of the current segment
 }
 
-// begin makes the pacer take turns with the current part.
-func (p *pacer) begin(current *part) {
+// begin makes the pacer take turns with the current segment.
+func (p *pacer) begin(current *segment) {
 	p.current = current
 	p.piece = minPiece
 	p.seen = current.storedSize()
@@ -72,7 +72,7 @@ func (p *pacer) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// endPiece stores a piece, and sets the size of the next one. The new part must also copy the changes of the current one. It would
+// endPiece stores a piece, and sets the size of the next one. The new segment must also copy the changes of the current one. It would
 // never be complete if it did not get more of the disk than those do, so it gets a quarter more.
 func (p *pacer) endPiece() error {
 	if !p.keepsTurn {

@@ -140,9 +140,9 @@ func (p *powerCut) rev(t *testing.T) int64 {
 	now, err := os.Stat(p.file)
 	assert.Equal(t, nil, err)
 	least := int64(journal.Latest)
-	parts, err := segments.List(p.file)
+	names, err := segments.List(p.file)
 	assert.Equal(t, nil, err)
-	for _, name := range parts {
+	for _, name := range names {
 		info, err := os.Stat(name)
 		assert.Equal(t, nil, err)
 		if !os.SameFile(info, now) && !os.SameFile(info, p.named) {
@@ -173,9 +173,9 @@ func TestReportedChangesSurvivePowerCut(t *testing.T) {
 			return false // the recorder would miss changes
 		}
 		c.set(1+rand.IntN(20), "/%d", strings.Repeat("x", rand.IntN(300)))
-		parts, err := segments.List(disk.file)
+		names, err := segments.List(disk.file)
 		assert.Equal(t, nil, err)
-		return len(parts) > 5 && disk.reports.Load() > 100
+		return len(names) > 5 && disk.reports.Load() > 100
 	})
 	r.stop()
 	c.expectSame(disk.file)

@@ -1,14 +1,14 @@
 // Package recorder keeps a journal: it follows a cluster and writes every change to a file. Package journal defines the format of the
 // file.
 //
-// A journal consists of parts. Each begins with a state, and goes on with the changes since. The current part has the name of the
-// journal, FILE, and exists at every moment. Older parts are called FILE.REV, after their last rev.
+// A journal consists of segments. Each begins with a snapshot, and goes on with the changes since. The current segment has the name of the
+// journal, FILE, and exists at every moment. Older segments are called FILE.REV, after their last rev.
 //
-// A part counts as stored if this process has written it, and the disk has taken the file and its name since. So the end of a part that
+// A segment counts as stored if this process has written it, and the disk has taken the file and its name since. So the end of a segment that
 // another process has written is written again before it goes on: see Found.reopen.
 //
 // The servers never wait for the disk: while it is slow or full, the recorder reads nothing, and later it goes on from the history of
-// the servers. If that does not reach back far enough, it begins a new part.
+// the servers. If that does not reach back far enough, it begins a new segment.
 package recorder
 
 import (
@@ -38,10 +38,10 @@ const (
 	// DefaultMaxSize is the default of [Config.MaxSize], in bytes.
 	DefaultMaxSize = 1 << 30
 
-	// DefaultMinChanges is the default of [Config.MinChanges], in bytes. With a smaller MaxSize, it is one partShare-th of that.
+	// DefaultMinChanges is the default of [Config.MinChanges], in bytes. With a smaller MaxSize, it is one segmentShare-th of that.
 	DefaultMinChanges = 64 << 20
 
-	partShare = 8
+	segmentShare = 8
 
 	// ageShare is the part of MaxAge after which a segment ends.
 	ageShare = 4
@@ -77,22 +77,22 @@ type Config struct {
 	// Marked gets an element when the node in this process has changed the mark of the disk. It may be nil.
 	Marked <-chan struct{}
 
-	// Loaded returns what the node in this process has found in the current part, or nil. It saves reading that again. It
+	// Loaded returns what the node in this process has found in the current segment, or nil. It saves reading that again. It
 	// may be nil. The journal of a durable host continues no other file that it finds.
 	Loaded func() *Found
 
 	// Guard returns an error while the files at the path of the journal must not get the data of a cluster. It may be nil.
 	Guard func(cluster string) error
 
-	File string                                // the current part
+	File string                                // the current segment
 	Name string                                // by which the servers know this journal: see NameOf
 	Open func(context.Context) (Source, error) // finds the cluster
 	Log  func(text string)
 	Warn func(text string) // gets what the operator should look at; nil means Log
 
-	MaxAge     time.Duration // old parts are deleted this long after their last change
-	MaxSize    int64         // the oldest parts are deleted if all together are larger, but not the newest old one
-	MinChanges int64         // a part ends when it has more changes than this, and than twice its state; earlier on a small volume
+	MaxAge     time.Duration // old segments are deleted this long after their last change
+	MaxSize    int64         // the oldest segments are deleted if all together are larger, but not the newest old one
+	MinChanges int64         // a segment ends when it has more changes than this, and than twice its snapshot; earlier on a small volume
 }
 
 // maxName is how many bytes of the name of a journal the servers take.
@@ -119,7 +119,7 @@ type recorder struct {
 	Config
 	lock *os.File // nil before the first attempt
 
-	current *part         // the current part, if this process has stored it, while no follower writes it
+	current *segment      // the current segment, if this process has stored it, while no follower writes it
 	missed  bool          // the history of the servers does not reach back to the end of the journal
 	pause   time.Duration // after the next failure
 	failure string        // the last one that was logged
@@ -127,7 +127,7 @@ type recorder struct {
 	compared comparison
 
 	highest int64     // rev that this run has stored
-	checked time.Time // when the current part was last read
+	checked time.Time // when the current segment was last read
 
 	retention retention
 
@@ -135,7 +135,7 @@ type recorder struct {
 	isAwaited   bool // the disks of its cluster commit the writes
 	endReported bool // a server knows that the journal was asked to end
 
-	durable atomic.Int64           // everything up to this rev is in the current part, and on the disk; 0 if that is unknown
+	durable atomic.Int64           // everything up to this rev is in the current segment, and on the disk; 0 if that is unknown
 	problem atomic.Pointer[string] // why the disk stores nothing, or nil. The servers show it
 
 	advice atomic.Pointer[string] // that the volume is too small, or nil
@@ -301,7 +301,7 @@ func (c Config) withDefaults() Config {
 		c.MaxSize = DefaultMaxSize
 	}
 	if c.MinChanges == 0 {
-		c.MinChanges = min(DefaultMinChanges, c.MaxSize/partShare)
+		c.MinChanges = min(DefaultMinChanges, c.MaxSize/segmentShare)
 	}
 	return c
 }
@@ -355,7 +355,7 @@ func (r *recorder) follow(ctx context.Context) error {
 	}
 	f := &follower{
 		recorder: r, source: s, cluster: now,
-		changed: make(chan struct{}, 1), hurry: make(chan struct{}, 1), stored: make(chan struct{}, 1), built: make(chan *newPart, 1),
+		changed: make(chan struct{}, 1), hurry: make(chan struct{}, 1), stored: make(chan struct{}, 1), built: make(chan *newSegment, 1),
 		damaged: make(chan damage),
 	}
 	if isNear {

@@ -21,7 +21,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// The journal has the state, every change, transactions, and the sessions to which files are bound.
+// The journal has the snapshot, every change, transactions, and the sessions to which files are bound.
 func TestJournalHasEverything(t *testing.T) {
 	c := startCluster(t, 1000)
 	cl := c.client()
@@ -111,7 +111,7 @@ func TestDamagedJournal(t *testing.T) {
 	assert.Equal(t, []any{[]int64{rev}, 2}, []any{revs, warnings}) // the damage, and the changes behind it
 }
 
-// If changes have left the history of the servers, a new part begins, and it is known that some are missing.
+// If changes have left the history of the servers, a new segment begins, and it is known that some are missing.
 func TestJournalMissesChanges(t *testing.T) {
 	c := startCluster(t, 50)
 	file := journalIn(t)

@@ -185,7 +185,7 @@ func (r *running) stop() {
 	assert.Equal(r.t, nil, <-r.ended)
 }
 
-// These lines say that there is a current part.
+// These lines say that there is a current segment.
 const (
 	begins = " begins with rev "
 	goesOn = " goes on after rev "
@@ -246,12 +246,12 @@ func revsOf(t *testing.T, file string) (revs []int64, warnings int) {
 	return revs, warnings
 }
 
-// changesIn returns the sets and deletes in the parts of a journal, each once, and the number of gaps and damaged parts.
+// changesIn returns the sets and deletes in the segments of a journal, each once, and the number of gaps and damaged segments.
 func changesIn(t *testing.T, file string) (changes []journal.Record, faults int) {
-	parts, err := segments.List(file)
+	names, err := segments.List(file)
 	assert.Equal(t, nil, err)
 	rev := int64(0)
-	for _, name := range parts {
+	for _, name := range names {
 		in, err := os.Open(name)
 		if errors.Is(err, os.ErrNotExist) { // it is too old
 			continue

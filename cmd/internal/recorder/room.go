@@ -12,12 +12,12 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// The current part is never deleted. So it must end while the volume has room for the state of the next one.
+// The current segment is never deleted. So it must end while the volume has room for the snapshot of the next one.
 
 const (
-	historyShare = 16 // each history in a state takes at most this part of the room
+	historyShare = 16 // each history in a snapshot takes at most this part of the room
 
-	// A volume is too small if it has less room than so many states, and some bytes for what grows in steps.
+	// A volume is too small if it has less room than so many snapshots, and some bytes for what grows in steps.
 	statesPerVolume = 4
 	spareRoom       = 4 * reserveSize
 )
@@ -25,31 +25,31 @@ const (
 // freeSpace returns how many bytes this process may still write to the volume of a directory. Tests replace it.
 var freeSpace = availableBytes
 
-// maxChanges returns after how many bytes of changes a part ends. room is 0 if it is unknown.
+// maxChanges returns after how many bytes of changes a segment ends. room is 0 if it is unknown.
 func maxChanges(state, minChanges, room int64) int64 {
 	if room == 0 {
 		return max(minChanges, 2*state)
 	}
-	limit := max(min(minChanges, room/partShare), 2*state)
-	// If each change adds data, the two parts need twice the state and twice the changes. A third share is for the changes
-	// that come meanwhile. Without spare room, an attempt would only take the space of the current part.
+	limit := max(min(minChanges, room/segmentShare), 2*state)
+	// If each change adds data, the two segments need twice the snapshot and twice the changes. A third share is for the changes
+	// that come meanwhile. Without spare room, an attempt would only take the space of the current segment.
 	if spare := room - 2*state; spare > state/4 {
 		limit = min(limit, spare/3)
 	}
 	return limit
 }
 
-// sizeWithRoomLeft returns up to which size the journal leaves room to complete the current part, and to begin the next.
+// sizeWithRoomLeft returns up to which size the journal leaves room to complete the current segment, and to begin the next.
 func (f *follower) sizeWithRoomLeft() int64 {
 	if f.room == 0 {
 		return math.MaxInt64
 	}
-	state := f.part.stateSize
+	state := f.segment.stateSize
 	return f.room - state - 2*maxChanges(state, f.MinChanges, f.room)
 }
 
-// awaitRoom holds back further changes if they would fill the volume, until old parts are deleted and the next part is
-// built. It reports whether it has taken that part.
+// awaitRoom holds back further changes if they would fill the volume, until old segments are deleted and the next segment is
+// built. It reports whether it has taken that segment.
 func (f *follower) awaitRoom(ctx context.Context) bool {
 	if !f.isSmall || f.phase != recording || f.isSuspect || !f.isAlmostFull() {
 		return false
@@ -66,29 +66,29 @@ func (f *follower) awaitRoom(ctx context.Context) bool {
 	}
 }
 
-// isAlmostFull reports whether the volume has little more room than the next part needs for its copy of the last changes.
+// isAlmostFull reports whether the volume has little more room than the next segment needs for its copy of the last changes.
 func (f *follower) isAlmostFull() bool {
 	free, err := freeSpace(filepath.Dir(f.File))
 	if err != nil {
 		return false
 	}
-	state := f.part.stateSize
-	toCopy := max(f.part.storedSize()-state-maxChanges(state, f.MinChanges, f.room), 0)
+	state := f.segment.stateSize
+	toCopy := max(f.segment.storedSize()-state-maxChanges(state, f.MinChanges, f.room), 0)
 	return free < toCopy+spareRoom
 }
 
-// measureRoom finds how many bytes the journal can have on its volume. Old parts count, because they can be deleted.
+// measureRoom finds how many bytes the journal can have on its volume. Old segments count, because they can be deleted.
 func (f *follower) measureRoom() {
 	room, err := freeSpace(filepath.Dir(f.File))
 	if err != nil {
 		f.room = 0
 		return
 	}
-	state := f.part.stateSize
-	isAmple := room > f.MaxSize+partShare*max(f.MinChanges, state)
+	state := f.segment.stateSize
+	isAmple := room > f.MaxSize+segmentShare*max(f.MinChanges, state)
 	if !isAmple {
-		parts, _ := segments.List(f.File) // without a list, only the free space counts
-		for _, name := range parts {
+		names, _ := segments.List(f.File) // without a list, only the free space counts
+		for _, name := range names {
 			if info, err := os.Stat(name); err == nil {
 				room += info.Size()
 			}
@@ -102,14 +102,14 @@ func (f *follower) measureRoom() {
 	f.adviseOfRoom(statesPerVolume*f.nextStateSize() + spareRoom)
 }
 
-// nextStateSize estimates the size of a state that is taken now. The data may have grown since the last one.
+// nextStateSize estimates the size of a snapshot that is taken now. The data may have grown since the last one.
 func (f *follower) nextStateSize() int64 {
 	if f.near == nil {
-		return f.part.stateSize
+		return f.segment.stateSize
 	}
 	tree := f.near.node.Applied().Snapshot()
 	data := tree.Size() - int64(tree.Len())*store.EntryOverhead
-	return max(f.part.stateSize, min(data, f.part.storedSize()))
+	return max(f.segment.stateSize, min(data, f.segment.storedSize()))
 }
 
 func (f *follower) adviseOfRoom(needed int64) {

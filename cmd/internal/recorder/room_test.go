@@ -56,9 +56,9 @@ func TestChangesWaitForASlowSnapshotOnASmallVolume(t *testing.T) {
 	var isSlow atomic.Bool
 	t.Cleanup(replaceDisk(func(f *os.File) error {
 		opened, _ := f.Stat()
-		named, err := os.Stat(f.Name()) // the current part was opened under the same name
-		isNextPart := err == nil && strings.HasSuffix(f.Name(), newSuffix) && os.SameFile(opened, named)
-		if isNextPart && isSlow.CompareAndSwap(true, false) {
+		named, err := os.Stat(f.Name()) // the current segment was opened under the same name
+		isNextSegment := err == nil && strings.HasSuffix(f.Name(), newSuffix) && os.SameFile(opened, named)
+		if isNextSegment && isSlow.CompareAndSwap(true, false) {
 			time.Sleep(2 * time.Second) // the latency of the disk
 		}
 		return sync(f)
@@ -82,8 +82,8 @@ func TestVolumeThatIsTooSmallForTheDataIsReported(t *testing.T) {
 	waitFor(t, func() bool { return strings.Contains(*n.advice.Load(), "is too small for the data") })
 }
 
-// Even if all changes add data, the part and the next one must fit together.
-func TestPartLeavesRoomForTheNextOne(t *testing.T) {
+// Even if all changes add data, the segment and the next one must fit together.
+func TestSegmentLeavesRoomForTheNextOne(t *testing.T) {
 	const room = 600 << 20
 	for state := int64(1); state < room*2/5; state = state*9/8 + 1 {
 		changes := maxChanges(state, DefaultMinChanges, room)

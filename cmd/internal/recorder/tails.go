@@ -13,10 +13,10 @@ import (
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
-// A tail is the changes at the end of a part that no later epoch has adopted. No client has seen them. They leave the
+// A tail is the changes at the end of a segment that no later epoch has adopted. No client has seen them. They leave the
 // journal, but nothing is erased on the word of another host: they move to a file of their own.
 
-// endOfAdopted returns the place before the tail of a part. Its Rev is 0 if the snapshot is not adopted.
+// endOfAdopted returns the place before the tail of a segment. Its Rev is 0 if the snapshot is not adopted.
 func (f *follower) endOfAdopted(name string) (journal.Place, error) {
 	file, err := localfile.Open(name)
 	if err != nil {
@@ -30,7 +30,7 @@ func (f *follower) endOfAdopted(name string) (journal.Place, error) {
 	return adopted.End, nil
 }
 
-// mayHaveTail reports whether the cluster lacks the last rev of an old part, as far as its origin reaches back.
+// mayHaveTail reports whether the cluster lacks the last rev of an old segment, as far as its origin reaches back.
 func (f *follower) mayHaveTail(rev int64) bool {
 	line := f.cluster.line()
 	epoch, _ := line.InEpochOf(rev)
@@ -38,13 +38,13 @@ func (f *follower) mayHaveTail(rev int64) bool {
 	return reachesBack && rev > epoch.Rev && rev >= f.cluster.Quorum.Since && rev < f.cluster.Rev
 }
 
-// dropTails takes the tails off the old parts.
+// dropTails takes the tails off the old segments.
 func (f *follower) dropTails() {
 	if !f.cluster.Quorum.Commits() {
 		return
 	}
-	parts, err := segments.List(f.File)
-	for _, name := range slices.Backward(parts) {
+	names, err := segments.List(f.File)
+	for _, name := range slices.Backward(names) {
 		if rev := segments.RevInName(name); name != f.File && f.mayHaveTail(rev) {
 			err = errors.Join(err, f.dropTail(name, rev))
 		}
@@ -88,7 +88,7 @@ func (f *follower) droppedName(found *Found) string {
 	return fmt.Sprintf("%s%s%d", f.File, droppedInfix, found.End.Rev)
 }
 
-// saveTail stores the records of a part behind a place in a file whose snapshot is empty.
+// saveTail stores the records of a segment behind a place in a file whose snapshot is empty.
 func (f *follower) saveTail(name string, found *Found, from journal.Place) error {
 	if from.Change == found.End.Change { // they only stand for pulses
 		return nil
@@ -100,7 +100,7 @@ func (f *follower) saveTail(name string, found *Found, from journal.Place) error
 	defer file.Close()
 	header := found.Header
 	header.Cluster = from.Cluster
-	tail, err := createPart(f.droppedName(found), header)
+	tail, err := createSegment(f.droppedName(found), header)
 	if err != nil {
 		return err
 	}

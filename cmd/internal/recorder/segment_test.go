@@ -17,10 +17,10 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// After a failed write, a part goes on behind what the disk has, without the rest of a transaction.
-func TestPartGoesOnWhereItIsStored(t *testing.T) {
+// After a failed write, a segment goes on behind what the disk has, without the rest of a transaction.
+func TestSegmentGoesOnWhereItIsStored(t *testing.T) {
 	file := journalIn(t)
-	p, err := createPart(file, journal.Record{Cluster: "C"})
+	p, err := createSegment(file, journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
 	defer p.close()
 	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: 5}))
@@ -43,12 +43,12 @@ func TestPartGoesOnWhereItIsStored(t *testing.T) {
 }
 
 // While somebody waits for each change, there is space behind the last one. A killed process leaves it, and the next one goes on before it.
-func TestPartHasSpaceForChanges(t *testing.T) {
+func TestSegmentHasSpaceForChanges(t *testing.T) {
 	file := journalIn(t)
-	p, err := createPart(file, journal.Record{Cluster: "C"})
+	p, err := createSegment(file, journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: 5}))
-	store := func(p *part, rev int64) {
+	store := func(p *segment, rev int64) {
 		assert.Equal(t, nil, p.write(journal.Record{Kind: journal.Set, Path: fmt.Sprint("/", rev), Rev: rev}))
 		assert.Equal(t, nil, p.reserve())
 		assert.Equal(t, nil, p.sync())
@@ -79,10 +79,10 @@ func TestPartHasSpaceForChanges(t *testing.T) {
 
 // With thousands of changes a second, memory for each of them would cost more than the rest.
 func TestMemoryForAChange(t *testing.T) {
-	p, err := createPart(filepath.Join(t.TempDir(), "journal"), journal.Record{Cluster: "C"})
+	p, err := createSegment(filepath.Join(t.TempDir(), "journal"), journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
 	defer p.close()
-	f := &follower{part: p, changed: make(chan struct{}, 1)}
+	f := &follower{segment: p, changed: make(chan struct{}, 1)}
 	events := make([]store.Event, 1000)
 	for i := range events {
 		events[i] = store.Event{Rev: int64(i + 1), Path: "/config/app", Op: store.Set, Body: make([]byte, 128), Time: time.Now()}
@@ -93,7 +93,7 @@ func TestMemoryForAChange(t *testing.T) {
 }
 
 func TestNoSpaceIsReservedForBulkData(t *testing.T) {
-	p, err := createPart(journalIn(t), journal.Record{Cluster: "C"})
+	p, err := createSegment(journalIn(t), journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
 	defer p.close()
 	assert.Equal(t, nil, p.endState(journal.Record{Kind: journal.StateEnd, Rev: 5}))
@@ -107,14 +107,14 @@ func TestNoSpaceIsReservedForBulkData(t *testing.T) {
 	assert.Equal(t, []bool{false, true}, []bool{reservesAfter(2 * largeMutation), reservesAfter(100)})
 }
 
-// On a slow disk, a sync of the whole state stopped all writes until they failed.
-func TestNewPartIsStoredInPieces(t *testing.T) {
-	current := new(part)
+// On a slow disk, a sync of the whole snapshot stopped all writes until they failed.
+func TestNewSegmentIsStoredInPieces(t *testing.T) {
+	current := new(segment)
 	var file bytes.Buffer
 	var pieces []int
-	grows := int64(0) // the current part, between two pieces
+	grows := int64(0) // the current segment, between two pieces
 	p := pacer{to: &file, sync: func() error {
-		assert.T(t, !current.syncing.TryLock(), "the two parts take turns")
+		assert.T(t, !current.syncing.TryLock(), "the two segments take turns")
 		pieces = append(pieces, file.Len())
 		time.Sleep(time.Duration(file.Len()) * time.Second / 2e6) // the disk stores 2 MB/s
 		file.Reset()
@@ -134,7 +134,7 @@ func TestNewPartIsStoredInPieces(t *testing.T) {
 	grows = 1e6
 	write(50e6)
 	last := pieces[len(pieces)-1]
-	assert.T(t, 1.2e6 < last && last <= 1.25e6, "the new part must get ahead of the changes", last)
+	assert.T(t, 1.2e6 < last && last <= 1.25e6, "the new segment must get ahead of the changes", last)
 
 	grows = 2e6 // a host that lags stores two changes at once
 	write(1.25e6)
@@ -153,7 +153,7 @@ func TestLatencyIsNotTakenForBandwidth(t *testing.T) {
 				syncs++
 				return nil
 			}}
-			p.begin(new(part))
+			p.begin(new(segment))
 			_, err := p.Write(make([]byte, 30e6))
 			assert.T(t, err == nil && syncs < 15, name, syncs, err)
 		})
@@ -163,7 +163,7 @@ func TestLatencyIsNotTakenForBandwidth(t *testing.T) {
 // A change whose write had waited for the sync of a piece asked for its turn too late, and waited for the next piece, too.
 func TestChangeThatAPieceHasBlockedIsNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		current := new(part)
+		current := new(segment)
 		pieces := 0
 		turnAfter := make(chan int, 1)
 		p := pacer{to: io.Discard, keepsTurn: true, sync: func() error {

@@ -14,24 +14,24 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A newPart is to take the place of the part that is being written. It has a state, and copies the changes since from that part.
-type newPart struct {
-	*part
-	mark journal.Mark // in the other part: everything before is copied, or older than the state
-	err  error        // why there is no new part
+// A newSegment is to take the place of the segment that is being written. It has a snapshot, and copies the changes since from that segment.
+type newSegment struct {
+	*segment
+	mark journal.Mark // in the other segment: everything before is copied, or older than the snapshot
+	err  error        // why there is no new segment
 }
 
-func (n *newPart) discard() {
-	if n != nil && n.part != nil {
+func (n *newSegment) discard() {
+	if n != nil && n.segment != nil {
 		n.close()
 	}
 }
 
-// takeState makes a new part from the files of the cluster as of one rev, and from the changes that the part from has behind mark.
+// takeState makes a new segment from the files of the cluster as of one rev, and from the changes that the segment from has behind mark.
 // Before mark, that one has everything up to seen. isAwaited says that clients may wait for its syncs.
-func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark, seen int64, isAwaited bool) *newPart {
-	n := &newPart{mark: mark}
-	n.part, n.err = createPart(f.File+newSuffix, f.header())
+func (f *follower) takeState(ctx context.Context, from *segment, mark journal.Mark, seen int64, isAwaited bool) *newSegment {
+	n := &newSegment{mark: mark}
+	n.segment, n.err = createSegment(f.File+newSuffix, f.header())
 	if n.err != nil {
 		return n
 	}
@@ -70,7 +70,7 @@ func (f *follower) takeState(ctx context.Context, from *part, mark journal.Mark,
 const maxRest = 4 << 20
 
 // writeState writes the files as of one rev.
-func (f *follower) writeState(ctx context.Context, n *newPart) error {
+func (f *follower) writeState(ctx context.Context, n *newSegment) error {
 	for ev, err := range f.source.State(ctx) {
 		switch {
 		case err != nil:
@@ -87,7 +87,7 @@ func (f *follower) writeState(ctx context.Context, n *newPart) error {
 	return ctx.Err()
 }
 
-// trySwitch makes the new part the current one, if there is one and the old part has everything that is in the state of the new one.
+// trySwitch makes the new segment the current one, if there is one and the old segment has everything that is in the snapshot of the new one.
 func (f *follower) trySwitch(mark diskmark.Mark) error {
 	n := f.successor
 	if n == nil {
@@ -105,7 +105,7 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 		case n.stateRev < mark.Least:
 			return errMarked
 		}
-		if err := f.completePart(n.stateRev); err != nil {
+		if err := f.completeSegment(n.stateRev); err != nil {
 			return err
 		}
 		if mark, n.err = f.keepIdentity(mark, f.seen); n.err == nil {
@@ -113,7 +113,7 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 		}
 	}
 	f.successor, f.isBuilding, f.buildAfter = nil, false, time.Now().Add(stateRetry)
-	if errors.Is(n.err, errOutpaced) { // the current part grows fast
+	if errors.Is(n.err, errOutpaced) { // the current segment grows fast
 		f.buildAfter = time.Now().Add(outpacedRetry)
 	}
 	if n.err != nil {
@@ -125,12 +125,12 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 		if f.phase == collecting {
 			return n.err
 		}
-		f.logFailure(fmt.Errorf("no new part can begin: %w", n.err))
+		f.logFailure(fmt.Errorf("no new segment can begin: %w", n.err))
 		return nil
 	}
-	f.part.close()
+	f.segment.close()
 	f.removeTemporary()
-	f.part, f.phase, f.dirty, f.buildAfter = n.part, recording, false, time.Time{}
+	f.segment, f.phase, f.dirty, f.buildAfter = n.segment, recording, false, time.Time{}
 	f.isSuspect, f.checked = false, time.Now()
 	f.missed, f.pause, f.failure = false, minPause, "" // it works
 	if err := f.storeName(); err != nil {
@@ -139,28 +139,28 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 	f.noteWorks()
 	f.noteStored(mark, f.seen)
 	f.dropTails()
-	f.cleaned = time.Time{} // there is one more old part
+	f.cleaned = time.Time{} // there is one more old segment
 	return nil
 }
 
-// completePart stores the part, and makes it say that it has everything up to rev. Otherwise readers would see a gap
+// completeSegment stores the segment, and makes it say that it has everything up to rev. Otherwise readers would see a gap
 // before the next one.
-func (f *follower) completePart(rev int64) error {
-	if f.part.rev < rev {
-		if err := f.writePosition(f.part); err != nil {
+func (f *follower) completeSegment(rev int64) error {
+	if f.segment.rev < rev {
+		if err := f.writePosition(f.segment); err != nil {
 			return err
 		}
 	}
-	return f.part.sync()
+	return f.segment.sync()
 }
 
-// publish completes a new part and gives it the name of the current one. The old one keeps another name. There is a current part at
+// publish completes a new segment and gives it the name of the current one. The old one keeps another name. There is a current segment at
 // every moment.
-func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
-	if _, err := n.copyFrom(f.part, n.mark, f.part.w.Size()); err != nil {
+func (f *follower) publish(n *newSegment, mark diskmark.Mark) error {
+	if _, err := n.copyFrom(f.segment, n.mark, f.segment.w.Size()); err != nil {
 		return err
 	}
-	if err := f.writePosition(n.part); err != nil {
+	if err := f.writePosition(n.segment); err != nil {
 		return err
 	}
 	if (mark.ID != "" || f.Durable) && n.w.Size() == n.stateSize { // otherwise it would look like a backup
@@ -176,7 +176,7 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 	}
 	former := f.former
 	if f.phase == recording {
-		former = fmt.Sprintf("%s.%d", f.File, f.part.rev)
+		former = fmt.Sprintf("%s.%d", f.File, f.segment.rev)
 	}
 	if former != "" {
 		var err error
@@ -189,7 +189,7 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 		return err
 	}
 	n.name, n.isNew = f.File, false
-	info, _ := n.file.Stat() // without it, the part counts as not compared
+	info, _ := n.file.Stat() // without it, the segment counts as not compared
 	f.compared = comparison{info, f.cluster.Snapshots}
 	f.logf("%s begins with rev %d%s", f.File, n.stateRev, former)
 	if n.scope != "" {
@@ -198,12 +198,12 @@ func (f *follower) publish(n *newPart, mark diskmark.Mark) error {
 	return nil
 }
 
-// storeName makes the disk store that the part is the current one. Before that, a power cut can bring the former one back.
+// storeName makes the disk store that the segment is the current one. Before that, a power cut can bring the former one back.
 func (f *follower) storeName() error {
-	f.part.doubtful.Store(true)
+	f.segment.doubtful.Store(true)
 	if err := localfile.SyncDirectory(filepath.Dir(f.File)); err != nil {
 		return err
 	}
-	f.part.doubtful.Store(false)
+	f.segment.doubtful.Store(false)
 	return nil
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/ha/doozerd/internal/sys/localfile"
 )
 
-// A part is a file that this process writes.
-type part struct {
+// A segment is a journal file that this process writes: a snapshot, followed by the changes since.
+type segment struct {
 	name      string
-	isNew     bool // it is not the current part yet
+	isNew     bool // it is not the current segment yet
 	file      *os.File
 	out       *localfile.Appender
 	w         *journal.Writer // writes to out
-	pacer     pacer           // is between the two while the part is new
-	stateSize int64           // with the state alone
-	stateRev  int64           // 0 if another process has written the state
+	pacer     pacer           // is between the two while the segment is new
+	stateSize int64           // with the snapshot alone
+	stateRev  int64           // 0 if another process has written the snapshot
 	began     time.Time       // of the header
 	rev       int64           // of the last record
 	logIndex  uint64          // of the last record; 0 if it is unknown
@@ -39,7 +39,7 @@ type part struct {
 }
 
 const (
-	// reserveSize is by how many bytes a part grows at a time while somebody waits for each change.
+	// reserveSize is by how many bytes a segment grows at a time while somebody waits for each change.
 	reserveSize = 1 << 20
 
 	// reservePiece is how many of them are written at a time. Linux caches a file in folios as large as the writes that have made them, and
@@ -52,13 +52,13 @@ const (
 	averagedOver  = 8
 )
 
-// createPart begins a new file.
-func createPart(name string, header journal.Record) (*part, error) {
+// createSegment begins a new file.
+func createSegment(name string, header journal.Record) (*segment, error) {
 	file, err := createFile(name)
 	if err != nil {
 		return nil, err
 	}
-	p := &part{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
+	p := &segment{name: name, isNew: true, version: 1, end: journal.Place{Cluster: header.Cluster}, file: file, out: localfile.NewAppender(file)}
 	p.scope = header.Scope
 	p.began = header.Time
 	p.pacer = pacer{to: p.out, sync: p.syncFile}
@@ -75,7 +75,7 @@ func createFile(name string) (*os.File, error) {
 
 // raiseVersion is called before a record of a later version is written. The sync that stores a record of level 3 stores
 // its version, too. That of an epoch must be stored first, because an earlier release would misread the record.
-func (p *part) raiseVersion(version int) error {
+func (p *segment) raiseVersion(version int) error {
 	if err := p.w.Flush(); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (p *part) raiseVersion(version int) error {
 	return err
 }
 
-func (p *part) write(r journal.Record) error {
+func (p *segment) write(r journal.Record) error {
 	if version := r.Version(); version > p.version {
 		if err := p.raiseVersion(version); err != nil {
 			return err
@@ -110,25 +110,25 @@ func (p *part) write(r journal.Record) error {
 	return err
 }
 
-// unsynced returns how many bytes at the end of the part a power cut may take. A new part is stored before it gets the
+// unsynced returns how many bytes at the end of the segment a power cut may take. A new segment is stored before it gets the
 // name of the journal, so none of it can be torn then.
-func (p *part) unsynced() int64 {
+func (p *segment) unsynced() int64 {
 	if p.isNew {
 		return 0
 	}
 	return p.w.Size() - p.storedSize()
 }
 
-// endState ends the state, which is as of rev.
-func (p *part) endState(end journal.Record) error {
+// endState ends the snapshot, which is as of rev.
+func (p *segment) endState(end journal.Record) error {
 	err := p.write(end)
 	p.stateSize = p.w.Size()
 	p.stateRev = end.Rev
 	return err
 }
 
-// copyFrom copies the changes that another part has from a mark up to a size. It returns the mark behind them.
-func (p *part) copyFrom(from *part, mark journal.Mark, size int64) (journal.Mark, error) {
+// copyFrom copies the changes that another segment has from a mark up to a size. It returns the mark behind them.
+func (p *segment) copyFrom(from *segment, mark journal.Mark, size int64) (journal.Mark, error) {
 	mark, err := p.copyChanges(io.NewSectionReader(from.file, mark.Offset, size-mark.Offset), mark)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", from.name, err)
@@ -136,8 +136,8 @@ func (p *part) copyFrom(from *part, mark journal.Mark, size int64) (journal.Mark
 	return mark, err
 }
 
-// copyChanges copies the changes that begin at a mark, if they are newer than this part.
-func (p *part) copyChanges(from io.Reader, mark journal.Mark) (journal.Mark, error) {
+// copyChanges copies the changes that begin at a mark, if they are newer than this segment.
+func (p *segment) copyChanges(from io.Reader, mark journal.Mark) (journal.Mark, error) {
 	r := journal.ReadFrom(from, mark)
 	for {
 		record, err := r.Next()
@@ -155,17 +155,17 @@ func (p *part) copyChanges(from io.Reader, mark journal.Mark) (journal.Mark, err
 	}
 }
 
-// sync stores the part.
-func (p *part) sync() error {
+// sync stores the segment.
+func (p *segment) sync() error {
 	if err := p.w.Flush(); err != nil {
 		return err
 	}
 	return p.syncTo(p.end)
 }
 
-// reserve fills the space behind the part with zeros, unless some is left or mutations are large. Changes that are written there leave the length of the
+// reserve fills the space behind the segment with zeros, unless some is left or mutations are large. Changes that are written there leave the length of the
 // file and its place on the disk as they are, so an fsync stores nothing else.
-func (p *part) reserve() error {
+func (p *segment) reserve() error {
 	size := p.w.Size()
 	if size <= p.reserved || p.mutation >= largeMutation {
 		return nil
@@ -182,15 +182,15 @@ func (p *part) reserve() error {
 }
 
 // close closes the file. The space that was not needed is given back. A killed process leaves it: readers take the zeros for the end.
-func (p *part) close() {
+func (p *segment) close() {
 	if p.reserved > 0 {
 		_ = p.file.Truncate(p.w.Size())
 	}
 	p.file.Close()
 }
 
-// syncTo stores the part up to a place. What is behind it may be written meanwhile.
-func (p *part) syncTo(end journal.Place) error {
+// syncTo stores the segment up to a place. What is behind it may be written meanwhile.
+func (p *segment) syncTo(end journal.Place) error {
 	begin := time.Now()
 	p.syncing.Lock()
 	defer p.syncing.Unlock()
@@ -202,14 +202,14 @@ func (p *part) syncTo(end journal.Place) error {
 	return err
 }
 
-func (p *part) syncFile() error {
+func (p *segment) syncFile() error {
 	p.syncing.Lock()
 	defer p.syncing.Unlock()
 	return p.syncLocked()
 }
 
 // syncLocked fails for good after the first failure. The kernel reports that only once, and two goroutines may sync.
-func (p *part) syncLocked() error {
+func (p *segment) syncLocked() error {
 	if p.doubtful.Load() {
 		return errDoubtful
 	}
@@ -221,15 +221,15 @@ func (p *part) syncLocked() error {
 var errDoubtful = errors.New("an earlier sync has failed")
 
 // storedSize returns up to which size the disk has the file.
-func (p *part) storedSize() int64 {
+func (p *segment) storedSize() int64 {
 	if end := p.stored.Load(); end != nil {
 		return end.Offset
 	}
 	return 0
 }
 
-// isInPlace reports whether the part still has its name. Somebody may have moved or deleted it.
-func (p *part) isInPlace() bool {
+// isInPlace reports whether the segment still has its name. Somebody may have moved or deleted it.
+func (p *segment) isInPlace() bool {
 	here, err := p.file.Stat()
 	if err != nil {
 		return false
@@ -239,14 +239,14 @@ func (p *part) isInPlace() bool {
 }
 
 // continueAt makes the next records follow a place.
-func (p *part) continueAt(at journal.Place) {
+func (p *segment) continueAt(at journal.Place) {
 	p.out.MoveTo(at.Offset)
 	p.w, p.rev, p.logIndex, p.end = at.Append(p.out), at.Rev, at.LogIndex, at
 }
 
-// cutAt makes the part end at a place. The caller syncs it before it writes more: otherwise, a power cut could mix old and
+// cutAt makes the segment end at a place. The caller syncs it before it writes more: otherwise, a power cut could mix old and
 // new records.
-func (p *part) cutAt(at journal.Place) error {
+func (p *segment) cutAt(at journal.Place) error {
 	if err := p.file.Truncate(at.Offset); err != nil {
 		return err
 	}
@@ -255,8 +255,8 @@ func (p *part) cutAt(at journal.Place) error {
 	return nil
 }
 
-// goOn makes the disk have all of a part that this process has stored before. What cannot be stored is cut off.
-func (p *part) goOn() error {
+// goOn makes the disk have all of a segment that this process has stored before. What cannot be stored is cut off.
+func (p *segment) goOn() error {
 	if isComplete := p.w.Size() == p.end.Offset && p.w.Flush() == nil; !isComplete {
 		if err := p.cutAt(*p.stored.Load()); err != nil {
 			return err
