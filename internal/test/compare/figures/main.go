@@ -30,6 +30,7 @@ var parts = []report.Part{
 	{Name: "keys", Title: "Clusters: CPU time of three nodes for requests of etcd's client, beside etcd", Measure: measureKeys},
 	{Name: "filling", Title: "Clusters: three durable nodes get 500,000 keys, beside etcd", Measure: measureFilling},
 	{Name: "retained", Title: "The history of keys", Measure: measureRetained},
+	{Name: "pauses", Title: "Clusters: the pause of writes when a host dies, beside etcd", Measure: measurePauses},
 	{Name: "outages", Title: "Clusters: time until a write and a lock after an outage, beside etcd", Measure: measureOutages},
 	{Name: "rolling", Title: "Clusters: writes of etcd's client during a rolling restart, beside etcd", Measure: measureRolling},
 	{Name: "late", Title: "Clusters: writes while messages arrive late, beside etcd", Measure: measureLate},
