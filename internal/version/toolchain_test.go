@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // toolchain returns the Go that go.mod names.
@@ -26,7 +28,7 @@ func source(t *testing.T, file string) string {
 func TestAllBuildsNameOneToolchain(t *testing.T) {
 	number := strings.TrimPrefix(toolchain(t), "go")
 	for file, before := range map[string]string{
-		"README.md":                     "GOTOOLCHAIN=go",
+		"doc/install.md":                "GOTOOLCHAIN=go",
 		"internal/packages/Dockerfile":  "FROM golang:",
 		"internal/test/compare/go.mod":  "toolchain go",
 		"internal/test/compare/go.work": "toolchain go",
@@ -36,6 +38,7 @@ func TestAllBuildsNameOneToolchain(t *testing.T) {
 }
 
 func TestMakefileWarnsOnlyOfAnOlderGo(t *testing.T) {
+	need.Programs(t, "make")
 	right := toolchain(t)
 	for have, warnings := range map[string]int{"go1.26.8": 1, "go1.26.20": 1, "go1.27.0": 1, right: 0, right + "0": 0, "go1.100.0": 0} {
 		out, err := exec.Command("make", "-C", "../..", "build", "GO=sh -c 'echo "+have+"'").CombinedOutput()
@@ -48,6 +51,7 @@ func TestMakefileWarnsOnlyOfAnOlderGo(t *testing.T) {
 const offlineGo = `[ "$GOTOOLCHAIN" = local ] || { echo cannot download >&2; exit 1; }; echo go1.26.8`
 
 func TestOfflineBuildFetchesOnceAndAdvisesTheLocalGo(t *testing.T) {
+	need.Programs(t, "make")
 	script := filepath.Join(t.TempDir(), "go")
 	assert.Equal(t, nil, os.WriteFile(script, []byte(offlineGo), 0o644))
 	for _, c := range []struct {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 func TestCommitOf(t *testing.T) {
@@ -41,6 +43,7 @@ func TestFull(t *testing.T) {
 
 // The linker ignores a variable that does not exist.
 func TestMakefileStampsTheCommit(t *testing.T) {
+	need.Programs(t, "make")
 	for _, target := range []string{"build", "dist"} {
 		out, err := exec.Command("make", "-n", "-C", "../..", target, "COMMIT=0123456789ab").CombinedOutput()
 		assert.Equal(t, nil, err, string(out))

@@ -6,6 +6,11 @@ eventually curl -fsS 127.0.0.1:8080/readyz
 either REV_MISMATCH quick-start.2
 has /message 'hello, world'
 
+# Two copies that shared a file would undo each other's commands.
+for n in 1 2; do doozer put /message$n 'hello, world'; done
+both quick-start.3 's,/message,/message$copy,'
+for n in 1 2; do has /message$n 'hello, world'; done
+
 both what-it-is-for.1
 [ "$(<db_host)" = db1 ]
 
