@@ -266,7 +266,7 @@ func TestClientLeavesServerThatDoesNotRenew(t *testing.T) {
 	}
 }
 
-// For example, the voter in charge of sessions has died, and another one takes its place.
+// For example, the session leader has died, and another one takes its place.
 func TestServerIsAskedAgainBeforeOthers(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
 		s := cl.open(cl.connect())
