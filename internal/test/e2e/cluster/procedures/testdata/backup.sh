@@ -28,5 +28,6 @@ typed restore.1
 
 crash 1 2 3
 rm -r disk?
-(on 2 "$(<start-from-a-backup.1)")
+cp /var/backups/doozer /var/backups/doozer-14
+(on 2 "$(sed "s/sudo //; s/-o doozer/-o $UID/" start-from-a-backup.1)")
 start 1 2 3

@@ -28,6 +28,7 @@ cmp original /var/lib/doozer/3/journal.before-salvage
 
 # The second copy may also begin when the first has ended.
 once disaster-recovery.2 "$(at 3)" || :
+doozer log -journal /var/lib/doozer/3/journal.before-salvage
 cmp original /var/lib/doozer/3/journal.before-salvage
 start 1 2 3
 tolerant 1 2 3
@@ -36,7 +37,8 @@ has /precious before
 doozer put /precious later
 crash "${pids[@]}"
 rm -r /var/lib/doozer/?/*
-either 'File exists' start-from-a-backup.1 "$(at 2)"
+cp /var/backups/doozer /var/backups/doozer-14
+either 'File exists|No such file' start-from-a-backup.1 "$(at 2); s/sudo //; s/-o doozer/-o $UID/"
 start 1 2 3
 tolerant 1 2 3
 has /precious before
