@@ -30,6 +30,7 @@ const (
 	release190    = "ce3feea66b441450cb0d5f9db3bf2d7c24883da1"
 	release1100   = "f39492659c95d66f17e3a2bc8b30d834d89bac16"
 	release1110   = "5f27ff63d18411d6a29d776594eded19afcbf724"
+	release1120   = "5f2425c00653b7352d3799ba03fc559ed2822fa1"
 )
 
 // released, level2 and level3 are the programs of the first three of these releases, and present those of this one.
@@ -37,7 +38,7 @@ var released, level2, level3, present e2e.Binaries
 
 // recent has the programs of the releases from which users upgrade today, by version. Each release adds the one
 // before it.
-var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}, "1.6.0": {}, "1.7.0": {}, "1.8.0": {}, "1.9.0": {}, "1.10.0": {}, "1.11.0": {}}
+var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}, "1.6.0": {}, "1.7.0": {}, "1.8.0": {}, "1.9.0": {}, "1.10.0": {}, "1.11.0": {}, "1.12.0": {}}
 
 // releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
 var releases = map[string]*e2e.Binaries{
@@ -52,6 +53,7 @@ var releases = map[string]*e2e.Binaries{
 	release190:    recent["1.9.0"],
 	release1100:   recent["1.10.0"],
 	release1110:   recent["1.11.0"],
+	release1120:   recent["1.12.0"],
 }
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
