@@ -25,17 +25,19 @@ func (k *Keeper) expire(c *lessor, tree *store.Snapshot, hasQuorum bool) {
 	if !hasQuorum {
 		k.rewindLeases(c, elapsed)
 		k.rewindSessions(c, elapsed)
-		c.suspendedSince = 0 // another escape may follow, and needs a whole suspension
 		return
 	}
 	k.scanLeases(c)
 	k.scan(c, tree)
 }
 
-// rewindSessions runs the timers of all sessions back for the length of an outage, but not below zero.
+// rewindSessions runs the timers of all sessions, and that of a suspension, back for the length of an outage, but not below zero.
 func (k *Keeper) rewindSessions(c *lessor, outage time.Duration) {
 	for _, e := range c.sessions {
 		e.renewed = min(e.renewed+postponement(outage), k.now)
+	}
+	if c.suspendedSince > 0 {
+		c.suspendedSince = min(c.suspendedSince+postponement(outage), k.now)
 	}
 }
 

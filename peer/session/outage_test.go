@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
@@ -71,11 +72,33 @@ func TestLostEndOfASessionIsRepeatedAfterAnOutage(t *testing.T) {
 	assert.T(t, !c.has(store.SessionDir+"S"))
 }
 
-func TestOutageRestartsASuspension(t *testing.T) {
+// suspendedForAMinute returns a cluster whose suspension has 12 seconds left.
+func suspendedForAMinute(t *testing.T) *cluster {
 	c := withSession(t)
-	c.set(store.SuspendedPath, "")
+	c.set(store.SuspendedPath, ctl.AfterEscape)
 	c.pass(time.Minute, "A", "B")
-	c.loseQuorum(time.Second)
-	c.pass(time.Minute, "A", "B")
-	assert.T(t, c.has(store.SuspendedPath))
+	return c
+}
+
+func (c *cluster) assertSuspendedFor(d time.Duration) {
+	c.t.Helper()
+	c.pass(d-time.Second, "A", "B")
+	assert.T(c.t, c.has(store.SuspendedPath), "too early")
+	c.pass(2*time.Second, "A", "B")
+	assert.T(c.t, !c.has(store.SuspendedPath), "too late")
+}
+
+// Each outage restarted the suspension, so hosts that pause once a minute never granted a lock again.
+func TestTimerOfASuspensionRunsBack(t *testing.T) {
+	c := suspendedForAMinute(t)
+	c.loseQuorum(3 * time.Second)
+	c.assertSuspendedFor(15 * time.Second)
+}
+
+// The lost voters may have ended the first suspension, and granted locks.
+func TestSecondEscapeRestartsTheSuspension(t *testing.T) {
+	c := suspendedForAMinute(t)
+	c.loseQuorum(3 * time.Second)
+	c.store.Leap(nil)
+	c.assertSuspendedFor(patience(ctl.MaxTTL))
 }
