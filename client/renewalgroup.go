@@ -22,7 +22,7 @@ func (c *Client) startRenewing(s *Session) bool {
 	}
 	g := renewalGroup{s.cfg.TTL, s.cfg.Grace}
 	if c.sessions[g] == nil {
-		c.wg.Go(func() { c.keepRenewing(g, s.usableTTL()/renewalsPerLife) })
+		c.wg.Go(func() { c.keepRenewing(g, s.renewalInterval()) })
 	}
 	c.sessions[g] = append(c.sessions[g], s)
 	c.wg.Go(s.serveRenewals)
@@ -57,6 +57,9 @@ func (c *Client) livingSessions(g renewalGroup) []*Session {
 	}
 	return slices.Clone(living)
 }
+
+// renewalInterval is the time between two regular renewals.
+func (s *Session) renewalInterval() time.Duration { return s.usableTTL() / renewalsPerLife }
 
 // renewalMoments is the number of moments in each interval at which clients renew their sessions.
 const renewalMoments = 8
@@ -120,13 +123,30 @@ func (s *Session) serveRenewals() {
 		case <-s.ctx.Done():
 			return
 		case delay := <-s.hedgeDelays:
-			switch err := s.renew(s.ctx, delay); {
-			case err == nil:
-				s.failure.Store(nil)
-			case isGone(err):
+			err := s.renewUntilPrompt(delay)
+			if isGone(err) {
 				s.end(err)
 			}
 			s.isAlone.Store(false)
 		}
 	}
+}
+
+// renewUntilPrompt renews the session, and renews it again at once if the renewal has taken a whole interval. The granted time counts
+// from the request, so a late answer leaves too little time for the next stall. The second renewal only replaces the one that
+// was due meanwhile, so a session is not renewed more often at a slow server than at a fast one.
+func (s *Session) renewUntilPrompt(delay time.Duration) error {
+	for s.ctx.Err() == nil {
+		begun := s.c.now()
+		err := s.renew(s.ctx, delay)
+		if err != nil {
+			return err
+		}
+		s.failure.Store(nil)
+		if s.c.now()-begun < s.renewalInterval() {
+			return nil
+		}
+		delay = s.hedgeDelay()
+	}
+	return s.ctx.Err()
 }

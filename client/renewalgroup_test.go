@@ -160,3 +160,47 @@ func TestSessionAfterAllOthersHaveEnded(t *testing.T) {
 		wantAlive(t, s)
 	})
 }
+
+// stallRepeatedly lets all servers answer only during the last part of each period.
+func (cl *cluster) stallRepeatedly(stall, period time.Duration) {
+	begin := time.Now()
+	cl.decide(func(string, *wire.Request) fate { return fate{delay: max(stall-time.Since(begin)%period, 0)} })
+}
+
+// After a late answer, the client waited for its next turn, and the granted time ended during the next stall.
+func TestSessionsSurviveRepeatedStalls(t *testing.T) {
+	for _, count := range []int{1, 3} {
+		for _, gap := range []time.Duration{100 * time.Millisecond, 400 * time.Millisecond, 1300 * time.Millisecond} {
+			onCluster(t, func(t *testing.T, cl *cluster) {
+				const stall = 4 * time.Second
+				sessions := cl.openMany(cl.connect(), count)
+				cl.stallRepeatedly(stall, stall+gap)
+				time.Sleep(3 * time.Minute)
+				wantAlive(t, sessions...)
+			})
+		}
+	}
+}
+
+// Answers that are slow, but not late, add no renewal. Nor does a stall, once it is over.
+func TestIdleSessionIsRenewedOncePerInterval(t *testing.T) {
+	for _, delay := range []time.Duration{0, 2 * time.Second} {
+		onCluster(t, func(t *testing.T, cl *cluster) {
+			s := cl.open(cl.connect())
+			cl.stallRepeatedly(4*time.Second, 4400*time.Millisecond)
+			time.Sleep(time.Minute)
+			cl.decide(nil)
+			time.Sleep(time.Minute + time.Millisecond)
+			cl.decide(func(_ string, r *wire.Request) fate {
+				if r.GetVerb() == wire.Request_RENEW {
+					return fate{delay: delay}
+				}
+				return fate{}
+			})
+			cl.forget()
+			time.Sleep(time.Minute)
+			wantAlive(t, s)
+			assert.Equal(t, map[int]int{1: 20}, cl.renewalSizes(), delay)
+		})
+	}
+}
