@@ -54,7 +54,8 @@ type Config struct {
 	// Quota returns the limit of the stored bytes, or 0 if there is none. It may be nil.
 	Quota func() int64
 
-	// Durable says that the hosts in the list of disks stay members while they are down.
+	// Durable says that the hosts in the list of disks stay members while they are down, and that a stopping node never has the
+	// last copy of the data: see [Server.BeginShutdown].
 	Durable bool
 	// Joined is closed when the node has joined its cluster. Until then, only the probes and Metrics answer. nil: at once.
 	Joined <-chan struct{}
@@ -124,6 +125,8 @@ type Server struct {
 	text *queue // the connections for http
 	json gateway
 
+	port atomic.Pointer[net.Listener] // nil before Serve
+
 	isDraining atomic.Bool   // primary takes no more connections
 	resumed    chan struct{} // closed when fallback takes these connections
 
@@ -190,6 +193,7 @@ func (s *Server) newGRPC(options ...grpc.ServerOption) *grpc.Server {
 
 // Serve serves the connections that l accepts until [Server.Close]. It closes l.
 func (s *Server) Serve(l net.Listener) error {
+	s.port.Store(&l)
 	s.primary.start(l.Addr())
 	s.fallback.start(l.Addr())
 	s.text = newQueue(l.Addr())
@@ -204,6 +208,9 @@ func (s *Server) Serve(l net.Listener) error {
 		conn, err := l.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):
+			if s.isDraining.Load() { // the open connections are still served
+				<-s.closed
+			}
 			return nil
 		case err != nil: // such as too many open files
 			s.config.Logger.Warn("cannot accept a client of etcd", "err", err)
@@ -237,6 +244,8 @@ func (s *Server) sort(conn *clientConn) {
 	switch {
 	case string(first) != http2.ClientPreface[:4] || offersHTTP1(conn):
 		s.text.put(conn)
+	case s.isDraining.Load() && s.config.Durable: // accepted just before the port was closed
+		conn.Close()
 	case s.isDraining.Load():
 		s.holdUntilResumed(conn)
 	case s.awaitJoin(context.Background()): // meanwhile the client prefers other servers, because its handshake is not complete

@@ -10,12 +10,18 @@ import (
 
 // BeginShutdown sends GOAWAY to gRPC clients, and waits a short time for their calls to end. The node must keep its vote
 // until BeginShutdown returns. Open streams, JSON and the calls of HTTP proxies are served until [Server.Close].
+//
+// With [Config.Durable], BeginShutdown first closes the listener, so only connections that are already open are served.
+// An observer and the only voter of a cluster keep all their clients, and their listener.
 func (s *Server) BeginShutdown() {
 	wasStopping := s.json.isStopping.Swap(true)
 	if wasStopping || !s.mayGiveUpVote() {
 		return
 	}
 	s.isDraining.Store(true)
+	if s.config.Durable {
+		s.closePort()
+	}
 	ctx, drained := context.WithTimeout(context.Background(), drainTimeout)
 	go func() {
 		defer drained()
@@ -23,6 +29,14 @@ func (s *Server) BeginShutdown() {
 	}()
 	<-ctx.Done()
 	time.AfterFunc(handOverTimeout, s.resumeIfVoter)
+}
+
+// closePort refuses new connections. Only a refusal makes a TCP load balancer, or gRPC's default policy, try another node at
+// once. Clients reconnect as soon as they get GOAWAY, so the port must be closed before GOAWAY is sent.
+func (s *Server) closePort() {
+	if l := s.port.Load(); l != nil {
+		(*l).Close()
+	}
 }
 
 // mayGiveUpVote reports whether the node is one of several voters. The clients of any other node gain nothing by moving.
