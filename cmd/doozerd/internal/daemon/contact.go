@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -96,7 +97,7 @@ func lackOfContact(s *peer.Status, disks peer.DiskQuorum, tree *store.Snapshot) 
 		}
 	}
 	if !self.Voter {
-		return lackOfSlot(self, voters, tree)
+		return lackOfSlot(self, voters, disks, tree)
 	}
 	for _, m := range voters {
 		hasAnswered := m.RoundTrip > 0 && m.Silence < maxSilence // only an echo shows that both directions work
@@ -116,17 +117,23 @@ func lackOfContact(s *peer.Status, disks peer.DiskQuorum, tree *store.Snapshot) 
 
 var errNoVoterYet = errors.New("this node is about to become a voter")
 
-// lackOfSlot returns an error if an observer will take a slot: a free one, or that of its predecessor.
-func lackOfSlot(self membership.MemberStatus, voters []membership.MemberStatus, tree *store.Snapshot) error {
+// lackOfSlot returns an error if an observer will take a slot: a free one, that of its predecessor, or, on a disk host of a
+// durable cluster, that of a voter without a listed disk. Such a voter is an observer that took over when the host stopped.
+func lackOfSlot(self membership.MemberStatus, voters []membership.MemberStatus, disks peer.DiskQuorum, tree *store.Snapshot) error {
 	for slot := range tree.All(store.MustParseGlob("/ctl/cal/*")) {
 		if len(slot.Body) == 0 || string(slot.Body) == self.ID {
 			return errNoVoterYet
 		}
 	}
 	for _, m := range voters {
-		if m.Addr == self.Addr {
+		isSubstitute := hasListedDisk(disks, self.Addr) && !hasListedDisk(disks, m.Addr)
+		if m.Addr == self.Addr || isSubstitute {
 			return errNoVoterYet
 		}
 	}
 	return nil
+}
+
+func hasListedDisk(q peer.DiskQuorum, addr string) bool {
+	return slices.ContainsFunc(q.Disks, func(d peer.QuorumDisk) bool { return d.Listed && d.Addr == addr })
 }

@@ -24,6 +24,13 @@ func TestLackOfContact(t *testing.T) {
 	unheard.RoundTrip = 0
 	silent.Silence = maxSilence
 	former.Addr = "c:1"
+	disks := func(unlisted string) peer.DiskQuorum {
+		q := peer.DiskQuorum{On: true}
+		for _, addr := range []string{"a:1", "b:1", "c:1"} {
+			q.Disks = append(q.Disks, peer.QuorumDisk{Addr: addr, Listed: addr != unlisted})
+		}
+		return q
+	}
 	const deaf, noVoter = "voter b:1 does not answer this node yet", "this node is about to become a voter"
 	for name, c := range map[string]struct {
 		members   []member
@@ -42,6 +49,9 @@ func TestLackOfContact(t *testing.T) {
 		"a slot is free":                    {[]member{a, b, observer}, 0, peer.DiskQuorum{}, "", noVoter},
 		"the slot is taken, and not in use": {[]member{a, b, observer}, 0, peer.DiskQuorum{}, "C", noVoter},
 		"the predecessor has the slot":      {[]member{a, former, observer}, 0, peer.DiskQuorum{}, "B", noVoter},
+		"a substitute has the slot":         {[]member{a, b, observer}, 0, disks("b:1"), "B", noVoter},
+		"disk hosts have all slots":         {[]member{a, b, observer}, 0, disks(""), "B", "<nil>"},
+		"an observer of a durable cluster":  {[]member{a, b, observer}, 0, disks("c:1"), "B", "<nil>"},
 		"the node has not joined":           {nil, 0, peer.DiskQuorum{}, "B", noVoter},
 	} {
 		status := &peer.Status{Members: c.members, Tolerates: &c.tolerates}

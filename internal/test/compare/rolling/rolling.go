@@ -27,7 +27,9 @@ const (
 )
 
 // Connect returns a client that knows all hosts.
-func Connect(s *faults.Site) (*clientv3.Client, error) {
+func Connect(s *faults.Site) (*clientv3.Client, error) { return clientv3.New(clientConfig(s)) }
+
+func clientConfig(s *faults.Site) clientv3.Config {
 	config := clientv3.Config{Logger: zap.NewNop(), TLS: s.Cluster.Trust(), DialTimeout: s.Patience}
 	for _, n := range s.Members() {
 		config.Endpoints = append(config.Endpoints, s.EtcdAddr(n))
@@ -35,7 +37,7 @@ func Connect(s *faults.Site) (*clientv3.Client, error) {
 	if s.Secrets {
 		config.Username, config.Password = "root", s.Cluster.Secret
 	}
-	return clientv3.New(config)
+	return config
 }
 
 // Writes are the outcomes of the writes during a rolling restart.

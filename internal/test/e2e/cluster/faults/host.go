@@ -121,12 +121,13 @@ func (s *Site) nodeCommand(n int) []string {
 		args = append(args, "-a", addr)
 	}
 	switch {
+	case n == s.Observer:
 	case s.Recorders:
 		args = append(args, "-recover", s.journalOption(n))
 	case hasJournals(s):
 		args = append(args, "-journal", s.journalOption(n))
 	}
-	if isDurable(s) {
+	if isDurable(s) && n != s.Observer {
 		args = append(args, "-durable")
 	}
 	if ca := s.Cluster.Authority(); ca != "" {

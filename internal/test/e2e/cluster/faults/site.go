@@ -42,6 +42,7 @@ const (
 type Spec struct {
 	Size      int // of the cluster
 	Spares    int // further hosts, which can replace others
+	Observer  int // a spare host whose node has no journal; 0: none
 	Storage   Storage
 	Recorders bool     // doozer journal keeps the journals, in a process of its own
 	Flags     []string // of each doozerd
