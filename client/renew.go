@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozerd/internal/wire"
 )
 
-// A session is renewed three times in the time for which it can live without that. If the client's server does not answer in a
-// quarter of that time, the client also asks the other servers. With the default TTL, that is longer than a cluster needs to replace
+// A session is renewed three times per usable TTL, which is the TTL minus the grace. If the client's server does not answer in a
+// quarter of the usable TTL, the client also asks the other servers. With the default TTL, this delay is longer than a cluster needs to replace
 // the session leader.
 const (
 	renewalsPerLife = 3

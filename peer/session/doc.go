@@ -1,7 +1,7 @@
 // Package session renews the sessions of clients, and ends a session that nobody renews. It does the same for
 // etcd's leases: see leases.go.
 //
-// A session is a file in [store.SessionDir]. The file [store.KeeperPath] names the voter that is in charge of all sessions.
+// A session is a file in [store.SessionDir]. The file [store.KeeperPath] names the session leader.
 // Every member takes requests for renewal, and passes them on to that voter. When it falls silent or loses its majority,
 // another voter writes its own id into the file. A mistake costs a write, never a lock.
 //

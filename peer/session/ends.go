@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// Changed notes a change that this node has applied. So the voter in charge looks at all sessions only when one may have changed: also
+// Changed notes a change that this node has applied. So the session leader looks at all sessions only when one may have changed: also
 // after a gap between two revs, which a transaction leaves, or a tree that has come from another member.
 func (k *Keeper) Changed(e store.Event) {
 	if c := k.lessor; c != nil && (e.Rev != k.changedUpTo+1 || strings.HasPrefix(e.Path, store.SessionDir)) {

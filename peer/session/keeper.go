@@ -61,9 +61,9 @@ type Keeper struct {
 
 	// Requests of clients of this member.
 	renewals renewalQueue
-	requests []codec.Renewal // to be sent to the voter in charge
+	requests []codec.Renewal // to be sent to the session leader
 	sendAt   time.Duration   // when
-	relays   int             // counts the notes to other voters than the one in charge
+	relays   int             // counts the notes to other voters than the session leader
 	answers  []answer        // to be sent to other members
 	taking   map[int64]bool  // the guards of the unanswered takeovers of this node
 	last     keeperActivity
@@ -73,19 +73,19 @@ type Keeper struct {
 
 	files             keeperFiles
 	nextAsk, nextScan time.Duration
-	lessor            *lessor // nil unless this node is in charge
+	lessor            *lessor // nil unless this node is the session leader
 	changedUpTo       int64   // the last rev that Changed got
 }
 
 // keeperFiles are the files that each renewal needs. They are read once for each rev of the tree.
 type keeperFiles struct {
 	asOf      int64
-	id        string // of the voter in charge
+	id        string // of the session leader
 	rev       int64  // of the file that names it
 	suspended bool
 }
 
-// A lessor is what the voter in charge knows. It lasts until the file of the keeper changes.
+// A lessor is what the session leader knows. It lasts until the file of the keeper changes.
 type lessor struct {
 	rev            int64 // of the file
 	sessions       map[string]*lease
@@ -134,7 +134,7 @@ func isSuspended(s *store.Snapshot) bool {
 	return rev != store.Missing
 }
 
-// keeper returns the id of the voter in charge and the rev of its file. The id is "" if nobody is.
+// keeper returns the id of the session leader and the rev of its file. The id is "" if nobody is.
 func (k *Keeper) keeper() (id string, rev int64) {
 	f := k.currentFiles()
 	return f.id, f.rev
@@ -148,7 +148,7 @@ func (k *Keeper) currentFiles() *keeperFiles {
 	return &k.files
 }
 
-// inCharge returns what this node knows as the voter in charge, or nil if it is not.
+// inCharge returns what this node knows as the session leader, or nil if it is not.
 func (k *Keeper) inCharge() *lessor {
 	id, rev := k.keeper()
 	if c := k.lessor; c != nil && (id != k.config.ID || c.rev != rev) {
@@ -183,7 +183,7 @@ func (k *Keeper) Take(n *codec.Note) bool {
 	return true
 }
 
-// serve handles a request to renew a session, if this node is in charge.
+// serve handles a request to renew a session, if this node is the session leader.
 func (k *Keeper) serve(r request) {
 	if c := k.inCharge(); c != nil && len(c.waiting) < MaxRenewals {
 		k.renew(c, r)
@@ -287,8 +287,8 @@ func (k *Keeper) probe(c *lessor) {
 	})
 }
 
-// Pulsed says that a pulse has been applied which this node proposed at that time, by Config.Clock. It proves as much as a barrier, so the voter
-// in charge rarely needs one.
+// Pulsed says that a pulse has been applied which this node proposed at that time, by Config.Clock. It proves as much as a barrier, so the session
+// leader rarely needs one.
 func (k *Keeper) Pulsed(at time.Duration) {
 	if c := k.lessor; c != nil {
 		c.hasContact, c.contact = true, max(c.contact, at)
@@ -330,10 +330,10 @@ func (k *Keeper) Tick(now time.Duration) {
 		k.expire(c, tree, len(voters) > 0)
 		return
 	}
-	k.takeCharge(voters)
+	k.takeOver(voters)
 }
 
-// isNeeded reports whether a voter must be in charge: while there are sessions or leases; and if one was in charge before, because members
+// isNeeded reports whether there must be a session leader: while there are sessions or leases; and if there was one before, because members
 // ask it about sessions that have ended.
 func (k *Keeper) isNeeded(tree *store.Snapshot) bool {
 	_, sessions := tree.Stat(sessionsDir)

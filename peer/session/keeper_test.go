@@ -257,7 +257,7 @@ func TestKeeperGivesTimeAfterSilence(t *testing.T) {
 	assert.T(t, !c.has(store.SessionDir+"S"))
 }
 
-// Rule 4: a former voter in charge wants to end a session that its successor has renewed.
+// Rule 4: a former session leader wants to end a session that its successor has renewed.
 func TestFormerKeeperEndsNothing(t *testing.T) {
 	c := newCluster(t, "A", "B")
 	c.open("A", "S")
@@ -339,7 +339,7 @@ func TestSessionThatCameWithATreeEnds(t *testing.T) {
 	assert.T(t, !c.has(store.SessionDir+"T"))
 }
 
-// The voter in charge renews from its leases, and not from the tree. The tree may have changed since its last scan.
+// The session leader renews from its leases, and not from the tree. The tree may have changed since its last scan.
 func TestSessionThatHasJustEndedIsNotRenewed(t *testing.T) {
 	end := store.Mutation{Op: store.Del, Path: store.SessionDir + "S", Guard: store.Clobber}.Append(nil)
 	for name, change := range map[string]func(*cluster){
@@ -430,7 +430,7 @@ func TestSessionWithFormerIDIsNew(t *testing.T) {
 	assert.T(t, !c.has(store.SessionDir+"S"))
 }
 
-// Without a voter in charge a request waits for a while, and then fails, so that the client tries another server.
+// Without a session leader a request waits for a while, and then fails, so that the client tries another server.
 func TestUnansweredRenewalFails(t *testing.T) {
 	c := newCluster(t, "A", "B")
 	c.open("A", "S")
@@ -445,7 +445,7 @@ func TestUnansweredRenewalFails(t *testing.T) {
 	assert.Equal(t, errNotRenewed, answer)
 }
 
-// A client that renews a session which has ended learns that, although the voter in charge has died and no session is left.
+// A client that renews a session which has ended learns that, although the session leader has died and no session is left.
 func TestEndedSessionIsKnownAfterKeeperDied(t *testing.T) {
 	c := newCluster(t, "A", "B", "C")
 	c.open("B", "S")

@@ -59,7 +59,7 @@ func (k *Keeper) IsLimited() bool {
 	return ttl > 0
 }
 
-// HasOnlyShort reports whether no session in the tree is longer than the limit, and the limit was not lifted.
+// HasOnlyShort reports whether the tree has a ttl limit that was not lifted, and no session or lease that conflicts with the limit.
 func (k *Keeper) HasOnlyShort(tree *store.Snapshot) bool {
 	ttl, _ := k.limitOf(tree)
 	return ttl == ctl.DefaultTTL && !hasLong(tree) && !hasLeaseAboveLimit(tree)

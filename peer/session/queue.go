@@ -14,7 +14,7 @@ type renewal struct {
 	isRelayed bool                       // the request is that of another member
 	done      func(time.Duration, error) // nil once it is answered
 	began     time.Duration
-	sentAt    time.Duration // to the voter in charge
+	sentAt    time.Duration // to the session leader
 }
 
 // A renewalQueue has the requests that wait, by their numbers. These count from 1. Most requests are answered in their order, and all within

@@ -8,7 +8,7 @@ import (
 	"github.com/ha/doozerd/peer/codec"
 )
 
-// A session leader with a majority stays in charge, although some voters may not reach it. These send their requests
+// A session leader with a majority keeps its role, although some voters may not reach it. These send their requests
 // through the other voters in turn. Two majorities share a voter, so one of them has a link. A relay is as safe as a slow
 // link, because the client counts the granted time from its own request.
 //

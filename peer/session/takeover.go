@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// keeperActivity is what this node knew of the voter in charge at the last scan.
+// keeperActivity is what this node knew of the session leader at the last scan.
 type keeperActivity struct {
 	heard   []string      // voters
 	written int64         // revs of its file and its pulse, added up
@@ -23,11 +23,11 @@ type scanPosition struct {
 // maxLagScans is how many positions are kept. They must span maxLag and the silence of a voter that counts as heard.
 const maxLagScans = 16
 
-// takeCharge makes this node the voter in charge if there is none that is heard and keeps up.
+// takeOver makes this node the session leader if there is none that is heard and keeps up.
 //
 // A takeover that has lost against another one must not delay the next. In a durable cluster its answer waits for a commit, which
 // may need the disk of the lagging winner.
-func (k *Keeper) takeCharge(voters []string) {
+func (k *Keeper) takeOver(voters []string) {
 	k.notePosition()
 	id, rev := k.keeper()
 	if !k.isSuccessor(id, voters) || k.taking[rev] {
@@ -43,7 +43,7 @@ func (k *Keeper) takeCharge(voters []string) {
 	})
 }
 
-// isSuccessor reports whether this node must replace the voter in charge now. The first voter that is not distant and does not
+// isSuccessor reports whether this node must replace the session leader now. The first voter that is not distant and does not
 // lag replaces a silent one. Any voter replaces one that is distant or lags, because the first voter may not hear it. The guard of the
 // file lets only one of them succeed. A voter that lags may not even know the rev for this guard.
 //
@@ -90,7 +90,7 @@ func (k *Keeper) lags(id string) bool {
 	return slices.ContainsFunc(k.scans, isOverdue)
 }
 
-// noteActivity notes whether the voter in charge still writes although this node does not hear it. Then other voters hear it. Two voters that do
+// noteActivity notes whether the session leader still writes although this node does not hear it. Then other voters hear it. Two voters that do
 // not hear each other would otherwise take over from each other again and again, and no session would ever end.
 func (k *Keeper) noteActivity(voters []string) {
 	id, rev := k.keeper()

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// newClusterLedBy returns the voters A, B and C with a session S, and with a voter in charge.
+// newClusterLedBy returns the voters A, B and C with a session S, and with a session leader.
 func newClusterLedBy(t *testing.T, leader string) *cluster {
 	c := newCluster(t, "A", "B", "C")
 	c.putInCharge(leader)
@@ -23,7 +23,7 @@ func (c *cluster) putInCharge(id string) {
 	assert.Equal(c.t, nil, c.apply(m.Append(nil)).Err)
 }
 
-// The link between A and C was cut during an import at A. C lagged and stayed in charge: only B saw the lag, but A was first.
+// The link between A and C was cut during an import at A. C lagged and stayed the session leader: only B saw the lag, but A was first.
 func TestLaggingKeeperIsReplacedIfTheFirstVoterDoesNotHearIt(t *testing.T) {
 	c := newClusterLedBy(t, "C")
 	b := c.keepers["B"]
@@ -107,7 +107,7 @@ func TestLaggingKeeperRenewsThroughItsSuccessor(t *testing.T) {
 		granted = left
 	})
 	former.Flush()
-	assert.Equal(t, 0, len(c.mail), "a voter in charge first asks nobody else")
+	assert.Equal(t, 0, len(c.mail), "a session leader first asks nobody else")
 	for range (relayAfter + 2*retryInterval) / step {
 		c.pass(step, "A", "B", "C")
 		former.Flush()

@@ -48,7 +48,7 @@ type admission struct {
 // An exchange is an HTTP request in progress.
 type exchange struct {
 	ctx    context.Context
-	stream *jsonStream // instead of ctx, if the call has a stream of answers
+	stream *jsonStream // set instead of ctx if the call returns a stream of answers
 }
 
 func newAdmission(c *Config) *admission {

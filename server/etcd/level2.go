@@ -170,8 +170,8 @@ func (s *service) renewAtLevel2(ctx context.Context, id int64) (time.Duration, e
 	return ttl, err
 }
 
-// lastOfLevel2 returns the last revision that a watch from next has to read with [level2.Changes], or 0 if there is none.
-// The history of level 3 begins at the raise, which looks like a compaction.
+// lastOfLevel2 returns the last revision that a watch must read with [level2.Changes] if it continues at revision next, or 0 if
+// there is none. The key history of level 3 begins when the cluster's level is raised, and reports earlier revisions as compacted.
 func lastOfLevel2(s *store.Store, now keyView, next int64) int64 {
 	if _, isLevel2 := now.(level2.View); isLevel2 {
 		if next < now.Compacted() {

@@ -25,7 +25,7 @@ type Traffic struct {
 	Requests map[string]uint64 // by call, such as "etcd.Put"
 }
 
-// otherCalls is the name under which calls count that this package lacks.
+// otherCalls is the key in Traffic.Requests for all calls that this package does not implement.
 const otherCalls = "etcd.other"
 
 // connCounters count the connections of a server.

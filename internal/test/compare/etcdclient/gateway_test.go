@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozerd/server/etcd"
 )
 
-// An unsteadyNode cannot renew sessions for a moment, as after the end of the voter in charge of them.
+// An unsteadyNode cannot renew sessions for a moment, as after the end of the session leader.
 type unsteadyNode struct{ *etcdtest.Node }
 
 func (unsteadyNode) RenewLease(_ int64, done func(time.Duration, error)) {

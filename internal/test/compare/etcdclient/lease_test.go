@@ -47,7 +47,7 @@ func TestRevokedLease(t *testing.T) {
 		r.must(err)
 		assert.Equal(t, "delete a=, delete b=", r.next(watch))
 		assert.Equal(t, 0, r.files(allFiles))
-		// The voter in charge of sessions may still renew it.
+		// The session leader may still renew it.
 		_, err = r.client.KeepAliveOnce(t.Context(), lease)
 		assert.Equal(t, "etcdserver: requested lease not found", err.Error())
 	})
@@ -106,7 +106,7 @@ func TestSessionsOfOthersAreNoLeases(t *testing.T) {
 	})
 }
 
-// After all nodes have ended, clients still have their leases, and no voter is in charge of sessions. They must learn that the lease has
+// After all nodes have ended, clients still have their leases, and there is no session leader. They must learn that the lease has
 // ended: Patroni renews it otherwise until somebody restarts Patroni.
 func TestRenewalWithoutAnySession(t *testing.T) {
 	r := newRig(t, func(c *etcd.Config) { c.Node = unsteadyNode{c.Node.(*etcdtest.Node)} })

@@ -17,7 +17,7 @@ type builder struct {
 	moved        bool // a key gets its other name
 }
 
-// A described value still needs the number of changes after it.
+// A described is a key's description that cannot be encoded yet, because it must record how many changes follow in the transaction.
 type described struct {
 	description
 	index int // of the file of the description in changes
