@@ -17,14 +17,15 @@ import (
 // that member. So it joins another one, or begins the next epoch with the hosts that ignore the member, too. It gives up
 // its data only for a quorum of the disks that agree with each other. Until then it stays out, and keeps its journal.
 
-// A dispute finds out whether the members that differ from this host agree with each other. Their digests are of
-// different revs. So the host fetches a snapshot from one of them, and lets it catch up with each of the others.
+// A dispute finds out whether the members that differ from this host agree with each other. Their digests cannot be
+// compared, because they are taken at different revs. So the host fetches a snapshot from one member, replays each
+// other member's changes on that snapshot, and checks that member's digest.
 type dispute struct {
-	candidate *store.Store  // has that snapshot; nil before it has arrived
-	agreeing  []*epoch.Host // with the candidate; the first one has sent it
+	candidate *store.Store  // holds the fetched snapshot; nil until it has arrived
+	agreeing  []*epoch.Host // the members that agree with the candidate, beginning with its sender
 	asked     []string      // the ids of the members that were asked in this round
 	round     int           // selects the member that sends the candidate
-	beginsAt  time.Duration // the round
+	beginsAt  time.Duration // when this round may begin
 }
 
 // noteDifferent makes this host ignore a member that has other data.
@@ -52,7 +53,7 @@ func (s *seeking) consultOutvoters() (stage, error) {
 		}
 		via = members[next]
 		rev := d.candidate.Snapshot().Rev()
-		if via.Rev < rev { // it could not be compared yet
+		if via.Rev < rev { // the member is still behind the candidate, so no comparison is possible
 			return nil, nil
 		}
 		own.Base = transfer.Base{Tree: s.replayOf(d.candidate), After: rev}
@@ -94,7 +95,8 @@ func (e *environment) noteReplaced() {
 // Mismatches returns how often the data of this node has had another digest than that of its cluster.
 func (e *environment) Mismatches() int64 { return e.mismatches.Load() }
 
-// addMismatches reports each process that has had wrong data until it exits.
+// addMismatches adds a problem to the status for each process that has had wrong data. The problem stays until that
+// process exits.
 func (s *running) addMismatches(status *membership.Status) {
 	if s.mismatches.Load() > 0 {
 		status.Add(membership.Problem{Text: mismatchText, Steps: []membership.Step{

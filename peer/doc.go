@@ -13,6 +13,9 @@
 // The packages below this one are
 //
 //   - peer/internal/core, transfer and quota, which are the member, its snapshots and its room for writes,
+//   - peer/internal/disks, which finds what a quorum of the disks has stored,
+//   - peer/internal/epoch, which is the view change of a durable cluster,
+//   - peer/internal/recovery, which handles a lost quorum in all other clusters,
 //   - peer/membership, which decides who is a member and who votes,
 //   - peer/bootstrap, which founds a cluster,
 //   - peer/session, which renews and ends the sessions of clients,

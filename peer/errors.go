@@ -7,11 +7,10 @@ import (
 
 // Errors of a proposal.
 var (
-	// ErrReadOnly reports a proposal to a node that is no voter. It does not happen.
+	// ErrReadOnly means that the node is not a voter. The mutation was not applied.
 	ErrReadOnly = core.ErrReadOnly
 
-	// ErrNoMajority reports a proposal that no other voter has seen, because there was no majority in time. It
-	// does not happen.
+	// ErrNoMajority means that no majority responded in time. The mutation was not applied, and never will be.
 	ErrNoMajority = core.ErrNoMajority
 
 	// ErrOutcomeUnknown reports a proposal whose decision this node does not know. It may have happened, or

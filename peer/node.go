@@ -111,10 +111,10 @@ func (n *Node) Ready() bool { return n.hasJoined() }
 // Propose proposes a mutation. It blocks while too many proposals are waiting.
 //
 // If Propose returns nil, done is called exactly once. It is called on the node's loop, so it must not block. It gets the
-// event after the mutation has been applied here; or [ErrReadOnly], [ErrNoMajority] or [ErrClosed] if the mutation does
-// not happen; or [ErrOutcomeUnknown].
+// event after the mutation has been applied here; or [ErrReadOnly], [ErrNoMajority] or [ErrClosed] if the mutation was
+// not applied; or [ErrOutcomeUnknown].
 //
-// If Propose returns an error, the mutation does not happen and done is never called. The error is that of ctx,
+// If Propose returns an error, the mutation is not applied and done is never called. The error is that of ctx,
 // [ErrClosed], or one with a method Forbidden if clients may not make this change. It also has a method NoSpace if the
 // reason is the quota. If ctx ends later, while the node has no quorum, done may get its error before the write timeout.
 func (n *Node) Propose(ctx context.Context, m store.Mutation, done func(store.Event, error)) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/ha/doozerd/peer/internal/core"
 )
 
-// ErrClosed reports a proposal to a node that is closed. It does not happen.
+// ErrClosed means that the node is closed. The mutation was not applied.
 var ErrClosed = errors.New("node is closed")
 
 // A queue takes proposals from any goroutine to the loop. The proposals in it and those that the loop has under

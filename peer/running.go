@@ -39,7 +39,7 @@ type running struct {
 	marking   marking
 
 	// Links follow the changes of the membership.
-	linkedChanges uint64        // Core.linkChanges when the links were last set
+	linkedChanges uint64        // Core.LinkChanges when the links were last set
 	linkAt        time.Duration // when to set them again even without a change
 	refusedLog    bootstrap.Reminder
 	isMember      bool          // the core has joined, and clients are served

@@ -12,15 +12,15 @@ import (
 
 // This file finds the data with which a seeker continues: that in its memory, or that in its journal.
 
-// showsMemory reports whether the tree that this process has applied stands for its journal. It does if the journal in
-// this process has no more: that one stores only what the node has applied. A host that has just joined may be behind its
-// journal.
+// showsMemory reports whether this host may report the tree in its memory to a leader, instead of reading its journal.
+// The journal must not be ahead of the tree. It usually is not, because the recorder stores only what the node has
+// applied. But a host that has just joined may be behind its journal.
 func (s *seeking) showsMemory() bool {
 	c, stored := s.former, s.epochs.ownStored
 	return c != nil && c.Disks().Commits() && 0 < stored && stored <= c.Disks().Applied()
 }
 
-// promiseFromMemory is hold without the journal.
+// promiseFromMemory stores a promise in the disk mark, and then reports the tree in memory. It reads no journal.
 func (s *seeking) promiseFromMemory(promise int64) {
 	d := s.former.EpochData()
 	j := HeldJournal{Cluster: d.Cluster, Rev: d.Rev, Origin: d.Origin, Quorum: d.Quorum, Committed: d.Committed}
@@ -35,7 +35,7 @@ func (s *seeking) promiseFromMemory(promise int64) {
 	})
 }
 
-// loadMemory is load without the journal.
+// loadMemory builds the first tree of an epoch from the tree in memory.
 func (s *seeking) loadMemory(number int64) error {
 	tree, err := s.replayOf(s.store).Finish(s.journal.Rev, nil)
 	if err == nil {
@@ -45,8 +45,8 @@ func (s *seeking) loadMemory(number int64) error {
 	return err
 }
 
-// findBase looks for the newest data of this host that a member's data continues. It returns false if the disk must be
-// read for that.
+// findBase looks for this host's newest tree whose history is a prefix of the member's. It returns false if it has
+// begun to load that tree from the journal.
 func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 	s.base, s.baseFor = transfer.Base{}, member.Cluster
 	if s.former != nil {
@@ -63,7 +63,7 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 	s.epochs.disk.Start(host{s.environment}, func() func() {
 		tree, cause := storage.Replay(after)
 		if cause != nil {
-			tree, _ = storage.Replay(j.Rev) // without it, nothing is compared
+			tree, _ = storage.Replay(j.Rev) // the member's snapshot can still be compared with this tree
 		}
 		return func() {
 			s.epochs.stepAt = 0
@@ -78,8 +78,9 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 	return false
 }
 
-// baseInMemory returns the applied tree if the member has all of its changes. Otherwise it returns the committed one, or
-// the applied one with its tail.
+// baseInMemory returns the applied tree if the member has all of its changes. Otherwise it returns the committed tree
+// if that is in the member's lineage. As a last resort, it returns the applied tree with HasTail set, which serves only
+// for a comparison.
 func (s *seeking) baseInMemory(member codec.EpochData) transfer.Base {
 	after := commonPrefix(s.former.EpochData(), member)
 	switch view := s.store.Committed(); {
@@ -95,14 +96,15 @@ func (s *seeking) baseInMemory(member codec.EpochData) transfer.Base {
 	return transfer.Base{Tree: s.replayOf(s.store), After: after, HasTail: true}
 }
 
-// isOfLine reports whether a tree has the record of the member's cluster, and is of an epoch that has led to the member's.
+// isOfLine reports whether a tree has the quorum record of the member's cluster, and is of an epoch that has led to the
+// member's.
 func isOfLine(tree *store.Snapshot, member codec.EpochData) bool {
 	record, _ := disks.RecordOf(tree)
 	adopted, _ := transfer.LineOf(member).InEpochOf(tree.Rev())
 	return isSameRecord(record, ctl.ParseQuorum(member.Quorum)) && adopted.Cluster != ""
 }
 
-// commonPrefix returns up to which rev a member has the same changes as some data, or 0.
+// commonPrefix returns the rev up to which this host and a member have the same changes, or 0.
 func commonPrefix(own, member codec.EpochData) int64 {
 	record := ctl.ParseQuorum(member.Quorum)
 	rev := ctl.ParseOrigin([]byte(own.Origin)).With(own.Cluster, own.Rev).CommonPrefix(transfer.LineOf(member))
@@ -112,7 +114,8 @@ func commonPrefix(own, member codec.EpochData) int64 {
 	return rev
 }
 
-// isSameRecord reports whether no forced recovery lies between two records. That would have given all files new revs.
+// isSameRecord reports whether no forced recovery lies between two quorum records. A forced recovery would have given
+// all files new revs.
 func isSameRecord(a, b ctl.Quorum) bool {
 	return b.Commits() && a.Identity == b.Identity && a.Since == b.Since
 }

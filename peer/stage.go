@@ -20,8 +20,8 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A stage is what a node is doing: it is attaching to a cluster, founding one, or running as a member. Only the loop
-// calls a stage.
+// A stage is what a node is doing: it is attaching to a cluster, founding one, seeking the next epoch of a durable
+// cluster, or running as a member. Only the loop calls a stage.
 type stage interface {
 	// next returns the stage that follows, or nil while this one continues. An error ends the node. The loop calls
 	// next after every call that may end a stage.

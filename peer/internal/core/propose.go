@@ -12,11 +12,10 @@ import (
 )
 
 var (
-	// ErrReadOnly reports a proposal to a node that is no voter. It does not happen.
+	// ErrReadOnly means that the node is not a voter. The mutation was not applied.
 	ErrReadOnly error = backend.ReadOnlyError("node is an observer")
 
-	// ErrNoMajority reports a proposal that no other voter has seen, because there was no majority in time. It
-	// does not happen.
+	// ErrNoMajority means that no majority responded in time. The mutation was not applied, and never will be.
 	ErrNoMajority error = backend.TimeoutError(wire.DetailNoMajority)
 
 	// ErrOutcomeUnknown reports a proposal whose decision this node does not know. It may have happened, or
