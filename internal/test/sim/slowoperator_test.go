@@ -107,3 +107,17 @@ func TestStatusAdvisesRestartOfEvictedHost(t *testing.T) {
 		o.restartNow([]*host{c})
 	})
 }
+
+// The survivor is the only voter, so it records a clean stop, and the next start needs no second revision jump.
+func TestStopAfterEscapeKeepsTheNewCluster(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, b, c *host) {
+		o.destroyDisks(a, b)
+		o.escapeAt(c.process)
+		jumpedTo := o.jumpedTo
+		o.stop(c)
+		c.off = false
+		o.startAll()
+		o.awaitWrite("the cluster does not resume")
+		assert.Equal(t, jumpedTo, o.jumpedTo)
+	})
+}
