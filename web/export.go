@@ -69,7 +69,7 @@ func walkExport(snap *store.Snapshot, dir string, visit func(foreign.File)) (siz
 		count++
 		if holderOf(f) == "" {
 			file := foreign.File{Path: f.Path, Body: f.Body}
-			size += int64(len(dir) + foreign.SizeInJSON(dir, file)) // an error has whole paths
+			size += int64(len(dir) + foreign.SizeInJSON(dir, file)) // dir counts too, because an error message names full paths
 			visit(file)
 		}
 		if count > maxExportFiles || size > maxExportBytes {

@@ -76,7 +76,7 @@ func (s *spooledFiles) list() ([]sourceFile, error) {
 		return nil, err
 	}
 	if len(s.sizes) > manyFiles {
-		debug.FreeOSMemory() // of the text
+		debug.FreeOSMemory() // the parsed input is garbage now, so release its memory before allocating the paths
 	}
 	var all strings.Builder // single strings would lie between garbage of their size, and keep twice their memory
 	total := 0
