@@ -103,7 +103,7 @@ export class Form {
   }
 
   // choice shows what somebody else has changed, and what saving would change now. It stands below the text and its buttons, so that
-  // the text does not move when it appears. A long editor shrinks to make room for the differences.
+  // the text does not move when it appears. The editor shrinks to make room for the differences.
   choice(draft) {
     const {panel} = this, now = panel.file;
     if (now.rev < 0) return null;

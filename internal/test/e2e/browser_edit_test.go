@@ -331,8 +331,8 @@ func TestBrowserConflictOnAPhoneShowsTheirValue(t *testing.T) {
 	s.must(s.page.Click(`[data-key="edit"]`))
 	s.must(s.page.Type("textarea", "5"))
 	s.set("/app/limit", "777")
-	s.says(`[data-key="theirs"]`, "777")
-	assert.T(t, eval[bool](s, `["[data-key=theirs] .added", "[data-key=save-mine]"].every((selector) => {
+	s.says(`[data-key="mine"] .removed`, "777")
+	assert.T(t, eval[bool](s, `["[data-key=mine] .removed", "[data-key=save-mine]"].every((selector) => {
 		const element = document.querySelector(selector), {x, y, width, height} = element.getBoundingClientRect();
 		return element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
 	})`))
