@@ -28,7 +28,7 @@ var (
 	ErrNotStored   = errors.New("written, but not on a majority of disks") // it is in memory, and a power cut of all hosts may take it back
 	ErrUnknownRev  = errors.New("unknown rev")                             // a watch resumes at a rev that the cluster never had
 	ErrNoSpace     = errors.New("over quota")                              // the write adds data, and the cluster has no room for it
-	ErrSuspended   = errors.New("sessions are suspended")                  // for up to 72 seconds after a revision jump: see [Client.OpenSession]
+	ErrSuspended   = errors.New("sessions are suspended")                  // for a while after a revision jump: see [Client.OpenSession]
 )
 
 // Errors that the client detects.
