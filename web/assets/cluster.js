@@ -49,7 +49,7 @@ export class ClusterPage {
     }
     const blocked = cut || problems.some((p) => p.urgent);
     const well = problems.length === 0;
-    const works = disks?.some((d) => d.problem) ? "The cluster works, but not every disk keeps up" :
+    const works = disks?.some((d) => d.problem) ? "The cluster works, but a disk is lagging" :
       reports.count > 0 ? "The cluster works, but its clients report " + count(reports.count, "failure", "failures") : "All is well";
     const voters = members.filter((m) => m.role === "voter").length;
     const title = cut ? "No quorum: nothing can be written" : blocked ? "Nothing can be written" : well ? works : problems.length === 1 ? "One thing is wrong" : problems.length + " things are wrong";
@@ -161,7 +161,7 @@ const members = (s) => table(columns, [...s.members, ...s.former].map(withBehind
 const diskColumns = [
   ["Disk of", (d) => d.host, "addr"],
   ["On disk", (d) => d.stored === 0 ? unknown : number(d.stored), "num", "Everything up to this rev is on the disk."],
-  ["Fsync", (d) => d.syncNs === 0 ? unknown : duration(d.syncNs / second), "num", "How long the disk took last to store changes."],
+  ["Fsync", (d) => d.syncNs === 0 ? unknown : duration(d.syncNs / second), "num", "How long the last fsync took."],
   ["State", (d) => el("span", {class: d.problem ? "late" : d.stored ? "alive" : "quiet"}, d.problem || (d.stored ? "keeps up" : "no report yet")), "heard"],
 ];
 

@@ -309,7 +309,7 @@ export class HistoryPage {
     if (this.failure) return el("p", {class: "problem"}, "Not answered: " + this.failure + " ", el("button", {class: "action", onclick: () => this.loadOlder()}, "Try again"));
     if (this.more) return el("button", {class: "more", id: "older", onclick: () => this.loadOlder()}, "Show older changes");
     if (end?.rev > 1) {
-      const cause = this.hasJournal ? "The journal of this host begins here" : "This host has no journal, and its memory begins here";
+      const cause = this.hasJournal ? "The journal of this host begins here" : "This host has no journal, and its history begins here";
       return this.limit("div", "end", cause + ": " + whenOf(end) + ".", "Earlier changes are not known here.", end);
     }
     if (this.gaps.length > 0 && isEmpty) return null;

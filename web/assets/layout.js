@@ -16,7 +16,7 @@ export class Layout {
     this.newButton = boot.edit && el("button", {class: "quiet-button", id: "new-file", "aria-label": "New file", title: "New file", onclick: onNew}, icon("plus"), el("span", {class: "wide"}, "New file"));
     const tool = (id, title, picture, onclick) => el("button", {class: "quiet-button", id, "aria-label": title, title, onclick}, icon(picture));
     this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
-    this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Put this directory back as it is shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
+    this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Restore this directory to the state shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
     this.historyButton = el("button", {class: "quiet-button", id: "history-button", title: "Who has changed what below this path?", onclick: onHistory}, icon("clock"), "History");
     this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));
     this.who = el("span", {id: "who"});

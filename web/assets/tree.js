@@ -206,7 +206,7 @@ export class Tree {
     line.bound = bound;
     line.element.classList.toggle("bound", bound);
     line.twist.replaceChildren(icon(bound ? "pulse" : "chevron"));
-    line.twist.title = bound ? "Bound to a session: the file vanishes with it" : "";
+    line.twist.title = bound ? "Bound to a session: the file is deleted when the session ends" : "";
   }
 
   fillCells(line, row) {

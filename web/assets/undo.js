@@ -24,7 +24,7 @@ async function previewOf(path, when) {
   const {rev, changes, files, later, part} = preview;
   if (files === 0) return note("Nothing to undo. Locks and other files of sessions are never changed.");
   const details = [
-    later > 0 && el("p", {class: "problem"}, count(later, "file has", "files have") + " changed again since this command. The undo takes that back, too."),
+    later > 0 && el("p", {class: "problem"}, count(later, "file has", "files have") + " changed again since this command. The undo reverts those changes, too."),
     part && el("p", {class: "problem"}, "This is only a part of a transaction. What it has written outside " + titleOf(path) + ", or where you may not read, stays."),
     el("p", {}, when.command ? "As before this command:" : "As of rev " + number(rev) + ":"), el("ol", {class: "versions"}, ...changes.map(item)),
     files > changes.length && el("p", {class: "quiet"}, "And " + count(files - changes.length, "more file", "more files") + "."),
@@ -48,8 +48,8 @@ export async function undo(path, when, cluster, onDone = () => {}) {
 export async function explainUndo(path, when, cluster) {
   const {files, command, details} = await previewOf(path, {...when, shell: 1}) ?? {};
   if (!files) return;
-  const how = command ? [el("p", {}, "You cannot write these files here. This command for the cluster " + cluster + " takes the change back:"), commandBox(command)] :
-    [el("p", {}, "You cannot write these files here, and doozer undo would also take back later changes. It needs a node with -web-edit, and the right to write.")];
+  const how = command ? [el("p", {}, "You cannot write these files here. This command for the cluster " + cluster + " reverts the change:"), commandBox(command)] :
+    [el("p", {}, "You cannot write these files here, and doozer undo would also revert later changes. To undo only this change, you need a node with -web-edit, and write access.")];
   const dialog = openDialog("How to put " + count(files, "file", "files") + " back", ...how, ...details,
     el("div", {class: "actions"}, el("button", {class: "action", onclick: () => dialog.close()}, "Close")));
 }

@@ -41,7 +41,7 @@ export async function revertLast(panel) {
   if (panel.path !== path) return;
   const [current, previous] = panel.history?.versions ?? [];
   if (previous && !previous.del && current.rev === panel.file?.rev) return revert(panel, previous);
-  note("The file is new, or its previous version is not at hand.");
+  note("The file is new, or its previous version is not available.");
   panel.tab = "history";
   panel.draw();
 }
