@@ -23,7 +23,7 @@ func TestManualTimes(t *testing.T) {
 	doc.States("group commit", manual.Number(minGroup), manual.Time(GroupDelay))
 	manual.Section(t, "journal.md#durable-writes").States("fails", manual.Time(SyncTimeout))
 
-	manual.Section(t, "cluster.md#bootstrap").States("unreachable", manual.Time(bootstrap.DefaultPatience))
+	manual.Section(t, "not-durable.md#bootstrap").States("does not respond", manual.Time(bootstrap.DefaultPatience))
 	manual.Section(t, "not-durable.md").States("journal", manual.Time(bootstrap.DefaultPatience))
 }
 

@@ -148,8 +148,8 @@ func (k *Keeper) currentFiles() *keeperFiles {
 	return &k.files
 }
 
-// inCharge returns what this node knows as the session leader, or nil if it is not.
-func (k *Keeper) inCharge() *lessor {
+// asLeader returns what this node knows as the session leader, or nil if it is not.
+func (k *Keeper) asLeader() *lessor {
 	id, rev := k.keeper()
 	if c := k.lessor; c != nil && (id != k.config.ID || c.rev != rev) {
 		c.leases.stop()
@@ -167,7 +167,7 @@ func (k *Keeper) Take(n *codec.Note) bool {
 	case codec.Renew:
 		at := k.config.Clock()
 		for _, r := range n.Renewals {
-			if k.inCharge() != nil {
+			if k.asLeader() != nil {
 				k.serve(request{n.From, r, at})
 			} else {
 				k.relay(request{n.From, r, at})
@@ -185,7 +185,7 @@ func (k *Keeper) Take(n *codec.Note) bool {
 
 // serve handles a request to renew a session, if this node is the session leader.
 func (k *Keeper) serve(r request) {
-	if c := k.inCharge(); c != nil && len(c.waiting) < MaxRenewals {
+	if c := k.asLeader(); c != nil && len(c.waiting) < MaxRenewals {
 		k.renew(c, r)
 	}
 }
@@ -277,7 +277,7 @@ func (k *Keeper) probe(c *lessor) {
 		c.probing = false
 		waiting := c.waiting
 		c.waiting = nil
-		if err != nil || k.inCharge() != c {
+		if err != nil || k.asLeader() != c {
 			return // the members ask again
 		}
 		c.hasContact, c.contact = true, at
@@ -326,7 +326,7 @@ func (k *Keeper) Tick(now time.Duration) {
 	if !k.isNeeded(tree) {
 		return
 	}
-	if c := k.inCharge(); c != nil {
+	if c := k.asLeader(); c != nil {
 		k.expire(c, tree, len(voters) > 0)
 		return
 	}
