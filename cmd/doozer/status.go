@@ -76,7 +76,7 @@ func (c *call) status(ctx context.Context, cl *client.Client, list client.URI) e
 	if err := c.print(table, json.RawMessage(text)); err != nil {
 		return err
 	}
-	if left, err := job.SuspensionLeft(ctx, cl); err == nil && left > 0 && !c.json {
+	if left, err := job.SuspensionLeft(ctx, cl); err == nil && left > 0 && !c.json && s.WriteProblem() == nil {
 		fmt.Fprintf(c.Stdout, "nobody can get a lock for up to %v more: after an escape or a recovery, clients of the lost servers may still hold locks\n", left.Round(time.Second))
 	}
 	if len(s.Trouble) == 0 && c.Terminal.Stderr {
