@@ -26,7 +26,7 @@ func (c *call) warnOfIgnoredSettings(cmd command) {
 	}
 	for _, name := range ignoredIfEmpty[cmd.name] {
 		if c.given[name] && strings.TrimSpace(c.flags().Lookup(name).Value.String()) == "" {
-			c.Warn("-%s is empty, so it has no effect", name)
+			c.Warn("-%s is empty, which is the same as not setting it", name)
 		}
 	}
 	if cmd.isDestructive(c.options) && !c.given["a"] && slices.Contains(c.environ, uriVariable+"=") {

@@ -54,7 +54,7 @@ func run(args []string, getenv func(string) string, stdout io.Writer, stderr *lo
 	reapOrphans()
 	log := newLog(o, stderr)
 	for _, name := range o.ignored {
-		log.Warn("-" + name + " is empty, so it has no effect")
+		log.Warn("-" + name + " is empty, which is the same as not setting it")
 	}
 	return daemon.Run(untilSignal(), &o.Config, log, stderr)
 }

@@ -13,6 +13,8 @@ import (
 // This file tells the operator how to end a wait for missing hosts. A remedy first says how to bring a host back, and
 // only then how to give it up. It suggests waiting only if the wait ends by itself.
 
+const emptyWarning = "If no remaining host has data, the cluster is then empty, unless you first install a backup"
+
 // Remedy tells the operator how to end the wait. It is "" if no host or disk is missing, and no mistake is known.
 // show formats addresses, which may come from other processes.
 func (a *Assembly) Remedy(show func(string) string) string {
@@ -39,8 +41,12 @@ func (a *Assembly) Remedy(show func(string) string) string {
 			"accept the loss of its writes: restart the other hosts with doozerd -a %s",
 			show(strings.Join(missing, " and ")), bringBack, strings.Join(rest, ","))
 	case a.config.Durable:
-		return bringBack + ". A new durable cluster needs all hosts in -a, and a missing host may have the data. " +
+		remedy := bringBack + ". A new durable cluster needs all hosts in -a, and a missing host may have the data. " +
 			"Only if that host is gone permanently, restart the other nodes without it in -a"
+		if a.needsAllHosts() {
+			remedy += ". " + emptyWarning
+		}
+		return remedy
 	case a.canFoundWithoutMissing():
 		return fmt.Sprintf("%s. Or wait: after %v, the running nodes continue without the missing hosts and their data",
 			bringBack, a.config.Patience)

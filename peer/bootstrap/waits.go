@@ -188,7 +188,8 @@ func (a *Assembly) warnUnreachable(l *candidate) {
 // warnFewHosts logs from time to time on which hosts doozerd is missing.
 func (a *Assembly) warnFewHosts() {
 	if missing := a.Missing(); len(missing) > 0 && a.now >= warnTime && a.fewHosts.Due(a.now, strings.Join(missing, " ")) {
-		a.config.Logger.Warn("nobody listens on most hosts of the list, so no cluster is created yet: start doozerd there. If they are gone for good, start this host with only the addresses that are left",
+		a.config.Logger.Warn("nobody listens on most hosts of the list, so no cluster is created yet: start doozerd there. "+
+			"If they are gone permanently, start this host with only the addresses that are left. "+emptyWarning,
 			"missing", missing, "needed", a.majority(), "of", len(a.candidates))
 	}
 }
