@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,7 +66,7 @@ func (g *gateway) handler() (http.Handler, error) {
 	v3 := refusePages(http.MaxBytesHandler(g.service.admission.handler(fullDuplex(calls)), limit))
 	mux.Handle("/v3/", v3)
 	mux.HandleFunc("/v3/lease/keepalive", func(w http.ResponseWriter, r *http.Request) {
-		v3.ServeHTTP(renewalWriter{w, &g.isStopping}, r)
+		v3.ServeHTTP(&renewalWriter{ResponseWriter: w, isStopping: &g.isStopping}, r)
 	})
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the prefix of etcd 3.3
 		r = r.Clone(r.Context())
@@ -98,18 +99,29 @@ func refusePages(next http.Handler) http.Handler {
 // retry_timeout. After an error it begins a new request, and demotes its primary at once if no host is up by then.
 type renewalWriter struct {
 	http.ResponseWriter
-	isStopping *atomic.Bool
+	isStopping  *atomic.Bool
+	hasAnswered bool
 }
 
-func (w renewalWriter) WriteHeader(code int) {
+func (w *renewalWriter) WriteHeader(code int) {
 	if code >= http.StatusInternalServerError && w.isStopping.Load() {
 		panic(http.ErrAbortHandler) // package http recovers from this, and logs nothing
 	}
 	w.ResponseWriter.WriteHeader(code)
 }
 
+// Write also closes the connection instead of appending an error to an answer. Patroni expects one JSON value, and demotes
+// its primary if it gets two.
+func (w *renewalWriter) Write(message []byte) (int, error) {
+	if w.hasAnswered && w.isStopping.Load() && bytes.HasPrefix(message, []byte(`{"error"`)) {
+		panic(http.ErrAbortHandler)
+	}
+	w.hasAnswered = true
+	return w.ResponseWriter.Write(message)
+}
+
 // Unwrap lets the gateway flush.
-func (w renewalWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *renewalWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // A marshaler writes errors with the fields of etcd up to release 3.6, and with those of later releases. Clients such as Patroni read the
 // code of an error there, and do not try again if they do not find it.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -108,4 +109,25 @@ func TestTimeoutHeaderOfJSON(t *testing.T) {
 		code, answer := r.postWith("/v3/kv/range", `{"key":"YQ=="}`, "Grpc-Timeout", timeout)
 		assert.Equal(t, want, code, timeout, answer)
 	}
+}
+
+// A node that closed during a renewal appended an error to the answer. Patroni cannot parse two JSON values, and demoted its
+// primary. After a broken connection, it tries another node.
+func TestStoppingNodeAppendsNoErrorToARenewal(t *testing.T) {
+	r := newRig(t)
+	requests, send := io.Pipe() // the end of the request has not arrived yet when the node closes
+	defer send.Close()
+	go fmt.Fprintf(send, `{"ID":"%d"}`, r.lease())
+	resp, err := http.Post("http://"+r.addr+"/v3/lease/keepalive", "application/json", requests)
+	r.must(err)
+	defer resp.Body.Close()
+	body := bufio.NewReader(resp.Body)
+	answer, err := body.ReadString('\n')
+	r.must(err)
+	r.contains(answer, `"TTL"`)
+
+	r.server.Close()
+	rest, err := io.ReadAll(body)
+	assert.Equal(t, "", string(rest))
+	assert.NotEqual(t, nil, err)
 }
