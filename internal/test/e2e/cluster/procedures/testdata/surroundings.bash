@@ -220,7 +220,7 @@ case "$thing $when" in
 	;;
 'files gone')
 	eventually logs 'journal.disk are missing.*restart' 1
-	each eventually shows 'was emptied.*restart'
+	each eventually shows 'was cleared.*restart'
 	stop_node 1
 	start_node 1
 	;;
