@@ -71,7 +71,7 @@ func (g *gateway) handler() (http.Handler, error) {
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the prefix of etcd 3.3
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = "/v3"+strings.TrimPrefix(r.URL.Path, "/v3beta"), ""
-		v3.ServeHTTP(w, r)
+		mux.ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, fmt.Sprintf(`{"etcdserver":%q,"etcdcluster":%q}`, version, version))

@@ -114,20 +114,24 @@ func TestTimeoutHeaderOfJSON(t *testing.T) {
 // A node that closed during a renewal appended an error to the answer. Patroni cannot parse two JSON values, and demoted its
 // primary. After a broken connection, it tries another node.
 func TestStoppingNodeAppendsNoErrorToARenewal(t *testing.T) {
-	r := newRig(t)
-	requests, send := io.Pipe() // the end of the request has not arrived yet when the node closes
-	defer send.Close()
-	go fmt.Fprintf(send, `{"ID":"%d"}`, r.lease())
-	resp, err := http.Post("http://"+r.addr+"/v3/lease/keepalive", "application/json", requests)
-	r.must(err)
-	defer resp.Body.Close()
-	body := bufio.NewReader(resp.Body)
-	answer, err := body.ReadString('\n')
-	r.must(err)
-	r.contains(answer, `"TTL"`)
+	for _, prefix := range []string{"v3", "v3beta"} {
+		t.Run(prefix, func(t *testing.T) {
+			r := newRig(t)
+			requests, send := io.Pipe() // the end of the request has not arrived yet when the node closes
+			defer send.Close()
+			go fmt.Fprintf(send, `{"ID":"%d"}`, r.lease())
+			resp, err := http.Post("http://"+r.addr+"/"+prefix+"/lease/keepalive", "application/json", requests)
+			r.must(err)
+			defer resp.Body.Close()
+			body := bufio.NewReader(resp.Body)
+			answer, err := body.ReadString('\n')
+			r.must(err)
+			r.contains(answer, `"TTL"`)
 
-	r.server.Close()
-	rest, err := io.ReadAll(body)
-	assert.Equal(t, "", string(rest))
-	assert.NotEqual(t, nil, err)
+			r.server.Close()
+			rest, err := io.ReadAll(body)
+			assert.Equal(t, "", string(rest))
+			assert.NotEqual(t, nil, err)
+		})
+	}
 }
