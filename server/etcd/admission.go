@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +36,7 @@ const (
 // An admission limits the memory of the requests and large answers of all connections.
 type admission struct {
 	requests, answers *memory.Gate
+	answerShare       int64 // bytes; 0 if there is no limit
 	maxRequest        int64
 	maxJSONAnswer     int64
 	decoding          *memory.Gate // of large requests with JSON
@@ -55,7 +57,7 @@ func newAdmission(c *Config) *admission {
 	m := memory.Total(c.Memory)
 	return &admission{
 		requests: memory.NewGate(m.Requests()), answers: memory.NewSharedGate(m.EtcdAnswers()),
-		maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.EtcdAnswers()/2, maxJSONAnswer),
+		answerShare: m.EtcdAnswers(), maxRequest: int64(c.maxRequest()), maxJSONAnswer: memory.AtMost(m.EtcdAnswers()/2, maxJSONAnswer),
 		decoding: memory.NewGate(memory.JSONAtOnce),
 
 		encodingEvents: memory.NewGate(m.EncodingEvents()), unreadEvents: memory.NewGate(m.UnreadEvents()),
@@ -94,6 +96,14 @@ func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, mor
 	}
 	pass, err := a.answers.Enter(ctx, int64(size+more))
 	return pass, status.FromContextError(err).Err()
+}
+
+// collectBefore runs the garbage collector before an answer that exceeds the share of all answers is encoded. Such answers pass
+// the gate one at a time, but faster than a concurrent collection frees their buffers, so the heap would grow by several of them.
+func (a *admission) collectBefore(size int) {
+	if a.answerShare > 0 && int64(size) > a.answerShare {
+		runtime.GC()
+	}
 }
 
 // keepUntilWritten releases the room of an answer when the client has it, or has kept others waiting for too long.

@@ -232,6 +232,7 @@ func (c *call) SendMsg(m any) error {
 		}
 	}
 	if c.answerPass != nil {
+		c.service.admission.collectBefore(size) // before the client's time to read begins
 		c.service.admission.keepUntilWritten(c.ctx, c.conn, c.answerPass, size)
 		c.answerPass = nil
 	}
