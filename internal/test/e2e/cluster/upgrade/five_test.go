@@ -47,9 +47,7 @@ var fiveSteps = []struct {
 // through one host in each step. Large batches travel in another way than small ones.
 func TestFiveDurableHostsWithLargeWrites(t *testing.T) {
 	t.Parallel()
-	for version, former := range recent {
-		t.Run(version, func(t *testing.T) { upgradeFiveAndBack(t, *former) })
-	}
+	upgradeFiveAndBack(t, last.Binaries)
 }
 
 func upgradeFiveAndBack(t *testing.T, former e2e.Binaries) {

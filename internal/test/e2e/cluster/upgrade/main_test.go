@@ -17,44 +17,8 @@ import (
 	"github.com/ha/doozerd/internal/test/reaper"
 )
 
-// The commits of earlier releases.
-const (
-	firstRelease  = "46ce3efb772e31ade058870445a270d0caf2381e" // 1.0.0
-	level2Release = "deef122c83421f85f28ee849baecbd5fdfe85872" // 1.2.0, the last one before level 3
-	level3Release = "1a2544dc89816319eacb37682ccdba24fd12809d" // 1.3.0
-	release140    = "632b79b282d5abccdb20b88250115f5435fc7f7b"
-	release150    = "efa277bf40b24b70ac5b6f9cce4dd66f0195b5ea"
-	release160    = "e1bc7eff6fa9ae1448adc63307187e168d637adf"
-	release170    = "4a696756677e400e8ad31ab9ed750ab824a11159"
-	release180    = "cccf316a8c77086d1961e9f86cfdba6794072351"
-	release190    = "ce3feea66b441450cb0d5f9db3bf2d7c24883da1"
-	release1100   = "f39492659c95d66f17e3a2bc8b30d834d89bac16"
-	release1110   = "5f27ff63d18411d6a29d776594eded19afcbf724"
-	release1120   = "5f2425c00653b7352d3799ba03fc559ed2822fa1"
-)
-
-// released, level2 and level3 are the programs of the first three of these releases, and present those of this one.
-var released, level2, level3, present e2e.Binaries
-
-// recent has the programs of the releases from which users upgrade today, by version. Each release adds the one
-// before it.
-var recent = map[string]*e2e.Binaries{"1.4.0": {}, "1.5.0": {}, "1.6.0": {}, "1.7.0": {}, "1.8.0": {}, "1.9.0": {}, "1.10.0": {}, "1.11.0": {}, "1.12.0": {}}
-
-// releases says which commits to build, and where their programs go. The build tag allreleases adds the others.
-var releases = map[string]*e2e.Binaries{
-	firstRelease:  &released,
-	level2Release: &level2,
-	level3Release: &level3,
-	release140:    recent["1.4.0"],
-	release150:    recent["1.5.0"],
-	release160:    recent["1.6.0"],
-	release170:    recent["1.7.0"],
-	release180:    recent["1.8.0"],
-	release190:    recent["1.9.0"],
-	release1100:   recent["1.10.0"],
-	release1110:   recent["1.11.0"],
-	release1120:   recent["1.12.0"],
-}
+// present has the programs of this release.
+var present e2e.Binaries
 
 // programsVar tells a process that [cluster.EnterNamespaces] has started where the programs are.
 const programsVar = "E2E_UPGRADE"
@@ -86,8 +50,8 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	for commit, programs := range releases {
-		*programs = in(dir, commit)
+	for _, r := range needed {
+		r.Binaries = in(dir, r.commit)
 	}
 	present = in(dir, "present")
 	return m.Run()
@@ -106,8 +70,8 @@ func programs() (dir string, err error) {
 	if dir, err = os.MkdirTemp("", "doozer-upgrade-"); err != nil {
 		return "", err
 	}
-	for commit := range releases {
-		err = errors.Join(err, buildReleased(dir, commit))
+	for _, r := range needed {
+		err = errors.Join(err, buildReleased(dir, r.commit))
 	}
 	if err == nil {
 		_, err = e2e.Build(filepath.Join(dir, "present"))
@@ -132,7 +96,7 @@ func buildReleased(dir, commit string) error {
 		cd "$1"
 		mkdir "../$0"
 		for program in doozerd doozer; do # go run links only once, and keeps the result in its cache
-			GOWORK=off CGO_ENABLED=0 go run -trimpath -exec cp ./cmd/$program "../$0/$program"
+			GOWORK=off CGO_ENABLED=0 GOGC=400 go run -trimpath -exec cp ./cmd/$program "../$0/$program"
 		done`
 	if out, err := exec.Command("sh", "-c", script, commit, source).CombinedOutput(); err != nil {
 		return fmt.Errorf("building commit %s: %w\n%s", commit, err, out)

@@ -31,7 +31,7 @@ const moveWords = diskWords + `
 // Release 1.6.0 counts a disk at any address. Each move of the manual works beside its members, and with its files.
 func TestDisksMoveBesideRelease160(t *testing.T) {
 	t.Parallel()
-	env := []string{"old=" + filepath.Dir(recent["1.6.0"].Doozerd), "new=" + filepath.Dir(present.Doozerd)}
+	env := []string{"old=" + filepath.Dir(relays.Doozerd), "new=" + filepath.Dir(present.Doozerd)}
 	c, err := cluster.New(present, cluster.Options{Hosts: 9, Flags: "-w false", Env: env})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() {

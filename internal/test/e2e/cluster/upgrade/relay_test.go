@@ -19,7 +19,7 @@ func TestEarlierOwnerAsksForARelay(t *testing.T) {
 	t.Parallel()
 	for _, start := range []string{"with $old 1; with $new 2 3", "with $old 1 2; with $new 3"} {
 		t.Run(start, func(t *testing.T) {
-			env := []string{"old=" + filepath.Dir(recent["1.6.0"].Doozerd), "new=" + filepath.Dir(present.Doozerd), "disk=-durable"}
+			env := []string{"old=" + filepath.Dir(relays.Doozerd), "new=" + filepath.Dir(present.Doozerd), "disk=-durable"}
 			c, err := cluster.New(present, cluster.Options{Hosts: 3, Flags: "-w false", Env: env, Lines: true})
 			assert.Equal(t, nil, err)
 			defer c.Close()

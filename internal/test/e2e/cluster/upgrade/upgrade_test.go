@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -57,31 +56,9 @@ var steps = []struct {
 	{1, "move", false},
 }
 
-func TestFromTheFirstReleaseAndBack(t *testing.T) { upgradeAndBack(t, released) }
-func TestFromLevel2AndBack(t *testing.T)          { upgradeAndBack(t, level2) }
-
-func TestFromRecentReleasesAndBack(t *testing.T) {
-	t.Parallel()
-	for version, former := range recent {
-		t.Run(version, func(t *testing.T) { upgradeAndBack(t, *former) })
-	}
-}
-
-// The changelog begins with this release. Most users upgrade from the next one in it.
-func TestLastReleaseIsAmongTheRecentOnes(t *testing.T) {
-	changelog, err := os.ReadFile(filepath.FromSlash("../../../../../doc/CHANGELOG.md"))
-	assert.Equal(t, nil, err)
-	last := regexp.MustCompile(`(?m)^## ([0-9.]+)`).FindAllStringSubmatch(string(changelog), 2)[1][1]
-	assert.T(t, recent[last] != nil, "add release", last, "to main_test.go")
-	makefile, err := os.ReadFile(filepath.FromSlash("../../../../../Makefile"))
-	assert.Equal(t, nil, err)
-	compared := regexp.MustCompile(`(?m)^LAST_RELEASE = (\w+)`).FindStringSubmatch(string(makefile))[1]
-	assert.T(t, releases[compared] == recent[last], "LAST_RELEASE of the Makefile is not release", last)
-	for version, programs := range recent {
-		said, err := exec.Command(programs.Doozerd, "-v").Output()
-		assert.T(t, err == nil && strings.Contains(string(said), version), version, string(said), err)
-	}
-}
+func TestFromTheFirstReleaseAndBack(t *testing.T) { upgradeAndBack(t, first.Binaries) }
+func TestFromLevel2AndBack(t *testing.T)          { upgradeAndBack(t, level2.Binaries) }
+func TestFromTheLastReleaseAndBack(t *testing.T)  { upgradeAndBack(t, last.Binaries) }
 
 // Nobody misses anything while clients write through all hosts, and each host gets another release as the manual says.
 func upgradeAndBack(t *testing.T, former e2e.Binaries) {
@@ -135,7 +112,7 @@ func TestTransactionsNeedThisRelease(t *testing.T) {
 		}
 		c.Close()
 	})
-	old, now := filepath.Dir(released.Doozerd), filepath.Dir(present.Doozerd)
+	old, now := filepath.Dir(first.Doozerd), filepath.Dir(present.Doozerd)
 	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3`, old))
 	for n := 1; n < hosts; n++ {
 		sh(t, c, fmt.Sprintf("move %d %s", n, now)+untilNext(t, c.Addr(n)))

@@ -13,22 +13,41 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
-	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 )
 
-// secondRelease is the earlier of the two commits that report the version 1.2.0.
-const secondRelease = "ec746590558806d6127f244fdbace0f30977479f"
+// make upgrades runs the tests whose names begin with TestOlder. make test-slow has run all others.
 
-var second e2e.Binaries
+// second is the earlier of the two commits that report the version 1.2.0.
+var second = named("1.2.0-early")
 
-func init() { releases[secondRelease] = &second }
+// older has the releases after 1.3.0, without the last one.
+var older = releases[slices.Index(releases, level3)+1 : len(releases)-1]
 
-func TestFromTheSecondReleaseAndBack(t *testing.T) { upgradeAndBack(t, second) }
+func init() { needed = releases }
+
+func TestOlderSecondReleaseAndBack(t *testing.T) { upgradeAndBack(t, second.Binaries) }
+
+func TestOlderReleasesAndBack(t *testing.T) {
+	t.Parallel()
+	for _, r := range older {
+		t.Run(r.name, func(t *testing.T) {
+			checkVersion(t, r)
+			upgradeAndBack(t, r.Binaries)
+		})
+	}
+}
+
+func TestOlderReleasesOnFiveDurableHosts(t *testing.T) {
+	t.Parallel()
+	for _, r := range older {
+		t.Run(r.name, func(t *testing.T) { upgradeFiveAndBack(t, r.Binaries) })
+	}
+}
 
 // The second release knows no times of files, and passes those of other members on. So no two hosts ever show different times. Once the last
 // host has this release, all of them know each new one.
-func TestTimesOfFilesDuringAnUpgrade(t *testing.T) {
+func TestOlderReleasePassesTimesOfFilesOn(t *testing.T) {
 	c, err := cluster.New(present, cluster.Options{Hosts: hosts})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() {
