@@ -81,6 +81,25 @@ func TestWhichReportsCount(t *testing.T) {
 	assert.Equal(t, int64(7), m.StoredHere())
 }
 
+func TestIdleDiskRepeatsNoReport(t *testing.T) {
+	m := newDurableMember()
+	receivers := func(rev int64) string {
+		m.sent = nil
+		m.report("a", rev)
+		return m.receiversOf(codec.Confirmed)
+	}
+	assert.Equal(t, "BCD", receivers(m.Applied()), "the host has confirmed no round")
+	assert.T(t, m.isConfirmedBy("b"))
+	assert.Equal(t, "", receivers(m.Applied()))
+	pulse := m.set(pulsePath, "1")
+	assert.Equal(t, "", receivers(pulse))
+	own, _ := m.confirmation(1)
+	assert.Equal(t, pulse, own.Stored)
+	change := m.set("/x", "1")
+	assert.Equal(t, "BCD", receivers(change))
+	assert.Equal(t, "", receivers(change))
+}
+
 func TestReportsOfStrangersLeaveRoomForListedDisks(t *testing.T) {
 	m := newMember()
 	rev := m.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
