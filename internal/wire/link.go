@@ -41,6 +41,7 @@ const (
 	PeerData      = 1 // the body of a frame follows
 	PeerHeartbeat = 2 // nothing does: there was nothing to send
 	PeerFarewell  = 3 // nothing does: the sender is going to close the link
+	PeerRepeat    = 4 // a position and a length follow, and a body without those bytes, which the previous body has
 )
 
 // ErrHandshake reports a message of a handshake that is none.

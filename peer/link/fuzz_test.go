@@ -30,7 +30,7 @@ func (c *script) RemoteAddr() net.Addr             { return new(net.TCPAddr) }
 
 // said returns the bytes of a dialer that completes the handshake of a process without a secret, and then sends
 // frames.
-func said(f *testing.F, frames ...[]byte) []byte {
+func said(f testing.TB, frames ...[]byte) []byte {
 	c := testConfig("A", "a:1")
 	conn := &script{}
 	h := newHandshake(&c, conn, conn)
@@ -47,9 +47,10 @@ func said(f *testing.F, frames ...[]byte) []byte {
 }
 
 // Arbitrary bytes arrive on an accepted connection. The transport must not panic, must not accept a process
-// without the secret, and must not pass on more than was sent.
+// without the secret, and must not pass on more than was sent or repeated.
 func FuzzAccepted(f *testing.F) {
 	f.Add(said(f, []byte("frame"), nil))
+	f.Add(appendFrame(said(f, []byte("frame")), wire.PeerRepeat, []byte{1, 3, 'g'}, 0))
 	f.Add(said(f)[:20])
 	f.Add(append(said(f), 0, 0, 0, 1, wire.PeerHeartbeat, 0, 0, 0, 1, wire.PeerFarewell))
 	f.Add(append(said(f), 0x80, 0, 0, 0))
@@ -65,7 +66,7 @@ func FuzzAccepted(f *testing.F) {
 			assert.Equal(t, nil, err)
 			tr.ServePeer(&script{in: bytes.NewReader(in)}, []byte(wire.PeerPreface))
 			tr.Close()
-			assert.T(t, size <= len(in) && (secret == "" || count == 0), count, size)
+			assert.T(t, size <= len(in)+max(count-1, 0)*maxRunEnd && (secret == "" || count == 0), count, size)
 		}
 	})
 }

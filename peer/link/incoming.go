@@ -134,6 +134,7 @@ func (t *Transport) receive(in *incoming, s *session, source io.Reader) error {
 		reader.arriving = func() { h.Arriving(s.other) }
 	}
 	frames := wire.NewReader(reader, wire.MaxFrame)
+	var repeats repeater
 	for {
 		reader.ofFrame = 0
 		sealed, err := frames.Next()
@@ -151,14 +152,18 @@ func (t *Transport) receive(in *incoming, s *session, source io.Reader) error {
 			return fmt.Errorf("%w: a frame without a kind", ErrProtocol)
 		case frame[0] == wire.PeerFarewell:
 			return errFarewell
-		case frame[0] != wire.PeerData:
+		case frame[0] != wire.PeerData && frame[0] != wire.PeerRepeat:
 			continue
+		}
+		body, err := repeats.body(frame)
+		if err != nil {
+			return err
 		}
 		if own := t.config.Cluster(); own != s.own && differ(own, s.other.Cluster) {
 			return fmt.Errorf("%w: %q, here %q", ErrCluster, s.other.Cluster, own)
 		}
 		t.counts.received.Add(1)
-		t.handler.Receive(s.other, frame[kindBytes:])
+		t.handler.Receive(s.other, body)
 	}
 }
 

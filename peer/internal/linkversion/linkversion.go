@@ -12,6 +12,7 @@ const (
 	Release14    = 5 // administrators and the ids of users
 	Release15    = 6 // barriers of observers, and the collector's announcements of commits
 	Bulk         = 7 // release 1.6.0: the bulk connection, and offers of large batches
+	Repeat       = 8 // release 1.14.0: frames that omit what the previous frame had
 
-	Newest = Bulk
+	Newest = Repeat
 )
