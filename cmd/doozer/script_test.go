@@ -47,6 +47,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv("INVOCATION_ID") == "1" { // a script plays systemd, maybe on a busy machine
 		leased.SameTerm = 2 * time.Second
 	}
+	if program := os.Getenv("WITNESS"); program != "" {
+		leased.WitnessProgram = func() string { return program }
+	}
 	testscript.Main(m, programs)
 }
 

@@ -67,6 +67,7 @@ func receive[T any](r *bufio.Reader, read func(*bufio.Reader) (T, error)) <-chan
 // A report is a line from the watchdog to doozer: one of these words, and for some a number or the names of processes.
 const (
 	reportReady     = "ready"     // the job has this process group
+	reportNoWitness = "nowitness" // the witness has not started, for this reason
 	reportStarted   = "started"   // the command has this id
 	reportFailed    = "failed"    // the start of the command, with this errno
 	reportState     = "state"     // the command was stopped or has ended, with this status of wait(2)
