@@ -7,6 +7,7 @@ toolchain go1.27.3
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/bmizerany/assert v0.0.0-20160611221934-b7ed37b82869
+	github.com/go-zookeeper/zk v1.0.4
 	github.com/ha/doozerd v0.0.0-00010101000000-000000000000
 	go.etcd.io/etcd/api/v3 v3.7.5
 	go.etcd.io/etcd/client/v3 v3.7.5

@@ -62,6 +62,17 @@ func withBothLANs(r *report.Run, disks []time.Duration, do func(ours, theirs lan
 	})
 }
 
+// withBaselineLAN is withBothLANs with another commit in place of etcd.
+func withBaselineLAN(r *report.Run, disks []time.Duration, do func(ours, theirs lan) error) error {
+	old, err := baselinePrograms()
+	if err != nil {
+		return err
+	}
+	return withLAN(r.Bins, "launchDoozerd", disks, func(ours lan) error {
+		return withLAN(old, "launchDoozerd", disks, func(theirs lan) error { return do(ours, theirs) })
+	})
+}
+
 // measureSlowDisks compares the latency of writes on disks whose fsync takes milliseconds.
 func measureSlowDisks(r *report.Run) error {
 	if !haveEtcd() {
@@ -125,11 +136,15 @@ const idleSpan = 5 * time.Second
 
 // measureIdle counts the bytes of all IP packets that the hosts of an idle cluster send.
 func measureIdle(r *report.Run) error {
-	if !haveEtcd() {
+	if !haveControl(r) {
 		return nil
 	}
+	withBoth := withBothLANs
+	if *baseline != "" {
+		withBoth = withBaselineLAN
+	}
 	for _, hosts := range []int{3, sevenHosts} {
-		err := withBothLANs(r, equalDisks(hosts, time.Millisecond), func(ours, theirs lan) error {
+		err := withBoth(r, equalDisks(hosts, time.Millisecond), func(ours, theirs lan) error {
 			const gigabytesADay = float64(24*time.Hour/idleSpan) / 1e9
 			traffic := report.Comparison{What: "idle traffic a day, " + counted(hosts, "host"), Unit: "GB"}
 			time.Sleep(settleTime)

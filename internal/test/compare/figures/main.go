@@ -25,6 +25,7 @@ import (
 )
 
 var parts = []report.Part{
+	{Name: "zookeeper", Title: "Clusters: durable writes beside ZooKeeper", Measure: measureZooKeeper},
 	{Name: "etcd", Title: "Clusters: three nodes beside three of etcd", Measure: measureEtcd},
 	{Name: "etcdclients", Title: "Clusters: clients of etcd, at three nodes and at three of etcd", Measure: measureEtcdClients},
 	{Name: "keys", Title: "Clusters: CPU time of three nodes for requests of etcd's client, beside etcd", Measure: measureKeys},

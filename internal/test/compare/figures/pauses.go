@@ -29,16 +29,21 @@ type deadHost struct {
 var deadHosts = []deadHost{{"the leader's host dies", true}, {"a follower's host dies", false}}
 
 func measurePauses(r *report.Run) error {
-	if !haveEtcd() {
+	if !haveControl(r) {
 		return nil
 	}
 	if !cluster.HaveHosts() {
 		return errors.New("dead hosts need network namespaces, which this process cannot make")
 	}
+	kinds := electors
+	if *baseline != "" {
+		kinds[1] = kinds[0]
+		kinds[1].name = baselineName
+	}
 	for _, dead := range deadHosts {
 		var pauses [2][]float64
 		for round := range rounds {
-			for which, kind := range electors {
+			for which, kind := range kinds {
 				err := kind.withSite(r, faults.Spec{Size: servers}, func(s *faults.Site) error {
 					pause, err := dead.measure(s, kind, round)
 					pauses[which] = append(pauses[which], milliseconds(pause))

@@ -68,7 +68,7 @@ func chart(document string) string {
 			heading = strings.TrimSpace(title)
 		}
 		row := comparisonRow.FindStringSubmatch(line)
-		if row == nil {
+		if row == nil || strings.Contains(heading, "ZooKeeper") { // the legend names etcd
 			continue
 		}
 		if heading != drawn {
