@@ -187,7 +187,11 @@ func TestMirrorOfAFollowerEqualsTheTree(t *testing.T) { testMirrors(t, 40, 10) }
 
 func TestMirrorOfLargeFilesEqualsTheTree(t *testing.T) {
 	need.Slow(t)
-	testMirrors(t, 15, 1<<20)
+	seeds := uint64(15)
+	if testing.Short() { // with the race detector, each seed takes over ten seconds
+		seeds = 1
+	}
+	testMirrors(t, seeds, 1<<20)
 }
 
 func testMirrors(t *testing.T, seeds uint64, maxSize int) {

@@ -142,7 +142,7 @@ type stateKey struct{}
 // setup also keeps the race detector from delaying the end of each program by a second. JOURNAL is a journal of version 1.
 // TTY has files for ttyin and ttyout. testscript needs some input for a terminal, and eof has no echo that could split the output.
 func setup(e *testscript.Env) error {
-	e.Setenv("GORACE", "atexit_sleep_ms=0")
+	e.Setenv("GORACE", e2e.RaceOptions())
 	journal, err := filepath.Abs("../../internal/journal/testdata/version1")
 	if err != nil {
 		return err

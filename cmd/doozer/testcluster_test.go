@@ -114,7 +114,7 @@ func (c *testCluster) mustRun(lines ...string) (last string) {
 // paste runs a line in a shell whose DOOZER_URI names the cluster.
 func (c *testCluster) paste(line string) {
 	sh := exec.CommandContext(c.t.Context(), "sh", "-c", line)
-	sh.Env = []string{"PATH=" + os.Getenv("PATH"), uriVariable + "=" + c.addr, "GORACE=atexit_sleep_ms=0"}
+	sh.Env = []string{"PATH=" + os.Getenv("PATH"), uriVariable + "=" + c.addr, "GORACE=" + e2e.RaceOptions()}
 	output, err := sh.CombinedOutput()
 	assert.T(c.t, err == nil, line, string(output))
 }

@@ -55,7 +55,7 @@ var attacks = []attack{
 func TestHostileClients(t *testing.T) {
 	need.Slow(t)
 	largest := int64(400 << 20)
-	if racedPrograms() != nil {
+	if isRaced() {
 		largest *= 5 // the detector's own memory
 	}
 	for _, a := range attacks {

@@ -45,7 +45,7 @@ var largeValue = bytes.Repeat([]byte("v"), 500_000)
 // cappedBins returns programs whose doozerd cannot allocate more than limit bytes.
 func cappedBins(t *testing.T, limit int) Binaries {
 	plain := bins
-	if len(racedPrograms()) > 0 { // the race detector alone needs more than the limit
+	if isRaced() { // the race detector alone needs more than the limit
 		var err error
 		plain, err = Build(t.TempDir())
 		assert.Equal(t, nil, err)

@@ -16,7 +16,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,16 +33,16 @@ type Binaries struct {
 	Doozer  string
 }
 
-// Build builds both programs into dir, those in raced with the race detector. It must run inside the module. go run, unlike go build, links a
-// program only once for all packages that test it.
-func Build(dir string, raced ...string) (Binaries, error) {
+// Build builds both programs into dir, with the race detector if [isRaced]. It must run inside the module. go run, unlike go build,
+// links a program only once for all packages that test it.
+func Build(dir string) (Binaries, error) {
 	built := Binaries{Doozerd: filepath.Join(dir, "doozerd"), Doozer: filepath.Join(dir, "doozer")}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Binaries{}, err
 	}
 	for _, program := range []string{built.Doozerd, built.Doozer} {
 		args := []string{"run", "-exec", "cp"}
-		race := slices.Contains(raced, filepath.Base(program))
+		race := isRaced()
 		if race {
 			args = append(args, "-race")
 		}
@@ -66,7 +65,7 @@ func WithPrograms(do func(Binaries) error) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	bins, err := Build(dir, racedPrograms()...)
+	bins, err := Build(dir)
 	if err != nil {
 		return err
 	}
@@ -107,7 +106,7 @@ func (b Binaries) Start(o Options) (*Node, error) {
 		lastCopy: make(chan struct{}),
 	}
 	// Built with the race detector, a program sleeps for a second at its end.
-	n.cmd.Env = append(append(Environ(), "GORACE=atexit_sleep_ms=0"), o.Env...)
+	n.cmd.Env = append(Environ(), o.Env...)
 	n.cmd.Dir, n.cmd.Stdout = o.Dir, &n.stdout
 	pipe, err := n.cmd.StderrPipe()
 	if err != nil {
@@ -137,8 +136,12 @@ func Environ() []string {
 			env = append(env, e)
 		}
 	}
-	return env
+	return append(env, "GORACE="+RaceOptions())
 }
+
+// RaceOptions returns GORACE for the programs of a test. By default, the detector delays each exit by a second. make race
+// adds a path for the reports, so that none is lost if a test kills a program or ignores its output.
+func RaceOptions() string { return "atexit_sleep_ms=0 " + os.Getenv("GORACE") }
 
 // Serving is the log record by which a node says that it serves.
 type Serving struct {

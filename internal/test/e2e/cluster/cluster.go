@@ -116,7 +116,6 @@ func (c *Cluster) Sh(script string) (string, error) {
 	cmd.Dir = c.dir
 	cmd.Env = append(append(e2e.Environ(), c.Env...),
 		"net="+c.net, "yard="+c.prefix, "dir="+c.dir, fmt.Sprint("founders=", c.Founders), fmt.Sprint("patience=", e2e.Patience.Seconds()),
-		"GORACE=atexit_sleep_ms=0",
 		"PATH="+filepath.Dir(c.bins.Doozerd)+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	if c.Flags != "" {
 		cmd.Env = append(cmd.Env, "flags="+c.Flags)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -19,8 +20,18 @@ import (
 type programs struct {
 	top, work string
 	overlay   string
-	simulated []string          // the packages of the simulation, by their paths in the module
-	tests     map[string]string // the programs that were built so far, by package
+	simulated []string // the packages of the simulation, by their paths in the module
+
+	tests    memo[string, string]       // the test programs, by package
+	controls memo[check, time.Duration] // how long each check takes to pass without a mutation
+}
+
+// A memo computes the result for each key once, also if several goroutines ask for it.
+type memo[K comparable, V any] struct{ results sync.Map }
+
+func (m *memo[K, V]) get(key K, compute func(K) (V, error)) (V, error) {
+	result, _ := m.results.LoadOrStore(key, sync.OnceValues(func() (V, error) { return compute(key) }))
+	return result.(func() (V, error))()
 }
 
 const (
@@ -40,7 +51,7 @@ func buildPrograms(top, work string) (*programs, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &programs{top: top, work: work, overlay: filepath.Join(work, "overlay.json"), tests: map[string]string{}}
+	p := &programs{top: top, work: work, overlay: filepath.Join(work, "overlay.json")}
 	if err := p.writeOverlay(); err != nil {
 		return nil, err
 	}
@@ -110,18 +121,26 @@ func (p *programs) try(m mutant, last check, clusters int) (by check, failure st
 
 // notices returns how a check fails with a mutant, or "". It is an error if the check fails without the mutant.
 func (p *programs) notices(c check, m mutant) (failure string, err error) {
-	if err := p.buildTests(c.pkg); err != nil {
-		return "", err
-	}
-	begun := time.Now()
-	without, err := p.failureOf(c, original, patience)
-	if without != "" {
-		err = fmt.Errorf("%v: %w: %s", c, errFailsWithout, without)
-	}
+	took, err := p.controls.get(c, p.runControl)
 	if err != nil {
 		return "", err
 	}
-	return p.failureOf(c, m, leastTimeout+slowdown*time.Since(begun))
+	return p.failureOf(c, m, leastTimeout+slowdown*took)
+}
+
+// runControl runs a check without a mutation, and returns the time that the check took.
+func (p *programs) runControl(c check) (time.Duration, error) {
+	if c.pkg != "" { // the compiler's time must not count
+		if _, err := p.tests.get(c.pkg, p.buildTests); err != nil {
+			return 0, err
+		}
+	}
+	begun := time.Now()
+	failure, err := p.failureOf(c, original, patience)
+	if failure != "" {
+		err = fmt.Errorf("%v: %w: %s", c, errFailsWithout, failure)
+	}
+	return time.Since(begun), err
 }
 
 var (
@@ -195,24 +214,19 @@ func (p *programs) firstFailedSeed(m mutant, args ...string) (seed uint64, failu
 	return seed, failed[2], err
 }
 
-// buildTests builds the tests of a package once. pkg is "" for a seed.
-func (p *programs) buildTests(pkg string) error {
-	if pkg == "" || p.tests[pkg] != "" {
-		return nil
-	}
+// buildTests builds the tests of a package, and returns the program.
+func (p *programs) buildTests(pkg string) (string, error) {
 	program := filepath.Join(p.work, strings.ReplaceAll(pkg, "/", "_")+".test")
-	if _, err := p.goCommand("test", "-c", "-vet=off", "-o", program, "./"+pkg); err != nil {
-		return err
-	}
-	p.tests[pkg] = program
-	return nil
+	_, err := p.goCommand("test", "-c", "-vet=off", "-o", program, "./"+pkg)
+	return program, err
 }
 
 func (p *programs) firstFailedTest(m mutant, pkg string, args ...string) (name string, err error) {
-	if err := p.buildTests(pkg); err != nil {
+	program, err := p.tests.get(pkg, p.buildTests)
+	if err != nil {
 		return "", err
 	}
-	out, err := p.run(m, pkg, p.tests[pkg], args...)
+	out, err := p.run(m, pkg, program, args...)
 	failed := failedTest.FindStringSubmatch(out)
 	if failed == nil {
 		return "", err

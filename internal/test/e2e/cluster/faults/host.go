@@ -169,7 +169,6 @@ func (s *Site) spawn(n int, v *service) {
 	p := &process{cmd: s.Cluster.Command(n, args[0], args[1:]...), ended: make(chan struct{})}
 	p.cmd.Stderr = h.log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupt at the terminal is no fault
-	p.cmd.Env = append(p.cmd.Env, "GORACE=atexit_sleep_ms=0")
 	if s.Secrets {
 		p.cmd.Env = append(p.cmd.Env, "DOOZER_RWSECRET="+adminSecret, "DOOZER_ROSECRET="+readSecret)
 	}

@@ -383,7 +383,7 @@ func (s *Site) command(ctx context.Context, token string, args ...string) *exec.
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = s.Dir
-	cmd.Env = append(e2e.Environ(), "DOOZER_URI="+uri, "DOOZER_TLSCA="+s.Cluster.Authority(), "GORACE=atexit_sleep_ms=0",
+	cmd.Env = append(e2e.Environ(), "DOOZER_URI="+uri, "DOOZER_TLSCA="+s.Cluster.Authority(),
 		"ETCDCTL_ENDPOINTS="+strings.Join(endpoints, ","), "no_proxy=*", "NO_PROXY=*")
 	return cmd
 }
