@@ -156,6 +156,16 @@ func (r *Rights) MarkSession(node backend.Node, id string, done func(error)) {
 	node.MarkSessionAs(&r.envelope, id, done)
 }
 
+// IsRestricted reports whether an envelope is that of a user who is no administrator in tree. The envelope may be nil.
+// If tree is outdated and the user is no administrator any more, the permit makes the write fail.
+func IsRestricted(tree *store.Snapshot, by *store.Envelope) bool {
+	if by == nil || by.Permit == (store.Permit{}) {
+		return false
+	}
+	user := newAccount(tree, by.Permit.Path)
+	return user == nil || !user.IsAdmin()
+}
+
 // mayHaveSessionsAt refuses users at a node that ignores envelopes: their sessions would have no owner there.
 func (r *Rights) mayHaveSessionsAt(node backend.Node) bool {
 	return r.IsAdmin() || node.Has(backend.UserSessions)
