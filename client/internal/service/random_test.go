@@ -1,0 +1,206 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/test/need"
+)
+
+// patience is how long the test waits for what must happen.
+const patience = time.Minute
+
+// TestBusyServices runs services through broken connections, late requests and restarts, and checks the promises of locks
+// and watches. SEEDS=N runs the seeds 1 to N, as many at a time as -parallel allows, and SEED=N runs one. A seed fixes the
+// faults and the random numbers, but not which goroutine draws which number.
+func TestBusyServices(t *testing.T) {
+	need.Long(t)
+	first := number(t, "SEED", 1)
+	t.Run("seed", func(t *testing.T) {
+		for seed := first; seed < first+number(t, "SEEDS", 1); seed++ {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				t.Parallel()
+				runSeed(t, seed)
+			})
+		}
+	})
+	await(t, "the goroutines of closed clients to end", func() bool {
+		stacks := make([]byte, 16<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		return !strings.Contains(string(stacks), "doozerd/client.")
+	})
+}
+
+func number(t *testing.T, variable string, fallback uint64) uint64 {
+	text := os.Getenv(variable)
+	if text == "" {
+		return fallback
+	}
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		t.Fatalf("%s: %v", variable, err)
+	}
+	return n
+}
+
+// await polls, because most of these conditions have no event.
+func await(t *testing.T, what string, isDone func() bool) {
+	t.Helper()
+	poll := time.NewTicker(20 * time.Millisecond)
+	defer poll.Stop()
+	for end := time.Now().Add(patience); !isDone(); <-poll.C {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
+// dice are random numbers for any goroutine.
+type dice struct {
+	mu   sync.Mutex
+	rand *rand.Rand
+}
+
+func newDice(seed, stream uint64) *dice { return &dice{rand: rand.New(rand.NewPCG(seed, stream))} }
+
+func (d *dice) intN(n int) int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.rand.IntN(n)
+}
+
+func (d *dice) oneIn(n int) bool { return d.intN(n) == 0 }
+func (d *dice) float() float64   { return float64(d.intN(1000)) / 1000 }
+
+func (d *dice) duration(limit time.Duration) time.Duration {
+	return time.Duration(d.float() * float64(limit))
+}
+
+// A run is the test of one seed.
+type run struct {
+	t       *testing.T
+	ctx     context.Context // ends when the services stop writing and locking
+	dice    *dice
+	network *network
+	ledger  *ledger
+
+	faultEnd atomic.Pointer[context.Context] // ends when the services have recovered from the next fault
+
+	// Only the goroutine of the test uses these.
+	cluster   *cluster
+	histories [][]client.Event // of the earlier clusters
+}
+
+// lastPath is written after all faults. A watch that never yields it has gone silent.
+const lastPath = "/data/last"
+
+func runSeed(t *testing.T, seed uint64) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r := &run{t: t, ctx: ctx, dice: newDice(seed, 1), ledger: &ledger{forbidden: map[string]bool{}}, cluster: startCluster(t)}
+	r.network = &network{dice: newDice(seed, 2), targets: r.cluster.targets(), open: map[net.Conn]bool{}}
+	r.faultEnd.Store(&ctx)
+
+	var clients []*client.Client
+	var workers, watchers sync.WaitGroup
+	var watching atomic.Int64
+	closeClients := func() {
+		for _, c := range clients {
+			c.Close()
+		}
+		workers.Wait()
+		watchers.Wait()
+		r.network.relays.Wait()
+	}
+	t.Cleanup(closeClients)
+	for range 3 {
+		s := &service{run: r, client: r.dial()}
+		clients = append(clients, s.client)
+		for _, step := range []func([]byte){s.write, s.elect, s.elect, s.elect, s.elect, s.tryTogether} {
+			workers.Go(func() {
+				for buffer := make([]byte, 32); ctx.Err() == nil; {
+					step(buffer)
+				}
+			})
+		}
+		for name := range watchKinds {
+			watching.Add(1)
+			watchers.Go(func() {
+				defer watching.Add(-1)
+				s.watch(name)
+			})
+		}
+	}
+
+	r.injectFaults(newDice(seed, 3))
+	r.network.heal()
+	stop()
+	workers.Wait()
+	await(t, "the last file of a lock to go, while the sessions live", func() bool { return !r.cluster.hasFiles("/lock/**") })
+	await(t, "each watch to yield the last change", func() bool {
+		r.cluster.set(lastPath, "")
+		return watching.Load() == 0
+	})
+	closeClients()
+	r.ledger.check(t, append(r.histories, r.cluster.history()))
+	await(t, "the watches of closed clients to end", r.cluster.hasNoWatches)
+	t.Logf("%d locks, %d calls without a connection, %d loops, %d cuts, %d late requests",
+		r.ledger.taken(), len(r.ledger.forbidden), len(r.ledger.loops), r.network.cuts.Load(), r.network.delayed.Load())
+}
+
+func (r *run) dial() (c *client.Client) {
+	config := client.Config{Addrs: addrs, DialFunc: r.network.dial, Rand: r.dice.float, MaxBackoff: 100 * time.Millisecond}
+	await(r.t, "a connection", func() bool {
+		c, _ = client.DialConfig(r.ctx, config)
+		return c != nil
+	})
+	return c
+}
+
+// injectFaults injects each fault twice. After each, the services must take locks again.
+func (r *run) injectFaults(d *dice) {
+	faults := []func(){
+		func() { time.Sleep(200*time.Millisecond + d.duration(400*time.Millisecond)) },
+		func() { r.cluster.restartNode() },
+		r.restartEmpty,
+	}
+	for range 2 {
+		for _, i := range d.rand.Perm(len(faults)) {
+			recovery, recovered := context.WithCancel(r.ctx)
+			r.faultEnd.Store(&recovery)
+			time.Sleep(500*time.Millisecond + d.duration(500*time.Millisecond))
+			r.network.fail()
+			faults[i]()
+			r.network.resume(r.cluster.targets())
+			enough := r.ledger.taken() + 20
+			await(r.t, "the services to take locks again", func() bool { return r.ledger.taken() >= enough })
+			recovered()
+		}
+	}
+}
+
+func (r *run) restartEmpty() {
+	r.histories = append(r.histories, r.cluster.history())
+	r.cluster.stop()
+	r.cluster = startCluster(r.t)
+}
+
+// outlastFault returns when the services have recovered from the next fault. They may need the caller's lock for that, so
+// it waits for two seconds at most.
+func (r *run) outlastFault() {
+	select {
+	case <-(*r.faultEnd.Load()).Done():
+	case <-time.After(2 * time.Second):
+	}
+}
