@@ -46,6 +46,19 @@ func (cl *call) wait(ctx context.Context) (*wire.Response, error) {
 	return cl.resp, cl.err
 }
 
+// waitIfSent is wait for a request whose outcome matters even after the end of ctx. That end only keeps the request from
+// being sent. Once it is sent, waitIfSent waits until patience ends.
+func (cl *call) waitIfSent(ctx, patience context.Context) (*wire.Response, error) {
+	select {
+	case <-cl.done:
+	case <-ctx.Done():
+		if cl.cn.withdraw(cl) {
+			return nil, ctx.Err()
+		}
+	}
+	return cl.wait(patience)
+}
+
 func (cl *call) complete(resp *wire.Response, err error) {
 	cl.resp, cl.err = resp, err
 	close(cl.done)

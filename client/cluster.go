@@ -25,11 +25,16 @@ func (c *Client) isFromBeforeLeap(rev int64, resp *wire.Response) bool {
 }
 
 // StartOver lets the client connect to another cluster after [ErrNewCluster]. The program must
-// forget all revs that it holds.
+// forget all revs that it holds. Calls, loops and sessions that began before StartOver send nothing to
+// that cluster: they end with ErrNewCluster, or sessions with [ErrNoSession].
 func (c *Client) StartOver() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.anyCluster = c.current.Load() == nil // a connected client keeps its cluster
+	if c.anyCluster || c.current.Load() != nil { // a connected client keeps its cluster
+		return
+	}
+	c.anyCluster = true
+	c.generation.Add(1)
 }
 
 // requiredRev returns the rev that a server must reach before the client sends it requests. The
@@ -47,12 +52,15 @@ func (c *Client) requiredRev(id string, rev int64) (seen int64, ours bool) {
 	return seen, id == "" || c.clusterID == "" || crossesLeap(seen, rev)
 }
 
-// joinCluster adopts the cluster and the rev of the server that the client is connecting to.
-func (c *Client) joinCluster(id string, rev int64) {
+// joinCluster adopts the cluster and the rev of the server that the client is connecting to. It returns the
+// generation in which the client has joined that cluster.
+func (c *Client) joinCluster(id string, rev int64) generation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.anyCluster || id == c.clusterID {
 		rev = max(rev, c.seenRev.Load())
+	} else {
+		c.joinedIn = c.generation.Load()
 	}
 	c.seenRev.Store(rev)
 	if c.anyCluster || id != "" {
@@ -60,6 +68,7 @@ func (c *Client) joinCluster(id string, rev int64) {
 	}
 	c.anyCluster = false
 	c.recheckCluster.Store(false)
+	return c.joinedIn
 }
 
 // forgetCluster is called when revs leap: the server may now belong to a new cluster.

@@ -16,7 +16,8 @@ import (
 
 // maxAbandoned limits the requests of one connection that nobody waits for any more and that have
 // no response yet. Beyond it the client closes the connection, which releases them on both sides.
-const maxAbandoned = 1 << 14
+// A cancelled wait counts twice, with its CANCEL, and by default a server allows 1 << 14 waits.
+const maxAbandoned = 1 << 16
 
 var (
 	errConnClosed    = errors.New("connection is not in use any more")
@@ -37,6 +38,7 @@ type conn struct {
 	// only once it is known that the server belongs to the client's cluster.
 	noteRev     func(rev int64)
 	sameCluster atomic.Bool
+	joinedIn    generation // earlier ones are of another cluster; set before sameCluster
 
 	applied *bool // of each request: see Config.Uncommitted
 
@@ -224,6 +226,17 @@ func (cn *conn) abandon(cl *call) bool {
 	} else if cl.sent && cl.mayBlock {
 		cn.sendAndForget(cancelOf(cl))
 	}
+	return true
+}
+
+// withdraw abandons a call of which nothing was written yet, and reports whether it did.
+func (cn *conn) withdraw(cl *call) bool {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	if cn.calls[cl.tag] != cl || cl.abandoned || cl.sent {
+		return false
+	}
+	cn.abandonLocked(cl)
 	return true
 }
 

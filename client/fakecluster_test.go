@@ -147,6 +147,7 @@ func (cl *cluster) answer(addr string, p *remote) {
 		switch {
 		case f.ignored:
 		case f.response != nil:
+			time.Sleep(f.delay) // on the fake clock
 			p.send(r, f.response)
 		case f.hangUp && f.delay == 0:
 			cl.apply(r)

@@ -28,6 +28,7 @@ import (
 // [Client.StartOver] and Follow.
 func (c *Client) Follow(ctx context.Context, glob string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
+		ctx := c.inOneCluster(ctx)
 		f := follower{c: c, glob: glob, revs: map[string]int64{}, yield: yield}
 		err := f.follow(ctx)
 		for isGap(err) || c.pauseForRestart(ctx, err) {

@@ -76,7 +76,7 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, 
 			if s, ok := queue.take(); ok {
 				asked++
 				if q.unused == nil {
-					asking.Go(func() { deliver(ctx, c.ask(ctx, s, q.request()), answers) })
+					asking.Go(func() { deliver(ctx, c.ask(ctx, ctx, s, q.request()), answers) })
 				} else if !c.background(func() { c.askToTheEnd(ctx, s, q, answers) }) {
 					return ownServer, ErrClosed
 				}
@@ -120,12 +120,12 @@ func deliver(ctx context.Context, a reply, to chan<- reply) bool {
 	}
 }
 
-// askToTheEnd asks a server, and goes on for lateAnswer when ctx has ended.
+// askToTheEnd asks a server. If ctx ends after the request was sent, it waits for lateAnswer more.
 func (c *Client) askToTheEnd(ctx context.Context, s endpoint, q hedgedRequest, answers chan<- reply) {
 	longer, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lateAnswer, cancel) })()
-	if a := c.ask(longer, s, q.request()); !deliver(ctx, a, answers) {
+	if a := c.ask(ctx, longer, s, q.request()); !deliver(ctx, a, answers) {
 		q.unused(a)
 	}
 }
@@ -169,24 +169,31 @@ func (q *voterQueue) requeue(s endpoint, fault error) bool {
 	return false
 }
 
-// ask sends a request to a server, which may be ownServer.
-func (c *Client) ask(ctx context.Context, s endpoint, r *wire.Request) reply {
+// ask sends a request to a server, which may be ownServer. For patience, see doPatiently.
+func (c *Client) ask(ctx, patience context.Context, s endpoint, r *wire.Request) reply {
 	if s == ownServer {
 		a := reply{req: r, sent: c.now()}
-		a.resp, a.err = c.do(ctx, r)
+		a.resp, a.err = c.doPatiently(ctx, patience, r)
 		return a
 	}
-	return c.askOther(ctx, s, r)
+	return c.askOther(ctx, patience, s, r)
 }
 
-func (c *Client) askOn(ctx context.Context, cn *conn, r *wire.Request) reply {
+func (c *Client) askOn(ctx, patience context.Context, cn *conn, r *wire.Request) reply {
 	a := reply{req: r, endpoint: cn.endpoint, sent: c.now()}
+	if ctx.Err() != nil {
+		a.err = ctx.Err()
+		return a
+	}
 	cl, err := cn.start(r, false)
 	if err != nil {
 		a.err = err
 		return a
 	}
-	a.resp, a.err = awaitResponse(ctx, cl)
+	a.resp, a.err = cl.waitIfSent(ctx, patience)
+	if a.err == nil {
+		a.err = responseError(a.resp)
+	}
 	a.left = cl.sent
 	return a
 }

@@ -43,6 +43,7 @@ func (c *Client) Getdir(ctx context.Context, dir string, rev int64) iter.Seq2[st
 
 // list yields the entries from offset 0 until the server responds RANGE.
 func (c *Client) list(ctx context.Context, verb wire.Request_Verb, path string, rev int64, yield func(*wire.Response, error) bool) {
+	ctx = c.inOneCluster(ctx)
 	if rev == Now {
 		var err error
 		if rev, err = c.Rev(ctx); err != nil {

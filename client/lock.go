@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -27,12 +29,14 @@ type Lock struct {
 //
 // Lock waits through every error for which [IsTemporary] is true, as long as the session lives. If ctx ends first, the
 // session leaves the queue.
+//
+// Lock fails if the session has too many files: see "Many locks" in doc/go.md.
 func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
 	return s.lock(ctx, path, []byte(s.cfg.Owner), true)
 }
 
-// TryLock is like [Session.Lock], but fails with [ErrLocked] if the lock is held, even by this session. It does not
-// join the queue, so it may get a newly released lock ahead of the waiting sessions.
+// TryLock is like [Session.Lock], but fails with [ErrLocked] if the lock is held, or if another call of this session is
+// taking it. It does not join the queue, so it may get a newly released lock ahead of the waiting sessions.
 func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 	return s.lock(ctx, path, []byte(s.cfg.Owner), false)
 }
@@ -75,7 +79,8 @@ func (s *Session) lock(ctx context.Context, path string, body []byte, wait bool)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	attempt, giveUp := context.WithCancel(s.ctx)
+	body = bytes.Clone(body) // the attempt and the clean-up may outlast the call
+	attempt, giveUp := context.WithCancel(s.inOwnCluster(s.ctx))
 	locked := make(chan *Lock)
 	failed := make(chan error, 1)
 	started := s.c.background(func() {
@@ -122,7 +127,7 @@ func (s *Session) attempt(ctx context.Context, path string, body []byte, wait bo
 	l.ctx, l.end = sessionContext{inner, s}, end
 	s.c.background(func() {
 		cause := ErrLockLost
-		if err := s.c.awaitChange(l.ctx, path, token); err != nil {
+		if err := s.c.awaitChange(s.inOwnCluster(l.ctx), path, token); err != nil {
 			cause = fmt.Errorf("cannot watch the file of the lock: %w", err) // so its loss would stay unknown
 		}
 		end(s.explain(cause)) // the end of the session may not have reached this context yet
@@ -130,19 +135,21 @@ func (s *Session) attempt(ctx context.Context, path string, body []byte, wait bo
 	return l, nil
 }
 
-// explain returns why the session has ended, if it has, and otherwise err.
+// explain returns why the session has ended, if it has, and otherwise err. An error may show that it has.
 func (s *Session) explain(err error) error {
+	if errors.Is(err, errLeftCluster) {
+		s.end(errLeftBehind)
+	}
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
 	}
 	return err
 }
 
-// acquire creates the lock's file and returns its rev. Only waiting ends with ctx. A request that creates a file is completed, because
-// its outcome must be known.
+// acquire creates the lock's file and returns its rev. After the end of ctx, it creates nothing new.
 func (f *lockFiles) acquire(ctx context.Context, body []byte, wait bool) (rev int64, err error) {
 	if !wait {
-		return f.lock.create(f.s.ctx, body)
+		return f.lock.create(ctx, body)
 	}
 	// Without a line there is no such directory.
 	rev, err = f.lock.createWhenPossible(ctx, body, changeOf(wire.Change_CHECK, f.line, Missing))

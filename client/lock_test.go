@@ -620,3 +620,32 @@ func TestLockWaitsThroughTemporaryErrors(t *testing.T) {
 		}
 	}
 }
+
+// While a clean-up runs, nobody has the lock. Of the calls that come then, one wins, and the others must not wait for it.
+// It depends on the scheduler whether they come before the clean-up has stopped, so there are many rounds.
+func TestTryLockDoesNotWaitDuringCleanUp(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		s := cl.open(cl.connect())
+		cl.decideFirst(wire.Request_TXN, func() fate { return fate{hangUp: true} })
+		held := lock(t, s)
+		for range 50 {
+			assert.Equal(t, nil, held.Unlock(t.Context()))
+			synctest.Wait()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			var calls sync.WaitGroup
+			for range 4 {
+				calls.Go(func() {
+					l, err := s.TryLock(ctx, "/lock")
+					if err == nil {
+						held = l
+					} else if err != client.ErrLocked {
+						t.Error(err)
+					}
+				})
+			}
+			calls.Wait()
+			cancel()
+			assert.Equal(t, nil, held.Context().Err())
+		}
+	})
+}

@@ -19,11 +19,11 @@ type lockFiles struct {
 	lock  ownFile // the lock's file
 	place ownFile // the place in line
 
-	inUse chan struct{} // has an element while somebody uses the files
+	inUse chan struct{} // has an element while an attempt or a lock uses the files
 
 	// Guarded by Session.mu.
-	users        int                // those who use the files or wait for that
-	stopCleaning context.CancelFunc // not nil while a clean-up uses them
+	users        int    // the attempts and the lock that use the files or wait for that; a clean-up does not count
+	stopCleaning func() // ends the last clean-up and waits for its end; nil if there was none
 }
 
 // take waits until nobody uses the files of the lock at path. Without wait, it fails with ErrLocked if somebody does.
@@ -39,14 +39,20 @@ func (s *Session) take(ctx context.Context, path string, wait bool) (*lockFiles,
 		f = &lockFiles{s: s, line: line, lock: ownFile{s: s, path: path}, place: ownFile{s: s, path: place}, inUse: make(chan struct{}, 1)}
 		s.locks[path] = f
 	}
-	if !wait && f.users > 0 && f.stopCleaning == nil {
+	if !wait && f.users > 0 {
 		s.mu.Unlock()
 		return nil, ErrLocked
 	}
-	if f.stopCleaning != nil {
-		f.stopCleaning()
-	}
 	f.users++
+	if f.users == 1 {
+		f.inUse <- struct{}{} // with the mutex held, so that no later user gets ahead
+		stopCleaning := f.stopCleaning
+		s.mu.Unlock()
+		if stopCleaning != nil {
+			stopCleaning()
+		}
+		return f, nil
+	}
 	s.mu.Unlock()
 
 	select {
@@ -76,22 +82,31 @@ func (s *Session) leave(f *lockFiles) {
 func (s *Session) release(f *lockFiles) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.users == 1 && (f.lock.isDoubtful() || f.place.isDoubtful()) && s.ctx.Err() == nil {
-		ctx, stop := context.WithCancel(s.ctx)
-		if s.c.background(func() { s.clean(ctx, f) }) {
-			f.stopCleaning = stop
-			return
-		}
-		stop()
-	}
 	<-f.inUse
-	s.forget(f)
-}
-
-// forget is called with s.mu held when somebody does not need the files any more.
-func (s *Session) forget(f *lockFiles) {
-	if f.users--; f.users == 0 {
+	f.users--
+	if f.users > 0 {
+		return
+	}
+	isDoubtful := f.lock.isDoubtful() || f.place.isDoubtful()
+	if !isDoubtful || s.ctx.Err() != nil {
 		delete(s.locks, f.lock.path)
+		return
+	}
+	ctx, stop := context.WithCancel(s.inOwnCluster(s.ctx))
+	done := make(chan struct{})
+	isCleaning := s.c.background(func() {
+		defer close(done)
+		defer stop()
+		s.clean(ctx, f)
+	})
+	if !isCleaning { // the client is closed
+		stop()
+		delete(s.locks, f.lock.path)
+		return
+	}
+	f.stopCleaning = func() {
+		stop()
+		<-done
 	}
 }
 
@@ -108,10 +123,10 @@ func (s *Session) clean(ctx context.Context, f *lockFiles) {
 	both.Wait()
 
 	s.mu.Lock()
-	f.stopCleaning()
-	f.stopCleaning = nil
-	s.mu.Unlock()
-	s.release(f)
+	defer s.mu.Unlock()
+	if f.users == 0 {
+		delete(s.locks, f.lock.path)
+	}
 }
 
 // An ownFile is a file that the session creates if there is none, and deletes again. Answers may be lost. Therefore a file that is
@@ -138,13 +153,15 @@ func (f *ownFile) mayBeLate(body []byte) bool {
 }
 
 // create creates the file and returns its rev. The other changes happen at the same moment. The error is ErrLocked if there is a file
-// of another session, or if one of the other changes fails.
+// of another session, or if one of the other changes fails. After the end of ctx, create still waits for the response to
+// a request that it has sent, because an unknown outcome needs a clean-up for as long as the session lives.
 func (f *ownFile) create(ctx context.Context, body []byte, changes ...*wire.Change) (rev int64, err error) {
 	set := changeOf(wire.Change_SET, f.path, Missing)
 	set.Value, set.Session = body, &f.s.id
 	r := &wire.Request{Verb: wire.Request_TXN.Enum(), Changes: append(changes, set)}
 	for {
-		resp, err := f.s.do(ctx, r)
+		resp, err := f.s.c.doPatiently(ctx, f.s.ctx, r)
+		err = f.s.noteEnd(err)
 		failed := new(Error)
 		switch {
 		case err == nil:
@@ -176,10 +193,10 @@ func (f *ownFile) create(ctx context.Context, body []byte, changes ...*wire.Chan
 	}
 }
 
-// createWhenPossible repeats create after temporary errors, until ctx ends. A request in progress is completed.
+// createWhenPossible repeats create after temporary errors, until ctx ends.
 func (f *ownFile) createWhenPossible(ctx context.Context, body []byte, changes ...*wire.Change) (rev int64, err error) {
 	err = f.s.c.retryTransient(ctx, func() error {
-		rev, err = f.create(f.s.ctx, body, changes...)
+		rev, err = f.create(ctx, body, changes...)
 		return err
 	})
 	return rev, err
@@ -203,7 +220,10 @@ func (f *ownFile) find(ctx context.Context, body []byte) (rev int64, err error) 
 // remove deletes the file with this rev.
 func (f *ownFile) remove(ctx context.Context, rev int64) error {
 	f.removed, f.left = max(f.removed, rev), true
-	err := f.s.c.Del(ctx, f.path, rev)
+	_, err := f.s.do(ctx, requestAt(wire.Request_DEL, f.path, rev))
+	if errors.Is(err, errLeftCluster) {
+		return nil // the file is gone with its cluster
+	}
 	if errors.Is(err, ErrRevMismatch) {
 		return nil // the file with this rev is gone; clean finds out whose file the newer one is
 	}

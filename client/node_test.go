@@ -73,7 +73,7 @@ func (l *listener) start(secret string) {
 
 func (l *listener) serve(nl net.Listener, secret string) {
 	l.n.t.Helper()
-	s, err := server.New(server.Config{Node: l.n, RWSecret: secret, Logger: slog.New(slog.DiscardHandler)})
+	s, err := server.New(server.Config{Node: l.n, Desk: peer.Desk{Node: l.n.Node}, RWSecret: secret, Logger: slog.New(slog.DiscardHandler)})
 	assert.Equal(l.n.t, nil, err)
 	l.s, l.addr = s, nl.Addr().String()
 	done := make(chan error, 1)

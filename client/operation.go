@@ -20,6 +20,9 @@ type operation struct {
 	idempotent   bool  // sending it twice does no harm
 	maybeApplied bool  // a write, and the server may have applied an earlier call
 	refusals     int   // by servers whose refusal says nothing about other servers
+
+	generation generation
+	patience   context.Context // see doPatiently; nil for other operations
 }
 
 // do sends a request and returns the response. An error response is returned as an *Error.
@@ -31,15 +34,26 @@ func (c *Client) do(ctx context.Context, r *wire.Request) (*wire.Response, error
 	return c.finish(ctx, op)
 }
 
+// doPatiently is do for a write whose outcome the client must learn. After the end of ctx it sends nothing, but waits for
+// the response to what it has sent, until patience ends. ctx must not outlast patience.
+func (c *Client) doPatiently(ctx, patience context.Context, r *wire.Request) (*wire.Response, error) {
+	op, err := c.begin(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	op.patience = patience
+	return c.finish(ctx, op)
+}
+
 // begin sends a request without waiting for the response. It blocks only while there is no
 // connection.
 func (c *Client) begin(ctx context.Context, r *wire.Request) (*operation, error) {
 	if hasMalformedPath(r) {
 		return nil, &Error{Code: BadPath}
 	}
-	op := &operation{req: r, isWrite: isWrite(r), idempotent: c.isIdempotent(r)}
+	op := &operation{req: r, isWrite: isWrite(r), idempotent: c.isIdempotent(r), generation: c.generationOf(ctx)}
 	var err error
-	op.call, err = c.send(ctx, r)
+	op.call, err = c.send(ctx, op.generation, r)
 	return op, err
 }
 
@@ -50,7 +64,7 @@ func (c *Client) finish(ctx context.Context, op *operation) (*wire.Response, err
 		resp, err := op.await(ctx)
 		if err == nil && isNotWorking(resp) && op.req.GetWorking() {
 			c.awaitSearch(ctx, op.call.cn)
-			if op.call, err = c.send(ctx, op.req); err != nil {
+			if op.call, err = c.send(ctx, op.generation, op.req); err != nil {
 				return nil, op.wrapError(err)
 			}
 			continue
@@ -73,14 +87,14 @@ func (c *Client) finish(ctx context.Context, op *operation) (*wire.Response, err
 				return nil, op.wrapError(err)
 			}
 		}
-		if op.call, err = c.send(ctx, op.req); err != nil {
+		if op.call, err = c.send(ctx, op.generation, op.req); err != nil {
 			return nil, op.wrapError(err)
 		}
 	}
 }
 
-// send sends a request on the current connection or, if that has broken, on the next one.
-func (c *Client) send(ctx context.Context, r *wire.Request) (*call, error) {
+// send sends a request of generation g on the current connection or, if that has broken, on the next one.
+func (c *Client) send(ctx context.Context, g generation, r *wire.Request) (*call, error) {
 	for ctx.Err() == nil {
 		cn, err := c.connection(ctx)
 		if err != nil && r.GetVerb() == wire.Request_WAIT && c.pauseForRestart(ctx, err) {
@@ -88,6 +102,9 @@ func (c *Client) send(ctx context.Context, r *wire.Request) (*call, error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if g < cn.joinedIn {
+			return nil, errLeftCluster
 		}
 		if isWrite(r) && cn.hang.awaitVerdict(ctx) {
 			continue

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"io"
 
@@ -11,7 +12,7 @@ import (
 // describes both under @past. Only one answer can be read at a time. The error of a read is [ErrRange]
 // if the answer has broken off: then ask again.
 func (c *Client) AskPast(ctx context.Context, question []byte) io.Reader {
-	return &pastAnswer{ctx: ctx, client: c, question: question}
+	return &pastAnswer{ctx: ctx, client: c, question: bytes.Clone(question)}
 }
 
 type pastAnswer struct {

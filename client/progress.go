@@ -9,6 +9,9 @@ import (
 
 // await waits for the response to op. Meanwhile it advances the rev of a WAIT.
 func (op *operation) await(ctx context.Context) (*wire.Response, error) {
+	if op.patience != nil {
+		return op.call.waitIfSent(ctx, op.patience)
+	}
 	if op.req.GetVerb() != wire.Request_WAIT {
 		return op.call.wait(ctx)
 	}

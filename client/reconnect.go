@@ -213,6 +213,7 @@ func (c *Client) publish(r *reconnect) {
 		r.err = ErrClosed
 	} else {
 		c.current.Store(r.cn)
+		c.anyCluster = c.anyCluster && r.cn == nil // StartOver may have been called since joinCluster
 	}
 	c.mu.Unlock()
 

@@ -82,7 +82,7 @@ func (s *Session) renew(ctx context.Context, delay time.Duration) error {
 	again, cancel := context.WithTimeout(ctx, s.hedgeDelay()/2)
 	defer cancel()
 	received := here.received.Load()
-	a := s.c.askOn(again, here, s.renewal())
+	a := s.c.askOn(again, again, here, s.renewal())
 	isBusy := !a.left || here.received.Load()-received >= maxBatch // the request or its answer waits for a large value
 	if s.checkRenewal(a) != nil && !isBusy {
 		s.c.moveTo(other, here)

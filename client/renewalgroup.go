@@ -95,7 +95,7 @@ func (c *Client) renewTogether(sessions []*Session) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, life)
 	defer cancel()
-	a := c.ask(ctx, ownServer, r)
+	a := c.ask(ctx, ctx, ownServer, r)
 	isInTime := late.Stop()
 	renewed := max(int(a.resp.GetLen()), 1) // an older server renews only the first
 	for k, s := range sessions {

@@ -363,7 +363,7 @@ func TestTooManyAbandonedRequests(t *testing.T) {
 		c := n.client("a:1", "b:1")
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
-		for range 1<<14 + 1 {
+		for range 1<<16 + 1 {
 			wg.Go(func() { _ = get(client.Now)(ctx, c) })
 		}
 		synctest.Wait()

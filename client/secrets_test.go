@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -159,4 +160,58 @@ func TestRememberedSecretsAreLimited(t *testing.T) {
 		_, err := c.Self(t.Context())
 		assert.T(t, err != nil) // b disconnects after the handshake
 	})
+}
+
+// At a server, the last token decides who the client is.
+func TestReconnectKeepsOrderOfSecrets(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connect()
+		for _, token := range []string{"A", "B", "A"} {
+			assert.Equal(t, nil, c.Access(t.Context(), token))
+		}
+		cl.forget()
+		cl.decideFirst(wire.Request_NOP, func() fate { return fate{hangUp: true} })
+		assert.Equal(t, nil, c.Nop(t.Context()))
+		assert.Equal(t, []string{"b:1 B", "b:1 A"}, cl.secrets())
+	})
+}
+
+// The server may accept a token after the call has ended. The client would then be that user until its next reconnect.
+func TestEndedAccessChangesNoRights(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connect()
+		assert.Equal(t, nil, c.Access(t.Context(), "A"))
+		cl.decideFirst(wire.Request_ACCESS, func() fate { return fate{delay: time.Second / 2} })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/10)
+		defer cancel()
+		wantErr(t, c.Access(ctx, "B"), context.DeadlineExceeded)
+		assert.Equal(t, nil, c.Nop(t.Context()))
+		assert.Equal(t, []string{"a:1 A", "a:1 B", "b:1 A"}, cl.secrets())
+		assert.Equal(t, "b:1", cl.requests(wire.Request_NOP)[0].addr)
+	})
+}
+
+// The responses to two calls come in another order than the server has got the tokens.
+func TestConcurrentAccessKeepsOrderOfSecrets(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connect()
+		cl.decideFirst(wire.Request_ACCESS, func() fate { return fate{delay: time.Second / 2} })
+		errs := make(chan error)
+		for _, token := range []string{"A", "B"} {
+			go func() { errs <- c.Access(t.Context(), token) }()
+			synctest.Wait()
+		}
+		assert.Equal(t, results(nil, nil), results(<-errs, <-errs))
+		cl.decideFirst(wire.Request_NOP, func() fate { return fate{hangUp: true} })
+		assert.Equal(t, nil, c.Nop(t.Context()))
+		assert.Equal(t, []string{"a:1 A", "a:1 B", "b:1 A", "b:1 B"}, cl.secrets())
+	})
+}
+
+// secrets returns the address and the secret of each ACCESS.
+func (cl *cluster) secrets() (sent []string) {
+	for _, r := range cl.requests(wire.Request_ACCESS) {
+		sent = append(sent, r.addr+" "+string(r.Value))
+	}
+	return sent
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (t *Txn) Del(path string, guard int64) *Txn {
 
 func (t *Txn) add(op wire.Change_Op, path string, rev int64, body []byte) *Txn {
 	change := changeOf(op, path, rev)
-	change.Value = body
+	change.Value = bytes.Clone(body)
 	t.changes = append(t.changes, change)
 	return t
 }

@@ -156,6 +156,7 @@ func (c *Client) Rev(ctx context.Context) (int64, error) {
 // pass the rev of the last event + 1.
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
 	if rev == Now {
+		ctx = c.inOneCluster(ctx)
 		var err error
 		if rev, err = c.Rev(ctx); err != nil {
 			return Event{}, err

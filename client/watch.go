@@ -45,7 +45,7 @@ func watch(ctx context.Context, begin watcher) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := begin
 		defer w.stop()
-		w.yieldEvents(ctx, yield)
+		w.yieldEvents(w.c.inOneCluster(ctx), yield)
 	}
 }
 
@@ -54,6 +54,7 @@ func watch(ctx context.Context, begin watcher) iter.Seq2[Event, error] {
 // are valid until the loop asks for the next block.
 func (c *Client) WatchBlocks(ctx context.Context, glob string, rev int64, delay time.Duration) iter.Seq2[[]Event, error] {
 	return func(yield func([]Event, error) bool) {
+		ctx := c.inOneCluster(ctx)
 		w := watcher{c: c, glob: glob, next: rev, delay: int32(delay.Milliseconds()), indexed: true}
 		defer w.stop()
 		for {
@@ -69,6 +70,7 @@ func (c *Client) WatchBlocks(ctx context.Context, glob string, rev int64, delay 
 // errors are those of Watch.
 func (c *Client) History(ctx context.Context, glob string, rev int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
+		ctx := c.inOneCluster(ctx)
 		w := watcher{c: c, glob: glob, next: rev}
 		defer w.stop()
 		newest, err := c.Rev(ctx)
@@ -110,6 +112,7 @@ func (c *Client) History(ctx context.Context, glob string, rev int64) iter.Seq2[
 // is lost, WatchState may end with ErrTooLate before the state is complete.
 func (c *Client) WatchState(ctx context.Context, glob string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
+		ctx := c.inOneCluster(ctx)
 		w := &watcher{c: c, glob: glob}
 		defer w.stop()
 		if w.yieldState(ctx, yield) {
@@ -297,7 +300,7 @@ func (w *watcher) begin(ctx context.Context, r *wire.Request) error {
 	if cn.lacksWatch.Load() {
 		return ErrUnknownVerb
 	}
-	w.watch, err = w.c.send(ctx, r)
+	w.watch, err = w.c.send(ctx, w.c.generationOf(ctx), r)
 	return err
 }
 
