@@ -108,6 +108,24 @@ func TestPrivateClusterServesNoPublicAddress(t *testing.T) {
 	}
 }
 
+// With the suggested -l, each host behind the name was the only entry of its list, and became a separate store.
+func TestSharedNameIsNotSuggestedAsOwnAddress(t *testing.T) {
+	const separately, respell = "list each host separately in -a", "give -l db:8046"
+	for _, c := range []struct{ what, own, addrs, want string }{
+		{"all hosts", "10.0.0.1", "10.0.0.1 10.0.0.2 10.0.0.3", separately},
+		{"two hosts", "10.0.0.1", "10.0.0.2 10.0.0.1", separately},
+		{"one address", "10.0.0.1", "10.0.0.1", respell},
+		{"IPv4, IPv6 and loopback", "10.0.0.1", "10.0.0.1 2001:db8::1 127.0.1.1", respell},
+		{"behind NAT", "192.0.2.1", "192.0.2.1", respell},
+	} {
+		o := Defaults()
+		o.Name, o.Attach = c.own+":8046", []string{"db:8046"}
+		advice := o.listAdvice(machineDB1(map[string]string{"db": c.addrs}))
+		assert.T(t, strings.Contains(advice, c.want), c.what, advice)
+		assert.Equal(t, c.want == respell, strings.Contains(advice, "give -l"), c.what, advice)
+	}
+}
+
 func TestGivenListenAddressStays(t *testing.T) {
 	o := Defaults()
 	o.Attach, o.Listen = []string{"db1", "db2"}, "0.0.0.0:9000"
