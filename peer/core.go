@@ -56,7 +56,7 @@ var Recover = func(config Config, f codec.Founding, r *Recovery, via string) (*C
 // the name of the new cluster, and now the time of day. The files are in directory order. The error is one of files, or wraps
 // ErrOtherName, store.ErrBadSnapshot or store.ErrNoLeap.
 //
-// The revs leap a little further than in an escape: see [store.Store.Leap]. Files about former members are left
+// The revs leap as in an escape, and further the older the data is: see [store.Store.Leap]. Files about former members are left
 // out. Sessions stay until they have expired at every client, so no lock gets a second holder.
 var NewRecovery func(j codec.Journal, name string, now time.Time, files iter.Seq2[store.Event, error]) (*Recovery, error) = core.NewRecovery
 
@@ -92,7 +92,7 @@ func (c *Core) DiskQuorum() DiskQuorum { return c.core.DiskQuorum() }
 
 // Escape makes this node, whose cluster has lost its majority for good, a cluster of one with a new id and the
 // same data. It adopts every value that it had accepted, because that may have been decided and acknowledged.
-// From then on it refuses the former members. [store.NextLeap] must have returned a rev before.
+// From then on it refuses the former members. The revs must have room for [store.Store.Leap].
 //
 // Escape acknowledges none of the writes that wait here. A waiting write may have a guard with a rev of the
 // former members and overwrite another waiting write.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/leaps"
 )
 
 // A leap leads to the next multiple of LeapSize. Suppose that two stores continue separately from one version, and
@@ -23,9 +24,20 @@ func NextLeap(rev int64) (int64, error) {
 	return (rev/LeapSize + 1) * LeapSize, nil
 }
 
-// Leap continues from the newest version at the rev that NextLeap returns. NextLeap must not return an error. Leap
-// is for a store that leaves its cluster behind after a majority was lost. The other stores may have been ahead of
-// it, and clients know their revs. These revs must not mean anything here:
+// leapFrom returns a rev of the last epoch that the other stores of the cluster may have begun. A store that defers its
+// commits belongs to a durable cluster, where a quorum begins epochs without the members that it cannot reach.
+func (s *Store) leapFrom() int64 {
+	rev := s.Snapshot().rev
+	if s.commits.deferred {
+		rev += leaps.Escape * LeapSize
+	}
+	return rev
+}
+
+// Leap continues from the newest version at the rev that NextLeap returns. A store that defers its commits first skips
+// 32 times LeapSize revs. NextLeap must not return an error for the resulting rev. Leap is for a store that leaves its
+// cluster behind after a majority was lost. The other stores may have been ahead of it, and clients know their revs.
+// These revs must not mean anything here:
 //
 //   - Every file gets the new rev. So a guard from before does not allow a change of it, because a guard n means
 //     "at most n".
@@ -37,7 +49,7 @@ func NextLeap(rev int64) (int64, error) {
 // so they are compared with the revs from before. The result of each is an event after the leap.
 func (s *Store) Leap(last [][]byte) {
 	before := s.Snapshot()
-	rev, err := NextLeap(before.rev)
+	rev, err := NextLeap(s.leapFrom())
 	if err != nil {
 		panic("store: " + err.Error())
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/leaps"
 )
 
 func TestNextLeap(t *testing.T) {
@@ -44,6 +46,19 @@ func TestLeapEndsGuards(t *testing.T) {
 	assert.Equal(t, nil, set(s, "/d/b", Clobber, "x").Err)
 	assert.Equal(t, nil, set(s, "/new", 3, "x").Err)
 	assert.Equal(t, nil, s.Check())
+}
+
+// The lost majority of a durable cluster may have begun epochs that the survivor has missed.
+func TestLeapOfDurableStoreSkipsEpochs(t *testing.T) {
+	s := checked(t, New(10))
+	old := set(s, "/a", Clobber, "a").Rev
+	s.DeferCommits(true)
+	s.Leap([][]byte{Mutation{Op: Set, Path: "/a", Guard: old, Body: []byte("accepted")}.Append(nil)})
+	s.DeferCommits(false)
+	const first = (leaps.Escape + 1) * LeapSize
+	body, rev, _ := s.Committed().Snapshot().Get("/a")
+	assert.Equal(t, []any{"accepted", int64(first + 1)}, []any{string(body), rev})
+	assert.Equal(t, ErrRevMismatch, set(s, "/a", first-1, "stale").Err)
 }
 
 func TestLeapBeginsHistory(t *testing.T) {

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/leaps"
 )
 
 func TestBeforeSalvage(t *testing.T) {
-	const leap = SalvageLeaps << epochBits
+	const leap = leaps.Salvage << epochBits
 	for name, c := range map[string]struct {
 		origin    Ancestors
 		rev, want int64

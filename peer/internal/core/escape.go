@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/ctl/successor"
+	"github.com/ha/doozerd/internal/leaps"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/store"
 )
@@ -43,13 +44,13 @@ func (c *Core) MayEscape() error {
 	if id := c.members.BetterSurvivor(); id != "" {
 		return fmt.Errorf("%w: %s", ErrFormerVoter, c.members.Named(id))
 	}
-	_, err := store.NextLeap(c.store.Snapshot().Rev())
+	_, err := store.NextLeap(c.store.Snapshot().Rev() + leaps.Escape*store.LeapSize) // the furthest that the store leaps
 	return err
 }
 
 // Escape makes this node, whose cluster has lost its majority for good, a cluster of one with a new id and the
 // same data. It adopts every value that it had accepted, because that may have been decided and acknowledged.
-// From then on it refuses the former members. [store.NextLeap] must have returned a rev before.
+// From then on it refuses the former members. [Core.MayEscape] must not have returned store.ErrNoLeap.
 //
 // Escape acknowledges none of the writes that wait here. A waiting write may have a guard with a rev of the
 // former members and overwrite another waiting write.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/ctl/successor"
+	"github.com/ha/doozerd/internal/leaps"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
@@ -175,11 +176,8 @@ func scratchStore(rev int64, files treeFiles, similar *store.Snapshot) (*store.S
 }
 
 // A cluster that has gone on from the same data, and has ended before any journal or member had a word of it, has existed for at least
-// leapEvery. After maxLeaps of these, a journal or a member would have something of it.
-const (
-	leapEvery = 250 * time.Millisecond
-	maxLeaps  = 256
-)
+// leapEvery. After [leaps.Backup] of these, a journal or a member would have something of it.
+const leapEvery = 250 * time.Millisecond
 
 // firstRev returns the rev with which the cluster after rev begins. Clients may have seen the revs of a cluster of which nobody has a word
 // any more. So the revs leap once more for each time in which there may have been one. The time begins with the newest change of a file, in
@@ -187,7 +185,7 @@ const (
 // of the cluster tells clients.
 func firstRev(rev, changed int64, now time.Time) (first int64, err error) {
 	first = rev
-	for range 1 + min(max(now.Sub(time.UnixMilli(changed)), 0)/leapEvery, maxLeaps-1) {
+	for range 1 + min(max(now.Sub(time.UnixMilli(changed)), 0)/leapEvery, leaps.Backup-1) {
 		if first, err = store.NextLeap(first); err != nil {
 			return 0, err
 		}
