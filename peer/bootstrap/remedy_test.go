@@ -2,7 +2,9 @@ package bootstrap
 
 import (
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -33,6 +35,38 @@ func TestRemedySuggestsOnlyWaitsThatEnd(t *testing.T) {
 		assert.Equal(t, c.ends, strings.Contains(remedy, "wait"), name, remedy)
 		assert.Equal(t, c.ends, h.until(3*DefaultPatience, h.settled), name)
 	}
+}
+
+// A firewall at b rejects connections, but b still sends. Each of its notes made the status forget b, and between two
+// notes the status suggested a wait that the next note began again.
+func TestRemedyNamesHostBehindFirewall(t *testing.T) {
+	a := startedWith(t, "a", "a:1", "b:1", "c:1")
+	greet := func(id string) {
+		said := codec.Assemble{Kind: codec.AssembleGreet, Addr: id + ":1", List: a.list()}
+		a.Take(codec.Note{Kind: codec.Assembling, From: id, To: "a", Assemble: &said})
+	}
+	a.Met("c:1", "c", "")
+	greet("c")
+	a.Failed("b:1", syscall.EHOSTUNREACH)
+	const want = "b:1 is unreachable: check that host, its doozerd, and the network and firewalls in between"
+	greet("b")
+	assert.Equal(t, want, a.Remedy(strings.Clone))
+	a.Failed("b:1", syscall.EHOSTUNREACH)
+	assert.Equal(t, want, a.Remedy(strings.Clone))
+	a.Met("b:1", "b", "")
+	assert.Equal(t, "", a.Remedy(strings.Clone))
+}
+
+// The host behind the firewall reaches the others, whose responses cannot reach it. Its status said that no host is missing.
+func TestRemedyAtHostBehindFirewall(t *testing.T) {
+	b := startedWith(t, "b", "a:1", "b:1")
+	b.Met("a:1", "a", "")
+	assert.Equal(t, "", b.Remedy(strings.Clone))
+	for now := time.Duration(0); now <= 2*listTime; now += ResendEvery {
+		b.Tick(now)
+	}
+	const want = "a:1 runs, but does not answer: check that it can connect to b:1 (firewall"
+	assert.T(t, strings.HasPrefix(b.Remedy(strings.Clone), want), b.Remedy(strings.Clone))
 }
 
 // After salvages on two hosts, the status only suggested waiting.

@@ -258,6 +258,14 @@ var adviceCases = []adviceCase{
 		says: map[string][]string{"1": {refuses, `start doozerd on @2`}}, heal: `launch 2 3`,
 	},
 	{
+		name: "a firewall blocks one host at the first start",
+		fault: `crash 1 2 3; rm -r $dir/disk.?/*
+			block 3 "add rule inet drill in ip saddr { $net.1, $net.2 } tcp dport 8046 reject with icmpx admin-prohibited"
+			launch 1 2 3`,
+		says:  map[string][]string{"12": {silent}, "3": {`runs, but does not answer: check that it can connect to @3 \(firewall`}},
+		never: `no host is missing|Or wait`, heal: `heal 3; well 1 2 3; ask 1 put /kept precious`,
+	},
+	{
 		name: "the quorum is lost", drills: []string{"Quorum loss", "The survivor escapes"}, inMemory: true,
 		fault:    `ask 1 nop; kill -STOP $(pid 2) $(pid 3)`,
 		says:     map[string][]string{"1": {`no majority`, `bring back @. or @., or repair the network`}},
