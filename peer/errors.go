@@ -31,6 +31,17 @@ var (
 	ErrFormerVoter = core.ErrFormerVoter
 )
 
+// leftClusterError refuses an escape at a node that still serves reads, although other hosts may already rely on its
+// promise or on its votes. The error matches [ErrReadOnly], but has another text, because the node need not be an observer.
+type leftClusterError struct{}
+
+func (leftClusterError) Unwrap() error { return ErrReadOnly }
+
+func (leftClusterError) Error() string {
+	return "this node has left its cluster for a recovery with other hosts, so it cannot escape: " +
+		"follow 'doozer status', which may suggest 'doozer salvage' instead"
+}
+
 // Errors of [Node.ChangeDisks].
 var (
 	// ErrDisksPending: the change is not complete. The error that wraps it says what it waits for.

@@ -197,7 +197,7 @@ func (n *Node) Leave(ctx context.Context) {
 }
 
 // Escape makes this node, whose cluster has lost its majority for good, a cluster of one with the same data. The error is
-// [ErrMajority], [ErrHearsVoter], [ErrFormerVoter], or ErrReadOnly if the node has not joined a cluster.
+// [ErrMajority], [ErrHearsVoter], [ErrFormerVoter], or matches [ErrReadOnly] if the node is a member of no cluster.
 func (n *Node) Escape() error {
 	answer := make(chan error, 1)
 	n.runOnLoop(func() { answer <- n.stage.escape() })

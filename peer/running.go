@@ -458,7 +458,12 @@ func (s *running) leave(done func()) {
 }
 
 func (s *running) escape() error {
-	if err := s.core.MayEscape(); err != nil {
+	err := s.core.MayEscape()
+	wasMember := s.former != nil || s.core.IsFenced()
+	if errors.Is(err, ErrReadOnly) && wasMember {
+		return leftClusterError{}
+	}
+	if err != nil {
 		return err
 	}
 	id := s.surroundings.NewID()

@@ -323,7 +323,12 @@ func (w withoutCluster) propose(p core.Proposal) {
 func (withoutCluster) request(store.Mutation)       {}
 func (withoutCluster) sessions() *session.Keeper    { return nil }
 func (w withoutCluster) status() *membership.Status { return w.lastStatus.Load() }
-func (withoutCluster) escape() error                { return ErrReadOnly }
+func (w withoutCluster) escape() error {
+	if w.former != nil {
+		return leftClusterError{}
+	}
+	return ErrReadOnly
+}
 func (w withoutCluster) leave(done func()) {
 	if w.former != nil {
 		w.holdStop(done)
