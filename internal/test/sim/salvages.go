@@ -31,12 +31,7 @@ func salvageStages(d *epochs) []func() {
 // loseQuorum destroys most disks. Before that, they may have begun some epochs of which the others know nothing.
 func (d *epochs) loseQuorum() {
 	majority, minority := d.divide()
-	d.cut(minority, d.allHosts(), 1)
-	d.cut(d.allHosts(), minority, 1)
-	for range d.r.IntN(4) {
-		d.restartNow(majority)
-		d.awaitWrite("a quorum of the disks does not resume")
-	}
+	d.leaveBehind(majority, minority, d.r.IntN(4))
 	d.w.trace("the disks of %v are lost", majority)
 	d.killAll()
 	for _, h := range d.retired {
@@ -53,6 +48,17 @@ func (d *epochs) loseQuorum() {
 			d.w.fail("%v serves without a quorum of the disks", p)
 		}
 		d.killAll()
+	}
+}
+
+// leaveBehind cuts the minority off, and lets the majority restart a number of times. Clients see the revs of each new
+// epoch, so the ledger fails if a forced recovery from the minority's data does not skip them.
+func (d *epochs) leaveBehind(majority, minority []*host, restarts int) {
+	d.cut(minority, d.allHosts(), 1)
+	d.cut(d.allHosts(), minority, 1)
+	for range restarts {
+		d.restartNow(majority)
+		d.awaitWrite("a quorum of the disks does not resume")
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 // In the drills "slow-operator-…", an operator follows a procedure of doc/repair.md as people do. Between two steps, each
 // timeout may pass, and nodes may be stopped or crash. The hosts start in any order.
 //
-// No node may serve an empty tree, or an older one than the operator has chosen. In the end, all hosts must vote, and
-// have the files and the user.
+// No node may serve an empty tree, or an older one than the operator has chosen. No rev that a client has seen may be used
+// again. In the end, all hosts must vote, and have the files and the user.
 
 const (
 	// longPause is longer than each timeout of a node.
@@ -147,7 +147,7 @@ func (o *slowOperator) startInAnyOrder() {
 }
 
 // loseMostDisks leaves a majority of the hosts down, with empty disks. One of several other hosts may be down, too, with
-// an outdated journal.
+// an outdated journal. The majority may first begin epochs that the others miss.
 func (o *slowOperator) loseMostDisks() {
 	majority, minority := o.divide()
 	if len(minority) > 1 && oneIn(o.r, 2) {
@@ -155,8 +155,20 @@ func (o *slowOperator) loseMostDisks() {
 		o.kill(minority[0])
 		o.writeSentinels()
 	}
+	if !oneIn(o.r, 4) {
+		o.w.trace("the survivors miss epochs")
+		o.leaveBehind(majority, minority, 1+o.r.IntN(3))
+	}
 	o.destroyDisks(majority...)
+	o.reconnect()
 	o.hesitate()
+}
+
+// reconnect ends all cuts, after the messages of the lost hosts have been dropped.
+func (o *slowOperator) reconnect() {
+	o.runFor(time.Second)
+	clear(o.cuts)
+	o.applyCuts()
 }
 
 func (o *slowOperator) destroyDisks(hosts ...*host) {
@@ -215,6 +227,10 @@ func (o *slowOperator) repairFromBackup() {
 	older := o.takeBackup()
 	o.writeSentinels()
 	last := o.takeBackup()
+	if oneIn(o.r, 2) {
+		o.w.trace("the backups miss epochs")
+		o.leaveBehind(o.hosts, nil, 1+o.r.IntN(3))
+	}
 	o.runFor(time.Second)
 	hosts := o.shuffled(o.hosts)
 	o.destroyDisks(hosts...)

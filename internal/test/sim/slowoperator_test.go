@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -87,6 +89,38 @@ func TestCrashUndoesEscapeAndSalvageRecovers(t *testing.T) {
 		o.escapeAt(c.process)
 		o.restartNow(o.hosts)
 		o.checkRemedies(c, []string{"doozer help salvage"})
+		o.salvageAndStart()
+	})
+}
+
+// The escape led into the epoch that the lost hosts had begun, so revs and fencing tokens fell.
+func TestEscapeOfCutOffHostRepeatsNoRev(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, b, c *host) {
+		o.leaveBehind([]*host{a, b}, []*host{c}, 3)
+		seen := o.highest
+		assert.T(t, epochOf(seen) >= epochOf(c.process.tree().Rev())+3, seen)
+		o.destroyDisks(a, b)
+		o.reconnect()
+		o.escapeAt(c.process)
+		assert.T(t, c.process.tree().Rev() > seen, c.process.tree().Rev(), seen)
+		o.startAll()
+	})
+}
+
+// The voter had heard a ballot of the lost hosts. It served reads, and refused an escape as "an observer".
+func TestVoterBetweenEpochsSaysWhyItCannotEscape(t *testing.T) {
+	runDisaster(t, func(o *slowOperator, a, b, c *host) {
+		o.destroyDisks(a)
+		o.restartNow([]*host{b})
+		for end := o.w.now + resumeWithin; c.process.stepper.Core() != nil && o.w.now < end; {
+			o.runFor(time.Millisecond / 10)
+		}
+		o.destroyDisks(b)
+		o.checkRemedies(c, []string{"doozer help salvage"}, "escape")
+		assert.T(t, c.process.serves())
+		err := c.process.stepper.Escape()
+		assert.T(t, errors.Is(err, peer.ErrReadOnly), err)
+		assert.T(t, strings.Contains(err.Error(), "doozer salvage") && !strings.Contains(err.Error(), "observer"), err)
 		o.salvageAndStart()
 	})
 }
