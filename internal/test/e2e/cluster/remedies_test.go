@@ -286,6 +286,13 @@ var remedyCases = []remedyCase{
 		advises 1 'continue alone: restart this node with (-l [^ ]* -a [^ ]*) '
 		stop 1; run 1 $match; retry ask 1 put /alone 1
 		start 2 3; for n in 2 3; do ask 1 member add $(addr $n); done`},
+	{name: "a lost host returns with an epoch that the escape has skipped", script: `
+		cut 3 1; cut 3 2; crash 2; launch 2; retry ask 2 put /lost 1; crash 1 2; rm -r disk.2/*
+		retry ask 3 escape $(ask 3 self); retry grep 'has taken over' log.3; heal 3; launch 1 2
+		advises 3 "make sure that doozerd runs on $(addr 1) with the same -a list, and read its log"
+		logs 1 'another history.*after an escape.*stop doozerd here, move away all files'
+		advises 1 'another history.*stop doozerd here, move away all files that begin with its journal.s name, and start it again'
+		stop 1; mkdir away; mv disk.1/journal* away; launch 1`},
 	{name: "three of five hosts continue after an escape", hosts: 5, script: `
 		crash 3 4 5; rm -r disk.[345]/*; retry ask 1 escape $(ask 1 self); launch 3
 		advises 1 "restart the remaining nodes, one at a time, with -a $(list 1 2 3)"
