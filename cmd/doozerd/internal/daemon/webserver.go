@@ -43,7 +43,7 @@ func newWebServer(h http.Handler, keys *tls.Config, maxConns int, log *slog.Logg
 		cancel: cancel,
 		log:    log,
 		http: http.Server{
-			Handler:        h,
+			Handler:        closeAfterScrape(h),
 			TLSConfig:      keys,
 			BaseContext:    func(net.Listener) context.Context { return ctx },
 			MaxHeaderBytes: maxWebHeader,
@@ -51,17 +51,19 @@ func newWebServer(h http.Handler, keys *tls.Config, maxConns int, log *slog.Logg
 			WriteTimeout:   webWriteTimeout,
 			IdleTimeout:    webIdleTimeout,
 			ConnState:      newWebConns(maxConns).connState,
-			ConnContext:    limitSendBuffer,
-			ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+			ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+				limitSendBuffer(c)
+				return withSharedMark(ctx)
+			},
+			ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
 	}
 }
 
-func limitSendBuffer(ctx context.Context, c net.Conn) context.Context {
+func limitSendBuffer(c net.Conn) {
 	if tcp := socket.TCP(c); tcp != nil {
 		_ = tcp.SetWriteBuffer(webSendBuffer) // an error means that the connection is closed
 	}
-	return ctx
 }
 
 // start serves in the background until close is called. If the server fails, the node continues
