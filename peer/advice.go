@@ -3,6 +3,7 @@ package peer
 import (
 	"fmt"
 
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -17,11 +18,11 @@ func adviseOfVoters(s *membership.Status) {
 	switch {
 	case len(s.Gone) > 0 || len(s.Disks) > voters: // a failure, and no choice
 	case voters == 1 && len(s.Journals) > 0:
-		s.Advice = append(s.Advice, "a single host votes: while it is down, so is the cluster"+three)
+		s.Warn(warning.Voters, "a single host votes: while it is down, so is the cluster"+three)
 	case voters == 1:
-		s.Advice = append(s.Advice, "a single host votes: when its process exits, the data is lost"+three)
+		s.Warn(warning.Voters, "a single host votes: when its process exits, the data is lost"+three)
 	case voters > 0 && voters%2 == 0:
-		s.Advice = append(s.Advice, fmt.Sprintf("%d voters tolerate no more failures than %d would: an odd number is better", voters, voters-1))
+		s.Warn(warning.Voters, fmt.Sprintf("%d voters tolerate no more failures than %d would: an odd number is better", voters, voters-1))
 	}
 }
 

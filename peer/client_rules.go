@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -50,7 +51,9 @@ func (d *clientRules) compare(s *membership.Status) *membership.Status {
 		}
 		errs, warnings := differences(m.ID, m.Addr, c)
 		s.Report(errs...)
-		s.Advice = append(s.Advice, warnings...)
+		for _, w := range warnings {
+			s.Warn(w.Kind, w.Text)
+		}
 		if m.Voter {
 			voters++
 			reading += count(c.Read == link.Stricter)
@@ -83,7 +86,7 @@ func (d *clientRules) forgetStrangers(members []membership.MemberStatus) {
 
 // differences describes how the rules of a member differ from ours. errs are mistakes; warnings are differences that
 // are normal while an operator changes the settings host by host.
-func differences(id, addr string, c link.Comparison) (errs, warnings []string) {
+func differences(id, addr string, c link.Comparison) (errs []string, warnings []warning.Warning) {
 	member := fmt.Sprintf("member %s at %s", id, membership.Printable(addr))
 	for _, p := range []struct {
 		match         link.Match
@@ -100,14 +103,17 @@ func differences(id, addr string, c link.Comparison) (errs, warnings []string) {
 		case link.Different:
 			errs = append(errs, fmt.Sprintf("%s asks for another secret to %s than this one: start one of them again with the %s of the other", member, p.may, p.variable))
 		case link.Partial:
-			warnings = append(warnings, fmt.Sprintf("%s does not accept the same secrets to %s as this one, but one of them: %s is being changed", member, p.may, p.variable))
+			text := fmt.Sprintf("%s does not accept the same secrets to %s as this one, but one of them: %s is being changed", member, p.may, p.variable)
+			warnings = append(warnings, warning.Warning{Kind: warning.Secrets, Text: text})
 		}
 	}
 	switch c.Certificate {
 	case link.Laxer:
-		warnings = append(warnings, member+" serves clients without a certificate, and this one does not: start it again with -tlsclients")
+		text := member + " serves clients without a certificate, and this one does not: start it again with -tlsclients"
+		warnings = append(warnings, warning.Warning{Kind: warning.TLS, Text: text})
 	case link.Stricter:
-		warnings = append(warnings, member+" serves no client without a certificate, and this one does: start this one again with -tlsclients")
+		text := member + " serves no client without a certificate, and this one does: start this one again with -tlsclients"
+		warnings = append(warnings, warning.Warning{Kind: warning.TLS, Text: text})
 	}
 	return errs, warnings
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -76,7 +77,7 @@ func (s *running) addLostFiles(status *membership.Status) {
 		text := "the disk of " + s.config.Addr + " has lost a file: " + cause
 		status.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: remedy}}})
 	default:
-		status.Advice = append(status.Advice, cause+": "+remedy)
+		status.Warn(warning.Journal, cause+": "+remedy)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -75,7 +76,7 @@ func (s *running) addOtherClusters(status *membership.Status) {
 			continue
 		}
 		if !s.expects(addr) {
-			status.Advice = append(status.Advice, "another cluster of this name, at "+membership.Printable(addr)+", expects this host: it is ignored")
+			status.Warn(warning.Stranger, "another cluster of this name, at "+membership.Printable(addr)+", expects this host: it is ignored")
 			continue
 		}
 		status.OtherClusters++
@@ -97,7 +98,7 @@ func (s *running) addRivals(status *membership.Status) {
 		case r.Expected:
 			status.Add(membership.Problem{Text: describeRival(r), For: r.For, Steps: []membership.Step{{Text: chooseSide}}})
 		default:
-			status.Advice = append(status.Advice, describeRival(r)+": it is ignored")
+			status.Warn(warning.Stranger, describeRival(r)+": it is ignored")
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/health"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/bootstrap"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/core"
@@ -236,12 +237,14 @@ func (s *running) status() *membership.Status {
 	s.addMismatches(status)
 	s.addLostFiles(status)
 	if s.journalAdvice != "" {
-		status.Advice = append(status.Advice, s.journalAdvice)
+		status.Warn(warning.Volume, s.journalAdvice)
 	}
 	if s.config.CurrentAdvice != nil {
 		status.Advice = append(status.Advice, s.config.CurrentAdvice()...)
 	}
-	status.Advice = append(status.Advice, s.config.overload()...)
+	for _, text := range s.config.overload() {
+		status.Warn(warning.Overload, text)
+	}
 	s.quota.Review(status, s.store.Snapshot().Size())
 	adviseOfVoters(status)
 	return status

@@ -45,6 +45,9 @@ type Status struct {
 	// Problems has the problems with what helps, the most urgent first. Without them, the pages show Trouble.
 	Problems []Problem `json:"problems"`
 	Former   []Member  `json:"former"` // voters that are gone, while nobody has their slots
+
+	// WarningKinds has the labels of the metric doozerd_warning, in any order. A kind may repeat.
+	WarningKinds []string `json:"-"`
 }
 
 // A Problem is something that an operator should repair. Its texts do not change while it lasts.

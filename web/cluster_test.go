@@ -13,6 +13,8 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+
+	"github.com/ha/doozerd/internal/backend"
 )
 
 func TestClusterPageListsVotersBySlot(t *testing.T) {
@@ -114,7 +116,7 @@ func allMetrics(t *testing.T) string {
 	}
 	v := viewOf(t, Config{
 		Node: newTree(t, 10, "/a", "1"), Server: c, Consensus: c, Latencies: times, Process: process, Name: "n", Addr: "a", Version: "v",
-		Members: fixedStatus{Members: []Member{{ID: "A", Role: Voter, Applied: 5, Lag: 3, RoundTrip: time.Millisecond, Silence: time.Second}}, Quota: 1 << 30, Journals: []Journal{{Name: "db1:/j", Stored: 9}}},
+		Members: fixedStatus{Members: []Member{{ID: "A", Role: Voter, Applied: 5, Lag: 3, RoundTrip: time.Millisecond, Silence: time.Second}}, Quota: 1 << 30, WarningKinds: []string{"clock", "volume", "clock"}, Journals: []Journal{{Name: "db1:/j", Stored: 9}}},
 	})
 	return get(v, "/metrics").Body.String()
 }
@@ -129,6 +131,7 @@ func TestMetrics(t *testing.T) {
 		"doozerd_messages_unknown_total 15", `doozerd_frames_lost_total{cause="version"} 16`,
 		`doozerd_proposals_total{outcome="applied"} 1`, `doozerd_proposals_total{outcome="failed"} 1`, `doozerd_proposals_total{outcome="unknown"} 1`,
 		"doozerd_write_seconds_count 2", "doozerd_barrier_seconds_count 1", "doozerd_web_streams 0",
+		`doozerd_warning{kind="clock"} 1`, `doozerd_warning{kind="volume"} 1`,
 		"doozerd_log_dropped_total 17", "doozerd_wrong_secrets_total 19", `doozerd_certificate_expiry_timestamp_seconds{file="tlscert"} 18`,
 	} {
 		contains(t, metrics, "\n"+line+"\n")
@@ -218,6 +221,16 @@ func TestOutcomeCountersStartAtZero(t *testing.T) {
 	for _, outcome := range []string{"applied", "failed", "unknown"} {
 		contains(t, metrics, fmt.Sprintf("\ndoozerd_proposals_total{outcome=%q} 0\n", outcome))
 	}
+}
+
+func TestRefusedWritesCountAsFailed(t *testing.T) {
+	times := NewLatencies()
+	for _, err := range []error{backend.ReadOnlyError("observer"), backend.NoSpaceError("quota"), backend.TimeoutError("no quorum")} {
+		times.Wrote(time.Now(), nil, err)
+	}
+	metrics := get(viewOf(t, Config{Node: newTree(t, 10), Latencies: times}), "/metrics").Body.String()
+	contains(t, metrics, `doozerd_proposals_total{outcome="failed"} 2`)
+	contains(t, metrics, `doozerd_proposals_total{outcome="unknown"} 1`)
 }
 
 // A program that gives no Config.Members gets the members that the tree names.

@@ -3,6 +3,7 @@ package web
 import (
 	"net/http"
 	"net/http/pprof"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
@@ -79,7 +81,7 @@ func NewLatencies() *Latencies {
 	l := &Latencies{
 		proposals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "doozerd_proposals_total",
-			Help: "Writes of this node's clients, by outcome: applied, failed (a guard, a path), or unknown.",
+			Help: "Writes of this node's clients, by outcome: applied, failed (a guard, a path, a refusal), or unknown.",
 		}, []string{"outcome"}),
 		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "doozerd_write_seconds", Buckets: buckets,
@@ -104,10 +106,12 @@ const (
 )
 
 // Wrote counts a mutation that was proposed at begin. If the tree refused it, refusal
-// says why. If err is not nil, the outcome is unknown.
+// says why. If err is not nil, the outcome is unknown, unless err says that the node has refused the mutation.
 func (l *Latencies) Wrote(begin time.Time, refusal, err error) {
 	outcome := applied
 	switch {
+	case backend.IsReadOnly(err), backend.IsForbidden(err):
+		outcome = failed
 	case err != nil:
 		outcome = unknown
 	case refusal != nil:
@@ -178,13 +182,14 @@ var (
 	descMismatches   = desc("digest_mismatches_total", "How often the data of this node was corrupt, and was replaced by a snapshot.")
 	descWrongSecrets = desc("wrong_secrets_total", "Wrong secrets from clients and browsers.")
 
-	descExpiry = desc("certificate_expiry_timestamp_seconds", "Expiry time of the certificate, or of the first authority to expire.", "file")
+	descExpiry = desc("certificate_expiry_timestamp_seconds", "Expiry time of the chain that clients need, or of the first authority to expire.", "file")
 
 	descMembers   = desc("members", "Members of the cluster, by role.", "role")
 	descTrouble   = desc("troubles", "Problems that the cluster page shows.")
 	descProblem   = desc("problem", "1 for each problem that the cluster page shows, with what helps first.", "problem", "step")
+	descWarning   = desc("warning", "1 for each kind of warning that doozer status prints.", "kind")
 	descApplied   = desc("member_applied_rev", "The newest rev that a member has reported as applied.", "member", "addr")
-	descLag       = desc("member_lag", "How many decisions a member is behind this node.", "member", "addr")
+	descLag       = desc("member_lag", "How many decisions a member is behind this node. Missing while the member is silent.", "member", "addr")
 	descSilence   = desc("member_silence_seconds", "Time since the last message from a member.", "member", "addr")
 	descRoundTrip = desc("member_round_trip_seconds", "Round trip to a member.", "member", "addr")
 
@@ -296,6 +301,7 @@ func (s scrape) status(cluster Status) {
 	}
 	s.gauge(descTrouble, float64(len(cluster.Trouble)))
 	s.problems(cluster)
+	s.warnings(cluster)
 	s.availability(cluster)
 	if cluster.Quota > 0 {
 		s.gauge(descQuota, float64(cluster.Quota))
@@ -346,6 +352,14 @@ func (s scrape) problems(cluster Status) {
 			step = p.Steps[0].Text
 		}
 		s.gauge(descProblem, 1, strings.ToValidUTF8(p.Text, "?"), strings.ToValidUTF8(step, "?"))
+	}
+}
+
+// warnings names each kind once.
+func (s scrape) warnings(cluster Status) {
+	kinds := slices.Sorted(slices.Values(cluster.WarningKinds))
+	for _, kind := range slices.Compact(kinds) {
+		s.gauge(descWarning, 1, strings.ToValidUTF8(kind, "?"))
 	}
 }
 

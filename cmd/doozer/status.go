@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
 	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/internal/health"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/membership"
@@ -245,7 +246,7 @@ func memberRow(w io.Writer, m membership.MemberStatus) {
 	if m.Rev > 0 {
 		rev = fmt.Sprint(m.Rev)
 	}
-	if m.Known {
+	if m.Known && health.IsLagKnown(m.Silence) {
 		lag = fmt.Sprint(m.Lag)
 	}
 	if m.RoundTrip > 0 {

@@ -104,3 +104,11 @@ func TestCloneIsAnotherClusterDespiteItsID(t *testing.T) {
 	assert.T(t, areApart(at("a:1", "b:1"), at("x:1", "y:1")))
 	assert.T(t, !areApart(at("a:1", "b:1"), at("b:1", "c:1")))
 }
+
+func TestStatusOmitsTheLagOfASilentMember(t *testing.T) {
+	for silence, isShown := range map[time.Duration]bool{time.Second: true, time.Minute: false} {
+		var row strings.Builder
+		memberRow(&row, membership.MemberStatus{Known: true, Lag: 600000, Silence: silence})
+		assert.Equal(t, isShown, strings.Contains(row.String(), "600000"), silence)
+	}
+}

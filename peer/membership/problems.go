@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/internal/reach"
 )
 
@@ -38,6 +39,12 @@ func (s *Status) Report(sentences ...string) {
 
 // Add adds a problem. Urgent ones come first.
 func (s *Status) Add(p Problem) { s.report(p.Text, p) }
+
+// Warn adds a hint that is no problem.
+func (s *Status) Warn(kind, text string) {
+	s.Advice = append(s.Advice, text)
+	s.WarningKinds = append(s.WarningKinds, kind)
+}
 
 // WriteProblem returns why nothing can be written, or nil.
 func (s *Status) WriteProblem() *Problem {
@@ -70,7 +77,7 @@ func (c *Controller) findProblems(s *Status) {
 		if m.Voter {
 			voters++
 		} else if IsRemoved(c.store.Snapshot(), m.ID) {
-			s.Advice = append(s.Advice, "host "+c.hostOf(m.ID)+" was removed: stop doozerd there")
+			s.Warn(warning.Stranger, "host "+c.hostOf(m.ID)+" was removed: stop doozerd there")
 		}
 	}
 	switch {
@@ -87,7 +94,7 @@ func (c *Controller) findProblems(s *Status) {
 	}
 	c.findFreeSlots(s)
 	if words := c.fewVoters(s); words != "" {
-		s.Advice = append(s.Advice, words)
+		s.Warn(warning.Voters, words)
 	}
 	s.Report(c.unusedSlots()...)
 }

@@ -45,6 +45,8 @@ type Status struct {
 	Suspended     bool `json:"suspended,omitempty"`     // nobody can get a lock
 	OtherClusters int  `json:"otherClusters,omitempty"` // how many hosts of this cluster run another one
 
+	// WarningKinds has the kind of each hint that [Status.Warn] has added, for the metrics. Clients do not get it.
+	WarningKinds []string `json:"-"`
 }
 
 // MemberStatus is how a node sees one member.

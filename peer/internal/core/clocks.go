@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/membership"
 )
 
@@ -78,7 +79,7 @@ func (o clockOffsets) advise(s *membership.Status, now time.Time) {
 			relation = "behind"
 		}
 		if relation != "" {
-			s.Advice = append(s.Advice, fmt.Sprintf(
+			s.Warn(warning.Clock, fmt.Sprintf(
 				"the clock of %s is %v %s that of this host, so log and undo get wrong times: synchronize the clocks",
 				membership.Printable(m.Addr), c.offset.Abs().Round(time.Second), relation))
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/disks"
 	"github.com/ha/doozerd/peer/internal/recovery"
@@ -342,11 +343,11 @@ func (c *Core) Status() *membership.Status {
 	s.Level = c.level.current()
 	if c.engine != nil {
 		if words := c.level.describe(); words != "" {
-			s.Advice = append(s.Advice, words)
+			s.Warn(warning.Level, words)
 		}
 		c.addOwnLag(s)
 		if !s.Majority && c.engine.Uploading() {
-			s.Advice = append(s.Advice, uploadAdvice)
+			s.Warn(warning.Overload, uploadAdvice)
 		}
 	}
 	c.clocks.advise(s, c.config.Time())

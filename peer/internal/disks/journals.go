@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/membership"
 )
@@ -281,7 +282,7 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 			s.Add(p)
 		case role == quorumJournal:
 		case behind > JournalPatience:
-			s.Advice = append(s.Advice, fmt.Sprintf("the journal %s is %v behind, at rev %d: look at the log of doozerd on that host, or of doozer journal if that runs there", host, behind.Round(time.Second), m.stored))
+			s.Warn(warning.JournalLag, fmt.Sprintf("the journal %s is %v behind, at rev %d: look at the log of doozerd on that host, or of doozer journal if that runs there", host, behind.Round(time.Second), m.stored))
 		}
 	}
 }

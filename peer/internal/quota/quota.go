@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/peer/membership"
@@ -194,7 +195,7 @@ func (q *Limiter) Review(s *membership.Status, size int64) {
 	// Status.Add cannot do this: only the sentence has the figure, and a warning is a problem without trouble.
 	if size < limit { // the cluster works, so this is no trouble: doozer status must not fail
 		text := fmt.Sprintf("the data takes more than %d %% of %s: %s, or %s", quotaWarning, quota, deleteData, raiseQuota)
-		s.Advice = append(s.Advice, text+stored)
+		s.Warn(warning.Quota, text+stored)
 		s.Problems = append(s.Problems, membership.Problem{Text: text})
 		return
 	}
@@ -225,7 +226,7 @@ func (q *Limiter) adviseOfObservers(s *membership.Status, limit, size int64) {
 			room = q.own
 		}
 		if !m.Voter && room > 0 && room < limit && size >= room/100*quotaWarning {
-			s.Advice = append(s.Advice, fmt.Sprintf("observer %s has room for only %s of data, and %s are stored: give it more memory",
+			s.Warn(warning.Memory, fmt.Sprintf("observer %s has room for only %s of data, and %s are stored: give it more memory",
 				membership.Printable(m.Addr), memory.Format(room), memory.Format(size)))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/ha/doozerd/cmd/internal/pemfile"
 )
@@ -61,6 +62,8 @@ type set struct {
 	pool      *x509.CertPool    // nil: those of the system
 	authority *x509.Certificate // of the pool, the one that expires first
 	damage    error             // a part of a file that cannot be read, though the rest is enough
+
+	firstToExpire *x509.Certificate // of the chain that clients need
 }
 
 func (f Files) parse(c contents) (*set, error) {
@@ -73,6 +76,7 @@ func (f Files) parse(c contents) (*set, error) {
 			return nil, CAError{err}
 		}
 	}
+	s.firstToExpire = s.findFirstToExpire(time.Now())
 	return s, nil
 }
 

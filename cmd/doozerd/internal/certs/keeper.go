@@ -93,6 +93,9 @@ func (k *Keeper) Damage() error { return k.current.Load().damage }
 // Certificate returns the certificate in use.
 func (k *Keeper) Certificate() *x509.Certificate { return k.current.Load().pair.Leaf }
 
+// FirstToExpire returns the certificate in use, or an intermediate certificate that clients need and that expires earlier.
+func (k *Keeper) FirstToExpire() *x509.Certificate { return k.current.Load().firstToExpire }
+
 // Authority returns the authority that expires first, nil if those of the system are
 // trusted.
 func (k *Keeper) Authority() *x509.Certificate { return k.current.Load().authority }
@@ -101,21 +104,11 @@ func (k *Keeper) Authority() *x509.Certificate { return k.current.Load().authori
 // certificate in use.
 func (k *Keeper) CheckTrust() error {
 	s := k.current.Load()
-	var between []*x509.Certificate
-	for _, der := range s.pair.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil {
-			between = append(between, c)
-		}
-	}
-	return s.verify(s.pair.Leaf, between, x509.ExtKeyUsageServerAuth)
+	return s.verify(s.pair.Leaf, s.intermediates(), x509.ExtKeyUsageServerAuth)
 }
 
 // verify returns an error unless an authority of s has signed leaf for a use, or one of those between.
 func (s *set) verify(leaf *x509.Certificate, between []*x509.Certificate, use x509.ExtKeyUsage) error {
-	pool := x509.NewCertPool()
-	for _, c := range between {
-		pool.AddCert(c)
-	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: s.pool, Intermediates: pool, KeyUsages: []x509.ExtKeyUsage{use}})
+	_, err := leaf.Verify(x509.VerifyOptions{Roots: s.pool, Intermediates: poolOf(between), KeyUsages: []x509.ExtKeyUsage{use}})
 	return err
 }

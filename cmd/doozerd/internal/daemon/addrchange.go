@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/ha/doozerd/internal/warning"
 )
 
 // This file handles addresses that come or go while a node runs.
@@ -125,11 +127,13 @@ func isGone(addr netip.Addr) bool {
 	})
 }
 
-// currentAdvice returns the hints for the status that can change.
-func (d *daemon) currentAdvice() []string {
-	advice := d.certificateAdvice()
+// currentWarnings returns the warnings for the status that can change.
+func (d *daemon) currentWarnings() (warnings []warning.Warning) {
 	if text := d.addrAdvice.Load(); text != nil {
-		return append([]string{*text}, advice...)
+		warnings = append(warnings, warning.Warning{Kind: warning.Address, Text: *text})
 	}
-	return advice
+	for _, text := range d.certificateAdvice() {
+		warnings = append(warnings, warning.Warning{Kind: warning.Certificate, Text: text})
+	}
+	return warnings
 }

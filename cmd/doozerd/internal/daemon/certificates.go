@@ -116,13 +116,16 @@ func (d *daemon) checkCertificate() {
 		warn("the certificate is not for the host of -l, so clients and members may refuse this node: give -tlscert a certificate for that host",
 			"tlscert", d.TLSCert, "cause", err)
 	}
-	now := time.Now()
+	now, first := time.Now(), d.tls.FirstToExpire()
 	switch {
 	case now.Before(cert.NotBefore) || now.After(cert.NotAfter):
 		warn("the certificate is not valid now, so clients and members may refuse this node: give -tlscert a valid one, or set the clock",
 			"tlscert", d.TLSCert, "from", cert.NotBefore, "until", cert.NotAfter)
 	case expiry.IsNear(cert, now):
 		warn("the certificate expires soon: replace the files of -tlscert and -tlskey", "tlscert", d.TLSCert, "until", cert.NotAfter)
+	case expiry.IsNear(first, now):
+		warn("an intermediate certificate in -tlscert expires soon, or has expired: replace the file",
+			"tlscert", d.TLSCert, "intermediate", first.Subject, "until", first.NotAfter)
 	}
 	if ca := d.tls.Authority(); ca != nil {
 		d.checkAuthority(ca, now, warn)
@@ -163,9 +166,13 @@ func (d *daemon) certificateAdvice() (advice []string) {
 		return nil
 	}
 	now := time.Now()
-	if cert := d.tls.Certificate(); expiry.IsNear(cert, now) {
-		advice = append(advice, "the certificate of "+d.addr+" "+expiry.Describe(cert, now)+
-			": renew it, and check those of the other hosts")
+	const remedy = ": renew it, and check those of the other hosts"
+	cert, first := d.tls.Certificate(), d.tls.FirstToExpire()
+	if expiry.IsNear(cert, now) {
+		advice = append(advice, "the certificate of "+d.addr+" "+expiry.Describe(cert, now)+remedy)
+	}
+	if !first.Equal(cert) && expiry.IsNear(first, now) {
+		advice = append(advice, "an intermediate certificate in -tlscert of "+d.addr+" "+expiry.Describe(first, now)+remedy)
 	}
 	if ca := d.tls.Authority(); ca != nil && expiry.IsNear(ca, now) {
 		advice = append(advice, "the certificate of a CA in -tlsca of "+d.addr+" "+expiry.Describe(ca, now)+

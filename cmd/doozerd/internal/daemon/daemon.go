@@ -25,6 +25,7 @@ import (
 	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/sys/logbuf"
 	"github.com/ha/doozerd/internal/version"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/server/etcd"
@@ -272,14 +273,14 @@ func (d *daemon) newNode(attach []string, ns bool) (*peer.Node, error) {
 		Secret:       secret,
 		OldSecrets:   old,
 		Asks:         d.clientRequirements(),
-		Advice:       d.notices(os.Environ()),
+		Advice:       warning.Texts(d.notices(os.Environ())),
 		TLS:          d.tls.members(),
 		CurrentTLS:   d.tls.members,
 		PlainToo:     d.TLSPlain,
 		Logger:       d.log,
 
 		MaxHandshakes: d.limits.handshakes,
-		CurrentAdvice: d.currentAdvice,
+		CurrentAdvice: func() []string { return warning.Texts(d.currentWarnings()) },
 		Overload:      func() string { return d.handshakes.overload(d.addr) },
 	})
 }
@@ -312,7 +313,7 @@ func (d *daemon) newView(node *peer.Node, port *server.Server, times *web.Latenc
 	c := web.Config{
 		Node:      d.backendOf(node),
 		Request:   node.Request,
-		Members:   clusterStatus{node, d.Config},
+		Members:   clusterStatus{node, d.Config, d.notices(os.Environ()), d.currentWarnings},
 		Server:    serverCounters{port, d.etcdPort.server},
 		Consensus: consensusCounters{node},
 		Latencies: times,

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/cmd/internal/secret"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/link"
 )
 
@@ -81,38 +82,46 @@ func (o *Config) clientRequirements() *link.Asks {
 
 // notices returns warnings about the secrets in environ. Each is one line without any secret. The
 // settings are allowed, but may be mistakes.
-func (o *Config) notices(environ []string) (lines []string) {
+func (o *Config) notices(environ []string) (warnings []warning.Warning) {
+	add := func(kind string, texts ...string) {
+		for _, text := range texts {
+			warnings = append(warnings, warning.Warning{Kind: kind, Text: text})
+		}
+	}
 	for _, s := range []struct {
 		variable string
 		secret   string
 		old      []string
 		opens    string // what is open to everybody without this secret
+		kind     string // of the warning about that
 	}{
-		{rwVariable, o.RWSecret, o.oldRW, o.everyClient() + " may write"},
-		{roVariable, o.ROSecret, o.oldRO, o.everyClient() + " may read"},
-		{peerVariable, o.PeerSecret, o.oldPeer, o.possibleMembers()},
+		{rwVariable, o.RWSecret, o.oldRW, o.everyClient() + " may write", warning.OpenWrites},
+		{roVariable, o.ROSecret, o.oldRO, o.everyClient() + " may read", warning.OpenReads},
+		{peerVariable, o.PeerSecret, o.oldPeer, o.possibleMembers(), warning.Secrets},
 	} {
 		switch {
 		case slices.Contains(environ, s.variable+"="):
-			lines = append(lines, s.variable+" is set but empty: "+s.opens)
+			add(s.kind, s.variable+" is set but empty: "+s.opens)
 		case slices.Contains(s.old, ""):
-			lines = append(lines, s.variable+" ends in "+OrNone+", so no secret is needed: "+s.opens)
+			add(s.kind, s.variable+" ends in "+OrNone+", so no secret is needed: "+s.opens)
 		case s.old != nil:
-			lines = append(lines, s.variable+" holds two secrets, and both are accepted: remove the old one when nobody needs it")
+			add(warning.Secrets, s.variable+" holds two secrets, and both are accepted: remove the old one when nobody needs it")
 		}
 		if mistake := secret.Mistake(s.secret); mistake != "" {
-			lines = append(lines, s.variable+" "+mistake+", so clients need it like that")
+			add(warning.Secrets, s.variable+" "+mistake+", so clients need it like that")
 		}
 	}
 	if o.TLSPlain {
-		lines = append(lines, "-tlsplain accepts connections without TLS: leave it out when all members and clients use TLS")
+		add(warning.TLS, "-tlsplain accepts connections without TLS: leave it out when all members and clients use TLS")
 	}
-	return slices.Concat(lines, o.unknownVariables(environ), o.sharedSecrets())
+	add(warning.Secrets, o.unknownVariables(environ)...)
+	add(warning.OpenWrites, o.sharedSecrets()...)
+	return warnings
 }
 
 func (d *daemon) logNotices() {
 	for _, notice := range d.notices(os.Environ()) {
-		d.log.Warn(notice)
+		d.log.Warn(notice.Text)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/warning"
 )
 
 // A secret may be any text. Values that were valid before secrets could be changed still are.
@@ -111,7 +113,24 @@ func TestSecretNotices(t *testing.T) {
 		}},
 	} {
 		o := configIn(t, c.env, c.tls)
-		got := o.notices(c.env)
+		got := warning.Texts(o.notices(c.env))
 		assert.Equal(t, strings.Join(c.want, "\n"), strings.Join(got, "\n"))
+	}
+}
+
+// An operator who has silenced the alert for open reads must still learn of open writes.
+func TestKindsOfSecretNotices(t *testing.T) {
+	for env, want := range map[string]string{
+		"DOOZER_RWSECRET=w--or-none":                 "open_writes",
+		"DOOZER_RWSECRET=w DOOZER_ROSECRET=":         "open_reads",
+		"DOOZER_RWSECRET=w--or--v":                   "secrets",
+		"DOOZER_RWSECRET=w DOOZER_ROSECRET=r--or--w": "secrets open_writes",
+	} {
+		environ := strings.Fields(env)
+		var kinds []string
+		for _, w := range configIn(t, environ, false).notices(environ) {
+			kinds = append(kinds, w.Kind)
+		}
+		assert.Equal(t, want, strings.Join(kinds, " "), env)
 	}
 }

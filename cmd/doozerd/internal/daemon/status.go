@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/health"
+	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/server"
 	"github.com/ha/doozerd/server/etcd"
@@ -38,7 +40,7 @@ func (d *daemon) process(node *peer.Node) web.Process {
 	p := web.Process{LogDropped: d.logs.Dropped(), WrongSecrets: d.wrongSecrets.count.Load(), Expiry: make(map[string]time.Time)}
 	p.Mismatches = uint64(node.Mismatches())
 	if d.tls.Keeper != nil {
-		p.Expiry["tlscert"] = d.tls.Certificate().NotAfter
+		p.Expiry["tlscert"] = d.tls.FirstToExpire().NotAfter
 		if ca := d.tls.Authority(); ca != nil {
 			p.Expiry["tlsca"] = ca.NotAfter
 		}
@@ -88,6 +90,10 @@ func (o *Config) isAlone(s *peer.Status) bool {
 type clusterStatus struct {
 	*peer.Node
 	config *Config
+
+	// The daemon's own warnings. The node repeats their texts, but does not know their kinds.
+	notices         []warning.Warning
+	currentWarnings func() []warning.Warning
 }
 
 // Status implements web.Cluster.
@@ -119,6 +125,10 @@ func (n clusterStatus) Status() web.Status {
 			status.Advice = append(status.Advice, sentence(words))
 		}
 	}
+	status.WarningKinds = slices.Clone(s.WarningKinds)
+	for _, w := range slices.Concat(n.notices, n.currentWarnings()) {
+		status.WarningKinds = append(status.WarningKinds, w.Kind)
+	}
 	return status
 }
 
@@ -142,7 +152,10 @@ func memberOf(m peer.MemberStatus, s *peer.Status) web.Member {
 	case m.Self:
 		member.Applied, member.Lag, member.Silence = s.Rev, int64(m.Lag), 0
 	case m.Known:
-		member.Lag, member.RoundTrip, member.Silence = int64(m.Lag), m.RoundTrip, m.Silence
+		member.RoundTrip, member.Silence = m.RoundTrip, m.Silence
+		if health.IsLagKnown(m.Silence) {
+			member.Lag = int64(m.Lag)
+		}
 	}
 	return member
 }
