@@ -48,7 +48,7 @@ func TestQueriesAndAlertsSurviveARestart(t *testing.T) {
 	}
 
 	var queries []object
-	variables := strings.NewReplacer("$cluster", "n", "$__rate_interval", "2m")
+	variables := strings.NewReplacer("$job", "doozerd", "$cluster", "n", "$__rate_interval", "2m")
 	for _, match := range dashboardQuery.FindAllStringSubmatch(readDoc(t, "grafana.json"), -1) {
 		var query string
 		assert.Equal(t, nil, json.Unmarshal([]byte(match[1]), &query))
@@ -63,8 +63,9 @@ func TestQueriesAndAlertsSurviveARestart(t *testing.T) {
 	down := object{
 		"exp_labels": object{"job": "doozerd", "instance": "a", "severity": "page"},
 		"exp_annotations": object{
-			"summary":     "a does not answer",
-			"description": "Start it before another host fails: writes need a quorum of the voters. See repair.md.",
+			"summary": "a is down, or clients cannot connect to it",
+			"description": "The node may have stopped, be waiting for its cluster, or have a wrong or expired certificate. " +
+				"doozer status at that host says which, and so does the page of targets in Prometheus. See repair.md.",
 		},
 	}
 	alerts := []object{
@@ -157,6 +158,84 @@ func TestOutageRaisesAnAlertInAnyJob(t *testing.T) {
     eval_time: 3m
     exp_samples: [{labels: '{alertname="DoozerdAbsent"}', value: 1}]
 `)
+}
+
+func TestEmptyClusterPagesAfterALongOutage(t *testing.T) {
+	testRules(t, `
+- interval: 1m
+  input_series:
+  - {series: 'doozerd_rev{job="j",instance="a"}', values: 9000 stale _x178 30+1x70}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="DoozerdDataLost",alertstate="firing"})
+    eval_time: 182m
+    exp_samples: [{value: 1}]
+  - {expr: 'ALERTS{alertname="DoozerdDataLost"}', eval_time: 245m}
+`)
+}
+
+func TestExpiredCertificateKeepsItsAlert(t *testing.T) {
+	testRules(t, `
+- interval: 1m
+  input_series:
+  - {series: 'doozerd_certificate_expiry_timestamp_seconds{job="j",instance="a",file="tlscert"}', values: 90 90 stale}
+  - {series: 'up{job="j",instance="a"}', values: 1 1 0+0x20}
+  alert_rule_test:
+  - alertname: DoozerdCertificateExpires
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {job: j, instance: a, file: tlscert, severity: ticket}
+      exp_annotations:
+        summary: a certificate in -tlscert of a has expired
+        description: Clients and members refuse a node with an expired certificate. Replace the file; no restart is needed.
+          If your certificates are valid for a shorter time, lower the 14 days.
+`)
+}
+
+// Node a dies after 10 minutes. Two other clusters live on: one with the same name in another job, and one with another
+// name in the same job. No panel may show a present value for the cluster of node a.
+func TestDashboardShowsThePresentOfOneCluster(t *testing.T) {
+	disks := fixedStatus{Tolerates: new(1), Disks: []Disk{{Host: "a:8046", Stored: 7}}, Journals: []Journal{{Name: "a:/journal"}}}
+	metrics := get(viewOf(t, Config{Node: newTree(t, 10), Name: "n", Members: disks}), "/metrics").Body.String() + allMetrics(t)
+	tests := "\n- interval: 1m\n  input_series:\n"
+	seen := map[string]bool{}
+	for _, sample := range sampleLine.FindAllStringSubmatch(metrics, -1) {
+		name, labels, value := sample[1], sample[2], " "+sample[3]
+		if seen[name+labels] {
+			continue
+		}
+		seen[name+labels] = true
+		for labels, values := range map[string]string{
+			`job="j",instance="a",` + labels:                                                   strings.Repeat(value, 10) + " stale",
+			`job="other",instance="a",` + labels:                                               strings.Repeat(value, 12),
+			`job="j",instance="b",` + strings.Replace(labels, `cluster="n"`, `cluster="m"`, 1): strings.Repeat(value, 12),
+		} {
+			tests += fmt.Sprintf("  - {series: %q, values: %s}\n", name+"{"+labels+"}", values)
+		}
+	}
+
+	var dashboard struct {
+		Panels []struct {
+			Type    string
+			Targets []struct {
+				Expr    string
+				Instant bool
+			}
+		}
+	}
+	assert.Equal(t, nil, json.Unmarshal([]byte(readDoc(t, "grafana.json")), &dashboard))
+	variables := strings.NewReplacer("$job", "j", "$cluster", "n", "$__rate_interval", "2m")
+	tests += "  promql_expr_test:\n"
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			query := variables.Replace(target.Expr)
+			if panel.Type == "stat" && !target.Instant { // Grafana then shows the last sample of the time range
+				query = "last_over_time((" + query + ")[1h:1m])"
+			}
+			tests += fmt.Sprintf("  - {expr: %q, eval_time: 9m, exp_samples: [{value: 1}]}\n", "count("+query+") > bool 0")
+			tests += fmt.Sprintf("  - {expr: %q, eval_time: 11m}\n", query)
+		}
+	}
+	testRules(t, tests)
 }
 
 // testRules gives a list of tests of the alert rules to promtool.
