@@ -1,7 +1,6 @@
 # Alert rules for doozerd. Check them with: promtool check rules doc/prometheus-rules.yml
 groups:
   - name: doozerd
-    interval: 15s
     rules:
       - alert: DoozerdDown
         # A target counts by the name of its job, or for a day after it has last served the metrics of doozerd.
