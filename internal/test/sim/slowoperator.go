@@ -195,6 +195,10 @@ func (o *slowOperator) escapeOrSalvage() {
 		o.salvageAndStart()
 		return
 	}
+	isVoter := func(h *host) bool { return h.process.writable() }
+	if slices.ContainsFunc(servers, isVoter) { // a host with an empty disk may have joined as an observer, which refuses
+		servers = slices.DeleteFunc(servers, func(h *host) bool { return !isVoter(h) })
+	}
 	p := slices.MaxFunc(servers, func(a, b *host) int { return cmp.Compare(a.process.tree().Rev(), b.process.tree().Rev()) }).process
 	o.escapeAt(p)
 	o.hesitate()
