@@ -49,7 +49,7 @@ const scrapeWords = `
 	calm() {
 		scrape
 		for n in $(<targets); do [ -s scraped/$n ] || return; done
-		! grep -E '^doozerd_(troubles [1-9]|member_lag.* .{4,}$|disk_healthy.* 0$|warning.*overload)' scraped/* >said
+		! grep -E '^doozerd_(troubles [1-9]|member_lag.* .{4,}$|disk_healthy.* 0$|warning.*(overload|clock))' scraped/* >said
 	}
 
 	# These add a phase of SECONDS: with any metrics, with a cluster that takes writes, or with one that has no problem.
