@@ -49,7 +49,8 @@ func must[T any](value T, err error) T {
 
 func listen() net.Listener { return must(net.Listen("tcp", "127.0.0.1:0")) }
 
-func startCluster(t *testing.T) *cluster {
+// foundCluster starts the nodes, which then need over a second to agree on a cluster.
+func foundCluster(t *testing.T) *cluster {
 	c := &cluster{t: t}
 	var listeners []net.Listener
 	var members []string
@@ -61,6 +62,12 @@ func startCluster(t *testing.T) *cluster {
 		c.nodes = append(c.nodes, startNode(l, members))
 	}
 	t.Cleanup(c.stop)
+	return c
+}
+
+// serve waits for the cluster, and opens it to clients.
+func (c *cluster) serve() {
+	t := c.t
 	for _, n := range c.nodes {
 		await(t, "a node to become a voter", n.Writable)
 		n.idleWaits = n.Store().Waits()
@@ -69,7 +76,6 @@ func startCluster(t *testing.T) *cluster {
 	c.witness = must(client.DialConfig(t.Context(), client.Config{Addrs: []string{c.nodes[0].addr}, DialTimeout: patience, RetryFor: patience}))
 	from := must(c.witness.Rev(t.Context()))
 	c.reading.Go(func() { c.record(from) })
-	return c
 }
 
 func startNode(peers net.Listener, members []string) *node {

@@ -93,13 +93,12 @@ func changeOf(ev client.Event) change { return change{ev.Rev, ev.Path, string(ev
 func (l *ledger) check(t *testing.T, histories [][]client.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, ev := range slices.Concat(histories...) {
-		switch body := string(ev.Body); {
-		case strings.HasPrefix(body, spoiled):
-			t.Errorf("%s has got the later content of a buffer, %q", ev.Path, body)
-		case l.forbidden[body]:
-			t.Errorf("%s was taken by a call that had ended before it could send", ev.Path)
-		}
+	all := slices.Concat(histories...)
+	if i := slices.IndexFunc(all, func(ev client.Event) bool { return strings.HasPrefix(string(ev.Body), spoiled) }); i >= 0 {
+		t.Errorf("%s has got the later content of a buffer, %q", all[i].Path, all[i].Body)
+	}
+	if i := slices.IndexFunc(all, func(ev client.Event) bool { return l.forbidden[string(ev.Body)] }); i >= 0 {
+		t.Errorf("%s was taken by a call that had ended before it could send", all[i].Path)
 	}
 	l.checkHolds(t, histories)
 	for _, seen := range l.loops {

@@ -95,10 +95,11 @@ type run struct {
 	network *network
 	ledger  *ledger
 
-	faultEnd atomic.Pointer[context.Context] // ends when the services have recovered from the next fault
+	roundEnd atomic.Pointer[chan struct{}] // closed when the services have recovered from the next fault
 
 	// Only the goroutine of the test uses these.
 	cluster   *cluster
+	next      *cluster         // is founded ahead, to save time
 	histories [][]client.Event // of the earlier clusters
 }
 
@@ -108,9 +109,11 @@ const lastPath = "/data/last"
 func runSeed(t *testing.T, seed uint64) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	r := &run{t: t, ctx: ctx, dice: newDice(seed, 1), ledger: &ledger{forbidden: map[string]bool{}}, cluster: startCluster(t)}
+	r := &run{t: t, ctx: ctx, dice: newDice(seed, 1), ledger: &ledger{forbidden: map[string]bool{}}}
+	r.cluster, r.next = foundCluster(t), foundCluster(t)
+	r.cluster.serve()
 	r.network = &network{dice: newDice(seed, 2), targets: r.cluster.targets(), open: map[net.Conn]bool{}}
-	r.faultEnd.Store(&ctx)
+	r.beginRound()
 
 	var clients []*client.Client
 	var workers, watchers sync.WaitGroup
@@ -177,30 +180,36 @@ func (r *run) injectFaults(d *dice) {
 	}
 	for range 2 {
 		for _, i := range d.rand.Perm(len(faults)) {
-			recovery, recovered := context.WithCancel(r.ctx)
-			r.faultEnd.Store(&recovery)
-			time.Sleep(500*time.Millisecond + d.duration(500*time.Millisecond))
+			time.Sleep(400*time.Millisecond + d.duration(400*time.Millisecond))
 			r.network.fail()
 			faults[i]()
 			r.network.resume(r.cluster.targets())
 			enough := r.ledger.taken() + 20
 			await(r.t, "the services to take locks again", func() bool { return r.ledger.taken() >= enough })
-			recovered()
+			r.beginRound()
 		}
+	}
+}
+
+// beginRound wakes the goroutines that have been busy throughout the last fault.
+func (r *run) beginRound() {
+	last := r.roundEnd.Swap(new(make(chan struct{})))
+	if last != nil {
+		close(*last)
+	}
+}
+
+// outlastRound returns when the services have recovered from the next fault, or when the faults are over.
+func (r *run) outlastRound() {
+	select {
+	case <-*r.roundEnd.Load():
+	case <-r.ctx.Done():
 	}
 }
 
 func (r *run) restartEmpty() {
 	r.histories = append(r.histories, r.cluster.history())
 	r.cluster.stop()
-	r.cluster = startCluster(r.t)
-}
-
-// outlastFault returns when the services have recovered from the next fault. They may need the caller's lock for that, so
-// it waits for two seconds at most.
-func (r *run) outlastFault() {
-	select {
-	case <-(*r.faultEnd.Load()).Done():
-	case <-time.After(2 * time.Second):
-	}
+	r.cluster, r.next = r.next, foundCluster(r.t)
+	r.cluster.serve()
 }

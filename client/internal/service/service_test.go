@@ -36,7 +36,7 @@ func (s *service) deadline() (context.Context, context.CancelFunc) {
 // work lets time pass. Now and then that lasts through a whole fault.
 func (s *service) work(limit time.Duration) {
 	if s.dice.oneIn(40) {
-		s.outlastFault()
+		s.outlastRound()
 	}
 	time.Sleep(s.dice.duration(limit))
 }
@@ -102,7 +102,7 @@ func (s *service) elect(buffer []byte) {
 
 func (s *service) unlock(l *client.Lock) {
 	if errors.Is(context.Cause(l.Context()), client.ErrLockLost) {
-		s.t.Errorf("somebody has deleted the lock %s with the token %d", l.Path(), l.Token())
+		s.t.Errorf("the lock %s with the token %d was lost, although its session lives", l.Path(), l.Token())
 	}
 	ctx, cancel := s.deadline()
 	defer cancel()
@@ -115,7 +115,7 @@ func (s *service) tryTogether([]byte) {
 	if session == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience/2) // before the test misses this goroutine's locks
 	defer cancel()
 	won := make(chan *client.Lock, 4)
 	var calls sync.WaitGroup
