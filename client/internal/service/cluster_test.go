@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"crypto/rand"
 	"io"
 	"log/slog"
 	"net"
@@ -24,6 +25,7 @@ var quiet = slog.New(slog.DiscardHandler)
 // records its changes.
 type cluster struct {
 	t       *testing.T
+	secret  string // another cluster may get a port of this one
 	nodes   []*node
 	witness *client.Client // at the first node
 	reading sync.WaitGroup
@@ -51,7 +53,7 @@ func listen() net.Listener { return must(net.Listen("tcp", "127.0.0.1:0")) }
 
 // foundCluster starts the nodes, which then need over a second to agree on a cluster.
 func foundCluster(t *testing.T) *cluster {
-	c := &cluster{t: t}
+	c := &cluster{t: t, secret: rand.Text()}
 	var listeners []net.Listener
 	var members []string
 	for range addrs {
@@ -59,7 +61,7 @@ func foundCluster(t *testing.T) *cluster {
 		listeners, members = append(listeners, l), append(members, l.Addr().String())
 	}
 	for _, l := range listeners {
-		c.nodes = append(c.nodes, startNode(l, members))
+		c.nodes = append(c.nodes, c.startNode(l, members))
 	}
 	t.Cleanup(c.stop)
 	return c
@@ -78,10 +80,10 @@ func (c *cluster) serve() {
 	c.reading.Go(func() { c.record(from) })
 }
 
-func startNode(peers net.Listener, members []string) *node {
+func (c *cluster) startNode(peers net.Listener, members []string) *node {
 	const allRevs = 1 << 20
 	n := &node{peers: peers}
-	n.Node = must(peer.Start(peer.Config{Addr: peers.Addr().String(), Attach: members, Secret: "secret", History: allRevs, Logger: quiet}))
+	n.Node = must(peer.Start(peer.Config{Addr: peers.Addr().String(), Attach: members, Secret: c.secret, History: allRevs, Logger: quiet}))
 	go n.acceptPeers()
 	return n
 }
@@ -122,7 +124,7 @@ func (n *node) stop() {
 func (c *cluster) restartNode() {
 	old := c.nodes[2]
 	old.stop()
-	n := startNode(listen(), []string{c.nodes[0].peers.Addr().String()})
+	n := c.startNode(listen(), []string{c.nodes[0].peers.Addr().String()})
 	c.nodes[2] = n
 	n.idleWaits = old.idleWaits
 	await(c.t, "a node to join", func() bool {

@@ -17,6 +17,7 @@ type network struct {
 	late    sync.WaitGroup // requests that are still to arrive; added to with mu held, and not after heal
 	cuts    atomic.Int64
 	delayed atomic.Int64
+	isCalm  atomic.Bool // no connection breaks for now
 
 	mu       sync.Mutex
 	targets  map[string]string // the address of a node, by the address that clients use
@@ -90,7 +91,7 @@ func (n *network) pass(to, from net.Conn, limit int) (rest []byte) {
 		if err != nil {
 			return nil
 		}
-		if size > left && !n.healed() {
+		if size > left && !n.isCalm.Load() && !n.healed() {
 			n.cuts.Add(1)
 			_, _ = to.Write(buffer[:max(left, 0)])
 			return buffer[max(left, 0):size]

@@ -95,7 +95,8 @@ type run struct {
 	network *network
 	ledger  *ledger
 
-	roundEnd atomic.Pointer[chan struct{}] // closed when the services have recovered from the next fault
+	roundStart atomic.Pointer[time.Time]
+	roundEnd   atomic.Pointer[chan struct{}] // closed when the services have recovered from the next fault
 
 	// Only the goroutine of the test uses these.
 	cluster   *cluster
@@ -184,20 +185,34 @@ func (r *run) injectFaults(d *dice) {
 			r.network.fail()
 			faults[i]()
 			r.network.resume(r.cluster.targets())
-			enough := r.ledger.taken() + 20
-			await(r.t, "the services to take locks again", func() bool { return r.ledger.taken() >= enough })
+			r.awaitLocks()
 			r.beginRound()
 		}
 	}
 }
 
+// awaitLocks returns when the services have taken further locks. On a slow machine, their retries alone can use up the
+// bytes of each connection, so the cuts pause after a second.
+func (r *run) awaitLocks() {
+	enough, begun := r.ledger.taken()+10, time.Now()
+	defer r.network.isCalm.Store(false)
+	await(r.t, "the services to take locks again", func() bool {
+		r.network.isCalm.Store(time.Since(begun) > time.Second)
+		return r.ledger.taken() >= enough
+	})
+}
+
 // beginRound wakes the goroutines that have been busy throughout the last fault.
 func (r *run) beginRound() {
+	r.roundStart.Store(new(time.Now()))
 	last := r.roundEnd.Swap(new(make(chan struct{})))
 	if last != nil {
 		close(*last)
 	}
 }
+
+// slowness is the time since the present round has begun. A round ends only after some progress.
+func (r *run) slowness() time.Duration { return time.Since(*r.roundStart.Load()) }
 
 // outlastRound returns when the services have recovered from the next fault, or when the faults are over.
 func (r *run) outlastRound() {

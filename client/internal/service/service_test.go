@@ -28,8 +28,12 @@ func (s *service) check(err error) bool {
 	return err == nil
 }
 
-// deadline returns a context that ends at a random time, often before the response.
+// deadline returns a context that ends at a random time, often before the response. Some calls get much time, so that the
+// services make progress on a slow machine, and do not flood it.
 func (s *service) deadline() (context.Context, context.CancelFunc) {
+	if s.dice.oneIn(4) {
+		return context.WithTimeout(s.ctx, s.slowness())
+	}
 	return context.WithTimeout(s.ctx, s.dice.duration(400*time.Millisecond>>s.dice.intN(10)))
 }
 
