@@ -131,6 +131,7 @@ func runSeed(t *testing.T, seed uint64) {
 	for range 3 {
 		s := &service{run: r, client: r.dial()}
 		clients = append(clients, s.client)
+		defer s.reportLastError()
 		for _, step := range []func([]byte){s.write, s.elect, s.elect, s.elect, s.elect, s.tryTogether} {
 			workers.Go(func() {
 				for buffer := make([]byte, 32); ctx.Err() == nil; {
@@ -150,9 +151,11 @@ func runSeed(t *testing.T, seed uint64) {
 	r.injectFaults(newDice(seed, 3))
 	r.network.heal()
 	stop()
+	r.beginRound()
 	workers.Wait()
 	await(t, "the last file of a lock to go, while the sessions live", func() bool { return !r.cluster.hasFiles("/lock/**") })
 	await(t, "each watch to yield the last change", func() bool {
+		r.beginRound() // no watcher rests
 		r.cluster.set(lastPath, "")
 		return watching.Load() == 0
 	})

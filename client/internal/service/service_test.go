@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozerd/client"
@@ -16,16 +17,27 @@ type service struct {
 	*run
 	client *client.Client
 
+	lastError atomic.Pointer[error] // for the report of a failure
+
 	opening sync.Mutex
 	session *client.Session // guarded by opening
 }
 
 // check takes the error of a call, and reports whether the call has succeeded.
 func (s *service) check(err error) bool {
+	if err != nil {
+		s.lastError.Store(&err)
+	}
 	if errors.Is(err, client.ErrNewCluster) {
 		s.client.StartOver()
 	}
 	return err == nil
+}
+
+func (s *service) reportLastError() {
+	if err := s.lastError.Load(); err != nil && s.t.Failed() {
+		s.t.Log("the last error of a service: ", *err)
+	}
 }
 
 // deadline returns a context that ends at a random time, often before the response. Some calls get much time, so that the
@@ -43,6 +55,15 @@ func (s *service) work(limit time.Duration) {
 		s.outlastRound()
 	}
 	time.Sleep(s.dice.duration(limit))
+}
+
+// rest pauses between two steps. The longer a round takes, the more it lowers the load, until the round ends.
+func (s *service) rest(limit time.Duration) {
+	const usualRound = 2 * time.Second
+	select {
+	case <-time.After(s.dice.duration(max(limit, s.slowness()-usualRound))):
+	case <-*s.roundEnd.Load():
+	}
 }
 
 // liveSession returns the session, which it replaces when that is lost. It returns nil if there is none at the moment.
@@ -74,11 +95,12 @@ func (s *service) write(buffer []byte) {
 		_, err = txn.Commit(ctx)
 	}
 	s.check(err)
-	time.Sleep(s.dice.duration(20 * time.Millisecond))
+	s.rest(20 * time.Millisecond)
 }
 
 // elect competes for one of a few locks, which all services want.
 func (s *service) elect(buffer []byte) {
+	defer s.rest(20 * time.Millisecond)
 	session := s.liveSession()
 	if session == nil {
 		return
@@ -101,7 +123,6 @@ func (s *service) elect(buffer []byte) {
 		s.work(20 * time.Millisecond)
 		s.unlock(l)
 	}
-	time.Sleep(s.dice.duration(20 * time.Millisecond))
 }
 
 func (s *service) unlock(l *client.Lock) {
@@ -181,6 +202,6 @@ func (s *service) watch(name string) {
 			}
 		}
 		s.ledger.saw(seen)
-		time.Sleep(s.dice.duration(200 * time.Millisecond))
+		s.rest(200 * time.Millisecond)
 	}
 }
