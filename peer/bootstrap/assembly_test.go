@@ -200,9 +200,9 @@ func (h *network) until(limit time.Duration, ok func() bool) bool {
 	return true
 }
 
-// seeds returns the number of runs. Only make test-slow has all.
-func seeds(n uint64) uint64 {
-	if !need.SlowTestsRun() {
+// seeds returns the number of runs. Each test asks package need itself, so that make test-slow finds the test.
+func seeds(n uint64, wantsAll bool) uint64 {
+	if !wantsAll {
 		return n / 6
 	}
 	return n
@@ -216,7 +216,7 @@ var delays = []time.Duration{200 * time.Millisecond, 2 * time.Second, 5 * time.S
 var haste = []float64{0, 0.01, 0.05}
 
 func TestAllProcessesFoundOneCluster(t *testing.T) {
-	for seed := range seeds(162) {
+	for seed := range seeds(162, need.SlowTestsRun()) {
 		n := 1 + int(seed%codec.MaxAssembly)
 		h := newNetwork(t, seed, n)
 		h.loss = []float64{0, 0.1, 0.3}[seed%3]
@@ -285,7 +285,7 @@ func TestDifferentListsPreventFounding(t *testing.T) {
 		{"grown, and all of the old ones are there", [][]int{few, few, few, more, more}, 1}, // the processes of the new list do not know them
 		{"crossing", [][]int{few, few, crossing, crossing, crossing}, 1},
 	} {
-		for seed := range seeds(24) {
+		for seed := range seeds(24, need.SlowTestsRun()) {
 			h := newNetwork(t, seed, 5)
 			h.loss = []float64{0, 0.1, 0.2}[seed%3]
 			h.hasty = haste[seed/3%3]
@@ -325,7 +325,7 @@ func TestConfigValidate(t *testing.T) {
 // Processes are restarted at random during the assembly. If a majority of the voters has learned a founding and
 // is alive, no other cluster may be founded. In the end all live processes are in one cluster.
 func TestAssembliesWithRestarts(t *testing.T) {
-	for seed := range seeds(96) {
+	for seed := range seeds(96, need.SlowTestsRun()) {
 		h := newNetwork(t, seed, 3+2*int(seed%2))
 		h.loss = []float64{0, 0.2}[seed/2%2]
 		h.slow = delays[seed/4%3]

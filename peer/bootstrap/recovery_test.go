@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -29,7 +30,7 @@ func (h *network) startWithJournal(addr string, j codec.Journal) {
 
 // After a power cut, hosts come back within a minute, in any order, and some of them twice. The newest journal is taken.
 func TestNewestJournalIsTaken(t *testing.T) {
-	for seed := range seeds(96) {
+	for seed := range seeds(96, need.SlowTestsRun()) {
 		h := newNetwork(t, seed, 3+2*int(seed%2))
 		h.loss = []float64{0, 0.2}[seed/2%2]
 		h.slow = delays[seed/4%3]
@@ -242,7 +243,7 @@ func (h *network) withoutJournals(from, to string, n codec.Note) codec.Note {
 
 // A process of the first release proposes and accepts an empty cluster. The others must still go on from their journals.
 func TestRecoveryBesideFirstRelease(t *testing.T) {
-	for seed := range seeds(60) {
+	for seed := range seeds(60, need.SlowTestsRun()) {
 		h := newNetwork(t, seed, 3)
 		old := h.addrs[seed%3]
 		h.firstRelease = map[string]bool{old: true}

@@ -13,6 +13,7 @@ import (
 
 // The first seeds pass. Together they have each kind of fault, also in the middle of a recovery.
 func TestEpochs(t *testing.T) {
+	need.Slow(t)
 	runDrill(t, "epochs", 40,
 		"the power of a durable cluster fails", "%v do not reach %v for %v", "the disks of %v stall for %v", "%v gets an empty disk",
 		"%v loses its journal, and keeps its mark", "the journal of %v is damaged", "%v moves to %s", "the operator has changed the hosts",
@@ -32,10 +33,12 @@ func TestEpochsAreReplayed(t *testing.T) {
 }
 
 func TestWrongValueNeverSpreads(t *testing.T) {
+	need.Slow(t)
 	runDrill(t, "wrong-value", 4, "a mismatch")
 }
 
 func TestConnectedMajorityServesInPartialPartitions(t *testing.T) {
+	need.Slow(t)
 	for _, drill := range []string{"partial", "partial-durable"} {
 		runDrill(t, drill, 2, "%s does not reach %s")
 	}
@@ -43,6 +46,7 @@ func TestConnectedMajorityServesInPartialPartitions(t *testing.T) {
 
 // Members that only heard each other late began one epoch after the other, and hardly wrote.
 func TestSlowClusterKeepsWriting(t *testing.T) {
+	need.Slow(t)
 	const runs = 6
 	for drill, most := range map[string]struct{ epochs, idlePeriods int }{"late-messages": {2, 3}, "late-messages-crash": {5, 6}} {
 		runDrill(t, drill, runs)

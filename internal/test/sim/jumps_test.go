@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // Most shutdowns keep everything. The others end with a revision jump, for each of the reasons.
 func TestCleanStops(t *testing.T) {
+	need.Slow(t)
 	runDrill(t, "clean-stop", 16,
 		"%s continues after a clean stop", "a revision jump leads to %s", "disks are full during a shutdown", "the power fails soon after a start",
 		"a rev of a former epoch is read", "a transaction of keys succeeds", "lock held",
@@ -15,6 +18,7 @@ func TestCleanStops(t *testing.T) {
 }
 
 func TestSalvages(t *testing.T) {
+	need.Slow(t)
 	runDrill(t, "salvage", 6)
 	for _, seed := range first(6, seedsOf("salvage")) {
 		assert.Equal(t, 1, runOnce(seed).happened["the operator salvages the journal of %v"])
@@ -24,5 +28,6 @@ func TestSalvages(t *testing.T) {
 
 // A host still has the record, and three have empty disks. These left the assembly again and again.
 func TestSalvageBesideTheFormerRecord(t *testing.T) {
+	need.Slow(t)
 	runDrill(t, "salvage", 6, "a salvage beside 3 empty disks")
 }

@@ -96,7 +96,6 @@ func runSeeds(t *testing.T, seeds iter.Seq[uint64], count int, events ...string)
 
 func runDrill(t *testing.T, name string, count int, events ...string) {
 	t.Helper()
-	need.Slow(t)
 	runSeeds(t, seedsOf(name), count, events...)
 }
 
@@ -115,7 +114,10 @@ func TestSeeds(t *testing.T) {
 }
 
 // Each kind of fault happens, and each checker gets something to check.
-func TestRandomFaults(t *testing.T) { runDrill(t, "random", 30, mustHappen...) }
+func TestRandomFaults(t *testing.T) {
+	need.Slow(t)
+	runDrill(t, "random", 30, mustHappen...)
+}
 
 // mustHappen has the formats of trace entries, and the names that countChecked gives to what the checkers get.
 var mustHappen = []string{
@@ -199,6 +201,7 @@ func TestVotersShareTheWindow(t *testing.T) {
 
 // Each drill stands for the bugs that it has found, or that made it necessary.
 func TestDrills(t *testing.T) {
+	need.Slow(t)
 	events := map[string][]string{
 		"surge":         {"surge of %v"},
 		"majority-lost": {"%s hears only %s"},

@@ -9,11 +9,13 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/peer/membership"
 )
 
 func TestSlowOperatorKeepsTheData(t *testing.T) {
+	need.Slow(t)
 	for procedure, event := range map[string]string{
 		"escape":  "the operator has let %v escape",
 		"salvage": "a surviving journal is outdated",
