@@ -367,6 +367,23 @@ func TestLargeValueDoesNotEndSession(t *testing.T) {
 	})
 }
 
+// A large request may have left the client and still be in the network's buffers. Renewals wait behind it there.
+func TestLargeValueInTransitKeepsConnection(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connect()
+		s := cl.open(c)
+		arrival := time.Now().Add(9 * time.Second)
+		cl.decide(func(addr string, _ *wire.Request) fate {
+			if addr == "a:1" {
+				return fate{delay: time.Until(arrival)}
+			}
+			return fate{}
+		})
+		assert.Equal(t, nil, errorOf(c.Set(t.Context(), "/a", client.Clobber, make([]byte, 100<<10))))
+		assert.Equal(t, nil, context.Cause(s.Context()))
+	})
+}
+
 // Without a majority, no server is better than the present one. Leaving it would make the outcome of writes unknown.
 func TestClientStaysIfNoServerRenews(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
