@@ -56,7 +56,8 @@ func (s *Session) TryElect(ctx context.Context, path string, body []byte) (*Lock
 func (l *Lock) Path() string { return l.files.lock.path }
 
 // Token returns the fencing token, which is the rev of the lock's file. Each holder has a higher one than all before. Send it with
-// each write to another system, and let that system refuse lower ones.
+// each write to another system, and let that system refuse lower ones. A forced recovery can repeat or lower tokens:
+// see doc/repair.md#repeated-revs.
 func (l *Lock) Token() int64 { return l.token }
 
 // Context returns a context that ends with that of the session, see [Session.Context], or when somebody else has deleted or replaced
