@@ -22,13 +22,13 @@ import (
 const patience = time.Minute
 
 // TestBusyServices runs services through broken connections, late requests and restarts, and checks the promises of locks
-// and watches. SEEDS=N runs the seeds 1 to N, as many at a time as -parallel allows, and SEED=N runs one. A seed fixes the
-// faults and the random numbers, but not which goroutine draws which number.
+// and watches. SERVICE_SEEDS=N runs the seeds 1 to N, as many at a time as -parallel allows, and SERVICE_SEED=N runs one.
+// A seed fixes the faults and the random numbers, but not which goroutine draws which number.
 func TestBusyServices(t *testing.T) {
 	need.Long(t)
-	first := number(t, "SEED", 1)
+	first := number(t, "SERVICE_SEED", 1)
 	t.Run("seed", func(t *testing.T) {
-		for seed := first; seed < first+number(t, "SEEDS", 1); seed++ {
+		for seed := first; seed < first+number(t, "SERVICE_SEEDS", 1); seed++ {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
 				runSeed(t, seed)
