@@ -116,7 +116,7 @@ func (p *dotenvParser) assignment() error {
 		return nil
 	}
 	p.index[p.name] = len(p.Files)
-	return p.add(p.name, []byte(value), line)
+	return p.add("", p.name, []byte(value), line)
 }
 
 func (p *dotenvParser) value() (string, error) {

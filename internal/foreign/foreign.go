@@ -128,7 +128,14 @@ type Result struct {
 	Revision     int64    // of an etcd whose keys stay keys, even if all are left out; otherwise 0
 
 	LeftOut map[string]string // the warnings about keys of running programs, by the paths that their files would have
+
+	// EmptyKeys has the paths of up to maxEmptyKeys files whose key is empty. Such a path does not show whether the key
+	// is empty or ends with a slash.
+	EmptyKeys map[string]bool
 }
+
+// maxEmptyKeys is as many as import lists.
+const maxEmptyKeys = 10_000
 
 // MaxSize returns the limit for a text that begins like this. A format may have a lower one, which Read checks.
 func MaxSize(start []byte) int {
@@ -143,6 +150,9 @@ func (s Source) Read(text []byte) (Result, error) {
 	result, err := s.read(text)
 	if err != nil && (result.Format == "" || result.Format == YAML || result.Format == TOML) {
 		err = s.explainNoBreakSpaces(text, err)
+	}
+	if err != nil {
+		err = s.explainFence(text, err)
 	}
 	if s.Add == nil {
 		return result, err
@@ -238,10 +248,16 @@ func (l *Limits) addPath(path string) error {
 	return nil
 }
 
-// add adds the file for a key. Each slash in the key separates names. In the directory of the keys of etcd's clients, the
+// add adds the file for a key of the table prefix. Each slash separates names. In the directory of the keys of etcd's clients, the
 // file gets the name under which they find the key.
-func (r *reader) add(key string, body []byte, line int) error {
-	return r.addFile(key, File{Body: body, Line: line})
+func (r *reader) add(prefix, key string, body []byte, line int) error {
+	if key == "" && len(r.EmptyKeys) < maxEmptyKeys {
+		if r.EmptyKeys == nil {
+			r.EmptyKeys = map[string]bool{}
+		}
+		r.EmptyKeys[r.pathOf(prefix)] = true
+	}
+	return r.addFile(prefix+key, File{Body: body, Line: line})
 }
 
 func (r *reader) pathOf(key string) string {

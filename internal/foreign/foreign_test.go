@@ -340,3 +340,18 @@ func TestErrorNamesTheNoBreakSpacesThatCauseIt(t *testing.T) {
 		assert.Equal(t, row.want, lines, row.text, err)
 	}
 }
+
+func TestErrorNamesTheMarkdownFenceThatCausesIt(t *testing.T) {
+	for _, row := range []struct{ name, text, want string }{
+		{"a.yaml", "~yaml\nport: 80\n~\n", "lines 1, 3"},
+		{"a.toml", "port = 80\n~", "line 2"},
+		{"a.json", "~json\r\n{\"port\": 80}\r\n~\r\n", "lines 1, 3"},
+		{"unknown", "~\nPORT=80\n~\n", "lines 1, 3"},
+		{"a.toml", "text = '''\n~\n'''\nb = another error\n", ""},
+	} {
+		_, err := Source{Dir: "/d", Name: row.name}.Read([]byte(strings.ReplaceAll(row.text, "~", "```")))
+		assert.T(t, err != nil, row.text)
+		_, lines, _ := strings.Cut(err.Error(), "Markdown fence in ")
+		assert.Equal(t, row.want, lines, row.text, err)
+	}
+}

@@ -178,7 +178,7 @@ func (r *reader) addMember(prefix string, m jsonMember, depth int, values *int) 
 		if err := m.value.checkSize(); err != nil {
 			return err
 		}
-		return r.add(prefix+string(m.key), jsonBody(m.value.text), m.value.line)
+		return r.add(prefix, string(m.key), jsonBody(m.value.text), m.value.line)
 	}
 	if err := r.limits.addPath(prefix); err != nil { // also for objects without files
 		return errorAt(m.value.line, "%w", err)

@@ -46,9 +46,9 @@ func (r *reader) addTable(prefix string, t *node) error {
 			}
 			var body bytes.Buffer
 			n.writeJSON(&body)
-			err = r.add(prefix+name, body.Bytes(), n.line)
+			err = r.add(prefix, name, body.Bytes(), n.line)
 		default:
-			err = r.add(prefix+name, []byte(n.text), n.line)
+			err = r.add(prefix, name, []byte(n.text), n.line)
 		}
 		if err != nil {
 			return err

@@ -49,6 +49,7 @@ type importer struct {
 	unfit       console.Problems  // files that the store cannot have
 	moreUnfit   int               // beyond maxUnfit
 	revision    int64             // see foreign.Result
+	emptyKeys   map[string]bool   // see foreign.Result
 	leftOut     map[string]string // by the path in the store: what the source has there, and why that is no file
 	mirror      *mirror           // nil unless Mirror is set
 }
@@ -157,9 +158,13 @@ func (im *importer) withoutUnfit(files []sourceFile) []sourceFile {
 	}
 	isFit := func(i int) bool { return store.CheckPath(files[i].path) == nil && conflicts[i] != isTwice }
 	for i, f := range files {
-		if err := store.CheckPath(f.path); err != nil {
+		err := store.CheckPath(f.path)
+		switch {
+		case err != nil && im.emptyKeys[f.path]:
+			im.refuse(f, "its key is empty")
+		case err != nil:
 			im.refuse(f, err.Error())
-		} else if conflicts[i] == isTwice {
+		case conflicts[i] == isTwice:
 			im.refuse(f, "it is there twice")
 		}
 	}

@@ -125,6 +125,7 @@ func (im *importer) parse(in *input.File, name, dir string, add func(foreign.Fil
 		im.Console.Warn("and %d more warnings", result.MoreWarnings)
 	}
 	im.revision = result.Revision
+	im.emptyKeys = result.EmptyKeys
 	maps.Copy(im.leftOut, result.LeftOut)
 	return err
 }

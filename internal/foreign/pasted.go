@@ -7,7 +7,11 @@ import (
 	"strings"
 )
 
-const noBreakSpace = "\u00a0"
+// Text that was pasted from a web page often has these.
+const (
+	noBreakSpace = "\u00a0"
+	fence        = "```"
+)
 
 // warnOfNoBreakSpaces names the lines in which a no-break space follows the separator of a setting. Text that was copied
 // from a web page often has one. YAML, for example, then reads the key and the value as one text.
@@ -32,25 +36,50 @@ func (s Source) explainNoBreakSpaces(text []byte, err error) error {
 	if len(text) > maxConfigSize || !bytes.Contains(text, []byte(noBreakSpace)) {
 		return err
 	}
-	s.Add = nil // the altered text must not be imported
-	_, remaining := s.read(bytes.ReplaceAll(text, []byte(noBreakSpace), []byte(" ")))
-	if remaining != nil && remaining.Error() == err.Error() {
+	if s.failsAlike(bytes.ReplaceAll(text, []byte(noBreakSpace), []byte(" ")), err) {
 		return err
 	}
 	return fmt.Errorf("%w. There is a no-break space (U+00A0) in %s: unless it is meant as text, replace it with an ordinary space",
-		err, linesWithNoBreakSpaces(text))
+		err, linesThat(text, func(line string) bool { return strings.Contains(line, noBreakSpace) }))
 }
 
-// maxNamedLines is how many lines with no-break spaces an error lists.
+// explainFence adds to err the lines that open or close a code block of Markdown, unless the text fails in the same way
+// without them.
+func (s Source) explainFence(text []byte, err error) error {
+	if len(text) > maxConfigSize || !bytes.Contains(text, []byte(fence)) {
+		return err
+	}
+	isFence := func(line string) bool { return strings.HasPrefix(line, fence) }
+	var altered []byte
+	for line := range strings.Lines(string(text)) {
+		if isFence(line) {
+			line = "\n" // the other lines keep their numbers
+		}
+		altered = append(altered, line...)
+	}
+	if bytes.Equal(altered, text) || s.failsAlike(altered, err) {
+		return err
+	}
+	return fmt.Errorf("%w. Remove the Markdown fence in %s", err, linesThat(text, isFence))
+}
+
+// failsAlike reports whether an altered text has the same error as the original.
+func (s Source) failsAlike(altered []byte, err error) bool {
+	s.Add = nil // the altered text must not be imported
+	_, remaining := s.read(altered)
+	return remaining != nil && remaining.Error() == err.Error()
+}
+
+// maxNamedLines is how many lines an error lists.
 const maxNamedLines = 5
 
-// linesWithNoBreakSpaces returns a text such as "line 2" or "lines 2, 7".
-func linesWithNoBreakSpaces(text []byte) string {
+// linesThat names the lines that match, as in "line 2" or "lines 2, 7".
+func linesThat(text []byte, match func(line string) bool) string {
 	var numbers []string
 	number := 0
 	for line := range strings.Lines(withLineFeeds(text)) {
 		number++
-		if !strings.Contains(line, noBreakSpace) {
+		if !match(line) {
 			continue
 		}
 		if len(numbers) == maxNamedLines {
