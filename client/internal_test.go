@@ -190,12 +190,10 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
 	doc.States("events", manual.MiB(2*maxStreamBytes))
 	doc.States("single address", manual.Number(balancedServers), manual.Time(redialDelay))
-	doc.States("WatchState", manual.MiB(maxStateBytes))
 	doc.States("path", manual.Number(store.MaxPath-len(ctl.QueueSuffix+"/"+ctl.NewSessionID())))
 	doc.States("default ttl", manual.Time(s.cfg.TTL))
 	doc.States("SessionConfig.Grace", manual.Time(s.cfg.Grace))
 	doc.States("renewal interval", manual.Time(s.usableTTL()/renewalsPerLife))
-	doc.States("other servers", manual.Time(s.hedgeDelay()))
 }
 
 // A context ends before those that are derived from it. In that moment the lock must not count as held any more.

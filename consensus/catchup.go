@@ -101,6 +101,8 @@ func (e *Engine) observerWith(i uint64) string {
 	return ""
 }
 
+// sendPull asks for a large answer only if a named batch is missing or a long catch-up goes on, and no large message is
+// arriving. Otherwise every voter would send the same bytes over a congested link.
 func (e *Engine) sendPull(to string) {
 	if to == "" || e.window.at(e.decidedUpTo+1) == nil {
 		return // there is nobody to ask, or our caller must apply decisions first

@@ -236,7 +236,8 @@ func (e *Engine) isAwaited(p *peer, s *suggestion) bool {
 	return isLive && !p.isLagging() && !e.hasInTime(p, s) && p.upload.bytesUntil(&s.batch) > maxLagBytes
 }
 
-// noteMissed records the voters that will have to pull the large batch of s, which has its instance now.
+// noteMissed records the voters that will have to pull the large batch of s, which has its instance now. They get no
+// offers until they have caught up, because they need their bandwidth for the log.
 func (e *Engine) noteMissed(s *suggestion) {
 	for _, p := range e.peers {
 		hasOffer := p.upload.find(s.batch.Seq) >= 0 || slices.Contains(s.keptBy, p.id)

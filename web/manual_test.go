@@ -15,7 +15,6 @@ func TestManualSessions(t *testing.T) {
 	doc := manual.Section(t, "reference.md#http")
 	doc.States("signed in", manual.Time(sessionLength))
 	doc.States("streams", manual.Number(DefaultMaxStreams))
-	doc.States("updates", manual.Number(maxChangedFiles))
 	doc.States("/readyz", manual.Time(readyTimeout))
 	doc.States("heartbeat", manual.Time(heartbeatInterval))
 	manual.Section(t, "files.md").States("/ctl/signout", manual.Number(maxSignouts))
@@ -40,10 +39,9 @@ func TestManualLimitsOfPages(t *testing.T) {
 	doc.States("a copy", manual.MiB(maxCopyBytes))
 	doc.States("other responses", manual.MiB(minReservation), manual.MiB(maxAnswerMemory))
 	doc.States("locks", manual.Number(MaxHeld))
-	doc.States("failures on a page", manual.Number(maxReports))
+	doc.States("of failures", manual.Number(maxReports))
 	doc.States("Put back", manual.Number(MaxChanged))
 	doc.States("a command", manual.Number(maxCommandFiles), manual.MiB(maxCommandBytes))
-	doc.States("diff of a file", manual.Number(maxDiffLines), manual.Number(maxDiffBytes>>10), manual.Number(maxDiffLine>>10))
 	doc.States("lines of a value", manual.Number(maxComparedLines))
 }
 

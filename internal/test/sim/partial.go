@@ -35,7 +35,7 @@ func planPartialDurable(p *plan, r *rand.Rand) {
 }
 
 // leaveOnlyCuts removes all other faults. With a small window, a voter that does not hear an owner could revoke all
-// its attempts for many seconds: see doc/dev/consensus.md.
+// its attempts for many seconds.
 func (p *plan) leaveOnlyCuts(r *rand.Rand) {
 	p.voters, p.window, p.lockers, p.etcdKeys = pick(r, 3, 5, 5, 7), 1024, 0, false
 	p.faults, p.loss, p.duplication, p.tail, p.slowHosts = 0, 0, 0, 0, 0

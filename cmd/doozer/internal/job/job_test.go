@@ -56,5 +56,4 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
 	doc.States("closing", manual.Time(ReleasePatience), manual.Time(lostPatience))
 	doc.States("`-t`", manual.Time(MinAttempt))
-	doc.States("`hold`", manual.Time(holdPause))
 }

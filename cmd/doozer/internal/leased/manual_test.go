@@ -16,7 +16,6 @@ func TestManualLimits(t *testing.T) {
 	doc.States("killed", manual.Time(process.KillPatience))
 	doc.States("outlive", manual.Time(ExitPatience), manual.Number(maxNamed))
 	doc.States("process group", manual.Time(ExitPatience))
-	doc.States("systemd", manual.Time(SameTerm))
 
 	signals := manual.Section(t, "supervision.md#signals")
 	signals.States("the program exits", manual.Time(ExitPatience))

@@ -50,7 +50,9 @@ func (w *watchdog) enter(next phase) {
 	}
 }
 
-// look does the regular work of the phase, and ends the phase when its processes have ended.
+// look does the regular work of the phase, and ends the phase when its processes have ended. It also records the
+// command's children: after a crash, a worker that has called setsid would look like a daemon. It misses the workers that
+// other threads have started, and those since the last look.
 func (w *watchdog) look() {
 	children, isAlive := process.Children(w.pid)
 	if isAlive {

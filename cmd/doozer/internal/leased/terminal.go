@@ -27,7 +27,8 @@ func isTerminalSignal(s os.Signal) bool { return slices.Contains(terminalSignals
 // A terminalState is what a job knows about its terminal, from which only one process group can read.
 //
 // An interactive job has the terminal whenever the shell gives it to doozer. Any other job gets it only when it tries
-// to use it, because a pager or another target of make in doozer's own group may need it.
+// to use it, because a pager or another target of make in doozer's own group may need it. Taking the terminal at once
+// and returning it on demand would not work: a background read stops make, which the shell then treats as suspended.
 type terminalState struct {
 	existed       bool // doozer had a terminal when the job began
 	isInteractive bool // standard input and output are that terminal, and no other target of make runs
@@ -144,7 +145,8 @@ func (j *job) takeTerminalBack(diedOfInterrupt bool) {
 	moveTerminal(j.group, syscall.Getpgrp())
 }
 
-// stopSelf stops doozer until the shell continues it, which may have happened already.
+// stopSelf stops doozer until the shell continues it, which may have happened already. Ctrl-Z suspends the caller first,
+// and doozer a moment later. After an fg between the two, doozer may stay stopped, and the watchdog ends the job in time.
 func stopSelf(continued <-chan os.Signal) {
 	if len(continued) == 0 {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGTTIN) // doozer handles SIGTSTP, and Go cannot give that its default effect back

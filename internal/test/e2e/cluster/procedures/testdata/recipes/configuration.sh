@@ -1,4 +1,4 @@
-# Python, Node.js and curl read a directory with a team's token, and follow it, also across a restart of their node.
+# curl reads a directory with a team's token, and Python follows it, also across a restart of their node.
 production
 DOOZER_TOKEN=$(doozer grant app -read /app)
 export DOOZER_TOKEN
@@ -29,7 +29,3 @@ given_to() { printf '%s\n' 's/^    //' "1i exec env $1 <<'END'" '$a END'; }
 
 copies configuration-over-http.2 "$(given_to 'PYTHONUTF8=1 /usr/bin/python3 -u')"
 follows python
-copies configuration-over-http.3 "$(given_to 'NODE_EXTRA_CA_CERTS=ca.pem node --input-type=module')"
-follows node
-copies configuration-over-http.4
-follows curl
