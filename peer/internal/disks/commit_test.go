@@ -100,6 +100,25 @@ func TestIdleDiskRepeatsNoReport(t *testing.T) {
 	assert.Equal(t, "", receivers(change))
 }
 
+// The host of the disk repeats only what this member passes on.
+func TestReportOfAnotherHostsJournalIsRepeated(t *testing.T) {
+	m := newDurableMember()
+	assert.T(t, m.isConfirmedBy("b"))
+	m.sent = nil
+	m.report("b", m.set(pulsePath, "1"))
+	assert.Equal(t, "BCD", m.receiversOf(codec.Confirmed))
+}
+
+// A member that has missed the reports of an unlisted disk does not ask its host for a confirmation.
+func TestUnlistedDiskRepeatsItsReport(t *testing.T) {
+	m := newMember()
+	m.report("abcd", m.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "bcd", "")))
+	assert.T(t, m.isConfirmedBy("bc"))
+	m.sent = nil
+	m.report("a", m.Applied())
+	assert.Equal(t, "BCD", m.receiversOf(codec.Confirmed))
+}
+
 func TestReportsOfStrangersLeaveRoomForListedDisks(t *testing.T) {
 	m := newMember()
 	rev := m.set(ctl.QuorumPath, recordWith(ctl.QuorumOn, "abc", ""))
