@@ -25,7 +25,7 @@ func (c *Client) isFromBeforeLeap(rev int64, resp *wire.Response) bool {
 }
 
 // StartOver lets the client connect to another cluster after [ErrNewCluster]. The program must
-// forget all revs that it holds. Calls, loops and sessions that began before StartOver send nothing to
+// forget all revs that it holds. Calls, loops and sessions that began before StartOver change nothing in
 // that cluster: they end with ErrNewCluster, or sessions with [ErrNoSession].
 func (c *Client) StartOver() {
 	c.mu.Lock()
