@@ -96,3 +96,14 @@ func TestMovingHostResolvesAliases(t *testing.T) {
 		assert.Equal(t, c.want, v.ResolveAliases(c.list, aliases), c.what)
 	}
 }
+
+// The report with the former address stayed as a second journal, which fell behind and raised an alert.
+func TestMovedDiskHasOneJournal(t *testing.T) {
+	m := newDurableMember()
+	for _, host := range []string{"former:1", m.Addr} {
+		m.NoteOwnJournal(codec.JournalReport{Name: "host:/journal", Host: host, Disk: "a", Cluster: "C", Stored: m.Applied()})
+	}
+	assert.Equal(t, "host:/journal", m.journals.own)
+	assert.Equal(t, m.Addr, m.journals.marks[m.journals.own].host)
+	assert.Equal(t, (*journalProgress)(nil), m.journalOf("former:1"))
+}
