@@ -281,7 +281,7 @@ func (c *checker) checkStores() {
 		}
 		c.addTree(n)
 		c.checkEngine(n)
-		if c.w.plan.level3 && n.joined() && n.core.Status().Level < store.LevelKeys {
+		if c.w.plan.level3 && n.joined() && n.core.Status().Level < store.LevelKeys && !c.w.missedAFounder() {
 			c.w.fail("%v was founded at level 3, and is below that", n)
 		}
 		if err := n.core.Store().Check(); err != nil {

@@ -226,6 +226,7 @@ func (r *route) shakeHands(p *node) {
 	r.to, r.woken, r.upFrom, r.own, r.theirs = p, false, n.w.now, here.Cluster, there.Cluster
 	r.after(linkHeartbeat, r.beat)
 	n.w.trace("%s links to %s at %s", n.id, p.id, p.addr)
+	n.w.noteLink(n.id, p.id)
 	n.links.events.Met(r.addr, there)
 	p.links.events.Hailed(here)
 	if back := p.links.routes[n.addr]; back != nil && back.to == nil {

@@ -37,6 +37,8 @@ type world struct {
 	hostList     []string         // that processes are started with
 	firstRelease map[string]bool  // the hosts that run the first release, by address
 
+	firstLinks map[[2]string]time.Duration // by the ids of both processes
+
 	clients     []*client
 	transactors []*transactor
 	lockers     []*locker
@@ -133,6 +135,7 @@ func emptyWorld(seed uint64, out io.Writer) *world {
 		operatorWrites: map[string]bool{}, pendingVoters: map[int][]string{}, counted: map[string]bool{},
 	}
 	w.check = newChecker(w)
+	w.firstLinks = map[[2]string]time.Duration{}
 	w.network = &network{clock: w.clock, rand: rand.New(rand.NewPCG(seed, 2)), plan: &w.plan, links: map[link]*linkState{}}
 	return w
 }
