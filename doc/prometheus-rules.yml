@@ -14,7 +14,7 @@ groups:
             doozer status at that host says which, and so does the page of targets in Prometheus. See repair.md.
       - alert: DoozerdAbsent
         # Service discovery removes the targets of deleted pods, so none is down. For several clusters, copy this rule
-        # with doozerd_info{cluster="NAME"}.
+        # with doozerd_info{cluster="NAME"}. NAME is the cluster label of the targets, or the name from -c if they have none.
         expr: absent(doozerd_info)
         for: 2m
         labels: {severity: page}
@@ -42,7 +42,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has restarted {{ $value }} times within an hour"
-          description: "Read its log, and check whether the host has killed it for lack of memory."
+          description: "Read its log, and check whether the host has killed it for lack of memory. Joining the cluster again counts as a restart."
       - alert: DoozerdWritesBlocked
         expr: doozerd_writes_blocked == 1
         for: 30s

@@ -153,8 +153,8 @@ var alertCases = []alertCase{
 		}},
 	{name: "most disks are destroyed", covers: []string{"a quorum of the disks is destroyed"}, script: `
 		crash 1 2 3; rm -r disk.[23]/*; launch 1 2 3; advises 1 salvage`, want: allDown},
-	{name: "a journal was corrupt", covers: []string{"was corrupt"}, script: `crash 1 2 3`, corrupt: 3,
-		then: `start 1 2; start 3`, // a host that started after the corrupt one might compare its data, and report the difference, too
+	// Each host that joins compares its data with that of the others, and reports a difference. So only host 3 may join late.
+	{name: "a journal was corrupt", covers: []string{"was corrupt"}, script: `crash 1 2 3`, corrupt: 3, then: `start 1 2; start 3`,
 		want: alerts{"Trouble 3": `corrupt`}},
 	{name: "two journals differ", covers: []string{"no quorum of the disks agrees"}, script: `crash 1 2 3`, corrupt: 3,
 		then: `launch 1 3; advises 1 'differs from that of'`, want: allDown},
