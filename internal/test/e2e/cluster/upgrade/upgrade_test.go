@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
+	"github.com/ha/doozerd/internal/test/need"
 )
 
 // hosts is how many there are: all of them are voters.
@@ -60,8 +61,14 @@ func TestFromTheFirstReleaseAndBack(t *testing.T) { upgradeAndBack(t, first.Bina
 func TestFromLevel2AndBack(t *testing.T)          { upgradeAndBack(t, level2.Binaries) }
 func TestFromTheLastReleaseAndBack(t *testing.T)  { upgradeAndBack(t, last.Binaries) }
 
+func TestFromTheLastReleaseAndBackWithTLSAndDisks(t *testing.T) {
+	need.Programs(t, "openssl")
+	upgradeAndBack(t, last.Binaries, "certify 30 1 2 3", "disks 1 2 3")
+}
+
 // Nobody misses anything while clients write through all hosts, and each host gets another release as the manual says.
-func upgradeAndBack(t *testing.T, former e2e.Binaries) {
+// The setup scripts run before the first start.
+func upgradeAndBack(t *testing.T, former e2e.Binaries, setup ...string) {
 	t.Parallel()
 	// Clients use the released program: it stays in use for longest.
 	bins := e2e.Binaries{Doozerd: present.Doozerd, Doozer: former.Doozer}
@@ -73,6 +80,9 @@ func upgradeAndBack(t *testing.T, former e2e.Binaries) {
 		}
 		c.Close()
 	})
+	for _, script := range setup {
+		sh(t, c, script)
+	}
 	sh(t, c, fmt.Sprintf(`PATH="%s:$PATH" start 1 2 3; voting 1 2 3`, filepath.Dir(former.Doozerd)))
 	fill(t, c)
 	filled := files(t, c, 1)
@@ -193,7 +203,7 @@ const lastPath = "/mixed/last"
 // watchEverything watches all files until lastPath, and sends an error if a rev is missing.
 func watchEverything(t *testing.T, c *cluster.Cluster) <-chan error {
 	t.Helper()
-	cl, err := client.DialConfig(t.Context(), client.Config{Addrs: c.Addrs(hosts), RetryFor: e2e.Patience})
+	cl, err := client.DialConfig(t.Context(), client.Config{Addrs: c.Addrs(hosts), RetryFor: e2e.Patience, TLS: c.Trust()})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { cl.Close() })
 	rev, err := cl.Rev(t.Context())
