@@ -212,7 +212,7 @@ func TestAppend(t *testing.T) {
 		_, err = r.Next()
 	}
 	more := bytes.NewBuffer(slices.Clone(content))
-	w := r.Mark().Append(more)
+	w := r.Boundary().Append(more)
 	assert.Equal(t, nil, w.Write(set("/z", 16, "last")))
 	assert.Equal(t, nil, w.Flush())
 	got, s := filesOf(t, more.Bytes(), Latest)
@@ -221,22 +221,22 @@ func TestAppend(t *testing.T) {
 }
 
 // A reader can follow a writer from any record on.
-func TestReadFromMark(t *testing.T) {
+func TestReadFromBoundary(t *testing.T) {
 	var out bytes.Buffer
 	w, err := NewWriter(&out, Record{Cluster: "C1"})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, w.Write(end(9)))
-	mark := w.Mark()
+	boundary := w.Boundary()
 	for rev := int64(10); rev < 13; rev++ {
 		assert.Equal(t, nil, w.Write(set("/a", rev, "x")))
 		assert.Equal(t, nil, w.Flush())
-		r := ReadFrom(bytes.NewReader(out.Bytes()[mark.Offset:]), mark)
+		r := ReadFrom(bytes.NewReader(out.Bytes()[boundary.Offset:]), boundary)
 		got, err := r.Next()
 		assert.Equal(t, []any{rev, nil}, []any{got.Rev, err})
 		_, err = r.Next()
 		assert.Equal(t, io.EOF, err)
-		mark = r.Mark()
-		assert.Equal(t, w.Mark(), mark)
+		boundary = r.Boundary()
+		assert.Equal(t, w.Boundary(), boundary)
 	}
 }
 

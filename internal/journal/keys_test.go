@@ -163,7 +163,7 @@ func BenchmarkRecoverKeys(b *testing.B) {
 	for err == nil {
 		_, err = r.Next()
 	}
-	w := r.Mark().Append(file)
+	w := r.Boundary().Append(file)
 	for range 200_000 {
 		key := keyspace.Range{Key: fmt.Appendf(nil, "/registry/pods/default/pod-%d", rand.IntN(20_000))}
 		e := s.Apply(keyspace.Do(keyspace.Op{Kind: keyspace.Put, Range: key, Value: make([]byte, 100)}).Append(nil))

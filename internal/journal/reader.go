@@ -211,24 +211,24 @@ func (r *Reader) mayFollow(next Record) bool {
 
 func (r *Reader) damage(cause error) error { return &DamageError{Offset: r.offset, cause: cause} }
 
-// A Mark is a place in a file: after the snapshot, and between two records.
-type Mark struct {
+// A Boundary is a place in a file: after the snapshot, and between two records.
+type Boundary struct {
 	Offset int64
 	sum    uint32 // checksum of the record before
 }
 
-// Mark returns the place of the next record.
-func (r *Reader) Mark() Mark { return Mark{r.offset, r.sum} }
+// Boundary returns the boundary before the next record.
+func (r *Reader) Boundary() Boundary { return Boundary{r.offset, r.sum} }
 
-// Mark returns the place of the next record. The records before may still be buffered.
-func (w *Writer) Mark() Mark { return Mark{w.size, w.sum} }
+// Boundary returns the boundary before the next record. The records before may still be buffered.
+func (w *Writer) Boundary() Boundary { return Boundary{w.size, w.sum} }
 
-// ReadFrom returns a Reader for the changes from a mark on. The first byte of r is that at the mark.
-func ReadFrom(r io.Reader, m Mark) *Reader {
-	return &Reader{in: bufio.NewReaderSize(r, 256<<10), sum: m.sum, offset: m.Offset, last: StateEnd}
+// ReadFrom returns a Reader for the changes from a boundary on. The first byte of r is that at the boundary.
+func ReadFrom(r io.Reader, b Boundary) *Reader {
+	return &Reader{in: bufio.NewReaderSize(r, 256<<10), sum: b.sum, offset: b.Offset, last: StateEnd}
 }
 
-// Append returns a Writer that continues the file at a mark. w must write there.
-func (m Mark) Append(w io.Writer) *Writer {
-	return &Writer{out: bufio.NewWriterSize(w, writeSize), sum: m.sum, size: m.Offset}
+// Append returns a Writer that continues the file at a boundary. w must write there.
+func (b Boundary) Append(w io.Writer) *Writer {
+	return &Writer{out: bufio.NewWriterSize(w, writeSize), sum: b.sum, size: b.Offset}
 }

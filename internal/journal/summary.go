@@ -9,16 +9,16 @@ import (
 
 // A Place is in a file, between two records and outside of transactions.
 type Place struct {
-	Mark
+	Boundary
 	Cluster  string // id of the epoch of Rev
 	Rev      int64  // the records before have everything up to there
 	LogIndex uint64 // of Rev; 0 if it is unknown
 	Change   int64  // rev of the last change, or of the snapshot
 }
 
-// After returns the place behind a record that ends a transaction or the snapshot. That record follows p, and ends at m.
-func (p Place) After(r *Record, m Mark) Place {
-	p.Mark, p.Rev, p.LogIndex = m, r.Rev, r.LogIndex
+// After returns the place behind a record that ends a transaction or the snapshot. That record follows p, and ends at b.
+func (p Place) After(r *Record, b Boundary) Place {
+	p.Boundary, p.Rev, p.LogIndex = b, r.Rev, r.LogIndex
 	if r.Cluster != "" {
 		p.Cluster = r.Cluster
 	}
@@ -111,6 +111,6 @@ func (s *Summary) note(record *Record, r *Reader) {
 		s.StateRev, s.StateSize = record.Rev, r.Offset()
 	}
 	if record.Kind != File && record.Kind != KeyHistory {
-		s.End = s.End.After(record, r.Mark())
+		s.End = s.End.After(record, r.Boundary())
 	}
 }

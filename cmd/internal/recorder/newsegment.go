@@ -17,8 +17,8 @@ import (
 // A newSegment is to take the place of the segment that is being written. It has a snapshot, and copies the changes since from that segment.
 type newSegment struct {
 	*segment
-	mark journal.Mark // in the other segment: everything before is copied, or older than the snapshot
-	err  error        // why there is no new segment
+	boundary journal.Boundary // in the other segment: everything before is copied, or older than the snapshot
+	err      error            // why there is no new segment
 }
 
 func (n *newSegment) discard() {
@@ -27,10 +27,10 @@ func (n *newSegment) discard() {
 	}
 }
 
-// takeState makes a new segment from the files of the cluster as of one rev, and from the changes that the segment from has behind mark.
-// Before mark, that one has everything up to seen. isAwaited says that clients may wait for its syncs.
-func (f *follower) takeState(ctx context.Context, from *segment, mark journal.Mark, seen int64, isAwaited bool) *newSegment {
-	n := &newSegment{mark: mark}
+// takeState makes a new segment from the files of the cluster as of one rev, and from the changes that the segment from has behind boundary.
+// Before boundary, that segment has everything up to seen. isAwaited says that clients may wait for its syncs.
+func (f *follower) takeState(ctx context.Context, from *segment, boundary journal.Boundary, seen int64, isAwaited bool) *newSegment {
+	n := &newSegment{boundary: boundary}
 	n.segment, n.err = createSegment(f.File+newSuffix, f.header())
 	if n.err != nil {
 		return n
@@ -52,9 +52,9 @@ func (f *follower) takeState(ctx context.Context, from *segment, mark journal.Ma
 		n.pacer.keepsTurn = true
 		rest = 0
 	}
-	for copied := n.mark.Offset; n.err == nil && from.storedSize()-copied > rest; {
+	for copied := n.boundary.Offset; n.err == nil && from.storedSize()-copied > rest; {
 		copied = from.storedSize()
-		n.mark, n.err = n.copyFrom(from, n.mark, copied)
+		n.boundary, n.err = n.copyFrom(from, n.boundary, copied)
 		if n.err == nil {
 			n.err = n.w.Flush() // or the buffer would add to the last piece
 		}
@@ -157,7 +157,7 @@ func (f *follower) completeSegment(rev int64) error {
 // publish completes a new segment and gives it the name of the current one. The old one keeps another name. There is a current segment at
 // every moment.
 func (f *follower) publish(n *newSegment, mark diskmark.Mark) error {
-	if _, err := n.copyFrom(f.segment, n.mark, f.segment.w.Size()); err != nil {
+	if _, err := n.copyFrom(f.segment, n.boundary, f.segment.w.Size()); err != nil {
 		return err
 	}
 	if err := f.writePosition(n.segment); err != nil {

@@ -105,7 +105,7 @@ func (p *segment) write(r journal.Record) error {
 		if r.Kind == journal.Set {
 			p.mutation += (min(p.w.Size()-p.end.Offset, reserveSize) - p.mutation) / averagedOver
 		}
-		p.end = p.end.After(&r, p.w.Mark())
+		p.end = p.end.After(&r, p.w.Boundary())
 	}
 	return err
 }
@@ -127,30 +127,30 @@ func (p *segment) endState(end journal.Record) error {
 	return err
 }
 
-// copyFrom copies the changes that another segment has from a mark up to a size. It returns the mark behind them.
-func (p *segment) copyFrom(from *segment, mark journal.Mark, size int64) (journal.Mark, error) {
-	mark, err := p.copyChanges(io.NewSectionReader(from.file, mark.Offset, size-mark.Offset), mark)
+// copyFrom copies the changes that another segment has from a boundary up to a size. It returns the boundary behind them.
+func (p *segment) copyFrom(from *segment, boundary journal.Boundary, size int64) (journal.Boundary, error) {
+	boundary, err := p.copyChanges(io.NewSectionReader(from.file, boundary.Offset, size-boundary.Offset), boundary)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", from.name, err)
 	}
-	return mark, err
+	return boundary, err
 }
 
-// copyChanges copies the changes that begin at a mark, if they are newer than this segment.
-func (p *segment) copyChanges(from io.Reader, mark journal.Mark) (journal.Mark, error) {
-	r := journal.ReadFrom(from, mark)
+// copyChanges copies the changes that begin at a boundary, if they are newer than this segment.
+func (p *segment) copyChanges(from io.Reader, boundary journal.Boundary) (journal.Boundary, error) {
+	r := journal.ReadFrom(from, boundary)
 	for {
 		record, err := r.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return r.Mark(), nil
+			return r.Boundary(), nil
 		case err != nil:
-			return mark, err
+			return boundary, err
 		case record.Rev <= p.rev:
 			continue
 		}
 		if err := p.write(record); err != nil {
-			return mark, err
+			return boundary, err
 		}
 	}
 }

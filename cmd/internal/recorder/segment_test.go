@@ -118,7 +118,7 @@ func TestNewSegmentIsStoredInPieces(t *testing.T) {
 		pieces = append(pieces, file.Len())
 		time.Sleep(time.Duration(file.Len()) * time.Second / 2e6) // the disk stores 2 MB/s
 		file.Reset()
-		current.stored.Store(&journal.Place{Mark: journal.Mark{Offset: current.storedSize() + grows}})
+		current.stored.Store(&journal.Place{Boundary: journal.Boundary{Offset: current.storedSize() + grows}})
 		return nil
 	}}
 	write := func(size int) {

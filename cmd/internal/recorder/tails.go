@@ -108,7 +108,7 @@ func (f *follower) saveTail(name string, found *Found, from journal.Place) error
 	if err := tail.endState(journal.Record{Kind: journal.StateEnd, Rev: from.Rev, Time: header.Time}); err != nil {
 		return err
 	}
-	if _, err := tail.copyChanges(io.NewSectionReader(file, from.Offset, found.End.Offset-from.Offset), from.Mark); err != nil {
+	if _, err := tail.copyChanges(io.NewSectionReader(file, from.Offset, found.End.Offset-from.Offset), from.Boundary); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if err := errors.Join(tail.sync(), localfile.SyncDirectory(filepath.Dir(name))); err != nil {
