@@ -12,8 +12,12 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// This file has the public face of package core. A node uses that package directly.
+// Neither doozerd nor doozer uses this file, except for NewRecovery: to run a node, use [Start]. The file keeps the released
+// API of package core, which a node uses directly.
 
+// Core is used by neither doozerd nor doozer, and is kept for compatibility. To run a node, use [Start]. To simulate one, use a
+// [Stepper].
+//
 // A Core is a node without its loop. It connects consensus, the store and the membership, and handles proposals,
 // messages and the passing of time. It reads no clock, starts no goroutine and opens no connection, so a
 // simulation can run it exactly as a [Node] does: some calls that report events, then [Core.Ready]. Only one
