@@ -79,6 +79,39 @@ func TestMarkThatIsNotStored(t *testing.T) {
 	assert.Equal(t, int64(1), f.Mark().Least)
 }
 
+// After a failed sync, the page cache still has what was written. Neither a reader nor the retry may take that for stored.
+func TestMarkCountsOnlyAfterASuccessfulSync(t *testing.T) {
+	realSync := localfile.Sync
+	defer func() { localfile.Sync = realSync }()
+	errDisk := errors.New("the disk has failed")
+	for _, failsForDirectory := range []bool{false, true} {
+		journal := filepath.Join(t.TempDir(), "journal")
+		assert.Equal(t, nil, errors.Join(os.WriteFile(journal, nil, fileMode), os.WriteFile(journal+lockSuffix, nil, fileMode)))
+		var stored Mark
+		for least, id := range []string{"", "", "ID", "ID"} {
+			next := Mark{Host: "A:1", Hosts: "A:1", Least: int64(least), ID: id}
+			change := func(Mark) Mark { return next }
+			localfile.Sync = func(f *os.File) error {
+				isDirectory := !strings.HasSuffix(f.Name(), suffix)
+				if isDirectory == failsForDirectory {
+					return errDisk
+				}
+				return nil
+			}
+			for range 2 {
+				_, err := Beside(journal).UpdateMark(change)
+				assert.T(t, errors.Is(err, errDisk), err)
+				found, err := Read(journal)
+				assert.Equal(t, []any{stored, nil}, []any{found, err})
+			}
+			localfile.Sync = realSync
+			var err error
+			stored, err = Beside(journal).UpdateMark(change)
+			assert.Equal(t, []any{next, nil}, []any{stored, err})
+		}
+	}
+}
+
 // A disk that was replaced after it had been read has not stored anything.
 func TestMarkOfReplacedDisk(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")
