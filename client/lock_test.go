@@ -307,6 +307,30 @@ func TestLateRequestTakesNoLock(t *testing.T) {
 	}
 }
 
+// A server pauses, so the client moves on and the call times out. The server then answers after all. The outcome is known, so the
+// session deletes the file, and needs no watch for a late request.
+func TestLateAnswerToEndedLockLeavesNoWatch(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connect()
+		s := cl.open(c)
+		end := time.Now().Add(2 * time.Second)
+		cl.decide(func(addr string, _ *wire.Request) fate {
+			if addr == cl.addrs[0] {
+				return fate{delay: max(time.Until(end), 0)}
+			}
+			return fate{}
+		})
+		rev := cl.newestRev()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		defer cancel()
+		wantErr(t, errorOf(s.Lock(ctx, "/lock")), context.DeadlineExceeded)
+		time.Sleep(time.Minute) // on the fake clock
+		assert.NotEqual(t, cl.addrs[0], c.ServerAddr())
+		assert.Equal(t, rev+2, cl.newestRev()) // the file was created and deleted
+		assert.Equal(t, 0, len(cl.requests(wire.Request_WATCH)))
+	})
+}
+
 // The session gives a lock back, and the request is held back. The file is still bound to the session, but it is not its lock.
 func TestLockThatWasGivenBackIsNotOwn(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
