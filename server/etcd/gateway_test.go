@@ -1,8 +1,12 @@
 package etcd
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -26,5 +30,25 @@ func TestPagesOfOtherSitesAreRefused(t *testing.T) {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, r)
 		assert.Equal(t, c.want, w.Code, c)
+	}
+}
+
+// The limit of http.MaxBytesHandler sets a header of the response, from the goroutine that reads the body.
+func TestLimitOfBodyLeavesTheResponseAlone(t *testing.T) {
+	const limit = 10
+	handler := limitBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		isRefused := errors.As(err, new(*http.MaxBytesError))
+		fmt.Fprint(w, len(body), isRefused, w.Header())
+	}), limit)
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	for size, want := range map[int]string{limit: "10 false map[]", limit + 1: "10 true map[]"} {
+		response, err := http.Post(server.URL, "application/json", strings.NewReader(strings.Repeat(" ", size)))
+		assert.Equal(t, nil, err)
+		got, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, string(got))
 	}
 }
