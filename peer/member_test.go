@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/transfer"
@@ -227,6 +228,17 @@ func TestSecondSlotIsFreed(t *testing.T) {
 	r.observe("D", "10.0.0.4:1", "A")
 	assert.Equal(t, nil, r.set("A", slotPath(3), "B"))
 	r.until("D is a voter", 5*time.Second, r.areVoters("A", "B", "C", "D"))
+}
+
+// Only the voter itself freed its second slot, so a healthy host could not write until that voter was evicted.
+func TestSecondSlotOfSilentVoterIsFreed(t *testing.T) {
+	r := newRig(t)
+	r.timeout = time.Minute
+	r.settle(3, 3)
+	r.observe("D", "10.0.0.4:1", "A")
+	r.loses = func(m *consensus.Message) bool { return m.From == "B" || m.To == "B" }
+	assert.Equal(t, nil, r.set("A", slotPath(3), "B"))
+	r.until("D is a voter", 5*time.Second, r.cores["D"].Writable)
 }
 
 // An observer may learn late that it has a slot. It claims no other in the meantime, although its rank among
