@@ -19,7 +19,8 @@ const totalWeight = 1000
 
 var scenarios = []scenario{
 	// Durable clusters, as the manual recommends them.
-	{"epochs", 381, planEpochs, journaled(epochStages)},
+	{"epochs", 371, planEpochs, journaled(epochStages)},
+	{"second-fault", 10, planSecondFault, journaled(secondFaultStages)},
 	{"quorum-pauses-durable", 3, planDurableQuorumPauses, journaled(durableQuorumPauseStages)},
 	{"late-messages", 3, planLateMessages, starved(func(*epochs) {})},
 	{"late-messages-crash", 3, planLateMessages, starved((*epochs).crashOne)},
