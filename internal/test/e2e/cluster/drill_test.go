@@ -84,6 +84,31 @@ func TestDrillsInDash(t *testing.T) {
 	}
 }
 
+// On real hosts, only DOOZER_URI has the secret. The drill reads the cluster with ask, from and plain commands.
+func TestDrillWithSecret(t *testing.T) {
+	need.Slow(t)
+	need.Programs(t, "dash")
+	t.Parallel()
+	script := drillScripts(t)["A host stays down"]
+	for shell, uri := range map[string]string{
+		"bash": `$(addr 1),$(addr 2),$(addr 3)&sk=write`,
+		"dash": `doozer:?sk=write&ca=$(addr 1)&ca=$(addr 2)&ca=$(addr 3)`,
+	} {
+		t.Run(shell, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, Options{Hosts: 3, Flags: testFlags, Shell: shell})
+			c.sh(t, `
+				export DOOZER_RWSECRET=write DOOZER_ROSECRET=read
+				doozer() { env -u DOOZER_RWSECRET -u DOOZER_ROSECRET doozer "$@"; }
+				start 1 2 3
+				fails doozer get /ctl/name
+				DOOZER_URI="`+uri+`"
+				voting 1 2 3
+				`+script)
+		})
+	}
+}
+
 // A drill stops at its check if the cluster has lost the data, or if the failure has not happened.
 func TestDrillsNoticeWrongResults(t *testing.T) {
 	need.Slow(t)
