@@ -18,16 +18,17 @@ doozer put /config/precious wrong
 typed restore.1
 [ "$(doozer get -latest /config/precious)" = before ]
 
-# All disks are gone.
-crash 1 2 3
+# All hosts are gone.
+crash 1 2 3 $observer
 rm -r disk?
-start 1 2 3
+start 1 2 3 $observer
 tolerant
 typed restore.1
 [ "$(doozer get -latest /config/precious)" = before ]
 
 crash 1 2 3
+stop $observer # step 2
 rm -r disk?
 cp /var/backups/doozer /var/backups/doozer-14
 (on 2 "$(sed "s/sudo //; s/-o doozer/-o $UID/" start-from-a-backup.1)")
-start 1 2 3
+start 1 2 3 $observer

@@ -3,13 +3,13 @@ edit=$with_etcd
 rolling
 etcdctl_at 1 "root:$DOOZER_RWSECRET" user add app:old-password
 old_token=$(ask 1 grant app -write / -new-token)
-stop 1 2 3
+stop 1 2 3 $observer # from here on, only the clone runs
 for host in 1 2 3; do cp -a disk$host disk$((host + 3)); done
 mv certs production-certs
-doozer cert certs db{4,5,6}.example
+doozer cert certs db{4,5,6,7}.example
 typed create-secrets.1
 list='4 5 6'
-start 4 5 6
+start 4 5 6 $observer
 tolerant
 
 prints '^app .*password' ask 4 users

@@ -26,7 +26,7 @@ for n in $list; do eventually is_erased "$n"; done
 
 edit=
 rolling
-for n in $list; do
+for n in $list $observer; do
 	ask "$n" log -diff /config >"shown$n"
 	fails grep password-by-mistake "shown$n"
 done

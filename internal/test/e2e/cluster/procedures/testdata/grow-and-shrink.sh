@@ -1,9 +1,10 @@
 list='1 2 3 4' start 4
 eventually prints 'db4.example:8046 +observer' ask 1 status
 
-# The observer stands in for a host that restarts, and no longer.
+# An observer stands in for a host that restarts, and no longer.
 stop 2
-eventually ask 4 nop
+stands_in() { ask 4 nop || ask $observer nop; }
+eventually stands_in
 start 2
 eventually ask 2 nop
 eventually ask 2 status

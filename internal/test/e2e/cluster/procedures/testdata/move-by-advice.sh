@@ -18,6 +18,7 @@ follow 4
 tolerant
 
 # Two of three disks move together.
+stop $observer # as in moving.md
 stop 2 4
 mv disk2 disk5
 mv disk4 disk6
@@ -28,6 +29,8 @@ eventually prints 'do not clear any journal directory: restart db1.example:8046 
 follow 1
 tolerant
 [ "$(ask 1 get -latest /config/moved)" = two ]
+start $observer
+observing
 
 # The new host lists none of the others.
 stop 1
@@ -38,10 +41,11 @@ follow 2
 tolerant
 
 # A disk moves beside a dead host.
+stop $observer # as in moving.md
 crash 2 6
 mv disk2 disk4
 list='4 5 6'
 start 4
 follow 5
 eventually ask 4 put /config/moved one
-start 6
+start 6 $observer

@@ -16,9 +16,11 @@ start 1
 tolerant
 
 # All disks move.
+stop $observer # as in moving.md
 stop 1 2 3
 for host in 1 2 3; do mv disk$host disk$((host + 3)); done
 list='4 5 6'
 start $list
 eventually ask 4 status
+start $observer
 [ "$(ask 4 stat /config/precious)" = "$before" ]

@@ -3,7 +3,7 @@ list='1 2 4'
 start 4
 eventually ask 4 get /config/precious
 stop 3
-eventually prints 'the disk of voter db4.example:8046 does not count' ask 1 status
+eventually prints 'the disk of voter db[47].example:8046 does not count' ask 1 status
 fails ask 1 status >/dev/null
 for host in 1 2; do
 	stop $host

@@ -3,7 +3,7 @@ stop 1
 kill -STOP "${pids[@]}"
 serve 1 'doozerd -tlscert cert.pem -tlskey key.pem -tlsca ca.pem'
 eventually ask 1 nop
-kill -CONT "${pids[2]}" "${pids[3]}"
+kill -CONT "${pids[@]}"
 eventually prints 'a second cluster runs on db1.example' ask 2 status
 eventually prints '^doozerd_other_clusters 1' page 2 /metrics
 typed split-brain.1 >found
