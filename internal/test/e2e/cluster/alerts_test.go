@@ -114,6 +114,9 @@ var alertCases = []alertCase{
 	{name: "a host stalls", script: `kill -STOP $(pid 3)`, want: host3Dead},
 	{name: "a host stays down", covers: []string{"one of three hosts is destroyed"}, prepare: withEviction,
 		script: `crash 3; advises 1 'is gone'; advises 2 'is gone'`, want: host3Down},
+	{name: "a host stalls during a recovery", covers: []string{"a minority fails during a recovery"}, prepare: withEviction, script: `
+		crash 1 2 3; launch 1 2 3; serving 3; kill -STOP $(pid 3)
+		for n in 1 2; do retry ask $n put /probe 1; done`, want: host3Down},
 	{name: "a host crashes every two minutes", script: `for k in 1 2 3 4; do crash 3; start 3; rests_for 120; done`,
 		want: alerts{"Restarting 3": `^host3 has restarted 4 times`}},
 	{name: "a host does not join", covers: []string{"looking for the cluster", "A host does not join"}, script: `
@@ -255,6 +258,7 @@ func TestEachFailureHasItsAlerts(t *testing.T) {
 		entries = append(entries, firstCells.FindAllStringSubmatch(table[1], -1)...)
 	}
 	covered := []string{"Choose a recovery", "Symptoms", "another message", "Sizing"} // these describe no event
+	covered = append(covered, "small reads work")                                     // only the client notices
 	for _, a := range alertCases {
 		covered = append(covered, a.covers...)
 	}
