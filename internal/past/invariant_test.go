@@ -1,6 +1,7 @@
 package past
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -189,4 +190,30 @@ func TestUnknownFormerFileWithholdsNoOtherChange(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, want, strings.Join(got, ", "))
 	}
+}
+
+// The history knows the former file of the second change of a transaction, which the shorter log of the segment does not.
+func TestFormerFileWithinTransactionComesFromHistory(t *testing.T) {
+	h := newHost(t, 10)
+	h.write("", "/ctl/session/a=0")
+	for i := range 15 {
+		h.write("", fmt.Sprint("/a=", i))
+	}
+	h.write("", "/ctl/session/b=1")
+	h.write("", "/a=x")
+	h.write("", "/ctl/session/a=2", "/ctl/session/b=2")
+	h.write("", "/a=y")
+	h.restart(10)
+	h.history = 2
+	h.rotate()
+	h.old = nil
+	var got []string
+	err := New(h.config()).Changes(t.Context(), Selection{Path: "/**"}, Span{Before: true}, func(e Entry) error {
+		if e.Edge == nil && store.IsInCtl(e.Path) {
+			got = append(got, fmt.Sprintf("%s %s>%s", e.Path, cmp.Or(e.Before, new(store.Event)).Body, e.Body))
+		}
+		return nil
+	})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{"/ctl/session/b 1>2"}, got)
 }
