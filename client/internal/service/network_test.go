@@ -20,9 +20,10 @@ type network struct {
 	isCalm  atomic.Bool // no connection breaks for now
 
 	mu       sync.Mutex
-	targets  map[string]string // the address of a node, by the address that clients use
-	open     map[net.Conn]bool // the ends that are connected to clients
-	outages  int               // how many have begun
+	targets  map[string]string          // the address of a node, by the address that clients use
+	open     map[net.Conn]bool          // the ends that are connected to clients
+	pauses   map[net.Conn]chan struct{} // by the ends in open; closed when the node goes on
+	outages  int                        // how many have begun
 	isDown   bool
 	isHealed bool
 }
@@ -41,6 +42,7 @@ func (n *network) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	client, relay := net.Pipe()
+	server = pausingConn{server, func() { n.awaitNode(relay) }}
 	n.open[relay] = true
 	n.relays.Go(func() {
 		n.passRequests(relay, server)
@@ -51,6 +53,39 @@ func (n *network) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		relay.Close() // the server's end stays open for a late request
 	})
 	return client, nil
+}
+
+// A pausingConn leads to a node, and delivers no answer while the node pauses.
+type pausingConn struct {
+	net.Conn
+	awaitNode func()
+}
+
+func (c pausingConn) Read(b []byte) (int, error) {
+	defer c.awaitNode()
+	return c.Conn.Read(b)
+}
+
+// pause holds back the answers on all open connections until resume is called. So each client finds its node silent, and the
+// next one working.
+func (n *network) pause() (resume func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	over := make(chan struct{})
+	n.pauses = map[net.Conn]chan struct{}{}
+	for relay := range n.open {
+		n.pauses[relay] = over
+	}
+	return func() { close(over) }
+}
+
+func (n *network) awaitNode(relay net.Conn) {
+	n.mu.Lock()
+	over := n.pauses[relay]
+	n.mu.Unlock()
+	if over != nil {
+		<-over
+	}
 }
 
 func (n *network) disconnect(relay, server net.Conn) {

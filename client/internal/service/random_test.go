@@ -21,8 +21,8 @@ import (
 // patience is how long the test waits for what must happen.
 const patience = time.Minute
 
-// TestBusyServices runs services through broken connections, late requests and restarts, and checks the promises of locks
-// and watches. SERVICE_SEEDS=N runs the seeds 1 to N, as many at a time as -parallel allows, and SERVICE_SEED=N runs one.
+// TestBusyServices runs services through broken connections, late requests, pauses and restarts, and checks the promises of
+// writes, locks and watches. SERVICE_SEEDS=N runs the seeds 1 to N, as many at a time as -parallel allows, and SERVICE_SEED=N runs one.
 // A seed fixes the faults and the random numbers, but not which goroutine draws which number.
 func TestBusyServices(t *testing.T) {
 	need.Long(t)
@@ -99,6 +99,7 @@ type run struct {
 	roundEnd   atomic.Pointer[chan struct{}] // closed when the services have recovered from the next fault
 
 	// Only the goroutine of the test uses these.
+	services  []*service
 	cluster   *cluster
 	next      *cluster         // is founded ahead, to save time
 	histories [][]client.Event // of the earlier clusters
@@ -116,12 +117,11 @@ func runSeed(t *testing.T, seed uint64) {
 	r.network = &network{dice: newDice(seed, 2), targets: r.cluster.targets(), open: map[net.Conn]bool{}}
 	r.beginRound()
 
-	var clients []*client.Client
 	var workers, watchers sync.WaitGroup
 	var watching atomic.Int64
 	closeClients := func() {
-		for _, c := range clients {
-			c.Close()
+		for _, s := range r.services {
+			s.client.Close()
 		}
 		workers.Wait()
 		watchers.Wait()
@@ -130,7 +130,7 @@ func runSeed(t *testing.T, seed uint64) {
 	t.Cleanup(closeClients)
 	for range 3 {
 		s := &service{run: r, client: r.dial()}
-		clients = append(clients, s.client)
+		r.services = append(r.services, s)
 		defer s.reportLastError()
 		for _, step := range []func([]byte){s.write, s.elect, s.elect, s.elect, s.elect, s.tryTogether} {
 			workers.Go(func() {
@@ -178,20 +178,45 @@ func (r *run) dial() (c *client.Client) {
 // injectFaults injects each fault twice. After each, the services must take locks again.
 func (r *run) injectFaults(d *dice) {
 	faults := []func(){
-		func() { time.Sleep(200*time.Millisecond + d.duration(400*time.Millisecond)) },
-		func() { r.cluster.restartNode() },
-		r.restartEmpty,
+		r.inOutage(func() { time.Sleep(200*time.Millisecond + d.duration(400*time.Millisecond)) }),
+		r.inOutage(func() { r.cluster.restartNode() }),
+		r.inOutage(r.restartEmpty),
+		// A client leaves a silent node after 1 s, and waits 3 s for the answers to its writes.
+		func() { r.pauseNodes(1500*time.Millisecond + d.duration(time.Second)) },
+		func() { r.pauseNodes(3500 * time.Millisecond) },
 	}
 	for range 2 {
 		for _, i := range d.rand.Perm(len(faults)) {
 			time.Sleep(400*time.Millisecond + d.duration(400*time.Millisecond))
-			r.network.fail()
 			faults[i]()
-			r.network.resume(r.cluster.targets())
 			r.awaitLocks()
 			r.beginRound()
 		}
 	}
+}
+
+// inOutage returns a fault during which the clients have no connection.
+func (r *run) inOutage(fault func()) func() {
+	return func() {
+		r.network.fail()
+		fault()
+		r.network.resume(r.cluster.targets())
+	}
+}
+
+// pauseNodes silences the node of each service, which has a write in progress throughout the pause.
+func (r *run) pauseNodes(length time.Duration) {
+	r.network.isCalm.Store(true) // a cut would end the wait for the answers
+	resume := r.network.pause()
+	ctx, cancel := context.WithTimeout(r.ctx, patience) // the usual deadlines end before the client could send a write again
+	defer cancel()
+	var writes sync.WaitGroup
+	for _, s := range r.services {
+		writes.Go(func() { s.set(ctx, nil) })
+	}
+	time.Sleep(length)
+	resume()
+	writes.Wait()
 }
 
 // awaitLocks returns when the services have taken further locks. On a slow machine, their retries alone can use up the

@@ -80,10 +80,16 @@ func (s *service) liveSession() *client.Session {
 	return s.session
 }
 
-// write sets a file below /data.
+// write sets a file with a random deadline.
 func (s *service) write(buffer []byte) {
 	ctx, cancel := s.deadline()
 	defer cancel()
+	s.set(ctx, buffer)
+	s.rest(20 * time.Millisecond)
+}
+
+// set sets a file below /data.
+func (s *service) set(ctx context.Context, buffer []byte) {
 	path, body := fmt.Sprint("/data/", s.dice.intN(30)), s.ledger.newBody(buffer)
 	var err error
 	if s.dice.oneIn(2) {
@@ -95,7 +101,6 @@ func (s *service) write(buffer []byte) {
 		_, err = txn.Commit(ctx)
 	}
 	s.check(err)
-	s.rest(20 * time.Millisecond)
 }
 
 // elect competes for one of a few locks, which all services want.
