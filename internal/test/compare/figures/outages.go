@@ -9,19 +9,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozerd/internal/test/compare/rolling"
 	"github.com/ha/doozerd/internal/test/e2e/cluster"
 	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
 
-// An outage is a fault of a durable cluster. The clock starts before it is healed, and host 1 gets the clients.
+// An outage is a fault of a durable cluster. The clock starts before the step Heal. If that step freezes a host, the clients
+// must do without the host.
 type outage struct {
 	faults.Fault
-	hosts int
+	hosts  int
+	rounds int
+	server func() int // returns the host that gets the clients
 }
 
-// outages returns them for a kind of server. serves is a step that waits until all hosts do.
-func outages(serves faults.Step) []outage {
+// outages returns them for a kind of server.
+func outages(kind durableKind) []outage {
 	first, second, third := faults.Host(1), faults.Host(2), faults.Host(3)
 	healed := func(f faults.Fault, heal ...faults.Step) faults.Fault {
 		f.Heal = faults.Steps(heal...)
@@ -30,14 +34,26 @@ func outages(serves faults.Step) []outage {
 	beside := func(unreachableFor time.Duration) faults.Fault {
 		return healed(faults.CutOff(third).Then(faults.Wait(unreachableFor)).And(faults.Killed(second)), faults.Start(second))
 	}
-	rolling := faults.Restarted(third).Then(serves, faults.Restarted(second).Inject, serves).And(faults.Stopped(first))
+	lastOfRolling := faults.Restarted(third).Then(kind.serves, faults.Restarted(second).Inject, kind.serves).And(faults.Stopped(first))
+	restartOfAll := faults.Killed(faults.All).Then(faults.Start(faults.All))
+	earliest := 0
+	awaitEarliest := func(s *faults.Site, _ []int) (err error) {
+		earliest, err = kind.firstToAnswer(s)
+		return err
+	}
+	freezeEarliest := func(s *faults.Site, _ []int) error { return faults.Frozen(faults.One).Inject(s, []int{earliest}) }
+	afterEarliest := func() int { return earliest%3 + 1 }
+	few, many := fewRounds(), 2*rounds-1 // after a freeze, etcd's time depends on whether it has lost its leader
+	atFirst := func() int { return 1 }
 	return []outage{
-		{faults.Stopped(first).Named("the only node is restarted"), 1},
-		{faults.Killed(faults.All).Named("all are killed and restarted"), 3},
-		{healed(faults.Killed(faults.All), faults.Start(first), faults.Start(second)).Named("all are killed, two return"), 3},
-		{beside(5 * time.Second).Named("one is unreachable, another crashes and returns"), 3},
-		{beside(0).Named("the same, both at once"), 3},
-		{rolling.Named("at the last node of a rolling restart"), 3},
+		{faults.Stopped(first).Named("the only node is restarted"), 1, few, atFirst},
+		{faults.Killed(faults.All).Named("all are killed and restarted"), 3, few, atFirst},
+		{healed(faults.Killed(faults.All), faults.Start(first), faults.Start(second)).Named("all are killed, two return"), 3, few, atFirst},
+		{beside(5 * time.Second).Named("one is unreachable, another crashes and returns"), 3, few, atFirst},
+		{beside(0).Named("the same, both at once"), 3, few, atFirst},
+		{lastOfRolling.Named("at the last node of a rolling restart"), 3, few, atFirst},
+		{healed(restartOfAll.Then(awaitEarliest), freezeEarliest).Named("all restart, and the first to answer freezes"), 3, many, afterEarliest},
+		{healed(restartOfAll.Then(allAreReady), faults.Frozen(third).Inject).Named("all restart, and one freezes when all are ready"), 3, many, atFirst},
 	}
 }
 
@@ -56,6 +72,10 @@ const (
 	// A new client tries in each probeInterval, so the backoff of a library does not count.
 	probeInterval = 100 * time.Millisecond
 	probeTimeout  = 5 * time.Second
+
+	// The last steps of a recovery take only milliseconds, so firstToAnswer asks more often.
+	readInterval = 2 * time.Millisecond
+	readTimeout  = 20 * time.Millisecond
 )
 
 // A durableKind is doozerd or etcd, with fsync and default timeouts.
@@ -129,19 +149,63 @@ func (kind durableKind) serves(s *faults.Site, hosts []int) error {
 	return nil
 }
 
+// firstToAnswer waits until a host answers a read, and returns that host.
+func (kind durableKind) firstToAnswer(s *faults.Site) (int, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), outageTimeout)
+	defer cancel()
+	answered := make(chan int, len(s.Members()))
+	for _, n := range s.Members() {
+		go func() {
+			for tick := time.Tick(readInterval); ctx.Err() == nil; <-tick {
+				if kind.read(ctx, kind.addr(s, n)) == nil {
+					answered <- n
+					return
+				}
+			}
+		}()
+	}
+	select {
+	case n := <-answered:
+		return n, nil
+	case <-ctx.Done():
+		return 0, errors.New("no host answers a read")
+	}
+}
+
+func (kind durableKind) read(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	c, err := kind.open(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return c.get(ctx, "probe")
+}
+
+// allAreReady is a step that waits until /readyz has succeeded at each host.
+func allAreReady(s *faults.Site, hosts []int) error {
+	for _, n := range hosts {
+		if err := rolling.AwaitReady(s, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // measureOutages measures the time from the start of the processes until a new client has written, and until it has a lock.
 func measureOutages(r *report.Run) error {
 	if !haveControl(r) {
 		return nil
 	}
-	for k, o := range outages(nil) {
+	for k, o := range outages(durableKinds[0]) {
 		if !o.IsPossible(nil) || !r.Wants(o.Name) {
 			continue
 		}
 		var writes, locks [2][]float64
-		for range fewRounds() {
+		for range o.rounds {
 			for which, kind := range comparedKinds() {
-				write, lock, err := outages(kind.serves)[k].measure(r, kind)
+				write, lock, err := outages(kind)[k].measure(r, kind)
 				if err != nil {
 					return fmt.Errorf("%s: %w", o.Name, err)
 				}
@@ -166,7 +230,7 @@ func (o outage) measure(r *report.Run, kind durableKind) (write, lock time.Durat
 		if err := o.Heal(s, s.Members()); err != nil {
 			return err
 		}
-		written, locked, err := probe(kind.open, kind.addr(s, 1))
+		written, locked, err := probe(kind.open, kind.addr(s, o.server()))
 		write, lock = written.Sub(began), locked.Sub(began)
 		return err
 	})

@@ -171,10 +171,18 @@ func compareSlowCases(r *report.Run, cases []slowCase) error {
 	return nil
 }
 
+// rounds is higher for a link that loses packets, because a single loss can determine the p99 of a round.
+func (c slowCase) rounds() int {
+	if c.link.Loss > 0 {
+		return 3 * rounds
+	}
+	return fewRounds()
+}
+
 func (c slowCase) compare(r *report.Run, systems [2]*etcdSystem) error {
 	var p99s, longest, large [2][]float64
 	var failed [2]int
-	for range fewRounds() {
+	for range c.rounds() {
 		for which, s := range systems {
 			small, other, err := c.measure(s)
 			if err != nil {

@@ -97,14 +97,15 @@ func restartHosts(s *faults.Site, restarts int) error {
 		if err := s.Stop(true, n); err != nil {
 			return err
 		}
-		if err := awaitReady(s, n); err != nil {
+		if err := AwaitReady(s, n); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func awaitReady(s *faults.Site, n int) error {
+// AwaitReady waits until /readyz of host n succeeds.
+func AwaitReady(s *faults.Site, n int) error {
 	transport := &http.Transport{TLSClientConfig: s.Cluster.Trust(), DisableKeepAlives: true}
 	scheme := "http://"
 	if s.TLS {
