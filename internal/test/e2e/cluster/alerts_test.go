@@ -114,9 +114,12 @@ var alertCases = []alertCase{
 	{name: "a host stalls", script: `kill -STOP $(pid 3)`, want: host3Dead},
 	{name: "a host stays down", covers: []string{"one of three hosts is destroyed"}, prepare: withEviction,
 		script: `crash 3; advises 1 'is gone'; advises 2 'is gone'`, want: host3Down},
+	// Host 3 stalls before or after it gets its vote. The pages name the host in both cases.
 	{name: "a host stalls during a recovery", covers: []string{"a minority fails during a recovery"}, prepare: withEviction, script: `
-		crash 1 2 3; launch 1 2 3; serving 3; kill -STOP $(pid 3)
-		for n in 1 2; do retry ask $n put /probe 1; done`, want: host3Down},
+		crash 1 2 3; launch 1 2 3; serving 3; kill -STOP $(pid 3)`, want: host3Down.and(alerts{
+		"NoFailureTolerated 12": `^(Voter|Slots without a voter: 1\. The quorum lacks the disk of) @3[ :][^@\n]*\. The next failure`,
+		"Trouble 12":            `: (Voter|Slots without a voter: 1\..* the disk of) @3[ :]`,
+	})},
 	{name: "a host crashes every two minutes", script: `for k in 1 2 3 4; do crash 3; start 3; rests_for 120; done`,
 		want: alerts{"Restarting 3": `^host3 has restarted 4 times`}},
 	{name: "a host does not join", covers: []string{"looking for the cluster", "A host does not join"}, script: `
