@@ -549,6 +549,24 @@ func TestRestartedProcessReplacesItsPredecessor(t *testing.T) {
 	assert.Equal(t, "X", bodyOf(tree, slotPath(2)))
 }
 
+// A voter that has lost a race for a slot pauses before its next request. It unregistered the former process meanwhile, so the
+// slot named no member, and stayed taken for the eviction timeout.
+func TestSlotIsHandedOverAfterALostRace(t *testing.T) {
+	r := newRig(t)
+	r.timeout = time.Minute
+	r.settle(3, 3)
+	r.kill("C")
+	r.run(time.Second)
+	slot := slotOf(r.cores["A"].Store().Snapshot(), "C")
+	for _, id := range []string{"A", "B"} {
+		rewrite := store.Mutation{Op: store.Set, Path: slot.Path, Guard: slot.Rev, Body: slot.Body}
+		r.cores[id].Propose(rewrite.Append(nil), func(store.Event, error) {})
+		assert.T(t, r.cores[id].Members().Request(rewrite))
+	}
+	r.join("X", "10.0.0.3:1", "A")
+	r.until("X is a voter", 5*time.Second, r.areVoters("A", "B", "X"))
+}
+
 // Two slots are opened at the same moment. Two observers take them, and do not ask for the same one.
 func TestObserversTakeDifferentSlots(t *testing.T) {
 	r := founded(t, 1, 1)
