@@ -32,8 +32,9 @@ func (r *edgeRecorder) Changes(ctx context.Context, s past.Selection, span past.
 	})
 }
 
-// ctlGapsOfCluster is ctlGaps for a log that met the edges own at the first server, and reported those that the others left.
-// The others were asked only for the edges own, so their changes in /ctl count only if the first server omitted nothing else.
+// ctlGapsOfCluster is ctlGaps for a log that has asked several servers. own are the edges of the first server, and reported
+// are the edges that remained after the other servers had answered. The other servers were asked only to fill the gaps of
+// own, so their changes in /ctl count only if the first server omitted nothing else.
 func ctlGapsOfCluster(ctx context.Context, servers history.Cluster, s past.Selection, span past.Span, own, reported []past.Edge) ([]past.Edge, error) {
 	gaps, err := ctlGaps(ctx, servers.First, s, span, own)
 	if err != nil || len(gaps) > 0 || slices.Equal(own, reported) {

@@ -162,7 +162,7 @@ func TestChangesAreExactOrBeforeAnEdge(t *testing.T) {
 	}
 }
 
-// A new host has a segment whose history lacks the former files in /ctl. The other changes there are known all the same.
+// A new host has a segment whose history lacks the former files in /ctl. All other changes in that history must still be listed.
 func TestUnknownFormerFileWithholdsNoOtherChange(t *testing.T) {
 	h := newHost(t, 4)
 	h.write("", "/ctl/x=0")
