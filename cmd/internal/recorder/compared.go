@@ -22,8 +22,7 @@ func (f *follower) isCompared() bool {
 	if f.near == nil {
 		return true
 	}
-	info, err := os.Stat(f.File)
-	return err == nil && os.SameFile(f.compared.file, info) && f.compared.snapshots == f.cluster.Snapshots
+	return os.SameFile(f.compared.file, f.present) && f.compared.snapshots == f.cluster.Snapshots
 }
 
 // mayContinue reports whether changes may be appended to a current segment with this scope. Without a disk quorum, one that

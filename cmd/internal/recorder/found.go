@@ -27,7 +27,7 @@ func (f *Found) isOf(info fs.FileInfo) bool {
 
 // examine reads and checks a whole segment, unless known describes it. It returns nil if the file is missing or empty.
 func examine(name string, known *Found) (*Found, error) {
-	file, err := localfile.Open(name)
+	file, err := localfile.OpenReader(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}

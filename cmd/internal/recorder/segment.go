@@ -228,15 +228,8 @@ func (p *segment) storedSize() int64 {
 	return 0
 }
 
-// isInPlace reports whether the segment still has its name. Somebody may have moved or deleted it.
-func (p *segment) isInPlace() bool {
-	here, err := p.file.Stat()
-	if err != nil {
-		return false
-	}
-	there, err := os.Stat(p.name)
-	return err == nil && os.SameFile(here, there)
-}
+// isInPlace reports whether the segment still has its name.
+func (p *segment) isInPlace() (bool, error) { return localfile.HasName(p.file, p.name) }
 
 // continueAt makes the next records follow a place.
 func (p *segment) continueAt(at journal.Place) {

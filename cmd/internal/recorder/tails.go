@@ -18,7 +18,7 @@ import (
 
 // endOfAdopted returns the place before the tail of a segment. Its Rev is 0 if the snapshot is not adopted.
 func (f *follower) endOfAdopted(name string) (journal.Place, error) {
-	file, err := localfile.Open(name)
+	file, err := localfile.OpenReader(name)
 	if err != nil {
 		return journal.Place{}, err
 	}
@@ -93,7 +93,7 @@ func (f *follower) saveTail(name string, found *Found, from journal.Place) error
 	if from.Change == found.End.Change { // they only stand for pulses
 		return nil
 	}
-	file, err := localfile.Open(name)
+	file, err := localfile.OpenReader(name)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,10 @@ type CleanStop struct {
 // Store writes s beside a journal.
 func (s CleanStop) Store(journal string) error {
 	name, err := localfile.ResolveExisting(journal)
-	if err != nil || !Exists(name) {
+	if err != nil {
+		return err
+	}
+	if exists, err := Exists(name); !exists {
 		return err
 	}
 	f, err := localfile.OpenFile(name+cleanSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode)
@@ -33,8 +36,12 @@ func (s CleanStop) Store(journal string) error {
 	return errors.Join(err, localfile.Sync(f), f.Close(), localfile.SyncDirectory(filepath.Dir(name)))
 }
 
+// ErrUnusableStop reports a record of a clean stop that is damaged, or cannot be deleted.
+var ErrUnusableStop = errors.New("the record of a clean shutdown cannot be used")
+
 // TakeCleanStop returns what is stored beside a journal, or the zero value. It first deletes that from the disk: if the
-// next cluster crashes before its journal has begun, the one after it must not rely on the same stop.
+// next cluster crashes before its journal has begun, the one after it must not rely on the same stop. A record that cannot
+// be read stays, so no cluster may begin after any error but [ErrUnusableStop].
 func TakeCleanStop(journal string) (s CleanStop, err error) {
 	name, err := localfile.ResolveExisting(journal)
 	if err != nil {
@@ -44,12 +51,15 @@ func TakeCleanStop(journal string) (s CleanStop, err error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return s, nil
 	}
-	if err = errors.Join(err, os.Remove(name+cleanSuffix), localfile.SyncDirectory(filepath.Dir(name))); err != nil {
+	if err != nil {
 		return s, err
+	}
+	if err := errors.Join(os.Remove(name+cleanSuffix), localfile.SyncDirectory(filepath.Dir(name))); err != nil {
+		return s, fmt.Errorf("%w: %w", ErrUnusableStop, err)
 	}
 	text, _ := cutLine(content)
 	if _, err := fmt.Sscan(text, &s.Cluster, &s.LastChange, &s.Rev); err != nil {
-		return CleanStop{}, fmt.Errorf("%s is damaged: %w", name+cleanSuffix, err)
+		return CleanStop{}, fmt.Errorf("%w: %s is damaged: %w", ErrUnusableStop, name+cleanSuffix, err)
 	}
 	return s, nil
 }

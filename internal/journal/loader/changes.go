@@ -13,7 +13,7 @@ import (
 func ReadChanges(path string, line ctl.Ancestors, after, upTo int64, take func([]store.Event) error) (int64, error) {
 	parts, err := segments.ListAfter(path, after)
 	for k := 0; err == nil && k < len(parts) && after < upTo; k++ {
-		file, openErr := localfile.Open(parts[k])
+		file, openErr := localfile.OpenReader(parts[k])
 		if openErr != nil {
 			return after, openErr
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/ha/doozerd/internal/journal"
@@ -21,7 +20,7 @@ func Check(ctx context.Context, name string) error {
 	if !IsOldSuffix(filepath.Ext(name)) {
 		return ErrNoSegment
 	}
-	file, err := localfile.Open(name)
+	file, err := localfile.OpenReader(name)
 	if err != nil {
 		return err
 	}
@@ -52,7 +51,7 @@ func Check(ctx context.Context, name string) error {
 }
 
 // EachRecord calls handle for each record behind the header.
-func EachRecord(file *os.File, handle func(journal.Record) error) error {
+func EachRecord(file io.Reader, handle func(journal.Record) error) error {
 	r, err := journal.NewReader(file)
 	for err == nil {
 		var record journal.Record

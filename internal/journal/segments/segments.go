@@ -6,7 +6,6 @@ package segments
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -33,7 +32,7 @@ func List(file string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(filepath.Dir(file))
+	entries, err := localfile.ReadDir(filepath.Dir(file))
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +59,11 @@ func List(file string) ([]string, error) {
 	for _, s := range old {
 		names = append(names, s.name)
 	}
-	if _, err := os.Stat(file); err == nil {
+	current, err := localfile.Stat(file)
+	if err != nil {
+		return nil, err
+	}
+	if current != nil {
 		names = append(names, file)
 	}
 	return names, nil

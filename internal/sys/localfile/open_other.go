@@ -9,5 +9,8 @@ import (
 
 // OpenFile is os.OpenFile.
 func OpenFile(name string, flags int, mode fs.FileMode) (*os.File, error) {
+	if err := injectedFault("open", name); err != nil {
+		return nil, err
+	}
 	return os.OpenFile(name, flags, mode)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
@@ -38,18 +39,25 @@ func (d *daemon) closeNode(node *peer.Node) {
 	}
 }
 
-// useCleanStop lets r keep revs and sessions if the journal ends with a clean stop.
-func (d *daemon) useCleanStop(r *peer.Recovery, state *journal.State) {
+// useCleanStop lets r keep revs and sessions if the journal ends with a clean stop. It fails if that cannot be read.
+func (d *daemon) useCleanStop(r *peer.Recovery, state *journal.State) error {
 	isClean := false
 	stop, err := diskmark.TakeCleanStop(d.Recover)
 	if err == nil {
 		isClean, err = r.Continue(stop, func(similar *store.Snapshot) (*store.Builder, error) {
 			return state.Builder(similar, d.Hist, int(memory.AtMost(memory.Total(d.Memory).Log(), store.MaxUndoBytes)))
 		})
+		if localfile.IsSystemError(err) { // no cluster begins with this journal now, so the next start may rely on the stop
+			return errors.Join(err, stop.Store(d.Recover))
+		}
 	}
-	if err != nil {
+	switch {
+	case localfile.IsSystemError(err) && !errors.Is(err, diskmark.ErrUnusableStop):
+		return err
+	case err != nil:
 		d.log.Warn("the record of a clean shutdown cannot be used, so this start is as after a crash", "cause", err)
-	} else if isClean {
+	case isClean:
 		d.log.Info("the last voter shut down cleanly here, so revs, sessions and history are kept")
 	}
+	return nil
 }

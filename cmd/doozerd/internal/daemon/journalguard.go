@@ -1,12 +1,14 @@
 package daemon
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/sys/localfile"
@@ -18,10 +20,14 @@ import (
 // data is wanted. An empty directory, or an older journal of the running cluster, may be written: the memory can have the
 // only copy of the newest writes.
 //
-// A mount can hang, so the methods may block, and hold no lock meanwhile.
+// The guard also keeps the process from a journal that another node uses. Each check renews the claim, so the claim
+// follows the path to a volume that was late or hung at the start.
+//
+// A mount can hang, so the methods may block.
 type journalGuard struct {
-	file string // "" if the process keeps no journal
-	node atomic.Pointer[peer.Node]
+	file  string // "" if the process keeps no journal
+	claim *recorder.Claim
+	node  atomic.Pointer[peer.Node]
 
 	hasLooked atomic.Bool
 	known     sync.Map                    // has the ids of the clusters whose journals may be written
@@ -29,18 +35,29 @@ type journalGuard struct {
 }
 
 func (o *Config) newJournalGuard() *journalGuard {
-	if !o.keepsJournal() {
-		return new(journalGuard)
+	g := &journalGuard{claim: recorder.NewClaim(o.Recover, o.keepsJournal())}
+	if o.keepsJournal() {
+		g.file = o.Recover
 	}
-	return &journalGuard{file: o.Recover}
+	return g
 }
 
 // noteStart allows the journal with which the operator has started the process. Only the first call counts.
 func (g *journalGuard) noteStart() {
 	hadLooked := g.hasLooked.Swap(true)
 	if !hadLooked {
-		g.allowPresent()
+		_ = g.allowPresent() // checkLoad tries again
 	}
+}
+
+// checkReading is called before the node reads the mark. The mark of another cluster may be read, but gets no claim
+// beside it.
+func (g *journalGuard) checkReading() error {
+	g.noteStart()
+	if errors.Is(g.checkCluster(), journal.ErrOtherCluster) {
+		return nil
+	}
+	return g.claim.Take()
 }
 
 // checkLoad is called before the node loads the journal. A node without data may load any journal, because the rules of
@@ -50,8 +67,10 @@ func (g *journalGuard) checkLoad() error {
 	if node != nil && node.Applied().Snapshot().Rev() > 0 {
 		return g.check()
 	}
-	g.allowPresent()
-	return nil
+	if err := g.claim.Take(); err != nil {
+		return err
+	}
+	return g.allowPresent()
 }
 
 // checkRecording is called before the recorder writes data of a cluster. The id stays known, because a later epoch may
@@ -61,16 +80,25 @@ func (g *journalGuard) checkRecording(cluster string) error {
 	return g.check()
 }
 
-// check returns [journal.ErrOtherCluster] or nil. The callers have their own rules for a missing or unreadable file.
+// check returns nil if the process may change the journal and the files beside it.
 func (g *journalGuard) check() error {
-	info, err := os.Stat(g.file)
-	allowed := g.allowed.Load()
-	if err != nil || allowed != nil && os.SameFile(*allowed, info) {
-		return nil
+	if err := g.checkCluster(); err != nil {
+		return err
 	}
-	cluster := clusterOfJournal(g.file)
+	return g.claim.Take()
+}
+
+// checkCluster returns [journal.ErrOtherCluster], an error of the system, or nil. The callers have their own rules for a
+// missing or damaged file.
+func (g *journalGuard) checkCluster() error {
+	info, err := localfile.Stat(g.file)
+	allowed := g.allowed.Load()
+	if info == nil || allowed != nil && os.SameFile(*allowed, info) {
+		return err
+	}
+	cluster, err := clusterOfJournal(g.file)
 	if cluster == "" {
-		return nil
+		return err
 	}
 	_, isKnown := g.known.Load(cluster)
 	if !isKnown && !g.nodeContinues(cluster) {
@@ -80,22 +108,26 @@ func (g *journalGuard) check() error {
 	return nil
 }
 
-// guardPatience is how long a node that stops waits for the header of its journal.
+// guardPatience is how long a node waits for a disk without which it can start or stop.
 const guardPatience = time.Second
 
-// seesOtherCluster reports whether check fails. The result is false if the mount hangs.
+// seesOtherCluster reports whether the journal is another cluster's. The result is false if the mount hangs.
 func (g *journalGuard) seesOtherCluster() bool {
 	result := make(chan error, 1)
-	go func() { result <- g.check() }()
+	go func() { result <- g.checkCluster() }()
 	select {
 	case err := <-result:
-		return err != nil
+		return errors.Is(err, journal.ErrOtherCluster)
 	case <-time.After(guardPatience):
 		return false
 	}
 }
 
-func (g *journalGuard) allowPresent() { g.known.Store(clusterOfJournal(g.file), true) }
+func (g *journalGuard) allowPresent() error {
+	cluster, err := clusterOfJournal(g.file)
+	g.known.Store(cluster, true)
+	return err
+}
 
 // nodeContinues reports whether a cluster is that of the node, or an ancestor.
 func (g *journalGuard) nodeContinues(cluster string) bool {
@@ -107,20 +139,20 @@ func (g *journalGuard) nodeContinues(cluster string) bool {
 	return cluster == node.Cluster() || cluster == node.EpochCluster() || ctl.ParseOrigin(origin).Has(cluster)
 }
 
-// clusterOfJournal returns the id in the header of a journal, or "" if the header cannot be read.
-func clusterOfJournal(name string) string {
-	info, err := os.Stat(name)
-	if err != nil || !info.Mode().IsRegular() { // reading a pipe would block
-		return ""
+// clusterOfJournal returns the id in the header of a journal, or "" if the file is missing or has no intact header.
+func clusterOfJournal(name string) (string, error) {
+	info, err := localfile.Stat(name)
+	if info == nil || !info.Mode().IsRegular() { // reading a pipe would block
+		return "", err
 	}
-	file, err := localfile.Open(name)
+	file, err := localfile.OpenReader(name)
 	if err != nil {
-		return ""
+		return "", err
 	}
 	defer file.Close()
 	r, err := journal.NewReader(file)
 	if err != nil {
-		return ""
+		return "", file.Err()
 	}
-	return r.Header().Cluster
+	return r.Header().Cluster, nil
 }
