@@ -36,30 +36,24 @@ func (s CleanStop) Store(journal string) error {
 	return errors.Join(err, localfile.Sync(f), f.Close(), localfile.SyncDirectory(filepath.Dir(name)))
 }
 
-// ErrUnusableStop reports a record of a clean stop that is damaged, or cannot be deleted.
-var ErrUnusableStop = errors.New("the record of a clean shutdown cannot be used")
-
-// TakeCleanStop returns what is stored beside a journal, or the zero value. It first deletes that from the disk: if the
-// next cluster crashes before its journal has begun, the one after it must not rely on the same stop. A record that cannot
-// be read stays, so no cluster may begin after any error but [ErrUnusableStop].
-func TakeCleanStop(journal string) (s CleanStop, err error) {
-	name, err := localfile.ResolveExisting(journal)
-	if err != nil {
-		return s, err
-	}
-	content, err := localfile.ReadFile(name + cleanSuffix)
+// ReadCleanStop returns what is stored beside the journal at a resolved path, or the zero value.
+func ReadCleanStop(journal string) (s CleanStop, err error) {
+	content, err := localfile.ReadFile(journal + cleanSuffix)
 	if errors.Is(err, os.ErrNotExist) {
 		return s, nil
 	}
 	if err != nil {
 		return s, err
 	}
-	if err := errors.Join(os.Remove(name+cleanSuffix), localfile.SyncDirectory(filepath.Dir(name))); err != nil {
-		return s, fmt.Errorf("%w: %w", ErrUnusableStop, err)
-	}
 	text, _ := cutLine(content)
 	if _, err := fmt.Sscan(text, &s.Cluster, &s.LastChange, &s.Rev); err != nil {
-		return CleanStop{}, fmt.Errorf("%w: %s is damaged: %w", ErrUnusableStop, name+cleanSuffix, err)
+		return CleanStop{}, fmt.Errorf("%s is damaged: %w", journal+cleanSuffix, err)
 	}
 	return s, nil
+}
+
+// RemoveCleanStop deletes that record from the disk. It must succeed before a cluster relies on the record: if that cluster
+// crashes before its journal has begun, the one after it must not rely on the same stop.
+func RemoveCleanStop(journal string) error {
+	return errors.Join(os.Remove(journal+cleanSuffix), localfile.SyncDirectory(filepath.Dir(journal)))
 }

@@ -39,24 +39,30 @@ func (d *daemon) closeNode(node *peer.Node) {
 	}
 }
 
-// useCleanStop lets r keep revs and sessions if the journal ends with a clean stop. It fails if that cannot be read.
+// useCleanStop lets r keep revs and sessions if the journal ends with a clean stop. It fails if a file cannot be read. The
+// record of the stop then stays for the next start.
 func (d *daemon) useCleanStop(r *peer.Recovery, state *journal.State) error {
-	isClean := false
-	stop, err := diskmark.TakeCleanStop(d.Recover)
+	file, err := localfile.ResolveExisting(d.Recover)
+	if err != nil {
+		return err
+	}
+	stop, err := diskmark.ReadCleanStop(file)
+	if err == nil && stop == (diskmark.CleanStop{}) {
+		return nil
+	}
+	continued, isClean := *r, false // r changes only once the record is gone
 	if err == nil {
-		isClean, err = r.Continue(stop, func(similar *store.Snapshot) (*store.Builder, error) {
+		isClean, err = continued.Continue(stop, func(similar *store.Snapshot) (*store.Builder, error) {
 			return state.Builder(similar, d.Hist, int(memory.AtMost(memory.Total(d.Memory).Log(), store.MaxUndoBytes)))
 		})
-		if localfile.IsSystemError(err) { // no cluster begins with this journal now, so the next start may rely on the stop
-			return errors.Join(err, stop.Store(d.Recover))
-		}
 	}
-	switch {
-	case localfile.IsSystemError(err) && !errors.Is(err, diskmark.ErrUnusableStop):
+	if localfile.IsSystemError(err) {
 		return err
-	case err != nil:
+	}
+	if err := errors.Join(err, diskmark.RemoveCleanStop(file)); err != nil {
 		d.log.Warn("the record of a clean shutdown cannot be used, so this start is as after a crash", "cause", err)
-	case isClean:
+	} else if isClean {
+		*r = continued
 		d.log.Info("the last voter shut down cleanly here, so revs, sessions and history are kept")
 	}
 	return nil

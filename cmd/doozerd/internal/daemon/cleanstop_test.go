@@ -82,7 +82,7 @@ func TestCleanShutdownCountsOnlyForACompleteJournal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, before := stoppedWithLock(t)
-			stop, err := diskmark.TakeCleanStop(c.Journal)
+			stop, err := diskmark.ReadCleanStop(c.Journal)
 			change(&stop)
 			assert.Equal(t, nil, errors.Join(err, stop.Store(c.Journal)))
 			withDaemon(t, c, func(cl *client.Client) {

@@ -62,7 +62,8 @@ func TestReadErrorNeverChangesWhatANodeRecovers(t *testing.T) {
 		if r.IsControl() {
 			control = recovery.Journal
 		}
-		if strings.Contains(log.String(), "cannot be used: open "+r.Dir+": ") {
+		if strings.Contains(log.String(), "as after a crash") {
+			assert.T(t, strings.Contains(log.String(), "open "+r.Dir+": "), r, log.String())
 			return // the directory could not be synced. That is a failed write, after which no clean stop may count
 		}
 		assert.Equal(t, []int64{control.Rev, control.Known}, []int64{recovery.Journal.Rev, recovery.Journal.Known}, r)
