@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,5 +38,13 @@ func TestJobWaitsForSlowServers(t *testing.T) {
 		if connects {
 			cl.Close()
 		}
+	}
+}
+
+// macOS reports a host of the local network that does not answer as down.
+func TestHostOrNetworkThatIsDownMayReturn(t *testing.T) {
+	for errno, mayPass := range map[syscall.Errno]bool{syscall.EHOSTDOWN: true, syscall.ENETDOWN: true, syscall.EHOSTUNREACH: true, syscall.EMFILE: false} {
+		cause, _ := outageCause(&net.OpError{Op: "dial", Err: os.NewSyscallError("connect", errno)})
+		assert.Equal(t, mayPass, cause != nil, errno)
 	}
 }
