@@ -15,6 +15,7 @@ import (
 )
 
 // This file connects log and undo to the other given servers, whose journals may have what that of the first one lacks.
+// member asks them what only a voter knows.
 
 // otherServerPatience is how long they have to answer, and to catch up.
 const otherServerPatience = 2 * time.Second
