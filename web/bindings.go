@@ -17,6 +17,8 @@ type bindings struct {
 	Session *clientSession   `json:"session,omitempty"` // the file is bound to it, or describes it
 	Line    []*clientSession `json:"line,omitempty"`    // those who wait for this lock, the next one first
 	Waiting int              `json:"waiting,omitempty"` // how many they are; Line has at most MaxWaiting
+
+	EndsWithin int64 `json:"endsWithinMs,omitempty"` // see endsWithin
 }
 
 // A clientSession is a session of a client, as the page of a file shows it. A [session] is one of a browser.
@@ -66,6 +68,7 @@ func bindingsAt(snap *store.Snapshot, p string) (b bindings) {
 		b.Session = clientSessionAt(snap, id)
 		b.Session.Files = leaseFiles(snap, l.ID)
 	}
+	b.EndsWithin = endsWithin(snap, p).Milliseconds()
 	line := lineAt(snap, p)
 	b.Waiting = len(line)
 	for _, e := range line[:min(len(line), MaxWaiting)] {
@@ -91,7 +94,7 @@ func lineAt(snap *store.Snapshot, p string) (line []store.Event) {
 
 func clientSessionAt(snap *store.Snapshot, id string) *clientSession {
 	if l, ok := leaseAt(snap, id); ok {
-		return &clientSession{ID: id, Lease: true, User: printable(l.User), Owner: "etcd client", Addr: printable(l.Addr)}
+		return &clientSession{ID: id, Lease: true, User: printable(l.User), Owner: "etcd client", Addr: printable(l.Addr), Marked: l.Marked}
 	}
 	body, rev, _ := snap.Get(store.SessionDir + id) // there is one, because a file is bound to it
 	if rev == store.Missing {

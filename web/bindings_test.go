@@ -56,7 +56,7 @@ func TestPageOfLock(t *testing.T) {
 	first, second := &clientSession{ID: "Z", Owner: "waits Z"}, &clientSession{ID: "A", Owner: "waits A"}
 	wantBindings(t, v, "/lock/a", bindings{Session: holder, Line: []*clientSession{first, second}, Waiting: 2})
 	wantBindings(t, v, "/service/web", bindings{Session: holder})
-	wantBindings(t, v, "/ctl/session/M", bindings{Session: holder})
+	wantBindings(t, v, "/ctl/session/M", bindings{Session: holder, EndsWithin: 12000})
 	wantBindings(t, v, "/plain", bindings{})
 
 	// Those who wait are still there when the holder is gone.

@@ -81,6 +81,29 @@ func (h history) filesAt(rev int64, p string) (*store.Snapshot, error) {
 	return h.FilesAt(rev)
 }
 
+// filesFrom is filesAt for a rev or, if that has left the history, for the oldest rev that has not.
+func (h history) filesFrom(rev int64, p string) (*store.Snapshot, error) {
+	for {
+		snap, err := h.filesAt(rev, p)
+		if err == nil {
+			return snap, nil
+		}
+		oldest := h.oldestRevOf(p) // the next write moves it on
+		if oldest <= rev {
+			return nil, err
+		}
+		rev = oldest
+	}
+}
+
+// oldestRevOf returns the oldest rev at which p can be read.
+func (h history) oldestRevOf(p string) int64 {
+	if store.IsInCtl(p) {
+		return h.oldestRev()
+	}
+	return h.oldestFilesRev()
+}
+
 // oldestFilesRev returns the oldest rev at which the files outside /ctl can be read.
 func (h history) oldestFilesRev() int64 {
 	return 1 + int64(sort.Search(int(h.Rev()-1), func(i int) bool {

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"strings"
+
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/store"
@@ -14,6 +16,19 @@ func holderOf(f store.Event) string {
 		return base(keyspace.LeasePath(f.Key.Lease))
 	}
 	return f.Session
+}
+
+// isHeld reports whether a file belongs to a running program, as a lock does. It uses snap only to look up a lease.
+func isHeld(snap *store.Snapshot, f store.Event) bool {
+	return etcdfile.IsHeld(f.Path, f.Session, f.Key, func(int64) keyspace.Lease {
+		lease, _ := leaseAt(snap, holderOf(f))
+		return lease
+	})
+}
+
+// isOfHolder reports whether p is where the file of a session or a lease would be.
+func isOfHolder(p string) bool {
+	return strings.HasPrefix(p, store.SessionDir) || strings.HasPrefix(p, keyspace.LeaseDir)
 }
 
 func holderAt(snap *store.Snapshot, p string) string {

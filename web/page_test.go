@@ -35,7 +35,7 @@ func TestPageContainsItsData(t *testing.T) {
 	b := bootOf(t, w.Body.String())
 	b.Lists, b.Path = nil, ""
 	assert.Equal(t, boot{
-		ClusterID: "cluster", Name: "test", Node: nodeID, Addr: "10.0.0.1:8046", Version: "1.2", CommandPrefix: "doozer -a '10.0.0.1:8046'",
+		ClusterID: "cluster", Name: "test", Node: nodeID, Addr: "10.0.0.1:8046", Version: "1.2", CommandPrefix: "doozer -a '10.0.0.1:8046'", MaxValue: DefaultMaxValue,
 		QueueSuffix: ".line", Rev: 2, Oldest: 1, reader: reader{MayWrite: true, Who: "admin", Rights: "the administrator's secret"},
 	}, b)
 	v = viewOf(t, Config{Node: tr})

@@ -1,6 +1,10 @@
 package web
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
 
 func TestRecoveryIsNoChange(t *testing.T) {
 	tr := newTree(t, 10, "/before", "")
@@ -10,4 +14,8 @@ func TestRecoveryIsNoChange(t *testing.T) {
 	tr.store.Leap(nil)
 	tr.set("/a", "")
 	contains(t, get(v, "/metrics").Body.String(), "\ndoozerd_changes_total 2\n")
+}
+
+func TestWritesIncludeTransactions(t *testing.T) {
+	assert.Equal(t, uint64(3), Traffic{Requests: map[string]uint64{"SET": 1, "TXN": 2, "GET": 4}}.writes())
 }

@@ -69,5 +69,5 @@ func TestReaderSeesLockAndItsUser(t *testing.T) {
 	assert.Equal(t, []any{kindLock, holder, line}, []any{held.All[0].Kind, held.All[0].Holder, held.All[0].Line})
 	var file fileView
 	assert.Equal(t, nil, json.Unmarshal(get(v, "/_/file?path=/lock&sessions", token...).Body.Bytes(), &file))
-	assert.Equal(t, bindings{holder, line, 1}, file.bindings)
+	assert.Equal(t, bindings{Session: holder, Line: line, Waiting: 1}, file.bindings)
 }

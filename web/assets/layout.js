@@ -7,7 +7,7 @@ import {mayWrite, placeToWrite} from "./rights.js";
 
 // A Layout has the parts of every page that depend on where the reader is, and on what they may do.
 export class Layout {
-  constructor({boot, view, go, onNew, onCopy, onDelete, onUndo, onHistory}) {
+  constructor({boot, view, go, onNew, onCopy, onDelete, onUndo, onHistory, onDownload}) {
     Object.assign(this, {boot, view, go});
     this.search = el("input", {type: "search", id: "search", placeholder: matchMedia("(max-width: 44rem)").matches ? "Search" : "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
     this.tabs = [["Tree", "tree", "/"], ["Locks", "locks", "/_/locks"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
@@ -16,6 +16,9 @@ export class Layout {
     this.newButton = boot.edit && el("button", {class: "quiet-button", id: "new-file", "aria-label": "New file", title: "New file", onclick: onNew}, icon("plus"), el("span", {class: "wide"}, "New file"));
     const tool = (id, title, picture, onclick) => el("button", {class: "quiet-button", id, "aria-label": title, title, onclick}, icon(picture));
     this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
+    this.download = el("a", {class: "quiet-button", id: "download-dir", download: true, "aria-label": "Download this directory", title: "Download this directory as JSON", onclick: inPage(() => onDownload(this.download.href))}, icon("download"));
+    this.toHistory = el("button", {class: "action", id: "to-history", onclick: onHistory}, "Find the deletion in History");
+    this.absence = el("p", {class: "absence", hidden: true}, el("b", {}, "This path does not exist now."), this.toHistory);
     this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Restore this directory to the state shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
     this.historyButton = el("button", {class: "quiet-button", id: "history-button", title: "Who has changed what below this path?", onclick: onHistory}, icon("clock"), "History");
     this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));
@@ -35,7 +38,7 @@ export class Layout {
         el("label", {class: "search"}, icon("search"), this.search, el("kbd", {}, "/")),
         el("div", {class: "right"}, banner.state, themeButton(), this.who, this.signOut)),
       banner.element,
-      el("div", {class: "bar"}, this.crumbs, el("div", {class: "tools"}, this.undoButton, this.dirTools, this.newButton, this.historyButton)),
+      el("div", {class: "bar"}, this.crumbs, el("section", {class: "tools", "aria-label": "Directory"}, this.undoButton, this.download, this.dirTools, this.newButton, this.historyButton)),
       pastBar.element, main, el("div", {id: "writes", role: "status"}),
       el("footer", {}, el("span", {}, "doozerd " + boot.version), this.addr, this.id, boot.open && el("b", {class: "open"}, boot.open)),
       el("p", {id: "note", role: "status"}), el("p", {id: "announced", class: "offscreen", role: "status"}));
@@ -75,6 +78,9 @@ export class Layout {
     document.body.classList.toggle("past", view.rev !== null);
     if (this.newButton) this.newButton.hidden = !placeToWrite(boot, view.root);
     if (this.dirTools) this.dirTools.hidden = !mayWrite(boot, view.root) || view.rev !== null || isKey(view.root) || /^\/(ctl(\/.*)?)?$/.test(view.root);
+    this.download.hidden = isKey(view.root) || /^\/ctl(\/|$)/.test(view.root);
+    this.download.href = urlOf("/_/files/") + "?" + new URLSearchParams({path: view.root, export: 1, ...view.rev !== null && {rev: view.rev}});
+    this.toHistory.hidden = view.history !== null;
     const parts = [this.crumb("/", "/")];
     let path = "";
     for (const name of namesBelow("/", view.root)) {
@@ -82,6 +88,12 @@ export class Layout {
       parts.push(el("span", {class: "slash", "aria-hidden": "true"}, parts.length > 1 ? "/" : ""), this.crumb(path, labelOf(path)));
     }
     renew(this.crumbs, ...parts);
+  }
+
+  // showAbsence says whether the open directory has no files, and so does not exist.
+  showAbsence(isAbsent) {
+    this.absence.hidden = !isAbsent;
+    document.body.classList.toggle("absent", isAbsent);
   }
 
   mayUndo(path) { return Boolean(this.boot.edit && mayWrite(this.boot, path)) && !/^\/ctl(\/|$)/.test(path); }

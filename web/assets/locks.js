@@ -6,7 +6,7 @@ import {hrefOf, parentOf, nameOf} from "./paths.js";
 import {titled, labelOf} from "./keys.js";
 import {oneLine} from "./tree.js";
 import {table} from "./cluster.js";
-import {sessionPath, sessionName} from "./edit.js";
+import {sessionPath, sessionName, mayEnd, endSession} from "./edit.js";
 import {isRender, hostOf, failureOf, groupBy, largestFirst} from "./reports.js";
 
 const every = 1000; // milliseconds between two requests
@@ -95,8 +95,8 @@ function renders(reports, hasUsers) {
 }
 
 export class LocksPage {
-  constructor(element, stream, onOpen) {
-    Object.assign(this, {element, stream, onOpen});
+  constructor(element, boot, stream, onOpen) {
+    Object.assign(this, {element, boot, stream, onOpen});
   }
 
   start() {
@@ -144,7 +144,7 @@ export class LocksPage {
   }
 
   columns(kind, hasUsers, hasFailures) {
-    const holder = (h) => h.holder ? el("span", {}, this.session(h.holder), h.holder.marked && ", marked to expire") : "nobody";
+    const holder = (h) => h.holder ? el("span", {}, this.session(h.holder), h.holder.marked && ", marked to end soon", " ", this.endButton(h.holder)) : "nobody";
     return [
       ["Path", (h) => h.paths > 1 ? number(h.paths) + " instances" : this.link(h.file.n, ...titled(h.file.n)), "addr path-cell"],
       kind !== "lock" && ["Value", (h) => h.holder ? oneLine(h.file) : "–", "addr value-cell"],
@@ -155,6 +155,11 @@ export class LocksPage {
       kind !== "service" && ["Waiters", (h) => this.waiters(h), "waiters"],
       kind !== "service" && hasFailures && ["Failing candidates", failures, "holder"],
     ].filter(Boolean);
+  }
+
+  endButton(session) {
+    const onclick = () => endSession(sessionPath(session), this.boot.name);
+    return mayEnd(this.boot, session) && el("button", {class: "link end", "data-key": "end-" + session.id, onclick}, "End session…");
   }
 
   waiters({line = [], waiting}) {

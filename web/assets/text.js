@@ -3,6 +3,7 @@
 const grouped = new Intl.NumberFormat("en");
 export const number = (n) => grouped.format(n);
 export const count = (n, one, many) => number(n) + " " + (n === 1 ? one : many);
+export const capitalized = (text) => text[0].toUpperCase() + text.slice(1);
 
 export function bytes(n) {
   if (n < 1000) return n + " B";

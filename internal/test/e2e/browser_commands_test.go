@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -46,6 +47,25 @@ func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
 		s.show("/hello")
 		s.pasteAtOtherCluster(".no-edit code", "/hello", "from the file")
 	})
+	// A limit is named before any question, with a command that has none.
+	for name, c := range map[string]struct{ page, button, path, want string }{
+		"del -r":    {"/many", "#delete-dir", "/many/f0000", ""},
+		"import":    {"/many", "#copy-dir", "/many-copy/f0000", "new"},
+		"long undo": {"/many?rev=", "#undo-dir", "/many/f0000", "old"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
+			s.fill("/many", 300, "old")
+			url := strings.Replace(c.page, "rev=", fmt.Sprint("rev=", s.rev()), 1)
+			s.fill("/many", 300, "new")
+			s.show(url)
+			s.must(s.page.Click(c.button))
+			s.says("dialog", "Use this command instead")
+			assert.T(t, !s.offers(confirmButton))
+			s.pasteAtOtherCluster("dialog .command code", c.path, c.want)
+			s.mayHaveStatus(409)
+		})
+	}
 	t.Run("undo", func(t *testing.T) {
 		s := newSite(t, Options{}, browser.Options{})
 		s.set("/hello", "good")

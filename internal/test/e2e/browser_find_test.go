@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp/kb"
@@ -76,11 +77,13 @@ func TestBrowserDirectories(t *testing.T) {
 	s.set("/app/b", "2")
 	s.show("/app")
 	s.must(s.page.Click("#copy-dir"))
+	s.wait(`document.querySelector("dialog input")`)
 	s.must(s.page.Key(kb.Enter))
 	s.wait(`location.pathname === "/app-copy"`)
 	s.wait(rowOf("/app-copy/a"))
 	s.must(s.page.Click(`.row[data-path="/app-copy/b"]`))
 	s.must(s.page.Click(`[data-key="duplicate"]`))
+	s.wait(`document.querySelector("dialog input")`)
 	s.must(s.page.Key(kb.Enter))
 	s.wait(`location.pathname === "/app-copy/b-copy" && document.querySelector(".panel .body").textContent === "2"`)
 	s.must(s.page.Click("#delete-dir"))
@@ -93,7 +96,7 @@ func TestBrowserDirectories(t *testing.T) {
 	c, err := client.Dial(t.Context(), s.node.Addr)
 	s.must(err)
 	defer c.Close()
-	session, err := c.OpenSession(t.Context(), client.SessionConfig{Owner: "stuck"})
+	session, err := c.OpenSession(t.Context(), client.SessionConfig{TTL: 3 * time.Second, Owner: "stuck"})
 	s.must(err)
 	_, err = session.Lock(t.Context(), "/lock/a")
 	s.must(err)
@@ -101,7 +104,9 @@ func TestBrowserDirectories(t *testing.T) {
 	s.must(s.page.Click(`[data-key="end"]`))
 	s.wait(`document.querySelector("dialog li").textContent === "/lock/a"`)
 	s.must(s.page.Click(`[data-key="confirm"]`))
-	s.wait(`document.querySelector(".missing")`)
+	s.says(".missing", "This session has ended")
+	s.wait(`document.querySelector(".version")`)
+	assert.T(t, !s.offers(`[data-key="create"]`) && !s.offers(revertButton))
 	assert.Equal(t, int64(0), ask(t, s.conn, "STAT path=/lock/a").Rev)
 	assert.T(t, !strings.Contains(strings.Join(s.page.Errors(), "\n"), "Uncaught"))
 }

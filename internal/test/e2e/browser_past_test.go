@@ -261,7 +261,7 @@ func TestBrowserUndoFromTheJournal(t *testing.T) {
 	s.must(s.page.Click(`[data-key="older"]`))
 	s.wait(`document.querySelectorAll(".version").length === 2`)
 	s.must(s.page.Click(fmt.Sprintf(`[data-key="revert-%d"]`, good)))
-	s.says("dialog", "Put 1 file back?")
+	s.says("dialog", fmt.Sprintf("Revert to rev %d?", good))
 	s.must(s.page.Click(`[data-key="confirm"]`))
 	s.wait(rowOf("/app/port") + `.innerText.includes("8080")`)
 }

@@ -303,6 +303,19 @@ func (p *Page) Click(selector string) error {
 	return p.onElement(chromedp.Click(chromedp.CSS(selector)))
 }
 
+// DoubleClick clicks twice at the place of an element, whatever is there after the first click.
+func (p *Page) DoubleClick(selector string) error {
+	element := fmt.Sprintf("document.querySelector(%q)", selector)
+	if err := p.WaitFor(element); err != nil {
+		return err
+	}
+	at, err := Eval[[2]float64](p, "((r) => [r.x + r.width / 2, r.y + r.height / 2])("+element+".getBoundingClientRect())")
+	if err != nil {
+		return err
+	}
+	return p.Do(chromedp.MouseClickXY(at[0], at[1]), chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(2)))
+}
+
 // Type types into the first element that a CSS selector names, once it is there.
 func (p *Page) Type(selector, text string) error {
 	return p.onElement(chromedp.SendKeys(chromedp.CSS(selector), text))
