@@ -1,7 +1,9 @@
 package diskmark
 
 import (
+	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
@@ -31,4 +33,21 @@ func TestReadErrorIsNoMissingMark(t *testing.T) {
 			assert.T(t, m == after || errors.Is(err, readfault.Err), r, m, err)
 		})
 	})
+}
+
+// A node advises a salvage unless the error says that the system has refused the file.
+func TestFailedLockIsAnErrorOfTheSystem(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	held, err := Lock(t.Context(), file, true)
+	assert.Equal(t, nil, err)
+	defer held.Close()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = Lock(ended, file, false)
+	var failed *fs.PathError
+	assert.T(t, errors.As(err, &failed) && failed.Path == file+suffix, err)
+
+	defer readfault.Inject(filepath.Dir(file), func(name string) bool { return name == file+suffix })()
+	err = held.Store(Mark{Host: "a:1"})
+	assert.T(t, errors.Is(err, readfault.Err) && !errors.Is(err, errReplaced), err)
 }
