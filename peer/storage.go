@@ -74,7 +74,7 @@ func (e *environment) marks() Marks {
 	return nil
 }
 
-// markTimeout is how long a node that starts waits for its mark.
+// markTimeout is how long a node that starts with a list of hosts waits for its mark.
 const markTimeout = 5 * time.Second
 
 // impatientStorage lets a node start although its file system hangs. It can still join a cluster.
