@@ -126,6 +126,16 @@ func (t *Tracker) AwaitsFirstRecord() bool {
 	return t.Mode() < ByAddress && len(t.Hosts) <= ctl.MaxDisks && !slices.ContainsFunc(t.Hosts, lacksFlag)
 }
 
+// IsDiskExpected reports whether a list of disks names this host, or the first list will. A host with another -a than most, such as
+// one that waits for doozer member add, must not mark its disk yet: its reports would keep the hosts from agreeing on a list.
+func (t *Tracker) IsDiskExpected() bool {
+	if lists, _ := t.lists(); lists.HasHost(t.Addr) || t.AwaitsFirstRecord() {
+		return true
+	}
+	usual := t.journals.longestList(t.node.Cluster(), t.raw)
+	return t.journals.hasHeardAll(t.raw) && (usual == "" || usual == ctl.JoinHosts(t.Hosts))
+}
+
 // NeedsFirstList reports whether all writes wait for the disks, and no list of them counts yet. Then this node asks for
 // the reports of the journals as if somebody waited, so that the first write need not wait for the list.
 func (t *Tracker) NeedsFirstList() bool {
