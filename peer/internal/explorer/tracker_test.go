@@ -61,6 +61,7 @@ func (m *member) Rank() int                           { return 0 }
 func (m *member) Peers() []string                     { return nil }
 func (m *member) Hosts() []codec.Voter                { return nil }
 func (m *member) HasMemberAt(string) bool             { return true }
+func (m *member) IsRemovedAt(string) bool             { return false }
 func (m *member) AddrOf(string) string                { return "" }
 func (m *member) Instance() uint64                    { return 0 }
 func (m *member) Request(store.Mutation) bool         { return true }
