@@ -138,6 +138,12 @@ func IsRegistered(s *store.Snapshot, id string) bool {
 	return !strings.Contains(id, "/") && revOf(s, nodePath(id, addrFile)) > store.Missing
 }
 
+// HasRegisteredItself reports whether process id has completed its registration in s, which it does only after it has joined.
+// The first voters of an epoch are members before that: see [Controller.Seat].
+func HasRegisteredItself(s *store.Snapshot, id string) bool {
+	return IsRegistered(s, id) && revOf(s, nodePath(id, versionFile)) > store.Missing
+}
+
 func revOf(s *store.Snapshot, path string) int64 {
 	rev, _ := s.Stat(path)
 	return rev

@@ -79,7 +79,11 @@ func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.
 	add(s.config.Addr, s.config.URL, s.config.Node.Writable() || slices.Contains(disks, s.config.Addr))
 	voters := votersOf(tree)
 	for _, id := range voters { // first: a restarted host is registered twice for a moment
-		add(nodeFile(tree, id, "addr"), s.urlOf(tree, id), true)
+		addr, url := nodeFile(tree, id, "addr"), s.urlOf(tree, id)
+		if nodeFile(tree, id, "version") == "" { // a first voter of an epoch writes its files only when it has joined
+			url = urls[addr]
+		}
+		add(addr, url, true)
 	}
 	for _, addr := range disks {
 		add(addr, urls[addr], true)

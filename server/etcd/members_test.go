@@ -111,6 +111,9 @@ func TestDurableHostIsListedUntilItIsRemoved(t *testing.T) {
 		change(store.Del, path, "")
 		assert.Equal(t, want, last())
 	}
+	register(node, "C", "addr", "b:8046", "slot", "1") // a first voter of the next epoch, which has not joined yet
+	assert.Equal(t, want, last())
+	change(store.Del, nodeDir+"C/addr", "")
 	change(store.Set, ctl.DisksPath, "a:8046\n")
 	assert.T(t, strings.HasPrefix(last(), "a:8046 "))
 	body, _, _ := node.Store().Snapshot().Get(hostsPath)
