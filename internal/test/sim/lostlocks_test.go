@@ -12,3 +12,8 @@ func TestSuspensions(t *testing.T) {
 	need.Slow(t)
 	runDrill(t, "lost-locks", 12, "sessions are suspended for a short time", "sessions are suspended for a long time")
 }
+
+func TestSurvivorDoesNotRelyOnItsFirstProposals(t *testing.T) {
+	need.Slow(t)
+	runDrill(t, "first-proposals", 12, cutAtLimit, cutAtProposal, "sessions are suspended for a long time")
+}

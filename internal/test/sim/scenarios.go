@@ -19,7 +19,10 @@ const totalWeight = 1000
 
 var scenarios = []scenario{
 	// Durable clusters, as the manual recommends them.
-	{"epochs", 371, planEpochs, journaled(epochStages)},
+	{"epochs", 353, planEpochs, journaled(epochStages)},
+	{"slow-marks", 10, planSlowMarks, journaled(epochStages)},
+	{"long-join", 3, planLongJoin, journaled(longJoinStages)},
+	{"interrupted-change", 5, planSecondFault, journaled(interruptedChangeStages)},
 	{"second-fault", 10, planSecondFault, journaled(secondFaultStages)},
 	{"quorum-pauses-durable", 3, planDurableQuorumPauses, journaled(durableQuorumPauseStages)},
 	{"late-messages", 3, planLateMessages, starved(func(*epochs) {})},
@@ -84,8 +87,9 @@ var scenarios = []scenario{
 	{"clean-stop", 20, planCleanStop, journaled(cleanStopStages)},
 	{"power-cut", 10, planPowerCuts, founded((*world).cutPower)},
 	// Recovery from a lost majority.
-	{"comeback", 45, planComeback, unattended((*world).endAnyHosts)},
+	{"comeback", 41, planComeback, unattended((*world).endAnyHosts)},
 	{"comeback-harsh", 15, planHarshComeback, unattended((*world).endAnyHosts)},
+	{"first-proposals", 4, planFirstProposals, firstProposalStages},
 	{"lost-locks", 10, planLostLocks, unattended((*world).killAllButOne)},
 	{"missed-writes", 8, planMissedWrites, unattended((*world).killOthersAfterCut)},
 	{"shrunk", 3, planSurvivors(3), unattended((*world).shrinkUnseen)},
