@@ -18,7 +18,7 @@ export class Layout {
     this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
     this.download = el("a", {class: "quiet-button", id: "download-dir", download: true, "aria-label": "Download this directory", title: "Download this directory as JSON", onclick: inPage(() => onDownload(this.download.href))}, icon("download"));
     this.toHistory = el("button", {class: "action", id: "to-history", onclick: onHistory}, "Find the deletion in History");
-    this.absence = el("p", {class: "absence", hidden: true}, el("b", {}, "This path does not exist now."), this.toHistory);
+    this.absence = el("p", {class: "absence", hidden: true}, el("b", {}, "This directory does not exist now."), this.toHistory);
     this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Restore this directory to the state shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
     this.historyButton = el("button", {class: "quiet-button", id: "history-button", title: "Who has changed what below this path?", onclick: onHistory}, icon("clock"), "History");
     this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));

@@ -80,8 +80,8 @@ func TestBrowserDoubleClickStopsAtADialog(t *testing.T) {
 	s.must(s.page.DoubleClick(`[data-key="end"]`))
 	s.script(`window.hits = 0; document.querySelector("main").addEventListener("click", () => hits++)`)
 	s.must(s.page.DoubleClick(confirmButton))
-	s.says(".panel", "marked to end soon")
 	assert.Equal(t, 0, eval[int](s.site, "hits"))
+	s.says(".panel", "marked to end soon")
 	s.must(s.page.Click(historyTab))
 	s.wait("hits === 1")
 }
