@@ -133,7 +133,10 @@ func (t *Tracker) IsDiskExpected() bool {
 		return true
 	}
 	usual := t.journals.longestList(t.node.Cluster(), t.raw)
-	return t.journals.hasHeardAll(t.raw) && (usual == "" || usual == ctl.JoinHosts(t.Hosts))
+	if usual == "" { // observers may hold all slots, so that no host has marked its disk
+		return t.journals.hasHeardAll(t.raw)
+	}
+	return usual == ctl.JoinHosts(t.Hosts)
 }
 
 // NeedsFirstList reports whether all writes wait for the disks, and no list of them counts yet. Then this node asks for
