@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/segments"
@@ -195,12 +196,21 @@ func isOfNode(lock *os.File) (bool, error) {
 	return string(owner[:n]) == nodeOwner, nil
 }
 
-// Release ends the claim. It does not wait, because the mount may hang.
+// releasePatience is how long Release waits for a mount that hangs.
+const releasePatience = time.Second
+
+// Release ends the claim. Unless the mount hangs, the journal is free when Release returns.
 func (c *Claim) Release() {
+	done := make(chan struct{})
 	go func() {
+		defer close(done)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.isReleased = true
 		c.lock.Swap(nil).close()
 	}()
+	select {
+	case <-done:
+	case <-time.After(releasePatience):
+	}
 }
