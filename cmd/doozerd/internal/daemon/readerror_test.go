@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/test/readfault"
 	"github.com/ha/doozerd/peer"
@@ -38,6 +39,11 @@ func TestReadErrorNeverChangesWhatANodeRecovers(t *testing.T) {
 	t.Parallel()
 	c, _ := stoppedWithLock(t)
 	assert.Equal(t, nil, c.Validate())
+	_, err := diskmark.Beside(c.Journal).UpdateMark(func(m diskmark.Mark) diskmark.Mark { // the node may have stopped before it did so
+		m.Host, m.Hosts = c.Name, c.Name
+		return m
+	})
+	assert.Equal(t, nil, err)
 	original := filepath.Dir(c.Journal)
 	before := readfault.Files(t, original)
 	var control peer.Journal
