@@ -63,13 +63,17 @@ func TestReadErrorNeverChangesWhatACommandReads(t *testing.T) {
 	c.mustRun("put /app/a one", "put /app/b two", "backup DIR/backup", "export -json /app DIR/copy")
 	c.writeLocal("app.json", []byte(`{"a": "one", "b": "two"}`))
 	c.writeLocal("journal", segmentUpTo(t, 9))
+	backup := readfault.Files(t, c.dir)["backup"]
+	c.writeLocal("cut", []byte(backup[:len(backup)-1]))
 	for name, content := range readfault.Files(t, c.dir) {
 		c.writeLocal(name+".gz", gzipped(t, []byte(content)))
 	}
+	c.mustRun("export /app DIR/tree")
 	files := readfault.Files(t, c.dir)
 	for _, line := range []string{
 		"inspect FILES/journal", "inspect FILES/journal.gz /counter", "inspect FILES/backup /app/b", "inspect FILES/copy", "inspect FILES/copy.gz",
 		"restore FILES/backup", "restore FILES/backup.gz", "restore -delete FILES/copy", "restore -partial FILES/journal.gz",
+		"restore -delete FILES/backup", "restore -partial FILES/cut", "import -delete /app FILES/tree",
 		"import -delete /app FILES/copy", "import -delete /app FILES/app.json", "import -delete /app FILES/app.json.gz",
 	} {
 		var control string

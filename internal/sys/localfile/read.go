@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 )
 
@@ -160,3 +161,25 @@ func (r *Reader) Name() string { return r.file.Name() }
 
 // Close closes the file.
 func (r *Reader) Close() error { return r.file.Close() }
+
+// DirFS is os.DirFS, with the calls that walk a directory subject to [Fault].
+func DirFS(dir string) fs.FS { return dirFS{os.DirFS(dir).(fs.ReadLinkFS), dir} }
+
+type dirFS struct {
+	fs.ReadLinkFS
+	dir string
+}
+
+func (d dirFS) Stat(name string) (fs.FileInfo, error) {
+	if err := injectedFault("stat", filepath.Join(d.dir, name)); err != nil {
+		return nil, err
+	}
+	return fs.Stat(d.ReadLinkFS, name)
+}
+
+func (d dirFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	if err := injectedFault("open", filepath.Join(d.dir, name)); err != nil {
+		return nil, err
+	}
+	return fs.ReadDir(d.ReadLinkFS, name)
+}

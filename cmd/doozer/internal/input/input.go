@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -118,7 +119,7 @@ func announceStdin(con console.Console) {
 
 // ReadFile reads a local file. Its errors name it. What is too long for a request is cut off behind that limit.
 func ReadFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
+	f, err := localfile.OpenReader(name)
 	if err != nil {
 		return nil, err
 	}
