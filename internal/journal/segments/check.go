@@ -65,3 +65,21 @@ func EachRecord(file io.Reader, handle func(journal.Record) error) error {
 	}
 	return err
 }
+
+// ClusterOf returns the id in the header of a journal, or "" if the file is missing or has no intact header.
+func ClusterOf(name string) (string, error) {
+	info, err := localfile.Stat(name)
+	if info == nil || !info.Mode().IsRegular() { // reading a pipe would block
+		return "", err
+	}
+	file, err := localfile.OpenReader(name)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	r, err := journal.NewReader(file)
+	if err != nil {
+		return "", file.Err()
+	}
+	return r.Header().Cluster, nil
+}

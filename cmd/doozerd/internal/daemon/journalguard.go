@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozerd/cmd/internal/recorder"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
+	"github.com/ha/doozerd/internal/journal/segments"
 	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/peer"
 )
@@ -96,7 +97,7 @@ func (g *journalGuard) checkCluster() error {
 	if info == nil || allowed != nil && os.SameFile(*allowed, info) {
 		return err
 	}
-	cluster, err := clusterOfJournal(g.file)
+	cluster, err := segments.ClusterOf(g.file)
 	if cluster == "" {
 		return err
 	}
@@ -124,7 +125,7 @@ func (g *journalGuard) seesOtherCluster() bool {
 }
 
 func (g *journalGuard) allowPresent() error {
-	cluster, err := clusterOfJournal(g.file)
+	cluster, err := segments.ClusterOf(g.file)
 	g.known.Store(cluster, true)
 	return err
 }
@@ -137,22 +138,4 @@ func (g *journalGuard) nodeContinues(cluster string) bool {
 	}
 	origin, _, _ := node.Applied().Snapshot().Get(ctl.OriginPath)
 	return cluster == node.Cluster() || cluster == node.EpochCluster() || ctl.ParseOrigin(origin).Has(cluster)
-}
-
-// clusterOfJournal returns the id in the header of a journal, or "" if the file is missing or has no intact header.
-func clusterOfJournal(name string) (string, error) {
-	info, err := localfile.Stat(name)
-	if info == nil || !info.Mode().IsRegular() { // reading a pipe would block
-		return "", err
-	}
-	file, err := localfile.OpenReader(name)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	r, err := journal.NewReader(file)
-	if err != nil {
-		return "", file.Err()
-	}
-	return r.Header().Cluster, nil
 }
