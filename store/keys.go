@@ -136,7 +136,8 @@ func (s *Snapshot) Keys() keyspace.View {
 	return &keyView{keySet{s.keys.byKey}, s, s.keys.log.read(s.keys.Counters)}
 }
 
-func (v *keyView) Revision() int64 { return v.tree.keys.Revision }
+func (v *keyView) Revision() int64       { return v.tree.keys.Revision }
+func (v *keyView) LastCompaction() int64 { return v.tree.keys.Compacted }
 
 func (v *keyView) Lease(id int64) (keyspace.Lease, bool) {
 	return leaseOf(v.tree.setOf(keyspace.LeasePath(id)))

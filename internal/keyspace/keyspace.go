@@ -109,6 +109,9 @@ type View interface {
 	Revision() int64
 	// Compacted returns the lowest revision that At and Changes accept, or 0 if they accept all.
 	Compacted() int64
+	// LastCompaction returns the compacted revision on which all members agree. Compacted is higher at a node that has
+	// less history.
+	LastCompaction() int64
 	// Changes yields the changes from a revision up to Revision, in order. The error is ErrCompacted.
 	Changes(from int64) (iter.Seq[Change], error)
 	// HistoryBytes returns about how much memory history takes.
