@@ -17,7 +17,8 @@ import (
 // Each error is one line that says what to give instead.
 func (o *Config) Validate() error {
 	for _, check := range []func() error{
-		o.checkListen, o.checkCluster, o.checkWeb, o.checkEtcd, o.checkAttach, o.checkBoot, o.checkRecover, o.checkSecrets, o.checkTLS,
+		o.checkListen, o.checkCluster, o.checkWeb, o.checkEtcd, o.checkEtcdURL,
+		o.checkAttach, o.checkBoot, o.checkRecover, o.checkSecrets, o.checkTLS,
 	} {
 		if err := check(); err != nil {
 			return err
