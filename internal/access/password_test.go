@@ -65,7 +65,10 @@ func TestWrongPasswordsStaySlow(t *testing.T) {
 	d.setPassword("other", "another")
 	assert.T(t, !d.accepts("app", ""))
 	assert.T(t, d.accepts("app", "right"))
-	assert.T(t, !d.accepts("app", "wrong") && !d.accepts("app", "wrong") && !d.accepts("other", "right"))
+	for range 2 {
+		assert.T(t, !d.accepts("app", "wrong"))
+	}
+	assert.T(t, !d.accepts("other", "right"))
 	assert.Equal(t, 5, d.hashes)
 	assert.T(t, d.accepts("app", "right"))
 	assert.Equal(t, 5, d.hashes)
