@@ -18,4 +18,7 @@ func TestBackupOfOnlyLeasedKeysKeepsTheOldOne(t *testing.T) {
 	output := c.mustRun("backup DIR/backup")
 	assert.T(t, strings.Contains(output, "The old backup has files, and now there are none"), output)
 	assert.Equal(t, "precious", strings.TrimSpace(c.mustRun("inspect DIR/backup."+c.node.Cluster()+" /config")))
+
+	output = c.mustRun("backup DIR/backup") // a registry has only such keys, and must not keep a file at each run
+	assert.T(t, !strings.Contains(output, "The old backup"), output)
 }
