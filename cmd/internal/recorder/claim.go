@@ -1,7 +1,6 @@
 package recorder
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -88,9 +87,15 @@ func (c *Claim) take() error {
 	if file == "" {
 		return err
 	}
-	lock, err := c.lockFile(file + claimSuffix)
+	lock, err := lockFile(file+claimSuffix, os.O_RDWR)
 	if err == nil && !c.wasFree {
 		err = checkEarlierRelease(file)
+	}
+	if err == nil && lock == nil && c.isOwner { // only now: a refused node must leave no file, which its user would own
+		lock, err = lockFile(file+claimSuffix, os.O_RDWR|os.O_CREATE)
+	}
+	if !c.isOwner && errors.Is(err, fs.ErrPermission) { // the locks are another user's, whose node this one cannot disturb
+		err = nil
 	}
 	if err != nil || !c.isOwner {
 		lock.close()
@@ -130,11 +135,7 @@ func regularFile(name string) (string, error) {
 }
 
 // lockFile returns nil if the file is missing and stays so.
-func (c *Claim) lockFile(name string) (*lockedFile, error) {
-	flags := os.O_RDWR
-	if c.isOwner {
-		flags |= os.O_CREATE
-	}
+func lockFile(name string, flags int) (*lockedFile, error) {
 	lock, err := openLock(name, flags)
 	if lock == nil {
 		return nil, err
@@ -179,10 +180,8 @@ func checkEarlierRelease(file string) error {
 	if err := segments.Lock(writer); err != nil {
 		return err
 	}
-	ended, cancel := context.WithCancelCause(context.Background())
-	cancel(segments.ErrLocked)
-	mark, err := diskmark.Lock(ended, file, false)
-	mark.Close()
+	mark, err := lockFile(file+diskmark.Suffix, os.O_RDWR)
+	mark.close()
 	return err
 }
 

@@ -5,12 +5,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/journal/diskmark"
 	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/sys/localfile"
 	"github.com/ha/doozerd/internal/test/readfault"
 )
 
@@ -94,5 +96,45 @@ func TestReadErrorDoesNotMakeAJournalLookFree(t *testing.T) {
 			assert.T(t, errors.Is(err, ErrKept) || errors.Is(err, readfault.Err), r, err)
 			assert.T(t, errors.As(err, new(*fs.PathError)), "a node advises a salvage after other errors:", err)
 		})
+	}
+}
+
+// Root tried the new release beside the service, and left a file that the service's user could not open.
+func TestRefusedNodeLeavesNoFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	r := &recorder{Config: Config{File: file}}
+	assert.Equal(t, nil, r.acquireLock(true))
+	defer r.lock.Close()
+	assert.T(t, errors.Is(claimOf(t, file, true).Take(), ErrKept))
+	_, err := os.Stat(file + claimSuffix)
+	assert.T(t, errors.Is(err, fs.ErrNotExist), err)
+}
+
+func TestClaimOfFilesThatCannotBeWritten(t *testing.T) {
+	for _, c := range []struct {
+		refusal  error
+		attempts int // of each open that fail: the first is for writing
+		isOwner  bool
+		want     error
+	}{
+		{syscall.EROFS, 1, true, nil},
+		{fs.ErrPermission, 2, true, fs.ErrPermission},
+		{fs.ErrPermission, 2, false, nil},
+	} {
+		file := filepath.Join(t.TempDir(), "journal")
+		for _, suffix := range []string{claimSuffix, segments.LockSuffix, diskmark.Suffix} {
+			assert.Equal(t, nil, os.WriteFile(file+suffix, []byte(nodeOwner), fileMode))
+		}
+		opens := 0
+		before := localfile.Fault.Swap(new(func(name string) error {
+			if name == file+diskmark.Suffix && opens < c.attempts {
+				opens++
+				return c.refusal
+			}
+			return nil
+		}))
+		err := claimOf(t, file, c.isOwner).Take()
+		localfile.Fault.Store(before)
+		assert.T(t, opens == c.attempts && errors.Is(err, c.want), c, err)
 	}
 }

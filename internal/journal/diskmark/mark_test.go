@@ -43,13 +43,13 @@ func TestTornMarkLeavesTheOneBefore(t *testing.T) {
 	f := lock(t, journal)
 	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 1}))
 	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 2}))
-	before, _ := os.ReadFile(journal + suffix)
+	before, _ := os.ReadFile(journal + Suffix)
 	assert.Equal(t, nil, f.Store(Mark{Host: "A:1", Hosts: "A:1 B:1", Least: 3}))
 	f.Close()
-	after, _ := os.ReadFile(journal + suffix)
+	after, _ := os.ReadFile(journal + Suffix)
 	for n := range after {
 		torn := append(append([]byte{}, after[:n]...), before[min(n, len(before)):]...)
-		assert.Equal(t, nil, os.WriteFile(journal+suffix, torn, fileMode))
+		assert.Equal(t, nil, os.WriteFile(journal+Suffix, torn, fileMode))
 		f := lock(t, journal)
 		least := f.Mark().Least
 		f.Close()
@@ -92,7 +92,7 @@ func TestMarkCountsOnlyAfterASuccessfulSync(t *testing.T) {
 			next := Mark{Host: "A:1", Hosts: "A:1", Least: int64(least), ID: id}
 			change := func(Mark) Mark { return next }
 			localfile.Sync = func(f *os.File) error {
-				isDirectory := !strings.HasSuffix(f.Name(), suffix)
+				isDirectory := !strings.HasSuffix(f.Name(), Suffix)
 				if isDirectory == failsForDirectory {
 					return errDisk
 				}
@@ -117,7 +117,7 @@ func TestMarkOfReplacedDisk(t *testing.T) {
 	journal := filepath.Join(t.TempDir(), "journal")
 	f := lock(t, journal)
 	defer f.Close()
-	assert.Equal(t, nil, os.Remove(journal+suffix))
+	assert.Equal(t, nil, os.Remove(journal+Suffix))
 	assert.T(t, errors.Is(f.Store(Mark{Host: "A:1", Hosts: "A:1", Least: 1}), errReplaced))
 }
 
@@ -136,7 +136,7 @@ func TestRelock(t *testing.T) {
 		assert.Equal(t, rev+1, f.Mark().Least)
 	}
 	f.Unlock()
-	assert.Equal(t, nil, os.Remove(journal+suffix))
+	assert.Equal(t, nil, os.Remove(journal+Suffix))
 	assert.Equal(t, false, f.Relock())
 }
 

@@ -45,9 +45,9 @@ func TestFailedLockIsAnErrorOfTheSystem(t *testing.T) {
 	cancel()
 	_, err = Lock(ended, file, false)
 	var failed *fs.PathError
-	assert.T(t, errors.As(err, &failed) && failed.Path == file+suffix, err)
+	assert.T(t, errors.As(err, &failed) && failed.Path == file+Suffix, err)
 
-	defer readfault.Inject(filepath.Dir(file), func(name string) bool { return name == file+suffix })()
+	defer readfault.Inject(filepath.Dir(file), func(name string) bool { return name == file+Suffix })()
 	err = held.Store(Mark{Host: "a:1"})
 	assert.T(t, errors.Is(err, readfault.Err) && !errors.Is(err, errReplaced), err)
 }

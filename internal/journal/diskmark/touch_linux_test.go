@@ -18,7 +18,7 @@ func TestMemberOfTheGroupKeepsFilesYoung(t *testing.T) {
 	const journal, otherUser = "journal", 65532
 	t.Chdir(t.TempDir()) // the other user cannot pass the parent
 	assert.Equal(t, nil, os.Chmod(".", 0o770))
-	names, old := []string{journal + suffix, journal + lockSuffix}, time.Now().AddDate(-1, 0, 0)
+	names, old := []string{journal + Suffix, journal + lockSuffix}, time.Now().AddDate(-1, 0, 0)
 	for _, name := range names {
 		assert.Equal(t, nil, os.WriteFile(name, nil, 0o600))
 		assert.Equal(t, nil, os.Chmod(name, 0o660))
