@@ -100,8 +100,12 @@ func TestRevokeNamesARoleThatStillGivesTheKeys(t *testing.T) {
 		return nil
 	}))
 	status, said := c.run("revoke alice -write /app")
-	assert.T(t, status == exitError && strings.Contains(said, "because it has the role legacy"), status, said)
-	c.mustRun("revoke alice -write /other")
+	assert.T(t, status == 0 && strings.Contains(said, "alice can still write the etcd keys below /app, because it has the role legacy"), status, said)
+	assert.Equal(t, "", c.mustRun("revoke alice -write /other"))
+
+	c.mustRun("grant bob -read / -read /etcd/kv", "revoke bob -read /") // a narrower right must not keep a wide one alive
+	bob, _, err := readUser(t.Context(), c.dial(), "bob")
+	assert.Equal(t, []any{1, nil}, []any{len(bob.Rules), err})
 }
 
 // nonVoterDesk has the status of a server that has lost its slot.

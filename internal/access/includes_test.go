@@ -27,6 +27,6 @@ func TestARangeOfKeysCanIncludeAPath(t *testing.T) {
 		{keys("/app/", "/app0"), "/", false},
 		{keys("port", ""), "/etcd/kv/port", true},
 	} {
-		assert.Equal(t, c.includes, c.wider.Includes(access.Rule{Path: c.path, Write: true}), c)
+		assert.Equal(t, c.includes, c.wider.IncludesKeys(access.Rule{Path: c.path, Write: true}), c)
 	}
 }
