@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/ctl"
+	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
 
@@ -35,10 +36,12 @@ func planPartialDurable(p *plan, r *rand.Rand) {
 }
 
 // leaveOnlyCuts removes all other faults. With a small window, a voter that does not hear an owner could revoke all
-// its attempts for many seconds.
+// its attempts for many seconds. So it could with a short write timeout, which ends a batch before its attempts are far
+// enough ahead.
 func (p *plan) leaveOnlyCuts(r *rand.Rand) {
 	p.voters, p.window, p.lockers, p.etcdKeys = pick(r, 3, 5, 5, 7), 1024, 0, false
 	p.faults, p.loss, p.duplication, p.tail, p.slowHosts = 0, 0, 0, 0, 0
+	p.writeTimeout = peer.DefaultWriteTimeout
 	p.pulse, p.timeout, p.load, p.faultTime = time.Second, 5*time.Minute, 5*time.Minute, 5*time.Minute
 }
 
