@@ -1,8 +1,7 @@
 package keyspace
 
 import (
-	"iter"
-	"maps"
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -10,14 +9,15 @@ import (
 const (
 	maxTouches   = 1024 // prefixes in a summary
 	maxTouchSize = 96   // bytes of a prefix
-	summaryStep  = 4096 // changes that a Summarizer adds at once
+	summaryStep  = 2048 // changes that a Summarizer adds at once
 )
 
 // A Summarizer makes the next [Summary] in steps of a few milliseconds.
 type Summarizer struct {
-	next    Summary
-	changes iter.Seq[Change]
-	added   int // of the changes
+	next     Summary
+	view     View
+	revision int64 // at which the next step begins
+	added    int   // changes of that revision: a range delete can have any number
 }
 
 // NewSummarizer prepares a compaction of v to a revision. It adds the history of v to old, or takes only that history if
@@ -28,35 +28,43 @@ func NewSummarizer(old *Summary, v View, compaction int64) *Summarizer {
 	if old.reachesHistory(v) {
 		next.first, next.touches, from = old.first, old.touches, old.last+1
 	}
-	changes, _ := v.Changes(from) // from is not compacted
-	return &Summarizer{next: next, changes: changes}
+	return &Summarizer{next: next, view: v, revision: from}
 }
 
-// Step adds some changes. It returns the body of TouchedPath, or nil if changes may be left.
+// Step adds some changes. It returns the body of TouchedPath, or nil if changes are left.
 func (m *Summarizer) Step() []byte {
-	newest := map[string]int64{}
-	for _, t := range m.next.touches {
-		newest[t.prefix] = max(newest[t.prefix], t.revision)
-	}
-	seen, limit := 0, m.added+summaryStep
-	for c := range m.changes {
-		if seen++; seen > m.added {
-			key := c.Key()
-			newest[string(key[:min(len(key), maxTouchSize)])] = c.Revision
+	all := append(make([]touch, 0, len(m.next.touches)+summaryStep), m.next.touches...)
+	changes, _ := m.view.Changes(m.revision) // a view never loses history
+	known, isLast := m.added, true
+	for c := range changes {
+		if known > 0 {
+			known--
+			continue
 		}
-		if seen == limit {
+		if len(all) == cap(all) {
+			isLast = false
 			break
 		}
+		if c.Revision != m.revision {
+			m.revision, m.added = c.Revision, 0
+		}
+		m.added++
+		key := c.Key()
+		all = append(all, touch{string(key[:min(len(key), maxTouchSize)]), c.Revision})
 	}
-	all := make([]touch, 0, len(newest))
-	for _, prefix := range slices.Sorted(maps.Keys(newest)) {
-		all = append(all, touch{prefix, newest[prefix]})
-	}
-	m.next.touches, m.added = shorten(all, maxTouches), seen
-	if seen == limit {
+	m.next.touches = shorten(newestOfEach(all), maxTouches)
+	if !isLast {
 		return nil
 	}
 	return m.next.text()
+}
+
+// newestOfEach sorts touches, and keeps the newest one of each prefix.
+func newestOfEach(all []touch) []touch {
+	slices.SortFunc(all, func(a, b touch) int {
+		return cmp.Or(strings.Compare(a.prefix, b.prefix), cmp.Compare(b.revision, a.revision))
+	})
+	return slices.CompactFunc(all, func(a, b touch) bool { return a.prefix == b.prefix })
 }
 
 // shorten replaces sorted touches by at most n. Each branch gets an equal share, so crowded ones lose their details first.
