@@ -3,10 +3,12 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
@@ -76,4 +78,23 @@ func TestRevertBringsNoLockBack(t *testing.T) {
 	assert.T(t, flag.Leased && !flag.Held)
 	status, value := revertTo(t, tr, "/etcd/kv/flag", held, "")
 	assert.Equal(t, []any{http.StatusOK, "on"}, []any{status, value})
+}
+
+// A user may not read the files of leases, whose ttl tells data from locks.
+func TestUserRevertsLeasedDataButNoLock(t *testing.T) {
+	tr, _ := treeWithLocks(t)
+	tr.grant(dataLease, 3600)
+	tr.putKey("flag", "on", dataLease)
+	former := tr.rev()
+	tr.putKey("flag", "off", dataLease)
+	user := access.User{Name: "team", Rules: []access.Rule{{Path: "/etcd", Read: true, Write: true}}}
+	token := []string{"Authorization", "Bearer " + user.NewToken()}
+	tr.set(access.UserPath(user.Name), string(user.Marshal()))
+	v := viewOf(t, Config{Node: tr, Writer: tr, RWSecret: "w", ROSecret: "r"})
+	for path, want := range map[string]int{"/etcd/kv/flag": http.StatusOK, "/etcd/kv/lock:1": http.StatusConflict, "/etcd/kv/leader": http.StatusConflict} {
+		listed := get(v, "/_/history?path="+path, token...).Body.String()
+		assert.Equal(t, want != http.StatusOK, strings.Contains(listed, `"held":true`), listed)
+		status, a := postEdit(t, v, fmt.Sprintf(`{"op":"set","path":%q,"rev":%d,"from":%d}`, path, tr.rev(), former), token...)
+		assert.Equal(t, want, status, path, a)
+	}
 }
