@@ -76,3 +76,16 @@ func TestBrowserLeavesTheReaderAlone(t *testing.T) {
 	s.wait(`document.querySelector("#banner .last a").textContent === "/b4"`)
 	assert.Equal(t, "", eval[string](s, `interruptions.join()`))
 }
+
+// On a busy cluster, something changes between the loading of a page and the start of its stream.
+func TestBrowserNamesAChangeBeforeItsStreamBegan(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.set("/a", "1")
+	s.must(s.page.BeforeScripts(`Object.defineProperty(document, "hidden", {value: true, configurable: true})`))
+	s.must(s.page.Go("/"))
+	s.wait(rowOf("/a"))
+	s.set("/b", "1")
+	s.script(`delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`)
+	s.says("#banner .last", "/b")
+}
