@@ -141,6 +141,30 @@ func TestBrowserRevertLeavesLocks(t *testing.T) {
 	s.mayHaveStatus(409)
 }
 
+func TestBrowserRevertSaysWhetherAKeyExpires(t *testing.T) {
+	s := newLockedSite(t)
+	const flag = "/etcd/kv/flag"
+	revert := func(says string, expires bool) {
+		t.Helper()
+		s.show(flag)
+		s.script(`document.querySelector('` + historyTab + `')?.click()`)
+		s.must(s.page.Click(revertButton))
+		s.wait(`document.querySelector("dialog")`)
+		text := eval[string](s.site, `document.querySelector("dialog").innerText`)
+		assert.T(t, strings.Contains(text, says), text)
+		assert.Equal(t, "Reverted.", s.confirm())
+		s.callEtcd("lease/revoke", `{"ID":2}`)
+		assert.Equal(t, expires, ask(t, s.conn, "STAT path=%s", flag).Rev == 0)
+		s.mayHaveStatus(404)
+	}
+	s.callEtcd("lease/grant", `{"ID":2,"TTL":3600}`)
+	s.callEtcd("kv/put", `{"key":"ZmxhZw==","value":"b24=","lease":2}`)
+	s.set(flag, "off")
+	revert("keeps its present lease", true)
+	s.callEtcd("lease/grant", `{"ID":2,"TTL":3600}`)
+	revert("will not expire", false)
+}
+
 func TestBrowserEndSessionWaitsForTheHolder(t *testing.T) {
 	for name, c := range map[string]struct{ page, button, says string }{
 		"locks-etcd": {"/_/locks", `tr:last-child .end`, "72 min"},
