@@ -178,6 +178,7 @@ func TestBrowserEndSessionWaitsForTheHolder(t *testing.T) {
 			s.must(s.page.Click(c.button))
 			s.says("dialog", "After up to "+c.says)
 			assert.Equal(t, "The session ends within "+c.says+".", s.confirm())
+			s.locksStay()
 			s.says("main", "marked to end soon")
 			assert.T(t, !s.offers(c.button))
 			s.locksStay()
