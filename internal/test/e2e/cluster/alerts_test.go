@@ -148,6 +148,15 @@ var alertCases = []alertCase{
 			"NoFailureTolerated 123": `^.*The quorum lacks the disk of @3: the disk has stored nothing`, "Trouble 123": `@3: the disk has stored nothing`,
 			"DiskUnhealthy 123": `^the disk of @3 .*\n.*stored nothing`, "JournalBehind 3": `disk.3/journal is .* behind`,
 		}},
+	{name: "a disk returns errors", covers: []string{"input/output error"}, script: `
+		strace -f -o /dev/null -p $(pid 3) -e trace=fsync,fdatasync -e inject=fsync,fdatasync:error=EIO &>/dev/null &
+		retry eval 'ask 1 put /probe 1; grep "input/output error" log.3'`, each: `ask 1 put /probe 1`, want: alerts{
+		"NoFailureTolerated 123": `The quorum lacks the disk of @3: .*input/output error`, "Trouble 123": `@3: .*input/output error`,
+		"DiskUnhealthy 123": `^the disk of @3 .*\n.*input/output error`, "JournalBehind 3": `disk.3/journal is .* behind`,
+	}},
+	{name: "a second node is started on a journal", covers: []string{"it is another doozerd"}, script: `
+		! $(host 4) doozerd -l $(addr 4) -w false -a $(list 1 2 3 4) -journal $dir/disk.3/journal -durable 2>refusal
+		grep 'it is another doozerd' refusal`},
 	{name: "the volumes are almost full", prepare: onSmallDisks, script: `almost_fill 1 2 3`,
 		want: alerts{"Warning 123": `the volume of its journal is almost full`}},
 	{name: "the volume of a single node is almost full", hosts: 1, prepare: onSmallDisks, script: `almost_fill 1`,
@@ -231,7 +240,7 @@ func TestAlerts(t *testing.T) {
 		t.Run(a.name, func(t *testing.T) {
 			t.Parallel()
 			need.Root(t)
-			need.Programs(t, "bindfs", "curl", "fallocate", "jq", "openssl", "promtool", "ps")
+			need.Programs(t, "bindfs", "curl", "fallocate", "jq", "openssl", "promtool", "ps", "strace")
 			needHosts(t)
 			a.run(t)
 		})
