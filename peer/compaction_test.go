@@ -73,7 +73,8 @@ func (r *rig) fillHistory() {
 func (r *rig) isQuietSince(from int64) bool {
 	return !slices.ContainsFunc(r.order, func(id string) bool {
 		summary := keyspace.ParseSummary([]byte(r.file(id, keyspace.TouchedPath)), nil)
-		return !summary.IsUntouched(r.keysAt(id), keyspace.Range{Key: []byte("quiet")}, from)
+		puts, isKnown := summary.Missed(r.keysAt(id), keyspace.Range{Key: []byte("quiet")}, from)
+		return !isKnown || len(puts) > 0
 	})
 }
 

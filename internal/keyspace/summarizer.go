@@ -49,8 +49,7 @@ func (m *Summarizer) Step() []byte {
 			m.revision, m.added = c.Revision, 0
 		}
 		m.added++
-		key := c.Key()
-		all = append(all, touch{string(key[:min(len(key), maxTouchSize)]), c.Revision})
+		all = append(all, touchOf(c))
 	}
 	m.next.touches = shorten(newestOfEach(all), maxTouches)
 	if !isLast {
