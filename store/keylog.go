@@ -20,20 +20,15 @@ type keyLog struct {
 
 	// Only the writer uses these.
 	total     int64 // bytes of all changes so far
-	dropped   int64 // bytes of the changes that are only in the array behind history.changes
+	dropped   int64 // bytes of the changes that are only in the blocks behind history.changes
 	unindexed int   // changes since the newest index
 }
 
 // A keyHistory is a part of a log. Its elements never change.
 type keyHistory struct {
 	since   int64 // it has all changes from this revision on
-	changes []loggedChange
+	changes changeList
 	indexes []keyIndex // of some revisions: an old read takes changes back from the next one
-}
-
-type loggedChange struct {
-	keyspace.Change
-	total int64 // bytes of all changes up to and including this one
 }
 
 type keyIndex struct {
@@ -71,12 +66,9 @@ func isIndexDue(unindexed int, byKey *node) bool {
 // add appends changes, which have led to the state k. Its index is nil if that is not up to date.
 func (l *keyLog) add(changes []keyspace.Change, k *keyState) {
 	h := l.history
-	if len(h.changes)+len(changes) > cap(h.changes) { // append would copy a long history more often
-		h.changes = slices.Grow(h.changes, len(changes)+len(h.changes)/2)
-	}
 	for _, c := range changes {
 		l.total += changeSize(c)
-		h.changes = append(h.changes, loggedChange{c, l.total})
+		h.changes = h.changes.append(loggedChange{c, l.total})
 	}
 	if l.unindexed += len(changes); k.byKey != nil && isIndexDue(l.unindexed, k.byKey) {
 		h.indexes, l.unindexed = append(h.indexes, keyIndex{k.Revision, k.byKey}), 0
@@ -101,10 +93,10 @@ func (l *keyLog) read(c keyspace.Counters) keyHistory {
 // fork returns a log of its own with the history of the snapshot with these counters.
 func (l *keyLog) fork(c keyspace.Counters) *keyLog {
 	h := l.read(c)
-	h.changes, h.indexes = slices.Clip(h.changes), slices.Clip(h.indexes)
+	h.changes, h.indexes = h.changes.detached(), slices.Clip(h.indexes)
 	own := &keyLog{history: h, unindexed: l.unindexed}
-	if n := len(h.changes); n > 0 {
-		own.total = h.changes[n-1].total
+	if h.changes.length > 0 {
+		own.total = h.changes.last().total
 	}
 	return own
 }
@@ -116,7 +108,7 @@ func (l *keyLog) trim(c keyspace.Counters, limit int64) {
 	}
 	h := l.history.from(max(c.Compacted, l.history.upTo(c.Revision).beginFor(limit)))
 	if l.dropped += l.history.bytes() - h.bytes(); l.dropped > h.bytes()/droppedShare {
-		h.changes, h.indexes, l.dropped = clone(h.changes), clone(h.indexes), 0
+		h.changes, h.indexes, l.dropped = h.changes.detached(), clone(h.indexes), 0
 		l.recent.Store(nil)
 	}
 	l.publish(h)
@@ -124,7 +116,7 @@ func (l *keyLog) trim(c keyspace.Counters, limit int64) {
 
 // before returns the numbers of the changes and of the indexes before a revision.
 func (h keyHistory) before(revision int64) (changes, indexes int) {
-	return sort.Search(len(h.changes), func(i int) bool { return h.changes[i].Revision >= revision }),
+	return sort.Search(h.changes.length, func(i int) bool { return h.changes.at(i).Revision >= revision }),
 		sort.Search(len(h.indexes), func(i int) bool { return h.indexes[i].revision >= revision })
 }
 
@@ -133,22 +125,23 @@ func (h keyHistory) from(revision int64) keyHistory {
 		return h
 	}
 	changes, indexes := h.before(revision)
-	return keyHistory{revision, h.changes[changes:], h.indexes[indexes:]}
+	return keyHistory{revision, h.changes.slice(changes, h.changes.length), h.indexes[indexes:]}
 }
 
 func (h keyHistory) upTo(revision int64) keyHistory {
-	if n := len(h.changes); n > 0 && h.changes[n-1].Revision > revision {
+	if h.changes.length > 0 && h.changes.last().Revision > revision {
 		changes, indexes := h.before(revision + 1)
-		h.changes, h.indexes = h.changes[:changes], h.indexes[:indexes]
+		h.changes, h.indexes = h.changes.slice(0, changes), h.indexes[:indexes]
 	}
 	return h
 }
 
 func (h keyHistory) bytes() int64 {
-	if len(h.changes) == 0 {
+	if h.changes.length == 0 {
 		return 0
 	}
-	return h.changes[len(h.changes)-1].total - h.changes[0].total + changeSize(h.changes[0].Change)
+	first := h.changes.at(0)
+	return h.changes.last().total - first.total + changeSize(first.Change)
 }
 
 // beginFor returns the first revision to keep so that the rest has at most size bytes, but the newest changes stay.
@@ -157,9 +150,9 @@ func (h keyHistory) beginFor(size int64) int64 {
 	if h.bytes() <= max(size, 0) {
 		return 0
 	}
-	last := h.changes[len(h.changes)-1]
-	i := sort.Search(len(h.changes)-1, func(i int) bool { return last.total-h.changes[i].total <= size })
-	if begin := min(h.changes[i].Revision+1, last.Revision); begin > h.changes[0].Revision {
+	last := h.changes.last()
+	i := sort.Search(h.changes.length-1, func(i int) bool { return last.total-h.changes.at(i).total <= size })
+	if begin := min(h.changes.at(i).Revision+1, last.Revision); begin > h.changes.at(0).Revision {
 		return begin
 	}
 	return 0
@@ -183,14 +176,7 @@ func (v *keyView) Changes(from int64) (iter.Seq[keyspace.Change], error) {
 	if from < v.past.since && from <= v.Revision() {
 		return nil, keyspace.ErrCompacted
 	}
-	changes := v.past.from(from).changes
-	return func(yield func(keyspace.Change) bool) {
-		for i := range changes {
-			if !yield(changes[i].Change) {
-				return
-			}
-		}
-	}, nil
+	return v.past.from(from).changes.all(), nil
 }
 
 func (v *keyView) At(revision int64, r keyspace.Range) (keyspace.Set, error) {
@@ -212,9 +198,9 @@ func (v *keyView) At(revision int64, r keyspace.Range) (keyspace.Set, error) {
 	}
 	changes := v.past.from(revision + 1).upTo(next.revision).changes
 	if few, ok := fewChangesIn(r, changes); ok {
-		return keySet{undoAll(next.byKey, few)}, nil
+		return keySet{undoAll(next.byKey, slices.Values(few))}, nil
 	}
-	whole := undoAll(next.byKey, changes)
+	whole := undoAll(next.byKey, changes.backward())
 	recent.Store(&keyIndex{revision, whole})
 	return keySet{whole}, nil
 }
@@ -222,9 +208,9 @@ func (v *keyView) At(revision int64, r keyspace.Range) (keyspace.Set, error) {
 // fewChanges is how many changes a read takes back for itself alone.
 const fewChanges = 64
 
-// fewChangesIn returns the changes that a read of r must take back, or false if they are many.
-func fewChangesIn(r keyspace.Range, changes []loggedChange) (few []loggedChange, ok bool) {
-	for _, c := range changes {
+// fewChangesIn returns the changes that a read of r must take back, newest first, or false if they are many.
+func fewChangesIn(r keyspace.Range, changes changeList) (few []keyspace.Change, ok bool) {
+	for c := range changes.all() {
 		if !r.Has(c.Key()) {
 			continue
 		}
@@ -232,12 +218,13 @@ func fewChangesIn(r keyspace.Range, changes []loggedChange) (few []loggedChange,
 			break
 		}
 	}
+	slices.Reverse(few)
 	return few, len(few) <= fewChanges
 }
 
-func undoAll(byKey *node, changes []loggedChange) *node {
-	for _, c := range slices.Backward(changes) {
-		byKey = undo(privateRun, byKey, c.Change)
+func undoAll(byKey *node, newestFirst iter.Seq[keyspace.Change]) *node {
+	for c := range newestFirst {
+		byKey = undo(privateRun, byKey, c)
 	}
 	return byKey
 }
@@ -255,8 +242,8 @@ func undo(run int64, byKey *node, c keyspace.Change) *node {
 const undoOverhead = 64
 
 func (v *keyView) HistoryPart(offset, size int) (p keyspace.HistoryPart) {
-	left := v.past.changes[:max(len(v.past.changes)-offset, 0)]
-	for _, c := range slices.Backward(left) {
+	left := v.past.changes.slice(0, max(v.past.changes.length-offset, 0))
+	for c := range left.backward() {
 		if size <= 0 || len(p.Undos) == keyspace.MaxUndos {
 			return p
 		}
