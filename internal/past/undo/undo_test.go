@@ -143,3 +143,12 @@ func TestLargePlansAreSplit(t *testing.T) {
 	large := []store.Event{{Path: "/a", Body: make([]byte, MaxBytes+1)}, {Path: "/b", Body: []byte("x")}}
 	assert.Equal(t, 2, len(Transactions(Plan(large, nil), 0)))
 }
+
+// A request has little room besides its values.
+func TestLongPathsCountTowardTheSizeOfATransaction(t *testing.T) {
+	var files []store.Event
+	for i := range store.MaxChanges {
+		files = append(files, store.Event{Path: fmt.Sprint("/", strings.Repeat("n", 500), i), Body: make([]byte, MaxBytes/store.MaxChanges)})
+	}
+	assert.Equal(t, 2, len(Transactions(Plan(files, nil), 0)))
+}
