@@ -1,6 +1,7 @@
 package foreign
 
 import (
+	"regexp"
 	"strings"
 
 	"gopkg.in/ini.v1"
@@ -12,6 +13,7 @@ func (r *reader) ini(text []byte) error {
 	root := newTable(1)
 	section := ""
 	var last iniValue
+	var colons iniColons
 	number := 0
 	for line := range strings.Lines(withLineFeeds(text)) {
 		number++
@@ -31,7 +33,9 @@ func (r *reader) ini(text []byte) error {
 		default:
 			last.finish()
 			last.indent = indent
-			last.node, err = r.iniKey(root, section, content, number)
+			if err = colons.note(content, number); err == nil {
+				last.node, err = r.iniKey(root, section, content, number)
+			}
 		}
 		if err != nil {
 			return err
@@ -41,6 +45,37 @@ func (r *reader) ini(text []byte) error {
 	return r.addDocument(root)
 }
 
+// nameWithColon matches a line such as Logging:Level=Debug. Most programs split it at the equals sign, but Python at the colon.
+var nameWithColon = regexp.MustCompile(`^[^\s:="']+(:[^\s:=/"']+)+\s*=`)
+
+// endsAtColon matches a line with a colon before any equals sign, comment or quote.
+var endsAtColon = regexp.MustCompile(`^[^=;#"]*:`)
+
+// delimitersOf returns the characters that may end the name in a line.
+func delimitersOf(content string) string {
+	if nameWithColon.MatchString(content) {
+		return "="
+	}
+	return "=:"
+}
+
+// iniColons has the last lines of a file that use a colon in each way, or 0.
+type iniColons struct{ inName, afterName int }
+
+// note returns an error if a file has both kinds of lines: then password:abc= may well be a password.
+func (c *iniColons) note(content string, line int) error {
+	switch {
+	case nameWithColon.MatchString(content):
+		c.inName = line
+	case endsAtColon.MatchString(content):
+		c.afterName = line
+	}
+	if c.inName > 0 && c.afterName > 0 {
+		return errorAt(c.inName, "its name may end at : as in line %d, or at =. Write all lines as NAME = VALUE", c.afterName)
+	}
+	return nil
+}
+
 // An iniValue is a value that may continue on lines with more indentation, as in Python's configparser.
 type iniValue struct {
 	node   *node
@@ -48,8 +83,13 @@ type iniValue struct {
 	more   []string
 }
 
+// assignment matches a line such as host = db, but no requirement such as a>=1 or a==1.
+var assignment = regexp.MustCompile(`^[^=<>!~]+=([^=]|$)`)
+
 func (v *iniValue) extend(content string, line int) error {
-	if v.node.kind != quoted || v.node.text != "" && (strings.Contains(content, "=") || strings.HasSuffix(v.node.text, `\`)) {
+	isLikeKey := assignment.MatchString(content) || v.node.text != "" && strings.Contains(content, "=")
+	mayContinue := v.node.kind == quoted && !strings.HasSuffix(v.node.text, `\`)
+	if isLikeKey || isSection(content) || !mayContinue {
 		return errorAt(line, "it may be a key, or continue line %d: indent keys equally, or write the value on one line", v.node.line)
 	}
 	v.more = append(v.more, content)
@@ -91,7 +131,8 @@ func (r *reader) iniKey(t *node, section, content string, line int) (*node, erro
 	if words := strings.Fields(content); !strings.ContainsAny(words[0], "=:") && isINIComment(content[len(words[0]):]) {
 		name = words[0]
 	} else {
-		file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, IgnoreContinuation: true}, []byte(content))
+		options := ini.LoadOptions{SpaceBeforeInlineComment: true, IgnoreContinuation: true, KeyValueDelimiters: delimitersOf(content)}
+		file, err := ini.LoadSources(options, []byte(content))
 		if err != nil || len(file.Section("").Keys()) != 1 {
 			return nil, errorAt(line, "it is not like NAME = VALUE")
 		}
@@ -128,7 +169,7 @@ func isINIComment(rest string) bool {
 
 // settleINIValue finds what programs read differently. The library knows neither escapes nor all comments behind quotes.
 func (r *reader) settleINIValue(content, name string, n *node) error {
-	written := strings.TrimSpace(content[strings.IndexAny(content, "=:")+1:])
+	written := strings.TrimSpace(content[strings.IndexAny(content, delimitersOf(content))+1:])
 	switch {
 	case strings.HasPrefix(written, "`"):
 		return errorAt(n.line, "the value of %s begins with a backtick, which programs disagree about: put it in quotes", excerpt(name))
