@@ -12,6 +12,7 @@ import (
 
 const (
 	posixACL     = "system.posix_acl_access"
+	defaultACL   = "system.posix_acl_default"
 	nfsACL       = "system.nfs4_acl"
 	maxAttribute = 64 << 10 // the kernel's limit, in bytes
 )
@@ -64,6 +65,12 @@ func keepAttribute(f *os.File, old, name string) error {
 		return unix.Fremovexattr(int(f.Fd()), name)
 	}
 	return nil
+}
+
+// hasDefaultACL reports whether the new files of a directory inherit an ACL, which the group's part of their mode limits.
+func hasDefaultACL(dir string) bool {
+	acl, _ := attribute(dir, defaultACL) // in doubt, the files are private
+	return acl != nil
 }
 
 // attribute returns nil if the file or its file system has no such attribute.

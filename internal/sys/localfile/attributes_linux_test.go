@@ -94,3 +94,12 @@ func TestReplacementAtAnNFSServerThatSetsNoACL(t *testing.T) {
 		assert.Equal(t, isReplaced, err == nil, file, err)
 	}
 }
+
+func TestPrivateModeLetsADefaultACLTakeEffect(t *testing.T) {
+	need.Programs(t, "setfacl")
+	dir := t.TempDir()
+	name := filepath.Join(dir, "new", "key")
+	assert.Equal(t, os.FileMode(0o600), PrivateMode(name, 0o666))
+	assert.Equal(t, nil, exec.Command("setfacl", "-d", "-m", "u:0:r", dir).Run())
+	assert.Equal(t, os.FileMode(0o660), PrivateMode(name, 0o666))
+}

@@ -8,3 +8,6 @@ import "os"
 func keepAccess(*os.File, string) error { return nil }
 
 func keepNFSACL(*os.File, string) error { return nil }
+
+// hasDefaultACL is false, because the mode does not limit an ACL here.
+func hasDefaultACL(string) bool { return false }
