@@ -67,14 +67,15 @@ func TestGrantFailsIfItsTokenIsLost(t *testing.T) {
 	assert.T(t, status == exitError && strings.Contains(said, "app has a new token, but it could not be printed"), status, said)
 }
 
-func TestRestoreSaysThatItsFileEndsBeforeTheRev(t *testing.T) {
+func TestRestoreRefusesAFileThatLacksAChangeBeforeTheRev(t *testing.T) {
 	c := startCluster(t, peer.Config{}, false)
 	c.mustRun("put /a old", "backup DIR/backup")
 	last := c.rev()
 	c.mustRun("put /a new")
-	for rev, warns := range map[int64]bool{last: false, last + 1: true} {
-		said := c.mustRun(fmt.Sprintf("restore -n -r %d DIR/backup", rev))
-		assert.Equal(t, warns, strings.Contains(said, fmt.Sprintf("ends at rev %d", last)), said)
+	for rev, refuses := range map[int64]bool{last: false, last + 1: true} {
+		status, said := c.run(fmt.Sprintf("restore -n -r %d DIR/backup", rev))
+		assert.Equal(t, refuses, status != 0, said)
+		assert.Equal(t, refuses, strings.Contains(said, fmt.Sprintf("ends at rev %d", last)), said)
 	}
 }
 
