@@ -74,3 +74,13 @@ func TestLostTxn(t *testing.T) {
 		assert.T(t, errors.Is(err, client.ErrUnknownOutcome), err)
 	})
 }
+
+func TestRemoveFailsIfTheFileWasDeletedMeanwhile(t *testing.T) {
+	c := dial(t, startNode(t, 100).listen(""))
+	rev, err := c.Set(t.Context(), "/job", client.Clobber, nil)
+	assert.Equal(t, nil, err)
+	_, err = c.Txn().Remove("/job", rev).Commit(t.Context())
+	assert.Equal(t, nil, err)
+	_, err = c.Txn().Remove("/job", rev).Commit(t.Context())
+	wantErr(t, err, client.ErrRevMismatch)
+}
