@@ -28,7 +28,8 @@ const (
 )
 
 // reaches has each operation of the page. In a request, FIRST and FORMER stand for the revs of a command that wrote
-// ordinary files at all heldPaths, BEFORE for the rev before it, and NOW for the newest. All run beside live locks.
+// ordinary files at all heldPaths, BEFORE for the rev before it, and NOW for the newest. ALL stands for each change of
+// the preview. All run beside live locks.
 var reaches = []struct {
 	op       string
 	reach    reach
@@ -48,6 +49,18 @@ var reaches = []struct {
 		`"source":"/etcd/kv","path":"/copy"`,
 		`"source":"/app/conf","path":"/app/master"`,
 		`"source":"/app/conf","path":"/etcd/kv/leader"`,
+		`"source":"/app/master","path":"/copy/master"`,
+		`"source":"/plain","path":"/app","chosen":"ALL"`,
+		`"source":"/plain","path":"/etcd/kv","chosen":"ALL"`,
+	}},
+	{"move", freeFiles, []string{
+		`"source":"/app/conf","path":"/moved"`,
+		`"source":"/app","path":"/copy"`,
+		`"source":"/app/master","path":"/copy/master"`,
+		`"source":"/etcd/kv","path":"/copy"`,
+		`"source":"/plain/master","path":"/app/master"`,
+		`"source":"/plain/leader","path":"/etcd/kv/leader"`,
+		`"source":"/ctl/session/S","path":"/copy"`,
 	}},
 	{"deltree", freeFiles, []string{
 		`"path":"/app","rev":NOW`,
@@ -61,6 +74,7 @@ var reaches = []struct {
 	{"undo", freeFiles, []string{
 		`"path":"/","from":FORMER`,
 		`"path":"/","from":BEFORE`,
+		`"path":"/","from":BEFORE,"chosen":"ALL"`,
 		`"path":"/app/master","from":FORMER`,
 		`"path":"/etcd/kv/lock:*","from":BEFORE`,
 		`"path":"/","command":"FIRST-FORMER"`,
@@ -107,6 +121,8 @@ func treeWithLocks(t *testing.T) (*markingTree, *strings.Replacer) {
 	tr.transact(append([]string{"/app/conf", "/etcd/kv/conf"}, heldPaths...)...)
 	former := tr.rev()
 	tr.set("/app/conf", "new")
+	tr.set("/plain/master", "")
+	tr.set("/plain/leader", "")
 	tr.open("S", ctl.Session{})
 	tr.open("T", ctl.Session{})
 	tr.bind("S", "/app/master")
@@ -166,16 +182,20 @@ func TestOnlyAWriteByNameChangesALock(t *testing.T) {
 	}
 }
 
-// sendAsPage sends an edit. For an undo, it gets the preview first.
+// sendAsPage sends an edit. For an undo or a choice, it gets the preview first.
 func sendAsPage(t *testing.T, v *View, op, fields string) (int, editAnswer) {
 	t.Helper()
-	if op == "undo" {
-		query := strings.NewReplacer(`"from":`, "rev=", `":"`, "=", `"`, "", ",", "&").Replace(fields)
+	query := strings.NewReplacer(`"from":`, "rev=", `":"`, "=", `"`, "", ",", "&").Replace(fields)
+	switch {
+	case op == "undo":
 		preview := getJSON[undoPreview](t, v, "/_/undo?"+query)
 		if preview.Files == 0 {
 			return http.StatusConflict, editAnswer{Error: "nothing to undo"}
 		}
-		fields += fmt.Sprintf(`,"plan":%q`, preview.Plan)
+		fields = strings.Replace(fields, "ALL", idsOf(preview.Changes), 1) + fmt.Sprintf(`,"plan":%q`, preview.Plan)
+	case strings.Contains(fields, "ALL"):
+		preview := getJSON[planPreview](t, v, "/_/plan?op=copy&"+strings.NewReplacer("source=", "from=", "path=", "to=").Replace(query))
+		fields = strings.Replace(fields, "ALL", idsOf(preview.Changes), 1)
 	}
 	return postEdit(t, v, fmt.Sprintf(`{"op":%q,%s}`, op, fields))
 }
@@ -200,8 +220,8 @@ func TestPreviewOfManyFiles(t *testing.T) {
 	tr.set("/app-copy/taken", "")
 	v := viewOf(t, Config{Node: tr, Writer: tr, Addr: "db1:8046"})
 	const left = "/app/master /app/master.line/T"
-	assert.Equal(t, manyPreview{Rev: tr.rev(), Files: 1, First: []string{"/app/conf"}, Left: left}, getJSON[manyPreview](t, v, "/_/file?plan=deltree&path=/app"))
-	assert.Equal(t, "/app-copy2", getJSON[manyPreview](t, v, "/_/file?plan=copy&path=/app").Target)
+	assert.Equal(t, deltreePreview{Rev: tr.rev(), Files: 1, First: []string{"/app/conf"}, Left: left}, getJSON[deltreePreview](t, v, "/_/file?plan=deltree&path=/app"))
+	assert.Equal(t, "/app-copy2", getJSON[map[string]string](t, v, "/_/file?plan=copy&path=/app")["target"])
 	assert.Equal(t, http.StatusBadRequest, get(v, "/_/file?plan=end&path=/app").Code)
 
 	before := tr.rev()
@@ -212,10 +232,11 @@ func TestPreviewOfManyFiles(t *testing.T) {
 	const doozer = "doozer -a 'db1:8046'"
 	undo := fmt.Sprintf("/_/undo?rev=%d&path=", before)
 	for url, want := range map[string]string{
-		"/_/file?plan=deltree&path=/many": "/many has more than 256 files\n" + doozer + " del -r /many\n",
-		"/_/file?plan=copy&path=/many":    "/many has more than 256 files\n" + doozer + " export -json /many | " + doozer + " import /many-copy -\n",
-		undo + "/many":                    fmt.Sprintf("more than 200 files differ\n%s undo /many %d\n", doozer, before),
-		undo + "/etcd/kv/-it%2527s:*":     fmt.Sprintf("more than 200 files differ\n%s undo -etcd -- '-it'\\''s/' %d\n", doozer, before),
+		"/_/file?plan=deltree&path=/many":  "/many has more than 256 files\n" + doozer + " del -r /many\n",
+		"/_/plan?op=copy&from=/many&to=/b": "this copy writes more than 256 files\n" + doozer + " cp /many /b\n",
+		"/_/plan?op=move&from=/many&to=/b": "/many has more than 128 files\n" + doozer + " mv /many /b\n",
+		undo + "/many":                     fmt.Sprintf("more than 200 files differ\n%s undo /many %d\n", doozer, before),
+		undo + "/etcd/kv/-it%2527s:*":      fmt.Sprintf("more than 200 files differ\n%s undo -etcd -- '-it'\\''s/' %d\n", doozer, before),
 	} {
 		w := get(v, url)
 		assert.Equal(t, []any{http.StatusConflict, want}, []any{w.Code, w.Body.String()})

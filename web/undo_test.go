@@ -62,3 +62,13 @@ func TestUndoByTimeAndByKeyPrefix(t *testing.T) {
 	}
 	assert.Equal(t, http.StatusConflict, get(v, "/_/undo?path=/many&since=2026-01-01T00:30:00Z").Code)
 }
+
+// For doozer undo, a rev inside a transaction can mean the state before it. The page shows the state after it.
+func TestUndoCommandNamesTheEndOfATransaction(t *testing.T) {
+	tr := newTree(t, 100, "/first", "")
+	v := viewOf(t, Config{Node: tr})
+	tr.transact("/c/a", "/c/b")
+	tr.set("/c/b", "later")
+	contains(t, getJSON[undoPreview](t, v, "/_/undo?shell&path=/c&rev=2").Command, " undo /c/b 3")
+	contains(t, getJSON[undoPreview](t, v, "/_/undo?path=/c/b&rev=2").Command, " undo /c/b 3")
+}

@@ -7,7 +7,7 @@ import {mayWrite, placeToWrite} from "./rights.js";
 
 // A Layout has the parts of every page that depend on where the reader is, and on what they may do.
 export class Layout {
-  constructor({boot, view, go, onNew, onCopy, onDelete, onUndo, onHistory, onDownload}) {
+  constructor({boot, view, go, onNew, onCompare, onCopy, onRename, onDelete, onUndo, onHistory, onDownload}) {
     Object.assign(this, {boot, view, go});
     this.search = el("input", {type: "search", id: "search", placeholder: matchMedia("(max-width: 44rem)").matches ? "Search" : "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
     this.tabs = [["Tree", "tree", "/"], ["Locks", "locks", "/_/locks"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
@@ -15,7 +15,10 @@ export class Layout {
     this.crumbs = el("nav", {class: "crumbs", "aria-label": "Path"});
     this.newButton = boot.edit && el("button", {class: "quiet-button", id: "new-file", "aria-label": "New file", title: "New file", onclick: onNew}, icon("plus"), el("span", {class: "wide"}, "New file"));
     const tool = (id, title, picture, onclick) => el("button", {class: "quiet-button", id, "aria-label": title, title, onclick}, icon(picture));
-    this.dirTools = boot.edit && el("span", {class: "tools"}, tool("copy-dir", "Copy this directory", "copy", onCopy), tool("delete-dir", "Delete this directory", "trash", onDelete));
+    this.compareButton = tool("compare-dir", "Compare with…", "compare", onCompare);
+    this.compareButton.append(el("span", {class: "wide"}, "Compare with…"));
+    this.copyButton = tool("copy-dir", "Copy this directory", "copy", onCopy);
+    this.dirTools = el("span", {class: "tools"}, tool("rename-dir", "Rename this directory", "rename", onRename), tool("delete-dir", "Delete this directory", "trash", onDelete));
     this.download = el("a", {class: "quiet-button", id: "download-dir", download: true, "aria-label": "Download this directory", title: "Download this directory as JSON", onclick: inPage(() => onDownload(this.download.href))}, icon("download"));
     this.toHistory = el("button", {class: "action", id: "to-history", onclick: onHistory}, "Find the deletion in History");
     this.absence = el("p", {class: "absence", hidden: true}, el("b", {}, "This directory does not exist now."), this.toHistory);
@@ -38,7 +41,7 @@ export class Layout {
         el("label", {class: "search"}, icon("search"), this.search, el("kbd", {}, "/")),
         el("div", {class: "right"}, banner.state, themeButton(), this.who, this.signOut)),
       banner.element,
-      el("div", {class: "bar"}, this.crumbs, el("section", {class: "tools", "aria-label": "Directory"}, this.undoButton, this.download, this.dirTools, this.newButton, this.historyButton)),
+      el("div", {class: "bar"}, this.crumbs, el("section", {class: "tools", "aria-label": "Directory"}, this.undoButton, this.download, this.compareButton, this.copyButton, this.dirTools, this.newButton, this.historyButton)),
       pastBar.element, main, el("div", {id: "writes", role: "status"}),
       el("footer", {}, el("span", {}, "doozerd " + boot.version), this.addr, this.id, boot.open && el("b", {class: "open"}, boot.open)),
       el("p", {id: "note", role: "status"}), el("p", {id: "announced", class: "offscreen", role: "status"}));
@@ -72,12 +75,16 @@ export class Layout {
     for (const tab of this.tabs) tab.setAttribute("aria-current", tab.dataset.page === view.page ? "page" : "false");
     document.body.classList.toggle("on-cluster", view.page === "cluster");
     document.body.classList.toggle("on-locks", view.page === "locks");
+    document.body.classList.toggle("on-compare", view.page === "compare");
     this.historyButton.setAttribute("aria-expanded", String(view.history !== null));
     this.undoButton.hidden = view.rev === null || !this.mayUndo(view.root);
     document.body.classList.toggle("with-file", isTree && view.file !== null);
     document.body.classList.toggle("past", view.rev !== null);
     if (this.newButton) this.newButton.hidden = !placeToWrite(boot, view.root);
-    if (this.dirTools) this.dirTools.hidden = !mayWrite(boot, view.root) || view.rev !== null || isKey(view.root) || /^\/(ctl(\/.*)?)?$/.test(view.root);
+    const isOrdinary = view.rev === null && !isKey(view.root) && !/^\/(ctl(\/.*)?)?$/.test(view.root);
+    this.compareButton.hidden = !isOrdinary;
+    this.copyButton.hidden = !isOrdinary || !boot.edit || !boot.mayWrite; // the copy may go to another directory
+    this.dirTools.hidden = !isOrdinary || !boot.edit || !mayWrite(boot, view.root);
     this.download.hidden = isKey(view.root) || /^\/ctl(\/|$)/.test(view.root);
     this.download.href = urlOf("/_/files/") + "?" + new URLSearchParams({path: view.root, export: 1, ...view.rev !== null && {rev: view.rev}});
     this.toHistory.hidden = view.history !== null;

@@ -1,4 +1,4 @@
-// Numbers, sizes and times as text.
+// Numbers, sizes, times and command lines as text.
 
 const grouped = new Intl.NumberFormat("en");
 export const number = (n) => grouped.format(n);
@@ -38,3 +38,6 @@ export function age(milliseconds) {
   const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
   return Math.floor(seconds / size) + " " + unit;
 }
+
+// commandLine returns words as a shell needs them. A path of the store needs no quotes, but a typed text may.
+export const commandLine = (prefix, ...words) => [prefix, ...words.map((w) => /^[\w/.-][\w/.:@+=,~%-]*$/.test(w) ? w : "'" + w.replaceAll("'", "'\\''") + "'")].join(" ");

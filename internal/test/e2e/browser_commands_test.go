@@ -50,7 +50,6 @@ func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
 	// A limit is named before any question, with a command that has none.
 	for name, c := range map[string]struct{ page, button, path, want string }{
 		"del -r":    {"/many", "#delete-dir", "/many/f0000", ""},
-		"import":    {"/many", "#copy-dir", "/many-copy/f0000", "new"},
 		"long undo": {"/many?rev=", "#undo-dir", "/many/f0000", "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -63,6 +62,18 @@ func TestBrowserSuggestedCommandsNameTheirCluster(t *testing.T) {
 			s.says("dialog", "Use this command instead")
 			assert.T(t, !s.offers(confirmButton))
 			s.pasteAtOtherCluster("dialog .command code", c.path, c.want)
+			s.mayHaveStatus(409)
+		})
+	}
+	for button, name := range map[string]string{"#copy-dir": "cp", "#rename-dir": "mv"} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, Options{Flags: []string{"-web-edit"}}, browser.Options{})
+			s.fill("/many", 300, "new")
+			s.show("/many")
+			s.must(s.page.Click(button))
+			s.enter("dialog input", "/other")
+			s.says("dialog", "Use this command instead")
+			s.pasteAtOtherCluster("dialog .command code", "/other/f0000", "new")
 			s.mayHaveStatus(409)
 		})
 	}

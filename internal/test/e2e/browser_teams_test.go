@@ -76,10 +76,10 @@ func TestBrowserMasksAndUndo(t *testing.T) {
 	isHidden()
 	s.set("/app/port", "2")
 	s.must(s.page.Click(`[data-key="confirm"]`))
-	s.says("#note", "have changed since the difference was shown")
+	s.says("dialog", "/app/port has changed since your review")
 	assert.Equal(t, "2", ask(t, s.conn, "GET path=/app/port").Value)
 	s.page.Errors() // the status 409
-	s.must(s.page.Click("#undo-dir"))
+	s.must(s.page.Click(checkboxOf("/app/port")))
 	s.must(s.page.Click(`[data-key="confirm"]`))
 	s.wait(`document.querySelector("#state.live") && ` + rowOf("/app/port") + `.innerText.includes("8080")`)
 }

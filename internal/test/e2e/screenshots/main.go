@@ -80,6 +80,7 @@ var screenshots = []screenshot{
 	{name: "history-end", path: "/", window: laptop, prepare: history("-hist", "4")},
 	{name: "empty", path: "/", window: laptop, env: []string{}, prepare: waits(".welcome:not([hidden])")},
 	{name: "undo", path: "/app?rev=20", window: laptop, flags: edit, prepare: clicks("#undo-dir", "dialog[open]")},
+	{name: "compare", path: "/", window: laptop, prepare: compare},
 	{name: "etcd", path: "/", window: laptop, prepare: keys},
 	{name: "locks", path: "/_/locks", window: laptop, prepare: locks},
 	{name: "failing", path: "/app/web/config", window: laptop, flags: edit, prepare: failing},

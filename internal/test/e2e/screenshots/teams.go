@@ -32,6 +32,20 @@ func keys(s *scene) error {
 	return errors.Join(s.page.Go("/etcd"), clicks(`[data-path$=":leader"]`, ".panel .body")(s))
 }
 
+// compare shows two environments side by side.
+func compare(s *scene) error {
+	for _, f := range [][2]string{
+		{"staging/app.yml", "name: shop\nworkers: 8\ncache: true\n"}, {"prod/app.yml", "name: shop\nworkers: 4\n"},
+		{"staging/db/password", "example"}, {"prod/db/password", "another"},
+		{"staging/checkout", "v2"}, {"staging/port", "8080"}, {"prod/port", "8080"},
+	} {
+		if err := set(s.conn, "/config/"+f[0], f[1]); err != nil {
+			return err
+		}
+	}
+	return errors.Join(s.page.Go("/_/compare?from=/config/staging&to=/config/prod"), waits(".compare .diff")(s))
+}
+
 // locks runs programs that hold and wait for locks.
 func locks(s *scene) error {
 	for _, args := range [][]string{
