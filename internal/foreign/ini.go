@@ -42,6 +42,9 @@ func (r *reader) ini(text []byte) error {
 		}
 	}
 	last.finish()
+	if err := colons.checkPadding(); err != nil {
+		return err
+	}
 	return r.addDocument(root)
 }
 
@@ -59,19 +62,35 @@ func delimitersOf(content string) string {
 	return "=:"
 }
 
+// endsInPadding matches a line whose only equals signs may be the end of a value in base64.
+var endsInPadding = regexp.MustCompile(`^[^\s=]+==?(\s+[;#].*)?$`)
+
 // iniColons has the last lines of a file that use a colon in each way, or 0.
-type iniColons struct{ inName, afterName int }
+type iniColons struct {
+	inName, afterName int
+	hasValue          bool // a name with a colon is followed by more than padding
+}
 
 // note returns an error if a file has both kinds of lines: then password:abc= may well be a password.
 func (c *iniColons) note(content string, line int) error {
 	switch {
 	case nameWithColon.MatchString(content):
 		c.inName = line
+		c.hasValue = c.hasValue || !endsInPadding.MatchString(content)
 	case endsAtColon.MatchString(content):
 		c.afterName = line
 	}
 	if c.inName > 0 && c.afterName > 0 {
 		return errorAt(c.inName, "its name may end at : as in line %d, or at =. Write all lines as NAME = VALUE", c.afterName)
+	}
+	return nil
+}
+
+// checkPadding returns an error if no line of a file shows that its names have colons. A password must not become a path,
+// which listings and logs show.
+func (c *iniColons) checkPadding() error {
+	if c.inName > 0 && !c.hasValue {
+		return errorAt(c.inName, "its name may end at :, or at =. Write it as NAME = VALUE")
 	}
 	return nil
 }
