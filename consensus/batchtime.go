@@ -12,8 +12,8 @@ const (
 	maxCount  = 1<<countBits - 1
 	maxTime   = 1<<(64-countBits) - 1 // in milliseconds since 1970: in the year 2109
 
-	// firstTime is the earliest time that counts. A proposer of an earlier release only counts, and would need 4 * 10^18 batches to get
-	// there.
+	// firstTime is the earliest time that counts. A proposer without a time of day only counts, and would need 4 * 10^18 batches to
+	// get there.
 	firstTime = 1e12
 )
 

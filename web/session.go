@@ -24,8 +24,8 @@ const sessionLength = 7 * 24 * time.Hour
 //	EXPIRY.RANDOM.SIGNATURE
 //
 // EXPIRY is in seconds since 1970, and SIGNATURE is made with the key of the secret that the reader
-// has given. For a user, RANDOM ends with a tilde and its name. Cookies of the first release have no
-// RANDOM part. The zero session grants nothing.
+// has given. For a user, RANDOM ends with a tilde and its name.
+// The zero session grants nothing.
 type session struct {
 	id      string
 	expires int64 // in seconds since 1970

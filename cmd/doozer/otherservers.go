@@ -47,7 +47,7 @@ func (c *call) dialOthers(ctx context.Context, cl *client.Client) []*client.Clie
 		return nil
 	}
 	self, _ := cl.Self(ctx)                                    // without it, one server is asked twice
-	cluster, _, _ := cl.Get(ctx, wire.ClusterPath, client.Now) // the first release has none
+	cluster, _, _ := cl.Get(ctx, wire.ClusterPath, client.Now) // a server of 2011 has none
 	isUseful := func(other *client.Client) bool {
 		id, _ := other.Self(ctx)
 		theirs, _, _ := other.Get(ctx, wire.ClusterPath, client.Now)

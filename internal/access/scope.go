@@ -12,7 +12,7 @@ import (
 // wire.ScopePath, and backups record it, as JSON.
 type Scope struct {
 	User  string `json:"user,omitempty"`
-	Rules []Rule `json:"rules,omitempty"` // none: a server or a file of release 1.3.0 does not tell them
+	Rules []Rule `json:"rules,omitempty"` // none: a file of release 1.3.0 does not tell them
 }
 
 // Scope returns what the caller may use of a tree.
@@ -33,7 +33,7 @@ func (r *Rights) Scope(tree *store.Snapshot) *Scope {
 // A VersionedScope also shows that a user has lost a right and got it back. Its watches have left out events meanwhile.
 type VersionedScope struct {
 	*Scope
-	Rev int64 `json:"rev,omitempty"` // of the last change of the user or its roles; 0 before release 1.7.0
+	Rev int64 `json:"rev,omitempty"` // of the last change of the user or its roles
 }
 
 // VersionedScope returns [Rights.Scope] with its version.

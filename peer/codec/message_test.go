@@ -52,7 +52,6 @@ func oneOfEach() []consensus.Message {
 		{Kind: consensus.Status, Applied: 1255, Answer: true,
 			Sent: 3 * time.Hour, Echo: 2 * time.Hour, Held: 5 * time.Millisecond, RoundTrip: time.Millisecond},
 		{Kind: consensus.Offer, Batch: writes},
-		{Kind: consensus.Relay, Batch: consensus.Batch{Proposer: a, Seq: 9}, Source: b, Receiver: c},
 	}
 	for k := range messages {
 		messages[k].From, messages[k].To = a, b

@@ -28,7 +28,6 @@ type Note struct {
 
 	Journals []JournalReport // Journals
 	Sync     bool            // Journals: somebody waits for the disks
-	SyncRev  int64           // Journals: for revs up to this one
 
 	Confirmation Confirmation // Confirm, Confirmed. Barrier has only the round, and Passed also the committed rev
 	Epoch        *EpochState  // EpochOf
@@ -115,7 +114,7 @@ type Part struct {
 	Files    int   // number of files in the whole snapshot
 	Offset   int   // index of the first file in Content
 	Content  []File
-	Deleted  string // in the first part: the path that was deleted at Rev; "" if Rev was a set, or if an older release sent this
+	Deleted  string // in the first part: the path that was deleted at Rev; "" if Rev was a set
 
 	History *History // nil if the sender gives none
 

@@ -98,8 +98,8 @@ func TestPartHasSessionsAndTimes(t *testing.T) {
 	assert.Equal(t, n.Part.Content, r.Notes[0].Part.Content)
 }
 
-func TestNoteNamesTheRevThatIsWaitedFor(t *testing.T) {
-	n := Note{Kind: Journals, From: testLink.From, To: testLink.To, Sync: true, SyncRev: 1 << 33}
+func TestNoteSaysThatSomebodyWaits(t *testing.T) {
+	n := Note{Kind: Journals, From: testLink.From, To: testLink.To, Sync: true}
 	r, err := Decode(encodeNote(t, n), testLink)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []Note{n}, r.Notes)

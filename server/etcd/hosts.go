@@ -33,7 +33,7 @@ func (s *service) hostURLs(tree *store.Snapshot) map[string]string {
 	}
 	for _, id := range votersOf(tree) {
 		addr := nodeFile(tree, id, "addr")
-		urls[addr] = cmp.Or(s.urlOf(tree, id), urls[addr])
+		urls[addr] = cmp.Or(nodeFile(tree, id, urlFile), urls[addr])
 	}
 	return urls
 }

@@ -18,9 +18,6 @@ const (
 
 	// urlFile, in the directory of a member, has the URL of its port for clients of etcd.
 	urlFile = "etcd"
-
-	// versionWithoutURL is the release that serves clients of etcd, but writes no urlFile.
-	versionWithoutURL = "1.2.0"
 )
 
 var (
@@ -79,7 +76,7 @@ func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.
 	add(s.config.Addr, s.config.URL, s.config.Node.Writable() || slices.Contains(disks, s.config.Addr))
 	voters := votersOf(tree)
 	for _, id := range voters { // first: a restarted host is registered twice for a moment
-		addr, url := nodeFile(tree, id, "addr"), s.urlOf(tree, id)
+		addr, url := nodeFile(tree, id, "addr"), nodeFile(tree, id, urlFile)
 		if nodeFile(tree, id, "version") == "" { // a first voter of an epoch writes its files only when it has joined
 			url = urls[addr]
 		}
@@ -94,19 +91,6 @@ func (s *service) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.
 		}
 	}
 	return resp, nil
-}
-
-// urlOf returns the URL at which a member serves clients of etcd, or "" if it does not.
-func (s *service) urlOf(tree *store.Snapshot, id string) string {
-	url := nodeFile(tree, id, urlFile)
-	if url != "" || nodeFile(tree, id, "version") != versionWithoutURL {
-		return url
-	}
-	host, _, err := net.SplitHostPort(nodeFile(tree, id, "addr"))
-	if err != nil {
-		return ""
-	}
-	return s.config.scheme() + net.JoinHostPort(host, s.config.port()) // that release required the same port on all hosts
 }
 
 // advertise keeps the URLs of this node and of the disk hosts in the tree until stop is closed.

@@ -31,7 +31,6 @@ func TestMemberList(t *testing.T) {
 	register(node, "0", "addr", "a:8046") // an earlier process of that host
 	register(node, "A", "addr", "a:8046", "slot", "0", urlFile, "http://other:1")
 	register(node, "B", "addr", "b:8046", "slot", "1", urlFile, "http://b:2379")
-	register(node, "C", "addr", "old:8046", "slot", "2", "version", "1.2.0")
 	register(node, "D", "addr", "without:8046", "slot", "3", "version", "1.3.0")
 	register(node, "E", "addr", "observer:8046", urlFile, "http://observer:2379")
 	s := serviceOf(node)
@@ -44,7 +43,7 @@ func TestMemberList(t *testing.T) {
 	}
 	assert.Equal(t, []string{
 		"b:8046 [http://b:2379] false", // this node is first: clients try that one first
-		"a:8046 [http://other:1] false", "old:8046 [http://old:2379] false", "without:8046 [] false", "observer:8046 [] true",
+		"a:8046 [http://other:1] false", "without:8046 [] false", "observer:8046 [] true",
 	}, got)
 }
 

@@ -71,10 +71,10 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	return d, err
 }
 
-// Scope is "" at a server before release 1.4.0, which does not tell it.
+// Scope is "" for the whole cluster.
 func (s clientSource) Scope(ctx context.Context) (string, error) {
 	scope, _, err := s.Get(ctx, wire.ScopePath, client.Now)
-	if errors.Is(err, client.ErrBadPath) || string(scope) == "null" {
+	if string(scope) == "null" {
 		return "", nil
 	}
 	return string(scope), err

@@ -44,7 +44,7 @@ func (d *digest) addFrame(now time.Duration, f *frame) {
 	}
 	m := &f.message
 	d.buffer = append(d.buffer[:0], f.body...)
-	d.appendText(f.route.n.id, f.to.id, f.cluster, m.Owner+m.Source+m.Receiver)
+	d.appendText(f.route.n.id, f.to.id, f.cluster, m.Owner)
 	d.appendNumbers(uint64(now), f.level, uint64(m.Kind), m.Range.Lo, m.Range.Hi, m.Ballot, m.Skip.Lo, m.Skip.Hi, m.Applied)
 	d.appendNumbers(uint64(m.Sent), uint64(m.Echo), uint64(m.Held), uint64(m.RoundTrip))
 	d.appendBatches(m.Batch)

@@ -26,7 +26,7 @@ type membership struct {
 	lacks   bool          // its cluster does not have the data of this process
 
 	hasQuorum bool     // as it has answered
-	hosts     []string // those of the list that it counts to its cluster; none before release 1.7.0
+	hosts     []string // those of the list that it counts to its cluster
 
 	// goesOnSince is since when the process there has reported a majority of the cluster that this process has left; 0 if it does not.
 	goesOnSince time.Duration

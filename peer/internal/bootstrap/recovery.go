@@ -93,8 +93,7 @@ func (a *Assembly) survivorOf(cluster string) (best *candidate) {
 	return best
 }
 
-// lacksVotes reports whether there are votes that may have acknowledged more than a journal has. Processes of earlier releases do not add
-// them.
+// lacksVotes reports whether there are votes that may have acknowledged more than a journal has.
 func (a *Assembly) lacksVotes(j *codec.Journal) bool {
 	return j.HasData() && j.LacksVotes && a.survivorOf(j.Cluster) != nil
 }

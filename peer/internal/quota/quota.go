@@ -232,12 +232,3 @@ func (q *Limiter) adviseOfObservers(s *membership.Status, limit, size int64) {
 	}
 }
 
-// CheckRoomForKeys returns why the keys of level 2 cannot be converted, or nil.
-func CheckRoomForKeys(tree *store.Snapshot, quota int64) error {
-	rev, keys := tree.Stat(strings.TrimSuffix(etcdfile.Dir, "/"))
-	size := tree.Size() + int64(keys)*keyspace.Overhead
-	if rev != store.Dir || quota == 0 || size <= quota {
-		return nil
-	}
-	return backend.ForbiddenError(fmt.Sprintf("level 3 needs %s for this data, and the quota is %s: %s, or %s", memory.Format(size), memory.Format(quota), deleteData, raiseQuota))
-}

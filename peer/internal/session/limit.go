@@ -21,8 +21,8 @@ import (
 // contact, and the founder has not applied that. So the lost cluster has decided something later than [Settled] after that contact. The
 // contact is then too old to rely on the file.
 //
-// The first of the voters that are heard sets the limit, when nothing has spoken against it for limitPause. Until then, a process of an
-// earlier release can join. After a limit was lifted, that takes longPause.
+// The first of the voters that are heard sets the limit, when nothing has spoken against it for limitPause.
+// After a limit was lifted, the pause is longPause.
 type limit struct {
 	openings   []opening
 	quietSince time.Duration // since when nothing speaks against a limit; 0 if something does

@@ -41,10 +41,10 @@ func (im *etcdImporter) checkCluster(ctx context.Context, cl *client.Client) err
 	switch {
 	case errors.Is(err, client.ErrPermission):
 		return console.Advise(err, "To import a running etcd, use the administrator's secret, DOOZER_RWSECRET, or the token of an administrator.")
-	case err != nil && !errors.Is(err, client.ErrBadPath):
+	case err != nil:
 		return err
-	case err != nil || json.Unmarshal(body, &info) != nil || !info.Administrators:
-		return errors.New("the server runs a release before 1.4.0: upgrade it first")
+	case json.Unmarshal(body, &info) != nil || !info.Administrators: // it would ignore the role root
+		return errors.New("the server knows no administrators: upgrade it first")
 	case statusOf(ctx, cl).Level < store.LevelKeys:
 		return errors.New("the cluster is not at level 3: run doozer upgrade first")
 	case !info.AnonymousReads:

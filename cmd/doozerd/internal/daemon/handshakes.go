@@ -56,16 +56,12 @@ func (h *handshakes) inTurns(config *tls.Config) *tls.Config {
 const (
 	clientDialer = iota
 	memberDialer
-	earlierMemberDialer // before release 1.7.0. Few clients look the same
 	dialerKinds
 )
 
 func dialerOf(hello *tls.ClientHelloInfo) int {
-	switch {
-	case slices.Contains(hello.SupportedProtos, memberProtocol):
+	if slices.Contains(hello.SupportedProtos, memberProtocol) {
 		return memberDialer
-	case slices.Equal(hello.SupportedVersions, []uint16{tls.VersionTLS13}):
-		return earlierMemberDialer
 	}
 	return clientDialer
 }

@@ -67,10 +67,7 @@ func TestNoHandshakeForAClientThatHasLeft(t *testing.T) {
 func TestMembersPassWaitingClients(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients = 100
-	for _, member := range []*tls.Config{
-		{ServerName: "member", NextProtos: []string{memberProtocol}},
-		{ServerName: "member", MinVersion: tls.VersionTLS13},
-	} {
+	member := &tls.Config{ServerName: "member", NextProtos: []string{memberProtocol}}
 		var begun, place atomic.Int32
 		l := countingPort(t, false, func(name string) {
 			n := begun.Add(1)
@@ -93,7 +90,6 @@ func TestMembersPassWaitingClients(t *testing.T) {
 		serving.Wait()
 		assert.Equal(t, int32(clients+1), begun.Load())
 		assert.T(t, place.Load() < clients/3, place.Load())
-	}
 }
 
 func TestOverloadIsNamed(t *testing.T) {

@@ -125,7 +125,7 @@ func (w *Workload) client(k int) {
 		case dice < 8:
 			w.read(cl, o, &dials)
 		default:
-			w.readLatest(cl, o, &dials)
+			w.readLatest(cl, o)
 		}
 		if !o.unknown && !o.refused {
 			known[o.path] = o.rev
@@ -186,15 +186,11 @@ func isLost(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.As(err, &lost)
 }
 
-// readLatest sends a LATEST, or what read sends if the server is of the first release.
-func (w *Workload) readLatest(cl *client.Client, o *operation, dials *atomic.Int64) {
+// readLatest sends a LATEST.
+func (w *Workload) readLatest(cl *client.Client, o *operation) {
 	ctx, cancel := context.WithTimeout(w.ctx, operationTimeout)
 	defer cancel()
 	body, rev, err := cl.GetLatest(ctx, o.path)
-	if errors.Is(err, client.ErrUnknownVerb) {
-		w.read(cl, o, dials)
-		return
-	}
 	o.read, o.body, o.rev, o.returned, o.unknown = true, string(body), rev, time.Now(), err != nil
 	if err != nil {
 		w.checkError(o, err)

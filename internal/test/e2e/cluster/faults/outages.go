@@ -28,7 +28,6 @@ type Outages struct {
 	TTL           time.Duration
 	Down          time.Duration // the longest time for which hosts stay down; 0: no pauses at all
 	Patroni       int           // its retry_timeout in seconds; 0: no Patroni
-	Released      []string      // paths of the doozer of earlier releases
 	Only          string        // text in the names of the outages to run
 }
 
@@ -56,20 +55,15 @@ func (o Outages) kinds(down Step) []Fault {
 
 // Scenario returns the outages with their applications.
 func (o Outages) Scenario(bins e2e.Binaries) Scenario {
-	doozers, ttl := append([]string{bins.Doozer}, o.Released...), "-ttl="+o.TTL.String()
+	ttl := "-ttl=" + o.TTL.String()
 	job := func(args ...string) []string { return append(args, announcer...) }
 	sc := Scenario{Spec: Spec{Size: o.Hosts, Storage: Durable, Flags: []string{"-w", "true"}}}
 	sc.Workloads = []Workload{
-		allWatches(doozers), etcdctlWatch, Render, LibraryLock(o.TTL),
+		allWatches(bins.Doozer), etcdctlWatch, Render, LibraryLock(o.TTL),
 		holding(2, "/job**", job(bins.Doozer, "lock", ttl, "/job")...),
 		holding(1, "/service", job(bins.Doozer, "hold", ttl, "/service")...),
 		holding(2, "/etcd/kv/mutex*", "etcdctl", "lock", fmt.Sprint("--ttl=", int(max(o.TTL, minEtcdTTL).Seconds())), "mutex"),
-	}
-	for k, doozer := range doozers {
-		if k == 0 || exec.Command(doozer, "help", "elect").Run() == nil { // the first releases have no sessions
-			path := fmt.Sprint("/master", k)
-			sc.Workloads = append(sc.Workloads, holding(2, path+"**", job(doozer, "elect", ttl, path, "host")...))
-		}
+		holding(2, "/master**", job(bins.Doozer, "elect", ttl, "/master", "host")...),
 	}
 	if o.Patroni > 0 {
 		sc.Workloads = append(sc.Workloads, patroni(o.Patroni))
@@ -100,7 +94,7 @@ func (o Outages) next(s *Site, round int) (Fault, bool) {
 }
 
 // allWatches follows a busy feed, and one that changes only at the end, in each way that there is.
-func allWatches(doozers []string) Workload {
+func allWatches(doozer string) Workload {
 	return func(ctx context.Context, s *Site) (c Checks, err error) {
 		quiet, quietErr := newFeed(ctx, s)
 		busy, busyErr := newFeed(ctx, s)
@@ -108,11 +102,9 @@ func allWatches(doozers []string) Workload {
 		if err := errors.Join(quietErr, busyErr, err); err != nil {
 			return c, err
 		}
-		for _, doozer := range doozers {
 			quiet.followByCommand(doozer, quiet.dir+"/*")
 			busy.followByCommand(doozer, busy.dir+"/*")
 			busy.followByCommand(doozer, "/**")
-		}
 		busy.follow("/events", busy.readEvents)
 		quiet.follow("Client.Wait", func(see func(change)) error {
 			for rev := quiet.first; ; rev++ {
@@ -212,11 +204,6 @@ func OutagesCommand(flags *flag.FlagSet) func(e2e.Binaries, uint64) error {
 	flags.IntVar(&o.Patroni, "patroni", 0, "also run Patroni with this retry_timeout (its default is 10) and two PostgreSQL servers; needs root")
 	flags.StringVar(&o.Only, "only", "", "run only the kinds of outages whose name contains this")
 	verbose := flags.Bool("v", false, "print the logs of the nodes at the end")
-	flags.Func("released", "also run this doozer of an earlier release; may be repeated", func(path string) error {
-		path, err := filepath.Abs(path)
-		o.Released = append(o.Released, path)
-		return err
-	})
 	return func(bins e2e.Binaries, seed uint64) error {
 		if o.Hosts != 1 && o.Hosts != 3 {
 			return fmt.Errorf("%d hosts: give 1 or 3", o.Hosts)

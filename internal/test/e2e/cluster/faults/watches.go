@@ -211,7 +211,7 @@ func (f *feed) lost(o Outcome) error {
 	return err
 }
 
-// giveUpTime is the shortest outage after which a watch may exit: that of an earlier release, or of a cluster that is not durable.
+// giveUpTime is the shortest outage after which a watch of a cluster that is not durable may exit.
 const giveUpTime = client.DefaultRetryFor - client.DefaultMaxBackoff
 
 // noServer matches the end of what such a watch says. The address is that of a host, or of the load balancer.
