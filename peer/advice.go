@@ -3,13 +3,13 @@ package peer
 import (
 	"fmt"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/warning"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // adviseOfVoters says so if the number of voters is a bad choice. No text has " voter ", by which scripts count the
 // rows of doozer status.
-func adviseOfVoters(s *membership.Status) {
+func adviseOfVoters(s *clusterstatus.Status) {
 	voters := 0
 	for _, m := range s.Members {
 		voters += count(m.Voter && m.Addr != "")

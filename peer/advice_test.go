@@ -6,7 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/internal/clusterstatus"
 )
 
 func TestAdviceOnTheNumberOfVoters(t *testing.T) {
@@ -21,14 +21,14 @@ func TestAdviceOnTheNumberOfVoters(t *testing.T) {
 		{voters: 2, disks: 3}, // after a restart, nobody knows the former voter of the missing host
 		{voters: 3},
 	} {
-		s := &membership.Status{
-			Members:  []membership.MemberStatus{{Addr: "observer:1"}},
-			Journals: make([]membership.JournalStatus, tt.journals),
-			Gone:     make([]membership.GoneVoter, tt.gone),
-			Disks:    make([]membership.DiskStatus, tt.disks),
+		s := &clusterstatus.Status{
+			Members:  []clusterstatus.Member{{Addr: "observer:1"}},
+			Journals: make([]clusterstatus.Journal, tt.journals),
+			Gone:     make([]clusterstatus.GoneVoter, tt.gone),
+			Disks:    make([]clusterstatus.Disk, tt.disks),
 		}
 		for range tt.voters {
-			s.Members = append(s.Members, membership.MemberStatus{Addr: "host:1", Voter: true})
+			s.Members = append(s.Members, clusterstatus.Member{Addr: "host:1", Voter: true})
 		}
 		adviseOfVoters(s)
 		assert.Equal(t, tt.want, strings.Join(s.Advice, "\n"))

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // clientRules compares what the members ask of their clients. If a node asked for no secret where the other
@@ -38,7 +39,7 @@ func (d *clientRules) record(id string, c link.Comparison) bool {
 
 // compare adds the differences between members to a status, and decides what to refuse to clients without a
 // secret.
-func (d *clientRules) compare(s *membership.Status) *membership.Status {
+func (d *clientRules) compare(s *clusterstatus.Status) *clusterstatus.Status {
 	if len(s.Members) == 0 {
 		return s // this node has not joined yet
 	}
@@ -76,10 +77,10 @@ func count(yes bool) int {
 	return 0
 }
 
-func (d *clientRules) forgetStrangers(members []membership.MemberStatus) {
+func (d *clientRules) forgetStrangers(members []clusterstatus.Member) {
 	if len(d.compared) > len(members)+maxCompared {
 		maps.DeleteFunc(d.compared, func(id string, _ link.Comparison) bool {
-			return !slices.ContainsFunc(members, func(m membership.MemberStatus) bool { return m.ID == id })
+			return !slices.ContainsFunc(members, func(m clusterstatus.Member) bool { return m.ID == id })
 		})
 	}
 }
@@ -87,7 +88,7 @@ func (d *clientRules) forgetStrangers(members []membership.MemberStatus) {
 // differences describes how the rules of a member differ from ours. errs are mistakes; warnings are differences that
 // are normal while an operator changes the settings host by host.
 func differences(id, addr string, c link.Comparison) (errs []string, warnings []warning.Warning) {
-	member := fmt.Sprintf("member %s at %s", id, membership.Printable(addr))
+	member := fmt.Sprintf("member %s at %s", id, ctl.Printable(addr))
 	for _, p := range []struct {
 		match         link.Match
 		may, variable string

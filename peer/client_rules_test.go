@@ -7,8 +7,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // The node counts itself, and Status says what to do. So the first host on which an operator introduces a
@@ -33,10 +33,10 @@ func TestNodeWithoutSecretRefusesClientsIfHalfOfTheVotersAskForOne(t *testing.T)
 		{others: []any{link.Comparison{Read: link.Laxer}}, withheld: false},
 	} {
 		n := &Node{driver: driver{environment: new(environment)}}
-		s := &membership.Status{Members: []membership.MemberStatus{{ID: "SELF", Self: true, Voter: true}}}
+		s := &clusterstatus.Status{Members: []clusterstatus.Member{{ID: "SELF", Self: true, Voter: true}}}
 		add := func(asks any, voter bool) {
 			id := fmt.Sprint("M", len(s.Members))
-			s.Members = append(s.Members, membership.MemberStatus{ID: id, Addr: id + ":1", Voter: voter})
+			s.Members = append(s.Members, clusterstatus.Member{ID: id, Addr: id + ":1", Voter: voter})
 			if c, ok := asks.(link.Comparison); ok {
 				n.clientRules.record(id, c)
 			}
@@ -56,14 +56,14 @@ func TestNodeWithoutSecretRefusesClientsIfHalfOfTheVotersAskForOne(t *testing.T)
 func TestWritingIsWithheldAlone(t *testing.T) {
 	n := &Node{driver: driver{environment: new(environment)}}
 	n.clientRules.record("B", link.Comparison{Write: link.Stricter})
-	n.clientRules.compare(&membership.Status{Members: []membership.MemberStatus{{ID: "A", Self: true, Voter: true}, {ID: "B", Voter: true}}})
+	n.clientRules.compare(&clusterstatus.Status{Members: []clusterstatus.Member{{ID: "A", Self: true, Voter: true}, {ID: "B", Voter: true}}})
 	reading, writing := n.Withheld()
 	assert.Equal(t, false, reading)
 	assert.Equal(t, true, writing)
 
 	// The other node was restarted with the settings of this one.
 	n.clientRules.record("C", link.Comparison{})
-	n.clientRules.compare(&membership.Status{Members: []membership.MemberStatus{{ID: "A", Self: true, Voter: true}, {ID: "C", Voter: true}}})
+	n.clientRules.compare(&clusterstatus.Status{Members: []clusterstatus.Member{{ID: "A", Self: true, Voter: true}, {ID: "C", Voter: true}}})
 	_, writing = n.Withheld()
 	assert.Equal(t, false, writing)
 }
@@ -89,7 +89,7 @@ func TestRuleDifferencesNameMemberAndRemedy(t *testing.T) {
 	} {
 		var d clientRules
 		d.record("B", tt.c)
-		s := d.compare(&membership.Status{Members: []membership.MemberStatus{{ID: "A", Self: true, Voter: true}, {ID: "B", Addr: "b:1"}}})
+		s := d.compare(&clusterstatus.Status{Members: []clusterstatus.Member{{ID: "A", Self: true, Voter: true}, {ID: "B", Addr: "b:1"}}})
 		assert.Equal(t, tt.wrong, strings.Join(s.Trouble, "\n"))
 		assert.Equal(t, tt.odd, strings.Join(s.Advice, "\n"))
 	}
@@ -98,7 +98,7 @@ func TestRuleDifferencesNameMemberAndRemedy(t *testing.T) {
 func TestRulesOfNonMembersAreForgotten(t *testing.T) {
 	var d clientRules
 	d.record("B", link.Comparison{Read: link.Different})
-	s := &membership.Status{Members: []membership.MemberStatus{{ID: "A", Self: true, Voter: true}, {ID: "B"}}}
+	s := &clusterstatus.Status{Members: []clusterstatus.Member{{ID: "A", Self: true, Voter: true}, {ID: "B"}}}
 	for k := range 2 * maxCompared {
 		d.record(fmt.Sprint("X", k), link.Comparison{})
 		d.compare(s)

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/internal/epoch"
+	"github.com/ha/doozerd/peer/internal/membership"
 	"github.com/ha/doozerd/peer/internal/transfer"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -97,22 +99,22 @@ func (e *environment) Mismatches() int64 { return e.mismatches.Load() }
 
 // addMismatches adds a problem to the status for each process that has had wrong data. The problem stays until that
 // process exits.
-func (s *running) addMismatches(status *membership.Status) {
+func (s *running) addMismatches(status *clusterstatus.Status) {
 	if s.mismatches.Load() > 0 {
-		status.Add(membership.Problem{Text: mismatchText, Steps: []membership.Step{
+		status.Add(clusterstatus.Problem{Text: mismatchText, Steps: []clusterstatus.Step{
 			{Text: "the node has replaced its data by a snapshot: check the disk and the memory of this host"},
 			{Text: fmt.Sprintf("keep %s.corrupt-REV for a bug report, and restart doozerd here to clear this problem", s.config.Journal)},
 		}})
 	}
 	if cause, remedy := s.describeDispute(); cause != "" && status.WriteProblem() != nil {
-		status.Add(membership.Problem{Text: cause, Urgent: true, Steps: []membership.Step{{Text: cause + ": " + remedy}}})
+		status.Add(clusterstatus.Problem{Text: cause, Urgent: true, Steps: []clusterstatus.Step{{Text: cause + ": " + remedy}}})
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.epochs.differing)) {
 		if !membership.IsRegistered(s.store.Snapshot(), id) {
 			continue
 		}
-		host := membership.Printable(s.epochs.differing[id])
-		status.Add(membership.Problem{Text: "the data of " + host + " has differed from that of this host", Steps: []membership.Step{
+		host := ctl.Printable(s.epochs.differing[id])
+		status.Add(clusterstatus.Problem{Text: "the data of " + host + " has differed from that of this host", Steps: []clusterstatus.Step{
 			{Text: "check the disk and the memory of " + host + ", and restart doozerd there: it then compares its data with a quorum"},
 		}})
 	}
@@ -125,9 +127,9 @@ func (e *environment) describeDispute() (cause, remedy string) {
 		return "", ""
 	}
 	cause = fmt.Sprintf("the data of %s differs from that of %s, and no quorum of the disks agrees on either",
-		e.config.Addr, membership.Printable(strings.Join(hosts, ", ")))
+		e.config.Addr, ctl.Printable(strings.Join(hosts, ", ")))
 	if silent := e.epochs.machine.Shortage().Silent; len(silent) > 0 {
-		return cause, "bring back " + membership.Printable(strings.Join(silent, ", ")) +
+		return cause, "bring back " + ctl.Printable(strings.Join(silent, ", ")) +
 			", so that a quorum can determine which copy is correct. Only if that is impossible, see Symptoms in repair.md"
 	}
 	return cause, "if that lasts, stop all hosts, compare their journals with 'doozer inspect', run 'doozer salvage' on " +

@@ -3,9 +3,9 @@ package peer
 import (
 	"fmt"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/warning"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // This file tells the operator that the lock or the mark beside the journal is gone.
@@ -69,13 +69,13 @@ func (s *running) noteLostFiles(missed lostFiles) {
 func (s *running) writesNeedDisks() bool { return s.config.Durable || s.core.Disks().Commits() }
 
 // addLostFiles reports a loss. The loss is a problem only if writes wait for the disks.
-func (s *running) addLostFiles(status *membership.Status) {
+func (s *running) addLostFiles(status *clusterstatus.Status) {
 	cause, remedy := s.lostFiles.cause(s.config.Journal), s.lostFiles.remedy(s.writesNeedDisks())
 	switch {
 	case cause == "":
 	case s.core.Disks().Commits():
 		text := "the disk of " + s.config.Addr + " has lost a file: " + cause
-		status.Add(membership.Problem{Text: text, Steps: []membership.Step{{Text: remedy}}})
+		status.Add(clusterstatus.Problem{Text: text, Steps: []clusterstatus.Step{{Text: remedy}}})
 	default:
 		status.Warn(warning.Journal, cause+": "+remedy)
 	}

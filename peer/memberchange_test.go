@@ -10,7 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/internal/membership"
 )
 
 // changeMembers repeats a change at a node, as doozer member does.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/internal/disks"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // This file tells the operator which list of -a lets disks count at their new addresses.
@@ -23,7 +23,7 @@ func describeMoves(record ctl.Quorum, moves map[string]string) (cause, remedy st
 		if addr == "" {
 			continue
 		}
-		places = append(places, fmt.Sprintf("that of %s is at %s", membership.Printable(d.Addr), membership.Printable(addr)))
+		places = append(places, fmt.Sprintf("that of %s is at %s", ctl.Printable(d.Addr), ctl.Printable(addr)))
 		if !slices.Contains(taken, d.Addr) {
 			vacated = append(vacated, d.Addr)
 		}
@@ -45,13 +45,13 @@ func describeMoves(record ctl.Quorum, moves map[string]string) (cause, remedy st
 func printableList(items []string, separator string) string {
 	var shown []string
 	for _, item := range items {
-		shown = append(shown, membership.Printable(item))
+		shown = append(shown, ctl.Printable(item))
 	}
 	return strings.Join(shown, separator)
 }
 
 // addMoves reports the moves that need the operator.
-func (s *running) addMoves(status *membership.Status) {
+func (s *running) addMoves(status *clusterstatus.Status) {
 	record, moves := s.core.Disks().Record(), s.core.Disks().BlockedMoves()
 	if s.epochs.machine.Asks() {
 		record, moves = s.epochs.machine.BlockedMoves()
@@ -60,16 +60,16 @@ func (s *running) addMoves(status *membership.Status) {
 	if cause == "" {
 		return
 	}
-	steps := []membership.Step{{Text: remedy}}
+	steps := []clusterstatus.Step{{Text: remedy}}
 	if outage := status.WriteProblem(); outage != nil {
 		// The move explains why hosts and disks are missing. So its remedy replaces theirs, and comes before the last resort.
 		for i := range status.Problems {
 			p := &status.Problems[i]
-			p.Steps = slices.DeleteFunc(p.Steps, func(step membership.Step) bool { return !disks.IsLastResort(step) })
+			p.Steps = slices.DeleteFunc(p.Steps, func(step clusterstatus.Step) bool { return !disks.IsLastResort(step) })
 		}
 		outage.Steps = slices.Concat(steps, outage.Steps)
 	}
-	status.Add(membership.Problem{Text: cause, Steps: steps})
+	status.Add(clusterstatus.Problem{Text: cause, Steps: steps})
 }
 
 // describeMoves is addMoves between two epochs.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -19,7 +19,7 @@ import (
 const excessShare = 4
 
 // checkRoom ends the node if it is an observer that the data has outgrown.
-func (s *running) checkRoom(status *membership.Status) {
+func (s *running) checkRoom(status *clusterstatus.Status) {
 	if s.isMember && status.Majority && !s.core.Members().Decides() {
 		s.refuseAbove(status.Size, status.Size, status.Quota)
 	}

@@ -5,9 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 const (
@@ -45,9 +46,9 @@ func (s *running) noteOtherCluster(addr string) {
 func (s *running) expects(addr string) bool {
 	status := s.lastStatus.Load()
 	return slices.Contains(s.config.Attach, addr) ||
-		slices.ContainsFunc(status.Members, func(m membership.MemberStatus) bool { return m.Addr == addr }) ||
-		slices.ContainsFunc(status.Gone, func(g membership.GoneVoter) bool { return g.Addr == addr }) ||
-		slices.ContainsFunc(status.Disks, func(d membership.DiskStatus) bool { return d.Host == addr })
+		slices.ContainsFunc(status.Members, func(m clusterstatus.Member) bool { return m.Addr == addr }) ||
+		slices.ContainsFunc(status.Gone, func(g clusterstatus.GoneVoter) bool { return g.Addr == addr }) ||
+		slices.ContainsFunc(status.Disks, func(d clusterstatus.Disk) bool { return d.Host == addr })
 }
 
 // absentHosts returns the hosts of the list that have no member, while a slot is free. They may have another cluster.
@@ -69,34 +70,34 @@ const chooseSide = "back up both clusters, and compare their data. Then stop all
 	"files that begin with their journals' names, and only then start them with a host of the right one in -a. See Split brain in repair.md"
 
 // addOtherClusters reports a split brain.
-func (s *running) addOtherClusters(status *membership.Status) {
+func (s *running) addOtherClusters(status *clusterstatus.Status) {
 	for _, addr := range slices.Sorted(maps.Keys(s.sightings)) {
 		seen := s.sightings[addr]
 		if seen.last-seen.first < otherClusterDelay || s.now-seen.last > otherClusterMemory {
 			continue
 		}
 		if !s.expects(addr) {
-			status.Warn(warning.Stranger, "another cluster of this name, at "+membership.Printable(addr)+", expects this host: it is ignored")
+			status.Warn(warning.Stranger, "another cluster of this name, at "+ctl.Printable(addr)+", expects this host: it is ignored")
 			continue
 		}
 		status.OtherClusters++
-		host, remedy := membership.Printable(addr), chooseSide
-		if slices.ContainsFunc(status.Disks, func(d membership.DiskStatus) bool { return d.Host == addr }) {
+		host, remedy := ctl.Printable(addr), chooseSide
+		if slices.ContainsFunc(status.Disks, func(d clusterstatus.Disk) bool { return d.Host == addr }) {
 			// When a quorum of the disks has moved, the unmoved host stays in its epoch. Emptying the moved disks loses writes.
 			remedy = "if journals have just moved to other hosts, do not clear any journal directory: restart " + host + " with the -a that its status shows. Otherwise " + remedy
 		}
-		status.Add(membership.Problem{Text: "split brain: a second cluster runs on " + host, For: s.now - seen.first,
-			Steps: []membership.Step{{Text: remedy}}})
+		status.Add(clusterstatus.Problem{Text: "split brain: a second cluster runs on " + host, For: s.now - seen.first,
+			Steps: []clusterstatus.Step{{Text: remedy}}})
 	}
 }
 
 // addRivals reports the hosts with another history of this cluster. One that is none of its hosts does no harm.
-func (s *running) addRivals(status *membership.Status) {
+func (s *running) addRivals(status *clusterstatus.Status) {
 	for _, r := range s.epochs.machine.Rivals() {
 		switch {
 		case r.For < otherClusterDelay:
 		case r.Expected:
-			status.Add(membership.Problem{Text: describeRival(r), For: r.For, Steps: []membership.Step{{Text: chooseSide}}})
+			status.Add(clusterstatus.Problem{Text: describeRival(r), For: r.For, Steps: []clusterstatus.Step{{Text: chooseSide}}})
 		default:
 			status.Warn(warning.Stranger, describeRival(r)+": it is ignored")
 		}

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/peer/internal/core"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -40,7 +40,7 @@ func (e *environment) missingSecrets() access.Protection {
 }
 
 // addMissingSecrets reports the variables that this node lacks. It also logs them, once.
-func (e *environment) addMissingSecrets(s *membership.Status) {
+func (e *environment) addMissingSecrets(s *clusterstatus.Status) {
 	missing := e.missingSecrets()
 	var variables []string
 	if missing.Writing {
@@ -54,7 +54,7 @@ func (e *environment) addMissingSecrets(s *membership.Status) {
 	}
 	names := strings.Join(variables, " and ")
 	text := "clients without a token are refused: the users of this cluster were protected by a secret, and this node was started without " + names
-	s.Add(membership.Problem{Text: text, Urgent: true, Steps: []membership.Step{
+	s.Add(clusterstatus.Problem{Text: text, Urgent: true, Steps: []clusterstatus.Step{
 		{Text: "start doozerd again with " + names},
 		{Text: "or, to remove a secret, start the node once with SECRET--or-none as the value"},
 	}})

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -19,7 +19,7 @@ func (n *Node) WriteProblem() error {
 }
 
 // addSuspension reports that nobody can get a lock.
-func addSuspension(s *membership.Status, tree *store.Snapshot) {
+func addSuspension(s *clusterstatus.Status, tree *store.Snapshot) {
 	body, rev, _ := tree.Get(store.SuspendedPath)
 	if s.Suspended = rev > store.Missing; !s.Suspended {
 		return
@@ -29,5 +29,5 @@ func addSuspension(s *membership.Status, tree *store.Snapshot) {
 	if s.WriteProblem() != nil { // the end of the suspension is a write
 		remedy = fmt.Sprintf("locks are available again about %.0f seconds after writes have resumed", seconds)
 	}
-	s.Add(membership.Problem{Text: "locks are suspended: clients of the lost cluster may still hold some", Steps: []membership.Step{{Text: remedy}}})
+	s.Add(clusterstatus.Problem{Text: "locks are suspended: clients of the lost cluster may still hold some", Steps: []clusterstatus.Step{{Text: remedy}}})
 }

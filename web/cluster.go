@@ -4,107 +4,45 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/health"
 )
 
-// Cluster reports what a node knows about its cluster. Status is called often, and
-// from any goroutine.
-type Cluster interface{ Status() Status }
+// Cluster reports what a node knows about its cluster. Status is called often, and from any goroutine. The caller must not
+// modify the result.
+type Cluster interface{ Status() *clusterstatus.Status }
 
-// A Role is the role of a member in its cluster.
-type Role string
+// A role is that of a member in its cluster.
+type role string
 
-// The roles.
 const (
-	Voter        Role = "voter"        // holds a slot
-	Observer     Role = "observer"     // applies all changes, and accepts no writes
-	Unregistered Role = "unregistered" // holds a slot, but is not listed as a member
-	Gone         Role = "gone"         // was a voter; its slot is free
+	roleVoter        role = "voter"        // holds a slot
+	roleObserver     role = "observer"     // applies all changes, and accepts no writes
+	roleUnregistered role = "unregistered" // holds a slot, but is not listed as a member
+	roleGone         role = "gone"         // was a voter; its slot is free
 )
 
-// Status is what a node knows about its cluster at one moment.
-type Status struct {
-	Members []Member `json:"members"` // in any order, with the node itself
-	Trouble []string `json:"trouble"` // problems, one sentence each
-	Advice  []string `json:"advice"`  // notes for the operator that are not problems, one sentence each
-	CutOff  bool     `json:"cut"`     // the node hears no majority: writes fail, and the tree may be out of date
-
-	Journals []Journal `json:"journals,omitempty"` // that follow the node
-	Disks    []Disk    `json:"disks,omitempty"`    // that keep writes after a power cut; none if nobody waits for them
-	OnDisks  int64     `json:"onDisks,omitempty"`  // most disks have everything up to this rev
-
-	Size  int64 `json:"size,omitempty"`  // the stored bytes
-	Quota int64 `json:"quota,omitempty"` // their limit; 0 if there is none
-
-	Tolerates     *int `json:"tolerates,omitempty"`     // how many more hosts may fail; nil: unknown
-	Level         int  `json:"level,omitempty"`         // of the cluster; 0: unknown
-	Durable       bool `json:"durable,omitempty"`       // clients see only what a quorum of the disks has
-	Suspended     bool `json:"suspended,omitempty"`     // nobody can get a lock
-	OtherClusters int  `json:"otherClusters,omitempty"` // how many hosts of this cluster run another one
-
-	// Problems has the problems with what helps, the most urgent first. Without them, the pages show Trouble.
-	Problems []Problem `json:"problems"`
-	Former   []Member  `json:"former"` // voters that are gone, while nobody has their slots
-
-	// WarningKinds has the labels of the metric doozerd_warning, in any order. A kind may repeat.
-	WarningKinds []string `json:"-"`
-}
-
-// A Problem is something that an operator should repair. Its texts do not change while it lasts.
-type Problem struct {
-	Text   string        `json:"text"`   // one sentence
-	Member string        `json:"member"` // the id of the member that is the problem, or empty
-	For    time.Duration `json:"forNs"`  // how long it has lasted; 0: unknown
-	Urgent bool          `json:"urgent"` // nothing can be written
-	Steps  []Step        `json:"steps"`  // what helps, in this order
-}
-
-// A Step is part of the repair of a problem.
-type Step struct {
-	Text    string `json:"text"`    // one sentence
-	Command string `json:"command"` // for a shell, or empty
-}
-
-// problemsOf returns the problems in a status. The first one is urgent if there is no majority.
-func problemsOf(s Status) []Problem {
-	problems := slices.Clone(s.Problems)
-	if len(problems) == 0 {
-		for _, text := range s.Trouble {
-			problems = append(problems, Problem{Text: text})
-		}
+func roleOf(m clusterstatus.Member) role {
+	switch {
+	case m.Addr == "":
+		return roleUnregistered
+	case m.Voter:
+		return roleVoter
 	}
-	if s.CutOff && (len(problems) == 0 || !problems[0].Urgent) {
-		problems = slices.Insert(problems, 0, Problem{Text: "Nothing can be written: there is no majority.", Urgent: true})
-	}
-	for i := range problems {
-		problems[i].Steps = append([]Step{}, problems[i].Steps...)
-	}
-	return append([]Problem{}, problems...)
+	return roleObserver
 }
 
-// A Journal keeps the data of the cluster on a disk.
-type Journal struct {
-	Name   string        `json:"name"`
-	Stored int64         `json:"stored"`   // everything up to this rev is on the disk
-	Behind time.Duration `json:"behindNs"` // how long ago that was everything
-}
-
-// A Disk is that of a host with a journal.
-type Disk struct {
-	Host    string        `json:"host"`
-	Stored  int64         `json:"stored"` // everything up to this rev is on the disk
-	Sync    time.Duration `json:"syncNs"` // how long the last fsync took
-	Problem string        `json:"problem,omitempty"`
-}
-
-// A Member is a process that belongs to the cluster.
-type Member struct {
+// A memberView is a member as the cluster page and the metrics show it.
+type memberView struct {
 	ID       string `json:"id"`
 	Addr     string `json:"addr"`
 	Hostname string `json:"hostname"`
 	Version  string `json:"version"`
 
-	Role Role   `json:"role"`
+	Role role   `json:"role"`
 	Slot string `json:"slot"` // the name of its file in /ctl/cal; empty for an observer
 	Self bool   `json:"self"` // this is the node that reports
 
@@ -116,9 +54,62 @@ type Member struct {
 	JournalSince time.Time `json:"journalSince,omitzero"` // when the oldest segment of its journal began; zero: unknown
 }
 
-// A clusterView is the data of the cluster page.
+// memberViewOf returns the view of a member. rev is the newest one that this node has applied.
+func memberViewOf(m clusterstatus.Member, rev int64) memberView {
+	view := memberView{
+		ID: m.ID, Addr: m.Addr, Hostname: m.Hostname, Version: m.Version,
+		Role: roleOf(m), Slot: m.Slot, Self: m.Self, Applied: m.Rev, Lag: -1, Silence: -1, JournalSince: m.JournalSince,
+	}
+	switch {
+	case m.Self:
+		view.Applied, view.Lag, view.Silence = rev, int64(m.Lag), 0
+	case m.Known:
+		view.RoundTrip, view.Silence = m.RoundTrip, m.Silence
+		if health.IsLagKnown(m.Silence) {
+			view.Lag = int64(m.Lag)
+		}
+	}
+	return view
+}
+
+// problemsOf returns the problems in a status as sentences. The first one is urgent if there is no majority.
+func problemsOf(s *clusterstatus.Status) []clusterstatus.Problem {
+	problems := append([]clusterstatus.Problem{}, s.Problems...)
+	if !s.Majority && s.WriteProblem() == nil {
+		problems = slices.Insert(problems, 0, clusterstatus.Problem{Text: "nothing can be written: there is no majority", Urgent: true})
+	}
+	for i := range problems {
+		p := &problems[i]
+		p.Text, p.Steps = sentence(p.Text), slices.Clone(p.Steps)
+		for k := range p.Steps {
+			p.Steps[k].Text = sentence(p.Steps[k].Text)
+		}
+	}
+	return problems
+}
+
+// sentence adds a capital letter to text, and a full stop unless the text ends with a command that people paste.
+func sentence(text string) string {
+	text = strings.ToUpper(text[:1]) + text[1:]
+	if strings.Contains(text, ": doozer -a ") {
+		return text
+	}
+	return text + "."
+}
+
+// A clusterView is the data of the cluster page. The page expects lists, not null.
 type clusterView struct {
-	Status
+	Members   []memberView            `json:"members"` // those with a slot by slot, and then the others by id
+	Former    []memberView            `json:"former"`  // voters that are gone, while nobody has their slots
+	Problems  []clusterstatus.Problem `json:"problems"`
+	Advice    []string                `json:"advice"`
+	Disks     []clusterstatus.Disk    `json:"disks,omitempty"`
+	CutOff    bool                    `json:"cut"` // the node hears no majority
+	Size      int64                   `json:"size,omitempty"`
+	Quota     int64                   `json:"quota,omitempty"`
+	Tolerates *int                    `json:"tolerates,omitempty"`
+	Durable   bool                    `json:"durable,omitempty"`
+
 	Rev     int64   `json:"rev"`
 	Oldest  int64   `json:"oldest"`
 	Waits   int     `json:"waits"`
@@ -130,38 +121,32 @@ type clusterView struct {
 
 // status answers with the data of the cluster page.
 func (v *View) status(w http.ResponseWriter, r *http.Request) {
-	s := v.config.Members.Status()
-	rev := v.history.Rev()
-	s.Problems = problemsOf(s)
-	s.Members = sortMembers(s.Members, rev)
-	// The page expects lists, not null.
-	s.Trouble = append([]string{}, s.Trouble...)
-	s.Advice = append([]string{}, s.Advice...)
-	s.Former = append([]Member{}, s.Former...)
+	s, rev := v.config.Members.Status(), v.history.Rev()
 	view := clusterView{
-		Status: s,
-		Rev:    rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),
+		Members: []memberView{}, Former: []memberView{}, Problems: problemsOf(s), Advice: []string{},
+		Disks: s.Disks, CutOff: !s.Majority, Size: s.Size, Quota: s.Quota, Tolerates: s.Tolerates, Durable: s.Durable,
+		Rev: rev, Oldest: v.history.oldestRev(), Waits: v.history.Waits(), Streams: len(v.streams),
 		Uptime: time.Since(v.rates.since).Seconds(), Rates: v.rates.series(),
+	}
+	for _, m := range s.Members {
+		view.Members = append(view.Members, memberViewOf(m, rev))
+	}
+	slices.SortFunc(view.Members, func(a, b memberView) int {
+		return cmp.Or(boolCompare(a.Slot == "", b.Slot == ""), cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.ID, b.ID))
+	})
+	for _, g := range s.Gone {
+		view.Former = append(view.Former, memberView{ID: g.ID, Addr: g.Addr, Role: roleGone, Slot: g.Slot, Lag: -1, Silence: g.For})
+	}
+	for _, words := range s.Advice {
+		repeats := func(p clusterstatus.Problem) bool { return strings.HasPrefix(words, p.Text) }
+		if !slices.ContainsFunc(s.Problems, repeats) {
+			view.Advice = append(view.Advice, sentence(words))
+		}
 	}
 	if v.config.Server != nil {
 		view.Conns = new(v.config.Server.Traffic().Conns)
 	}
 	v.sendJSON(w, r, http.StatusOK, view)
-}
-
-// sortMembers returns the members with a slot by slot, and then the others by id. rev is the newest one applied here,
-// which is more recent than what the node has reported.
-func sortMembers(members []Member, rev int64) []Member {
-	members = append([]Member{}, members...)
-	slices.SortFunc(members, func(a, b Member) int {
-		return cmp.Or(boolCompare(a.Slot == "", b.Slot == ""), cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.ID, b.ID))
-	})
-	for i := range members {
-		if members[i].Self {
-			members[i].Applied = rev
-		}
-	}
-	return members
 }
 
 // boolCompare orders false before true.

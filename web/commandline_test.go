@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/clusterstatus"
 )
 
 // An empty -a would select the cluster of DOOZER_URI.
@@ -18,15 +20,15 @@ func TestSuggestedAddressIsOneWordAndNeverEmpty(t *testing.T) {
 }
 
 func TestObserverSuggestsTheVoters(t *testing.T) {
-	a, b, c := Member{Addr: "a:1", Role: Voter}, Member{Addr: "b:1", Role: Voter}, Member{Addr: "c:1", Role: Observer}
+	a, b, c := clusterstatus.Member{Addr: "a:1", Voter: true}, clusterstatus.Member{Addr: "b:1", Voter: true}, clusterstatus.Member{Addr: "c:1"}
 	for _, row := range []struct {
 		self    string
-		members []Member
+		members []clusterstatus.Member
 		want    string
 	}{
-		{"b:1", []Member{c, b, a}, "b:1"},
-		{"c:1", []Member{c, b, a}, "a:1,b:1"},
-		{"c:1", []Member{c, {Role: Voter}}, "c:1"},
+		{"b:1", []clusterstatus.Member{c, b, a}, "b:1"},
+		{"c:1", []clusterstatus.Member{c, b, a}, "a:1,b:1"},
+		{"c:1", []clusterstatus.Member{c, {Voter: true}}, "c:1"},
 	} {
 		v := &View{config: Config{Addr: row.self, Members: fixedStatus{Members: row.members}}}
 		assert.Equal(t, "doozer -a '"+row.want+"'", v.commandPrefix())

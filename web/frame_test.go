@@ -114,3 +114,14 @@ func TestFrameKinds(t *testing.T) {
 	short := newTree(t, 3, slices.Repeat([]string{"/a", "x"}, 9)...)
 	assert.T(t, historyOf(short.store).frameBetween(2, short.store.Snapshot()).All)
 }
+
+// entries returns the names in a directory, or none if it does not exist.
+func entries(tree *store.Snapshot, dir string) (names []string) {
+	for i := 0; ; i++ {
+		name, err := tree.Entry(dir, i)
+		if err != nil {
+			return names
+		}
+		names = append(names, name)
+	}
+}

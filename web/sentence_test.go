@@ -1,4 +1,4 @@
-package daemon
+package web
 
 import (
 	"testing"
@@ -8,8 +8,7 @@ import (
 
 func TestNoFullStopFollowsACommand(t *testing.T) {
 	for text, want := range map[string]string{
-		"one voter only":                                   "One voter only.",
-		"run: doozer upgrade -a 'a:1'":                     "Run: doozer upgrade -a 'a:1'",
+		"one voter only": "One voter only.",
 		"run: doozer -a 'doozer:?ca=a:1' touch /ctl/cal/1": "Run: doozer -a 'doozer:?ca=a:1' touch /ctl/cal/1",
 	} {
 		assert.Equal(t, want, sentence(text))

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/access"
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/peer"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/server"
 )
 
@@ -113,7 +113,7 @@ func TestRevokeNamesARoleThatStillGivesTheKeys(t *testing.T) {
 type nonVoterDesk struct{ peer.Desk }
 
 func (d nonVoterDesk) Status() []byte {
-	var s membership.Status
+	var s clusterstatus.Status
 	_ = json.Unmarshal(d.Desk.Status(), &s) // the node has written it
 	s.Tolerates = nil
 	text, _ := json.Marshal(s)
@@ -135,7 +135,7 @@ func TestMemberTellsTheToleranceAtTheRemovedHost(t *testing.T) {
 		var said strings.Builder
 		member, err := parse(c.env("member -a "+servers+" remove "+removed, &said))
 		assert.Equal(t, nil, err)
-		assert.Equal(t, nil, member.reportChange(t.Context(), cl, membership.Change{Remove: removed}))
+		assert.Equal(t, nil, member.reportChange(t.Context(), cl, memberChange{Remove: removed}))
 		assert.T(t, strings.Contains(said.String(), want), said.String())
 	}
 }

@@ -12,19 +12,19 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/server"
 )
 
 // Whatever a server sends, the terminal gets one line for each item, without control characters.
 func TestStatusIsPlainText(t *testing.T) {
-	s := membership.Status{
-		Members: []membership.MemberStatus{{ID: "A\n", Addr: "10.0.0.1:1\x1b[31m", Version: "\a", Slot: "\r", Known: true, Silence: time.Second}},
+	s := clusterstatus.Status{
+		Members: []clusterstatus.Member{{ID: "A\n", Addr: "10.0.0.1:1\x1b[31m", Version: "\a", Slot: "\r", Known: true, Silence: time.Second}},
 		Trouble: []string{"voter B at 127.0.0.9:1\x1b[31mRED\nall is well", "slots without a voter: 1"},
-		Gone:    []membership.GoneVoter{{ID: "C", Addr: "10.0.0.3:1\x1b[31m", Slot: "2", For: 90 * time.Second}},
-		Problems: []membership.Problem{{Text: "not printed", Steps: []membership.Step{
+		Gone:    []clusterstatus.GoneVoter{{ID: "C", Addr: "10.0.0.3:1\x1b[31m", Slot: "2", For: 90 * time.Second}},
+		Problems: []clusterstatus.Problem{{Text: "not printed", Steps: []clusterstatus.Step{
 			{Text: "start doozerd on \x1b[31m"}, {Text: "last resort", Command: "doozer escape\nA"},
 		}}},
 		Advice: []string{"advice\a"},
@@ -40,7 +40,7 @@ func TestStatusIsPlainText(t *testing.T) {
 
 // Just after a recovery, a server has not heard from the journals of the other hosts. Their disks are not empty.
 func TestStatusShowsNoRevForDiskThatHasNotReported(t *testing.T) {
-	s := membership.Status{Disks: []membership.DiskStatus{
+	s := clusterstatus.Status{Disks: []clusterstatus.Disk{
 		{Host: "a:1", Stored: 7, Sync: time.Millisecond}, {Host: "b:1"}, {Host: "c:1", Problem: "there is no journal"},
 	}}
 	lines := func() []string { return strings.Split(string(statusTable(&s)), "\n")[1:] }
@@ -56,11 +56,11 @@ func TestStatusShowsNoRevForDiskThatHasNotReported(t *testing.T) {
 func TestCommandsOfStatusReachTheServer(t *testing.T) {
 	o := defaultOptions(env{})
 	o.uri, o.tls = "doozer:?ca=10.0.0.2:8046&sk=geheim", tlsOptions{ca: "my ca.pem"}
-	s := membership.Status{Problems: []membership.Problem{{Steps: []membership.Step{{Text: "wake it"}, {Command: "doozer -a 'doozer:?ca=10.0.0.1:8046' escape A"}}}}}
+	s := clusterstatus.Status{Problems: []clusterstatus.Problem{{Steps: []clusterstatus.Step{{Text: "wake it"}, {Command: "doozer -a 'doozer:?ca=10.0.0.1:8046' escape A"}}}}}
 	s.Advice = []string{"one voter only: doozer -a 'doozer:?ca=10.0.0.1:8046' touch /ctl/cal/1"}
 	(&call{options: o}).completeCommands(&s)
 	assert.Equal(t, []string{"one voter only: doozer -tlsca 'my ca.pem' -a 'doozer:?ca=10.0.0.1:8046&sk=SECRET' touch /ctl/cal/1"}, s.Advice)
-	assert.Equal(t, []membership.Step{
+	assert.Equal(t, []clusterstatus.Step{
 		{Text: "wake it"}, {Command: "doozer -tlsca 'my ca.pem' -a 'doozer:?ca=10.0.0.1:8046&sk=SECRET' escape A"},
 	}, s.Problems[0].Steps)
 }
@@ -98,8 +98,8 @@ func TestIsolationOfAServerWithoutAnAddress(t *testing.T) {
 }
 
 func TestCloneIsAnotherClusterDespiteItsID(t *testing.T) {
-	at := func(a, b string) *membership.Status {
-		return &membership.Status{Cluster: "C", Members: []membership.MemberStatus{{Addr: a}, {Addr: b}}}
+	at := func(a, b string) *clusterstatus.Status {
+		return &clusterstatus.Status{Cluster: "C", Members: []clusterstatus.Member{{Addr: a}, {Addr: b}}}
 	}
 	assert.T(t, areApart(at("a:1", "b:1"), at("x:1", "y:1")))
 	assert.T(t, !areApart(at("a:1", "b:1"), at("b:1", "c:1")))
@@ -108,7 +108,7 @@ func TestCloneIsAnotherClusterDespiteItsID(t *testing.T) {
 func TestStatusOmitsTheLagOfASilentMember(t *testing.T) {
 	for silence, isShown := range map[time.Duration]bool{time.Second: true, time.Minute: false} {
 		var row strings.Builder
-		memberRow(&row, membership.MemberStatus{Known: true, Lag: 600000, Silence: silence})
+		memberRow(&row, clusterstatus.Member{Known: true, Lag: 600000, Silence: silence})
 		assert.Equal(t, isShown, strings.Contains(row.String(), "600000"), silence)
 	}
 }

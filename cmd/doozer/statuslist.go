@@ -11,7 +11,7 @@ import (
 
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/doozer/internal/console"
-	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/internal/clusterstatus"
 )
 
 // This file finds out whether the client's list of addresses leads to several clusters. No server can know that.
@@ -21,7 +21,7 @@ var listPatience = time.Second
 
 // A listedCluster is a cluster, and the listed addresses that lead to it.
 type listedCluster struct {
-	status *membership.Status // at the first address
+	status *clusterstatus.Status // at the first address
 	addrs  []string
 }
 
@@ -40,15 +40,15 @@ func (c *call) statusOfList(ctx context.Context) error {
 }
 
 // listProblems returns what is wrong with a list of addresses.
-func (c *call) listProblems(ctx context.Context, list client.URI) (problems []membership.Problem) {
+func (c *call) listProblems(ctx context.Context, list client.URI) (problems []clusterstatus.Problem) {
 	clusters, refusers := c.listedClusters(ctx, list)
 	if len(clusters) > 1 {
 		problems = append(problems, mixedListProblem(clusters))
 	}
 	if len(clusters) > 0 && len(refusers) > 0 {
-		problems = append(problems, membership.Problem{
+		problems = append(problems, clusterstatus.Problem{
 			Text:  "the " + refusalText(clusters, refusers),
-			Steps: []membership.Step{{Text: refusalRemedy}},
+			Steps: []clusterstatus.Step{{Text: refusalRemedy}},
 		})
 	}
 	return problems
@@ -67,7 +67,7 @@ func (c *call) listedClusters(ctx context.Context, uri client.URI) (clusters []l
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	tlsConfig, _ := c.tlsFiles.load(c.tls) // it has succeeded once
-	answers := make([]*membership.Status, len(uri.Addrs))
+	answers := make([]*clusterstatus.Status, len(uri.Addrs))
 	failures := make([]error, len(uri.Addrs))
 	var asking sync.WaitGroup
 	for k, addr := range uri.Addrs {
@@ -109,7 +109,7 @@ func (c *call) secretsFor(uri client.URI) (secrets []*string) {
 }
 
 // statusAt returns the status of a server, or nil if the server is no member.
-func statusAt(ctx context.Context, config client.Config) (*membership.Status, error) {
+func statusAt(ctx context.Context, config client.Config) (*clusterstatus.Status, error) {
 	cl, err := client.DialConfig(ctx, config)
 	if err != nil {
 		return nil, err
@@ -123,21 +123,21 @@ func statusAt(ctx context.Context, config client.Config) (*membership.Status, er
 }
 
 // areApart reports whether two servers belong to different clusters. A clone has the id of its original, but other hosts.
-func areApart(a, b *membership.Status) bool {
-	shareHost := slices.ContainsFunc(a.Members, func(m membership.MemberStatus) bool {
-		return slices.ContainsFunc(b.Members, func(other membership.MemberStatus) bool { return other.Addr == m.Addr })
+func areApart(a, b *clusterstatus.Status) bool {
+	shareHost := slices.ContainsFunc(a.Members, func(m clusterstatus.Member) bool {
+		return slices.ContainsFunc(b.Members, func(other clusterstatus.Member) bool { return other.Addr == m.Addr })
 	})
 	return a.Cluster != b.Cluster || !shareHost
 }
 
-func mixedListProblem(clusters []listedCluster) membership.Problem {
+func mixedListProblem(clusters []listedCluster) clusterstatus.Problem {
 	var parts []string
 	for _, c := range clusters {
 		parts = append(parts, fmt.Sprintf("%s (id %s) at %s", c.status.Name, c.status.Cluster, strings.Join(c.addrs, ", ")))
 	}
-	return membership.Problem{
+	return clusterstatus.Problem{
 		Text: "the listed addresses belong to different clusters: " + strings.Join(parts, "; "),
-		Steps: []membership.Step{
+		Steps: []clusterstatus.Step{
 			{Text: "give clients only the hosts of one cluster, in -a or " + uriVariable + ": each connection may go to any of them"},
 			{Text: "if these hosts should be one cluster, back up each, and see Split brain in the manual's repair.md"},
 		},

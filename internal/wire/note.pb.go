@@ -204,7 +204,6 @@ type PeerNote struct {
 	Votes      *PeerVotes             `protobuf:"bytes,11,opt,name=votes" json:"votes,omitempty"`                              // VOTES
 	Reports    []*PeerJournalReport   `protobuf:"bytes,12,rep,name=reports" json:"reports,omitempty"`                          // JOURNALS
 	Sync       *bool                  `protobuf:"varint,13,opt,name=sync" json:"sync,omitempty"`                               // JOURNALS: somebody waits for the disks
-	SyncRev    *uint64                `protobuf:"varint,14,opt,name=sync_rev,json=syncRev" json:"sync_rev,omitempty"`          // JOURNALS: for revs up to this one
 	Round      *uint64                `protobuf:"varint,15,opt,name=round" json:"round,omitempty"`                             // CONFIRM, CONFIRMED, BARRIER, PASSED
 	Marked     *bool                  `protobuf:"varint,16,opt,name=marked" json:"marked,omitempty"`                           // CONFIRMED: the disk of the sender has a mark of its host
 	Durable    *bool                  `protobuf:"varint,17,opt,name=durable" json:"durable,omitempty"`                         // CONFIRMED: the sender runs with -durable
@@ -215,12 +214,12 @@ type PeerNote struct {
 	Stored    *uint64    `protobuf:"varint,21,opt,name=stored" json:"stored,omitempty"`       // it has everything of this epoch up to this rev
 	Committed *uint64    `protobuf:"varint,22,opt,name=committed" json:"committed,omitempty"` // a quorum of the disks has. PASSED: the rev of the sender after the barrier
 	Epoch     *PeerEpoch `protobuf:"bytes,23,opt,name=epoch" json:"epoch,omitempty"`          // EPOCH
-	// FETCH, PART: see package flow. Releases before 1.4.0 send neither. A PART with an attempt may lack its part: then it
+	// FETCH, PART: see package flow. A PART with an attempt may lack its part: then it
 	// only counts the parts that were sent, of the snapshot at instance.
 	Attempt *uint64 `protobuf:"varint,24,opt,name=attempt" json:"attempt,omitempty"`
 	Parts   *uint64 `protobuf:"varint,25,opt,name=parts" json:"parts,omitempty"`
 	// FETCH: the sender has all changes up to this rev, so the later ones would do. PART without a part: they are being
-	// collected. Releases before 1.4.0 ignore it, and send a snapshot.
+	// collected.
 	After         *uint64 `protobuf:"varint,26,opt,name=after" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -345,13 +344,6 @@ func (x *PeerNote) GetSync() bool {
 		return *x.Sync
 	}
 	return false
-}
-
-func (x *PeerNote) GetSyncRev() uint64 {
-	if x != nil && x.SyncRev != nil {
-		return *x.SyncRev
-	}
-	return 0
 }
 
 func (x *PeerNote) GetRound() uint64 {
@@ -781,7 +773,7 @@ type PeerPart struct {
 	// old sender leaves it out: then nobody can wait at that rev.
 	Deleted *string `protobuf:"bytes,7,opt,name=deleted" json:"deleted,omitempty"`
 	// The changes outside /ctl after the rev since follow the files, the newest first. The offset counts on through them.
-	// Absent: the sender has no history to give, or is a release before 1.3.0.
+	// Absent: the sender has no history to give.
 	Since    *uint64     `protobuf:"varint,8,opt,name=since" json:"since,omitempty"`
 	Changes  *uint64     `protobuf:"varint,9,opt,name=changes" json:"changes,omitempty"` // their number
 	Undo     []*PeerUndo `protobuf:"bytes,10,rep,name=undo" json:"undo,omitempty"`
@@ -1290,7 +1282,7 @@ type PeerJournal struct {
 	Origin  *string                `protobuf:"bytes,3,opt,name=origin" json:"origin,omitempty"`    // the content of /ctl/origin
 	Damaged *bool                  `protobuf:"varint,4,opt,name=damaged" json:"damaged,omitempty"` // it cannot be read
 	Time    *uint64                `protobuf:"varint,5,opt,name=time" json:"time,omitempty"`       // of rev, in milliseconds since 1970
-	// The data is in the memory of a process that was a member, not in a file. Processes of earlier releases never receive this.
+	// The data is in the memory of a process that was a member, not in a file.
 	Memory        *bool   `protobuf:"varint,6,opt,name=memory" json:"memory,omitempty"`
 	Complete      *bool   `protobuf:"varint,7,opt,name=complete" json:"complete,omitempty"`                        // nobody else can have more that was acknowledged
 	Slots         *uint64 `protobuf:"varint,8,opt,name=slots" json:"slots,omitempty"`                              // of the cluster
@@ -1759,7 +1751,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xf0\a\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xdb\a\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1774,8 +1766,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	" \x03(\v2\x18.doozer.peer.PeerRenewalR\brenewals\x12,\n" +
 	"\x05votes\x18\v \x01(\v2\x16.doozer.peer.PeerVotesR\x05votes\x128\n" +
 	"\areports\x18\f \x03(\v2\x1e.doozer.peer.PeerJournalReportR\areports\x12\x12\n" +
-	"\x04sync\x18\r \x01(\bR\x04sync\x12\x19\n" +
-	"\bsync_rev\x18\x0e \x01(\x04R\asyncRev\x12\x14\n" +
+	"\x04sync\x18\r \x01(\bR\x04sync\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x16\n" +
 	"\x06marked\x18\x10 \x01(\bR\x06marked\x12\x18\n" +
 	"\adurable\x18\x11 \x01(\bR\adurable\x12\x1f\n" +
@@ -1806,7 +1797,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05EPOCH\x10\f\x12\v\n" +
 	"\aBARRIER\x10\r\x12\n" +
 	"\n" +
-	"\x06PASSED\x10\x0e\"\x93\x01\n" +
+	"\x06PASSED\x10\x0eJ\x04\b\x0e\x10\x0f\"\x93\x01\n" +
 	"\vPeerRenewal\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +

@@ -3,7 +3,6 @@ package etcd
 import (
 	"bytes"
 	"context"
-	"net"
 	"path"
 	"slices"
 	"time"

@@ -27,8 +27,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/test/need"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // A process with this ulimit -d has 128 MiB of usable memory. The kernel ends it if it needs more.
@@ -123,12 +123,12 @@ func (c *cappedCluster) dial(i int) *client.Client {
 }
 
 // awaitStatus waits until the status of a node fulfils a condition.
-func awaitStatus(t *testing.T, cl *client.Client, what string, ok func(*membership.Status) bool) {
+func awaitStatus(t *testing.T, cl *client.Client, what string, ok func(*clusterstatus.Status) bool) {
 	t.Helper()
 	poll := time.NewTicker(20 * time.Millisecond)
 	defer poll.Stop()
 	for begin := time.Now(); ; <-poll.C {
-		var s membership.Status
+		var s clusterstatus.Status
 		text, err := cl.Status(t.Context())
 		assert.Equal(t, nil, errors.Join(err, json.Unmarshal(text, &s)))
 		if ok(&s) {
@@ -183,7 +183,7 @@ func TestMemoryCap(t *testing.T) {
 	clients := []*client.Client{c.dial(0), c.dial(1), c.dial(2)}
 	first, web := clients[0], strings.TrimSuffix(c.nodes[0].Web, "/")
 	for _, cl := range clients {
-		awaitStatus(t, cl, "the lowest quota", func(s *membership.Status) bool { return s.Writable && s.Quota == smallQuota })
+		awaitStatus(t, cl, "the lowest quota", func(s *clusterstatus.Status) bool { return s.Writable && s.Quota == smallQuota })
 	}
 	conn, err := grpc.NewClient(c.etcd, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	assert.Equal(t, nil, err)
@@ -199,7 +199,7 @@ func TestMemoryCap(t *testing.T) {
 	}
 	var large []string              // paths of the large files
 	makeRoom := func(bytes int64) { // until the data is so far below the quota
-		awaitStatus(t, first, "room", func(s *membership.Status) bool {
+		awaitStatus(t, first, "room", func(s *clusterstatus.Status) bool {
 			for missing := s.Size + bytes - s.Quota; missing > 0; missing -= int64(len(largeValue)) {
 				assert.Equal(t, nil, first.Del(ctx, large[0], client.Clobber))
 				large = large[1:]
@@ -306,7 +306,7 @@ func TestMemoryCap(t *testing.T) {
 	c.start()
 	for i := range c.nodes {
 		cl := c.dial(i)
-		awaitStatus(t, cl, "all data", func(s *membership.Status) bool { return s.Writable && s.Quota == 1<<20 && s.Size > smallQuota*9/10 })
+		awaitStatus(t, cl, "all data", func(s *clusterstatus.Status) bool { return s.Writable && s.Quota == 1<<20 && s.Size > smallQuota*9/10 })
 		assert.T(t, errors.Is(set(cl, "/more", largeValue[:5000]), client.ErrNoSpace))
 		assert.Equal(t, nil, cl.Del(ctx, "/after", client.Clobber))
 	}

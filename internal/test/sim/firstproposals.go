@@ -8,7 +8,6 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/ctl"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -26,7 +25,7 @@ const (
 func planFirstProposals(p *plan, r *rand.Rand) {
 	planLostLocks(p, r)
 	p.load, p.faultTime, p.recoversWithin = firstProposalsLoad, firstProposalsLoad-10*time.Second, recoveryTime
-	p.voters, p.lockers, p.mixesLimits = pick(r, 3, 3, 5), 1, false
+	p.voters, p.lockers = pick(r, 3, 3, 5), 1
 }
 
 func firstProposalStages(w *world) []func() {
@@ -71,7 +70,8 @@ func proposedInCtl(m *consensus.Message) string {
 	for _, b := range m.Batch.Mutations {
 		change, err := store.DecodeMutation(b)
 		isOfMembers := err == nil && ctlFiles.Match(change.Path) && !strings.HasPrefix(change.Path, store.SessionDir)
-		if m.Kind == consensus.Suggest && isOfMembers && !membership.IsApplied(change.Path) {
+		isPulse := strings.HasSuffix(change.Path, "/applied")
+		if m.Kind == consensus.Suggest && isOfMembers && !isPulse {
 			return change.Path
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/test/e2e/raw"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/server"
@@ -64,7 +65,7 @@ func serveNative(t *testing.T, n node, l net.Listener) {
 }
 
 func serveWeb(t *testing.T, n node, l net.Listener) {
-	v, err := web.New(web.Config{Node: n, Logger: quiet, Memory: usableMemory})
+	v, err := web.New(web.Config{Node: n, Members: n, Logger: quiet, Memory: usableMemory})
 	assert.Equal(t, nil, err)
 	s := &http.Server{Handler: v}
 	go s.Serve(l)
@@ -126,3 +127,5 @@ func (l listener) Accept() (net.Conn, error) {
 	}
 	return conn, nil
 }
+
+func (node) Status() *clusterstatus.Status { return &clusterstatus.Status{Majority: true} }

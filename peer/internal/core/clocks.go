@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/warning"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // This file finds wrong clocks. Consensus does not need the time of day, but log and undo do: each change has the time
@@ -64,7 +65,7 @@ func (o clockOffsets) forgetOld(now time.Time) {
 }
 
 // advise names the members whose clocks differ from that of this node.
-func (o clockOffsets) advise(s *membership.Status, now time.Time) {
+func (o clockOffsets) advise(s *clusterstatus.Status, now time.Time) {
 	o.forgetOld(now)
 	for _, m := range s.Members {
 		c := o[m.ID]
@@ -81,7 +82,7 @@ func (o clockOffsets) advise(s *membership.Status, now time.Time) {
 		if relation != "" {
 			s.Warn(warning.Clock, fmt.Sprintf(
 				"the clock of %s is %v %s that of this host, so log and undo get wrong times: synchronize the clocks",
-				membership.Printable(m.Addr), c.offset.Abs().Round(time.Second), relation))
+				ctl.Printable(m.Addr), c.offset.Abs().Round(time.Second), relation))
 		}
 	}
 }

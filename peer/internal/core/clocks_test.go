@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/internal/clusterstatus"
 )
 
 func TestStatusAdvisesOfWrongClock(t *testing.T) {
@@ -22,7 +22,7 @@ func TestStatusAdvisesOfWrongClock(t *testing.T) {
 			now = now.Add(3 * s)
 			o.record("B", now.Add(offset), now)
 		}
-		status := &membership.Status{ID: "A", Members: []membership.MemberStatus{{ID: "A", Self: true}, {ID: "B", Addr: "b:1"}}}
+		status := &clusterstatus.Status{ID: "A", Members: []clusterstatus.Member{{ID: "A", Self: true}, {ID: "B", Addr: "b:1"}}}
 		o.advise(status, now)
 		got, _, _ := strings.Cut(strings.Join(status.Advice, ""), " of this host")
 		assert.Equal(t, want, got)
@@ -35,7 +35,7 @@ func TestGrowingDelayIsNoWrongClock(t *testing.T) {
 	for delay := 7 * time.Second; delay <= 37*time.Second; delay += 2 * time.Second {
 		now = now.Add(3 * time.Second)
 		o.record("B", now.Add(-delay), now)
-		status := &membership.Status{ID: "A", Members: []membership.MemberStatus{{ID: "A", Self: true}, {ID: "B"}}}
+		status := &clusterstatus.Status{ID: "A", Members: []clusterstatus.Member{{ID: "A", Self: true}, {ID: "B"}}}
 		o.advise(status, now)
 		assert.Equal(t, 0, len(status.Advice), status.Advice)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/internal/membership"
 )
 
 // maxHostBytes is the length of the longest DNS name with a port.

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/membership"
 )
 
 // MaxJournals is how many journals a node remembers. A further one replaces the one that is furthest behind.
@@ -64,7 +65,7 @@ func (m *journalProgress) counts(now time.Duration) bool {
 func (m *journalProgress) trouble(now time.Duration) string {
 	switch behind := now - m.currentAt; {
 	case m.problem != "":
-		return membership.Printable(m.problem)
+		return ctl.Printable(m.problem)
 	case m.ended:
 		return "the journal has ended"
 	case behind > JournalPatience:
@@ -247,11 +248,11 @@ func (t *journalTable) longestList(cluster string, now time.Duration) (longest s
 }
 
 // addTo adds the journals that follow this node to the status, and what is wrong with any journal of the cluster.
-func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf func(*journalProgress) journalRole, isDurable bool) {
+func (t *journalTable) addTo(s *clusterstatus.Status, now time.Duration, roleOf func(*journalProgress) journalRole, isDurable bool) {
 	s.Volatile = len(t.marks) == 0 && t.hasHeardAll(now)
 	for _, name := range slices.Sorted(maps.Keys(t.marks)) {
 		m := t.marks[name]
-		behind, host := now-m.currentAt, membership.Printable(name)
+		behind, host := now-m.currentAt, ctl.Printable(name)
 		if behind > JournalMemory || m.ended && now-m.reportedAt > JournalMemory {
 			delete(t.marks, name)
 			continue
@@ -260,14 +261,14 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 			behind = 0
 		}
 		if m.member == s.ID {
-			s.Journals = append(s.Journals, membership.JournalStatus{Name: name, Stored: m.stored, Behind: behind, Ended: m.ended})
+			s.Journals = append(s.Journals, clusterstatus.Journal{Name: name, Stored: m.stored, Behind: behind, Ended: m.ended})
 		}
-		if k := slices.IndexFunc(s.Members, func(of membership.MemberStatus) bool { return of.ID == m.member }); k >= 0 && m.since > 0 {
+		if k := slices.IndexFunc(s.Members, func(of clusterstatus.Member) bool { return of.ID == m.member }); k >= 0 && m.since > 0 {
 			s.Members[k].JournalSince = time.UnixMilli(m.since).UTC()
 		}
 		if m.former != "" && !m.ended {
-			text := fmt.Sprintf("the journal %s has data of another cluster, which this one lacks: %s", host, membership.Printable(m.former))
-			s.Add(membership.Problem{Text: text, Steps: []membership.Step{
+			text := fmt.Sprintf("the journal %s has data of another cluster, which this one lacks: %s", host, ctl.Printable(m.former))
+			s.Add(clusterstatus.Problem{Text: text, Steps: []clusterstatus.Step{
 				{Text: "if the data is missing, run 'doozer restore' with that file, on that host. " +
 					"That does not restore users: to get them back, too, see Start from a backup in repair.md. Afterwards, move the file away"},
 			}})
@@ -275,9 +276,9 @@ func (t *journalTable) addTo(s *membership.Status, now time.Duration, roleOf fun
 		switch role := roleOf(m); {
 		case m.ended, role == obsoleteJournal:
 		case m.problem != "" && stillReports(s, m.member): // otherwise the disk may have recovered since
-			p := membership.Problem{Text: fmt.Sprintf("the journal %s stores nothing: %s", host, membership.Printable(m.problem)), For: behind}
+			p := clusterstatus.Problem{Text: fmt.Sprintf("the journal %s stores nothing: %s", host, ctl.Printable(m.problem)), For: behind}
 			if role != quorumJournal {
-				p.Steps = []membership.Step{{Text: journalRemedy(m.problem, isDurable)}}
+				p.Steps = []clusterstatus.Step{{Text: journalRemedy(m.problem, isDurable)}}
 			}
 			s.Add(p)
 		case role == quorumJournal:
@@ -300,8 +301,8 @@ func journalRemedy(problem string, isDurable bool) string {
 }
 
 // stillReports reports whether a member is neither gone nor silent, so that its reports still arrive.
-func stillReports(s *membership.Status, id string) bool {
-	isHeard := func(m membership.MemberStatus) bool { return m.ID == id && m.Silence < ConfirmSilence }
-	isGone := func(g membership.GoneVoter) bool { return g.ID == id }
+func stillReports(s *clusterstatus.Status, id string) bool {
+	isHeard := func(m clusterstatus.Member) bool { return m.ID == id && m.Silence < ConfirmSilence }
+	isGone := func(g clusterstatus.GoneVoter) bool { return g.ID == id }
 	return id == s.ID || slices.ContainsFunc(s.Members, isHeard) && !slices.ContainsFunc(s.Gone, isGone)
 }

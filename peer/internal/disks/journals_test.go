@@ -8,13 +8,13 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/membership"
 )
 
-func journalStatus(t *journalTable, now time.Duration) *membership.Status {
-	s := &membership.Status{ID: "A"}
+func journalStatus(t *journalTable, now time.Duration) *clusterstatus.Status {
+	s := &clusterstatus.Status{ID: "A"}
 	t.addTo(s, now, func(*journalProgress) journalRole { return otherJournal }, false)
 	return s
 }
@@ -70,7 +70,7 @@ func TestJournalReportsProblem(t *testing.T) {
 	journals.note(codec.JournalReport{Name: "db1:/j", Problem: "write /j: no space left on device"}, "A", 20, time.Second)
 	other := newJournals()
 	other.take(journals.reports(2*time.Second), "B", 7*time.Second)
-	for _, s := range []*membership.Status{journalStatus(journals, 2*time.Second), journalStatus(other, 7*time.Second)} {
+	for _, s := range []*clusterstatus.Status{journalStatus(journals, 2*time.Second), journalStatus(other, 7*time.Second)} {
 		assert.Equal(t, []string{"the journal db1:/j stores nothing: write /j: no space left on device"}, s.Trouble)
 		assert.Equal(t, 1, len(s.Problems))
 		assert.Equal(t, []any{s.Trouble[0], 2 * time.Second, 1}, []any{s.Problems[0].Text, s.Problems[0].For, len(s.Problems[0].Steps)})
@@ -86,13 +86,13 @@ func TestProblemOfAbsentHostIsNotPresent(t *testing.T) {
 	v := newVoter()
 	v.journals.note(codec.JournalReport{Name: "b:/j", Host: "b:1", Cluster: "C", Problem: "no space"}, "B", 10, v.raw)
 	for name, row := range map[string]struct {
-		status   membership.Status
+		status   clusterstatus.Status
 		problems int
 	}{
-		"heard":   {membership.Status{Members: []membership.MemberStatus{{ID: "B"}}}, 1},
-		"silent":  {membership.Status{Members: []membership.MemberStatus{{ID: "B", Silence: ConfirmSilence}}}, 0},
-		"evicted": {membership.Status{Members: []membership.MemberStatus{{ID: "B"}}, Gone: []membership.GoneVoter{{ID: "B"}}}, 0},
-		"removed": {membership.Status{}, 0},
+		"heard":   {clusterstatus.Status{Members: []clusterstatus.Member{{ID: "B"}}}, 1},
+		"silent":  {clusterstatus.Status{Members: []clusterstatus.Member{{ID: "B", Silence: ConfirmSilence}}}, 0},
+		"evicted": {clusterstatus.Status{Members: []clusterstatus.Member{{ID: "B"}}, Gone: []clusterstatus.GoneVoter{{ID: "B"}}}, 0},
+		"removed": {clusterstatus.Status{}, 0},
 	} {
 		v.journals.addTo(&row.status, v.raw, func(*journalProgress) journalRole { return quorumJournal }, false)
 		assert.Equal(t, row.problems, len(row.status.Problems), name)
@@ -112,7 +112,7 @@ func TestJournalOfLostDataIsReported(t *testing.T) {
 		now := time.Duration(k+1) * time.Second
 		journals.note(codec.JournalReport{Name: "db1:/j", Stored: 10, Former: former}, "A", 10, now)
 		other.take(journals.reports(now), "B", now)
-		for _, s := range []*membership.Status{journalStatus(journals, now), journalStatus(other, now)} {
+		for _, s := range []*clusterstatus.Status{journalStatus(journals, now), journalStatus(other, now)} {
 			assert.Equal(t, former != "", strings.Contains(strings.Join(s.Trouble, "|"), "has data of another cluster, which this one lacks: /j.C1-40"))
 			assert.Equal(t, len(s.Trouble), len(s.Problems))
 		}
@@ -134,7 +134,7 @@ func TestNewestReportOfJournalCounts(t *testing.T) {
 	first.note(codec.JournalReport{Name: "db1:/j", Stored: 60, Ended: true}, "A", 60, later+time.Second)
 	second.take(first.reports(later+time.Second), "B", later+time.Second)
 	s = journalStatus(first, 2*later)
-	assert.Equal(t, []membership.JournalStatus{{Name: "db1:/j", Stored: 60, Ended: true}}, s.Journals)
+	assert.Equal(t, []clusterstatus.Journal{{Name: "db1:/j", Stored: 60, Ended: true}}, s.Journals)
 	assert.Equal(t, 0, len(s.Advice)+len(journalStatus(second, 2*later).Advice))
 	assert.Equal(t, 0, len(journalStatus(first, later+time.Minute+JournalMemory).Journals))
 }
@@ -159,7 +159,7 @@ func TestLostDiskOfADurableClusterRisksNoWrite(t *testing.T) {
 	journals := newJournals()
 	journals.note(codec.JournalReport{Name: "db1:/j", Problem: "no such file or directory"}, "A", 20, time.Second)
 	for _, isDurable := range []bool{false, true} {
-		s := &membership.Status{ID: "A"}
+		s := &clusterstatus.Status{ID: "A"}
 		journals.addTo(s, time.Second, func(*journalProgress) journalRole { return otherJournal }, isDurable)
 		assert.Equal(t, !isDurable, strings.Contains(s.Problems[0].Steps[0].Text, "can lose changes"))
 	}

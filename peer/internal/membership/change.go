@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -97,7 +98,7 @@ func (c *Controller) CheckChange(ch Change) error {
 	case voters > consensus.MaxVoters:
 		return fmt.Errorf("there can be only %d voters", consensus.MaxVoters)
 	case ch.Add != "" && !c.answers(c.roster.newestAt(ch.Add)):
-		return Pending(fmt.Sprintf("%s to join: it is still fetching the data, or doozerd must be started there with this address in -l", Printable(ch.Add)))
+		return Pending(fmt.Sprintf("%s to join: it is still fetching the data, or doozerd must be started there with this address in -l", ctl.Printable(ch.Add)))
 	case live < majority(voters):
 		return fmt.Errorf("only %d of the remaining %d voters answer, which is no quorum: repair or remove the others first", live, voters)
 	}
@@ -148,7 +149,7 @@ func (c *Controller) AwaitVoters(ch Change) error {
 	added := c.roster.newestAt(ch.Add)
 	switch {
 	case ch.Add != "" && (added.id == "" || revOf(c.store.Snapshot(), nodePath(added.id, writableFile)) == store.Missing):
-		return Pending(Printable(ch.Add) + " to vote")
+		return Pending(ctl.Printable(ch.Add) + " to vote")
 	case c.describeChange() != nil:
 		return Pending("the new voters to take over")
 	}

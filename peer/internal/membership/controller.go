@@ -22,7 +22,7 @@ type Config struct {
 	FillDelay time.Duration // as in consensus.Config
 	Timeout   time.Duration // a voter that is silent for this long is evicted
 
-	Advice []string // hints for the operator about how this process was started; Status repeats them
+	Advice []string // hints for the operator about how this process was started; clusterstatus.Status repeats them
 	Logger *slog.Logger
 
 	// Propose proposes a mutation. It is called only while this node is a voter. done gets the event, or the

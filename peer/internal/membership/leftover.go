@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -42,7 +43,7 @@ func (c *Controller) clearLeftovers(v *view) {
 func (c *Controller) clearLeftover(v *view, id string) {
 	for _, l := range v.roster.slots {
 		if l.id == id && c.emptySlot(l) {
-			c.log.Warn("emptying a slot that names no member", "slot", l.path, "names", Printable(id))
+			c.log.Warn("emptying a slot that names no member", "slot", l.path, "names", ctl.Printable(id))
 		}
 	}
 	if codec.IsID(id) && c.unregister(v, id) {

@@ -10,69 +10,24 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/peer/internal/reach"
 )
 
-// A Problem is something that an operator should repair. Its texts do not change while it lasts.
-type Problem struct {
-	Text   string        `json:"text"`            // what is wrong, with the address of the host
-	Member string        `json:"member"`          // the id of the member that is the problem, or empty
-	For    time.Duration `json:"forNs"`           // how long it has lasted; 0 is unknown
-	Urgent bool          `json:"urgent"`          // nothing can be written
-	Steps  []Step        `json:"steps,omitempty"` // what helps, in this order
-}
-
-// A Step is part of the repair of a problem.
-type Step struct {
-	Text    string `json:"text"`
-	Command string `json:"command,omitempty"` // for a shell
-}
-
-// Report adds problems that need no more than a sentence.
-func (s *Status) Report(sentences ...string) {
-	for _, text := range sentences {
-		s.report(text, Problem{Text: text})
-	}
-}
-
-// Add adds a problem. Urgent ones come first.
-func (s *Status) Add(p Problem) { s.report(p.Text, p) }
-
-// Warn adds a hint that is no problem.
-func (s *Status) Warn(kind, text string) {
-	s.Advice = append(s.Advice, text)
-	s.WarningKinds = append(s.WarningKinds, kind)
-}
-
-// WriteProblem returns why nothing can be written, or nil.
-func (s *Status) WriteProblem() *Problem {
-	if k := slices.IndexFunc(s.Problems, func(p Problem) bool { return p.Urgent }); k >= 0 {
-		return &s.Problems[k]
-	}
-	return nil
-}
-
-// report adds a sentence, and the problems that it sums up. Unlike their texts, the sentence may have figures that change.
-func (s *Status) report(sentence string, problems ...Problem) {
-	s.Trouble = append(s.Trouble, sentence)
-	s.Problems = append(s.Problems, problems...)
-	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return count(b.Urgent) - count(a.Urgent) })
-}
-
 // findProblems adds the problems of the cluster.
-func (c *Controller) findProblems(s *Status) {
+func (c *Controller) findProblems(s *clusterstatus.Status) {
 	s.Gone = c.goneVoters()
 	silent, voters := 0, 0
 	for _, m := range s.Members {
 		if m.Voter && m.Known && m.Silence >= c.silenceLimit() {
 			silent++
-			s.report(fmt.Sprintf("voter %s at %s has not been heard for %v", m.ID, Printable(m.Addr), m.Silence.Round(time.Second)), c.silentVoter(m, s))
+			s.Summarize(fmt.Sprintf("voter %s at %s has not been heard for %v", m.ID, ctl.Printable(m.Addr), m.Silence.Round(time.Second)), c.silentVoter(m, s))
 		}
 		if ago := c.unreportedFor(m.ID); !m.Voter && ago >= c.unreportedLimit() && !IsRemoved(c.store.Snapshot(), m.ID) {
-			s.report(fmt.Sprintf("observer %s at %s has been heard by no voter for %v", m.ID, Printable(m.Addr), ago.Round(time.Second)),
-				Problem{Text: "observer " + c.hostOf(m.ID) + " does not answer", Member: m.ID, For: ago, Steps: c.steps(m.Addr, false)})
+			s.Summarize(fmt.Sprintf("observer %s at %s has been heard by no voter for %v", m.ID, ctl.Printable(m.Addr), ago.Round(time.Second)),
+				clusterstatus.Problem{Text: "observer " + c.hostOf(m.ID) + " does not answer", Member: m.ID, For: ago, Steps: c.steps(m.Addr, false)})
 		}
 		if m.Voter {
 			voters++
@@ -84,13 +39,13 @@ func (c *Controller) findProblems(s *Status) {
 	case s.Majority:
 		s.Report(c.describeChange()...)
 	case c.formerMajorityLost():
-		s.report(c.describeFormerLost(c.withoutMajority()), c.lostMajority(c.withoutMajority()))
+		s.Summarize(c.describeFormerLost(c.withoutMajority()), c.lostMajority(c.withoutMajority()))
 	case c.engine.Writable():
-		s.report(fmt.Sprintf("no majority: %d of %d voters are not heard, so nothing can be written", silent, voters), c.lostMajority(c.withoutMajority()))
+		s.Summarize(fmt.Sprintf("no majority: %d of %d voters are not heard, so nothing can be written", silent, voters), c.lostMajority(c.withoutMajority()))
 	case c.HearsVoter():
-		s.report("no majority: the voters that this observer hears have none, so nothing can be written", c.lostMajorityOfOthers())
+		s.Summarize("no majority: the voters that this observer hears have none, so nothing can be written", c.lostMajorityOfOthers())
 	default:
-		s.report("no voter is heard: nothing can be written, and this status may be out of date", c.lostMajority(c.engine.Voters()))
+		s.Summarize("no voter is heard: nothing can be written, and this status may be out of date", c.lostMajority(c.engine.Voters()))
 	}
 	c.findFreeSlots(s)
 	if words := c.fewVoters(s); words != "" {
@@ -100,7 +55,7 @@ func (c *Controller) findProblems(s *Status) {
 }
 
 // fewVoters advises to let observers vote if the cluster cannot lose a voter, though it has enough members. It returns "" otherwise.
-func (c *Controller) fewVoters(s *Status) string {
+func (c *Controller) fewVoters(s *clusterstatus.Status) string {
 	var voters, observers []string
 	for _, m := range s.Members {
 		switch {
@@ -145,9 +100,9 @@ func count(yes bool) int {
 }
 
 // silentVoter describes a voter that does not answer. Without a majority, lostMajority has the steps for all of them.
-func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
+func (c *Controller) silentVoter(m clusterstatus.Member, s *clusterstatus.Status) clusterstatus.Problem {
 	host := c.hostOf(m.ID)
-	p := Problem{Text: "voter " + host + " does not answer", Member: m.ID, For: m.Silence}
+	p := clusterstatus.Problem{Text: "voter " + host + " does not answer", Member: m.ID, For: m.Silence}
 	_, isClosed := c.linkClosedAt[m.ID]
 	if isClosed {
 		p.Text = "voter " + host + " has ended"
@@ -157,7 +112,7 @@ func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
 	case c.refusals[m.Addr] != "":
 		p.Steps = c.steps(m.Addr, isClosed)
 	case s.Majority && next != "" && !c.isDurable(): // its disk would not count
-		p.Steps = []Step{{Text: "wait: " + next + " takes its slot automatically"}}
+		p.Steps = []clusterstatus.Step{{Text: "wait: " + next + " takes its slot automatically"}}
 	case s.Majority, reach.IsLookup(c.config.DialFailure(m.Addr)):
 		p.Steps = c.steps(m.Addr, isClosed)
 	}
@@ -165,7 +120,7 @@ func (c *Controller) silentVoter(m MemberStatus, s *Status) Problem {
 }
 
 // waitingObserver returns the host of an observer that a voter hears, "" if there is none. It takes the slot of the next voter that is evicted.
-func (c *Controller) waitingObserver(s *Status) string {
+func (c *Controller) waitingObserver(s *clusterstatus.Status) string {
 	for _, m := range s.Members {
 		if !m.Voter && c.unreportedFor(m.ID) < c.unreportedLimit() && !IsRemoved(c.store.Snapshot(), m.ID) {
 			return c.hostOf(m.ID)
@@ -175,24 +130,24 @@ func (c *Controller) waitingObserver(s *Status) string {
 }
 
 // steps returns what brings the process at addr back. hasEnded says what is known if no attempt to connect has failed.
-func (c *Controller) steps(addr string, hasEnded bool) []Step {
-	host, failure := Printable(addr), c.config.DialFailure(addr)
+func (c *Controller) steps(addr string, hasEnded bool) []clusterstatus.Step {
+	host, failure := ctl.Printable(addr), c.config.DialFailure(addr)
 	switch {
 	case c.refusals[addr] != "":
-		return []Step{{Text: "doozerd runs on " + host + ", but that node and the members refuse each other: " + c.refusals[addr]}}
+		return []clusterstatus.Step{{Text: "doozerd runs on " + host + ", but that node and the members refuse each other: " + c.refusals[addr]}}
 	case failure == nil && hasEnded:
-		return []Step{{Text: "start doozerd on " + host}}
+		return []clusterstatus.Step{{Text: "start doozerd on " + host}}
 	case failure == nil && c.isJoiningAt(addr):
-		return []Step{{Text: "ask " + host + " why it has not joined the cluster: run doozer status there"}}
+		return []clusterstatus.Step{{Text: "ask " + host + " why it has not joined the cluster: run doozer status there"}}
 	}
-	return []Step{{Text: reach.Remedy(host, failure)}}
+	return []clusterstatus.Step{{Text: reach.Remedy(host, failure)}}
 }
 
 // lostMajority describes the loss of a majority of voters that includes this node, or of all voters.
-func (c *Controller) lostMajority(voters []string) Problem {
+func (c *Controller) lostMajority(voters []string) clusterstatus.Problem {
 	heard := c.heardOf(voters)
 	var silent, ended []string
-	var forEach []Step
+	var forEach []clusterstatus.Step
 	for _, id := range voters {
 		switch {
 		case slices.Contains(heard, id):
@@ -206,10 +161,10 @@ func (c *Controller) lostMajority(voters []string) Problem {
 		forEach = append(forEach, c.steps(addr, c.config.HasEnded(id))...)
 	}
 	missing := slices.Concat(silent, ended)
-	p := Problem{Text: "nothing can be written: no answer from " + list(missing), For: c.engine.MajoritySilence(), Urgent: true}
-	p.Steps = []Step{{Text: bringBack(majority(len(voters))-len(heard), silent, ended)}}
+	p := clusterstatus.Problem{Text: "nothing can be written: no answer from " + list(missing), For: c.engine.MajoritySilence(), Urgent: true}
+	p.Steps = []clusterstatus.Step{{Text: bringBack(majority(len(voters))-len(heard), silent, ended)}}
 	for _, g := range c.goneVoters() {
-		missing = append(missing, Printable(g.Addr))
+		missing = append(missing, ctl.Printable(g.Addr))
 		forEach = append(forEach, c.steps(g.Addr, true)...)
 	}
 	if c.isDurable() { // any quorum of the disks is enough, and their status has the last resort
@@ -218,8 +173,8 @@ func (c *Controller) lostMajority(voters []string) Problem {
 	}
 	survivor := cmp.Or(c.newestOf(heard), c.config.ID)
 	p.Steps = append(p.Steps,
-		Step{Text: "last resort, if that is impossible: make sure that doozerd is stopped there, and force a new cluster on " + c.hostOf(survivor), Command: c.command(survivor, "escape "+survivor)},
-		Step{Text: "after that, start doozerd on " + list(missing)})
+		clusterstatus.Step{Text: "last resort, if that is impossible: make sure that doozerd is stopped there, and force a new cluster on " + c.hostOf(survivor), Command: c.command(survivor, "escape "+survivor)},
+		clusterstatus.Step{Text: "after that, start doozerd on " + list(missing)})
 	return p
 }
 
@@ -253,10 +208,10 @@ func someOf(n int, hosts []string) string {
 }
 
 // lostMajorityOfOthers is lostMajority at an observer, which hears only one of the voters and does not know how many live.
-func (c *Controller) lostMajorityOfOthers() Problem {
-	p := Problem{Text: "nothing can be written: the voters have no majority", For: c.engine.MajoritySilence(), Urgent: true}
+func (c *Controller) lostMajorityOfOthers() clusterstatus.Problem {
+	p := clusterstatus.Problem{Text: "nothing can be written: the voters have no majority", For: c.engine.MajoritySilence(), Urgent: true}
 	if heard := c.heardVoters(); len(heard) > 0 {
-		p.Steps = []Step{{Text: "this is an observer: ask the voter " + c.hostOf(heard[0]) + " for the remedy", Command: c.command(heard[0], "status")}}
+		p.Steps = []clusterstatus.Step{{Text: "this is an observer: ask the voter " + c.hostOf(heard[0]) + " for the remedy", Command: c.command(heard[0], "status")}}
 	}
 	return p
 }
@@ -286,7 +241,7 @@ func (c *Controller) writableMember() string {
 
 // hostOf returns the address of a member, or its id if it has none.
 func (c *Controller) hostOf(id string) string {
-	return Printable(cmp.Or(bodyOf(c.store.Snapshot(), nodePath(id, addrFile)), id))
+	return ctl.Printable(cmp.Or(bodyOf(c.store.Snapshot(), nodePath(id, addrFile)), id))
 }
 
 // list returns the items as part of a sentence.
@@ -307,14 +262,6 @@ func (c *Controller) command(id, words string) string {
 		return ""
 	}
 	return fmt.Sprintf("doozer -a 'doozer:?ca=%s' %s", addr, words)
-}
-
-// GoneVoter is a voter that has stopped or was evicted, and whose slot nobody has taken.
-type GoneVoter struct {
-	ID   string        `json:"id"`
-	Addr string        `json:"addr"`
-	Slot string        `json:"slot"`  // name of its file in /ctl/cal
-	For  time.Duration `json:"forNs"` // since it was last heard, or since this node learned that it is gone
 }
 
 // A vacancy is the last voter of a free slot, and when it was last heard.
@@ -344,11 +291,11 @@ func (c *Controller) noteVacancies(before roster) {
 
 // goneVoters returns the last voters of the free slots. A voter that is back, and has another slot or will take one, is not
 // among them.
-func (c *Controller) goneVoters() (gone []GoneVoter) {
+func (c *Controller) goneVoters() (gone []clusterstatus.GoneVoter) {
 	for _, l := range c.roster.free() {
 		last, known := c.vacancies[l.path]
 		if known && !slices.ContainsFunc(c.roster.members, func(m member) bool { return m.id == last.id || m.addr == last.addr }) {
-			gone = append(gone, GoneVoter{ID: last.id, Addr: last.addr, Slot: l.path[len(calDir):], For: c.now - last.heardAt})
+			gone = append(gone, clusterstatus.GoneVoter{ID: last.id, Addr: last.addr, Slot: l.path[len(calDir):], For: c.now - last.heardAt})
 		}
 	}
 	return gone
@@ -357,33 +304,33 @@ func (c *Controller) goneVoters() (gone []GoneVoter) {
 // findFreeSlots adds the free slots. Trouble only counts them, and a problem names the last voter. Without a majority, nobody
 // can take or close a slot. While writes wait for all hosts, no slot can be closed either, and the status of the disks
 // has the remedy.
-func (c *Controller) findFreeSlots(s *Status) {
+func (c *Controller) findFreeSlots(s *clusterstatus.Status) {
 	free := len(c.roster.free())
 	if free == 0 {
 		return
 	}
-	var problems []Problem
+	var problems []clusterstatus.Problem
 	hasRemedy := s.Majority && !c.config.AwaitsAllHosts()
 	for _, g := range s.Gone {
-		p := Problem{Text: "voter " + Printable(g.Addr) + " is gone", Member: g.ID, For: g.For}
+		p := clusterstatus.Problem{Text: "voter " + ctl.Printable(g.Addr) + " is gone", Member: g.ID, For: g.For}
 		if hasRemedy {
 			path := calDir + g.Slot
 			p.Steps = append(c.steps(g.Addr, true),
-				Step{Text: "or, if you do not replace it, close its slot", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", path, revOf(c.store.Snapshot(), path)))})
+				clusterstatus.Step{Text: "or, if you do not replace it, close its slot", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", path, revOf(c.store.Snapshot(), path)))})
 			if c.isDurable() { // its disk must go, too
-				p.Steps[1] = Step{Text: "or, if you do not replace it, remove it", Command: c.MemberCommand("remove", g.Addr)}
+				p.Steps[1] = clusterstatus.Step{Text: "or, if you do not replace it, remove it", Command: c.MemberCommand("remove", g.Addr)}
 			}
 		}
 		problems = append(problems, p)
 	}
 	if unknown := free - len(s.Gone); unknown > 0 {
-		p := Problem{Text: fmt.Sprintf("slots without a voter: %d", unknown)}
+		p := clusterstatus.Problem{Text: fmt.Sprintf("slots without a voter: %d", unknown)}
 		if hasRemedy {
 			p.Steps = c.fillOrClose(s)
 		}
 		problems = append(problems, p)
 	}
-	s.report(fmt.Sprintf("slots without a voter: %d", free), problems...)
+	s.Summarize(fmt.Sprintf("slots without a voter: %d", free), problems...)
 }
 
 // diskHosts returns the addresses of the disks of a durable cluster, or nil.
@@ -397,15 +344,15 @@ func (c *Controller) diskHosts() []string {
 func (c *Controller) isDurable() bool { return c.diskHosts() != nil }
 
 // fillOrClose returns the steps for free slots whose last voter is not known.
-func (c *Controller) fillOrClose(s *Status) []Step {
-	steps := []Step{{Text: "start doozerd on the missing hosts"}}
+func (c *Controller) fillOrClose(s *clusterstatus.Status) []clusterstatus.Step {
+	steps := []clusterstatus.Step{{Text: "start doozerd on the missing hosts"}}
 	if len(c.roster.slots) <= len(c.diskHosts()) { // each disk needs one
 		return steps
 	}
 	for _, l := range c.roster.free() {
 		name := l.path[len(calDir):]
-		if !slices.ContainsFunc(s.Gone, func(g GoneVoter) bool { return g.Slot == name }) && inShell().MatchString(name) {
-			steps = append(steps, Step{Text: "or, if no host will take slot " + name + ", close it", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", l.path, l.rev))})
+		if !slices.ContainsFunc(s.Gone, func(g clusterstatus.GoneVoter) bool { return g.Slot == name }) && inShell().MatchString(name) {
+			steps = append(steps, clusterstatus.Step{Text: "or, if no host will take slot " + name + ", close it", Command: c.command(c.writableMember(), fmt.Sprintf("del %s %d", l.path, l.rev))})
 		}
 	}
 	return steps
@@ -441,7 +388,7 @@ func (c *Controller) describeFormerLost(former []string) string {
 
 // Named returns the id and the address of a member, for a sentence.
 func (c *Controller) Named(id string) string {
-	return fmt.Sprintf("%s at %s", id, Printable(bodyOf(c.store.Snapshot(), nodePath(id, addrFile))))
+	return fmt.Sprintf("%s at %s", id, ctl.Printable(bodyOf(c.store.Snapshot(), nodePath(id, addrFile))))
 }
 
 // unusedSlots describes the slots that name somebody and yet have no effect: the process is no member, or there

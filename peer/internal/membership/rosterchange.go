@@ -16,7 +16,7 @@ type rosterChange struct {
 
 // rosterChangeOf describes e.
 func rosterChangeOf(e store.Event) rosterChange {
-	words := e.Path + " was set to " + Printable(string(e.Body))
+	words := e.Path + " was set to " + ctl.Printable(string(e.Body))
 	switch {
 	case e.Op == store.Del:
 		words = e.Path + " was deleted"
@@ -33,10 +33,4 @@ func (c *Controller) noteChange(e store.Event) {
 		c.lastChange = by
 	}
 	c.stale = true
-}
-
-// Printable returns a text that anybody may have written, quoted and shortened if it does not fit into a
-// sentence.
-func Printable(text string) string {
-	return ctl.Printable(text)
 }

@@ -5,17 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/clusterstatus"
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -163,7 +162,7 @@ func (q *Limiter) Met(other link.Remote) {
 
 // lowest returns the lowest quota of the voters, and the address of that voter unless it is this node. If no voter is
 // known to have a quota, that of this node applies.
-func (q *Limiter) lowest(members []membership.MemberStatus) (limit int64, of string) {
+func (q *Limiter) lowest(members []clusterstatus.Member) (limit int64, of string) {
 	for _, m := range members {
 		quota, addr := q.others[m.ID], m.Addr
 		if m.Self {
@@ -177,7 +176,7 @@ func (q *Limiter) lowest(members []membership.MemberStatus) (limit int64, of str
 }
 
 // Review sets the limit to the lowest quota of the voters in a status, and adds the use of the quota to that.
-func (q *Limiter) Review(s *membership.Status, size int64) {
+func (q *Limiter) Review(s *clusterstatus.Status, size int64) {
 	limit, of := q.lowest(s.Members)
 	q.limit.Store(limit)
 	q.spare.review(limit, size)
@@ -189,25 +188,25 @@ func (q *Limiter) Review(s *membership.Status, size int64) {
 	}
 	quota := "the quota of " + memory.Format(limit)
 	if of != "" {
-		quota += ", which is that of " + membership.Printable(of)
+		quota += ", which is that of " + ctl.Printable(of)
 	}
 	stored := " (" + memory.Format(size) + " are stored)"
 	// Status.Add cannot do this: only the sentence has the figure, and a warning is a problem without trouble.
 	if size < limit { // the cluster works, so this is no trouble: doozer status must not fail
 		text := fmt.Sprintf("the data takes more than %d %% of %s: %s, or %s", quotaWarning, quota, deleteData, raiseQuota)
 		s.Warn(warning.Quota, text+stored)
-		s.Problems = append(s.Problems, membership.Problem{Text: text})
+		s.Problems = append(s.Problems, clusterstatus.Problem{Text: text})
 		return
 	}
 	text := "writes that add data are refused: the data has reached " + quota
 	s.Trouble = append(s.Trouble, text+stored)
-	s.Problems = append(s.Problems, membership.Problem{Text: text, Steps: []membership.Step{{Text: deleteData}, {Text: "or " + raiseQuota}}})
+	s.Problems = append(s.Problems, clusterstatus.Problem{Text: text, Steps: []clusterstatus.Step{{Text: deleteData}, {Text: "or " + raiseQuota}}})
 }
 
-func (q *Limiter) forgetStrangers(members []membership.MemberStatus) {
+func (q *Limiter) forgetStrangers(members []clusterstatus.Member) {
 	if len(q.others) > len(members)+maxStrangers {
 		maps.DeleteFunc(q.others, func(id string, _ int64) bool {
-			return !slices.ContainsFunc(members, func(m membership.MemberStatus) bool { return m.ID == id })
+			return !slices.ContainsFunc(members, func(m clusterstatus.Member) bool { return m.ID == id })
 		})
 	}
 }
@@ -219,7 +218,7 @@ func errNoSpace(used, growth, limit int64) error {
 }
 
 // adviseOfObservers names the observers that the data is about to outgrow.
-func (q *Limiter) adviseOfObservers(s *membership.Status, limit, size int64) {
+func (q *Limiter) adviseOfObservers(s *clusterstatus.Status, limit, size int64) {
 	for _, m := range s.Members {
 		room := q.others[m.ID]
 		if m.Self {
@@ -227,8 +226,7 @@ func (q *Limiter) adviseOfObservers(s *membership.Status, limit, size int64) {
 		}
 		if !m.Voter && room > 0 && room < limit && size >= room/100*quotaWarning {
 			s.Warn(warning.Memory, fmt.Sprintf("observer %s has room for only %s of data, and %s are stored: give it more memory",
-				membership.Printable(m.Addr), memory.Format(room), memory.Format(size)))
+				ctl.Printable(m.Addr), memory.Format(room), memory.Format(size)))
 		}
 	}
 }
-

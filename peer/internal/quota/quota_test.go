@@ -8,8 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/peer/link"
-	"github.com/ha/doozerd/peer/membership"
 	"github.com/ha/doozerd/store"
 )
 
@@ -72,9 +72,9 @@ func TestLowestQuotaOfVotersApplies(t *testing.T) {
 	q.Met(link.Remote{ID: "small", Quota: 1 << 20})
 	q.Met(link.Remote{ID: "stranger", Quota: 1})
 	q.Met(link.Remote{ID: "released"})
-	members := []membership.MemberStatus{{ID: "released", Voter: true}, {ID: "small", Addr: "10.0.0.2:8046", Voter: true}}
-	review := func(members []membership.MemberStatus, size int64) *membership.Status {
-		s := &membership.Status{Members: members}
+	members := []clusterstatus.Member{{ID: "released", Voter: true}, {ID: "small", Addr: "10.0.0.2:8046", Voter: true}}
+	review := func(members []clusterstatus.Member, size int64) *clusterstatus.Status {
+		s := &clusterstatus.Status{Members: members}
 		q.Review(s, size)
 		assert.Equal(t, s.Quota, q.limit.Load())
 		return s
@@ -96,7 +96,7 @@ func TestLowestQuotaOfVotersApplies(t *testing.T) {
 func TestQuotaOfObserverDoesNotApply(t *testing.T) {
 	q := New(4<<20, nil)
 	q.Met(link.Remote{ID: "small", Quota: 1 << 20})
-	s := &membership.Status{Members: []membership.MemberStatus{{ID: "own", Self: true, Voter: true}, {ID: "small", Addr: "10.0.0.2:8046"}}}
+	s := &clusterstatus.Status{Members: []clusterstatus.Member{{ID: "own", Self: true, Voter: true}, {ID: "small", Addr: "10.0.0.2:8046"}}}
 	q.Review(s, 1<<20)
 	assert.Equal(t, []int{4 << 20, 0}, []int{int(s.Quota), len(s.Trouble)})
 	assert.T(t, strings.HasPrefix(s.Advice[0], "observer 10.0.0.2:8046 has room for only 1 MiB"), s.Advice)

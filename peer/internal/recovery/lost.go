@@ -5,7 +5,7 @@ import (
 
 	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/peer/codec"
-	"github.com/ha/doozerd/peer/membership"
+	"github.com/ha/doozerd/peer/internal/membership"
 	"github.com/ha/doozerd/store"
 )
 

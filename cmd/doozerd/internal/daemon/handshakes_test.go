@@ -68,28 +68,28 @@ func TestMembersPassWaitingClients(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients = 100
 	member := &tls.Config{ServerName: "member", NextProtos: []string{memberProtocol}}
-		var begun, place atomic.Int32
-		l := countingPort(t, false, func(name string) {
-			n := begun.Add(1)
-			if name == "member" {
-				place.Store(n)
-			}
-		})
-		conns := make([]net.Conn, clients+1)
-		for i := range conns {
-			c := &tls.Config{ServerName: "client"}
-			if i == clients/2 {
-				c = member
-			}
-			_, conns[i] = sendHello(t, l, c)
+	var begun, place atomic.Int32
+	l := countingPort(t, false, func(name string) {
+		n := begun.Add(1)
+		if name == "member" {
+			place.Store(n)
 		}
-		var serving sync.WaitGroup
-		for _, conn := range conns {
-			serving.Go(func() { _, _ = conn.Read(make([]byte, 1)) })
+	})
+	conns := make([]net.Conn, clients+1)
+	for i := range conns {
+		c := &tls.Config{ServerName: "client"}
+		if i == clients/2 {
+			c = member
 		}
-		serving.Wait()
-		assert.Equal(t, int32(clients+1), begun.Load())
-		assert.T(t, place.Load() < clients/3, place.Load())
+		_, conns[i] = sendHello(t, l, c)
+	}
+	var serving sync.WaitGroup
+	for _, conn := range conns {
+		serving.Go(func() { _, _ = conn.Read(make([]byte, 1)) })
+	}
+	serving.Wait()
+	assert.Equal(t, int32(clients+1), begun.Load())
+	assert.T(t, place.Load() < clients/3, place.Load())
 }
 
 func TestOverloadIsNamed(t *testing.T) {

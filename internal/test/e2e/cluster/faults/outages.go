@@ -9,8 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -102,9 +100,9 @@ func allWatches(doozer string) Workload {
 		if err := errors.Join(quietErr, busyErr, err); err != nil {
 			return c, err
 		}
-			quiet.followByCommand(doozer, quiet.dir+"/*")
-			busy.followByCommand(doozer, busy.dir+"/*")
-			busy.followByCommand(doozer, "/**")
+		quiet.followByCommand(doozer, quiet.dir+"/*")
+		busy.followByCommand(doozer, busy.dir+"/*")
+		busy.followByCommand(doozer, "/**")
 		busy.follow("/events", busy.readEvents)
 		quiet.follow("Client.Wait", func(see func(change)) error {
 			for rev := quiet.first; ; rev++ {

@@ -1,4 +1,4 @@
-# Restarts with a new list replace a host without doozer member, as releases.md describes.
+# Restarts with a new list replace a host without doozer member.
 list='1 2 4'
 start 4
 eventually ask 4 get /config/precious
