@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/peer/codec"
 	"github.com/ha/doozerd/store"
 )
@@ -36,11 +37,23 @@ func TestRaiseNeedsRoomForTheKeys(t *testing.T) {
 	r := upgraded(t, 2, 2)
 	assert.Equal(t, nil, r.set("A", "/etcd/kv/k", ""))
 	c := r.cores["A"]
-	c.Config().Quota = c.Store().Snapshot().Size()
+	c.Config().Memory = memory.For(c.Store().Snapshot().Size() / 2)
 	var refused error
 	c.RaiseLevel(func(err error) { refused = err })
-	assert.T(t, strings.Contains(fmt.Sprint(refused), "-quota"), refused)
+	assert.T(t, strings.Contains(fmt.Sprint(refused), "of memory"), refused)
+	assert.T(t, strings.Contains(fmt.Sprint(c.Status().Trouble), "serves no client of etcd"), c.Status().Trouble)
 	assert.Equal(t, nil, r.write("A", store.Mutation{Op: store.Del, Path: "/etcd/kv/k", Guard: store.Clobber}))
 	c.RaiseLevel(func(error) {})
 	r.until("level 3", 5*time.Second, c.HasLevel3)
+}
+
+func TestFullQuotaDoesNotPreventTheRaise(t *testing.T) {
+	r := upgraded(t, 2, 2)
+	assert.Equal(t, nil, r.set("A", "/etcd/kv/k", ""))
+	c := r.cores["A"]
+	c.Config().Quota = c.Store().Snapshot().Size()
+	c.Config().Memory = memory.For(c.Config().Quota)
+	c.Config().KeepLevel = false
+	r.until("level 3", 5*time.Second, c.HasLevel3)
+	assert.T(t, c.Store().Snapshot().Size() > c.Config().Quota)
 }

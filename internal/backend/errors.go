@@ -2,8 +2,8 @@ package backend
 
 import "errors"
 
-// The kinds of errors. Each is a text for the client. A kind is known by a method, because released programs define
-// errors with these methods for their own nodes, and ask for the methods in ours.
+// The kinds of errors. Each is a text for the client. A kind is known by a method, because one error can be of
+// several kinds.
 
 // A ReadOnlyError reports a write that was not done, because the node is no voter.
 type ReadOnlyError string

@@ -25,7 +25,6 @@ const (
 	Quota       = "quota"
 	JournalLag  = "journal_lag"
 	Voters      = "voters" // their number is a bad choice
-	Level       = "level"  // the feature level cannot be raised
 )
 
 // A Warning is a sentence for the operator, with its kind.

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/clusterstatus"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/keyspace"
+	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
 	"github.com/ha/doozerd/internal/warning"
 	"github.com/ha/doozerd/internal/wire"
@@ -229,4 +231,16 @@ func (q *Limiter) adviseOfObservers(s *clusterstatus.Status, limit, size int64) 
 				ctl.Printable(m.Addr), memory.Format(room), memory.Format(size)))
 		}
 	}
+}
+
+// CheckRoomForKeys returns why the keys of level 2 cannot be converted in the memory of this node, or nil. The result may exceed
+// the quota, because clients of etcd need level 3 even to delete keys. It may take the room of the second tree.
+func CheckRoomForKeys(tree *store.Snapshot, total memory.Total) error {
+	rev, keys := tree.Stat(strings.TrimSuffix(etcdfile.Dir, "/"))
+	size, room := tree.Size()+int64(keys)*keyspace.Overhead, 2*total.Quota()
+	if rev != store.Dir || room == 0 || size <= room {
+		return nil
+	}
+	return backend.ForbiddenError(fmt.Sprintf("level 3 needs %s for this data, and there is room for %s: give each node %s of memory, or delete keys",
+		memory.Format(size), memory.Format(room), memory.Format(int64(memory.For((size+1)/2)))))
 }

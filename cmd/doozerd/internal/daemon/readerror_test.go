@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/test/readfault"
 	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/peer/codec"
 )
 
 func TestReadErrorDoesNotHideTheJournalOfAnotherCluster(t *testing.T) {
@@ -46,7 +47,7 @@ func TestReadErrorNeverChangesWhatANodeRecovers(t *testing.T) {
 	assert.Equal(t, nil, err)
 	original := filepath.Dir(c.Journal)
 	before := readfault.Files(t, original)
-	var control peer.Journal
+	var control codec.Journal
 	readfault.Each(t, original, func(r *readfault.Run) {
 		c.Recover = filepath.Join(r.Dir, "journal")
 		var log strings.Builder
