@@ -10,11 +10,12 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG COMMIT
-RUN make build && mkdir /empty
+RUN make build && internal/packages/licences >/copyright && mkdir /empty
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/bin/ /usr/bin/
+COPY --from=build /copyright /usr/share/doc/doozerd/
 # A new volume gets the owner of the directory on which it is mounted.
 COPY --from=build --chown=65532:65532 /empty /var/lib/doozer
 USER 65532:65532

@@ -3,6 +3,7 @@
 package packages
 
 import (
+	"debug/buildinfo"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -89,9 +90,25 @@ func TestArchive(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, run(t, programs.Doozer, "completion", shell), string(script))
 	}
+	checkLicences(t, filepath.Join(dir, "LICENSE"))
 	checkLinks(t, dir, "README.md")
 	checkLinks(t, dir, "doc/*.md")
 	checkLinks(t, dir, "doc/dev/*.md")
+}
+
+// checkLicences checks that a file has our licence, that of Go, and a section for each module in the programs.
+func checkLicences(t *testing.T, file string) {
+	t.Helper()
+	text := run(t, "cat", file)
+	assert.T(t, strings.HasPrefix(text, run(t, "cat", "../../LICENSE")))
+	assert.T(t, strings.Contains(text, "\nGo: LICENSE\n") && strings.Contains(text, "The Go Authors"))
+	for _, program := range []string{programs.Doozerd, programs.Doozer} {
+		info, err := buildinfo.ReadFile(program)
+		assert.T(t, err == nil && len(info.Deps) > 0, program, err)
+		for _, module := range info.Deps {
+			assert.T(t, strings.Contains(text, "\n"+module.Path+" "+module.Version+": LICENSE"), module.Path)
+		}
+	}
 }
 
 var link = regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
@@ -179,6 +196,7 @@ func TestDebianPackage(t *testing.T) {
 	}
 	checkLinks(t, d.path("/usr/share/doc/doozerd"), "*.md")
 	checkIndex(t, d.path("/usr/share/doc/doozerd"))
+	checkLicences(t, d.path("/usr/share/doc/doozerd/copyright"))
 	t.Run("units", func(t *testing.T) { checkUnits(t, d) })
 	t.Run("start", func(t *testing.T) { checkStart(t, d) })
 
@@ -310,6 +328,9 @@ func TestImage(t *testing.T) {
 		case strings.HasPrefix(line, "COPY --from=build /src/bin/ "):
 			dir := filepath.Join(root, words[3])
 			run(t, "install", "-D", "-t", dir, programs.Doozerd, programs.Doozer)
+		case strings.HasPrefix(line, "COPY --from=build /copyright "):
+			made := regexp.MustCompile(`(\S+) >/copyright`).FindStringSubmatch(string(text))
+			run(t, "sh", "-ec", `mkdir -p "$1"; "../../$0" >"$1/copyright"`, made[1], filepath.Join(root, words[3]))
 		case strings.HasPrefix(line, "COPY --from=build --chown="):
 			dir := filepath.Join(root, words[4])
 			run(t, "install", "-d", dir)
@@ -321,6 +342,7 @@ func TestImage(t *testing.T) {
 		}
 	}
 	assert.Equal(t, 1, len(entry))
+	checkLicences(t, filepath.Join(root, "usr/share/doc/doozerd/copyright"))
 	script := filepath.Join(t.TempDir(), "doozerd")
 	container := fmt.Sprintf("#!/bin/sh\nexec chroot --userspec=%s %s %s -journal /var/lib/doozer/journal -durable \"$@\"\n", user, root, entry[0])
 	assert.Equal(t, nil, os.WriteFile(script, []byte(container), 0o755))

@@ -99,6 +99,10 @@ for n in 1 2 3; do
 	# The Debian installer gives the own name this address. db3 is set up by other means.
 	sed "/db[12]/s/^10.44.0.$n .*/127.0.1.1 db$n.example/; s/db$n.example/& db$n/" hosts >$root/etc/hosts
 	: >$root/etc/resolv.conf
+	# db3 has its volume at the default directory.
+	volume=$root$([ $n = 3 ] && echo /var/lib/doozer || echo /data)
+	mkdir -p $volume disks/volume$n
+	mount --bind disks/volume$n $volume
 	cp certs/db$n.example/* "$package" "$next" $root/root
 	boot $n
 done
@@ -110,6 +114,10 @@ for n in 1 2 3; do
 	block install.md DOOZERD_OPTIONS= |
 		sed "/^DOOZER_RWSECRET/s/…/$DOOZER_RWSECRET/; /^DOOZER_ROSECRET/s/…/$DOOZER_ROSECRET/" \
 			>>disks/root$n/etc/doozer/doozerd.conf
+	if [ $n != 3 ]; then
+		twice $n "$(block install.md ReadWritePaths=)"
+		sed -i 's,/var/lib/doozer/journal,/data/doozer/journal,' disks/root$n/etc/doozer/doozerd.conf
+	fi
 	twice $n "$(block install.md 'systemctl enable')"
 done
 check_cluster
@@ -158,5 +166,11 @@ echo 'A removal stops the node, and keeps its journal.'
 for n in 1 2 3; do
 	before=$(process $n)
 	on $n 'apt-get remove -qq -y doozerd' >said 2>&1 || { cat said; false; }
-	on $n "test ! -e /proc/$before; test ! -e /usr/bin/doozerd; grep -q second /var/lib/doozer/journal*"
+	on $n "test ! -e /proc/$before; test ! -e /usr/bin/doozerd"
+	grep -rq second disks/volume$n
 done
+
+echo 'A purge deletes the secrets, and the data in the default directory, although that is a mount point.'
+on 3 'apt-get purge -qq -y doozerd' >said 2>&1 || { cat said; false; }
+on 3 'test ! -e /etc/doozer/doozerd.conf'
+[ -z "$(ls -A disks/volume3)" ]

@@ -288,12 +288,20 @@ func (t *journalTable) addTo(s *clusterstatus.Status, now time.Duration, roleOf 
 	}
 }
 
+// sandboxAdvice is for a volume that is read-only for the service alone.
+const sandboxAdvice = ". Under systemd, add the journal's directory to ReadWritePaths= of the unit, and restart the node"
+
+// isReadOnly reports whether a journal's problem is EROFS. Reports have only the text of an error.
+func isReadOnly(problem string) bool { return strings.Contains(problem, "read-only file system") }
+
 // journalRemedy returns the step for a journal that reports a problem.
 func journalRemedy(problem string, isDurable bool) string {
 	const repair = "remove the cause on that host, such as a full disk: the journal then resumes automatically. "
 	switch {
 	case problem == journal.ErrOtherCluster.Error():
 		return journal.OtherClusterRemedy
+	case isReadOnly(problem):
+		return "make the journal's volume writable on that host" + sandboxAdvice
 	case isDurable:
 		return repair + "A write is still acknowledged only when a quorum of the disks has it"
 	}
