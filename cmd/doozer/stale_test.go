@@ -33,6 +33,10 @@ func (n cutOffNode) Barrier(ctx context.Context, done func(error)) error {
 	return n.Node.Barrier(ctx, done)
 }
 
+func (n cutOffNode) ReadBarrier(ctx context.Context, done func(error)) error {
+	return n.Barrier(ctx, done)
+}
+
 // cutOff makes later commands use a server that has the files of a node, and no quorum until the result is set to false.
 func (c *testCluster) cutOff(files *peer.Node) *atomic.Bool {
 	node := cutOffNode{files, new(atomic.Bool)}
