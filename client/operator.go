@@ -21,8 +21,8 @@ func (c *Client) ChangeMembers(ctx context.Context, add, remove string) (awaited
 	return string(resp.GetValue()), err
 }
 
-// RaiseLevel completes an upgrade: it raises the cluster to the highest level that the server knows. Afterwards, earlier
-// releases cannot join. It fails if a member is too old.
+// RaiseLevel returns when the cluster is at the highest feature level that the server knows. The level cannot be lowered.
+// Since release 1.16.0, a voter raises it by itself.
 func (c *Client) RaiseLevel(ctx context.Context) error {
 	_, err := c.do(ctx, &wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.LevelPath), Rev: new(Clobber)})
 	return err

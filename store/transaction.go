@@ -216,7 +216,7 @@ func DecodeTransaction(b []byte) (Transaction, error) {
 	return t, nil
 }
 
-// Levels of mutations. A member of an earlier release cannot apply the mutations of a later level.
+// Levels of mutations. A cluster below a level applies its mutations as failures.
 const (
 	LevelMutation    = 1 // one change of one file; every release knows it
 	LevelTransaction = 2 // transactions, sessions, and names with the bytes of laterNameBytes

@@ -1,4 +1,4 @@
-// Package upgrade holds the program to earlier releases: hosts are taken from the first one to this one and back, one by
+// Package upgrade holds the program to the last release: hosts are taken from that one to this one and back, one by
 // one, while clients work. Earlier releases are built from the history of the repository.
 package upgrade
 
