@@ -194,7 +194,7 @@ var alertCases = []alertCase{
 		}},
 	{name: "a host escapes", covers: []string{"a majority of the hosts is gone permanently"}, lasts: suspension, script: `
 		crash 2 3; rm -r disk.[23]/*; retry ask 1 escape $(ask 1 self); launch 2 3; well 1 2 3`, want: suspended},
-	{name: "a journal is salvaged", covers: []string{"a majority of the disks is damaged or gone", "Disaster recovery"}, lasts: suspension, script: `
+	{name: "a journal is salvaged", covers: []string{"a majority of the disks is damaged or gone", "restored from snapshots", "Disaster recovery"}, lasts: suspension, script: `
 		crash 1 2 3; rm -r disk.[23]/*; doozer salvage disk.1/journal; launch 1 2 3; well 1 2 3`, want: suspended},
 	{name: "two journals are salvaged", covers: []string{"salvaged on two hosts"}, script: `
 		crash 1 2 3; rm -r disk.3/*; doozer salvage disk.1/journal; doozer salvage disk.2/journal; launch 1 2 3

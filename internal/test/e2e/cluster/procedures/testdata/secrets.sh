@@ -4,7 +4,7 @@ rolling
 DOOZER_RWSECRET=$new
 rolling
 fails doozer -a "db1.example&sk=$old" nop
-typed levels.1
+typed feature-levels.1
 
 # A rolling restart needs no pause.
 for host in $list; do

@@ -22,7 +22,7 @@ tolerant 1 2 3
 eventually both connect.1
 eventually both monitor.1
 eventually both upgrade.1
-both levels.1
+both feature-levels.1
 printed 'level 3'
 
 # Only one copy creates the user, and prints its token.

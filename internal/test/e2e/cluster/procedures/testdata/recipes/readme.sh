@@ -14,14 +14,19 @@ for n in 1 2; do has /message$n 'hello, world'; done
 both what-it-is-for.1
 [ "$(<db_host)" = db1 ]
 
+# The copy that comes second may find that the first has changed its files.
+either 'REV_MISMATCH|has changed' what-it-is-for.2
+has /env/DB_HOST db1
+has /env/DB_PORT 6432
+
 # Each server has its own address. If two held the same file, it would be missing for a moment after the first has exited.
-both what-it-is-for.2 's/0.7:80/0.7:8$copy/'
+both what-it-is-for.3 's/0.7:80/0.7:8$copy/'
 grep -qx 10.0.0.7:81 out1
 grep -qx 10.0.0.7:82 out2
-listed=$(once what-it-is-for.2)
+listed=$(once what-it-is-for.3)
 [ "$listed" = 10.0.0.7:80 ]
 
-both what-it-is-for.3
+both what-it-is-for.4
 printed '^the master is 10.0.0.5$'
 
 both transactions.1
