@@ -26,7 +26,7 @@ type Storage interface {
 	// that it takes to least. Then it reads the journal. It may be called again before Release.
 	Hold(least int64) (HeldJournal, error)
 
-	// Load returns the tree and the history of the held journal, with a jump to the rev first. It shares equal values
+	// Load returns the tree and the history of the held journal, with a skip to the rev first. It shares equal values
 	// with similar.
 	Load(first int64, similar *store.Snapshot) (*store.Builder, error)
 

@@ -41,11 +41,11 @@ func eventsFrom(t *testing.T, s *Store, glob string, rev int64) []Event {
 	return events
 }
 
-// nextEpoch returns the tree and the history of s after a jump.
+// nextEpoch returns the tree and the history of s after a skip.
 func nextEpoch(t *testing.T, s *Store) *Builder {
 	b, _ := carriedWithPast(t, s, 1000, 1<<20)
 	first, _ := NextLeap(s.Snapshot().Rev())
-	assert.Equal(t, nil, b.Jump(first))
+	assert.Equal(t, nil, b.Skip(first))
 	return b
 }
 
@@ -123,7 +123,7 @@ func TestWatchesContinueInTheNextEpoch(t *testing.T) {
 	}
 }
 
-func TestGuardsReadsAndWaitsWorkAcrossAJump(t *testing.T) {
+func TestGuardsReadsAndWaitsWorkAcrossASkip(t *testing.T) {
 	s := New(10)
 	first, second := set(s, "/f", Missing, "1").Rev, set(s, "/f", Clobber, "2").Rev
 	s, _ = withPast(t, installed(t, nextEpoch(t, s)), 100, 1000)
@@ -140,7 +140,7 @@ func TestGuardsReadsAndWaitsWorkAcrossAJump(t *testing.T) {
 	assert.Equal(t, ErrRevMismatch, set(s, "/f", first, "3").Err)
 	assert.Equal(t, nil, set(s, "/f", second, "3").Err)
 	assert.Equal(t, []int64{second, LeapSize + 2, LeapSize + 2}, got.revs())
-	assert.T(t, errors.Is(carried(t, s).Jump(LeapSize), ErrBadSnapshot))
+	assert.T(t, errors.Is(carried(t, s).Skip(LeapSize), ErrBadSnapshot))
 }
 
 func TestCatchUpEndsOnlyTheWatchesThatMissEvents(t *testing.T) {

@@ -61,7 +61,7 @@ func (l *ctlLog) from(rev int64) []Event {
 }
 
 // next returns the version of rev. If that has left the ring, it returns the first one from rev on whose event is kept,
-// and all revs before that are pulses or were jumped over. The result may lack a tree. The error is ErrTooLate or ErrFuture.
+// and all revs before that are pulses or were skipped. The result may lack a tree. The error is ErrTooLate or ErrFuture.
 func (h *history) next(rev int64) (*version, error) {
 	v, err := h.at(rev)
 	if err != ErrTooLate {

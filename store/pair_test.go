@@ -40,7 +40,7 @@ type pairWait struct {
 	cancelled bool
 	fired     []Event
 	err       error // argument of the callback
-	jumped    bool  // an Install or a Leap may have passed over its event
+	skipped   bool  // an Install or a Leap may have passed over its event
 }
 
 func newPair(t failer, choose func(n int) int) *pair {
@@ -56,7 +56,7 @@ func newPair(t failer, choose func(n int) int) *pair {
 var pairSteps = []func(*pair){
 	(*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).mutate,
 	(*pair).wait, (*pair).wait, (*pair).await, (*pair).cancel, (*pair).read, (*pair).walk, (*pair).garble, (*pair).run,
-	(*pair).endSession, (*pair).jump, (*pair).leap, (*pair).transact, (*pair).transact, (*pair).watch, (*pair).watch, (*pair).cancelWatch,
+	(*pair).endSession, (*pair).skip, (*pair).leap, (*pair).transact, (*pair).transact, (*pair).watch, (*pair).watch, (*pair).cancelWatch,
 }
 
 // step performs one operation and compares the results.
@@ -248,7 +248,7 @@ func (p *pair) expected(w *pairWait) (Event, bool) {
 // isOver reports whether w must have fired, unless it was cancelled.
 func (p *pair) isOver(w *pairWait) bool {
 	_, happened := p.expected(w)
-	return happened || w.jumped
+	return happened || w.skipped
 }
 
 // checkWaits checks that exactly the right waits have fired, each once.
@@ -259,7 +259,7 @@ func (p *pair) checkWaits() {
 		var err error
 		switch e, happened := p.expected(w); {
 		case w.cancelled:
-		case w.jumped:
+		case w.skipped:
 			want, err = []Event{{}}, ErrTooLate
 		case happened:
 			want = []Event{e}
@@ -272,8 +272,8 @@ func (p *pair) checkWaits() {
 	p.same("waits", pending, p.store.Waits())
 }
 
-// jump lets another store apply the next mutations, and installs its version here.
-func (p *pair) jump() {
+// skip lets another store apply the next mutations, and installs its version here.
+func (p *pair) skip() {
 	waiting, endWatches := p.waiting(), p.freeze()
 	behind, behindAt := p.store, p.model.newest
 	p.store = New(1 + p.choose(3))
@@ -301,7 +301,7 @@ func (p *pair) jump() {
 	}
 	p.model.begun, p.model.lost = p.model.newest, !told && ahead.Last().Op == Del
 	for _, w := range waiting {
-		w.jumped = w.glob == "" && max(w.rev, behindAt+1) < p.model.begun || w.glob != "" && misses(w.glob, w.rev)
+		w.skipped = w.glob == "" && max(w.rev, behindAt+1) < p.model.begun || w.glob != "" && misses(w.glob, w.rev)
 	}
 	endWatches(func(w *pairWatch) bool { return misses(w.glob, w.rev) || w.rev < 1 && p.model.isUnknown(behindAt+1) })
 	p.compareFiles(p.store.Snapshot())
@@ -329,7 +329,7 @@ func (p *pair) leap() {
 	p.model.leap(last)
 	p.store.Leap(encoded)
 	for _, w := range waiting {
-		w.jumped = w.rev < p.model.begun && (w.rev > next || w.glob == "")
+		w.skipped = w.rev < p.model.begun && (w.rev > next || w.glob == "")
 	}
 	endWatches(func(w *pairWatch) bool { return w.rev < 1 || w.rev < p.model.begun && w.rev > next })
 	p.compareFiles(p.store.Snapshot())

@@ -121,7 +121,7 @@ func TestDiskKeepsItsIdentityAfterAFailedSync(t *testing.T) {
 	assert.Equal(t, []any{nil, "OLD"}, []any{err, mark.ID})
 }
 
-// A client can read a source between the jump to an epoch and the write of the origin. Then the epoch before seemed not
+// A client can read a source between the skip to an epoch and the write of the origin. Then the epoch before seemed not
 // to be adopted, and all of its segments were deleted.
 func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
 	const epoch = store.LeapSize
@@ -129,7 +129,7 @@ func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
 	b, s := store.NewBuilder(epoch+2), store.New(10)
 	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 1, Op: store.Set, Path: ctl.OriginPath, Body: []byte("A 3\n")}))
 	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 2, Op: store.Set, Path: ctl.QuorumPath, Body: []byte(record.String())}))
-	assert.Equal(t, nil, b.Jump(2*epoch))
+	assert.Equal(t, nil, b.Skip(2*epoch))
 	assert.Equal(t, nil, s.Install(b))
 	c := startCluster(t, 10)
 	c.shown.Store(s)

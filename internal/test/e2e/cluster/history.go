@@ -79,7 +79,7 @@ var files = porcupine.Model{
 }
 
 // checkHistory checks the operations of all clients against the events of the watches. These must have each acknowledged
-// write up to rev last. A jump of the rev counts as an escape, unless the files must keep their revs.
+// write up to rev last. A gap in the revs counts as an escape, unless the files must keep their revs.
 func checkHistory(history []*operation, events []watchEvent, last int64, keepsRevs bool) error {
 	happened, err := checkWatchEvents(history, events, last)
 	if err != nil {

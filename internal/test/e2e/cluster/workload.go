@@ -32,7 +32,7 @@ type Workload struct {
 	watches []*watcher
 	from    int64 // the rev at which the last watch began
 
-	keepsRevs bool // a jump of the rev is a new epoch of a durable cluster, not an escape
+	keepsRevs bool // a gap in the revs is a new epoch of a durable cluster, not an escape
 
 	mu      sync.Mutex
 	history []*operation
