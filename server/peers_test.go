@@ -109,7 +109,7 @@ type linkedServer struct {
 
 func (l *linkedServer) Receive(_ link.Remote, body []byte) { l.got <- string(body) }
 func (l *linkedServer) Met(_ string, found link.Remote)    { l.met <- found }
-func (l *linkedServer) Hailed(link.Remote)                 {}
+func (l *linkedServer) Inbound(link.Remote)                {}
 func (l *linkedServer) Lost(string)                        {}
 func (l *linkedServer) Unreachable(string, error)          {}
 

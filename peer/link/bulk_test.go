@@ -57,7 +57,7 @@ func TestBulkConnectionCausesNoEvents(t *testing.T) {
 		<-time.After(minBackoff)
 	}
 	a.note(func() { assert.Equal(t, [2]int{1, 0}, [2]int{len(a.met), len(a.lost)}) })
-	b.note(func() { assert.Equal(t, [2]int{1, 0}, [2]int{len(b.hailed), len(b.lost)}) })
+	b.note(func() { assert.Equal(t, [2]int{1, 0}, [2]int{len(b.inbound), len(b.lost)}) })
 }
 
 func TestBulkFramesTakeTheMainConnectionIfThereIsNoOther(t *testing.T) {

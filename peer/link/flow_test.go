@@ -95,7 +95,7 @@ func TestFramesGoInOneDirection(t *testing.T) {
 	a, b := start(t, "A"), start(t, "B")
 	a.setCluster("K")
 	a.connect(b)
-	b.awaitIn(&b.hailed, a.addr()+" A/K") // right after the handshake
+	b.awaitIn(&b.inbound, a.addr()+" A/K") // right after the handshake
 	a.deliver(b, "hello")
 	b.Send(a.peer(), []byte("back")) // B has no link to A
 	assert.Equal(t, uint64(1), b.Stats().NoLink)

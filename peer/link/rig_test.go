@@ -39,7 +39,7 @@ type testNode struct {
 	changed chan struct{} // closed at the next event
 	got     []string      // received frames: "FROM/CLUSTER BODY"
 	met     []string      // "ADDR ID/CLUSTER"
-	hailed  []string      // like met
+	inbound []string      // like met
 	lost    []string      // ids
 	failed  []error       // errors of attempts to connect
 	conns   []net.Conn    // accepted connections
@@ -167,7 +167,7 @@ func (n *testNode) await(what string, ok func() bool) {
 	}
 }
 
-// awaitIn waits until an event is in got, met, hailed or lost.
+// awaitIn waits until an event is in got, met, inbound or lost.
 func (n *testNode) awaitIn(events *[]string, event string) {
 	n.t.Helper()
 	n.await("recorded "+event, func() bool { return slices.Contains(*events, event) })
@@ -212,7 +212,7 @@ func (n *testNode) received() []string {
 func (n *testNode) forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.got, n.met, n.hailed, n.lost, n.failed = nil, nil, nil, nil, nil
+	n.got, n.met, n.inbound, n.lost, n.failed = nil, nil, nil, nil, nil
 }
 
 // connect makes n want the others, and waits until it has met them.
@@ -246,8 +246,8 @@ func (n *testNode) Met(addr string, found Remote) {
 	n.note(func() { n.met = append(n.met, addr+" "+found.ID+"/"+found.Cluster) })
 }
 
-func (n *testNode) Hailed(from Remote) {
-	n.note(func() { n.hailed = append(n.hailed, from.Addr+" "+from.ID+"/"+from.Cluster) })
+func (n *testNode) Inbound(from Remote) {
+	n.note(func() { n.inbound = append(n.inbound, from.Addr+" "+from.ID+"/"+from.Cluster) })
 }
 
 func (n *testNode) Lost(id string) {

@@ -22,7 +22,7 @@ func TestKeepAliveIsSet(t *testing.T) {
 		return conn, err
 	}
 	a.connect(b)
-	b.awaitIn(&b.hailed, a.addr()+" A/")
+	b.awaitIn(&b.inbound, a.addr()+" A/")
 	ours := <-dialled
 	for _, conn := range []net.Conn{ours, b.conns[0]} {
 		assert.Equal(t, 1, socketOption(t, conn, syscall.SOL_SOCKET, syscall.SO_KEEPALIVE))

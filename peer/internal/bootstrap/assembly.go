@@ -283,7 +283,7 @@ func (a *Assembly) Met(addr, id, cluster string) {
 	if l == nil {
 		a.greetAt = a.now
 		if cluster != "" {
-			a.Hailed(addr, id, cluster)
+			a.Inbound(addr, id, cluster)
 		}
 		return
 	}
@@ -291,13 +291,13 @@ func (a *Assembly) Met(addr, id, cluster string) {
 	a.setMember(l, cluster)
 }
 
-// Hailed says that a member of cluster has dialled this process: the member knows this address as that of
+// Inbound says that a member of cluster has dialled this process: the member knows this address as that of
 // another member. id and addr are those of the dialling member.
 //
 // If addr is in the list, this process dials it anyway, and calls Met. It repeats its questions now, because the member had no link for
 // the answer before. If addr is not in the list, it asks the member what that has: see unlisted.go, and [Assembly.mayJoin] for a process
 // that has data in memory.
-func (a *Assembly) Hailed(addr, id, cluster string) {
+func (a *Assembly) Inbound(addr, id, cluster string) {
 	if a.at(addr) != nil {
 		a.greetAt = a.now
 		return
@@ -496,7 +496,7 @@ func (a *Assembly) takeUnlisted(m recovery.Message) {
 			a.onGreet(m.From, m.Assemble)
 		}
 	case m.Greets():
-		a.Hailed(m.Addr, m.From, m.Journal.Cluster)
+		a.Inbound(m.Addr, m.From, m.Journal.Cluster)
 	}
 }
 

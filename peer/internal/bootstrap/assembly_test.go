@@ -580,9 +580,9 @@ func TestInvalidFoundingIsRefused(t *testing.T) {
 // may be the last one that has their data.
 func TestUnlistedMemberThatDialsIsJoined(t *testing.T) {
 	m := newMeeting(t)
-	m.Hailed("b:1", "OTHER", "theirs") // listed, so A dials it anyway
+	m.Inbound("b:1", "OTHER", "theirs") // listed, so A dials it anyway
 	assert.Equal(t, (*Outcome)(nil), m.Result())
-	m.Hailed("f:1", "F", "theirs")
+	m.Inbound("f:1", "F", "theirs")
 	m.answers("f:1", false, codec.Journal{Cluster: "theirs", Rev: 7})
 	m.Tick(turnEvery)
 	assert.Equal(t, &Outcome{Cluster: "theirs", Via: "F"}, m.Result())
@@ -606,7 +606,7 @@ func TestNewestUnlistedMemberIsJoined(t *testing.T) {
 		m := newMeeting(t)
 		m.SetJournal(journal)
 		for addr, j := range map[string]codec.Journal{"f:1": newest, "g:1": older} {
-			m.Hailed(addr, strings.ToUpper(addr[:1]), j.Cluster)
+			m.Inbound(addr, strings.ToUpper(addr[:1]), j.Cluster)
 			m.answers(addr, true, j)
 		}
 		m.Tick(turnEvery)
@@ -627,7 +627,7 @@ func TestNewestUnlistedMemberIsJoined(t *testing.T) {
 func TestListedMemberComesBeforeUnlistedOne(t *testing.T) {
 	m := newMeeting(t)
 	m.Resume()
-	m.Hailed("f:1", "F", "former")
+	m.Inbound("f:1", "F", "former")
 	for _, addr := range []string{"c:1", "d:1", "e:1"} {
 		m.Refused(addr)
 	}
@@ -644,7 +644,7 @@ func TestListedMemberComesBeforeUnlistedOne(t *testing.T) {
 func TestAcceptedFoundingIgnoresUnlistedMember(t *testing.T) {
 	m := newMeeting(t)
 	m.says("b:1", codec.Assemble{Kind: codec.AssembleAccept, Ballot: 1001, Value: foundingBy("a:1", "b:1", "c:1")})
-	m.Hailed("f:1", "F", "former")
+	m.Inbound("f:1", "F", "former")
 	m.answers("f:1", true, codec.Journal{Cluster: "former", Rev: 7})
 	for range 2 * settleTime / turnEvery {
 		m.Tick(m.raw + turnEvery)

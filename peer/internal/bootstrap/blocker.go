@@ -66,11 +66,11 @@ func (a *Assembly) RefusedBy(addr string, m link.Membership, cause error) {
 	delete(a.absent, addr)
 }
 
-// HailRefused is like RefusedBy, but for a process that dialled this one. Members do that to find members that
+// InboundRefused is like RefusedBy, but for a process that dialled this one. Members do that to find members that
 // they have lost, so a process that is not in the list may have the data, too. This process does not dial the
 // address that it gives, because anybody can send any address. Such a blocker counts as gone when it has not
 // dialled for the patience of the configuration.
-func (a *Assembly) HailRefused(addr string, m link.Membership, cause error) {
+func (a *Assembly) InboundRefused(addr string, m link.Membership, cause error) {
 	l, told := a.at(addr), &a.inboundBlocker.reminder
 	switch {
 	case m == link.NoMember || l != nil && l.id != "":

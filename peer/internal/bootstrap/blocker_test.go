@@ -69,7 +69,7 @@ func TestPatienceStartsWhenBlockerIsReplaced(t *testing.T) {
 func TestRestartWithOurSecretRemovesBlocker(t *testing.T) {
 	m := newMeeting(t)
 	m.RefusedBy("e:1", link.Member, link.ErrSecret)
-	m.HailRefused("e:1", link.Member, link.ErrSecret)
+	m.InboundRefused("e:1", link.Member, link.ErrSecret)
 	assert.T(t, !m.founds(soon))
 	m.says("e:1", codec.Assemble{Kind: codec.AssembleGreeted})
 	assert.T(t, m.founds(soon))
@@ -109,14 +109,14 @@ func TestLateBlockerStopsFounding(t *testing.T) {
 	m := newMeeting(t)
 	ballot := m.until(codec.AssemblePrepare).Ballot
 	m.promise(ballot, nil, m.addrs[1:4]...)
-	m.HailRefused("f:1", link.Member, link.ErrSecret)
+	m.InboundRefused("f:1", link.Member, link.ErrSecret)
 	m.promise(ballot, nil, "e:1")
 	assert.T(t, !m.founds(m.config.Patience-time.Second))
 
 	ballot = m.until(codec.AssemblePrepare).Ballot
 	m.promise(ballot, nil, m.addrs[1:]...)
 	assert.T(t, m.until(codec.AssembleAccept) != nil)
-	m.HailRefused("f:1", link.Member, link.ErrSecret)
+	m.InboundRefused("f:1", link.Member, link.ErrSecret)
 	for _, addr := range m.addrs[1:] {
 		m.says(addr, codec.Assemble{Kind: codec.AssembleAccepted, Ballot: ballot})
 	}
@@ -138,11 +138,11 @@ func TestBlockedProcessStillJoins(t *testing.T) {
 // refuse it.
 func TestUnlistedMemberIsBlocker(t *testing.T) {
 	m := newMeeting(t)
-	m.HailRefused("f:1", link.NoMember, link.ErrSecret)
-	m.HailRefused("b:1", link.Member, link.ErrSecret) // B answered at that address that it is no member
+	m.InboundRefused("f:1", link.NoMember, link.ErrSecret)
+	m.InboundRefused("b:1", link.Member, link.ErrSecret) // B answered at that address that it is no member
 	assert.Equal(t, "", m.blocker())
 	for range 100 {
-		m.HailRefused("f:1", link.Member, link.ErrSecret)
+		m.InboundRefused("f:1", link.Member, link.ErrSecret)
 		assert.T(t, !m.founds(soon))
 	}
 	assert.T(t, !m.founds(m.config.Patience-soon-time.Second))
@@ -153,7 +153,7 @@ func TestUnlistedMemberIsBlocker(t *testing.T) {
 func TestListedMemberThatDialsIsBlockerUntilGone(t *testing.T) {
 	m := newMeeting(t)
 	m.Failed("e:1", link.ErrTimeout)
-	m.HailRefused("e:1", link.Member, link.ErrSecret)
+	m.InboundRefused("e:1", link.Member, link.ErrSecret)
 	assert.Equal(t, "e:1", m.blocker())
 	m.Refused("e:1")
 	assert.Equal(t, "", m.blocker())
@@ -165,12 +165,12 @@ func TestEndedBlockerDoesNotHideAnother(t *testing.T) {
 	m := newMeeting(t)
 	assert.T(t, m.until(codec.AssemblePrepare) != nil)
 	m.RefusedBy("e:1", link.Member, link.ErrSecret)
-	m.HailRefused("f:1", link.Member, link.ErrSecret)
-	m.HailRefused("e:1", link.Member, link.ErrSecret)
+	m.InboundRefused("f:1", link.Member, link.ErrSecret)
+	m.InboundRefused("e:1", link.Member, link.ErrSecret)
 	assert.T(t, !m.founds(soon))
 	m.Refused("e:1")
 	assert.T(t, !m.founds(time.Second))
-	m.HailRefused("f:1", link.Member, link.ErrSecret)
+	m.InboundRefused("f:1", link.Member, link.ErrSecret)
 	assert.T(t, !m.founds(m.config.Patience-time.Second))
 }
 
@@ -191,7 +191,7 @@ func TestBlockerLogIsRateLimited(t *testing.T) {
 		m.Tick(m.raw + time.Second)
 		m.now = m.raw
 		m.RefusedBy("e:1", link.Member, fmt.Errorf("%w, at %d", link.ErrSecret, k))
-		m.HailRefused(fmt.Sprint("f:", k), link.Member, link.ErrSecret)
+		m.InboundRefused(fmt.Sprint("f:", k), link.Member, link.ErrSecret)
 	}
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 	assert.Equal(t, 2*int(10*time.Minute/reminderInterval), len(lines))

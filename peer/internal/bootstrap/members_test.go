@@ -262,7 +262,7 @@ func TestVotesOfUnlistedMemberAreAwaited(t *testing.T) {
 func TestDataIsNotGivenUpForUnlistedMember(t *testing.T) {
 	m := newMeeting(t)
 	m.config.Left = "LOST"
-	m.Hailed("f:1", "F", "FORMER")
+	m.Inbound("f:1", "F", "FORMER")
 	assert.T(t, m.until(codec.AssembleGreet) != nil)
 	m.Met("f:1", "F", "NEXT") // it may have dialled before the assembly began
 	assert.T(t, m.until(codec.AssembleGreet) != nil)
@@ -346,7 +346,7 @@ func TestPromiseOfAProcessOutOfReachDoesNotCount(t *testing.T) {
 func TestMemberThatCouldNotBeJoinedIsAskedAgain(t *testing.T) {
 	for _, offers := range []bool{false, true} {
 		m := newMeeting(t)
-		m.Hailed("f:1", "F", "LOST")
+		m.Inbound("f:1", "F", "LOST")
 		for m.Result() == nil {
 			m.Tick(m.raw + turnEvery)
 		}
@@ -396,7 +396,7 @@ func TestMemberIsAskedAgainWhenItHasDialled(t *testing.T) {
 	m.Met("b:1", "B", "CLUSTER")
 	assert.T(t, asks())
 	assert.T(t, !asks())
-	m.Hailed("b:1", "B", "CLUSTER")
+	m.Inbound("b:1", "B", "CLUSTER")
 	assert.T(t, asks())
 }
 

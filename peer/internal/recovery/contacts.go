@@ -77,8 +77,8 @@ func (m *Machine) meet(addr, id string) *contact {
 // Met says that process id is at addr.
 func (m *Machine) Met(addr, id string) { m.meet(addr, id) }
 
-// Hailed says that a process has dialled this node. So it lives, even if nobody listens at its address.
-func (m *Machine) Hailed(addr, id, cluster string) {
+// Inbound says that a process has dialled this node. So it lives, even if nobody listens at its address.
+func (m *Machine) Inbound(addr, id, cluster string) {
 	if addr != m.config.Addr {
 		m.Met(addr, id)
 		m.MetMember(addr, cluster)

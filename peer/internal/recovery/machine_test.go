@@ -162,8 +162,8 @@ func TestGuardsOfFencing(t *testing.T) {
 		{"two voters are unreachable", NoQuorum, func(n *node) { n.Met("b", "B"); n.Met("c", "C") }},
 		{"this host is no founder", NoQuorum, func(n *node) { n.voters = n.voters[1:] }},
 		{"a host of the list is unreachable", Lost, func(n *node) { n.config.Attach = hostsOf("x") }},
-		{"a member that joined later has dialled", Lost, func(n *node) { n.Hailed("x", "LATER", ours) }},
-		{"a process without a cluster has dialled", Done, func(n *node) { n.Hailed("x", "NEW", "") }},
+		{"a member that joined later has dialled", Lost, func(n *node) { n.Inbound("x", "LATER", ours) }},
+		{"a process without a cluster has dialled", Done, func(n *node) { n.Inbound("x", "NEW", "") }},
 		{"no quorum of the founders answers", Lost, func(n *node) { vacate(n, "bcd"); n.restart("e") }},
 		{"a bare quorum of them answers", Done, func(n *node) { vacate(n, "bc"); n.restart("de") }},
 		{"a member has a quorum", Lost, func(n *node) { n.hear("B", "b", codec.Assemble{Kind: codec.AssembleMember, Cluster: ours}) }},
@@ -289,7 +289,7 @@ func TestVoterThatOnlyRefusesLives(t *testing.T) {
 	assert.T(t, n.Lives("B"))
 	n.now += endedAfter
 	assert.T(t, !n.Lives("B"))
-	n.Hailed("b", "B", "")
+	n.Inbound("b", "B", "")
 	assert.T(t, n.Lives("B"))
 	n.now += time.Hour // silence proves nothing
 	assert.T(t, n.Lives("B"))

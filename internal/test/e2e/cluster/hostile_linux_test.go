@@ -165,7 +165,7 @@ type meetings chan link.Remote
 
 func (meetings) Receive(link.Remote, []byte)        {}
 func (m meetings) Met(_ string, remote link.Remote) { m.put(remote) }
-func (meetings) Hailed(link.Remote)                 {}
+func (meetings) Inbound(link.Remote)                {}
 func (meetings) Lost(string)                        {}
 func (m meetings) Unreachable(_ string, _ error)    { m.put(link.Remote{}) }
 func (m meetings) put(remote link.Remote) {

@@ -47,14 +47,14 @@ var (
 func TestMemberIsRememberedAfterFailedJoin(t *testing.T) {
 	for _, dialsDuringJoin := range []bool{true, false} {
 		h := startLoneHost(t)
-		h.Hailed(leavingMember)
+		h.Inbound(leavingMember)
 		if !dialsDuringJoin {
-			h.Hailed(stayingMember)
+			h.Inbound(stayingMember)
 		}
 		assert.Equal(t, "old", h.nextCluster())
 		first := h.Core().Fetcher().Seeds()[0]
 		if dialsDuringJoin {
-			h.Hailed(stayingMember)
+			h.Inbound(stayingMember)
 		}
 		h.Lost(first)
 		assert.Equal(t, "old", h.nextCluster(), dialsDuringJoin)
@@ -65,9 +65,9 @@ func TestMemberIsRememberedAfterFailedJoin(t *testing.T) {
 // A member that has ended, or that has sent no data, does not prevent a new cluster.
 func TestEndedMembersAreForgottenAfterFailedJoin(t *testing.T) {
 	h := startLoneHost(t)
-	h.Hailed(leavingMember) // its host fails without closing the link
+	h.Inbound(leavingMember) // its host fails without closing the link
 	assert.Equal(t, "old", h.nextCluster())
-	h.Hailed(stayingMember)
+	h.Inbound(stayingMember)
 	h.Lost(stayingMember.ID)
 	assert.NotEqual(t, "old", h.nextCluster())
 }
