@@ -26,7 +26,7 @@ type damage struct {
 }
 
 // checkIfDue begins a check.
-func (f *follower) checkIfDue(ctx context.Context, jobs *sync.WaitGroup, now time.Time) {
+func (f *segmentWriter) checkIfDue(ctx context.Context, jobs *sync.WaitGroup, now time.Time) {
 	if f.near == nil || f.phase != recording || f.isSuspect || now.Sub(f.checked) < CheckInterval {
 		return
 	}
@@ -53,7 +53,7 @@ func (p *segment) check(ctx context.Context) error {
 }
 
 // noteDamage makes a new segment begin, unless that has happened during the check.
-func (f *follower) noteDamage(d damage) {
+func (f *segmentWriter) noteDamage(d damage) {
 	if d.segment == f.segment {
 		f.isSuspect, f.buildAfter = true, time.Time{}
 		f.warnf("%s: %v: the journal begins again from memory. Check the disk", f.File, d.cause)

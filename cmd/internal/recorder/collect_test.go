@@ -11,7 +11,7 @@ import (
 // resumes a goroutine at once, so the test counts.
 func TestVotesLeaveBeforeSync(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	f := &follower{recorder: new(recorder)}
+	f := &segmentWriter{recorder: new(recorder)}
 	f.wanted.Store(true)
 	const writes = 1000
 	inTime := 0

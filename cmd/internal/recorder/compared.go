@@ -18,7 +18,7 @@ type comparison struct {
 }
 
 // isCompared reports whether the current segment leads to the tree of the node. A client has no tree to compare.
-func (f *follower) isCompared() bool {
+func (f *segmentWriter) isCompared() bool {
 	if f.near == nil {
 		return true
 	}
@@ -27,7 +27,7 @@ func (f *follower) isCompared() bool {
 
 // mayContinue reports whether changes may be appended to a current segment with this scope. Without a disk quorum, one that
 // was not compared gets the missed changes for the sake of its history, and a new segment replaces it at once.
-func (f *follower) mayContinue(scope string) bool {
+func (f *segmentWriter) mayContinue(scope string) bool {
 	isDurable := f.Durable || f.cluster.Quorum.Commits()
 	return scope == f.cluster.Scope && (f.isCompared() || !isDurable)
 }
@@ -37,7 +37,7 @@ var errRescoped = errors.New("the journal may read another part of the cluster n
 
 // watchScope returns errRescoped when the scope changes. For example, the scope of the read-only secret changes when
 // the cluster gets its first user.
-func (f *follower) watchScope(ctx context.Context) error {
+func (f *segmentWriter) watchScope(ctx context.Context) error {
 	for f.near == nil {
 		select {
 		case <-time.After(tendInterval):

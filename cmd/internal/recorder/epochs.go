@@ -14,15 +14,15 @@ import (
 func epochOf(rev int64) int64 { return rev / store.LeapSize }
 
 // followsEpochs reports whether a segment can continue in the next epoch. Only a node knows what it has fetched for that.
-func (f *follower) followsEpochs() bool { return f.near != nil && f.cluster.Quorum.Commits() }
+func (f *segmentWriter) followsEpochs() bool { return f.near != nil && f.cluster.Quorum.Commits() }
 
 // spansEpochs reports whether only epochs may lie between a place and the cluster, and no forced recovery.
-func (f *follower) spansEpochs(end journal.Place) bool {
+func (f *segmentWriter) spansEpochs(end journal.Place) bool {
 	return f.followsEpochs() && end.Rev >= f.cluster.Quorum.Since
 }
 
 // adoptedEnd returns the place at which a segment can go on. Its Rev is 0 if there is none. found may be nil.
-func (f *follower) adoptedEnd(found *Found) (end journal.Place, err error) {
+func (f *segmentWriter) adoptedEnd(found *Found) (end journal.Place, err error) {
 	if found == nil || !found.IsWhole() || found.End.Cluster != f.cluster.Cluster && !found.IsContinued() {
 		return end, nil
 	}
@@ -41,7 +41,7 @@ func (f *follower) adoptedEnd(found *Found) (end journal.Place, err error) {
 
 // epochBegunBy returns the id of the epoch whose first change is ev, or "" unless that epoch continues the segment and
 // leads to the cluster. The caller holds f.mu.
-func (f *follower) epochBegunBy(ev *store.Event) string {
+func (f *segmentWriter) epochBegunBy(ev *store.Event) string {
 	end, origin := f.segment.end, ctl.ParseOrigin(ev.Body)
 	if !f.spansEpochs(end) || ev.Path != ctl.OriginPath || len(origin) == 0 || !origin[:1].Includes(end.Cluster, end.Change) {
 		return ""
@@ -51,13 +51,13 @@ func (f *follower) epochBegunBy(ev *store.Event) string {
 }
 
 // isOfThisLine reports whether a segment is of an epoch of the durable cluster that is followed.
-func (f *follower) isOfThisLine(found *Found) bool {
+func (f *segmentWriter) isOfThisLine(found *Found) bool {
 	identity := f.cluster.Quorum.Identity
 	return identity != "" && (found.Identity == identity || found.Header.Cluster == identity)
 }
 
 // mayHaveReported returns the highest rev that the disk may have reported under its present identity. found may be nil.
-func (f *follower) mayHaveReported(found *Found) int64 {
+func (f *segmentWriter) mayHaveReported(found *Found) int64 {
 	if f.highest > 0 {
 		return f.highest
 	}
@@ -70,7 +70,7 @@ func (f *follower) mayHaveReported(found *Found) int64 {
 
 // keepIdentity is called before a segment with everything up to rev becomes the current one. If that may be less than the
 // disk has reported, it gets a new identity. Otherwise a recovery could count on it for a write that it has lost.
-func (f *follower) keepIdentity(mark diskmark.Mark, rev int64) (diskmark.Mark, error) {
+func (f *segmentWriter) keepIdentity(mark diskmark.Mark, rev int64) (diskmark.Mark, error) {
 	if mark.ID != "" && rev < f.reported {
 		mark.ID = diskmark.NewID()
 		if err := f.marked.Store(mark); err != nil {

@@ -73,7 +73,7 @@ func TestTailsThatNoEpochHasAdoptedAreSetAside(t *testing.T) {
 	foreign := segment("OTHER", epoch+3, epoch+3)
 	whole := segment("OURS", 2*epoch, 2*epoch+1)
 
-	f := &follower{recorder: &recorder{Config: Config{File: file, Log: func(string) {}, Warn: func(text string) { t.Error(text) }}}}
+	f := &segmentWriter{recorder: &recorder{Config: Config{File: file, Log: func(string) {}, Warn: func(text string) { t.Error(text) }}}}
 	f.cluster = Description{Rev: 3 * epoch, Quorum: record("OURS"), Origin: ctl.Ancestors{{Cluster: "B", Rev: 2*epoch + 1}, {Cluster: "A", Rev: 3}}}
 	f.dropTails()
 	assert.Equal(t, []string{file + ".3", foreign, whole}, segmentsOf(t, file))
@@ -136,7 +136,7 @@ func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
 	hasTail := func() bool {
 		d, err := clientSource{c.client()}.Describe(t.Context())
 		assert.Equal(t, nil, err)
-		return (&follower{cluster: d}).mayHaveTail(epoch + 5)
+		return (&segmentWriter{cluster: d}).mayHaveTail(epoch + 5)
 	}
 	assert.Equal(t, false, hasTail())
 	s.Apply(store.Mutation{Op: store.Set, Path: ctl.OriginPath, Guard: store.Clobber, Body: fmt.Appendf(nil, "B %d\nA 3\n", epoch+2)}.Append(nil))

@@ -50,7 +50,7 @@ func examine(name string, known *Found) (*Found, error) {
 }
 
 // resume continues a segment at a place. When it returns nil, the disk has the segment up to there.
-func (f *follower) resume(found *Found, at journal.Place, mark diskmark.Mark) error {
+func (f *segmentWriter) resume(found *Found, at journal.Place, mark diskmark.Mark) error {
 	defer f.warnIfSlow()()
 	if _, err := f.keepIdentity(mark, found.End.Rev); err != nil {
 		return err

@@ -273,7 +273,7 @@ func (s *nodeSource) askOthers(ctx context.Context, rev, to int64, yield func([]
 }
 
 // Take returns the events that have come since the last call. They are valid until the next call, so it has only one
-// caller: [follower.takeNear].
+// caller: [segmentWriter.takeNear].
 func (s *nodeSource) Take() []store.Event {
 	if b := s.open.Load(); b != nil {
 		return b.take()

@@ -17,7 +17,7 @@ func TestMarkOfAForeignJournalIsNotOpened(t *testing.T) {
 	mark(t, file, 0)
 	before, err := diskmark.Read(file)
 	assert.Equal(t, nil, err)
-	f := &follower{recorder: &recorder{Config: Config{File: file, Guard: func(string) error { return journal.ErrOtherCluster }}}}
+	f := &segmentWriter{recorder: &recorder{Config: Config{File: file, Guard: func(string) error { return journal.ErrOtherCluster }}}}
 	f.Log = func(text string) { t.Log(text) }
 	f.Config = f.withDefaults()
 	defer f.closeMark()

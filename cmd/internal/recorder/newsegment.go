@@ -29,7 +29,7 @@ func (n *newSegment) discard() {
 
 // takeState makes a new segment from the files of the cluster as of one rev, and from the changes that the segment from has behind boundary.
 // Before boundary, that segment has everything up to seen. isAwaited says that clients may wait for its syncs.
-func (f *follower) takeState(ctx context.Context, from *segment, boundary journal.Boundary, seen int64, isAwaited bool) *newSegment {
+func (f *segmentWriter) takeState(ctx context.Context, from *segment, boundary journal.Boundary, seen int64, isAwaited bool) *newSegment {
 	n := &newSegment{boundary: boundary}
 	n.segment, n.err = createSegment(f.File+newSuffix, f.header())
 	if n.err != nil {
@@ -70,7 +70,7 @@ func (f *follower) takeState(ctx context.Context, from *segment, boundary journa
 const maxRest = 4 << 20
 
 // writeState writes the files as of one rev.
-func (f *follower) writeState(ctx context.Context, n *newSegment) error {
+func (f *segmentWriter) writeState(ctx context.Context, n *newSegment) error {
 	for ev, err := range f.source.State(ctx) {
 		switch {
 		case err != nil:
@@ -88,7 +88,7 @@ func (f *follower) writeState(ctx context.Context, n *newSegment) error {
 }
 
 // trySwitch makes the new segment the current one, if there is one and the old segment has everything that is in the snapshot of the new one.
-func (f *follower) trySwitch(mark diskmark.Mark) error {
+func (f *segmentWriter) trySwitch(mark diskmark.Mark) error {
 	n := f.successor
 	if n == nil {
 		return nil
@@ -145,7 +145,7 @@ func (f *follower) trySwitch(mark diskmark.Mark) error {
 
 // completeSegment stores the segment, and makes it say that it has everything up to rev. Otherwise readers would see a gap
 // before the next one.
-func (f *follower) completeSegment(rev int64) error {
+func (f *segmentWriter) completeSegment(rev int64) error {
 	if f.segment.rev < rev {
 		if err := f.writePosition(f.segment); err != nil {
 			return err
@@ -156,7 +156,7 @@ func (f *follower) completeSegment(rev int64) error {
 
 // publish completes a new segment and gives it the name of the current one. The old one keeps another name. There is a current segment at
 // every moment.
-func (f *follower) publish(n *newSegment, mark diskmark.Mark) error {
+func (f *segmentWriter) publish(n *newSegment, mark diskmark.Mark) error {
 	if _, err := n.copyFrom(f.segment, n.boundary, f.segment.w.Size()); err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (f *follower) publish(n *newSegment, mark diskmark.Mark) error {
 }
 
 // storeName makes the disk store that the segment is the current one. Before that, a power cut can bring the former one back.
-func (f *follower) storeName() error {
+func (f *segmentWriter) storeName() error {
 	f.segment.doubtful.Store(true)
 	if err := localfile.SyncDirectory(filepath.Dir(f.File)); err != nil {
 		return err

@@ -40,7 +40,7 @@ func maxChanges(state, minChanges, room int64) int64 {
 }
 
 // sizeWithRoomLeft returns up to which size the journal leaves room to complete the current segment, and to begin the next.
-func (f *follower) sizeWithRoomLeft() int64 {
+func (f *segmentWriter) sizeWithRoomLeft() int64 {
 	if f.room == 0 {
 		return math.MaxInt64
 	}
@@ -50,7 +50,7 @@ func (f *follower) sizeWithRoomLeft() int64 {
 
 // awaitRoom holds back further changes if they would fill the volume, until old segments are deleted and the next segment is
 // built. It reports whether it has taken that segment.
-func (f *follower) awaitRoom(ctx context.Context) bool {
+func (f *segmentWriter) awaitRoom(ctx context.Context) bool {
 	if !f.isSmall || f.phase != recording || f.isSuspect || !f.isAlmostFull() {
 		return false
 	}
@@ -67,7 +67,7 @@ func (f *follower) awaitRoom(ctx context.Context) bool {
 }
 
 // isAlmostFull reports whether the volume has little more room than the next segment needs for its copy of the last changes.
-func (f *follower) isAlmostFull() bool {
+func (f *segmentWriter) isAlmostFull() bool {
 	free, err := freeSpace(filepath.Dir(f.File))
 	if err != nil {
 		return false
@@ -78,7 +78,7 @@ func (f *follower) isAlmostFull() bool {
 }
 
 // measureRoom finds how many bytes the journal can have on its volume. Old segments count, because they can be deleted.
-func (f *follower) measureRoom() {
+func (f *segmentWriter) measureRoom() {
 	room, err := freeSpace(filepath.Dir(f.File))
 	if err != nil {
 		f.room = 0
@@ -103,7 +103,7 @@ func (f *follower) measureRoom() {
 }
 
 // nextStateSize estimates the size of a snapshot that is taken now. The data may have grown since the last one.
-func (f *follower) nextStateSize() int64 {
+func (f *segmentWriter) nextStateSize() int64 {
 	if f.near == nil {
 		return f.segment.stateSize
 	}
@@ -112,7 +112,7 @@ func (f *follower) nextStateSize() int64 {
 	return max(f.segment.stateSize, min(data, f.segment.storedSize()))
 }
 
-func (f *follower) adviseOfRoom(needed int64) {
+func (f *segmentWriter) adviseOfRoom(needed int64) {
 	if f.room >= needed {
 		f.advice.Store(nil)
 		return

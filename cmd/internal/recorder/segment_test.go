@@ -82,7 +82,7 @@ func TestMemoryForAChange(t *testing.T) {
 	p, err := createSegment(filepath.Join(t.TempDir(), "journal"), journal.Record{Cluster: "C"})
 	assert.Equal(t, nil, err)
 	defer p.close()
-	f := &follower{segment: p, changed: make(chan struct{}, 1)}
+	f := &segmentWriter{segment: p, changed: make(chan struct{}, 1)}
 	events := make([]store.Event, 1000)
 	for i := range events {
 		events[i] = store.Event{Rev: int64(i + 1), Path: "/config/app", Op: store.Set, Body: make([]byte, 128), Time: time.Now()}

@@ -17,7 +17,7 @@ import (
 // journal, but nothing is erased on the word of another host: they move to a file of their own.
 
 // endOfAdopted returns the place before the tail of a segment. Its Rev is 0 if the snapshot is not adopted.
-func (f *follower) endOfAdopted(name string) (journal.Place, error) {
+func (f *segmentWriter) endOfAdopted(name string) (journal.Place, error) {
 	file, err := localfile.OpenReader(name)
 	if err != nil {
 		return journal.Place{}, err
@@ -31,7 +31,7 @@ func (f *follower) endOfAdopted(name string) (journal.Place, error) {
 }
 
 // mayHaveTail reports whether the cluster lacks the last rev of an old segment, as far as its origin reaches back.
-func (f *follower) mayHaveTail(rev int64) bool {
+func (f *segmentWriter) mayHaveTail(rev int64) bool {
 	line := f.cluster.line()
 	epoch, _ := line.InEpochOf(rev)
 	reachesBack := epochOf(line[len(line)-1].Rev) <= epochOf(rev)
@@ -39,7 +39,7 @@ func (f *follower) mayHaveTail(rev int64) bool {
 }
 
 // dropTails takes the tails off the old segments.
-func (f *follower) dropTails() {
+func (f *segmentWriter) dropTails() {
 	if !f.cluster.Quorum.Commits() {
 		return
 	}
@@ -54,7 +54,7 @@ func (f *follower) dropTails() {
 	}
 }
 
-func (f *follower) dropTail(name string, rev int64) error {
+func (f *segmentWriter) dropTail(name string, rev int64) error {
 	found, err := examine(name, nil)
 	if err != nil || found == nil || !f.isOfThisLine(found) || found.End.Rev != rev { // it may be a file of the operator
 		return err
@@ -84,12 +84,12 @@ func (f *follower) dropTail(name string, rev int64) error {
 	return nil
 }
 
-func (f *follower) droppedName(found *Found) string {
+func (f *segmentWriter) droppedName(found *Found) string {
 	return fmt.Sprintf("%s%s%d", f.File, droppedInfix, found.End.Rev)
 }
 
 // saveTail stores the records of a segment behind a place in a file whose snapshot is empty.
-func (f *follower) saveTail(name string, found *Found, from journal.Place) error {
+func (f *segmentWriter) saveTail(name string, found *Found, from journal.Place) error {
 	if from.Change == found.End.Change { // they only stand for pulses
 		return nil
 	}

@@ -56,15 +56,15 @@ const (
 	recording
 )
 
-// A follower records what one source has. Three goroutines share it: one writes each change that comes, another one stores them, and
+// A segmentWriter records what one source has. Three goroutines share it: one writes each change that comes, another one stores them, and
 // the third one takes a new snapshot when it is time for that.
-type follower struct {
+type segmentWriter struct {
 	*recorder
 	source  Source
 	near    *nodeSource // the source if it is in this process: then the goroutine that stores also takes the events; else nil
 	cluster Description // of the source
 
-	present fs.FileInfo      // of the file at the path when the follower began; nil if there was none
+	present fs.FileInfo      // of the file at the path when the segmentWriter began; nil if there was none
 	former  string           // the name that the file gets when another one takes its place; "" if there is none to keep
 	least   int64            // a new segment must have everything up to this rev before it takes the place of the file
 	changed chan struct{}    // has an element if there may be changes to store
@@ -97,7 +97,7 @@ type follower struct {
 }
 
 // open decides what to do with the journal that is there, and opens the segment in which the changes are written.
-func (f *follower) open(ctx context.Context) error {
+func (f *segmentWriter) open(ctx context.Context) error {
 	f.removeTemporary()
 	f.durable.Store(0)
 	f.disk.Store(nil)
@@ -134,7 +134,7 @@ func (f *follower) open(ctx context.Context) error {
 }
 
 // goOn goes on with the current segment that this process has written. It returns false if that is impossible.
-func (f *follower) goOn() (bool, error) {
+func (f *segmentWriter) goOn() (bool, error) {
 	p := f.current
 	if p == nil {
 		return false, nil
@@ -156,25 +156,25 @@ func (f *follower) goOn() (bool, error) {
 }
 
 // continueWith makes p, which the disk has, the segment to which the changes are written.
-func (f *follower) continueWith(p *segment) {
+func (f *segmentWriter) continueWith(p *segment) {
 	f.phase, f.segment, f.seen, f.index, f.resumedAt = recording, p, p.rev, p.logIndex, p.rev
 	f.isSuspect = !f.isCompared()
 	f.durable.Store(p.rev)
 	f.noteWorks()
 }
 
-func (f *follower) header() journal.Record {
+func (f *segmentWriter) header() journal.Record {
 	return journal.Record{Cluster: f.cluster.Cluster, Name: f.cluster.Name, Scope: f.cluster.Scope, Time: time.Now()}
 }
 
 // mayGoOn reports whether the next changes of the cluster can follow a place.
-func (f *follower) mayGoOn(end journal.Place) bool {
+func (f *segmentWriter) mayGoOn(end journal.Place) bool {
 	isAdopted := end.Cluster == f.cluster.Cluster || f.spansEpochs(end) && f.cluster.line().Includes(end.Cluster, end.Change)
 	return isAdopted && !f.missed
 }
 
 // replace decides under which name a segment is kept that cannot be continued, and logs the reason.
-func (f *follower) replace(found *Found) {
+func (f *segmentWriter) replace(found *Found) {
 	end := found.End
 	f.former = fmt.Sprintf("%s.%d", f.File, end.Rev)
 	switch ours := end.Cluster == f.cluster.Cluster; {
@@ -205,7 +205,7 @@ func (f *follower) replace(found *Found) {
 }
 
 // run records until something fails or ctx ends.
-func (f *follower) run(ctx context.Context) error {
+func (f *segmentWriter) run(ctx context.Context) error {
 	recording, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	defer context.AfterFunc(ctx, func() {
@@ -248,7 +248,7 @@ func (f *follower) run(ctx context.Context) error {
 }
 
 // close closes the files, and removes the temporary ones. The next attempt can go on with the current segment, unless that is doubtful.
-func (f *follower) close() {
+func (f *segmentWriter) close() {
 	f.closeMark()
 	select {
 	case f.successor = <-f.built:
@@ -263,14 +263,14 @@ func (f *follower) close() {
 	f.removeTemporary()
 }
 
-func (f *follower) removeTemporary() {
+func (f *segmentWriter) removeTemporary() {
 	for _, suffix := range []string{newSuffix, changesSuffix} {
 		_ = os.Remove(f.File + suffix) // the next attempt overwrites it
 	}
 }
 
 // watch writes each change that comes.
-func (f *follower) watch(ctx context.Context) error {
+func (f *segmentWriter) watch(ctx context.Context) error {
 	for ctx.Err() == nil {
 		f.mu.Lock()
 		next := f.seen + 1
@@ -300,7 +300,7 @@ func (f *follower) watch(ctx context.Context) error {
 }
 
 // record records events, and lets the other goroutine store them.
-func (f *follower) record(events []store.Event) error {
+func (f *segmentWriter) record(events []store.Event) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	wasDirty := f.dirty
@@ -312,7 +312,7 @@ func (f *follower) record(events []store.Event) error {
 }
 
 // recordAll records events. The caller holds f.mu.
-func (f *follower) recordAll(events []store.Event) error {
+func (f *segmentWriter) recordAll(events []store.Event) error {
 	for i := range events {
 		if err := f.recordOne(&events[i]); err != nil {
 			if !errors.Is(err, errLeap) {
@@ -329,7 +329,7 @@ func (f *follower) recordAll(events []store.Event) error {
 }
 
 // recordOne records an event. The caller holds f.mu.
-func (f *follower) recordOne(ev *store.Event) error {
+func (f *segmentWriter) recordOne(ev *store.Event) error {
 	epoch := ""
 	if epochOf(ev.Rev) > epochOf(f.seen) {
 		if epoch = f.epochBegunBy(ev); epoch == "" {
@@ -354,7 +354,7 @@ func (f *follower) recordOne(ev *store.Event) error {
 }
 
 // newlyCommitted returns the newest committed change that the segment has, or 0 if it already says so. The caller holds f.mu.
-func (f *follower) newlyCommitted() int64 {
+func (f *segmentWriter) newlyCommitted() int64 {
 	if f.near == nil {
 		return 0
 	}
@@ -367,7 +367,7 @@ func (f *follower) newlyCommitted() int64 {
 
 // noteCommitted records that the last changes are committed, because no further change may come to say that. It does not
 // sync: a lower bound is enough.
-func (f *follower) noteCommitted() error {
+func (f *segmentWriter) noteCommitted() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	position := f.position()
@@ -382,19 +382,19 @@ func (f *follower) noteCommitted() error {
 }
 
 // writePosition writes up to where a segment has everything that has come, unless its last record says so. The caller holds f.mu.
-func (f *follower) writePosition(p *segment) error {
+func (f *segmentWriter) writePosition(p *segment) error {
 	if f.seen < p.rev || f.seen == p.rev && f.index == p.logIndex {
 		return nil
 	}
 	return p.write(f.position())
 }
 
-func (f *follower) position() journal.Record {
+func (f *segmentWriter) position() journal.Record {
 	return journal.Record{Kind: journal.Position, Rev: f.seen, Time: time.Now(), LogIndex: f.index}
 }
 
 // markDirty makes the other goroutine store the segment. The caller holds f.mu.
-func (f *follower) markDirty() {
+func (f *segmentWriter) markDirty() {
 	if f.dirty {
 		return
 	}
@@ -402,7 +402,7 @@ func (f *follower) markDirty() {
 	f.signalChange()
 }
 
-func (f *follower) signalChange() {
+func (f *segmentWriter) signalChange() {
 	select {
 	case f.changed <- struct{}{}:
 	default: // it will store the segment anyway
@@ -418,7 +418,7 @@ func recordOf(ev *store.Event) journal.Record {
 }
 
 // finish returns when everything has come that the cluster has decided up to now, but waits no longer than FinishPatience.
-func (f *follower) finish() {
+func (f *segmentWriter) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), FinishPatience)
 	defer cancel()
 	rev, err := f.source.Rev(ctx)
