@@ -12,7 +12,7 @@ import (
 // their old ones. Such an entry is an alias. This file notes to which host each entry leads.
 
 // noteAlias records the address that the process at an entry of -a gives itself. own is "" if no process answers.
-func (e *environment) noteAlias(entry, own string) {
+func (e *nodeState) noteAlias(entry, own string) {
 	if !slices.Contains(e.config.Attach, entry) {
 		return
 	}

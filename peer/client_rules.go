@@ -129,7 +129,7 @@ func (n *Node) Withheld() (reading, writing bool) {
 }
 
 // compareRules handles the result of comparing client rules with a process on a new link.
-func (e *environment) compareRules(other link.Remote, c link.Comparison) {
+func (e *nodeState) compareRules(other link.Remote, c link.Comparison) {
 	if !e.clientRules.record(other.ID, c) {
 		return
 	}

@@ -32,7 +32,7 @@ func TestNodeWithoutSecretRefusesClientsIfHalfOfTheVotersAskForOne(t *testing.T)
 		{others: []any{link.Comparison{Read: link.Different}}, withheld: false},
 		{others: []any{link.Comparison{Read: link.Laxer}}, withheld: false},
 	} {
-		n := &Node{driver: driver{environment: new(environment)}}
+		n := &Node{driver: driver{nodeState: new(nodeState)}}
 		s := &clusterstatus.Status{Members: []clusterstatus.Member{{ID: "SELF", Self: true, Voter: true}}}
 		add := func(asks any, voter bool) {
 			id := fmt.Sprint("M", len(s.Members))
@@ -54,7 +54,7 @@ func TestNodeWithoutSecretRefusesClientsIfHalfOfTheVotersAskForOne(t *testing.T)
 }
 
 func TestWritingIsWithheldAlone(t *testing.T) {
-	n := &Node{driver: driver{environment: new(environment)}}
+	n := &Node{driver: driver{nodeState: new(nodeState)}}
 	n.clientRules.record("B", link.Comparison{Write: link.Stricter})
 	n.clientRules.compare(&clusterstatus.Status{Members: []clusterstatus.Member{{ID: "A", Self: true, Voter: true}, {ID: "B", Voter: true}}})
 	reading, writing := n.Withheld()

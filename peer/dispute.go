@@ -87,7 +87,7 @@ func (s *seeking) noteProbe(member *epoch.Host, o *transfer.Outcome) {
 const mismatchText = "the data of this host was corrupt, and differed from that of the cluster"
 
 // noteReplaced is called when the data of a quorum has replaced that of this host.
-func (e *environment) noteReplaced() {
+func (e *nodeState) noteReplaced() {
 	e.log.Error(mismatchText + ": it has fetched a snapshot on which a quorum of the disks agrees")
 	e.mismatches.Add(1)
 	e.epochs.machine.ForgetMismatches()
@@ -95,7 +95,7 @@ func (e *environment) noteReplaced() {
 }
 
 // Mismatches returns how often the data of this node has had another digest than that of its cluster.
-func (e *environment) Mismatches() int64 { return e.mismatches.Load() }
+func (e *nodeState) Mismatches() int64 { return e.mismatches.Load() }
 
 // addMismatches adds a problem to the status for each process that has had wrong data. The problem stays until that
 // process exits.
@@ -121,7 +121,7 @@ func (s *running) addMismatches(status *clusterstatus.Status) {
 }
 
 // describeDispute says why this host has no quorum, or returns "" if its data differs from nobody's.
-func (e *environment) describeDispute() (cause, remedy string) {
+func (e *nodeState) describeDispute() (cause, remedy string) {
 	hosts := e.epochs.machine.Disputants()
 	if len(hosts) == 0 {
 		return "", ""

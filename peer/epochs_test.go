@@ -19,12 +19,12 @@ import (
 func TestLogSaysThatTheRevsOfAnEpochAreUsedUp(t *testing.T) {
 	for rev, isFull := range map[int64]bool{3 << 30: false, 3<<30 + 1: true, store.LeapSize + 1: false} {
 		r := newRig(t)
-		e := newEnvironment(r.config("A", "A:1").withDefaults())
+		e := newNodeState(r.config("A", "A:1").withDefaults())
 		e.connect(idleLinks{})
 		c, err := foundCore(e.config, codec.Founding{Cluster: "C", Voters: []codec.Voter{{ID: "A", Addr: "A:1"}}, Slots: 1})
 		assert.Equal(t, nil, err)
 		c.Disks().NoteInstalled(rev)
-		(&running{environment: e, core: c}).leaveEpoch()
+		(&running{nodeState: e, core: c}).leaveEpoch()
 		log := r.logs["A"].String()
 		assert.T(t, strings.Contains(log, "leaving the epoch"), log)
 		assert.Equal(t, isFull, strings.Contains(log, "the revs of this epoch are used up"), log)
@@ -34,7 +34,7 @@ func TestLogSaysThatTheRevsOfAnEpochAreUsedUp(t *testing.T) {
 // Moved disks count only in the next epoch, so a quorum of the voters alone is no reason to keep the present one.
 func TestEpochIsNotLiveWithoutAQuorumOfDisks(t *testing.T) {
 	r := committing(t)
-	a := &running{environment: newEnvironment(r.config("A", "A:1").withDefaults()), core: r.cores["A"]}
+	a := &running{nodeState: newNodeState(r.config("A", "A:1").withDefaults()), core: r.cores["A"]}
 	assert.T(t, a.local().IsLive)
 	r.giveDisk("B", "c")
 	r.giveDisk("C", "b")
@@ -60,14 +60,14 @@ func TestProcessNeverRejoinsTheEpochThatItHasLeft(t *testing.T) {
 		s.epochs.machine.Take(0, "B", "10.0.0.2:1", member)
 		return s.epochs.machine.Tick(0, s.local()).Kind
 	}
-	assert.Equal(t, epoch.Join, stepOf(newSeeking(r.environment("NEW", "10.0.0.1:1"), nil)))
-	left := (&running{environment: r.environment("A", "10.0.0.1:1"), core: r.cores["A"]}).leaveEpoch()
+	assert.Equal(t, epoch.Join, stepOf(newSeeking(r.nodeState("NEW", "10.0.0.1:1"), nil)))
+	left := (&running{nodeState: r.nodeState("A", "10.0.0.1:1"), core: r.cores["A"]}).leaveEpoch()
 	r.kill("A")
 	assert.Equal(t, epoch.Wait, stepOf(left.(*seeking)))
 }
 
-func (r *rig) environment(id, addr string) *environment {
-	e := newEnvironment(r.config(id, addr).withDefaults())
+func (r *rig) nodeState(id, addr string) *nodeState {
+	e := newNodeState(r.config(id, addr).withDefaults())
 	e.connect(idleLinks{})
 	return e
 }
@@ -88,7 +88,7 @@ func TestFirstVoterServesOnlyAfterItHasRegisteredItself(t *testing.T) {
 	r.loses = func(m *consensus.Message) bool { return m.From == "D" && m.Kind == consensus.Suggest }
 	r.join("D", "10.0.0.3:1", "A")
 	r.store("AB", 500*time.Millisecond)
-	d := &running{environment: r.environment("D", "10.0.0.3:1"), core: r.cores["D"]}
+	d := &running{nodeState: r.nodeState("D", "10.0.0.3:1"), core: r.cores["D"]}
 	d.store = d.core.Store()
 	assert.T(t, d.core.Writable() && d.core.Disks().Committed() > 0)
 	assert.T(t, !d.isCommitted())

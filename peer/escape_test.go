@@ -230,7 +230,7 @@ func TestEscapeIsRefusedWithoutFreeRevs(t *testing.T) {
 	last := store.NewBuilder(1<<62 - 1)
 	assert.Equal(t, nil, last.Add(store.Event{Path: "/f", Rev: 1}))
 	assert.Equal(t, nil, c.Store().Install(last))
-	err := (&running{environment: new(environment), core: c}).escape()
+	err := (&running{nodeState: new(nodeState), core: c}).escape()
 	assert.T(t, errors.Is(err, store.ErrNoLeap), err)
 	assert.Equal(t, "CLUSTER", c.Cluster())
 	assert.Equal(t, false, c.Engine().Escaping())

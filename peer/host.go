@@ -5,9 +5,9 @@ import (
 	"github.com/ha/doozerd/peer/internal/transfer"
 )
 
-// A host is the environment as jobs and transfers see it. A Node embeds the environment, so exported methods there would
+// A host is the nodeState as jobs and transfers see it. A Node embeds the nodeState, so exported methods there would
 // be public.
-type host struct{ e *environment }
+type host struct{ e *nodeState }
 
 var _ transfer.Host = host{}
 

@@ -14,7 +14,7 @@ func TestLinkWaitsWhileLargeFramesWaitForTheLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const frameSize = 1 << 20
 		n := &Node{events: make(chan event, maxEvents), closing: make(chan struct{})}
-		n.environment = newEnvironment(Config{Memory: 3 * 64 * frameSize, Logger: slog.New(slog.DiscardHandler)}.withDefaults())
+		n.nodeState = newNodeState(Config{Memory: 3 * 64 * frameSize, Logger: slog.New(slog.DiscardHandler)}.withDefaults())
 		in, read := n.newInbox(), make(chan struct{}, 10)
 		go func() {
 			for range cap(read) {

@@ -18,7 +18,7 @@ type interim struct {
 }
 
 // hold keeps a proposal. No other node has seen it, so it cannot happen twice, and certainly does not happen if it fails.
-func (e *environment) hold(p core.Proposal) {
+func (e *nodeState) hold(p core.Proposal) {
 	if len(e.interim.proposals) == 0 {
 		e.interim.until = e.now + e.config.WriteTimeout
 	}
@@ -26,7 +26,7 @@ func (e *environment) hold(p core.Proposal) {
 }
 
 // releaseUnread lets journals go on that nobody needs any more.
-func (e *environment) releaseUnread() {
+func (e *nodeState) releaseUnread() {
 	e.unread = slices.DeleteFunc(e.unread, func(read <-chan JournalResult) bool {
 		select {
 		case done := <-read:
@@ -39,7 +39,7 @@ func (e *environment) releaseUnread() {
 }
 
 // tickHeld answers the proposals that have waited for too long, and ends the node if it has waited for too long.
-func (e *environment) tickHeld() {
+func (e *nodeState) tickHeld() {
 	e.releaseUnread()
 	e.dropHeldOrphans()
 	if len(e.interim.proposals) > 0 && e.now >= e.interim.until {
@@ -52,7 +52,7 @@ func (e *environment) tickHeld() {
 	}
 }
 
-func (e *environment) answerHeld(err error) {
+func (e *nodeState) answerHeld(err error) {
 	for _, p := range e.interim.proposals {
 		e.queue.release(p.Answer(store.Event{}, err))
 	}
@@ -60,12 +60,12 @@ func (e *environment) answerHeld(err error) {
 }
 
 // holdStop keeps a request to stop until the node is a member of the next cluster, which then has the data, too.
-func (e *environment) holdStop(done func()) {
+func (e *nodeState) holdStop(done func()) {
 	e.interim.onLeft, e.interim.stopBy = done, e.now+lastCopyKept
 }
 
 // dropHeldOrphans gives up the orphans that the node has held for lack of a quorum.
-func (e *environment) dropHeldOrphans() {
+func (e *nodeState) dropHeldOrphans() {
 	e.interim.proposals = slices.DeleteFunc(e.interim.proposals, func(p core.Proposal) bool {
 		if !p.IsOrphan() {
 			return false

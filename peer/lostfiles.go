@@ -94,7 +94,7 @@ func missingMarkAdvice(journal string) string {
 }
 
 // explainOtherDisks returns the error of a single host whose disk is no quorum for the journal r.
-func (e *environment) explainOtherDisks(r *Recovery) error {
+func (e *nodeState) explainOtherDisks(r *Recovery) error {
 	marks := e.marks()
 	if marks == nil {
 		return errOtherDisks

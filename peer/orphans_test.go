@@ -65,7 +65,7 @@ func TestIsolatedNodeWithdrawsWritesOfClientsThatSeemToWait(t *testing.T) {
 
 func TestHeldWriteOfAClientThatHasLeftIsNeverProposed(t *testing.T) {
 	r := founded(t, 3, 3)
-	s := &running{environment: &environment{queue: newQueue(1 << 20)}, core: r.cores["A"]}
+	s := &running{nodeState: &nodeState{queue: newQueue(1 << 20)}, core: r.cores["A"]}
 	results := map[string]error{}
 	left, leave := context.WithCancel(t.Context())
 	for path, ctx := range map[string]context.Context{"/orphan": left, "/patient": t.Context()} {

@@ -17,7 +17,7 @@ type tokenSearch struct {
 
 // missingSecrets returns what has needed a secret in the cluster, while this node has none for it. Any goroutine may
 // call it.
-func (e *environment) missingSecrets() access.Protection {
+func (e *nodeState) missingSecrets() access.Protection {
 	if e.config.Asks == nil {
 		return access.Protection{}
 	}
@@ -40,7 +40,7 @@ func (e *environment) missingSecrets() access.Protection {
 }
 
 // addMissingSecrets reports the variables that this node lacks. It also logs them, once.
-func (e *environment) addMissingSecrets(s *clusterstatus.Status) {
+func (e *nodeState) addMissingSecrets(s *clusterstatus.Status) {
 	missing := e.missingSecrets()
 	var variables []string
 	if missing.Writing {

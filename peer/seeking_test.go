@@ -19,7 +19,7 @@ func TestUnreadableJournalNeedsNoSalvage(t *testing.T) {
 		&fs.PathError{Op: "open", Path: "journal", Err: fs.ErrPermission}: false,
 		errors.New("a checksum is wrong"):                                 true,
 	} {
-		s := &seeking{withoutCluster: withoutCluster{&environment{now: time.Minute}}, journal: &HeldJournal{Damage: fmt.Errorf("journal: %w", cause)}}
+		s := &seeking{withoutCluster: withoutCluster{&nodeState{now: time.Minute}}, journal: &HeldJournal{Damage: fmt.Errorf("journal: %w", cause)}}
 		_, err := s.next()
 		assert.T(t, errors.Is(err, cause), err)
 		assert.Equal(t, isDamage, strings.Contains(err.Error(), "salvage"), err)
@@ -35,7 +35,7 @@ func TestNodeThatAttachesWaitsForANameServer(t *testing.T) {
 }
 
 func TestFailedLookupNeedsNoSalvage(t *testing.T) {
-	e := newEnvironment(Config{ID: "A", Addr: "db1:1"}.withDefaults())
+	e := newNodeState(Config{ID: "A", Addr: "db1:1"}.withDefaults())
 	s := &seeking{
 		withoutCluster: withoutCluster{e}, hosts: []link.Peer{{Addr: "db2:1"}}, failures: map[string]error{},
 		journal: &HeldJournal{Cluster: "C", Rev: 9, Quorum: "mode on\nidentity C\nsince 1\ndisk D1 db1:1\ndisk D2 db2:1\n"},

@@ -24,7 +24,7 @@ func (s *seeking) showsMemory() bool {
 func (s *seeking) promiseFromMemory(promise int64) {
 	d := s.former.EpochData()
 	j := HeldJournal{Cluster: d.Cluster, Rev: d.Rev, Origin: d.Origin, Quorum: d.Quorum, Committed: d.Committed}
-	s.epochs.disk.Start(host{s.environment}, func() func() {
+	s.epochs.disk.Start(host{s.nodeState}, func() func() {
 		_, err := s.surroundings.Storage.UpdateMark(func(m diskmark.Mark) diskmark.Mark {
 			if j.Mark = m; m.ID != "" {
 				m.Least = max(m.Least, epoch.First(promise))
@@ -60,7 +60,7 @@ func (s *seeking) findBase(member codec.EpochData) (isFound bool) {
 	if after == 0 || storage == nil || !s.epochs.isHeld || j.Damage != nil {
 		return true
 	}
-	s.epochs.disk.Start(host{s.environment}, func() func() {
+	s.epochs.disk.Start(host{s.nodeState}, func() func() {
 		tree, cause := storage.Replay(after)
 		if cause != nil {
 			tree, _ = storage.Replay(j.Rev) // the member's snapshot can still be compared with this tree
@@ -120,6 +120,6 @@ func isSameRecord(a, b ctl.Quorum) bool {
 	return b.Commits() && a.Identity == b.Identity && a.Since == b.Since
 }
 
-func (e *environment) replayOf(s *store.Store) *store.Replay {
+func (e *nodeState) replayOf(s *store.Store) *store.Replay {
 	return transfer.ReplayOf(s, e.config.shares())
 }

@@ -16,7 +16,7 @@ var recordOfFirst = ctl.Quorum{Mode: ctl.QuorumOn, Identity: "FIRST", Since: 1, 
 
 // afterLeaving returns a seeker that has applied rev 5, and has seen rev 3 committed.
 func afterLeaving(t *testing.T) *seeking {
-	e := newEnvironment(Config{ID: "A", Addr: "A:1"}.withDefaults())
+	e := newNodeState(Config{ID: "A", Addr: "A:1"}.withDefaults())
 	c, err := joinCore(e.config, "FIRST")
 	assert.Equal(t, nil, err)
 	e.store.DeferCommits(true)

@@ -26,7 +26,7 @@ func TestFrameOfFormerClusterIsDropped(t *testing.T) {
 	assert.Equal(t, nil, err)
 	for later, want := range map[string]int{"LOST": 1, "NEXT": 0} {
 		var waiting event
-		h := &linkHandler{&environment{config: Config{ID: "A"}}, func(e event) { waiting = e }}
+		h := &linkHandler{&nodeState{config: Config{ID: "A"}}, func(e event) { waiting = e }}
 		h.cluster.Store(new("LOST"))
 		h.Receive(link.Remote{ID: "B"}, body)
 		h.cluster.Store(&later)

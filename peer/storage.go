@@ -34,7 +34,7 @@ type Storage interface {
 }
 
 // replayStorage returns nil if the storage is none.
-func (e *environment) replayStorage() backend.ReplayStorage {
+func (e *nodeState) replayStorage() backend.ReplayStorage {
 	storage := e.surroundings.Storage
 	if impatient, ok := storage.(*impatientStorage); ok {
 		storage = impatient.Storage
@@ -64,7 +64,7 @@ func (j *HeldJournal) disk() string {
 }
 
 // marks returns the mark of this host, or nil if it has no journal.
-func (e *environment) marks() Marks {
+func (e *nodeState) marks() Marks {
 	switch {
 	case e.surroundings.Storage != nil:
 		return e.surroundings.Storage
@@ -105,7 +105,7 @@ func (s *impatientStorage) ReadMark() (diskmark.Mark, error) {
 
 // release lets the journal of r continue. r may be nil. The loop does not wait for that: on NFS or FUSE, closing a file
 // can hang.
-func (e *environment) release(r *Recovery) {
+func (e *nodeState) release(r *Recovery) {
 	isHeld := r != nil && (r.Disk != nil || r.File != nil)
 	if !isHeld {
 		return

@@ -33,7 +33,7 @@ func (m markReader) ReadMark() (diskmark.Mark, error) { return m.read() }
 // A node that took its mark for missing founded a cluster: all revs jumped, or the data was gone.
 func TestSingleNodeNeverTakesAnUnreadMarkForNone(t *testing.T) {
 	begin := func(read func() (diskmark.Mark, error)) (stage, error) {
-		d := &driver{environment: newEnvironment(Config{ID: "A", Addr: "a:1", Storage: markReader{read: read}}.withDefaults())}
+		d := &driver{nodeState: newNodeState(Config{ID: "A", Addr: "a:1", Storage: markReader{read: read}}.withDefaults())}
 		d.connect(idleLinks{})
 		err := d.begin(0)
 		return d.stage, err
