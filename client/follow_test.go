@@ -86,9 +86,9 @@ func TestFollowTakesNoRevisionJumpForAGap(t *testing.T) {
 			if isAfterGap { // the client has been told TOO_LATE, but has not read the state yet
 				h.skipAhead()
 				synctest.Wait()
-				h.applied.Leap(nil)
+				h.applied.Jump(nil)
 			} else {
-				h.unseen(func() { h.applied.Leap(nil) })
+				h.unseen(func() { h.applied.Jump(nil) })
 			}
 			_, err, _ := next()
 			wantErr(t, err, client.ErrNewCluster)

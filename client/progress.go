@@ -49,8 +49,8 @@ func (op *operation) advance(ctx context.Context) {
 		return
 	}
 	from := op.req.GetRev()
-	if crossesLeap(from, newest.GetRev()) {
-		from = lastLeap(newest.GetRev()) // the WAIT would have returned a match from before the leap
+	if crossesJump(from, newest.GetRev()) {
+		from = lastJump(newest.GetRev()) // the WAIT would have returned a match from before the jump
 	}
 	probe, err := cn.probeHistory(requestAt(wire.Request_WAIT, op.req.GetPath(), from))
 	if err != nil {

@@ -192,15 +192,15 @@ func TestWatchMovesAfterTooLate(t *testing.T) {
 func TestWatchAcrossAnEscape(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.serve("a:1", func(p *remote) {
-			p.watch(10, 11, position(leap), event(leap+1, "/w/a", ""))
-			p.send(p.read(), file(leap+5, "ESCAPED")) // the client asks for the cluster again
-		}, inCluster("ESCAPED", watching(leap+7, leap+2, event(leap+8, "/w/a", ""))))
+			p.watch(10, 11, position(jump), event(jump+1, "/w/a", ""))
+			p.send(p.read(), file(jump+5, "ESCAPED")) // the client asks for the cluster again
+		}, inCluster("ESCAPED", watching(jump+7, jump+2, event(jump+8, "/w/a", ""))))
 		got, err := follow(n.client("a:1").Watch(t.Context(), "/w/*", 11), 2)
-		assert.Equal(t, []any{fmt.Sprint(leap+1, leap+8), nil}, []any{got, err})
+		assert.Equal(t, []any{fmt.Sprint(jump+1, jump+8), nil}, []any{got, err})
 	})
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.serve("a:1", watching(10, 11, event(12, "/w/a", "")))
-		n.serve("b:1", inCluster("ESCAPED", watching(leap+5, 13, errorResponse(wire.Response_TOO_LATE, ""))))
+		n.serve("b:1", inCluster("ESCAPED", watching(jump+5, 13, errorResponse(wire.Response_TOO_LATE, ""))))
 		got, err := follow(n.client("a:1", "b:1").Watch(t.Context(), "/w/*", 11), 9)
 		wantErr(t, err, client.ErrTooLate, client.ErrNewCluster)
 		assert.Equal(t, "12", got)

@@ -17,7 +17,7 @@ import (
 )
 
 func TestLogSaysThatTheRevsOfAnEpochAreUsedUp(t *testing.T) {
-	for rev, isFull := range map[int64]bool{3 << 30: false, 3<<30 + 1: true, store.LeapSize + 1: false} {
+	for rev, isFull := range map[int64]bool{3 << 30: false, 3<<30 + 1: true, store.JumpSize + 1: false} {
 		r := newRig(t)
 		e := newNodeState(r.config("A", "A:1").withDefaults())
 		e.connect(idleLinks{})

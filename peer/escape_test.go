@@ -37,7 +37,7 @@ func TestEscapeSuspendsSessions(t *testing.T) {
 	r.kill("A", "B")
 	r.cores["C"].Escape("SECOND")
 	rev, _ := r.cores["C"].Store().Snapshot().Stat(store.SuspendedPath)
-	assert.T(t, rev > store.LeapSize, rev)
+	assert.T(t, rev > store.JumpSize, rev)
 }
 
 // They name the former voters, so no process may join with them.
@@ -163,7 +163,7 @@ func TestRevsOfFormerMembersDoNotMatchAfterEscape(t *testing.T) {
 	assert.Equal(t, store.ErrRevMismatch, r.write("D", settingF("old", lost)))
 	r.check()
 	for e := range r.cores["D"].Store().Snapshot().Files(0) {
-		assert.T(t, e.Rev >= store.LeapSize, e.Path, e.Rev)
+		assert.T(t, e.Rev >= store.JumpSize, e.Path, e.Rev)
 	}
 }
 
@@ -183,9 +183,9 @@ func TestEveryEscapeRaisesRevs(t *testing.T) {
 		}
 		c := r.cores[id]
 		c.Escape("AGAIN" + id)
-		assert.Equal(t, int64(k+1), c.Store().Snapshot().Rev()/store.LeapSize)
+		assert.Equal(t, int64(k+1), c.Store().Snapshot().Rev()/store.JumpSize)
 		r.until(id+" takes writes alone", 5*time.Second, r.areVoters(id))
-		assert.Equal(t, store.ErrRevMismatch, r.write(id, settingF("old", int64(k+1)*store.LeapSize-1)))
+		assert.Equal(t, store.ErrRevMismatch, r.write(id, settingF("old", int64(k+1)*store.JumpSize-1)))
 		if k+1 < len(survivors) {
 			r.join(survivors[k+1], "10.0.0.5:"+id, id)
 			r.until("the next survivor is a voter", 5*time.Second, r.areVoters(id, survivors[k+1]))
@@ -231,7 +231,7 @@ func TestEscapeIsRefusedWithoutFreeRevs(t *testing.T) {
 	assert.Equal(t, nil, last.Add(store.Event{Path: "/f", Rev: 1}))
 	assert.Equal(t, nil, c.Store().Install(last))
 	err := (&running{nodeState: new(nodeState), core: c}).escape()
-	assert.T(t, errors.Is(err, store.ErrNoLeap), err)
+	assert.T(t, errors.Is(err, store.ErrNoJump), err)
 	assert.Equal(t, "CLUSTER", c.Cluster())
 	assert.Equal(t, false, c.Engine().Escaping())
 }

@@ -63,7 +63,7 @@ func TestRecoverManyFiles(t *testing.T) {
 		count := 0
 		for e := range c.Store().Snapshot().All(store.MustParseGlob("/data/*")) {
 			assert.Equal(t, string(files[count].Body), string(e.Body), id)
-			assert.Equal(t, int64(store.LeapSize), e.Rev, id)
+			assert.Equal(t, int64(store.JumpSize), e.Rev, id)
 			count++
 		}
 		assert.Equal(t, len(files), count, id)

@@ -212,8 +212,8 @@ func (b *Builder) closeBelow(depth int) {
 	}
 }
 
-// Leap gives a higher rev to the version and to all of its files. Keys fare as in [Store.Leap]. No more files can be added.
-func (b *Builder) Leap(rev int64) error {
+// Jump gives a higher rev to the version and to all of its files. Keys fare as in [Store.Jump]. No more files can be added.
+func (b *Builder) Jump(rev int64) error {
 	v, err := b.version()
 	if err != nil || rev <= b.rev {
 		return err
@@ -221,7 +221,7 @@ func (b *Builder) Leap(rev int64) error {
 	if rev > maxRev {
 		return fmt.Errorf("%w: rev %d", ErrBadSnapshot, rev)
 	}
-	tree := v.snapshot.leapt(rev)
+	tree := v.snapshot.jumped(rev)
 	b.rev, b.root, b.size, b.set.Rev = rev, tree.root, tree.size, rev
 	if tree.Len() > 1 {
 		b.sets = tree.Len()
@@ -254,7 +254,7 @@ func (b *Builder) version() (*version, error) {
 	return v, nil
 }
 
-// change returns the event that made the version, or reports that it is unknown. A leap has neither: it gives its
+// change returns the event that made the version, or reports that it is unknown. A jump has neither: it gives its
 // rev to all files.
 func (b *Builder) change() (e Event, lost bool) {
 	switch {

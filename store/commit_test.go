@@ -44,7 +44,7 @@ func eventsFrom(t *testing.T, s *Store, glob string, rev int64) []Event {
 // nextEpoch returns the tree and the history of s after a skip.
 func nextEpoch(t *testing.T, s *Store) *Builder {
 	b, _ := carriedWithPast(t, s, 1000, 1<<20)
-	first, _ := NextLeap(s.Snapshot().Rev())
+	first, _ := NextJump(s.Snapshot().Rev())
 	assert.Equal(t, nil, b.Skip(first))
 	return b
 }
@@ -127,7 +127,7 @@ func TestGuardsReadsAndWaitsWorkAcrossASkip(t *testing.T) {
 	s := New(10)
 	first, second := set(s, "/f", Missing, "1").Rev, set(s, "/f", Clobber, "2").Rev
 	s, _ = withPast(t, installed(t, nextEpoch(t, s)), 100, 1000)
-	for rev, want := range map[int64]string{first: "1", second: "2", second + 5: "2", LeapSize: "2"} {
+	for rev, want := range map[int64]string{first: "1", second: "2", second + 5: "2", JumpSize: "2"} {
 		tree, err := s.FilesAt(rev)
 		assert.Equal(t, nil, err)
 		body, _, _ := tree.Get("/f")
@@ -139,8 +139,8 @@ func TestGuardsReadsAndWaitsWorkAcrossASkip(t *testing.T) {
 	wait(t, s, "/*", second+5, got.fire)
 	assert.Equal(t, ErrRevMismatch, set(s, "/f", first, "3").Err)
 	assert.Equal(t, nil, set(s, "/f", second, "3").Err)
-	assert.Equal(t, []int64{second, LeapSize + 2, LeapSize + 2}, got.revs())
-	assert.T(t, errors.Is(carried(t, s).Skip(LeapSize), ErrBadSnapshot))
+	assert.Equal(t, []int64{second, JumpSize + 2, JumpSize + 2}, got.revs())
+	assert.T(t, errors.Is(carried(t, s).Skip(JumpSize), ErrBadSnapshot))
 }
 
 func TestCatchUpEndsOnlyTheWatchesThatMissEvents(t *testing.T) {

@@ -126,7 +126,7 @@ func (s *Snapshot) mayHaveHadKeys() bool {
 }
 
 // withDescriptions returns a tree of level 2 in which no key's version or creation depends on the revs of files, which a
-// leap is about to replace.
+// jump is about to replace.
 func (s *Snapshot) withDescriptions() Snapshot {
 	w := s.draft(turn{})
 	for k := range s.oldKeys() {

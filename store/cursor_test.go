@@ -91,14 +91,14 @@ func TestPathLogBeginsWithTheHistoryOfASnapshot(t *testing.T) {
 	assert.T(t, isTooLate(t, s, MustParseGlob("/ctl/x"), log.Since+1))
 }
 
-func TestPathLogBeginsAfterALeap(t *testing.T) {
+func TestPathLogBeginsAfterAJump(t *testing.T) {
 	s := checked(t, New(4))
 	set(s, "/app/a", Clobber, "")
-	s.Leap(nil)
+	s.Jump(nil)
 	changeOthers(s, 10)
 	for _, glob := range []string{"/app/a", "/app/*"} {
 		assert.T(t, isTooLate(t, s, MustParseGlob(glob), 2), glob)
-		assert.T(t, !isTooLate(t, s, MustParseGlob(glob), LeapSize+1), glob)
+		assert.T(t, !isTooLate(t, s, MustParseGlob(glob), JumpSize+1), glob)
 	}
 }
 

@@ -50,14 +50,14 @@ var (
 	ErrFuture = errors.New("rev still to come")
 )
 
-// Errors of snapshots and leaps.
+// Errors of snapshots and jumps.
 var (
 	// ErrBadSnapshot means that no store can have this version. The error that wraps it says why.
 	ErrBadSnapshot = errors.New("bad snapshot")
 	// ErrOldSnapshot means that the store already has this rev.
 	ErrOldSnapshot = errors.New("snapshot is not newer")
-	// ErrNoLeap means that the rev is too high for another Leap.
-	ErrNoLeap = errors.New("no revs are left to leap to")
+	// ErrNoJump means that the rev is too high for another Jump.
+	ErrNoJump = errors.New("no revs are left to jump to")
 )
 
 // Errors of paths and globs.

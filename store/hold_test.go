@@ -77,7 +77,7 @@ func TestShortHoldsDoNotRevokeLongOne(t *testing.T) {
 func TestHoldOfFormerHistoryCountsInFull(t *testing.T) {
 	s, _ := storeWithHolds(t)
 	h := s.Hold(s.Snapshot())
-	s.Leap(nil)
+	s.Jump(nil)
 	assert.T(t, !isHeld(h))
 }
 

@@ -148,8 +148,8 @@ func TestInstallWithUnknownDelete(t *testing.T) {
 	}
 }
 
-// A leap gives its rev to all files. This rev has no event, so no wait can have missed one.
-func TestInstalledLeap(t *testing.T) {
+// A jump gives its rev to all files. This rev has no event, so no wait can have missed one.
+func TestInstalledJump(t *testing.T) {
 	b := NewBuilder(12)
 	for _, path := range []string{"/a", "/b"} {
 		assert.Equal(t, nil, b.Add(file(path, 12)))

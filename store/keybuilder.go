@@ -213,7 +213,7 @@ func sortByRev(byKey *node) newestFiles {
 }
 
 // next returns the key of the newest file. It returns nil if there is none, or if several files have that rev, as after
-// a leap: isPopped could not tell them apart.
+// a jump: isPopped could not tell them apart.
 func (n *newestFiles) next() *keyspace.Key {
 	last := len(n.files) - 1
 	if last < 0 {

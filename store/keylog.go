@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozerd/internal/keyspace"
 )
 
-// A keyLog is the history of keys. All snapshots since the last Install or Leap share it, and each reads it up to its own
+// A keyLog is the history of keys. All snapshots since the last Install or Jump share it, and each reads it up to its own
 // revision. So an old snapshot keeps nothing in memory that was compacted since. The log never affects the result of a
 // mutation: replicas may have logs of different lengths.
 type keyLog struct {

@@ -33,7 +33,7 @@ func (s *Snapshot) OnlyKeys(paths []string, hasDir func(path string) bool) *Snap
 // hasAllEntries reports whether the index proves that each entry with a prefix in the directory of keys is a key. k may
 // be nil.
 func (k *keyState) hasAllEntries(dir *node, prefix string) bool {
-	if k == nil || k.Revision == k.Compacted { // just after a leap, the index may be ahead of the files
+	if k == nil || k.Revision == k.Compacted { // just after a jump, the index may be ahead of the files
 		return false
 	}
 	key, _ := etcdfile.Key(prefix)

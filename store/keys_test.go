@@ -143,29 +143,29 @@ func TestProposalsOfLevel2FailAfterTheRaise(t *testing.T) {
 	}
 }
 
-func TestLeapAtLevel2KeepsVersionsAndCreation(t *testing.T) {
+func TestJumpAtLevel2KeepsVersionsAndCreation(t *testing.T) {
 	s, b := level2Store(), carried(t, level2Store())
-	s.Leap(nil)
-	assert.Equal(t, nil, b.Leap(LeapSize))
+	s.Jump(nil)
+	assert.Equal(t, nil, b.Jump(JumpSize))
 	for _, s := range []*Store{checked(t, s), installed(t, b)} {
-		got := strings.ReplaceAll(allKeys(t, raised(s)), fmt.Sprint(LeapSize), "L")
+		got := strings.ReplaceAll(allKeys(t, raised(s)), fmt.Sprint(JumpSize), "L")
 		assert.Equal(t, "[{/a fifth {2 L 5 0}} {b moved {7 L 1 0}} {c newer {10 L 1 0}} {held h {12 L 1 0}} {leased l {11 L 1 7}} {z first {3 L 1 0}}]", got)
 	}
 }
 
-func TestLeapEvaluatesTheLastTransactionsBeforeIt(t *testing.T) {
+func TestJumpEvaluatesTheLastTransactionsBeforeIt(t *testing.T) {
 	guarded := keyspace.Do(grantOp(9, 600), putOp("z", "second", 9), putOp("held", "free", 0))
 	guarded.If = []keyspace.Compare{{Range: keyspace.Range{Key: []byte("z")}, Target: keyspace.Modified, Number: 3}}
-	log := [][]byte{RaiseLevel().Append(nil), guarded.Append(nil), guarded.Append(nil), keyspace.Do(keyspace.Op{Kind: keyspace.Advance, Revision: 5 * LeapSize}).Append(nil)}
+	log := [][]byte{RaiseLevel().Append(nil), guarded.Append(nil), guarded.Append(nil), keyspace.Do(keyspace.Op{Kind: keyspace.Advance, Revision: 5 * JumpSize}).Append(nil)}
 	lost := level2Store()
 	lost.ApplyAll(log)
 	for applied := range len(log) + 1 {
 		s := level2Store()
 		s.ApplyAll(log[:applied])
-		s.Leap(log[applied:])
+		s.Jump(log[applied:])
 		assert.Equal(t, allKeys(t, lost), allKeys(t, s))
 		v := s.Snapshot().Keys()
-		assert.T(t, v.Revision() > 5*LeapSize+LeapSize/2 && v.Compacted() == v.Revision(), v.Revision())
+		assert.T(t, v.Revision() > 5*JumpSize+JumpSize/2 && v.Compacted() == v.Revision(), v.Revision())
 	}
 }
 
@@ -326,7 +326,7 @@ func FuzzKeyTxn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, mutation []byte) {
 		s, survivor := raised(level2Store()), raised(level2Store())
 		s.Apply(mutation)
-		survivor.Leap([][]byte{mutation})
+		survivor.Jump([][]byte{mutation})
 		assert.Equal(t, allKeys(t, s), allKeys(t, survivor))
 		assert.Equal(t, allKeys(t, s), allKeys(t, installed(t, carriedWithKeys(t, s, 100))))
 	})

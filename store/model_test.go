@@ -13,7 +13,7 @@ import (
 type model struct {
 	history int
 	newest  int64
-	begun   int64                          // the rev at which an Install or a Leap made history begin; 0 if none
+	begun   int64                          // the rev at which an Install or a Jump made history begin; 0 if none
 	lost    bool                           // the event of begun is unknown
 	revs    map[int64]map[string]modelFile // by rev
 	events  []Event                        // in order; the first is empty
@@ -34,7 +34,7 @@ func newModel(history int) *model {
 // oldest returns the oldest rev that can be read.
 func (m *model) oldest() int64 { return max(1, m.begun, m.newest-int64(m.history)+1) }
 
-// isUnknown reports whether an Install or a Leap has passed over an event from rev on.
+// isUnknown reports whether an Install or a Jump has passed over an event from rev on.
 func (m *model) isUnknown(rev int64) bool {
 	return max(rev, 1) < m.begun || m.lost && max(rev, 1) == m.begun
 }
@@ -196,10 +196,10 @@ func happenTo(files map[string]modelFile, e Event) {
 	}
 }
 
-// leap leaps. Each mutation in last has the same result after the leap as without one.
-func (m *model) leap(last []Mutation) {
+// jump jumps. Each mutation in last has the same result after the jump as without one.
+func (m *model) jump(last []Mutation) {
 	before, rev := maps.Clone(m.revs[m.newest]), m.newest
-	m.newest = (m.newest/LeapSize + 1) * LeapSize
+	m.newest = (m.newest/JumpSize + 1) * JumpSize
 	m.begun, m.lost = m.newest, false
 	m.events = append(m.events, Event{Rev: m.newest}) // not the event of a file
 	m.revs[m.newest] = map[string]modelFile{}

@@ -40,7 +40,7 @@ type pairWait struct {
 	cancelled bool
 	fired     []Event
 	err       error // argument of the callback
-	skipped   bool  // an Install or a Leap may have passed over its event
+	skipped   bool  // an Install or a Jump may have passed over its event
 }
 
 func newPair(t failer, choose func(n int) int) *pair {
@@ -56,7 +56,7 @@ func newPair(t failer, choose func(n int) int) *pair {
 var pairSteps = []func(*pair){
 	(*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).mutate, (*pair).mutate,
 	(*pair).wait, (*pair).wait, (*pair).await, (*pair).cancel, (*pair).read, (*pair).walk, (*pair).garble, (*pair).run,
-	(*pair).endSession, (*pair).skip, (*pair).leap, (*pair).transact, (*pair).transact, (*pair).watch, (*pair).watch, (*pair).cancelWatch,
+	(*pair).endSession, (*pair).skip, (*pair).jump, (*pair).transact, (*pair).transact, (*pair).watch, (*pair).watch, (*pair).cancelWatch,
 }
 
 // step performs one operation and compares the results.
@@ -317,8 +317,8 @@ func (p *pair) waiting() (waiting []*pairWait) {
 	return waiting
 }
 
-// leap leaps, with some mutations that are not applied yet.
-func (p *pair) leap() {
+// jump jumps, with some mutations that are not applied yet.
+func (p *pair) jump() {
 	waiting, endWatches, next := p.waiting(), p.freeze(), p.model.newest+1
 	var last []Mutation
 	var encoded [][]byte
@@ -326,8 +326,8 @@ func (p *pair) leap() {
 		m := Mutation{Op: pick(p, Set, Set, Del), Path: p.path(), Guard: p.guard()}
 		last, encoded = append(last, m), append(encoded, m.Append(nil))
 	}
-	p.model.leap(last)
-	p.store.Leap(encoded)
+	p.model.jump(last)
+	p.store.Jump(encoded)
 	for _, w := range waiting {
 		w.skipped = w.rev < p.model.begun && (w.rev > next || w.glob == "")
 	}

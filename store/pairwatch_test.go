@@ -10,7 +10,7 @@ type pairWatch struct {
 	got     []Event
 	err     error // argument of the callback
 
-	ended     bool    // it was cancelled, or an Install or a Leap has ended it
+	ended     bool    // it was cancelled, or an Install or a Jump has ended it
 	want      []Event // all that it gets, if it has ended
 	wantError error
 }
@@ -59,7 +59,7 @@ func (p *pair) checkWatches() (pending int) {
 	return pending
 }
 
-// freeze returns a function to call after an Install or a Leap, for the watches that it ends. These must have the events
+// freeze returns a function to call after an Install or a Jump, for the watches that it ends. These must have the events
 // from before.
 func (p *pair) freeze() func(ends func(*pairWatch) bool) {
 	before := map[*pairWatch][]Event{}

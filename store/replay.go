@@ -159,7 +159,7 @@ func (r *Replay) index(e *Event, old *keyspace.Key, made *entry) {
 		c.Revision = e.Key.Modified
 	}
 	k.Revision = max(k.Revision, c.Revision)
-	if c.Revision >= k.log.history.since { // the sets of a leap repeat older attributes
+	if c.Revision >= k.log.history.since { // the sets of a jump repeat older attributes
 		r.keyChanges = append(r.keyChanges, c)
 	}
 	if r.indexed++; k.byKey == nil || r.indexed > k.byKey.entryCount/reindexShare {

@@ -153,7 +153,7 @@ func (s *waits) takeWaiters(g *group) []*Waiter {
 	return taken
 }
 
-// takePassed removes and returns the waits that miss something in a leap between these revs. Waits for events from
+// takePassed removes and returns the waits that miss something in a jump between these revs. Waits for events from
 // the next rev on continue, and are moved to their groups.
 func (s *waits) takePassed(from, to int64) (taken []*Waiter) {
 	for len(s.future) > 0 && s.future[0].rev <= to {

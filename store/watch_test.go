@@ -160,16 +160,16 @@ func TestWatchesAcrossInstall(t *testing.T) {
 
 // A watch that needs the next rev has missed nothing. One for a later rev waits for something that never comes. One from rev 0
 // needs every version.
-func TestWatchesAcrossLeap(t *testing.T) {
-	for rev, want := range map[int64]error{0: ErrTooLate, 1: nil, 3: nil, 4: ErrTooLate, LeapSize - 1: ErrTooLate, LeapSize: nil, LeapSize + 1: nil} {
+func TestWatchesAcrossJump(t *testing.T) {
+	for rev, want := range map[int64]error{0: ErrTooLate, 1: nil, 3: nil, 4: ErrTooLate, JumpSize - 1: ErrTooLate, JumpSize: nil, JumpSize + 1: nil} {
 		s := storeOf(t, "/a /b")
 		var got watched
 		s.Watch(mustGlob(t, "/**"), rev, got.deliver)
-		s.Leap(nil)
-		assert.Equal(t, int64(LeapSize), s.Delivered())
+		s.Jump(nil)
+		assert.Equal(t, int64(JumpSize), s.Delivered())
 		set(s, "/a", Clobber, "")
 		assert.Equal(t, want, got.err, rev)
-		assert.Equal(t, want == nil, got.String() == fmt.Sprint(" ", LeapSize+1), rev)
+		assert.Equal(t, want == nil, got.String() == fmt.Sprint(" ", JumpSize+1), rev)
 	}
 }
 

@@ -71,6 +71,6 @@ func TestOldestRev(t *testing.T) {
 func TestRevWithoutEvent(t *testing.T) {
 	tr := newTree(t, 10, "/a", "1")
 	v := viewOf(t, Config{Node: tr})
-	tr.store.Leap(nil)
+	tr.store.Jump(nil)
 	assert.Equal(t, http.StatusGone, get(v, fmt.Sprint("/_/event?rev=", tr.store.Snapshot().Rev())).Code)
 }

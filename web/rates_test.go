@@ -11,7 +11,7 @@ func TestRecoveryIsNoChange(t *testing.T) {
 	v := viewOf(t, Config{Node: tr})
 	tr.set("/a", "")
 	contains(t, get(v, "/metrics").Body.String(), "\ndoozerd_changes_total 1\n")
-	tr.store.Leap(nil)
+	tr.store.Jump(nil)
 	tr.set("/a", "")
 	contains(t, get(v, "/metrics").Body.String(), "\ndoozerd_changes_total 2\n")
 }

@@ -44,7 +44,7 @@ func TestEpochCountsOnlyIfAllBeforeItIsIntact(t *testing.T) {
 	assert.Equal(t, nil, errors.Join(err,
 		w.Write(Record{Kind: StateEnd, Rev: 1}),
 		w.Write(Record{Kind: Set, Rev: 2, Path: "/missed", Body: []byte("precious")}),
-		w.Write(Record{Kind: Set, Rev: store.LeapSize + 1, Path: "/ctl/origin", Cluster: "SECOND"}),
+		w.Write(Record{Kind: Set, Rev: store.JumpSize + 1, Path: "/ctl/origin", Cluster: "SECOND"}),
 		w.Flush()))
 	for value, want := range map[string]string{"precious": "SECOND", "previous": "FIRST"} {
 		s, err := Summarize(bytes.NewReader(bytes.Replace(file.Bytes(), []byte("precious"), []byte(value), 1)))

@@ -20,7 +20,7 @@ type Description struct {
 const maxBehind = 256
 
 // Attrs returns the attributes of the key whose value has this rev and session. A description counts only if it was
-// written just before the value, or a leap gave both the same rev.
+// written just before the value, or a jump gave both the same rev.
 func (d Description) Attrs(rev int64, session string) Attrs {
 	a := Attrs{Created: rev, Modified: rev, Version: 1, Lease: LeaseNamed(session)}
 	words := strings.Fields(string(d.Text))

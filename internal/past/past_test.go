@@ -151,7 +151,7 @@ func (h *host) recover() {
 	}
 	h.stop()
 	origin, _, _ := tree.Get(ctl.OriginPath)
-	h.store.Leap(nil)
+	h.store.Jump(nil)
 	h.write("", ctl.OriginPath+"="+string(ctl.ParseOrigin(origin).With(h.cluster, tree.Rev()).Append(nil)))
 	h.cluster += "x"
 	h.rotate()

@@ -52,7 +52,7 @@ func (h history) copy(changes int) *store.Builder {
 // next returns the history of an epoch that begins with all of h.
 func (h history) next(number int64) history {
 	b, next := h.copy(longHistory), history{fmt.Sprint("E", number), store.New(longHistory)}
-	_, _ = b.Skip(number*store.LeapSize), next.store.Install(b)
+	_, _ = b.Skip(number*store.JumpSize), next.store.Install(b)
 	origin, _, _ := h.store.Snapshot().Get(ctl.OriginPath)
 	next.set(ctl.OriginPath, string(ctl.ParseOrigin(origin).With(h.cluster, h.rev()).Append(nil)))
 	return next
@@ -129,7 +129,7 @@ func (n *durableNode) join(h history, changes int, fetched journal.Fetched) {
 	}
 	n.id, n.cluster, n.fetched = h.cluster, h.cluster, fetched
 	assert.Equal(n.t, nil, n.store.Install(h.copy(changes)))
-	n.mark(epochOf(h.rev()) * store.LeapSize)
+	n.mark(epochOf(h.rev()) * store.JumpSize)
 }
 
 // fetch is join for a node that has got the changes after a rev.
@@ -228,7 +228,7 @@ func TestDiskCountsForAnEpochOnlyWithTheFetchedChanges(t *testing.T) {
 	waits, answers := make(chan struct{}), make(chan struct{})
 	defer replaceDisk(func(f *os.File) error {
 		if s, err := journal.ReadState(f, journal.Latest); err == nil {
-			if s.Rev > store.LeapSize && hangs.Swap(false) {
+			if s.Rev > store.JumpSize && hangs.Swap(false) {
 				close(waits)
 				<-answers
 			}

@@ -11,7 +11,7 @@ import (
 
 // This file has what a journal does for the epochs of a durable cluster: see doc/dev/epochs.md.
 
-func epochOf(rev int64) int64 { return rev / store.LeapSize }
+func epochOf(rev int64) int64 { return rev / store.JumpSize }
 
 // followsEpochs reports whether a segment can continue in the next epoch. Only a node knows what it has fetched for that.
 func (f *segmentWriter) followsEpochs() bool { return f.near != nil && f.cluster.Quorum.Commits() }

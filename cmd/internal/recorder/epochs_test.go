@@ -50,7 +50,7 @@ func TestDiskThatHasLostDataGetsANewIdentity(t *testing.T) {
 }
 
 func TestTailsThatNoEpochHasAdoptedAreSetAside(t *testing.T) {
-	const epoch = store.LeapSize
+	const epoch = store.JumpSize
 	file := journalIn(t)
 	record := func(identity string) ctl.Quorum {
 		return ctl.Quorum{Mode: ctl.QuorumOn, Identity: identity, Since: 1, Current: []ctl.Disk{{ID: "D", Addr: host}}}
@@ -124,7 +124,7 @@ func TestDiskKeepsItsIdentityAfterAFailedSync(t *testing.T) {
 // A client can read a source between the skip to an epoch and the write of the origin. Then the epoch before seemed not
 // to be adopted, and all of its segments were deleted.
 func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
-	const epoch = store.LeapSize
+	const epoch = store.JumpSize
 	record := ctl.Quorum{Mode: ctl.QuorumOn, Identity: "A", Since: 1, Current: []ctl.Disk{{ID: "D", Addr: host}}}
 	b, s := store.NewBuilder(epoch+2), store.New(10)
 	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 1, Op: store.Set, Path: ctl.OriginPath, Body: []byte("A 3\n")}))

@@ -57,7 +57,7 @@ func (s clientSource) Describe(ctx context.Context) (d Description, err error) {
 	if first == 0 || epochOf(first) != epochOf(d.Rev) { // a node tells the id of a cluster before it installs the tree
 		return d, errChanging
 	}
-	if d.Quorum.Commits() && originRev/store.LeapSize < d.Rev/store.LeapSize {
+	if d.Quorum.Commits() && originRev/store.JumpSize < d.Rev/store.JumpSize {
 		origin = nil // the epoch has not written it yet, so it does not say what was adopted
 	}
 	if d.Scope, err = s.Scope(ctx); err != nil {

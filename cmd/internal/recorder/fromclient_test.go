@@ -18,8 +18,8 @@ func TestNodeWithoutItsTreeIsNotDescribed(t *testing.T) {
 	d, err := source.Describe(t.Context())
 	assert.Equal(t, errChanging, err, d)
 
-	b := store.NewBuilder(store.LeapSize + 1)
-	assert.Equal(t, nil, b.Add(store.Event{Rev: store.LeapSize + 1, Op: store.Set, Path: ctl.OriginPath, Body: []byte("FORMER 3\n")}))
+	b := store.NewBuilder(store.JumpSize + 1)
+	assert.Equal(t, nil, b.Add(store.Event{Rev: store.JumpSize + 1, Op: store.Set, Path: ctl.OriginPath, Body: []byte("FORMER 3\n")}))
 	assert.Equal(t, nil, s.Install(b))
 	d, err = source.Describe(t.Context())
 	assert.T(t, err == nil && d.Origin.Includes("FORMER", 3), d, err)

@@ -100,7 +100,7 @@ func (f *segmentWriter) trySwitch(mark diskmark.Mark) error {
 			return nil
 		}
 		switch {
-		case n.stateRev/store.LeapSize < mark.Least/store.LeapSize:
+		case n.stateRev/store.JumpSize < mark.Least/store.JumpSize:
 			return errRefused
 		case n.stateRev < mark.Least:
 			return errMarked

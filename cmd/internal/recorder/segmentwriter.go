@@ -35,8 +35,8 @@ const (
 )
 
 var (
-	// errLeap means that the rev has leapt, so each file has a new one. The server has escaped from a lost majority.
-	errLeap = errors.New("the cluster has escaped from a lost majority")
+	// errJump means that the rev has jumped, so each file has a new one. The server has escaped from a lost majority.
+	errJump = errors.New("the cluster has escaped from a lost majority")
 
 	// errMarked means that the disk was marked for this cluster after the files for a new segment were read.
 	errMarked = errors.New("the disk has just been marked for this cluster")
@@ -315,7 +315,7 @@ func (f *segmentWriter) record(events []store.Event) error {
 func (f *segmentWriter) recordAll(events []store.Event) error {
 	for i := range events {
 		if err := f.recordOne(&events[i]); err != nil {
-			if !errors.Is(err, errLeap) {
+			if !errors.Is(err, errJump) {
 				f.setProblem(err.Error())
 			}
 			return err
@@ -333,7 +333,7 @@ func (f *segmentWriter) recordOne(ev *store.Event) error {
 	epoch := ""
 	if epochOf(ev.Rev) > epochOf(f.seen) {
 		if epoch = f.epochBegunBy(ev); epoch == "" {
-			return errLeap
+			return errJump
 		}
 	}
 	if !store.IsPulse(ev.Path) {

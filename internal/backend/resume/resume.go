@@ -21,7 +21,7 @@ const (
 	// in a minute or two, and after that no check could detect the watcher anyway.
 	MaxAhead = 100
 
-	// Never is the first rev that counts as "wait for ever". No watcher has seen it: a cluster needs 16,384 leaps to
+	// Never is the first rev that counts as "wait for ever". No watcher has seen it: a cluster needs 16,384 jumps to
 	// reach it.
 	Never = 1 << 46
 )

@@ -35,7 +35,7 @@ func TestDamagedSnapshotFallsBackToOlderSegment(t *testing.T) {
 	assert.T(t, errors.As(err, new(*journal.DamageError)), err)
 
 	assert.Equal(t, nil, os.WriteFile(file+".3", segment(t, "old"), 0o600))
-	const promised = 1000 * store.LeapSize
+	const promised = 1000 * store.JumpSize
 	mark, err := diskmark.Lock(t.Context(), file, true)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, mark.Store(diskmark.Mark{Host: "a:1", Hosts: "a:1", Least: promised}))

@@ -12,7 +12,7 @@ import (
 // jump checks the first tree of a cluster that does not continue the former one.
 func (g *ledger) jump(p *process, tree *store.Snapshot) {
 	g.w.trace("a revision jump leads to %s", p.core.Cluster())
-	first := epochOf(tree.Rev()) * store.LeapSize
+	first := epochOf(tree.Rev()) * store.JumpSize
 	switch {
 	case !g.mayJump && g.w.plan.durable:
 		g.w.fail("%s founds %s by an assembly, though the cluster is durable", p.id, p.core.Cluster())

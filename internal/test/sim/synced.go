@@ -70,7 +70,7 @@ func (d *synced) mark(addr string) {
 		return
 	}
 	if m.host {
-		m.least = max(m.least, n.tree().Rev()/store.LeapSize*store.LeapSize)
+		m.least = max(m.least, n.tree().Rev()/store.JumpSize*store.JumpSize)
 		return
 	}
 	n.turn(func() {
@@ -110,7 +110,7 @@ func (d *synced) follow(addr string, n *node) {
 		return
 	}
 	d.journals[addr] = journalOf(n)
-	if tree.Rev()/store.LeapSize > m.least/store.LeapSize {
+	if tree.Rev()/store.JumpSize > m.least/store.JumpSize {
 		return
 	}
 	r := codec.JournalReport{Name: addr, Stored: tree.Rev(), Host: addr, Hosts: d.list(), Cluster: cluster}

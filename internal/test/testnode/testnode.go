@@ -52,8 +52,8 @@ func Serve(l net.Listener, p peer.Config, config func(*peer.Node) server.Config)
 	go func() { served <- srv.Serve(l) }()
 	rev := int64(FirstRev)
 	if p.Recover != nil {
-		leaps := n.Applied().Snapshot().Rev() / store.LeapSize // the older the journal, the more
-		rev += leaps * store.LeapSize
+		jumps := n.Applied().Snapshot().Rev() / store.JumpSize // the older the journal, the more
+		rev += jumps * store.JumpSize
 	}
 	applied := make(chan struct{})
 	n.Store().AwaitRev(rev, func(*store.Snapshot, error) { close(applied) })

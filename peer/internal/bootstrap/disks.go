@@ -22,8 +22,8 @@ import (
 //     never completed. So of two clusters, the one with the higher revs is always the later one. This holds without a list, too, as far
 //     as nodes have marked their disks: a cluster may have ended before its journals had anything of it.
 
-// leapAfter returns the first rev of the cluster after the one that rev belongs to.
-func leapAfter(rev int64) int64 { return (rev/store.LeapSize + 1) * store.LeapSize }
+// jumpAfter returns the first rev of the cluster after the one that rev belongs to.
+func jumpAfter(rev int64) int64 { return (rev/store.JumpSize + 1) * store.JumpSize }
 
 // chooseDisks decides with which rev the cluster begins, and which voters store that. It returns false if too few disks have shown data.
 func (a *Assembly) chooseDisks(f *codec.Founding) bool {
@@ -31,8 +31,8 @@ func (a *Assembly) chooseDisks(f *codec.Founding) bool {
 	f.First = f.Journal.First
 	for _, v := range f.Voters {
 		j := a.at(v.Addr).journal
-		if f.First = max(f.First, leapAfter(j.Least)); j.HasData() {
-			f.First = max(f.First, leapAfter(j.Rev))
+		if f.First = max(f.First, jumpAfter(j.Least)); j.HasData() {
+			f.First = max(f.First, jumpAfter(j.Rev))
 		}
 		if j.Counts && j.HasData() && f.Journal.Disks != "" { // an empty disk may have been replaced
 			f.Disks = append(f.Disks, v.ID)

@@ -13,7 +13,7 @@ import (
 
 // onDisk returns what a disk has of a cluster that has called writes stored on the disks of all five hosts.
 func onDisk(cluster string, rev, least int64) codec.Journal {
-	return codec.Journal{Cluster: cluster, Rev: rev, Disks: "a:1 b:1 c:1 d:1 e:1\n", First: leapAfter(rev), Least: least, Counts: true}
+	return codec.Journal{Cluster: cluster, Rev: rev, Disks: "a:1 b:1 c:1 d:1 e:1\n", First: jumpAfter(rev), Least: least, Counts: true}
 }
 
 // stores lets the disk of A store what the assembly wants, and returns that.
@@ -63,7 +63,7 @@ func TestDiskStoresBeginningBeforeFounding(t *testing.T) {
 	data := onDisk("FORMER", 50, 0)
 	m := withJournals(t, data, data, data, data, data)
 	f, stored := m.proposedAfterStoring()
-	assert.Equal(t, []int64{store.LeapSize, store.LeapSize}, []int64{f.First, stored})
+	assert.Equal(t, []int64{store.JumpSize, store.JumpSize}, []int64{f.First, stored})
 
 	m = withJournals(t, data, data, data, data, data)
 	m.Ready()
@@ -77,11 +77,11 @@ func TestDiskStoresBeginningBeforeFounding(t *testing.T) {
 // The disk may have stored the beginning of a cluster that was never completed, or of which nobody here has data.
 func TestClusterBeginsAboveAllThatDisksHaveStored(t *testing.T) {
 	data := onDisk("FORMER", 50, 0)
-	m := withJournals(t, data, data, onDisk("FORMER", 40, 7*store.LeapSize), data, data)
+	m := withJournals(t, data, data, onDisk("FORMER", 40, 7*store.JumpSize), data, data)
 	f, _ := m.proposedAfterStoring()
-	assert.Equal(t, int64(8*store.LeapSize), f.First)
+	assert.Equal(t, int64(8*store.JumpSize), f.First)
 
-	m = withJournals(t, onDisk("FORMER", 50, 9*store.LeapSize), data, data, data, data)
+	m = withJournals(t, onDisk("FORMER", 50, 9*store.JumpSize), data, data, data, data)
 	m.Ready()
 	m.says("b:1", codec.Assemble{Kind: codec.AssembleAccept, Ballot: 100, Value: f})
 	assert.Equal(t, []any{(*codec.Founding)(nil), int64(0)}, []any{m.accepted.value, m.FirstToStore()})
@@ -89,12 +89,12 @@ func TestClusterBeginsAboveAllThatDisksHaveStored(t *testing.T) {
 
 // A cluster that has never waited for disks may have ended before its journals had anything of it. Only the marks of the disks tell.
 func TestClusterWithoutDiskListBeginsAboveLostOne(t *testing.T) {
-	data := codec.Journal{Cluster: "FORMER", Rev: 50, First: 3 * store.LeapSize}
+	data := codec.Journal{Cluster: "FORMER", Rev: 50, First: 3 * store.JumpSize}
 	marked := data
-	marked.Least, marked.Counts = 7*store.LeapSize, true
+	marked.Least, marked.Counts = 7*store.JumpSize, true
 	m := withJournals(t, data, data, marked, data, data)
 	f := m.proposed()
-	assert.Equal(t, []any{int64(8 * store.LeapSize), 0}, []any{f.First, len(f.Disks)})
+	assert.Equal(t, []any{int64(8 * store.JumpSize), 0}, []any{f.First, len(f.Disks)})
 }
 
 // If the disk fails then, the process is a voter whose disk does not count, and the others found the cluster.
@@ -115,18 +115,18 @@ func TestDiskFailsBeforeFounding(t *testing.T) {
 // A founding that another process has accepted, and that this one never will, is given up.
 func TestRefusedFoundingIsGivenUp(t *testing.T) {
 	data := onDisk("FORMER", 50, 0)
-	f := &codec.Founding{Cluster: "OLD", Voters: votersAt("a:1", "b:1", "c:1"), Slots: 5, Source: "B", Journal: &data, First: store.LeapSize, Disks: []string{"A", "B", "C"}}
-	m := withJournals(t, onDisk("FORMER", 50, 3*store.LeapSize), data, data, data, data)
+	f := &codec.Founding{Cluster: "OLD", Voters: votersAt("a:1", "b:1", "c:1"), Slots: 5, Source: "B", Journal: &data, First: store.JumpSize, Disks: []string{"A", "B", "C"}}
+	m := withJournals(t, onDisk("FORMER", 50, 3*store.JumpSize), data, data, data, data)
 	prepare := m.until(codec.AssemblePrepare)
 	m.promise(prepare.Ballot, f, m.addrs[1:]...)
 	m.Tick(m.raw + turnEvery)
-	assert.Equal(t, int64(4*store.LeapSize), m.stores())
+	assert.Equal(t, int64(4*store.JumpSize), m.stores())
 	assert.NotEqual(t, "OLD", m.until(codec.AssembleAccept).Value.Cluster)
 }
 
 // Two clusters may have gone on from one. Only the later one can have called anything stored.
 func TestLaterClusterIsNewer(t *testing.T) {
-	first, second := onDisk("FIRST", store.LeapSize+500, 0), onDisk("SECOND", 2*store.LeapSize+1, 0)
+	first, second := onDisk("FIRST", store.JumpSize+500, 0), onDisk("SECOND", 2*store.JumpSize+1, 0)
 	first.Origin, second.Origin = "FORMER 50\n", "FORMER 40\n"
 	f, _ := withJournals(t, first, second, first, first, onDisk("FORMER", 60, 0)).proposedAfterStoring()
 	assert.Equal(t, "B", f.Source)
@@ -161,7 +161,7 @@ func TestFoundingWithoutDisksIsRefused(t *testing.T) {
 		m.promise(prepare.Ballot, f, "b:1")
 		m.promise(prepare.Ballot, nil, "c:1", "d:1", "e:1")
 		m.Tick(m.raw + turnEvery)
-		assert.Equal(t, int64(store.LeapSize), m.stores())
+		assert.Equal(t, int64(store.JumpSize), m.stores())
 		assert.NotEqual(t, f.Cluster, m.until(codec.AssembleAccept).Value.Cluster)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/leaps"
+	"github.com/ha/doozerd/internal/jumps"
 	"github.com/ha/doozerd/peer/codec"
 )
 
@@ -71,7 +71,7 @@ func TestRemedyAtHostBehindFirewall(t *testing.T) {
 
 // After salvages on two hosts, the status only suggested waiting.
 func TestRemedyNamesTwoSalvages(t *testing.T) {
-	const salvaged = leaps.Salvage<<32 + 1
+	const salvaged = jumps.Salvage<<32 + 1
 	m := withJournals(t, codec.Journal{}, codec.Journal{Cluster: "ONE", Rev: salvaged, Origin: "FORMER 40\n"},
 		codec.Journal{Cluster: "TWO", Rev: salvaged, Origin: "FORMER 50\n"}, codec.Journal{}, codec.Journal{})
 	assert.T(t, m.proposed() == nil)

@@ -21,7 +21,7 @@ const root id = 1
 
 func (w *world) rev(e id) int64          { return w.entries.all[e].Rev }
 func (w *world) epochOf(e id) int8       { return int8(epoch.Of(w.rev(e))) }
-func (w *world) placeInEpoch(e id) int64 { return w.rev(e) % store.LeapSize }
+func (w *world) placeInEpoch(e id) int64 { return w.rev(e) % store.JumpSize }
 func (w *world) isRecord(e id) bool      { return w.entries.all[e].recordRev == w.rev(e) }
 
 func (w *world) recordOf(e id) ctl.Quorum {

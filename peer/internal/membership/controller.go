@@ -353,8 +353,8 @@ func (c *Controller) Escape() { c.escaping = true }
 // Escaping reports whether /ctl still names other members or voters after an escape.
 func (c *Controller) Escaping() bool { return c.escaping }
 
-// Leapt says that the store has raised its revs above those of the former members. It returns the voters.
-func (c *Controller) Leapt() []string {
+// Jumped says that the store has raised its revs above those of the former members. It returns the voters.
+func (c *Controller) Jumped() []string {
 	c.lastChange = rosterChange{rev: c.store.Snapshot().Rev(), words: "this node escaped"}
 	c.read() // the revs in the roster are used as guards
 	return c.roster.voters

@@ -42,5 +42,5 @@ func IsBetter(a, b *codec.Journal) bool {
 // isFromLater reports whether the cluster of a is later than that of b, although it has not gone on from there. Then the cluster of b has
 // never called anything stored.
 func isFromLater(a, b *codec.Journal) bool {
-	return a.Disks != "" && b.Disks != "" && a.Rev/store.LeapSize > b.Rev/store.LeapSize
+	return a.Disks != "" && b.Disks != "" && a.Rev/store.JumpSize > b.Rev/store.JumpSize
 }

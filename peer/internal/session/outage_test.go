@@ -99,6 +99,6 @@ func TestTimerOfASuspensionRunsBack(t *testing.T) {
 func TestSecondEscapeRestartsTheSuspension(t *testing.T) {
 	c := suspendedForAMinute(t)
 	c.loseQuorum(3 * time.Second)
-	c.store.Leap(nil)
+	c.store.Jump(nil)
 	c.assertSuspendedFor(patience(ctl.MaxTTL))
 }

@@ -120,7 +120,7 @@ func TestUnchangedKeysRaiseTheRevision(t *testing.T) {
 func TestCopyByAnEarlierReleaseKeepsLeases(t *testing.T) {
 	r := newLeaseRig(t)
 	r.put("leader", "A", 0xa)
-	b := store.NewBuilder(store.LeapSize)
+	b := store.NewBuilder(store.JumpSize)
 	for ev, err := range r.client.WatchState(t.Context(), "/**") {
 		if assert.Equal(t, nil, err); ev.IsStateEnd() {
 			break

@@ -37,7 +37,7 @@ func awaitJournal(t *testing.T, c Config, cl *client.Client) {
 	for ev, err := range cl.Watch(t.Context(), "/ctl/**", client.Now) {
 		assert.Equal(t, nil, err)
 		content, _ := os.ReadFile(c.Journal)
-		if state, err := journal.ReadState(bytes.NewReader(content), journal.Latest); err == nil && state.Rev/store.LeapSize == ev.Rev/store.LeapSize {
+		if state, err := journal.ReadState(bytes.NewReader(content), journal.Latest); err == nil && state.Rev/store.JumpSize == ev.Rev/store.JumpSize {
 			return
 		}
 	}

@@ -197,7 +197,7 @@ func TestPromiseDoesNotAllowAJournalThatWasNotLoaded(t *testing.T) {
 	assert.Equal(t, nil, err)
 
 	mountAt(t, c.Journal, volume)
-	_, err = disk.Hold(store.LeapSize)
+	_, err = disk.Hold(store.JumpSize)
 	assert.Equal(t, journal.ErrOtherCluster, d.guard.check())
 	assert.T(t, errors.Is(err, journal.ErrOtherCluster), err)
 }
@@ -217,7 +217,7 @@ func TestNodeWithDataLeavesAForeignJournalAlone(t *testing.T) {
 			return err
 		},
 		"promise": func(d *daemon) error {
-			_, err := d.storage.Hold(store.LeapSize)
+			_, err := d.storage.Hold(store.JumpSize)
 			return err
 		},
 	} {

@@ -67,7 +67,7 @@ func TestJSONWatchClosesWhenItIsCancelled(t *testing.T) {
 	r.contains(next(), `"created"`)
 	r.put("a=1")
 	r.contains(next(), `"events"`)
-	r.node.Leap()
+	r.node.Jump()
 	r.contains(next(), `"canceled"`)
 	assert.Equal(t, "end", next())
 

@@ -25,7 +25,7 @@ type operation struct {
 	rev              int64 // of the file, as written or read
 	refused          bool  // by the guard
 	unknown          bool  // a write that may have happened
-	leap             int64 // not 0 for an escape, which has given the file this rev if it existed
+	jump             int64 // not 0 for an escape, which has given the file this rev if it existed
 	called, returned time.Time
 }
 
@@ -63,9 +63,9 @@ var files = porcupine.Model{
 		now, o := state.(register), input.(*operation)
 		passes := o.guard < 0 || o.guard >= now.rev
 		switch {
-		case o.leap > 0 && now.rev > 0:
-			return true, register{o.leap, now.body}
-		case o.leap > 0:
+		case o.jump > 0 && now.rev > 0:
+			return true, register{o.jump, now.body}
+		case o.jump > 0:
 			return true, state
 		case o.read:
 			return o.rev == now.rev && o.body == now.body, state
@@ -98,7 +98,7 @@ func checkHistory(history []*operation, events []watchEvent, last int64, keepsRe
 			}
 			o.rev, o.refused = at.Rev, false
 			returned = at.at
-			if !keepsRevs && o.guard > 0 && o.guard < at.Rev/leapSize*leapSize {
+			if !keepsRevs && o.guard > 0 && o.guard < at.Rev/jumpSize*jumpSize {
 				o.guard = client.Clobber // the survivor had accepted it before it escaped, so its guard is of the former history
 			}
 		}
@@ -119,25 +119,25 @@ func checkHistory(history []*operation, events []watchEvent, last int64, keepsRe
 // escapes returns an operation for each file if there was an escape. It comes after the operations that returned an
 // earlier rev, and before those that returned a later one.
 func escapes(ops []porcupine.Operation) (done []porcupine.Operation) {
-	leap, paths := int64(0), map[string]bool{}
+	jump, paths := int64(0), map[string]bool{}
 	for _, p := range ops {
 		o := p.Input.(*operation)
-		leap, paths[o.path] = max(leap, o.rev/leapSize*leapSize), true
+		jump, paths[o.path] = max(jump, o.rev/jumpSize*jumpSize), true
 	}
-	if leap == 0 {
+	if jump == 0 {
 		return nil
 	}
 	first, last := int64(0), int64(math.MaxInt64)
 	for _, p := range ops {
 		switch rev := p.Input.(*operation).rev; {
-		case rev >= leap:
+		case rev >= jump:
 			last = min(last, p.Return)
 		case rev > 0:
 			first = max(first, p.Call)
 		}
 	}
 	for path := range paths {
-		o := &operation{path: path, leap: leap}
+		o := &operation{path: path, jump: jump}
 		done = append(done, porcupine.Operation{ClientId: escaper, Input: o, Output: o, Call: first, Return: max(first, last)})
 	}
 	return done
@@ -148,7 +148,7 @@ const escaper = 1 << 20
 
 // isRev reports whether a file that was written at one rev may have the other: the same, or the one that an escape gave
 // it.
-func isRev(made, has int64) bool { return has == made || has > made && has%leapSize == 0 }
+func isRev(made, has int64) bool { return has == made || has > made && has%jumpSize == 0 }
 
 // firstFailure returns the operations on the first file whose history is not linearizable.
 func firstFailure(ops []porcupine.Operation) string {
@@ -224,7 +224,7 @@ func checkReads(history []*operation, happened map[string]watchEvent, last int64
 			return fmt.Errorf("what was read nobody wrote: %v", o)
 		case ok && (!isRev(e.Rev, o.rev) || e.Path != o.path):
 			return fmt.Errorf("what was read happened elsewhere, at rev %d of %s: %v", e.Rev, e.Path, o)
-		case !ok && by.unknown && o.rev%leapSize == 0: // the survivor had accepted it, and no watch saw its end
+		case !ok && by.unknown && o.rev%jumpSize == 0: // the survivor had accepted it, and no watch saw its end
 			happened[o.body] = watchEvent{client.Event{Rev: o.rev - 1, Path: o.path, Body: []byte(o.body)}, o.returned}
 		case !ok && o.rev <= last:
 			return fmt.Errorf("what was read was not seen by the watch: %v", o)
@@ -276,7 +276,7 @@ func (s nodeTree) newest() (rev int64) {
 func (s nodeTree) check(events []watchEvent, history []*operation) error {
 	isVote := func(f client.Event) bool {
 		seen := func(e watchEvent) bool { return string(e.Body) == string(f.Body) }
-		return f.Rev%leapSize == 0 && !slices.ContainsFunc(events, seen) && slices.ContainsFunc(history, func(o *operation) bool {
+		return f.Rev%jumpSize == 0 && !slices.ContainsFunc(events, seen) && slices.ContainsFunc(history, func(o *operation) bool {
 			return !o.read && o.unknown && o.path == f.Path && o.body == string(f.Body)
 		})
 	}

@@ -98,28 +98,28 @@ func TestVerdict(t *testing.T) {
 		}, ""},
 		{"a read of what is old", func(s *trial) { s.operation(7, operation{read: true, body: "c", rev: 30}) }, "not linearizable"},
 		{"a rev that was given before", func(s *trial) { s.operation(7, operation{body: "e", guard: client.Clobber, rev: 40}) }, "not linearizable"},
-		{"a file has the rev of an escape", func(s *trial) { s.operation(7, operation{read: true, body: "d", rev: leapSize}) }, ""},
+		{"a file has the rev of an escape", func(s *trial) { s.operation(7, operation{read: true, body: "d", rev: jumpSize}) }, ""},
 		{"a read of the last write before an escape", func(s *trial) {
-			s.last = leapSize + 1
+			s.last = jumpSize + 1
 			s.history = s.history[:len(s.history)-1]
 			s.operation(6, operation{body: "e", guard: client.Clobber, unknown: true})
-			s.operation(7, operation{read: true, body: "e", rev: leapSize})
+			s.operation(7, operation{read: true, body: "e", rev: jumpSize})
 		}, ""},
 		{"a read of a refused write after an escape", func(s *trial) {
-			s.last = leapSize + 1
+			s.last = jumpSize + 1
 			s.history = s.history[:len(s.history)-1]
-			s.operation(7, operation{read: true, body: "refused", rev: leapSize})
+			s.operation(7, operation{read: true, body: "refused", rev: jumpSize})
 		}, "was read was not seen"},
 		{"a guard from before an escape fails", func(s *trial) {
-			s.operation(7, operation{read: true, body: "d", rev: leapSize})
+			s.operation(7, operation{read: true, body: "d", rev: jumpSize})
 			s.operation(8, operation{body: "e", guard: 40, refused: true})
 		}, ""},
 		{"a guard from before an escape holds", func(s *trial) {
-			s.operation(7, operation{read: true, body: "d", rev: leapSize})
-			s.operation(8, operation{body: "e", guard: 40, rev: leapSize + 1})
+			s.operation(7, operation{read: true, body: "d", rev: jumpSize})
+			s.operation(8, operation{body: "e", guard: 40, rev: jumpSize + 1})
 		}, "not linearizable"},
 		{"an escape that a write saw, and a later read did not", func(s *trial) {
-			s.operation(7, operation{body: "e", guard: client.Clobber, rev: leapSize + 1})
+			s.operation(7, operation{body: "e", guard: client.Clobber, rev: jumpSize + 1})
 			s.operation(8, operation{read: true, body: "d", rev: 40})
 		}, "not linearizable"},
 		{"hardly a read", func(s *trial) { s.reads, s.done = 5, 100 }, "only 5 reads"},
@@ -127,13 +127,13 @@ func TestVerdict(t *testing.T) {
 		{"a node has nothing", func(s *trial) { s.nodes[0].files = nil }, "a node has 0 files"},
 		{"a node has a vote that no watch has seen", func(s *trial) {
 			s.operation(7, operation{body: "v", unknown: true})
-			s.nodes[0] = nodeTree{leapSize, []client.Event{s.event(7, leapSize, "v").Event}}
+			s.nodes[0] = nodeTree{jumpSize, []client.Event{s.event(7, jumpSize, "v").Event}}
 		}, ""},
 		{"a node has lost the last write by an escape", func(s *trial) { // a watch has seen the one before, although its client knows no outcome
-			s.nodes[0] = nodeTree{leapSize, []client.Event{s.event(3, leapSize, "b").Event}}
+			s.nodes[0] = nodeTree{jumpSize, []client.Event{s.event(3, jumpSize, "b").Event}}
 		}, "where watches saw"},
 		{"a node has what nobody wrote, after an escape", func(s *trial) {
-			s.nodes[0] = nodeTree{leapSize, []client.Event{s.event(7, leapSize, "v").Event}}
+			s.nodes[0] = nodeTree{jumpSize, []client.Event{s.event(7, jumpSize, "v").Event}}
 		}, "where watches saw"},
 		{"a node is behind", func(s *trial) { s.nodes[0] = nodeTree{25, []client.Event{s.event(3, 20, "b").Event}} }, ""},
 	} {

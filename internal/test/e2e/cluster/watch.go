@@ -65,26 +65,26 @@ func (w *Workload) keepWatching(f *watcher, rev int64, follow func(rev int64) er
 			return
 		}
 		late := errors.Is(err, client.ErrTooLate) || strings.Contains(err.Error(), "TOO_LATE")
-		if rev = w.lastLeap(); rev <= f.last() || !late {
+		if rev = w.lastJump(); rev <= f.last() || !late {
 			w.receive(f, client.Event{}, err)
 			return
 		}
 	}
 }
 
-// leapSize divides the first rev after an escape. The history of the survivor begins there, and every file gets that
+// jumpSize divides the first rev after an escape. The history of the survivor begins there, and every file gets that
 // rev.
-const leapSize = 1 << 32
+const jumpSize = 1 << 32
 
-// lastLeap returns the first rev after the last escape, or 0 if there was none or no node answers.
-func (w *Workload) lastLeap() int64 {
+// lastJump returns the first rev after the last escape, or 0 if there was none or no node answers.
+func (w *Workload) lastJump() int64 {
 	cl, err := client.DialConfig(w.ctx, w.config(0, nil))
 	if err != nil {
 		return 0
 	}
 	defer cl.Close()
 	rev, _ := cl.Rev(w.ctx)
-	return rev / leapSize * leapSize
+	return rev / jumpSize * jumpSize
 }
 
 // startWatchCommand starts a watch by the command doozer watch.

@@ -3,39 +3,39 @@ package store
 import (
 	"fmt"
 
+	"github.com/ha/doozerd/internal/jumps"
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/leaps"
 )
 
-// A leap leads to the next multiple of LeapSize. Suppose that two stores continue separately from one version, and
-// one of them leaps. Their revs differ from then on, unless the other makes more than LeapSize revs. JavaScript
-// represents integers exactly up to 2^53, which is enough for two million leaps. A recovery leaps up to 256 times, so
+// A jump leads to the next multiple of JumpSize. Suppose that two stores continue separately from one version, and
+// one of them jumps. Their revs differ from then on, unless the other makes more than JumpSize revs. JavaScript
+// represents integers exactly up to 2^53, which is enough for two million jumps. A recovery jumps up to 256 times, so
 // that may be as few as 8,192 recoveries.
-const LeapSize = 1 << 32
+const JumpSize = 1 << 32
 
-// lastLeap is the largest rev to leap to. A snapshot can have LeapSize revs more.
-const lastLeap = maxRev - LeapSize
+// lastJump is the largest rev to jump to. A snapshot can have JumpSize revs more.
+const lastJump = maxRev - JumpSize
 
-// NextLeap returns the rev that a store at rev leaps to. The error is ErrNoLeap.
-func NextLeap(rev int64) (int64, error) {
-	if rev >= lastLeap {
-		return 0, fmt.Errorf("%w after rev %d", ErrNoLeap, rev)
+// NextJump returns the rev that a store at rev jumps to. The error is ErrNoJump.
+func NextJump(rev int64) (int64, error) {
+	if rev >= lastJump {
+		return 0, fmt.Errorf("%w after rev %d", ErrNoJump, rev)
 	}
-	return (rev/LeapSize + 1) * LeapSize, nil
+	return (rev/JumpSize + 1) * JumpSize, nil
 }
 
-// leapFrom returns a rev of the last epoch that the other stores of the cluster may have begun. A store that defers its
+// jumpFrom returns a rev of the last epoch that the other stores of the cluster may have begun. A store that defers its
 // commits belongs to a durable cluster, where a quorum begins epochs without the members that it cannot reach.
-func (s *Store) leapFrom() int64 {
+func (s *Store) jumpFrom() int64 {
 	rev := s.Snapshot().rev
 	if s.commits.deferred {
-		rev += leaps.Escape * LeapSize
+		rev += jumps.Escape * JumpSize
 	}
 	return rev
 }
 
-// Leap continues from the newest version at the rev that NextLeap returns. A store that defers its commits first skips
-// 32 times LeapSize revs. NextLeap must not return an error for the resulting rev. Leap is for a store that leaves its
+// Jump continues from the newest version at the rev that NextJump returns. A store that defers its commits first skips
+// 32 times JumpSize revs. NextJump must not return an error for the resulting rev. Jump is for a store that leaves its
 // cluster behind after a majority was lost. The other stores may have been ahead of it, and clients know their revs.
 // These revs must not mean anything here:
 //
@@ -45,11 +45,11 @@ func (s *Store) leapFrom() int64 {
 //   - A wait or watch for events from the next rev on continues, because it has missed nothing. One for a later rev, and a
 //     wait for a version, get ErrTooLate.
 //
-// The mutations in last were agreed on before the leap and are not applied yet. Their guards are revs from before,
-// so they are compared with the revs from before. The result of each is an event after the leap.
-func (s *Store) Leap(last [][]byte) {
+// The mutations in last were agreed on before the jump and are not applied yet. Their guards are revs from before,
+// so they are compared with the revs from before. The result of each is an event after the jump.
+func (s *Store) Jump(last [][]byte) {
 	before := s.Snapshot()
-	rev, err := NextLeap(s.leapFrom())
+	rev, err := NextJump(s.jumpFrom())
 	if err != nil {
 		panic("store: " + err.Error())
 	}
@@ -58,29 +58,29 @@ func (s *Store) Leap(last [][]byte) {
 		judged[i], _ = end.nextAll(turn{}, m)
 		end = &judged[i][len(judged[i])-1].snapshot
 	}
-	// The keys are at once as the last mutations leave them, so no revision after the leap shows two states.
-	v, keys := &version{snapshot: before.leapt(rev)}, end.keys.leapt(before.rev, rev)
+	// The keys are at once as the last mutations leave them, so no revision after the jump shows two states.
+	v, keys := &version{snapshot: before.jumped(rev)}, end.keys.jumped(before.rev, rev)
 	if before.keys != nil {
 		v.snapshot.keys = keys
 	}
-	s.begin(v, nil, leapt)
+	s.begin(v, nil, jumped)
 	for i, m := range last {
 		s.addAll(s.signed(s.Snapshot().repeat(turn{changed: s.changed}, judged[i], keys), m))
 	}
 }
 
-// leapt returns the files of s, all at a higher rev.
-func (s *Snapshot) leapt(rev int64) Snapshot {
+// jumped returns the files of s, all at a higher rev.
+func (s *Snapshot) jumped(rev int64) Snapshot {
 	tree := *s
 	if s.keys == nil {
 		tree = s.withDescriptions()
 	}
-	return Snapshot{rev: rev, root: tree.root.setAt(rev), size: tree.size, keys: s.keys.leapt(s.rev, rev)}
+	return Snapshot{rev: rev, root: tree.root.setAt(rev), size: tree.size, keys: s.keys.jumped(s.rev, rev)}
 }
 
-// leapt returns the keys after a leap between two revs. They keep their attributes. The counter leaps at least as far, past
+// jumped returns the keys after a jump between two revs. They keep their attributes. The counter jumps at least as far, past
 // all revisions of lost changes, and history counts as compacted. k may be nil.
-func (k *keyState) leapt(from, to int64) *keyState {
+func (k *keyState) jumped(from, to int64) *keyState {
 	if k == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-// Package leaps says how many epochs each forced recovery skips. It has only constants.
+// Package jumps says how many epochs each forced recovery skips. It has only constants.
 //
 // The revs after a forced recovery must exceed every rev that a client has seen, because revs are preconditions and
 // fencing tokens. The recovered data does not tell which epochs the lost hosts have begun without it, so a recovery skips
@@ -6,7 +6,7 @@
 //
 // The order of the numbers matters. An operator tries an escape first, and may later fall back to a journal or a backup
 // from before the escape. So an escape skips far fewer epochs than the other two, which still end above seven escapes.
-package leaps
+package jumps
 
 const (
 	// Escape is how many epochs an escape skips in a durable cluster. Other clusters skip none: their automatic recovery
