@@ -284,3 +284,13 @@ func TestBrowserCtlStaysInTheBackground(t *testing.T) {
 	s.must(s.page.Type("#search", "note"))
 	s.wait(`[...document.querySelectorAll(".found a")].map((a) => a.textContent).join() === "/web/note,/ctl/note"`)
 }
+
+// On a busy machine, the rows around a file can arrive before the browser has drawn anything.
+func TestBrowserScrollsToAFileBeforeItsFirstFrame(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.fill("/many", 2000, "")
+	s.must(s.page.BeforeScripts(`window.requestAnimationFrame = (draw) => setTimeout(draw, 1000)`))
+	s.show("/many/f1500")
+	s.wait(rowOf("/many/f1500") + `.matches(".shown")`)
+}
