@@ -39,7 +39,7 @@ func (s *seeking) promiseFromMemory(promise int64) {
 func (s *seeking) loadMemory(number int64) error {
 	tree, err := s.replayOf(s.store).Finish(s.journal.Rev, nil)
 	if err == nil {
-		err = tree.Skip(epoch.First(number))
+		err = tree.SkipTo(epoch.First(number))
 	}
 	s.tree, s.treeOf = tree, number
 	return err

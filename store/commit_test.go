@@ -45,7 +45,7 @@ func eventsFrom(t *testing.T, s *Store, glob string, rev int64) []Event {
 func nextEpoch(t *testing.T, s *Store) *Builder {
 	b, _ := carriedWithPast(t, s, 1000, 1<<20)
 	first, _ := NextJump(s.Snapshot().Rev())
-	assert.Equal(t, nil, b.Skip(first))
+	assert.Equal(t, nil, b.SkipTo(first))
 	return b
 }
 
@@ -140,7 +140,7 @@ func TestGuardsReadsAndWaitsWorkAcrossASkip(t *testing.T) {
 	assert.Equal(t, ErrRevMismatch, set(s, "/f", first, "3").Err)
 	assert.Equal(t, nil, set(s, "/f", second, "3").Err)
 	assert.Equal(t, []int64{second, JumpSize + 2, JumpSize + 2}, got.revs())
-	assert.T(t, errors.Is(carried(t, s).Skip(JumpSize), ErrBadSnapshot))
+	assert.T(t, errors.Is(carried(t, s).SkipTo(JumpSize), ErrBadSnapshot))
 }
 
 func TestCatchUpEndsOnlyTheWatchesThatMissEvents(t *testing.T) {

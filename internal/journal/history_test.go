@@ -74,7 +74,7 @@ func TestHistorySurvivesRecoveriesInARow(t *testing.T) {
 				changeAtRandom(r, s, 1+r.IntN(5))
 				b, err := segmentOf(t, s, func() { changeAtRandom(r, s, r.IntN(12)) }).Builder(nil, limit.changes, limit.bytes)
 				assert.Equal(t, nil, err)
-				assert.Equal(t, nil, b.Skip((epoch+1)*store.JumpSize))
+				assert.Equal(t, nil, b.SkipTo((epoch+1)*store.JumpSize))
 				next := store.New(1000)
 				assert.Equal(t, nil, next.Install(b))
 				assert.Equal(t, nil, next.Check())

@@ -82,7 +82,7 @@ func recovered(t *testing.T, s *store.Store, work func()) *store.Store {
 	assert.Equal(t, nil, err)
 	b, err := state.Builder(nil, 4, 1<<20)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, b.Skip((s.Snapshot().Rev()/store.JumpSize+1)*store.JumpSize))
+	assert.Equal(t, nil, b.SkipTo((s.Snapshot().Rev()/store.JumpSize+1)*store.JumpSize))
 	next := store.New(4)
 	assert.Equal(t, nil, next.Install(b))
 	return next

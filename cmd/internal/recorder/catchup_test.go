@@ -52,7 +52,7 @@ func (h history) copy(changes int) *store.Builder {
 // next returns the history of an epoch that begins with all of h.
 func (h history) next(number int64) history {
 	b, next := h.copy(longHistory), history{fmt.Sprint("E", number), store.New(longHistory)}
-	_, _ = b.Skip(number*store.JumpSize), next.store.Install(b)
+	_, _ = b.SkipTo(number*store.JumpSize), next.store.Install(b)
 	origin, _, _ := h.store.Snapshot().Get(ctl.OriginPath)
 	next.set(ctl.OriginPath, string(ctl.ParseOrigin(origin).With(h.cluster, h.rev()).Append(nil)))
 	return next

@@ -129,7 +129,7 @@ func TestOriginOfAnEarlierEpochDropsNothing(t *testing.T) {
 	b, s := store.NewBuilder(epoch+2), store.New(10)
 	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 1, Op: store.Set, Path: ctl.OriginPath, Body: []byte("A 3\n")}))
 	assert.Equal(t, nil, b.Add(store.Event{Rev: epoch + 2, Op: store.Set, Path: ctl.QuorumPath, Body: []byte(record.String())}))
-	assert.Equal(t, nil, b.Skip(2*epoch))
+	assert.Equal(t, nil, b.SkipTo(2*epoch))
 	assert.Equal(t, nil, s.Install(b))
 	c := startCluster(t, 10)
 	c.shown.Store(s)

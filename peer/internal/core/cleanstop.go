@@ -39,7 +39,7 @@ var ctlFiles = store.MustParseGlob("/ctl/**")
 
 // continueAfterStop installs the whole tree of r. Ordinary events then delete the files that any recovery leaves out.
 func (c *Core) continueAfterStop(r *Recovery, first int64) error {
-	if err := r.whole.Skip(max(first, r.Journal.First)); err != nil {
+	if err := r.whole.SkipTo(max(first, r.Journal.First)); err != nil {
 		return err
 	}
 	c.store.SetLogIndex(0)
