@@ -1,6 +1,7 @@
 package past
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -18,7 +19,7 @@ import (
 //
 // Nothing records moves. A file counts as moved if another file with its value was deleted, and one of these holds:
 //
-//   - One transaction did both.
+//   - One transaction did both. If it also overwrote a file, and the value is a mere flag, the two files have the same name.
 //   - One connection did both, the two files have the same name, and that connection overwrote nothing. A large move does so.
 //   - One user at one host did both, and moved another file between the same two directories in one of these ways, or else
 //     the undo would only delete a whole directory of such files. That is a move that was interrupted and repeated.
@@ -50,7 +51,10 @@ type Undo struct {
 // FindMoved returns nil if the plan deletes no moved file whose former name stays empty. It knows only the changes that
 // the source knows, and that the caller may read.
 func (u Undo) FindMoved(ctx context.Context) (*Moved, error) {
-	f := &moveFinder{Undo: u, planned: map[string]undo.Change{}, overwrites: map[store.Author]bool{}, clues: map[clue]bool{}}
+	f := &moveFinder{
+		Undo: u, planned: map[string]undo.Change{}, overwrites: map[store.Author]bool{},
+		clues: map[clue]bool{}, updates: map[clue]bool{}, isFlag: map[string]bool{},
+	}
 	for _, c := range u.Plan {
 		f.planned[c.Path] = c
 	}
@@ -102,7 +106,12 @@ type moveFinder struct {
 	arrivals   []*Change             // the creations of the files that the plan deletes, the oldest first
 	overwrites map[store.Author]bool // the connections that have changed a file which the plan changes back
 	clues      map[clue]bool         // of the arrivals, without values
+	updates    map[clue]bool         // the transactions that have changed a file which the plan changes back
+	isFlag     map[string]bool       // by the path of an arrival
 }
+
+// maxFlagBytes is the length up to which unrelated files often have equal values, such as "", "1" and "false".
+const maxFlagBytes = 5
 
 var errFound = errors.New("all are found")
 
@@ -127,7 +136,9 @@ func (f *moveFinder) findArrivals(ctx context.Context) error {
 			delete(created, e.Path)
 		case c.Past != nil:
 			f.overwrites[authorOf(e.Change)] = true
+			f.updates[transactionClue(&e.Change)] = true
 		case created[e.Path] == nil:
+			f.isFlag[e.Path] = len(bytes.TrimSpace(e.Body)) <= maxFlagBytes
 			e.Body = digestOf(e.Body)
 			created[e.Path] = &e.Change
 		}
@@ -265,7 +276,8 @@ func (f *moveFinder) sourceOf(a *Change, byClue map[clue]*Change) (source *Chang
 			return d, suffix, true
 		}
 	}
-	if d := find(transactionClue(a)); d != nil && isOneTransaction(a, d) {
+	mayBeChance := f.isFlag[a.Path] && f.updates[transactionClue(a)]
+	if d := find(transactionClue(a)); d != nil && isOneTransaction(a, d) && !mayBeChance {
 		return d, "", true
 	}
 	for _, suffix := range suffixesOf(a.Path) {

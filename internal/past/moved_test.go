@@ -41,6 +41,7 @@ func TestUndoFindsMovedFiles(t *testing.T) {
 		{"equal values", "/new/2", "a:1 /new/1/on=t /new/2/on=t /new/3/on=t; a:1 /flags/1/on /flags/2/on /flags/3/on", "/new/2/on /flags/2/on 1"},
 		{"edited afterwards", "/new", moveAll + "; b:1 /new/x=edited /new/z=3", "/new /old 2"},
 		{"former name reused", "/new", moveAll + "; b:1 /old/x=other", "/new /old 2"},
+		{"renamed beside a change", "/prod", "a:1 /prod/port=81 /prod/z=a-long-value /notes", "/prod/z /notes 1"},
 		{"among older files", "/prod", "a:1 /prod/x=1 /prod/d/y=2 /old/x /old/d/y", "/prod/x /old/x 2"},
 
 		{"both names", "/", moveAll, ""},
@@ -49,6 +50,7 @@ func TestUndoFindsMovedFiles(t *testing.T) {
 		{"a copy", "/new", "a:1 /new/x=1 /new/d/y=2", ""},
 		{"other value", "/new", "a:1 /new/x=9 /old/x", ""},
 		{"other name", "/new", "a:1 /new/z=1; a:1 /old/x", ""},
+		{"equal flags in a deployment", "/prod", "a:1 /prod/port=81 /prod/new=t /flags/1/on", ""},
 		{"deleted before", "/new", "a:1 /old/x; a:1 /new/x=1", ""},
 		{"one equal file", "/new", "a:1 /new/x=1; a:2 /old/x", ""},
 		{"deleted by somebody else", "/new", "a:1 /new/x=1 /new/d/y=2; b:1 /old/x /old/d/y", ""},
@@ -57,7 +59,7 @@ func TestUndoFindsMovedFiles(t *testing.T) {
 	} {
 		for _, history := range []int{2, 100} {
 			h := newHost(t, history)
-			h.write("c:1", "/old/x=1", "/old/d/y=2", "/prod/port=80", "/flags/1/on=t", "/flags/2/on=t", "/flags/3/on=t")
+			h.write("c:1", "/old/x=1", "/old/d/y=2", "/prod/port=80", "/flags/1/on=t", "/flags/2/on=t", "/flags/3/on=t", "/notes=a-long-value")
 			rev := h.store.Snapshot().Rev()
 			for transaction := range strings.SplitSeq(c.transactions, ";") {
 				h.pass(time.Second)
