@@ -170,17 +170,30 @@ func (f *moveFinder) mayBeDeparture(c *Change) bool {
 // findOrigin returns a path that has all possible sources, or "". Most undos end here, and read no former value outside
 // their selection.
 func (f *moveFinder) findOrigin(ctx context.Context) (dir string, err error) {
+	authors, unmatched := map[store.Author]bool{}, map[clue]bool{}
+	for _, a := range f.arrivals {
+		authors[authorOf(*a)] = true
+		unmatched[hostClue(a, lastName(a.Path))] = true
+	}
+	hasSameConnection := false
 	everything := Selection{Path: "/", Allows: f.Selection.Allows}
 	err = f.Source.Changes(ctx, everything, Span{After: f.after(), OnlyDeletions: true}, func(e Entry) error {
-		switch {
-		case !f.mayBeDeparture(&e.Change):
-		case dir == "":
+		if !f.mayBeDeparture(&e.Change) {
+			return nil
+		}
+		hasSameConnection = hasSameConnection || authors[authorOf(e.Change)]
+		delete(unmatched, hostClue(&e.Change, lastName(e.Path)))
+		if dir == "" {
 			dir = e.Path
-		default:
+		} else {
 			dir = CommonDir(dir, e.Path)
 		}
 		return nil
 	})
+	mayBeRepeated := len(f.Plan) > 1 && len(f.arrivals) == len(f.Plan) && len(unmatched) == 0
+	if !hasSameConnection && !mayBeRepeated { // describe would drop all moves
+		return "", err
+	}
 	return dir, err
 }
 

@@ -82,6 +82,35 @@ func TestUndoFindsMovedFiles(t *testing.T) {
 	}
 }
 
+// A valueCounter counts the questions for former values.
+type valueCounter struct {
+	Source
+	questions int
+}
+
+func (s *valueCounter) Changes(ctx context.Context, selection Selection, span Span, visit func(Entry) error) error {
+	if span.Before {
+		s.questions++
+	}
+	return s.Source.Changes(ctx, selection, span, visit)
+}
+
+func TestUndoReadsNoValuesForDeletionsOfCommonNames(t *testing.T) {
+	for _, written := range [][]string{{"/new/on=t"}, {"/new/on=t", "/new/x=1"}} {
+		h := newHost(t, 100)
+		h.write("c:1", "/a/on=t", "/b/on=t")
+		rev := h.store.Snapshot().Rev()
+		h.write("a:1", written...)
+		h.write("a:2", "/a/on", "/b/on")
+		source := &valueCounter{Source: New(h.config())}
+		u := Undo{Source: source, Selection: Selection{Path: "/new"}, Rev: rev}
+		d := must(source.Since(t.Context(), u.Selection, Moment{Rev: rev}))
+		u.Plan = undo.Plan(d.Past, d.Now)
+		assert.Equal(t, (*Moved)(nil), must(u.FindMoved(t.Context())))
+		assert.Equal(t, 0, source.questions, written)
+	}
+}
+
 func TestSpanOfOnlyDeletions(t *testing.T) {
 	h := newHost(t, 10)
 	h.write("a:1", "/a=1", "/b=1")
