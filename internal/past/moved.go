@@ -126,34 +126,71 @@ func (f *moveFinder) findArrivals(ctx context.Context) error {
 		return nil
 	}
 	created := map[string]*Change{}
+	var step renames
 	err := f.Source.Changes(ctx, f.Selection, Span{After: f.Rev}, func(e Entry) error {
-		c, isPlanned := f.planned[e.Path]
+		step.goOnTo(&e.Change)
 		switch {
 		case e.Rev > last+store.MaxChanges:
 			return errFound
-		case !isPlanned:
+		case e.Edge != nil:
 		case e.Op == store.Del:
+			if c := created[e.Path]; c != nil {
+				step.gone[string(c.Body)] = c
+			}
 			delete(created, e.Path)
-		case c.Past != nil:
+		case f.planned[e.Path].Past != nil:
 			f.overwrites[authorOf(e.Change)] = true
 			f.updates[transactionClue(&e.Change)] = true
 		case created[e.Path] == nil:
-			f.isFlag[e.Path] = len(bytes.TrimSpace(e.Body)) <= maxFlagBytes
+			if _, isPlanned := f.planned[e.Path]; isPlanned {
+				f.isFlag[e.Path] = len(bytes.TrimSpace(e.Body)) <= maxFlagBytes
+			}
 			e.Body = digestOf(e.Body)
 			created[e.Path] = &e.Change
+			step.created = append(step.created, &e.Change)
 		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, errFound) {
 		return err
 	}
+	step.end()
 	for _, c := range created {
+		if _, isPlanned := f.planned[c.Path]; !isPlanned {
+			continue
+		}
 		f.arrivals = append(f.arrivals, c)
 		f.clues[transactionClue(c)] = true
 		f.clues[hostClue(c, lastName(c.Path))] = true
 	}
 	slices.SortFunc(f.arrivals, byRev)
 	return nil
+}
+
+// renames follows the files that one transaction renames inside the selection. Each keeps its creation under the former
+// name, which may have been a move from outside.
+type renames struct {
+	first   *Change
+	created []*Change
+	gone    map[string]*Change // the creations of the deleted files, by their values
+}
+
+// goOnTo ends the transaction unless it has c.
+func (r *renames) goOnTo(c *Change) {
+	if r.first == nil || !isOneTransaction(r.first, c) {
+		r.end()
+		*r = renames{first: new(*c), gone: map[string]*Change{}}
+	}
+}
+
+func (r *renames) end() {
+	for _, c := range r.created {
+		if former := r.gone[string(c.Body)]; former != nil {
+			renamed := *former
+			renamed.Path = c.Path
+			*c = renamed
+		}
+	}
 }
 
 // after returns the rev after which sources may have been deleted. A transaction may delete first.
