@@ -41,7 +41,8 @@ func (d *epochs) joinSlowly() {
 
 	d.killAll()
 	d.start(source)
-	if third.isFirewalled = !oneIn(d.r, 4); third.isFirewalled {
+	third.isFirewalled = !oneIn(d.r, 4)
+	if third.isFirewalled {
 		d.w.trace(thirdOnlySends)
 		d.start(third)
 	}
