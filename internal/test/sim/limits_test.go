@@ -28,8 +28,11 @@ func TestLargestBatchesFitFrames(t *testing.T) {
 	for k, m := range mutations {
 		assert.Equal(t, nil, c.engines["a"].Propose(uint64(k), m))
 	}
-	for range 3 { // too few voters accept to decide, so the others must revoke
-		c.pass(func(m consensus.Message) bool { return m.From == "a" && m.To < "d" })
+	for range 20 { // all voters get the offers, but too few accept to decide, so the others must revoke
+		c.wait(time.Millisecond)
+		c.pass(func(m consensus.Message) bool {
+			return m.Kind == consensus.Offer || m.Kind == consensus.Status || m.From == "a" && m.To < "d"
+		})
 	}
 	delete(c.engines, "a")
 	for k := 0; c.applied["b"] < len(mutations) || c.applied["c"] < len(mutations); k++ {

@@ -32,6 +32,20 @@ func (k *disk) slowDownMark(r *rand.Rand) {
 	k.markFailures = pick(r, 0, 0.1, 0.3)
 }
 
+// markAccesses is how many accesses a failing disk may need for its first mark. An attempt takes three, and begins anew if its first
+// or its last one fails.
+const markAccesses = 60
+
+// timeForFailingMarks returns how long the slowest of the failing disks may need for its first mark.
+func (d *epochs) timeForFailingMarks() (longest time.Duration) {
+	for _, h := range d.hosts {
+		if h.disk.markFailures > 0 && h.disk.mark.Host == "" {
+			longest = max(longest, markAccesses*h.disk.markTime)
+		}
+	}
+	return longest
+}
+
 // A markWait is the panic that puts off a job at its first access to a slow mark. The job has had no effect until then.
 type markWait struct {
 	length      time.Duration

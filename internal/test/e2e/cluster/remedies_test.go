@@ -214,6 +214,7 @@ var remedyCases = []remedyCase{
 		ask 1 put /ctl/cal/3 nobody; advises 1 'slot ([^ ]*) names "nobody", which is no member: empty or delete it'
 		ask 1 set $match -1 </dev/null; obey 1 'if no host will take slot 3, close it'`},
 	{name: "files block the level that a change of disks needs", lowLevel: true, remain: "124", script: `
+		advises 1 'serves no client of etcd: .*/ctl/level: .*delete the files in it'
 		disks 4; run 4 -a $(list 1 2 4); serving 4
 		retry refuses 'run doozer upgrade first' ask 1 member replace $(addr 3) $(addr 4)
 		retry refuses 'cannot be raised: /ctl/level: .*delete the files in it' ask 1 upgrade
@@ -222,7 +223,8 @@ var remedyCases = []remedyCase{
 	{name: "a host is replaced below level 3", lowLevel: true, remain: "124", script: `
 		crash 3; disks 4; run 4 -a $(list 1 2 4); serving 4
 		retry refuses 'If a host is down, restart the others in turn with the new list' ask 1 member replace $(addr 3) $(addr 4)
-		for n in 1 2; do voting 1 2 4; stop $n; run $n -a $(list 1 2 4); serving $n; done`},
+		for n in 1 2; do voting 1 2 4; stop $n; run $n -a $(list 1 2 4); serving $n; done
+		voting 1 2 4; retry ask 1 del /ctl/level/file -1; retry ask 1 upgrade`},
 	{name: "members ask clients for different secrets", prepare: withSecret + `; export DOOZER_PEERSECRET=peer`, script: `
 		DOOZER_RWSECRET=other DOOZER_ROSECRET= relaunch 3
 		advises 1 'start one of them again with the DOOZER_RWSECRET of the other'
@@ -447,5 +449,7 @@ func lowerLevel(t *testing.T, c *Cluster, words string) {
 			r.Path += "/file"
 		}
 	})
-	c.sh(t, words+`for n in 1 2 3; do cp saved disk.$n/journal; done; start 1 2 3; well 1 2 3`)
+	c.sh(t, words+`for n in 1 2 3; do cp saved disk.$n/journal; done; start 1 2 3
+		has_spare() { [[ $(ask $1 status -json 2>/dev/null) == *'"tolerates":1'* ]]; } # the level is a problem, so no host is well
+		for n in 1 2 3; do eventually has_spare $n; done`)
 }
