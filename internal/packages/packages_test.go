@@ -111,6 +111,16 @@ func checkLicences(t *testing.T, file string) {
 	}
 }
 
+// A Go from a distribution has its licence outside GOROOT.
+func TestLicencesWithAPackagedGo(t *testing.T) {
+	dir := t.TempDir()
+	packagedGo, file := filepath.Join(dir, "go"), filepath.Join(dir, "licences")
+	script := "#!/bin/sh\nif [ \"$*\" = 'env GOROOT' ]; then dirname \"$0\"; else exec go \"$@\"; fi\n"
+	assert.Equal(t, nil, os.WriteFile(packagedGo, []byte(script), 0o755))
+	run(t, "sh", "-c", `GO=$1 ./licences >"$2"`, "sh", packagedGo, file)
+	checkLicences(t, file)
+}
+
 var link = regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
 
 // checkLinks checks that all links of the pages to other files lead somewhere.
