@@ -126,6 +126,7 @@ func (f *moveFinder) findArrivals(ctx context.Context) error {
 		return nil
 	}
 	created := map[string]*Change{}
+	latest := map[string]string{} // the values of those files
 	var step renames
 	err := f.Source.Changes(ctx, f.Selection, Span{After: f.Rev}, func(e Entry) error {
 		step.goOnTo(&e.Change)
@@ -135,7 +136,7 @@ func (f *moveFinder) findArrivals(ctx context.Context) error {
 		case e.Edge != nil:
 		case e.Op == store.Del:
 			if c := created[e.Path]; c != nil {
-				step.gone[string(c.Body)] = c
+				step.gone[latest[e.Path]] = c
 			}
 			delete(created, e.Path)
 		case f.planned[e.Path].Past != nil:
@@ -147,7 +148,10 @@ func (f *moveFinder) findArrivals(ctx context.Context) error {
 			}
 			e.Body = digestOf(e.Body)
 			created[e.Path] = &e.Change
+			latest[e.Path] = string(e.Body)
 			step.created = append(step.created, &e.Change)
+		default:
+			latest[e.Path] = string(digestOf(e.Body))
 		}
 		return nil
 	})
@@ -172,7 +176,7 @@ func (f *moveFinder) findArrivals(ctx context.Context) error {
 type renames struct {
 	first   *Change
 	created []*Change
-	gone    map[string]*Change // the creations of the deleted files, by their values
+	gone    map[string]*Change // the creations of the deleted files, by their last values
 }
 
 // goOnTo ends the transaction unless it has c.

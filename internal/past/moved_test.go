@@ -41,6 +41,7 @@ func TestUndoFindsMovedFiles(t *testing.T) {
 		{"equal values", "/new/2", "a:1 /new/1/on=t /new/2/on=t /new/3/on=t; a:1 /flags/1/on /flags/2/on /flags/3/on", "/new/2/on /flags/2/on 1"},
 		{"edited afterwards", "/new", moveAll + "; b:1 /new/x=edited /new/z=3", "/new /old 2"},
 		{"renamed again", "/new", "a:1 /new/b=1 /old/x; a:2 /new/c=1 /new/b; a:3 /new/c /new/e=1", "/new/e /old/x 1"},
+		{"edited, and renamed again", "/new", "a:1 /new/b=1 /old/x; a:2 /new/b=edited; a:3 /new/c=edited /new/b", "/new/c /old/x 1"},
 		{"a directory renamed again", "/new", "a:1 /new/b/x=1 /new/b/d/y=2 /old/x /old/d/y; a:2 /new/c/x=1 /new/c/d/y=2 /new/b/x /new/b/d/y", "/new/c /old 2"},
 		{"former name reused", "/new", moveAll + "; b:1 /old/x=other", "/new /old 2"},
 		{"renamed beside a change", "/prod", "a:1 /prod/port=81 /prod/z=a-long-value /notes", "/prod/z /notes 1"},
