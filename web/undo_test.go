@@ -63,7 +63,7 @@ func TestUndoByTimeAndByKeyPrefix(t *testing.T) {
 	assert.Equal(t, http.StatusConflict, get(v, "/_/undo?path=/many&since=2026-01-01T00:30:00Z").Code)
 }
 
-// For doozer undo, a rev inside a transaction can mean the state before it. The page shows the state after it.
+// doozer undo warns of a rev inside a transaction, or fails. The page shows the state after the transaction.
 func TestUndoCommandNamesTheEndOfATransaction(t *testing.T) {
 	tr := newTree(t, 100, "/first", "")
 	v := viewOf(t, Config{Node: tr})
