@@ -72,7 +72,10 @@ type durableNode struct {
 	mu      sync.Mutex
 	id      string
 	fetched journal.Fetched
-	log     []string
+
+	// The log needs a mutex of its own: the recorder logs while it holds the disk mark, and join waits for the mark under mu.
+	logMu sync.Mutex
+	log   []string
 }
 
 func startDurable(t *testing.T, h history) *durableNode {
@@ -90,8 +93,8 @@ func (n *durableNode) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	log := func(text string) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		n.logMu.Lock()
+		defer n.logMu.Unlock()
 		n.log = append(n.log, text)
 	}
 	loaded, err := examine(n.file, nil)
@@ -331,8 +334,8 @@ func TestDamagedSegmentIsReplacedFromMemory(t *testing.T) {
 	assert.Equal(t, nil, err)
 
 	waitFor(t, func() bool {
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		n.logMu.Lock()
+		defer n.logMu.Unlock()
 		return strings.Contains(strings.Join(n.log, "|"), "begins again from memory. Check the disk|"+n.file+" begins with rev")
 	})
 	n.expect(fmt.Sprint(".", rev))
