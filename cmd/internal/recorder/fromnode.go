@@ -31,7 +31,8 @@ type Node interface {
 	// Fetched says how the node has last caught up, until the journal has stored that.
 	Fetched() journal.Fetched
 
-	// NoteOwnJournal takes a report. It does not wait for the loop of the node.
+	// NoteOwnJournal queues a report for the loop of the node, and waits only if that queue is full. The caller may hold the
+	// disk mark, so the loop must not wait for the mark.
 	NoteOwnJournal(r *wire.JournalReport)
 
 	AwaitSync(done func(wanted bool))
