@@ -12,10 +12,10 @@ import (
 	"github.com/ha/doozerd/internal/test/need"
 )
 
-// says waits until the text of an element has a part.
+// says waits until an element is visible, and its text has a part. The innerText of a hidden element has all its text, too.
 func (s *site) says(selector, part string) {
 	s.t.Helper()
-	s.wait(fmt.Sprintf(`document.querySelector(%q).innerText.includes(%q)`, selector, part))
+	s.wait(fmt.Sprintf(`document.querySelector(%[1]q).checkVisibility() && document.querySelector(%[1]q).innerText.includes(%[2]q)`, selector, part))
 }
 
 func (s *site) hasLabels(want string) {
