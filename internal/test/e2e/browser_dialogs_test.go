@@ -77,7 +77,14 @@ func TestBrowserDoubleClickStopsAtADialog(t *testing.T) {
 	s := newLockedSite(t)
 	s.fill("/app", 60, "")
 	s.show(nativeLock)
+	s.script(`window.asked = window.opened = 0;
+		document.querySelector("main").addEventListener("click", (e) => e.target.closest('[data-key="end"]') && asked++, true);
+		new MutationObserver((changes) => opened += changes.flatMap((c) => [...c.addedNodes]).filter((e) => e.nodeName === "DIALOG").length)
+			.observe(document.body, {childList: true})`)
 	s.must(s.page.DoubleClick(`[data-key="end"]`))
+
+	// If the second click comes before the dialog, a second dialog replaces the first. A click during that exchange would hit neither.
+	s.wait(`asked > 0 && opened === asked && document.querySelectorAll("dialog").length === 1`)
 	s.script(`window.hits = 0; document.querySelector("main").addEventListener("click", () => hits++)`)
 	s.must(s.page.DoubleClick(confirmButton))
 	assert.Equal(t, 0, eval[int](s.site, "hits"))

@@ -284,9 +284,16 @@ func (p *Page) Do(steps ...chromedp.Action[chromedp.Void]) error {
 // Go loads a path of the site.
 func (p *Page) Go(path string) error { return p.Do(chromedp.Navigate(p.root + path)) }
 
-// Click clicks on the first element that a CSS selector names, once it is there and stands still. What was loaded meanwhile may move it, and a
-// click goes to a place.
+// Click clicks on the first element that a CSS selector names, once it is there and stands still.
 func (p *Page) Click(selector string) error {
+	if err := p.waitUntilStill(selector); err != nil {
+		return err
+	}
+	return p.onElement(chromedp.Click(chromedp.CSS(selector)))
+}
+
+// waitUntilStill waits until an element keeps its place. What was loaded meanwhile may move the element, and a click goes to a place.
+func (p *Page) waitUntilStill(selector string) error {
 	const form = `new Promise((done) => {
 		let place = "", looks = 0;
 		const look = () => {
@@ -300,13 +307,16 @@ func (p *Page) Click(selector string) error {
 	if _, err := Eval[bool](p, fmt.Sprintf(form, selector, maxMoves, frameTime)); err != nil && !moved(err) {
 		return err
 	}
-	return p.onElement(chromedp.Click(chromedp.CSS(selector)))
+	return nil
 }
 
 // DoubleClick clicks twice at the place of an element, whatever is there after the first click.
 func (p *Page) DoubleClick(selector string) error {
 	element := fmt.Sprintf("document.querySelector(%q)", selector)
 	if err := p.WaitFor(element); err != nil {
+		return err
+	}
+	if err := p.waitUntilStill(selector); err != nil {
 		return err
 	}
 	at, err := Eval[[2]float64](p, "((r) => [r.x + r.width / 2, r.y + r.height / 2])("+element+".getBoundingClientRect())")
