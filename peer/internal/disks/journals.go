@@ -296,16 +296,25 @@ func isReadOnly(problem string) bool { return strings.Contains(problem, "read-on
 
 // journalRemedy returns the step for a journal that reports a problem.
 func journalRemedy(problem string, isDurable bool) string {
-	const repair = "remove the cause on that host, such as a full disk: the journal then resumes automatically. "
+	const (
+		repair       = "remove the cause on that host, such as a full disk: the journal then resumes automatically. "
+		makeWritable = "make the journal's volume writable on that host: the journal then resumes automatically. "
+		stillSafe    = "A write is still acknowledged only when a quorum of the disks has it"
+		atRisk       = "Until then, a power cut of all hosts can lose changes"
+		keepData     = ". Before you restart a node, run 'doozer backup', because the data may be only in memory. " +
+			"If data is missing after the restart, restore that file"
+	)
 	switch {
 	case problem == journal.ErrOtherCluster.Error():
 		return journal.OtherClusterRemedy
+	case isReadOnly(problem) && isDurable:
+		return makeWritable + stillSafe + sandboxAdvice
 	case isReadOnly(problem):
-		return "make the journal's volume writable on that host" + sandboxAdvice
+		return makeWritable + atRisk + keepData + sandboxAdvice
 	case isDurable:
-		return repair + "A write is still acknowledged only when a quorum of the disks has it"
+		return repair + stillSafe
 	}
-	return repair + "Until then, a power cut of all hosts can lose changes"
+	return repair + atRisk
 }
 
 // stillReports reports whether a member is neither gone nor silent, so that its reports still arrive.

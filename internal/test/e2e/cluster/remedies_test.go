@@ -319,6 +319,13 @@ var remedyCases = []remedyCase{
 		for n in 2 3; do run $n -a $(list 1 2 3) -journal $dir/disk.$n/journal -durable; done
 		for n in 2 3; do logs $n 'create the directory of the journal or mount its disk, and restart doozerd'; done
 		disks 2 3; attach 2; crash 2 3; launch 2 3`},
+	{name: "data that is only in memory outlives the restart for read-only journals", prepare: withoutDurable, script: `
+		crash 1 2 3; rm -r lazy.?/*; trap 'umount --lazy lazy.? || :' EXIT
+		for n in 1 2 3; do mount --bind -o ro lazy.$n lazy.$n; done
+		launch 1 2 3; retry ask 1 put /kept precious
+		advises 1 "Before you restart a node, run 'doozer backup'.* restore that file.*ReadWritePaths= of the unit, and restart the node"
+		ask 1 backup saved; crash 1 2 3; retry umount lazy.?; launch 1 2 3
+		well 1; ask 1 restore saved`},
 	{name: "the last voter is gone for good", prepare: withoutDurable + `; flags="$flags -timeout 60"`, remain: "124", script: `
 		stop 1; stop 2; cut 3; crash 3; launch 1 2
 		advises 1 'accept the loss of its writes: restart the other hosts with doozerd -a ([^ ]*[0-9])'
