@@ -121,6 +121,18 @@ func TestLicencesWithAPackagedGo(t *testing.T) {
 	checkLicences(t, file)
 }
 
+// With a directory vendor, Go names no directory for a module.
+func TestLicencesOfVendoredModules(t *testing.T) {
+	dir := t.TempDir()
+	run(t, "sh", "-ec", `
+		cd ../..
+		cp -R LICENSE go.mod go.sum client cmd consensus internal peer server store web "$0"
+		cd "$0"
+		GOWORK=off go mod vendor
+		internal/packages/licences >licences`, dir)
+	checkLicences(t, filepath.Join(dir, "licences"))
+}
+
 var link = regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
 
 // checkLinks checks that all links of the pages to other files lead somewhere.
@@ -221,6 +233,16 @@ func TestDebianPackage(t *testing.T) {
 	assert.Equal(t, config+"\n"+data+"\n", d.sh(t, "! command -v doozerd; ls "+config+" "+data))
 	d.sh(t, "dpkg --purge doozerd")
 	assert.Equal(t, "", d.sh(t, "find / -xdev -path '*doozer*'"))
+}
+
+// The script runs as nobody, who can no more remove the directory than root can remove a mount point.
+func TestPurgeFailsIfDataMayRemain(t *testing.T) {
+	d := newDebian(t)
+	run(t, "install", "debian/postrm", d.path("/postrm"))
+	const purge = "; setpriv --reuid=nobody /postrm purge 2>/said && echo purged || echo failed"
+	assert.Equal(t, "purged\n", d.sh(t, "chmod 755 /; mkdir -m 755 /var/lib/doozer"+purge))
+	assert.Equal(t, "failed\n", d.sh(t, "touch /var/lib/doozer/journal"+purge))
+	assert.Equal(t, "failed\n", d.sh(t, "chmod 700 /var/lib/doozer"+purge), "the directory cannot be listed")
 }
 
 // An unattended upgrade asks nothing. It keeps edited settings, and replaces those that nobody has edited. It turns
