@@ -8,7 +8,7 @@ import (
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/copyplan"
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/store"
 )
 
@@ -18,18 +18,18 @@ import (
 var errStale = errors.New("the files have changed since the difference was shown")
 
 // idOf returns the ID of one change. It depends on the revs of both files.
-func (v *View) idOf(c undo.Change) string {
-	return copyplan.ID(v.config.ClusterID(), []undo.Change{c})
+func (v *View) idOf(c plan.Change) string {
+	return copyplan.ID(v.config.ClusterID(), []plan.Change{c})
 }
 
 // choose returns the changes with some IDs, which are separated by spaces. The error is errStale if the plan lacks one.
-func (v *View) choose(plan []undo.Change, ids string) ([]undo.Change, error) {
+func (v *View) choose(changes []plan.Change, ids string) ([]plan.Change, error) {
 	isChosen := map[string]bool{}
 	for id := range strings.SplitSeq(ids, " ") {
 		isChosen[id] = true
 	}
 	found := 0
-	chosen, err := copyplan.Choose(plan, func(c undo.Change) bool {
+	chosen, err := copyplan.Choose(changes, func(c plan.Change) bool {
 		has := isChosen[v.idOf(c)]
 		if has {
 			found++
@@ -43,15 +43,15 @@ func (v *View) choose(plan []undo.Change, ids string) ([]undo.Change, error) {
 }
 
 // transactAll proposes the transactions of some changes, one after the other. A refusal comes before the first write.
-func (v *View) transactAll(ctx context.Context, changes []undo.Change, all []store.Transaction) (status int, a editAnswer) {
+func (v *View) transactAll(ctx context.Context, changes []plan.Change, all []store.Transaction) (status int, a editAnswer) {
 	for _, t := range all {
 		if err := v.rights.Check(ctx, t...); err != nil {
 			return http.StatusForbidden, editAnswer{Error: denial(v.caller, access.ToWrite)}
 		}
 	}
-	var growth undo.Growth
+	var growth plan.Growth
 	for _, c := range changes {
-		growth.Add(c.Path, undo.LenOf(c.Now), undo.LenOf(c.Past))
+		growth.Add(c.Path, plan.LenOf(c.Now), plan.LenOf(c.Want))
 	}
 	if s := v.config.Members.Status(); len(all) > 1 && !growth.Fits(s.Size, s.Quota) {
 		return http.StatusInsufficientStorage, editAnswer{Error: "the quota has no room for all of these files, so nothing was written"}

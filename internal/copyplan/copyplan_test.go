@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/store"
 )
 
@@ -79,25 +80,25 @@ func (s testStore) commit(all []store.Transaction) (revs []int64, err error) {
 }
 
 // plan returns the copy of /s to /d.
-func (s testStore) plan(prune bool, patterns ...string) ([]undo.Change, error) {
+func (s testStore) plan(prune bool, patterns ...string) ([]plan.Change, error) {
 	exclusions, err := Exclude(patterns)
 	if err != nil {
 		return nil, err
 	}
-	plan, _, err := Copy(s.tree("/s"), s.tree("/d"), exclusions, prune)
-	return plan, err
+	planned, _, err := Copy(s.tree("/s"), s.tree("/d"), exclusions, prune)
+	return planned, err
 }
 
 func (s testStore) move() (*Move, error) { return PlanMove(s.tree("/s"), s.tree("/d"), 0) }
 
 // describe returns a plan as edits.
-func describe(plan []undo.Change) string {
+func describe(planned []plan.Change) string {
 	var edits []string
-	for _, c := range plan {
-		if c.Past == nil {
+	for _, c := range planned {
+		if c.Want == nil {
 			edits = append(edits, "-"+c.Path)
 		} else {
-			edits = append(edits, c.Path+"="+string(c.Past.Body))
+			edits = append(edits, c.Path+"="+string(c.Want.Body))
 		}
 	}
 	return strings.Join(edits, " ")
@@ -136,8 +137,8 @@ func TestCopy(t *testing.T) {
 		{"/s/a=1", "/a", true, `-exclude "/a": give a name relative to both sides, such as db/host`},
 		{"/s/a=1", "**/a/**/a/**/a/**/a/**/a", true, `-exclude "**/a/**/a/**/a/**/a/**/a": it has **/ more than 4 times`},
 	} {
-		plan, err := storeWith(strings.Fields(c.files)...).plan(c.prune, strings.Fields(c.patterns)...)
-		got := describe(plan)
+		planned, err := storeWith(strings.Fields(c.files)...).plan(c.prune, strings.Fields(c.patterns)...)
+		got := describe(planned)
 		if err != nil {
 			got += err.Error()
 		}
@@ -175,8 +176,8 @@ func TestHeldFilesAreNeverCopiedMovedOverwrittenOrDeleted(t *testing.T) {
 	s := storeWith("/s/port=1", "/s/lock=held", "/s/master=plain", "/d/lock=plain", "/d/master=held", "/d/web/1=held")
 	src := s.tree("/s")
 	src.Files = append(src.Files, store.Event{Path: "/s/zone", Rev: 1, Key: &keyspace.Attrs{Lease: 7}})
-	plan, held, err := Copy(src, s.tree("/d"), nil, true)
-	assert.Equal(t, []any{"/d/port=1", "/s/lock /d/master /d/web/1 /s/zone", nil}, []any{describe(plan), Some(held), err})
+	planned, held, err := Copy(src, s.tree("/d"), nil, true)
+	assert.Equal(t, []any{"/d/port=1", "/s/lock /d/master /d/web/1 /s/zone", nil}, []any{describe(planned), Some(held), err})
 
 	for _, files := range []string{"/s/a=1 /s/b=held", "/s/a=1 /d/b=held", "/s=held"} {
 		_, err := storeWith(strings.Fields(files)...).move()
@@ -188,8 +189,8 @@ func TestHeldFilesAreNeverCopiedMovedOverwrittenOrDeleted(t *testing.T) {
 
 func TestMetadataOfKeysIsLeftAlone(t *testing.T) {
 	s := storeWith("/etcd/about/a=1", "/etcd/kv/a=1", "/s/about/b=1", "/s/x=1")
-	plan, _, _ := Copy(s.tree("/s"), s.tree("/etcd"), nil, true)
-	assert.Equal(t, "-/etcd/kv/a /etcd/x=1", describe(plan))
+	planned, _, _ := Copy(s.tree("/s"), s.tree("/etcd"), nil, true)
+	assert.Equal(t, "-/etcd/kv/a /etcd/x=1", describe(planned))
 	_, err := PlanMove(s.tree("/etcd"), s.tree("/new"), 0)
 	assert.NotEqual(t, nil, err)
 }
@@ -197,10 +198,10 @@ func TestMetadataOfKeysIsLeftAlone(t *testing.T) {
 func TestEachWriteHasTheRevThatThePlanHasSeenAsItsGuard(t *testing.T) {
 	for _, rival := range []string{"/d/changed=hotfix", "/d/changed=old", "-/d/changed", "/d/new=hotfix", "/d/new/x=1", "/d/extra=hotfix", "-/d/extra"} {
 		s := storeWith("/s/changed=1", "/s/new=1", "/d/changed=old", "/d/extra=1")
-		plan, _ := s.plan(true)
+		planned, _ := s.plan(true)
 		s.edit(rival)
 		want := s.values("/d")
-		_, err := s.commit(undo.Transactions(plan, 0))
+		_, err := s.commit(plan.Transactions(planned, 0))
 		assert.NotEqual(t, nil, err, rival)
 		assert.Equal(t, want, s.values("/d"), rival)
 	}
@@ -228,7 +229,7 @@ func TestMoveDeletesAFileOnlyTogetherWithACheckOfItsCopy(t *testing.T) {
 }
 
 func TestTransactionsOfAMove(t *testing.T) {
-	large := strings.Repeat("v", undo.MaxBytes)
+	large := strings.Repeat("v", plan.MaxBytes)
 	for _, c := range []struct {
 		files []string
 		want  []int // the changes of each
@@ -266,10 +267,10 @@ func TestMoveDoesNotMerge(t *testing.T) {
 }
 
 func TestChooseKeepsTheDeletionsThatAChangeNeeds(t *testing.T) {
-	plan, _ := storeWith("/s/db/host=1", "/s/port=1", "/d/db=flat").plan(true)
-	_, err := Choose(plan, func(c undo.Change) bool { return c.Past != nil })
+	planned, _ := storeWith("/s/db/host=1", "/s/port=1", "/d/db=flat").plan(true)
+	_, err := Choose(planned, func(c plan.Change) bool { return c.Want != nil })
 	assert.Equal(t, "/d/db/host cannot be written: /d/db is a file", fmt.Sprint(err))
-	chosen, err := Choose(plan, func(c undo.Change) bool { return c.Path == "/d/port" })
+	chosen, err := Choose(planned, func(c plan.Change) bool { return c.Path == "/d/port" })
 	assert.Equal(t, []any{"/d/port=1", nil}, []any{describe(chosen), err})
 }
 
@@ -277,8 +278,8 @@ func TestIDChangesWithThePlanAndWithNothingElse(t *testing.T) {
 	idAfter := func(cluster string, edits ...string) string {
 		s := storeWith("/s/port=81", "/s/same=1", "/s/pw=1", "/d/port=80", "/d/same=1", "/d/old=1")
 		s.edit(edits...)
-		plan, _ := s.plan(true, "pw")
-		return ID(cluster, plan)
+		planned, _ := s.plan(true, "pw")
+		return ID(cluster, planned)
 	}
 	id := idAfter("C")
 	assert.Equal(t, IDLength, len(id))
@@ -314,8 +315,8 @@ func TestEqualValuesAreInMemoryOnce(t *testing.T) {
 	assert.T(t, &a.Files[1].Body[0] == &b.Files[0].Body[0])
 	assert.Equal(t, "4", string(b.Files[1].Body))
 
-	plan, _, _ := Copy(a, b, nil, false)
-	assert.T(t, &a.Files[0].Body[0] == &undo.Transactions(plan, 0)[0][0].Body[0])
+	planned, _, _ := Copy(a, b, nil, false)
+	assert.T(t, &a.Files[0].Body[0] == &plan.Transactions(planned, 0)[0][0].Body[0])
 }
 
 func TestLimitsOfATree(t *testing.T) {
@@ -331,4 +332,28 @@ func TestLimitsOfATree(t *testing.T) {
 
 func TestSomeCountsTheRest(t *testing.T) {
 	assert.Equal(t, strings.Repeat("/a ", 20)+"and 2 more", Some(slices.Repeat([]string{"/a"}, 22)))
+}
+
+// Each directory above a file was matched on its own, so the cost was quadratic.
+func TestExclusionCostsOneMatchForEachGlob(t *testing.T) {
+	exclusions, err := Exclude([]string{"**/a/**/b/**/c/**/password"})
+	assert.Equal(t, nil, err)
+	path := strings.Repeat("/a", 2000)
+	fastest := func(f func()) time.Duration {
+		best := time.Hour
+		for range 5 {
+			began := time.Now()
+			f()
+			best = min(best, time.Since(began))
+		}
+		return best
+	}
+	once := fastest(func() {
+		for _, g := range exclusions[0].globs {
+			g.Match(path)
+		}
+	})
+	all := fastest(func() { assert.T(t, !exclusions.Has("", path)) })
+	assert.T(t, all < 100*once, all, once)
+	assert.T(t, exclusions.Has("", "/a/b/c/password"+path))
 }

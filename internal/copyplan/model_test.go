@@ -11,7 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/internal/test/threshold"
 	"github.com/ha/doozerd/store"
 )
@@ -166,13 +166,13 @@ func TestCopyAgreesWithTheModel(t *testing.T) {
 			clear(w.rivals) // a new plan has seen their writes
 			src, before := w.values("/s"), w.values("/d")
 			want, ok := modelCopy(src, before, patterns, prune)
-			plan, err := w.plan(prune, patterns...)
+			planned, err := w.plan(prune, patterns...)
 			assert.Equal(w.t, ok, err == nil, err)
 			if w.crossed.Note("refused", !ok); !ok {
 				return
 			}
-			for _, c := range plan {
-				assert.T(w.t, c.Now == nil || c.Past == nil || string(c.Now.Body) != string(c.Past.Body), "an equal file is written")
+			for _, c := range planned {
+				assert.T(w.t, c.Now == nil || c.Want == nil || string(c.Now.Body) != string(c.Want.Body), "an equal file is written")
 			}
 			_, err = w.committer(isHostile, func() {
 				now := w.values("/d")
@@ -182,7 +182,7 @@ func TestCopyAgreesWithTheModel(t *testing.T) {
 					got, exists := now[name]
 					assert.T(w.t, hasRival || exists && (got == value || got == want[name]) || !exists && !stays, name)
 				}
-			})(undo.Transactions(plan, modelMaxValue))
+			})(plan.Transactions(planned, modelMaxValue))
 			w.note(err)
 			if err == nil && len(w.rivals) == 0 {
 				assert.Equal(w.t, want, w.values("/d"))

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/memory"
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/store"
 )
 
@@ -113,7 +113,7 @@ func hasPlainFile(changes []Change) bool {
 }
 
 func isPlain(file *store.Event) bool {
-	return file != nil && !undo.IsBound(file) && !undo.IsExempt(file.Path)
+	return file != nil && !plan.IsBound(file) && !plan.IsExempt(file.Path)
 }
 
 func (q *question) sinceTime(at Moment, segments int, isAll bool) (*Difference, error) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/internal/test/threshold"
 	"github.com/ha/doozerd/store"
 )
@@ -166,7 +166,7 @@ func comparePageWithUndo(t *testing.T, h *host, reader *Reader, before map[strin
 	switch {
 	case err == nil:
 		assert.Equal(t, []any{d.Rev, false}, []any{newest.First - 1, details.IsCut}, where)
-		assert.Equal(t, undo.Plan(d.Past, d.Now), undo.Plan(details.Undo.Past, details.Undo.Now), where)
+		assert.Equal(t, plan.Undo(d.Past, d.Now), plan.Undo(details.Undo.Past, details.Undo.Now), where)
 		if newest.Began.Equal(h.now) && len(page.Gaps) == 0 {
 			assert.Equal(t, before, h.undone(details.Undo), where)
 		}

@@ -21,7 +21,7 @@ import (
 
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/journal"
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/internal/test/manual"
 	"github.com/ha/doozerd/store"
 )
@@ -190,10 +190,10 @@ func filesIn(tree *store.Snapshot) map[string]string {
 // undone returns the files below /a after the undo of a difference.
 func (h *host) undone(d *Difference) map[string]string {
 	files := filesIn(h.store.Snapshot())
-	for _, c := range undo.Plan(d.Past, d.Now) {
+	for _, c := range plan.Undo(d.Past, d.Now) {
 		delete(files, c.Path)
-		if c.Past != nil {
-			files[c.Path] = string(c.Past.Body)
+		if c.Want != nil {
+			files[c.Path] = string(c.Want.Body)
 		}
 	}
 	return files
@@ -335,7 +335,7 @@ func TestLastCommand(t *testing.T) {
 			continue
 		}
 		assert.Equal(t, nil, err, name)
-		assert.Equal(t, c.want, fmt.Sprint(len(undo.Plan(d.Past, d.Now))), name)
+		assert.Equal(t, c.want, fmt.Sprint(len(plan.Undo(d.Past, d.Now))), name)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/store"
 )
 
@@ -30,10 +30,10 @@ func plainFiles(h *host, s Selection) map[string]string {
 
 func afterUndo(h *host, s Selection, d *Difference) map[string]string {
 	files := plainFiles(h, s)
-	for _, c := range undo.Plan(d.Past, d.Now) {
+	for _, c := range plan.Undo(d.Past, d.Now) {
 		delete(files, c.Path)
-		if c.Past != nil {
-			files[c.Path] = string(c.Past.Body)
+		if c.Want != nil {
+			files[c.Path] = string(c.Want.Body)
 		}
 	}
 	return files

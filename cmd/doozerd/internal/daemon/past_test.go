@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/cmd/internal/history"
 	"github.com/ha/doozerd/internal/past"
-	"github.com/ha/doozerd/internal/past/undo"
+	"github.com/ha/doozerd/internal/plan"
 )
 
 // pagePlan returns what the undo of the WebView would make of each file.
@@ -32,11 +32,11 @@ func pagePlan(t *testing.T, addr, query string) map[string]string {
 		}
 	}
 	assert.Equal(t, nil, json.NewDecoder(resp.Body).Decode(&preview), query, resp.Status)
-	plan := map[string]string{}
+	planned := map[string]string{}
 	for _, c := range preview.Changes {
-		plan[c.Path] = c.After.T
+		planned[c.Path] = c.After.T
 	}
-	return plan
+	return planned
 }
 
 // After random writes and restarts, with a history that is far too short, doozer and the WebView plan the same undo for
@@ -87,18 +87,18 @@ func TestUndoReachesBackAcrossRestarts(t *testing.T) {
 			for _, at := range then.at {
 				d, err := history.Server{Client: cl}.Since(t.Context(), past.Selection{Path: "/a"}, at)
 				assert.Equal(t, nil, err, at)
-				plan := map[string]string{}
-				for _, change := range undo.Plan(d.Past, d.Now) {
-					plan[change.Path] = ""
-					if change.Past != nil {
-						plan[change.Path] = string(change.Past.Body)
+				planned := map[string]string{}
+				for _, change := range plan.Undo(d.Past, d.Now) {
+					planned[change.Path] = ""
+					if change.Want != nil {
+						planned[change.Path] = string(change.Want.Body)
 					}
 				}
 				query := "since=" + url.QueryEscape(at.Time.Format(time.RFC3339Nano))
 				if at.Rev > 0 {
 					query = fmt.Sprint("rev=", at.Rev)
 				}
-				assert.Equal(t, want, plan, at)
+				assert.Equal(t, want, planned, at)
 				assert.Equal(t, want, pagePlan(t, c.Web, query), at)
 			}
 		}

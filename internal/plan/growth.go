@@ -1,4 +1,4 @@
-package undo
+package plan
 
 import (
 	"github.com/ha/doozerd/internal/keyspace"

@@ -1,4 +1,4 @@
-package undo
+package plan
 
 import (
 	"fmt"
@@ -49,7 +49,7 @@ func TestPlanRestoresAnyTree(t *testing.T) {
 		scramble()
 		past, want := files(s), values(s)
 		scramble()
-		for _, txn := range Transactions(Plan(past, files(s)), 0) {
+		for _, txn := range Transactions(Undo(past, files(s)), 0) {
 			if err := txn.Validate(); err != nil {
 				t.Fatal(err)
 			}
@@ -79,7 +79,7 @@ func TestPlanRestoresTreesOfMixedSizes(t *testing.T) {
 		past, want := files(s), values(s)
 		scramble()
 		total := 0
-		for _, txn := range Transactions(Plan(past, files(s)), 0) {
+		for _, txn := range Transactions(Undo(past, files(s)), 0) {
 			size := 0
 			for _, c := range txn {
 				size += len(c.Body)
@@ -106,7 +106,7 @@ func TestLaterWritesAreNeverOverwritten(t *testing.T) {
 		write(s, store.Set, "/changed", "bad")
 		write(s, store.Del, "/deleted", "")
 		write(s, store.Set, "/new", "bad")
-		all := Transactions(Plan(past, files(s)), 0)
+		all := Transactions(Undo(past, files(s)), 0)
 		write(s, later.op, later.path, "later")
 		want := values(s)
 		assert.Equal(t, 1, len(all))
@@ -131,7 +131,7 @@ func TestExemptFilesAndSecondNames(t *testing.T) {
 		{Op: store.Del, Path: "/etcd/kv/b", Guard: 7, Exact: true},
 		{Op: store.Del, Path: "/etcd/kv/b%", Guard: 8, Exact: true},
 		{Op: store.Set, Path: "/etcd/kv/a%", Guard: 6, Exact: true, Body: []byte("old")},
-	}}, Transactions(Plan(past, now), 0))
+	}}, Transactions(Undo(past, now), 0))
 }
 
 func TestLargePlansAreSplit(t *testing.T) {
@@ -139,9 +139,9 @@ func TestLargePlansAreSplit(t *testing.T) {
 	for i := range store.MaxChanges + 1 {
 		many = append(many, store.Event{Path: fmt.Sprint("/", i), Rev: 1})
 	}
-	assert.Equal(t, 2, len(Transactions(Plan(many, nil), 0)))
+	assert.Equal(t, 2, len(Transactions(Undo(many, nil), 0)))
 	large := []store.Event{{Path: "/a", Body: make([]byte, MaxBytes+1)}, {Path: "/b", Body: []byte("x")}}
-	assert.Equal(t, 2, len(Transactions(Plan(large, nil), 0)))
+	assert.Equal(t, 2, len(Transactions(Undo(large, nil), 0)))
 }
 
 // A request has little room besides its values.
@@ -150,5 +150,28 @@ func TestLongPathsCountTowardTheSizeOfATransaction(t *testing.T) {
 	for i := range store.MaxChanges {
 		files = append(files, store.Event{Path: fmt.Sprint("/", strings.Repeat("n", 500), i), Body: make([]byte, MaxBytes/store.MaxChanges)})
 	}
-	assert.Equal(t, 2, len(Transactions(Plan(files, nil), 0)))
+	assert.Equal(t, 2, len(Transactions(Undo(files, nil), 0)))
+}
+
+func TestUndoBringsFilesBackBeforeItDeletesAny(t *testing.T) {
+	files := func(paths ...string) (all []store.Event) {
+		for _, path := range paths {
+			all = append(all, store.Event{Path: path, Rev: 1, Body: []byte(fmt.Sprint(len(paths)))})
+		}
+		return all
+	}
+	pathsOf := func(changes []Change) (paths []string) {
+		for _, c := range changes {
+			paths = append(paths, c.Path)
+		}
+		return paths
+	}
+	changes := Undo(files("/changed", "/dir/x", "/file", "/old"), files("/a-new", "/changed", "/dir", "/file/x", "/file/y"))
+	ordered, isSafe := SafeOrder(changes, 0, 0, 0)
+	assert.Equal(t, []any{[]string{"/old", "/dir", "/file/x", "/file/y", "/dir/x", "/file", "/changed", "/a-new"}, true}, []any{pathsOf(ordered), isSafe})
+
+	ordered, isSafe = SafeOrder(changes, 0, 1000, 1000)
+	assert.Equal(t, []any{changes, false}, []any{ordered, isSafe})
+	_, isSafe = SafeOrder(Undo(files("/old"), files("/new")), 0, 1000, 1000)
+	assert.T(t, isSafe, "one transaction needs no order")
 }

@@ -1,8 +1,9 @@
-// Package undo computes the changes that put files back as they were. The command doozer undo and the WebView share it.
-// It reads no store and writes nothing itself.
+// Package plan describes changes of many files, and divides them into transactions. An undo, a copy and a move share it, in
+// doozer and in the WebView. It reads no store and writes nothing itself.
 //
-// Invariant: each change has the current revision of its file as a guard, so it never overwrites a later write.
-package undo
+// Invariant: each change names the version that its plan has seen, and absence is a version. So it never overwrites a later
+// write, and never brings back a file that was deleted later.
+package plan
 
 import (
 	"bytes"
@@ -17,31 +18,31 @@ import (
 // MaxBytes limits the values of one transaction, unless it has only one. It is the default limit of a server.
 const MaxBytes = 1 << 20
 
-// A Change puts one file back. Now is nil if the file has been deleted, and Past is nil if it is new.
+// A Change gives one file the value of Want, or deletes it if Want is nil. Now is nil if there is no such file.
 type Change struct {
 	Path      string
-	Now, Past *store.Event
+	Now, Want *store.Event
 }
 
-// Plan compares the same selection of files in two states. The result is [Sorted].
+// Undo returns the changes that put a selection of files back from one state to an earlier one. The result is [Sorted].
 //
 // Files of sessions and leases are left alone: a restored lock would have no owner. So are /ctl and the metadata of etcd keys.
-func Plan(past, now []store.Event) (plan []Change) {
+func Undo(past, now []store.Event) (changes []Change) {
 	pairs := pairFiles(past, now)
 	for _, c := range pairs {
 		if !c.isExempt() && !c.isVoid() {
-			plan = append(plan, *c)
+			changes = append(changes, *c)
 		}
 	}
 	for i := range now { // an older file of a deleted key would become its value
-		if c := pairs[etcdfile.FirstPath(now[i].Path)]; c.Past == nil && c.Now != &now[i] && !c.isExempt() {
-			plan = append(plan, Change{Path: now[i].Path, Now: &now[i]})
+		if c := pairs[etcdfile.FirstPath(now[i].Path)]; c.Want == nil && c.Now != &now[i] && !c.isExempt() {
+			changes = append(changes, Change{Path: now[i].Path, Now: &now[i]})
 		}
 	}
-	return Sorted(plan)
+	return Sorted(changes)
 }
 
-// LeftOut returns the changes that [Plan] omits because their files belong to sessions or leases. The result is [Sorted].
+// LeftOut returns the changes that [Undo] omits because their files belong to sessions or leases. The result is [Sorted].
 func LeftOut(past, now []store.Event) (omitted []Change) {
 	for _, c := range pairFiles(past, now) {
 		if c.isExempt() && !IsExempt(c.Path) && !c.isVoid() {
@@ -62,8 +63,8 @@ func pairFiles(past, now []store.Event) map[string]*Change {
 		return pairs[first]
 	}
 	for i := range past {
-		if c := pairOf(past[i].Path); c.Past == nil || c.Past.Rev < past[i].Rev {
-			c.Past = &past[i]
+		if c := pairOf(past[i].Path); c.Want == nil || c.Want.Rev < past[i].Rev {
+			c.Want = &past[i]
 		}
 	}
 	for i := range now {
@@ -76,15 +77,15 @@ func pairFiles(past, now []store.Event) map[string]*Change {
 
 // Sorted sorts changes as a plan has them. Deletions come first, because a file may be in the way of a directory. Each
 // half is in directory order.
-func Sorted(plan []Change) []Change {
-	slices.SortFunc(plan, func(a, b Change) int {
+func Sorted(changes []Change) []Change {
+	slices.SortFunc(changes, func(a, b Change) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), store.ComparePaths(a.Path, b.Path))
 	})
-	return plan
+	return changes
 }
 
 func (c Change) rank() int {
-	if c.Past == nil {
+	if c.Want == nil {
 		return 0
 	}
 	return 1
@@ -93,7 +94,7 @@ func (c Change) rank() int {
 // IsExempt reports whether undo never changes the file at a path.
 func IsExempt(path string) bool { return store.IsInCtl(path) || etcdfile.IsMetadata(path) }
 
-func (c Change) isExempt() bool { return IsExempt(c.Path) || IsBound(c.Now) || IsBound(c.Past) }
+func (c Change) isExempt() bool { return IsExempt(c.Path) || IsBound(c.Now) || IsBound(c.Want) }
 
 // IsBound reports whether a file belongs to a session or a lease. It may be nil.
 func IsBound(file *store.Event) bool {
@@ -101,25 +102,25 @@ func IsBound(file *store.Event) bool {
 }
 
 func (c Change) isVoid() bool {
-	return c.Now != nil && c.Past != nil && bytes.Equal(c.Now.Body, c.Past.Body)
+	return c.Now != nil && c.Want != nil && bytes.Equal(c.Now.Body, c.Want.Body)
 }
 
 func (c Change) guarded() store.Change {
 	switch {
-	case c.Past == nil:
+	case c.Want == nil:
 		return store.Change{Op: store.Del, Path: c.Path, Guard: c.Now.Rev, Exact: true}
 	case c.Now == nil:
-		return store.Change{Op: store.Set, Path: c.Path, Guard: store.Missing, Body: c.Past.Body}
+		return store.Change{Op: store.Set, Path: c.Path, Guard: store.Missing, Body: c.Want.Body}
 	}
-	return store.Change{Op: store.Set, Path: c.Path, Guard: c.Now.Rev, Exact: true, Body: c.Past.Body}
+	return store.Change{Op: store.Set, Path: c.Path, Guard: c.Now.Rev, Exact: true, Body: c.Want.Body}
 }
 
 // Transactions returns a plan as transactions, to be applied in order. There is only one, unless the plan is too large,
 // or replaces a file by a directory or the reverse. maxValue is the limit of the server, or 0 if that is unknown.
-func Transactions(plan []Change, maxValue int) (all []store.Transaction) {
+func Transactions(changes []Change, maxValue int) (all []store.Transaction) {
 	var t store.Transaction
 	var load Load
-	for _, c := range plan {
+	for _, c := range changes {
 		next := c.guarded()
 		isNested := func(other store.Change) bool { return isBelow(next.Path, other.Path) || isBelow(other.Path, next.Path) }
 		isFull := len(t) > 0 && !load.With(next).Fits(maxValue)
@@ -132,6 +133,48 @@ func Transactions(plan []Change, maxValue int) (all []store.Transaction) {
 		all = append(all, t)
 	}
 	return all
+}
+
+// DeletesFirst is the warning for an undo that has no safe order.
+const DeletesFirst = "the quota has no room to bring files back before others are deleted. If this undo is interrupted, moved files may be at neither place until it is repeated"
+
+// SafeOrder orders the changes of an undo, which may take back a move. If they need several transactions, files come back before
+// others are deleted, so that an interruption leaves each moved file at one of its places. Only a deletion that
+// makes way for a file comes before that file. If the quota has no room for this order, the changes stay as they are.
+func SafeOrder(changes []Change, maxValue int, size, quota int64) (ordered []Change, isSafe bool) {
+	isCreation := func(c Change) bool { return c.Now == nil }
+	if len(Transactions(changes, maxValue)) < 2 || !slices.ContainsFunc(changes, isCreation) || changes[0].Want != nil {
+		return changes, true
+	}
+	ordered = slices.SortedFunc(slices.Values(changes), func(a, b Change) int { return store.ComparePaths(a.Path, b.Path) })
+	isNested, above := map[string]bool{}, ordered[0].Path
+	var growth Growth
+	for i, c := range ordered {
+		if isBelow(above, c.Path) {
+			isNested[above], isNested[c.Path] = true, true
+		} else {
+			above = c.Path
+		}
+		for end := len(c.Path) - 1; isCreation(c) && end > 0; end-- { // its directories may be new, too
+			if i > 0 && isCreation(ordered[i-1]) && isBelow(c.Path[:end], ordered[i-1].Path) {
+				break
+			} else if c.Path[end] == '/' {
+				growth.Now += store.EntryOverhead
+			}
+		}
+	}
+	phase := func(c Change) int {
+		isInWay := isNested[c.Path] && c.Want == nil
+		return slices.Index([]bool{isCreation(c) && !isNested[c.Path], isInWay, isCreation(c), c.Want != nil, true}, true)
+	}
+	slices.SortStableFunc(ordered, func(a, b Change) int { return cmp.Compare(phase(a), phase(b)) })
+	for _, c := range ordered {
+		growth.Add(c.Path, LenOf(c.Now), LenOf(c.Want))
+	}
+	if quota > 0 && size+growth.Peak > quota {
+		return changes, false
+	}
+	return ordered, true
 }
 
 func isBelow(dir, path string) bool {
