@@ -23,6 +23,20 @@ func baselinePrograms() (e2e.Binaries, error) {
 	return e2e.Binaries{Doozerd: filepath.Join(dir, "doozerd"), Doozer: filepath.Join(dir, "doozer")}, err
 }
 
+// clientsOf returns a program of this module that has the same Go client as bins. make builds those of the baseline.
+func clientsOf(bins e2e.Binaries, name string) string {
+	return filepath.Join(filepath.Dir(bins.Doozer), name)
+}
+
+// buildClients builds such a program for this commit.
+func buildClients(bins e2e.Binaries, name string) error {
+	build := exec.Command("go", "build", "-o", clientsOf(bins, name), "github.com/ha/doozerd/internal/test/compare/"+name)
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	return nil
+}
+
 // haveControl prints what a part compares with: the baseline if there is one, or else etcd. It returns false if both
 // are missing. The document has a column only for etcd.
 func haveControl(r *report.Run) bool {

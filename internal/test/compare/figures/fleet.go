@@ -2,10 +2,7 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +13,6 @@ import (
 	"github.com/ha/doozerd/internal/test/e2e/cluster/faults"
 	"github.com/ha/doozerd/internal/test/e2e/report"
 )
-
-var fleetRows = flag.String("rows", "", "of the part fleet, measure only the rows that match this regular expression")
 
 // sessionsEnded is the time after a fault by which each session has been renewed or lost.
 const sessionsEnded = 14 * time.Second
@@ -34,16 +29,14 @@ type measureRow func(what string) (report.Figure, error)
 
 // measureFleet measures what a fault costs many clients with TLS at nodes with little CPU time.
 func measureFleet(r *report.Run) error {
-	wanted, err := regexp.Compile(*fleetRows)
+	wanted, err := regexp.Compile(*chosenRows)
 	if err != nil || !haveEtcd() {
 		return err
 	}
-	program := filepath.Join(filepath.Dir(r.Bins.Doozer), "fleet")
-	build := exec.Command("go", "build", "-o", program, "github.com/ha/doozerd/internal/test/compare/fleet")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
+	if err := buildClients(r.Bins, "fleet"); err != nil {
+		return err
 	}
-	usual := fleetSpec{server: r.Bins.Doozerd, key: rsaKey, percent: 10, program: program, clients: 500}
+	usual := fleetSpec{server: r.Bins.Doozerd, key: rsaKey, percent: 10, program: clientsOf(r.Bins, "fleet"), clients: 500}
 	beside, err := baselineFleetRows(r.Bins, usual)
 	if err != nil {
 		return err
@@ -84,7 +77,7 @@ func baselineFleetRows(bins e2e.Binaries, spec fleetSpec) ([]fleetRow, error) {
 		return nil, nil
 	}
 	old, err := baselinePrograms()
-	spec.program = filepath.Join(filepath.Dir(old.Doozer), "fleet")
+	spec.program = clientsOf(old, "fleet")
 	many := 5 * rounds // these times are short, and vary much
 	rows := []fleetRow{
 		{"sessions lost of 500 clients of the baseline, one node is killed", lostSessions(killOne, spec)},

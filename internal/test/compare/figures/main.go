@@ -56,12 +56,15 @@ var parts = []report.Part{
 	{Name: "syncs", Title: "Clusters: a new segment on a disk with slow syncs", Measure: measureSlowSyncs},
 	{Name: "healthy", Title: "Clusters: small and large writes beside another commit", Measure: measureHealthy},
 	{Name: "faults", Title: "Clusters: what clients of the other nodes notice of a fault", Measure: measureFaults},
-	{Name: "failover", Title: "Clusters: what clients of a node notice of its fault", Measure: measureFailover},
+	{Name: "watchers", Title: "Clusters: what watchers at a node notice of its fault", Measure: measureWatchers},
+	{Name: "failover", Title: "Clusters: what becomes of writes when their node fails, beside etcd", Measure: measureFailover},
 	{Name: "fleet", Title: "Clusters: many clients with TLS at small nodes, beside etcd", Measure: measureFleet},
 	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},
 	{Name: "holders", Title: "Clusters: a program has a lock, and another one waits", Measure: measureHolders},
 	{Name: "masters", Title: "Clusters: time from a fault of a master until the next one runs, beside etcdctl", Measure: measureMasters},
 }
+
+var chosenRows = flag.String("rows", "", "of the parts fleet and failover, measure only the rows that match this regular expression")
 
 // rounds is how often each figure is measured.
 var rounds = 5

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,7 +104,7 @@ func comparedKinds() [2]durableKind {
 	return kinds
 }
 
-// withSite runs a durable cluster of this kind while do runs.
+// withSite runs a cluster of this kind while do runs. It is durable, unless the spec names another storage.
 func (kind durableKind) withSite(r *report.Run, spec faults.Spec, do func(*faults.Site) error) (err error) {
 	bins := r.Bins
 	if kind.name == baselineName {
@@ -111,7 +112,7 @@ func (kind durableKind) withSite(r *report.Run, spec faults.Spec, do func(*fault
 			return err
 		}
 	}
-	spec.Storage, spec.Server = faults.Durable, kind.server
+	spec.Storage, spec.Server = cmp.Or(spec.Storage, faults.Durable), kind.server
 	s, err := faults.NewSite(bins, spec)
 	if err != nil {
 		return err
@@ -141,6 +142,9 @@ func etcdCommand(s *faults.Site, n int) []string {
 
 // serves is a step that waits until each host takes a write and a lock.
 func (kind durableKind) serves(s *faults.Site, hosts []int) error {
+	if s.TLS || s.Secrets { // a probe has neither
+		return s.AwaitHealth()
+	}
 	for _, n := range hosts {
 		if _, _, err := probe(kind.open, kind.addr(s, n)); err != nil {
 			return err

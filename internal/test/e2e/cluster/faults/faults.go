@@ -152,14 +152,19 @@ func Frozen(t Target) Fault {
 }
 
 // CutOff hosts reach nobody, not even clients.
-func CutOff(t Target) Fault { return blocked(t, "is cut off", "cut", false) }
+func CutOff(t Target) Fault { return blocked(t, "is cut off", "cut", everybody) }
 
 // Partitioned hosts do not reach the other members. Clients still reach them.
-func Partitioned(t Target) Fault { return blocked(t, "is partitioned", "cut", true) }
+func Partitioned(t Target) Fault { return blocked(t, "is partitioned", "cut", allPeers) }
 
 // Deaf hosts receive nothing from the other members, and Mute ones send them nothing.
-func Deaf(t Target) Fault { return blocked(t, "is deaf to its peers", "deaf", true) }
-func Mute(t Target) Fault { return blocked(t, "is mute to its peers", "mute", true) }
+func Deaf(t Target) Fault { return blocked(t, "is deaf to its peers", "deaf", allPeers) }
+func Mute(t Target) Fault { return blocked(t, "is mute to its peers", "mute", allPeers) }
+
+// Hosts that are CutFromClients still reach the other members. Those that are MuteToClients also get requests, but their
+// answers are lost.
+func CutFromClients(t Target) Fault { return blocked(t, "is cut from its clients", "cut", allClients) }
+func MuteToClients(t Target) Fault  { return blocked(t, "is mute to its clients", "mute", allClients) }
 
 // Delayed hosts get what the other members send 0.15 s late, as after a lost packet. They still count as working.
 func Delayed(t Target) Fault {
@@ -175,18 +180,30 @@ func Delayed(t Target) Fault {
 	return Fault{Name: t.name + " is delayed", Inject: lag(150 * time.Millisecond), Heal: lag(0), Needs: hasLines}
 }
 
+// clientHost is the number of this machine, where the clients run, in the network of doc/firedrill.sh.
+const clientHost = "254"
+
+// A farSide returns whom some hosts no longer reach, as the last arguments of a function of doc/firedrill.sh.
+type farSide func(s *Site, hosts []int) []string
+
+func everybody(*Site, []int) []string  { return []string{""} }
+func allClients(*Site, []int) []string { return []string{clientHost} }
+
+func allPeers(s *Site, hosts []int) (others []string) {
+	for _, n := range without(cluster.UpTo(s.Cluster.Hosts), hosts...) {
+		others = append(others, strconv.Itoa(n))
+	}
+	return others
+}
+
 // blocked returns a fault of the network, by a function of doc/firedrill.sh.
-func blocked(t Target, what, function string, onlyPeers bool) Fault {
+func blocked(t Target, what, function string, far farSide) Fault {
 	block := func(s *Site, hosts ...int) error {
 		s.suffer(unreachable, hosts...)
 		var script strings.Builder
 		for _, n := range hosts {
-			if !onlyPeers {
-				fmt.Fprintln(&script, function, n)
-				continue
-			}
-			for _, peer := range without(cluster.UpTo(s.Cluster.Hosts), hosts...) {
-				fmt.Fprintln(&script, function, n, peer)
+			for _, other := range far(s, hosts) {
+				fmt.Fprintln(&script, function, n, other)
 			}
 		}
 		_, err := s.Cluster.Sh(script.String())

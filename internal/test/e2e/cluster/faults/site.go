@@ -388,6 +388,10 @@ func (s *Site) command(ctx context.Context, token string, args ...string) *exec.
 	return cmd
 }
 
+// Application returns a program that finds the members by its environment, and signs in with [Site.Token]. It is killed
+// when the site fails or is closed.
+func (s *Site) Application(args ...string) *exec.Cmd { return s.command(s.ctx, s.Token, args...) }
+
 func uriOf(token string, addrs ...string) string {
 	uri := "doozer:?ca=" + strings.Join(addrs, "&ca=")
 	if token != "" {

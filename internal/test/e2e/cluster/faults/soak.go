@@ -20,7 +20,7 @@ var soakFaults = []Fault{
 	Restarted(Host(3)),
 	CutOff(Host(1)).Then(Wait(12 * time.Second)).Named("host 1 is cut off until its sessions have ended"),
 	Frozen(Host(3)).Then(awaitEviction).Named("host 3 is frozen until it is evicted"),
-	blocked(Host(1), "hears nothing for a second", "deaf", false).Then(Wait(time.Second)),
+	blocked(Host(1), "hears nothing for a second", "deaf", everybody).Then(Wait(time.Second)),
 	Separated(2, 3).Then(Wait(5 * time.Second)),
 }
 
