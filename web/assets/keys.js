@@ -19,9 +19,9 @@ function decoded(name) {
 export function fileOfTyped(path) {
   const stem = keysRoot + "/";
   if (!path.startsWith(stem)) return path;
-  const name = path.slice(stem.length).replace(/%[0-7][0-9A-F]/g, (escaped) => {
-    const plain = decodeURIComponent(escaped);
-    return /[\w.@+=,~/-]/.test(plain) ? plain : escaped;
+  const name = path.slice(stem.length).replace(/%([0-9A-F]{2})/gi, (escaped, digits) => {
+    const plain = String.fromCharCode(parseInt(digits, 16));
+    return /[\w.@+=,~/-]/.test(plain) ? plain : escaped.toUpperCase();
   });
   return stem + name.replaceAll("/", ":");
 }

@@ -1,7 +1,7 @@
 import test from "node:test";
 import assert from "node:assert/strict";
 import {parentOf, nameOf, join, isBelow, namesBelow} from "./assets/paths.js";
-import {labelOf, titleOf, asKeyTree} from "./assets/keys.js";
+import {fileOfTyped, labelOf, titleOf, asKeyTree} from "./assets/keys.js";
 
 test("keys are split as the server lists them", () => {
   for (const [file, names] of Object.entries({
@@ -29,4 +29,8 @@ test("a new key makes the directories above it stale", () => {
   const {rows, dirs} = asKeyTree({rows: [{d: "/etcd/kv", n: ":a:b", now: {}}, {d: "/etcd/kv", n: ":c:d", was: true, now: {r: 7}}]});
   assert.deepEqual(dirs, [{d: "/etcd/kv/:a:*"}, {d: "/etcd/kv"}]);
   assert.deepEqual(rows, [{d: "/etcd/kv/:c:*", n: "d", was: true, now: {r: 7, n: "d"}}]);
+});
+
+test("a typed key has one spelling, in whatever case its escapes are", () => {
+  assert.equal(fileOfTyped("/etcd/kv//a%3ab%2fc%c3%B6%41"), "/etcd/kv/:a%3Ab:c%C3%B6A");
 });
