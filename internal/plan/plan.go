@@ -118,21 +118,36 @@ func (c Change) guarded() store.Change {
 // Transactions returns a plan as transactions, to be applied in order. There is only one, unless the plan is too large,
 // or replaces a file by a directory or the reverse. maxValue is the limit of the server, or 0 if that is unknown.
 func Transactions(changes []Change, maxValue int) (all []store.Transaction) {
-	var t store.Transaction
-	var load Load
+	batch := Batch{MaxValue: maxValue}
 	for _, c := range changes {
-		next := c.guarded()
-		isNested := func(other store.Change) bool { return isBelow(next.Path, other.Path) || isBelow(other.Path, next.Path) }
-		isFull := len(t) > 0 && !load.With(next).Fits(maxValue)
-		if isFull || slices.ContainsFunc(t, isNested) {
-			all, t, load = append(all, t), nil, Load{}
+		if full := batch.Add(c.guarded()); full != nil {
+			all = append(all, full)
 		}
-		t, load = append(t, next), load.With(next)
 	}
-	if len(t) > 0 {
-		all = append(all, t)
+	if len(batch.Changes) > 0 {
+		all = append(all, batch.Changes)
 	}
 	return all
+}
+
+// A Batch collects the changes of the next transaction.
+type Batch struct {
+	MaxValue int // as for [Transactions]
+	Extra    int // how many changes a transaction may have beyond store.MaxChanges, as one of etcd's keys may
+	Changes  store.Transaction
+	load     Load
+}
+
+// Add adds a change. If that begins another transaction, Add returns the former one.
+func (b *Batch) Add(c store.Change) (full store.Transaction) {
+	load := b.load.With(c)
+	load.changes -= b.Extra
+	isNested := func(other store.Change) bool { return isBelow(c.Path, other.Path) || isBelow(other.Path, c.Path) }
+	if !load.Fits(b.MaxValue) || slices.ContainsFunc(b.Changes, isNested) {
+		full, b.Changes, b.load = b.Changes, nil, Load{}
+	}
+	b.Changes, b.load = append(b.Changes, c), b.load.With(c)
+	return full
 }
 
 // DeletesFirst is the warning for an undo that has no safe order.

@@ -28,6 +28,12 @@ func KeyAt(path string) (string, bool) {
 	return string(key), ok
 }
 
+// IsHidden reports whether a path is below Dir, but is that of no key, so that clients of etcd do not find its file.
+func IsHidden(path string) bool {
+	_, isKey := KeyAt(path)
+	return !isKey && strings.HasPrefix(path, Dir)
+}
+
 // FirstPath returns the path with the first name of a key. Any other path stays as it is.
 func FirstPath(path string) string {
 	first, hasSuffix := strings.CutSuffix(path, OtherName)

@@ -1,4 +1,4 @@
-// Package testnode runs a real cluster of one for tests. It makes no changes by itself.
+// Package testnode runs real clusters in the process of a test. A cluster of one makes no changes by itself.
 package testnode
 
 import (

@@ -57,7 +57,7 @@ func (im *etcdImporter) checkCluster(ctx context.Context, cl *client.Client) err
 	}
 	im.takesUsers = !info.AnonymousReads
 	if !im.DryRun {
-		recordLevel(ctx, cl)
+		RecordLevel(ctx, cl)
 	}
 	return nil
 }
