@@ -2,6 +2,8 @@ package web
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"net/http"
 	"strings"
@@ -20,6 +22,15 @@ var errStale = errors.New("the files have changed since the difference was shown
 // idOf returns the ID of one change. It depends on the revs of both files.
 func (v *View) idOf(c plan.Change) string {
 	return copyplan.ID(v.config.ClusterID(), []plan.Change{c})
+}
+
+// digestOf identifies transactions with their guards and values.
+func digestOf(all ...store.Transaction) string {
+	digest := sha256.New()
+	for _, t := range all {
+		digest.Write(t.Append(nil))
+	}
+	return hex.EncodeToString(digest.Sum(nil))
 }
 
 // choose returns the changes with some IDs, which are separated by spaces. The error is errStale if the plan lacks one.

@@ -59,7 +59,8 @@ const maxNamed = 20
 
 // A deltreePreview is what the reader learns before a deltree.
 type deltreePreview struct {
-	Rev   int64    `json:"rev"` // its guard
+	Rev   int64    `json:"rev"`  // its guard
+	Plan  string   `json:"plan"` // see digestOf
 	Files int      `json:"files"`
 	First []string `json:"first"`          // at most maxNamed
 	Left  string   `json:"left,omitempty"` // see editAnswer
@@ -72,7 +73,7 @@ func (v *View) previewDeltree(w http.ResponseWriter, r *http.Request, snap *stor
 		refuse(w, err, http.StatusConflict)
 		return
 	}
-	preview := deltreePreview{Rev: snap.Rev(), Files: len(t), Left: copyplan.Some(held)}
+	preview := deltreePreview{Rev: snap.Rev(), Plan: digestOf(t), Files: len(t), Left: copyplan.Some(held)}
 	for _, c := range t[:min(len(t), maxNamed)] {
 		preview.First = append(preview.First, c.Path)
 	}
@@ -81,6 +82,9 @@ func (v *View) previewDeltree(w http.ResponseWriter, r *http.Request, snap *stor
 
 func (v *View) deltree(r *http.Request, e *editRequest) (int, editAnswer) {
 	t, held, err := v.planDeltree(v.history.Snapshot(), e.Path, e.Guard)
+	if err == nil && e.Plan != "" && e.Plan != digestOf(t) {
+		err = fmt.Errorf("a file has left %s since, so nothing was deleted", e.Path)
+	}
 	if err != nil {
 		return http.StatusConflict, editAnswer{Error: err.Error()}
 	}

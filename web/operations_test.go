@@ -220,7 +220,8 @@ func TestPreviewOfManyFiles(t *testing.T) {
 	tr.set("/app-copy/taken", "")
 	v := viewOf(t, Config{Node: tr, Writer: tr, Addr: "db1:8046"})
 	const left = "/app/master /app/master.line/T"
-	assert.Equal(t, deltreePreview{Rev: tr.rev(), Files: 1, First: []string{"/app/conf"}, Left: left}, getJSON[deltreePreview](t, v, "/_/file?plan=deltree&path=/app"))
+	preview := getJSON[deltreePreview](t, v, "/_/file?plan=deltree&path=/app")
+	assert.Equal(t, deltreePreview{Rev: tr.rev(), Plan: preview.Plan, Files: 1, First: []string{"/app/conf"}, Left: left}, preview)
 	assert.Equal(t, "/app-copy2", getJSON[map[string]string](t, v, "/_/file?plan=copy&path=/app")["target"])
 	assert.Equal(t, http.StatusBadRequest, get(v, "/_/file?plan=end&path=/app").Code)
 
