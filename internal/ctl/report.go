@@ -16,7 +16,7 @@ import (
 // its process. It must not contain the output of a step or the text of an error, which may have secrets.
 type Report struct {
 	Command string    `json:"command"`          // hold, elect or render
-	Step    string    `json:"step"`             // check; for render also source, template, write or reload
+	Step    string    `json:"step"`             // check; for hold also register; for render also source, template, write or reload
 	Path    string    `json:"path"`             // a path or a glob
 	Host    string    `json:"host,omitempty"`   // as it calls itself
 	PID     int       `json:"pid,omitempty"`    // of doozer

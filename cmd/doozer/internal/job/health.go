@@ -63,6 +63,9 @@ type monitor struct {
 	failures   int  // in a row
 	isStarting bool // the check tests the program itself, and has not passed yet
 	isMuted    bool // failures are expected, and are not reported
+
+	checkFailure    error // nil until the service counts as unhealthy
+	registerFailure error // why hold cannot create its file
 }
 
 // startMonitor begins to check the service. Its first phase is unhealthy, unless there is no check.
@@ -101,7 +104,27 @@ func (m *monitor) mute() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.isMuted = true
-	m.reporter.Record("check", nil)
+	m.report()
+}
+
+// recordRegistration takes the outcome of an attempt to create the file.
+func (m *monitor) recordRegistration(failure error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.registerFailure = failure
+	m.report()
+}
+
+// report passes the first step that fails to the reporter. The caller holds m.mu.
+func (m *monitor) report() {
+	switch {
+	case m.isMuted:
+		m.reporter.Record("", nil)
+	case m.checkFailure != nil:
+		m.reporter.Record("check", m.checkFailure)
+	default:
+		m.reporter.Record("register", m.registerFailure)
+	}
 }
 
 func (c Check) run(ctx context.Context, environ []string) error {
@@ -132,7 +155,8 @@ func (m *monitor) record(failure error) {
 	}
 	isUnhealthy := m.failures >= MaxFailures && !m.isStarting
 	if failure == nil || isUnhealthy {
-		m.reporter.Record("check", failure)
+		m.checkFailure = failure
+		m.report()
 	}
 	breaks := m.failures == MaxFailures // also if it was never healthy: the user must learn why
 	if recovers || breaks {
