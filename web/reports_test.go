@@ -49,6 +49,30 @@ func TestTeamsSeeOnlyTheirReports(t *testing.T) {
 	}
 }
 
+func TestReadersOfAServiceSeeItsFailuresWithoutHosts(t *testing.T) {
+	tr := newTree(t, 100)
+	tokens := map[string]string{}
+	for name, rule := range map[string]access.Rule{
+		"web": {Path: "/web", Read: true, Write: true}, "support": {Path: "/web", Read: true}, "guest": {Path: "/web", Read: true}, "other": {Path: "/other", Read: true},
+	} {
+		user := access.User{Name: name, Rules: []access.Rule{rule}}
+		tokens[name] = user.NewToken()
+		tr.set(access.UserPath(name), string(user.Marshal()))
+	}
+	for _, c := range [][3]string{{"web", "hold", "/web/a"}, {"web", "elect", "/web/master"}, {"web", "render", "/web/conf"}, {"guest", "hold", "/web/false-alarm"}} {
+		report := ctl.Report{Command: c[1], Step: "check", Path: c[2], Host: "h1", PID: 47}
+		tr.set(store.SessionDir+base(c[2]), string(ctl.Session{Owner: report.String(), User: c[0]}.Append(nil)))
+	}
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r"})
+	for name, want := range map[string][]string{"support": {`/web/a "" 0`, `/web/master "" 0`}, "other": nil} {
+		var got []string
+		for _, r := range reportsAtHello(t, v, "Authorization", "Bearer "+tokens[name]).All {
+			got = append(got, fmt.Sprintf("%s %q %d", r.Path, r.Host, r.PID))
+		}
+		assert.Equal(t, want, got, name)
+	}
+}
+
 func TestReportsAreCountedAndLimited(t *testing.T) {
 	tr := newTree(t, 100, store.SessionDir+"other", "ttl 10s\nowner web on h1\n")
 	for i := range maxReports + 1 {
