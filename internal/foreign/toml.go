@@ -1,6 +1,7 @@
 package foreign
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 
@@ -57,6 +58,9 @@ func (c *tomlConverter) document(text []byte) (root *node, err error) {
 	offset := len(text)
 	if invalid := new(unstable.ParserError); errors.As(p.Error(), &invalid) && invalid.Highlight != nil {
 		offset = cap(text) - cap(invalid.Highlight)
+	}
+	if _, quotes, isOpen := strings.Cut(p.Error().Error(), "not terminated by "); isOpen { // the parser points at the end of the text
+		offset = max(0, bytes.LastIndex(text, []byte(quotes)))
 	}
 	return nil, errorAt(lineAt(text, offset), "%w", p.Error())
 }
