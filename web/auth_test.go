@@ -104,7 +104,7 @@ func TestHigherAccessOfTwoSecretsCounts(t *testing.T) {
 		for shown, level := range map[string]access.Level{"r": access.Reader, "w": access.Admin} {
 			r := httptest.NewRequest("GET", "/", nil)
 			r.Header.Set("Authorization", kind)
-			r.AddCookie(&http.Cookie{Name: cookieName(r), Value: newCookie(g.BySecret(shown), time.Now().Add(time.Hour))})
+			r.AddCookie(&http.Cookie{Name: cookieName(r), Value: newCookie(g.BySecret(shown), "", time.Now().Add(time.Hour))})
 			assert.Equal(t, level, g.callerOf(r).Rights().Level(), kind)
 		}
 	}

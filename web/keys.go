@@ -1,6 +1,7 @@
 package web
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
@@ -118,12 +119,21 @@ func listForPage(snap *store.Snapshot, dir string) *listing {
 
 var keyFiles = store.MustParseGlob(etcdfile.Dir + "*")
 
+// notInGlob matches the characters that a key may have, and a glob may not.
+var notInGlob = regexp.MustCompile(`[^\w.:@+=,~%/*?-]+`)
+
+// escapedForGlob spells these characters as the name of a key's file does.
+func escapedForGlob(text string) string {
+	return notInGlob.ReplaceAllStringFunc(text, func(part string) string { return etcdfile.Name([]byte(part)) })
+}
+
 // keysMatching yields the files of the keys that match a glob, unless their paths match it, too.
 func keysMatching(snap *store.Snapshot, g *store.Glob) func(func(store.Event) bool) {
 	return func(yield func(store.Event) bool) {
 		for e := range snap.All(keyFiles) {
 			key, ok := etcdfile.KeyAt(e.Path)
-			if ok && g.Match("/"+strings.TrimPrefix(key, "/")) && !g.Match(e.Path) && !yield(e) {
+			key = "/" + strings.TrimPrefix(key, "/")
+			if ok && (g.Match(key) || g.Match(escapedForGlob(key))) && !g.Match(e.Path) && !yield(e) {
 				return
 			}
 		}

@@ -24,7 +24,7 @@ func TestManualSessions(t *testing.T) {
 func TestManualStates(t *testing.T) {
 	script, err := os.ReadFile("assets/banner.js")
 	assert.Equal(t, nil, err)
-	for _, state := range []string{"live at rev", "catching up to rev", "reconnecting since", "no quorum since", "asleep since", "signed out", "s behind"} {
+	for _, state := range []string{"live at rev", "catching up to rev", "reconnecting since", "no quorum since", "asleep since", "no answer since", "s behind"} {
 		manual.Section(t, "webview.md").States(state)
 		assert.T(t, strings.Contains(string(script), state), state)
 	}

@@ -18,9 +18,12 @@ type reader struct {
 }
 
 func (v *View) readerOf(r *http.Request) reader {
-	rights := v.rights
+	return v.readerWith(v.rights, v.auth.sessionOf(r).isValid())
+}
+
+func (v *View) readerWith(rights *access.Rights, isSignedIn bool) reader {
 	own := reader{
-		MayWrite: rights.WritesAny(), SignedIn: v.auth.sessionOf(r).isValid(),
+		MayWrite: rights.WritesAny(), SignedIn: isSignedIn,
 		Who: rights.User(), IsUser: rights.User() != "", Writes: rights.WritablePaths(),
 	}
 	switch {

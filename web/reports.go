@@ -11,13 +11,8 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-const (
-	// maxReports limits the reports that a page gets. It learns the number of all.
-	maxReports = 1000
-
-	// reportsInterval is how often the stream of a page looks for changed reports.
-	reportsInterval = time.Second
-)
+// maxReports limits the reports that a page gets. It learns the number of all.
+const maxReports = 1000
 
 var sessionFiles = store.MustParseGlob(store.SessionDir + "*")
 
@@ -108,7 +103,7 @@ type reportCache struct {
 func (c *reportCache) current() []reportingSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.read) >= reportsInterval/2 {
+	if time.Since(c.read) >= tickInterval/2 {
 		snap := c.history.Snapshot()
 		c.all = reportsIn(snap)
 		markVacant(snap, c.all)

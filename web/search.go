@@ -53,6 +53,9 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 		glob = cmp.Or(glob, "/**")
 	}
 	g, err := store.ParseGlob(glob)
+	if err != nil && args.Has("keys") {
+		g, err = store.ParseGlob(escapedForGlob(glob))
+	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -88,7 +91,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 		files = withCtlLast(files, snap, g)
 	}
 	if text == "" {
-		v.sendFound(w, r, searchResult{Rev: snap.Rev(), Glob: g.String()}, 0, func(add func(*row) bool) {
+		v.sendFound(w, r, searchResult{Rev: snap.Rev(), Glob: glob}, 0, func(add func(*row) bool) {
 			files(func(e store.Event) bool { return add(rowOf(e)) })
 		})
 		return

@@ -50,6 +50,14 @@ func TestFind(t *testing.T) {
 	assert.Equal(t, http.StatusBadRequest, get(v, "/_/find?glob=[").Code)
 }
 
+func TestFindKeysWithAnyCharacters(t *testing.T) {
+	v := viewOf(t, Config{Node: newTree(t, 10, "/etcd/kv/:k%C3%B6ln:a%20b%3A1", "", "/etcd/kv/:koeln", "")})
+	for _, glob := range []string{"/köln/a b:**", "/**a b**", "/etcd/kv/:kö**"} {
+		found := getJSON[searchResult](t, v, "/_/find?keys=1&glob="+url.QueryEscape(glob))
+		assert.Equal(t, []any{glob, 1}, []any{found.Glob, len(found.Files)})
+	}
+}
+
 func TestHitsInCtlCrowdOutNoOthers(t *testing.T) {
 	tr := newTree(t, 10, "/web/app", "", "/ctl/name", "")
 	for i := range MaxFound {

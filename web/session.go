@@ -39,9 +39,9 @@ func (s session) isValid() bool { return !s.credential.IsZero() }
 // ends when the secret is no longer accepted.
 const cookiePurpose = "doozerd web session"
 
-// newCookie returns the cookie of a new session.
-func newCookie(c access.Credential, end time.Time) (cookie string) {
-	text := strconv.FormatInt(end.Unix(), 10) + "." + rand.Text()
+// newCookie returns the cookie of a new session, or of the one that has the id.
+func newCookie(c access.Credential, id string, end time.Time) (cookie string) {
+	text := strconv.FormatInt(end.Unix(), 10) + "." + id + rand.Text()[len(id):]
 	if hint := c.Hint(); hint != "" {
 		text += "~" + hint
 	}
@@ -91,19 +91,61 @@ func cookieName(r *http.Request) string {
 	return "doozer-" + port
 }
 
-// setSession sets the session cookie, or deletes it if length is negative.
+// signoutCookie returns the cookie that a page sets when its reader signs out. The node may be down then, and a script
+// cannot delete the cookie of the session.
+func signoutCookie(r *http.Request) *http.Cookie {
+	return &http.Cookie{
+		Name: cookieName(r) + "-signout", Value: "1", Path: "/", MaxAge: int(sessionLength.Seconds()), SameSite: http.SameSiteLaxMode,
+	}
+}
+
+func hasSignoutCookie(r *http.Request) bool { return len(r.CookiesNamed(signoutCookie(r).Name)) > 0 }
+
+// setSession sets the session cookie, or deletes it if length is negative. It deletes the [signoutCookie] of the former session.
 func setSession(w http.ResponseWriter, r *http.Request, cookie string, length time.Duration) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName(r), Value: cookie, Path: "/", MaxAge: int(length.Seconds()),
 		HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteLaxMode,
 	})
+	if hasSignoutCookie(r) {
+		obsolete := signoutCookie(r)
+		obsolete.MaxAge = -1
+		http.SetCookie(w, obsolete)
+	}
 }
 
-// signout ends the session in every browser tab, and for every copy of its cookie.
-func (v *View) signout(w http.ResponseWriter, r *http.Request) {
+// beginSession signs a browser in. No open tab may continue with a session that a later sign-out would miss. So the
+// session of another reader ends, and the same reader keeps the id of its session, and with that its drafts.
+func (v *View) beginSession(w http.ResponseWriter, r *http.Request, shown access.Credential) {
+	former := v.auth.sessionOf(r)
+	had, has := v.auth.Caller(r.RemoteAddr, former.credential).Rights(), v.auth.Caller(r.RemoteAddr, shown).Rights()
+	id := former.id
+	if had.User() != has.User() || had.Level() != has.Level() {
+		v.signOutOf(r)
+		id = ""
+	}
+	setSession(w, r, newCookie(shown, id, time.Now().Add(sessionLength)), sessionLength)
+}
+
+// signOutOf ends the session of r, if it has one, in every browser tab and for every copy of its cookie.
+func (v *View) signOutOf(r *http.Request) {
 	if s := v.auth.sessionOf(r); s.isValid() {
 		v.signouts.signOut(r.Context(), s)
 	}
+}
+
+// finishSignout ends a session whose reader has signed out while the node did not answer.
+func (v *View) finishSignout(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if hasSignoutCookie(r) {
+			v.signOutOf(r)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (v *View) signout(w http.ResponseWriter, r *http.Request) {
+	v.signOutOf(r)
 	setSession(w, r, "", -time.Second)
 	redirect(w, r, "/")
 }

@@ -87,7 +87,7 @@ func TestSessionCookieOfTLSIsSecure(t *testing.T) {
 func TestForgedSessions(t *testing.T) {
 	g := newAuthenticator(Config{Node: newTree(t, 1), RWSecret: "w", ROSecret: "r"})
 	now := time.Now()
-	good := newCookie(g.BySecret("r"), now.Add(time.Hour))
+	good := newCookie(g.BySecret("r"), "", now.Add(time.Hour))
 	assert.Equal(t, access.Reader, g.Caller("", g.parseCookie(good, now).credential).Rights().Level())
 	assert.Equal(t, access.None, g.Caller("", g.parseCookie(good, now.Add(2*time.Hour)).credential).Rights().Level())
 	signature := good[strings.LastIndex(good, ".")+1:]

@@ -13,9 +13,9 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-func signIn(t *testing.T, v *View, secret string) (cookie string) {
+func signIn(t *testing.T, v *View, secret string, headers ...string) (cookie string) {
 	t.Helper()
-	w := request(v, "POST", "/_/signin", "secret="+secret, "Content-Type", "application/x-www-form-urlencoded")
+	w := request(v, "POST", "/_/signin", "secret="+secret, append(headers, "Content-Type", "application/x-www-form-urlencoded")...)
 	assert.Equal(t, http.StatusSeeOther, w.Code)
 	c := w.Result().Cookies()[0]
 	return c.Name + "=" + c.Value
@@ -46,6 +46,39 @@ func TestSignoutEndsSessionAtAllMembers(t *testing.T) {
 	for next(t, otherTab).event != "frame" {
 	}
 	assert.Equal(t, http.StatusUnauthorized, get(viewOf(t, config), "/", "Cookie", mine).Code) // also at a node that starts later
+}
+
+func TestNewSignInLeavesNoSessionBehind(t *testing.T) {
+	tr := newTree(t, 10)
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r", Request: tr.apply})
+	status := func(cookie string) int { return get(v, "/", "Cookie", cookie).Code }
+	reading := signIn(t, v, "r")
+	writing := signIn(t, v, "w", "Cookie", reading)
+	assert.Equal(t, http.StatusUnauthorized, status(reading))
+
+	again := signIn(t, v, "w", "Cookie", writing)
+	assert.Equal(t, http.StatusOK, status(writing), "the tabs of the same reader continue")
+	request(v, "POST", "/_/signout", "", "Cookie", again)
+	assert.Equal(t, []int{http.StatusUnauthorized, http.StatusUnauthorized}, []int{status(writing), status(again)})
+}
+
+func TestSignoutWhileTheNodeWasDownEndsTheSession(t *testing.T) {
+	tr := newTree(t, 10)
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r", Request: tr.apply})
+	session := signIn(t, v, "r")
+	mark, _, _ := strings.Cut(bootOf(t, get(v, "/", "Cookie", session).Body.String()).SignoutCookie, ";")
+	assert.Equal(t, http.StatusUnauthorized, get(v, "/_/raw?path=/a", "Cookie", session+"; "+mark).Code)
+	assert.Equal(t, http.StatusUnauthorized, get(v, "/", "Cookie", session).Code)
+
+	set := request(v, "POST", "/_/signin", "secret=r", "Content-Type", "application/x-www-form-urlencoded", "Cookie", mark).Result().Cookies()
+	assert.T(t, set[1].Name+"=1" == mark && set[1].MaxAge < 0, set)
+}
+
+func TestSignInIgnoresBlanksThatAreNoPartOfTheSecret(t *testing.T) {
+	v := viewOf(t, Config{Node: newTree(t, 10), RWSecret: "w ", ROSecret: "r"})
+	for typed, who := range map[string]string{"+r+": "read-only", "w+": "admin"} {
+		assert.Equal(t, who, bootOf(t, get(v, "/", "Cookie", signIn(t, v, typed)).Body.String()).Who)
+	}
 }
 
 // Without a majority, signing out ends the session at this node at once, and at the others when the cluster has written it.

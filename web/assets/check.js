@@ -19,7 +19,7 @@ export async function doubtOf(path, before, text) {
   if (/\.ya?ml$/i.test(path)) return askServer("YAML", path, text);
   if (/\.toml$/i.test(path)) return askServer("TOML", path, text);
   const wantsJSON = /\.json$/i.test(path) || /^\s*[[{]/.test(before) && isJSON(before);
-  return wantsJSON && !isJSON(text) ? "This is not valid JSON" + lineOf(text) + "." : null;
+  return wantsJSON && !isJSON(text) ? "This is not valid JSON: see line " + lineOf(text) + "." : null;
 }
 
 // askServer lets the parser of doozer import check a text: see web/syntax.go.
@@ -37,15 +37,29 @@ async function askServer(format, path, text) {
 // needsReview reports whether the form alone may hide a change from one text to another.
 export const needsReview = (before, text) => [before, text].some((t) => t.trimEnd().includes("\n")) || spelledLine(text) !== text;
 
-// lineOf says where a text stops being JSON: the browser's message has a position, a line, or neither.
-function lineOf(text) {
-  try {
-    JSON.parse(text);
-  } catch ({message}) {
-    const at = /position (\d+)/.exec(message);
-    if (at) return ": see line " + text.slice(0, at[1]).split("\n").length;
-    const line = / at (line \d+) column /.exec(message);
-    if (line) return ": see " + line[1];
+// The grammar of JSON: for each state, the kinds of tokens that may follow, and the states to which they lead.
+const values = {"{": "firstName", "[": "firstValue", string: "end", scalar: "end"};
+const grammar = {
+  value: values, firstValue: {...values, "]": "end"},
+  name: {string: "colon"}, firstName: {string: "colon", "}": "end"}, colon: {":": "value"},
+  "in {": {",": "name", "}": "end"}, "in [": {",": "value", "]": "end"}, done: {},
+};
+const tokens = /[[\]{},:]|"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[^[\]{},:" \t\r\n]+/g;
+
+const kindOf = (token) => "[]{},:".includes(token) ? token : !isJSON(token) ? "invalid" : token[0] === '"' ? "string" : "scalar";
+
+// mistakeIn returns the position at which a text stops being JSON. The messages of browsers often lack it.
+function mistakeIn(text) {
+  const open = [];
+  let state = "value";
+  for (const {0: token, index} of text.matchAll(tokens)) {
+    state = grammar[state][kindOf(token)];
+    if (!state) return index;
+    if (token === "{" || token === "[") open.push("in " + token);
+    if (token === "}" || token === "]") open.pop();
+    if (state === "end") state = open.at(-1) ?? "done";
   }
-  return "";
+  return text.trimEnd().length;
 }
+
+const lineOf = (text) => text.slice(0, mistakeIn(text)).split("\n").length;

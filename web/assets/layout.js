@@ -1,13 +1,17 @@
 // The parts around the tree: the top of the page, the path, and the foot.
 import {el, icon, renew, inPage} from "./dom.js";
+import {capitalized} from "./text.js";
 import {memory} from "./memory.js";
-import {hrefOf, join, urlOf, namesBelow, isKey} from "./paths.js";
+import {hrefOf, join, urlOf, namesBelow, isKey, isInCtl} from "./paths.js";
 import {labelOf, titleOf} from "./keys.js";
 import {mayWrite, placeToWrite} from "./rights.js";
 
+// showsPast reports whether a view is of an earlier rev. Only the tree has a past: the other pages are always live.
+export const showsPast = (view) => view.page === "tree" && view.rev !== null;
+
 // A Layout has the parts of every page that depend on where the reader is, and on what they may do.
 export class Layout {
-  constructor({boot, view, go, onNew, onCompare, onCopy, onRename, onDelete, onUndo, onHistory, onDownload}) {
+  constructor({boot, view, go, onNew, onCompare, onCopy, onRename, onDelete, onUndo, onHistory, onDownload, onSignOut}) {
     Object.assign(this, {boot, view, go});
     this.search = el("input", {type: "search", id: "search", placeholder: matchMedia("(max-width: 44rem)").matches ? "Search" : "Search: words, or /app/**", "aria-label": "Search", autocomplete: "off", spellcheck: "false", enterkeyhint: "search"});
     this.tabs = [["Tree", "tree", "/"], ["Locks", "locks", "/_/locks"], ["Cluster", "cluster", "/_/cluster"]].map(([title, page, path]) =>
@@ -21,11 +25,12 @@ export class Layout {
     this.dirTools = el("span", {class: "tools"}, tool("rename-dir", "Rename this directory", "rename", onRename), tool("delete-dir", "Delete this directory", "trash", onDelete));
     this.download = el("a", {class: "quiet-button", id: "download-dir", download: true, "aria-label": "Download this directory", title: "Download this directory as JSON", onclick: inPage(() => onDownload(this.download.href))}, icon("download"));
     this.toHistory = el("button", {class: "action", id: "to-history", onclick: onHistory}, "Find the deletion in History");
-    this.absence = el("p", {class: "absence", hidden: true}, el("b", {}, "This directory does not exist now."), this.toHistory);
+    this.absence = el("p", {class: "absence", hidden: true}, el("b"), this.toHistory);
     this.undoButton = el("button", {class: "quiet-button", id: "undo-dir", "aria-label": "Put back", title: "Restore this directory to the state shown", onclick: onUndo}, icon("back"), el("span", {class: "wide"}, "Put back…"));
     this.historyButton = el("button", {class: "quiet-button", id: "history-button", title: "Who has changed what below this path?", onclick: onHistory}, icon("clock"), "History");
-    this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout"}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));
-    this.who = el("span", {id: "who"});
+    this.signOut = el("form", {method: "post", action: urlOf("/_/signout"), class: "signout", hidden: !boot.signedIn, onsubmit: onSignOut}, el("button", {class: "quiet-button", "aria-label": "Sign out", title: "Sign out"}, el("span", {class: "narrow"}, icon("leave")), el("span", {class: "wide"}, "Sign out")));
+    this.who = el("span", {id: "who", hidden: !boot.who, title: "Signed in as " + boot.who + ": " + boot.rights},
+      icon("person"), el("span", {class: "offscreen"}, "Signed in as "), el("b", {}, boot.who));
     this.addr = el("span", {id: "node"});
     this.id = el("span", {class: "id"});
     this.name(boot);
@@ -59,14 +64,21 @@ export class Layout {
     if (digits !== this.digits) document.documentElement.style.setProperty("--digits", this.digits = digits);
   }
 
-  // allow shows who the reader is, and what it may do. The boot data has both.
-  allow() {
-    const {signedIn, who, rights} = this.boot;
-    this.signOut.hidden = !signedIn;
-    this.who.hidden = !who;
-    this.who.title = "Signed in as " + who + ": " + rights;
-    this.who.replaceChildren(icon("person"), el("span", {class: "offscreen"}, "Signed in as "), el("b", {}, who));
-    this.draw();
+  // blank removes all data from the document, and says why. Timers and answers still arrive until the next page has loaded. They find
+  // their status lines, and what they write is removed before it is shown.
+  blank(why) {
+    const lines = document.querySelectorAll("#writes, #note, #announced"), reason = el("p", {class: "why", role: "status"}, why);
+    const clear = () => {
+      for (const line of lines) line.replaceChildren();
+      document.body.replaceChildren(reason, ...lines);
+      observer.takeRecords();
+    };
+    const observer = new MutationObserver(clear);
+    observer.observe(document.body, {childList: true, subtree: true});
+    document.getElementById("boot")?.remove();
+    document.title = "doozer";
+    document.body.className = "blank";
+    clear();
   }
 
   draw() {
@@ -79,15 +91,14 @@ export class Layout {
     this.historyButton.setAttribute("aria-expanded", String(view.history !== null));
     this.undoButton.hidden = view.rev === null || !this.mayUndo(view.root);
     document.body.classList.toggle("with-file", isTree && view.file !== null);
-    document.body.classList.toggle("past", view.rev !== null);
+    document.body.classList.toggle("past", showsPast(view));
     if (this.newButton) this.newButton.hidden = !placeToWrite(boot, view.root);
     const isOrdinary = view.rev === null && !isKey(view.root) && !/^\/(ctl(\/.*)?)?$/.test(view.root);
     this.compareButton.hidden = !isOrdinary;
     this.copyButton.hidden = !isOrdinary || !boot.edit || !boot.mayWrite; // the copy may go to another directory
     this.dirTools.hidden = !isOrdinary || !boot.edit || !mayWrite(boot, view.root);
-    this.download.hidden = isKey(view.root) || /^\/ctl(\/|$)/.test(view.root);
+    this.download.hidden = isKey(view.root) || isInCtl(view.root);
     this.download.href = urlOf("/_/files/") + "?" + new URLSearchParams({path: view.root, export: 1, ...view.rev !== null && {rev: view.rev}});
-    this.toHistory.hidden = view.history !== null;
     const parts = [this.crumb("/", "/")];
     let path = "";
     for (const name of namesBelow("/", view.root)) {
@@ -97,13 +108,15 @@ export class Layout {
     renew(this.crumbs, ...parts);
   }
 
-  // showAbsence says whether the open directory has no files, and so does not exist.
-  showAbsence(isAbsent) {
+  // showAbsence says whether the open directory has no files. Then it does not exist, unless the server has sent a denial.
+  showAbsence(isAbsent, denial) {
     this.absence.hidden = !isAbsent;
+    renew(this.absence.firstChild, denial ? capitalized(denial) + "." : "This directory does not exist now.");
+    this.toHistory.hidden = Boolean(denial) || this.view.history !== null;
     document.body.classList.toggle("absent", isAbsent);
   }
 
-  mayUndo(path) { return Boolean(this.boot.edit && mayWrite(this.boot, path)) && !/^\/ctl(\/|$)/.test(path); }
+  mayUndo(path) { return Boolean(this.boot.edit && mayWrite(this.boot, path)) && !isInCtl(path); }
 
   crumb(path, text) {
     const {view, go} = this;

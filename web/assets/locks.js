@@ -1,7 +1,7 @@
 // The page of locks, masters, registered services and failing renders.
 import {el, renew, inPage} from "./dom.js";
 import {number, count, moment, age} from "./text.js";
-import {ask} from "./server.js";
+import {Poll} from "./server.js";
 import {hrefOf, parentOf, nameOf} from "./paths.js";
 import {titled, labelOf} from "./keys.js";
 import {oneLine} from "./tree.js";
@@ -9,7 +9,6 @@ import {table} from "./cluster.js";
 import {sessionPath, sessionName, mayEnd, endSession} from "./edit.js";
 import {isRender, hostOf, failureOf, groupBy, largestFirst} from "./reports.js";
 
-const every = 1000; // milliseconds between two requests
 const named = 3; // waiters, or hosts with the same failure
 
 const kinds = [
@@ -23,7 +22,7 @@ const isVacant = (row) => !row.holder && row.failing.some((r) => r.vacant);
 const failureKey = (r) => JSON.stringify([r.user, r.step, r.status]);
 const failuresFirst = (list, isFailing) => [...list].sort((a, b) => isFailing(b) - isFailing(a));
 
-// withReports adds to each holding the failing checks of its path. A path that nobody holds gets a row without a holder.
+// withReports adds to each holding the reports about its path. A path that nobody holds gets a row without a holder.
 export function withReports(holdings, reports) {
   const rows = new Map(holdings.map((h) => [h.file.n, {...h, failing: []}]));
   for (const report of reports.filter((r) => !isRender(r))) {
@@ -53,6 +52,8 @@ const ageOf = (since) => since ? el("span", {title: "Since " + moment(new Date(s
 const firstSince = (reports) => reports.map((r) => r.since).sort()[0];
 const processOf = (r) => hostOf(r) + (r.pid ? ", pid " + r.pid : "");
 
+const instanceOf = (r) => r.command === "hold" ? nameOf(r.path) + " on " : "";
+
 function hostsOf(reports) {
   // A team does not see the names of the hosts of others, so their reports are counted.
   const label = (same) => same[0].host || same.length === 1 ? hostOf(same[0]) : number(same.length) + " clients of " + (same[0].user ?? "admin");
@@ -62,10 +63,12 @@ function hostsOf(reports) {
 
 // expandable shows the summary of equal failures, and each of them after a click.
 const expandable = (reports, summary) => el("details", {}, el("summary", {}, summary), el("ul", {}, ...reports.map((r) =>
-  el("li", {"data-key": r.id}, (r.command === "hold" ? nameOf(r.path) + " on " : "") + processOf(r) + ", since " + moment(new Date(r.since))))));
+  el("li", {"data-key": r.id}, instanceOf(r) + processOf(r) + ", since " + moment(new Date(r.since))))));
 
-const failures = ({failing}) => failing.length === 0 ? "none" : el("div", {}, ...groupBy(failing, failureKey).map((same) => {
-  const text = el("span", {class: "late"}, hostsOf(same) + ": " + failureOf(same[0]) + ", since " + moment(new Date(firstSince(same))));
+// failures lists the reports of a row. With isOfMany, the row has no column for the names of their instances.
+const failures = ({failing, isOfMany}) => failing.length === 0 ? "none" : el("div", {}, ...groupBy(failing, failureKey).map((same) => {
+  const instance = isOfMany && same.length === 1 ? instanceOf(same[0]) : "";
+  const text = el("span", {class: "late"}, instance + hostsOf(same) + ": " + failureOf(same[0]) + ", since " + moment(new Date(firstSince(same))));
   return el("div", {"data-key": failureKey(same[0])}, same.length > 1 ? expandable(same, text) : text);
 }));
 
@@ -79,7 +82,7 @@ function vacancies(rows, hasUsers) {
     ["Path", ([r]) => el("a", {href: hrefOf(r.vacant)}, ...titled(r.vacant)), "addr path-cell"],
     ["State", (same) => el("b", {}, state(same)), "holder"],
     hasUsers && ["User", ([r]) => r.user || "–", "user"],
-    ["Failures", (failing) => failures({failing}), "holder"],
+    ["Failures", (failing) => failures({failing, isOfMany: true}), "holder"],
   ].filter(Boolean), groups, ([r]) => r.vacant));
 }
 
@@ -97,31 +100,14 @@ function renders(reports, hasUsers) {
 export class LocksPage {
   constructor(element, boot, stream, onOpen) {
     Object.assign(this, {element, boot, stream, onOpen});
-  }
-
-  start() {
-    if (this.running) return;
-    this.running = true;
-    this.look();
-  }
-
-  stop() {
-    this.running = false;
-    clearTimeout(this.timer);
-  }
-
-  async look() {
-    const held = document.hidden ? null : await ask("/_/held", {}).catch(() => undefined);
-    clearTimeout(this.timer);
-    if (this.running) this.timer = setTimeout(() => this.look(), every);
-    this.element.classList.toggle("stale", held === undefined);
-    this.held = held ?? this.held;
-    if (held) this.draw();
+    this.poll = new Poll("/_/held", () => this.draw());
   }
 
   draw() {
-    if (!this.held || !this.running) return;
-    const {all, more} = this.held, {reports} = this.stream, rows = withReports(all, reports.all);
+    const {answer, state, isRunning} = this.poll;
+    if (!answer || !isRunning) return;
+    this.element.classList.toggle("stale", state !== "live");
+    const {all, more} = answer, {reports} = this.stream, rows = withReports(all, reports.all);
     const hasUsers = all.some((h) => h.holder.user) || reports.all.some((r) => r.user);
     const ofKind = (kind) => rows.filter((h) => h.kind === kind && !isVacant(h)), vacant = rows.filter(isVacant);
     const sections = failuresFirst(kinds, ([kind]) => ofKind(kind).some(fails)).map(([kind, title, command]) => {

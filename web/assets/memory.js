@@ -17,3 +17,24 @@ export const memory = {
     }
   },
 };
+
+// draftsOverReload takes the drafts of one reader to the next page in this tab, which removes them whoever its reader is.
+export const draftsOverReload = {
+  put(identity, drafts) {
+    try {
+      if (drafts.length > 0) sessionStorage.setItem("drafts", JSON.stringify({identity, drafts}));
+      else sessionStorage.removeItem("drafts");
+    } catch {
+      // not saved
+    }
+  },
+  take(identity) {
+    try {
+      const kept = JSON.parse(sessionStorage.getItem("drafts"));
+      sessionStorage.removeItem("drafts");
+      return kept?.identity === identity ? kept.drafts : [];
+    } catch {
+      return [];
+    }
+  },
+};

@@ -181,7 +181,8 @@ export class Model {
       if (!this.frozen) query.live = 1;
       const list = await ask("/_/list", query).catch((e) => {
         if (e.status !== 403) throw e;
-        return {rev, dir: dir.path, count: 0, first: 0, rows: []}; // the reader has lost the right
+        dir.denial = e.message; // Back can lead to a directory that the reader may no longer read
+        return {rev, dir: dir.path, count: 0, first: 0, rows: []};
       });
       if (list.rev !== rev) dir.valid = false; // the rev has left history meanwhile: start again
       dir.loading = false;

@@ -29,6 +29,8 @@ export const nameOf = (path) => path.slice(nameAt(path));
 export const join = (dir, name) => stemOf(dir) + name;
 export const isBelow = (path, dir) => path.startsWith(stemOf(dir)) && !(dir.endsWith("*") && (path === dir || path === stemOf(dir)));
 
+export const isInCtl = (path) => /^\/ctl(\/|$)/.test(path);
+
 // namesBelow returns the names that lead from a directory to a path below it.
 export function namesBelow(dir, path) {
   const names = [];

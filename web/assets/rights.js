@@ -1,6 +1,13 @@
-// What the reader may write, according to the server: see reader in web/reader.go.
+// Who the reader is, and what it may write, according to the server: see reader in web/reader.go.
+import {isInCtl} from "./paths.js";
 
-const isInCtl = (path) => /^\/ctl(\/|$)/.test(path);
+// readerIn returns the fields of the boot data, or of a hello, that describe the reader.
+export const readerIn = ({who, isUser, rights, mayWrite, writes, signedIn}) => ({who, isUser, rights, mayWrite, writes, signedIn});
+
+export const identityOf = ({who, isUser}) => JSON.stringify([who, isUser]);
+
+// accessOf returns a text that differs between two readers if one may see or do more than the other.
+export const accessOf = (reader) => JSON.stringify(readerIn(reader));
 
 const includes = (root, path) => root.endsWith("*") ? path.startsWith(root.slice(0, -1)) : root === "/" || path === root || path.startsWith(root + "/");
 

@@ -1,6 +1,6 @@
 import test from "node:test";
 import assert from "node:assert/strict";
-import {rendersOf, matches} from "./assets/reports.js";
+import {rendersOf, matches, mayHaveCaused} from "./assets/reports.js";
 import {withReports, groupsOf} from "./assets/locks.js";
 
 test("a file or a directory shows the renders that read it", () => {
@@ -20,4 +20,12 @@ test("failing services come first, and failing candidates stand beside their mas
   assert.deepEqual(rows.filter((r) => r.kind === "master").map((r) => [r.file.n, r.failing.length]), [["/db/main", 1], ["/vacant", 1]]);
   assert.deepEqual(groupsOf(rows.filter((r) => r.kind === "service")).map((g) => [g.up, ...g.rows.map((r) => r.file.n)]),
     [[2, "/web/c", "/web/a", "/web/b"], [1, "/api/a"]]);
+});
+
+test("only a change before a failure may have caused it", () => {
+  const since = "2026-03-01T02:00:00Z", at = (seconds) => new Date(Date.parse(since) + 1000 * seconds).toISOString();
+  for (const [path, time, want] of [
+    ["/a", at(-3600), true], ["/a", undefined, true], ["/a", at(0.9), true], ["/a", at(5), false],
+    ["/*", at(-5), true], ["/*", at(-3600), false], ["/*", undefined, false], ["/*", at(5), false],
+  ]) assert.equal(mayHaveCaused({path: "/a", time}, {path, since}), want, path + " " + time);
 });

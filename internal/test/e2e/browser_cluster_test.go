@@ -66,6 +66,16 @@ func TestBrowserAMemberDies(t *testing.T) {
 	s.wait(`document.querySelector("#state.lost").textContent.startsWith("no quorum since") && document.body.matches(".stale")`)
 	s.wait(`document.querySelector("#banner").textContent.includes("may be out of date")`)
 	s.wait(fmt.Sprintf(`document.querySelector("#banner.urgent b").textContent === "Nothing can be written: no answer from %s."`, other.Addr))
+	s.must(s.page.Click(`.tab[data-page="locks"]`))
+	s.wait(`document.querySelector(".locks h2") && !document.querySelector(".locks.stale") && getComputedStyle(document.querySelector(".locks")).filter !== "none"`)
+	desktop := s.page
+	s.page = s.open(s.node.Web, browser.Options{Width: 360, Height: 740, Phone: true})
+	s.must(s.page.Go("/"))
+	s.says("#state", "no quorum")
+	assert.T(t, eval[bool](s, `(({scrollWidth, clientWidth}) => scrollWidth <= clientWidth)(document.querySelector("#state"))`))
+	s.wait(`document.querySelector(".said").textContent.startsWith("This page may be out of date")`)
+	s.page.Close()
+	s.page = desktop
 	s.must(s.page.Click(`#banner a`))
 	s.wait(`document.querySelector(".health.ill h2").textContent.startsWith("No quorum")`)
 	s.wait(fmt.Sprintf(`document.querySelector(".command code").textContent === "doozer -a 'doozer:?ca=%s' escape %s"`, s.node.Addr, s.node.ID))

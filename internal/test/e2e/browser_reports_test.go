@@ -94,8 +94,9 @@ func TestBrowserUndoesWhatNginxRefuses(t *testing.T) {
 	s.page = desktop
 	undo := func() {
 		t.Helper()
-		s.must(s.page.Click(`[data-key="undo-last"]`))
+		s.script(`const button = document.querySelector('[data-key="undo-last"]'); button.click(); button.click()`)
 		s.says("dialog .removed", "worker_procs")
+		assert.T(t, !strings.Contains(eval[string](s, `document.querySelector("#note").textContent`), "previous version"))
 		s.must(s.page.Click(`[data-key="confirm"]`))
 		s.says("#banner", "All is well")
 		s.wait(`!document.querySelector(".failing")`)

@@ -115,7 +115,7 @@ func TestBrowserNamesInURLs(t *testing.T) {
 	s.wait(`document.querySelectorAll(".found li").length === 2`)
 
 	// An invalid search does not stop the page.
-	s.must(s.page.Type("#search", "*("))
+	s.must(s.page.Type("#search", "*//"))
 	s.wait(`document.querySelector(".found-title").textContent.startsWith("Not a glob")`)
 	s.page.Errors() // status 400
 	s.set("/n/new~a+b", "x")
