@@ -29,7 +29,7 @@ func changeMembers(c *conn, r *request) error {
 func raiseLevel(c *conn, r *request) error {
 	t := r.tag
 	return c.submit(t, func() error {
-		return c.node.RaiseLevel(c.ctx, func(err error) {
+		return c.node.Upgrade(c.ctx, func(err error) {
 			if err != nil {
 				c.failWrite(t, err)
 			} else {

@@ -30,6 +30,7 @@ type Builder struct {
 	bound    map[string][]string // the files that are bound to a session, by its id
 	deleted  string              // path deleted at this rev; "" if nothing was deleted or Deleted was not called
 	past     *past               // see BeginPast; may be nil
+	receipts *receipts           // nil unless a Replay or a jump has decided them
 	keys     *keyBuilder         // nil below LevelKeys
 	err      error               // the first error
 }
@@ -223,6 +224,7 @@ func (b *Builder) Jump(rev int64) error {
 	}
 	tree := v.snapshot.jumped(rev)
 	b.rev, b.root, b.size, b.set.Rev = rev, tree.root, tree.size, rev
+	b.receipts = &receipts{since: rev}
 	if tree.Len() > 1 {
 		b.sets = tree.Len()
 	}

@@ -24,6 +24,8 @@ var (
 	ErrSessionInUse = errors.New("files are bound to the session")
 	// ErrRevoked means that the [Permit] of the mutation does not hold any more.
 	ErrRevoked = errors.New("permission denied")
+	// ErrFenced means that a copy is void, because its fence has moved. Unlike all other failures, it makes no rev.
+	ErrFenced = errors.New("the fence has moved")
 	// ErrBadTransaction means that a transaction cannot be proposed. The error that wraps it says why.
 	ErrBadTransaction = errors.New("bad transaction")
 

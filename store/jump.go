@@ -55,6 +55,9 @@ func (s *Store) Jump(last [][]byte) {
 	}
 	judged, end := make([][]*version, len(last)), before
 	for i, m := range last {
+		if (&fenceCheck{tree: end}).isVoid(m, end.rev) {
+			continue
+		}
 		judged[i], _ = end.nextAll(turn{}, m)
 		end = &judged[i][len(judged[i])-1].snapshot
 	}
@@ -63,9 +66,12 @@ func (s *Store) Jump(last [][]byte) {
 	if before.keys != nil {
 		v.snapshot.keys = keys
 	}
+	*s.receipts = receipts{since: rev}
 	s.begin(v, nil, jumped)
 	for i, m := range last {
-		s.addAll(s.signed(s.Snapshot().repeat(turn{changed: s.changed}, judged[i], keys), m))
+		if judged[i] != nil {
+			s.addAll(s.signed(s.Snapshot().repeat(turn{changed: s.changed}, judged[i], keys), m))
+		}
 	}
 }
 

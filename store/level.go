@@ -30,3 +30,42 @@ func (s *Snapshot) HasLevel3() bool {
 	e := s.find(LevelPath)
 	return e != nil && !e.isDir() && string(e.body.bytes()) == levelBody
 }
+
+// LevelTickets is level 4: envelopes with tickets.
+const LevelTickets = 4
+
+// Level4Path is the file that records level 4. [LevelPath] stays as it is, because clients of 1.16.0 compare its body.
+const Level4Path = "/ctl/level4"
+
+const level4Body = "4: members need doozerd 1.17.0 or later\n"
+
+// RaiseToLevel4 returns the mutation that raises a tree from level 3 to level 4. Applying it again does no harm.
+func RaiseToLevel4() Mutation {
+	return Mutation{Op: Set, Path: Level4Path, Guard: Clobber, Body: []byte(level4Body)}
+}
+
+// RecordsLevel4 reports whether a file is the one that [RaiseToLevel4] writes.
+func RecordsLevel4(path string, body []byte) bool {
+	return path == Level4Path && string(body) == level4Body
+}
+
+// HasLevel4 reports whether the tree is at [LevelTickets].
+func (s *Snapshot) HasLevel4() bool {
+	body, _, _ := s.Get(Level4Path)
+	return RecordsLevel4(Level4Path, body)
+}
+
+// Level returns the level that the tree records: [LevelTickets], [LevelKeys], or 0 for a lower one.
+func (s *Snapshot) Level() int {
+	switch {
+	case !s.HasLevel3():
+		return 0
+	case s.HasLevel4():
+		return LevelTickets
+	}
+	return LevelKeys
+}
+
+// NeedsTickets reports whether an encoded mutation has an envelope of [LevelTickets]. A store applies it at any level,
+// so it must never reach a process of an earlier release.
+func NeedsTickets(mutation []byte) bool { return len(mutation) > 0 && mutation[0] == ticketVersion }

@@ -23,6 +23,7 @@ type Replay struct {
 	recent               []Undo  // the oldest first
 	recentBytes          int
 	paths                *pathLog // of the changes outside /ctl up to older.Since
+	receipts             receipts
 
 	keyChanges []keyspace.Change // of the present transaction
 	indexed    int               // changes since the indexes of keys were derived
@@ -39,6 +40,7 @@ func (b *Builder) Replay(log UndoLog, maxChanges, maxBytes int) (*Replay, error)
 	}
 	r := &Replay{tree: v.snapshot, older: log, maxChanges: maxChanges, maxBytes: maxBytes}
 	r.paths = &pathLog{since: log.Since}
+	r.receipts = receiptsOf(log)
 	r.tree.keys = b.keys.forStore()
 	r.nextRun()
 	return r, nil
@@ -49,6 +51,7 @@ func (s *Store) Replay(maxChanges, maxBytes int) *Replay {
 	tree := s.Snapshot()
 	r := &Replay{tree: *tree, older: s.UndoLog(tree.rev, maxChanges, maxBytes), maxChanges: maxChanges, maxBytes: maxBytes}
 	r.paths = s.history().paths.Load().upTo(r.older.Since, maxPathLogBytes)
+	r.receipts = s.receipts.upTo(tree.rev)
 	if k := tree.keys; k != nil {
 		r.tree.keys = &keyState{k.Counters, k.byKey, k.byLease, k.log.fork(k.Counters)}
 	}
@@ -75,6 +78,7 @@ func (r *Replay) Fork() *Replay {
 	fork.older.Changes = slices.Clone(r.older.Changes)
 	fork.recent = slices.Clone(r.recent)
 	fork.paths = r.paths.upTo(r.older.Since, maxPathLogBytes)
+	fork.receipts = r.receipts.upTo(tree.rev)
 	fork.keyChanges = slices.Clone(r.keyChanges)
 	if k := tree.keys; k != nil {
 		fork.tree.keys = &keyState{k.Counters, k.byKey, k.byLease, k.log.fork(k.Counters)}
@@ -111,6 +115,7 @@ func (r *Replay) apply(e *Event) error {
 	}
 	r.tree.rev = e.Rev
 	r.remember(e, d.old)
+	r.receipts.note(e)
 	switch k := r.tree.keys; {
 	case k != nil:
 		k.Note(e.Key)
@@ -316,7 +321,7 @@ func (r *Replay) Finish(rev int64, pulses []Event) (*Builder, error) {
 		return nil, err
 	}
 	r.reindex()
-	b := &Builder{rev: rev, root: r.tree.root, size: r.tree.size, files: r.tree.Len()}
+	b := &Builder{rev: rev, root: r.tree.root, size: r.tree.size, files: r.tree.Len(), receipts: new(r.receipts)}
 	if k := r.tree.keys; k != nil {
 		b.keys = &keyBuilder{state: k, isClosed: true, hasLog: true}
 	}

@@ -18,6 +18,7 @@ type Caller struct {
 	level       Level
 	user, proof string // as in Credential
 	wrong       string // likewise
+	client      uint64 // see WithID
 
 	last atomic.Pointer[Rights]
 }
@@ -36,8 +37,18 @@ func (a *Authority) Caller(addr string, credentials ...Credential) *Caller {
 
 // With returns the same client after it has shown a further credential.
 func (c *Caller) With(shown Credential) *Caller {
-	return c.authority.Caller(c.addr, Credential{level: c.level, user: c.user, proof: c.proof}, shown)
+	next := c.authority.Caller(c.addr, Credential{level: c.level, user: c.user, proof: c.proof}, shown)
+	next.client = c.client
+	return next
 }
+
+// WithID returns the same client after it has told its id. So it uses tickets, as soon as the node takes them.
+func (c *Caller) WithID(id uint64) *Caller {
+	return &Caller{authority: c.authority, addr: c.addr, level: c.level, user: c.user, proof: c.proof, wrong: c.wrong, client: id}
+}
+
+// HasID reports whether the client has told its id.
+func (c *Caller) HasID() bool { return c.client != 0 }
 
 // ClaimsUser reports whether c has shown a token or a certificate, whether or not its user exists at this node.
 func (c *Caller) ClaimsUser() bool { return c.user != "" }
@@ -55,8 +66,13 @@ func (c *Caller) Rights() *Rights {
 			user = nil
 		}
 	}
-	if last == nil || last.bySecret != level || last.user != user {
+	var client uint64
+	if c.client != 0 && c.authority.config.TakesTickets() {
+		client = c.client
+	}
+	if last == nil || last.bySecret != level || last.user != user || last.envelope.Author.Client != client {
 		last = c.newRights(level, user)
+		last.envelope.Author.Client = client
 		c.last.Store(last)
 	}
 	return last

@@ -63,7 +63,7 @@ type DifferenceWriter struct {
 // NewDifferenceWriter begins the difference of at most limit bytes that leads from the rev after to a tree.
 func NewDifferenceWriter(after int64, tree *store.Snapshot, digest uint64, limit int64) (d *DifferenceWriter, err error) {
 	d = &DifferenceWriter{limit: limit}
-	if d.w, err = NewWriterFor(&d.content, Record{}, true); err != nil {
+	if d.w, err = NewWriterFor(&d.content, Record{}, store.LevelKeys); err != nil {
 		return nil, err
 	}
 	for _, e := range tree.Pulses() {

@@ -40,7 +40,7 @@ func TestDigestCoversAllThatReplicasAgreeOn(t *testing.T) {
 // A disk that lacks a fetched change must not count for the epoch that follows it.
 func TestEpochCountsOnlyIfAllBeforeItIsIntact(t *testing.T) {
 	var file bytes.Buffer
-	w, err := NewWriterFor(&file, Record{Cluster: "FIRST"}, true)
+	w, err := NewWriterFor(&file, Record{Cluster: "FIRST"}, store.LevelKeys)
 	assert.Equal(t, nil, errors.Join(err,
 		w.Write(Record{Kind: StateEnd, Rev: 1}),
 		w.Write(Record{Kind: Set, Rev: 2, Path: "/missed", Body: []byte("precious")}),

@@ -175,7 +175,7 @@ func TestOtherFiles(t *testing.T) {
 	for content, want := range map[string]error{
 		"":                      nil,
 		"{\"doozer\":\"copy\"}": ErrFormat,
-		"doozer journal 4\n...": ErrVersion,
+		"doozer journal 5\n...": ErrVersion,
 		"#!/bin/sh\necho hello": ErrFormat,
 		"doozer journal 1\r\n.": errLineEnds,
 	} {

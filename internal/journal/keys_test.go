@@ -54,7 +54,7 @@ func stateOfKeys(tree *store.Snapshot) []any {
 // segmentOfKeys returns a segment with the state of s and the changes that work makes.
 func segmentOfKeys(t *testing.T, s *store.Store, work func()) []byte {
 	var file bytes.Buffer
-	w, _ := NewWriterFor(&file, Record{}, true)
+	w, _ := NewWriterFor(&file, Record{}, store.LevelKeys)
 	write := func(r Record) { assert.Equal(t, nil, w.Write(r)) }
 	watcher, tree := s.Watch(store.MustParseGlob("/**"), 1, func(events []store.Event, _ error) {
 		for i := range events {

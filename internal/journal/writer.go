@@ -11,17 +11,30 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// One of these lines begins every file. Its number is the version of the format. Version 2 is for data of level 3: an
-// earlier release would skip the attributes of keys, and keys with a lease would never expire. Version 3 is for a segment
-// with several epochs: an earlier release would take all of it for the first one. The first checksum continues that of
-// firstLine in all versions, so one byte changes the version of a file.
+// A line like this one begins every file. Its number is the version of the format:
+//
+//   - 2 is for data of level 3. An earlier release would skip the attributes of keys, and keys with a lease would never expire.
+//   - 3 is for a segment with several epochs. An earlier release would take all of it for the first one.
+//   - 4 is for data of level 4. An earlier release would run a cluster that no later one could join host by host.
+//
+// The first checksum continues that of firstLine in all versions, so one byte changes the version of a file.
 const (
-	firstLine  = "doozer journal 1\n"
-	firstLine2 = "doozer journal 2\n"
+	firstLine = "doozer journal 1\n"
 
 	versionAt   = len(firstLine) - 2
-	lastVersion = 3
+	lastVersion = 4
 )
+
+// versionFor returns the version of a file with the snapshot of a cluster at a level.
+func versionFor(level int) int {
+	switch {
+	case level >= store.LevelTickets:
+		return 4
+	case level >= store.LevelKeys:
+		return 2
+	}
+	return 1
+}
 
 // SetVersion changes the version of a file whose first line is written.
 func SetVersion(file io.WriterAt, version int) error {
@@ -49,16 +62,14 @@ type Writer struct {
 }
 
 // NewWriter begins a file of version 1 with its header.
-func NewWriter(w io.Writer, header Record) (*Writer, error) { return NewWriterFor(w, header, false) }
+func NewWriter(w io.Writer, header Record) (*Writer, error) { return NewWriterFor(w, header, 0) }
 
 // NewWriterFor begins a file of the version that the level of its data needs.
-func NewWriterFor(w io.Writer, header Record, hasLevel3 bool) (*Writer, error) {
-	line := firstLine
-	if hasLevel3 {
-		line = firstLine2
-	}
+func NewWriterFor(w io.Writer, header Record, level int) (*Writer, error) {
+	line := []byte(firstLine)
+	line[versionAt] = byte('0' + versionFor(level))
 	j := &Writer{out: bufio.NewWriterSize(w, writeSize), sum: crc32.Checksum([]byte(firstLine), castagnoli()), size: int64(len(firstLine))}
-	if _, err := j.out.WriteString(line); err != nil {
+	if _, err := j.out.Write(line); err != nil {
 		return nil, err
 	}
 	header.Kind = Header
@@ -96,7 +107,7 @@ func (w *Writer) Size() int64 { return w.size }
 
 // WriteBackup writes the files of a tree as a backup.
 func WriteBackup(to io.Writer, header Record, tree *store.Snapshot) error {
-	w, err := NewWriterFor(to, header, tree.HasLevel3())
+	w, err := NewWriterFor(to, header, tree.Level())
 	if err != nil {
 		return err
 	}

@@ -109,7 +109,7 @@ func (c *collector) transaction(first int64, at time.Time, changes []Change) err
 	// Where a client writes some files again and again, the limits of its commands depend on where a replay begins.
 	// The list has decided that one begins here.
 	if first == c.First {
-		delete(c.open, authorOf(counted[0]))
+		delete(c.open, writerOf(authorOf(counted[0])))
 		if c.last != nil {
 			c.last.onlyDeletes = false
 		}

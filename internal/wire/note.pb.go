@@ -1048,9 +1048,12 @@ type PeerFile struct {
 	Session *string `protobuf:"bytes,4,opt,name=session" json:"session,omitempty"`
 	Changed *uint64 `protobuf:"varint,5,opt,name=changed" json:"changed,omitempty"` // when the file was set, in milliseconds since 1970; absent if the sender does not know it
 	// Of a change in an undo log: its author.
-	User          *string `protobuf:"bytes,6,opt,name=user" json:"user,omitempty"`
-	Addr          *string `protobuf:"bytes,7,opt,name=addr" json:"addr,omitempty"`
-	Key           []byte  `protobuf:"bytes,8,opt,name=key" json:"key,omitempty"` // at level 3: the attributes of a key, see package keyspace
+	User *string `protobuf:"bytes,6,opt,name=user" json:"user,omitempty"`
+	Addr *string `protobuf:"bytes,7,opt,name=addr" json:"addr,omitempty"`
+	Key  []byte  `protobuf:"bytes,8,opt,name=key" json:"key,omitempty"` // at level 3: the attributes of a key, see package keyspace
+	// Of a change in an undo log: the id of its author, and Seq of store.Event.
+	Client        *uint64 `protobuf:"fixed64,9,opt,name=client" json:"client,omitempty"`
+	Seq           *int32  `protobuf:"zigzag32,10,opt,name=seq" json:"seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1139,6 +1142,20 @@ func (x *PeerFile) GetKey() []byte {
 		return x.Key
 	}
 	return nil
+}
+
+func (x *PeerFile) GetClient() uint64 {
+	if x != nil && x.Client != nil {
+		return *x.Client
+	}
+	return 0
+}
+
+func (x *PeerFile) GetSeq() int32 {
+	if x != nil && x.Seq != nil {
+		return *x.Seq
+	}
+	return 0
 }
 
 // PeerAssemble is what processes say to each other before there is a cluster.
@@ -1855,7 +1872,7 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x06before\x18\x04 \x01(\v2\x15.doozer.peer.PeerFileR\x06before\"5\n" +
 	"\aPeerEra\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x16\n" +
-	"\x06voters\x18\x02 \x03(\tR\x06voters\"\xb2\x01\n" +
+	"\x06voters\x18\x02 \x03(\tR\x06voters\"\xdc\x01\n" +
 	"\bPeerFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x04R\x03rev\x12\x12\n" +
@@ -1864,7 +1881,10 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\achanged\x18\x05 \x01(\x04R\achanged\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x12\n" +
 	"\x04addr\x18\a \x01(\tR\x04addr\x12\x10\n" +
-	"\x03key\x18\b \x01(\fR\x03key\"\xeb\x03\n" +
+	"\x03key\x18\b \x01(\fR\x03key\x12\x16\n" +
+	"\x06client\x18\t \x01(\x06R\x06client\x12\x10\n" +
+	"\x03seq\x18\n" +
+	" \x01(\x11R\x03seq\"\xeb\x03\n" +
 	"\fPeerAssemble\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.doozer.peer.PeerAssemble.KindR\x04kind\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/test/readfault"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
+	"github.com/ha/doozerd/store"
 )
 
 // A journal whose header could not be read passed for one of this cluster, although its revs mean nothing here.
@@ -28,7 +29,7 @@ func TestReadErrorDoesNotHideTheClusterOfAJournal(t *testing.T) {
 	dir := t.TempDir()
 	file, err := os.Create(filepath.Join(dir, "journal"))
 	assert.Equal(t, nil, err)
-	w, err := journal.NewWriterFor(file, journal.Record{Cluster: "OTHER", Name: "local"}, true)
+	w, err := journal.NewWriterFor(file, journal.Record{Cluster: "OTHER", Name: "local"}, store.LevelKeys)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, errors.Join(w.Write(journal.Record{Kind: journal.StateEnd, Rev: 1}), w.Flush(), file.Close()))
 

@@ -187,7 +187,7 @@ func TestOnlyOneProcessWrites(t *testing.T) {
 // Nothing happens to a file that is no journal.
 func TestFilesThatAreNoJournal(t *testing.T) {
 	c := startCluster(t, 1000)
-	for content, want := range map[string]error{"precious": journal.ErrFormat, "doozer journal 4\n": journal.ErrVersion} {
+	for content, want := range map[string]error{"precious": journal.ErrFormat, "doozer journal 5\n": journal.ErrVersion} {
 		file := journalIn(t)
 		assert.Equal(t, nil, os.WriteFile(file, []byte(content), 0o600))
 		assert.T(t, errors.Is(<-c.record(file, nil).ended, want), content)

@@ -8,6 +8,7 @@
 //	DetectDeadPeer           end a connection when the machine at the other end is gone
 //	Past, Abort              end reads and writes, or the connection, without waiting
 //	ResetOnClose             keep the system from sending after the connection was closed
+//	Acknowledged             find out whether sent data makes progress
 //	HasEnded                 find out without reading that a connection was closed
 //	ClosedByServer           recognize the errors of a connection that the server has closed
 //
@@ -86,4 +87,13 @@ func ResetOnClose(conn net.Conn, on bool) {
 func IsStalled(conn net.Conn, d time.Duration) bool {
 	tcp := TCP(conn)
 	return tcp != nil && isStalled(tcp, d)
+}
+
+// Acknowledged returns how many bytes the system at the other end has received. Only Linux tells: elsewhere, and for
+// other connections than TCP, the result is 0.
+func Acknowledged(conn net.Conn) uint64 {
+	if tcp := TCP(conn); tcp != nil {
+		return acknowledged(tcp)
+	}
+	return 0
 }

@@ -26,14 +26,23 @@ func limitUnacknowledged(tcp *net.TCPConn, d time.Duration) {
 // minRetransmits is how many timeouts of TCP in a row make a stall. One is usual on a link that loses packets.
 const minRetransmits = 2
 
-func isStalled(tcp *net.TCPConn, d time.Duration) (stalled bool) {
+func isStalled(tcp *net.TCPConn, d time.Duration) bool {
+	info := infoOf(tcp)
+	return info.Retransmits >= minRetransmits && int64(info.Last_ack_recv) >= d.Milliseconds()
+}
+
+func acknowledged(tcp *net.TCPConn) uint64 { return infoOf(tcp).Bytes_acked }
+
+// infoOf returns the zero value for a connection that is closed.
+func infoOf(tcp *net.TCPConn) (info unix.TCPInfo) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
-		return false
+		return info
 	}
 	_ = raw.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		stalled = err == nil && info.Retransmits >= minRetransmits && int64(info.Last_ack_recv) >= d.Milliseconds()
+		if got, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = *got
+		}
 	})
-	return stalled
+	return info
 }

@@ -12,3 +12,5 @@ import (
 func limitUnacknowledged(*net.TCPConn, time.Duration) {}
 
 func isStalled(*net.TCPConn, time.Duration) bool { return false }
+
+func acknowledged(*net.TCPConn) uint64 { return 0 }

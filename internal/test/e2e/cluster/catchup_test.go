@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/test/e2e"
 	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/store"
 )
 
 // durableWords are for three durable hosts whose history is short.
@@ -106,7 +107,7 @@ func rewriteJournal(t *testing.T, file string, change func(*journal.Record)) {
 	r, err := journal.NewReader(bytes.NewReader(content))
 	assert.Equal(t, nil, err)
 	var changed bytes.Buffer
-	w, err := journal.NewWriterFor(&changed, r.Header(), true)
+	w, err := journal.NewWriterFor(&changed, r.Header(), store.LevelKeys)
 	for err == nil {
 		var record journal.Record
 		if record, err = r.Next(); err == nil {
