@@ -7,3 +7,10 @@ func (c *Client) SetClock(now func() time.Duration) { c.now = now }
 
 // ServerAddr returns the address of the current connection.
 func (c *Client) ServerAddr() string { return c.current.Load().endpoint.addr }
+
+// ForgetDelays makes the client as impatient as one whose handshake was fast.
+func (c *Client) ForgetDelays() {
+	c.looks.mu.Lock()
+	defer c.looks.mu.Unlock()
+	c.looks.interval, c.current.Load().hang.overdue.roundTrip = 0, 0
+}
