@@ -22,7 +22,7 @@ func (c *Client) ChangeMembers(ctx context.Context, add, remove string) (awaited
 }
 
 // RaiseLevel returns when the cluster is at the highest feature level that the server knows. The level cannot be lowered.
-// Since release 1.16.0, a voter raises it by itself.
+// A server refuses while a member runs a release that lacks that level.
 func (c *Client) RaiseLevel(ctx context.Context) error {
 	_, err := c.do(ctx, &wire.Request{Verb: wire.Request_SET.Enum(), Path: new(wire.LevelPath), Rev: new(Clobber)})
 	return err

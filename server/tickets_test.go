@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -17,6 +18,7 @@ import (
 // A ticketNode applies envelopes, and can be raised to level 4.
 type ticketNode struct {
 	*fakeNode
+	srv      *Server
 	isRaised atomic.Bool
 	outcome  backend.Outcome
 	asked    chan backend.Copy
@@ -40,6 +42,7 @@ func newTicketRig(t *testing.T, isRaised bool) (*ticketNode, *testClient) {
 	n := &ticketNode{asked: make(chan backend.Copy, 1)}
 	n.isRaised.Store(isRaised)
 	r := newRig(t, func(c *Config) { n.fakeNode, c.Node = c.Node.(*fakeNode), n })
+	n.srv = r.srv
 	n.set("/first", "")
 	c := r.dial()
 	offer := c.call(req(wire.Request_REV, withID))
@@ -95,6 +98,7 @@ func TestClientLearnsOfTheRaiseByItsNextWrite(t *testing.T) {
 	c.roundTrip(setOf("/a"), voidAt(2, "admin"))
 	assert.Equal(t, int64(3), c.call(setOf("/a", func(r *wire.Request) { r.Fence = ptr("admin") })).GetRev())
 	assert.Equal(t, []any{uint64(77), int32(store.NoTicket)}, []any{n.store.Last().Author.Client, n.store.Last().Seq})
+	assert.Equal(t, uint64(1), n.srv.Stats().Unticketed)
 }
 
 func TestOutcomeAnswers(t *testing.T) {
@@ -105,8 +109,8 @@ func TestOutcomeAnswers(t *testing.T) {
 		return r
 	}
 	for outcome, want := range map[backend.Outcome]*wire.Response{
-		{Rev: 5, IsCertain: true, Now: 9}:      {Flags: ptr[int32](wire.FlagSet), Rev: ptr[int64](5)},
-		{IsCertain: true, Now: 9}:              {Rev: ptr[int64](9)},
+		{Rev: 5, IsCertain: true, Now: 9}:      {Tag: ptr[int32](1), Flags: ptr[int32](wire.FlagSet), Rev: ptr[int64](5)},
+		{IsCertain: true, Now: 9}:              {Tag: ptr[int32](1), Rev: ptr[int64](9)},
 		{Now: 9, ReceiptsFor: time.Second}:     tooLate(9, 1000),
 		{Now: 9, ReceiptsFor: 1e4 * time.Hour}: tooLate(9, 1<<31-1),
 	} {
@@ -119,14 +123,16 @@ func TestOutcomeAnswers(t *testing.T) {
 }
 
 // Its client may have asked for the outcome at another node meanwhile.
-func TestNodeRepeatsNoCopyAfterARevoke(t *testing.T) {
+func TestNodeRepeatsNoCopyAfterARevoke(t *testing.T) { synctest.Test(t, revokeDuringACopy) }
+
+func revokeDuringACopy(t *testing.T) {
 	n := &ticketNode{}
 	n.isRaised.Store(true)
 	r := newRig(t, func(c *Config) { n.fakeNode, c.Node, c.RWSecret = c.Node.(*fakeNode), n, ticketSecret })
 	u := access.User{Stamp: "FIRST", Name: "app", Rules: []access.Rule{{Path: "/app", Read: true, Write: true}}}
 	token := u.NewToken()
 	n.set(access.UserPath("app"), string(u.Marshal()))
-	c := r.dial()
+	c := r.pipe()
 	c.call(req(wire.Request_ACCESS, withValue(token)))
 	assert.Equal(t, "app", c.call(req(wire.Request_REV, withID)).GetFence())
 
@@ -134,7 +140,8 @@ func TestNodeRepeatsNoCopyAfterARevoke(t *testing.T) {
 	n.hold = true
 	n.mu.Unlock()
 	c.send(setOf("/app/a", asCopy("app", 1, 1)))
-	eventually(t, "the copy is proposed", func() bool { return n.heldCount() == 1 })
+	synctest.Wait()
+	assert.Equal(t, 1, n.heldCount())
 	u.Stamp = "SECOND" // as after the loss of another right
 	n.set(access.UserPath("app"), string(u.Marshal()))
 	n.release()

@@ -91,3 +91,44 @@ func TestHistorySurvivesRecoveriesInARow(t *testing.T) {
 		}
 	}
 }
+
+// A client must learn the outcome of its write from a node that has only its journal.
+func TestJournalBringsTheReceiptsBack(t *testing.T) {
+	for _, isOfEarlierRelease := range []bool{false, true} {
+		s := store.New(100)
+		s.Apply(store.RaiseLevel().Append(nil))
+		write := func(seq int32) store.Event {
+			by := store.Envelope{Author: store.Author{Addr: "client:1", Client: 7}, Ticket: store.Ticket{Seq: seq, Since: 1}}
+			return s.Apply(store.Mutation{Op: store.Set, Path: "/a", Guard: store.Clobber}.Append(by.Append(nil)))
+		}
+		before := write(1)
+		var file bytes.Buffer
+		w, err := journal.NewWriterFor(&file, journal.Record{}, store.LevelKeys)
+		assert.Equal(t, nil, err)
+		for e := range s.Snapshot().Files(0) {
+			assert.Equal(t, nil, w.Write(journal.FileOf(&e)))
+		}
+		assert.Equal(t, nil, w.Write(journal.Record{Kind: journal.StateEnd, Rev: before.Rev, Body: journal.EncodeUndoLog(s.UndoLog(before.Rev, 100, 1<<20))}))
+		after := write(2)
+		change := journal.RecordOf(&after)
+		if isOfEarlierRelease {
+			change.Client, change.Seq = 0, 0
+		}
+		assert.Equal(t, []error{nil, nil}, []error{w.Write(change), w.Flush()})
+
+		loaded, err := journal.Load(&file, journal.Latest, journal.LoadConfig{MaxChanges: 100, MaxBytes: 1 << 20})
+		assert.Equal(t, nil, err)
+		b, err := loaded.Builder()
+		assert.Equal(t, nil, err)
+		next := store.New(100)
+		assert.Equal(t, nil, next.Install(b))
+		receipt := func(seq int32) int64 {
+			return next.Receipt(store.AdminName, 7, store.Ticket{Seq: seq, Since: 1}, after.Rev)
+		}
+		if isOfEarlierRelease {
+			assert.Equal(t, after.Rev, next.ReceiptsSince())
+		} else {
+			assert.Equal(t, []any{true, before.Rev, after.Rev}, []any{next.ReceiptsSince() <= 1, receipt(1), receipt(2)})
+		}
+	}
+}

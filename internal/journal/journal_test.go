@@ -86,6 +86,7 @@ func TestStateAtEachRev(t *testing.T) {
 
 func TestRecordKeepsAllFields(t *testing.T) {
 	r := Record{Kind: Set, Rev: 1 << 40, Path: "/p", Body: []byte{0, 255}, Session: "S", More: true, Time: time.UnixMilli(1234567890123), Cluster: "C", Name: "N", LogIndex: 1 << 50}
+	r.Client, r.Seq = 1<<63+1, store.NoTicket
 	got, err := decodeRecord(r.append(nil))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, r, got)

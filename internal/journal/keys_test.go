@@ -136,11 +136,11 @@ func TestKeysOfMixedSizesContinueAfterRecoveries(t *testing.T) {
 
 func TestBackupHasTheVersionOfItsLevel(t *testing.T) {
 	s := store.New(1)
-	for version, m := range []store.Mutation{{Op: store.Set, Path: "/etcd/kv/a"}, store.RaiseLevel()} {
+	for i, m := range []store.Mutation{{Op: store.Set, Path: "/etcd/kv/a"}, store.RaiseLevel(), store.RaiseToLevel4()} {
 		s.Apply(m.Append(nil))
 		var file bytes.Buffer
 		assert.Equal(t, nil, WriteBackup(&file, Record{}, s.Snapshot()))
-		assert.T(t, strings.HasPrefix(file.String(), fmt.Sprintln("doozer journal", version+1)))
+		assert.T(t, strings.HasPrefix(file.String(), fmt.Sprintln("doozer journal", []int{1, 2, 4}[i])))
 
 		file.Write(make([]byte, 512-file.Len()%512)) // as for etcdctl snapshot save
 		sum := sha256.Sum256(file.Bytes())

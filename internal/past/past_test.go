@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -74,11 +75,13 @@ func (h *host) write(addr string, changes ...string) {
 	}
 }
 
-// apply applies an encoded mutation of the client at an address.
+// apply applies an encoded mutation of the client at an address. Its id may follow after a #.
 func (h *host) apply(addr string, mutation []byte) {
 	var envelope *store.Envelope
 	if addr != "" {
-		envelope = &store.Envelope{Author: store.Author{User: "team", Addr: addr}}
+		addr, id, _ := strings.Cut(addr, "#")
+		client, _ := strconv.ParseUint(id, 10, 64)
+		envelope = &store.Envelope{Author: store.Author{User: "team", Addr: addr, Client: client}}
 	}
 	before := h.store.Snapshot().Rev()
 	watcher, _ := h.store.Watch(everything, before+1, func(events []store.Event, _ error) {
@@ -313,6 +316,12 @@ func TestLastCommand(t *testing.T) {
 		"nothing":          {func(*host) {}, "no-change"},
 		"another server":   {func(h *host) { many(h, first, "=1", 0, 9); h.pass(5 * time.Second); many(h, second, "=1", 9, 20) }, "uncertain"},
 		"stall":            {func(h *host) { many(h, first, "=1", 0, 9); h.pass(5 * time.Second); many(h, first, "=1", 9, 10) }, "uncertain"},
+		"another server with an id": {func(h *host) {
+			many(h, first+"#7", "=1", 0, 40)
+			h.pass(3 * time.Second)
+			many(h, elsewhere+"#7", "=1", 40, 60) // behind a balancer, even the host differs
+		}, "60"},
+		"two imports with ids": {func(h *host) { many(h, first+"#7", "=1", 0, 9); many(h, second+"#8", "=1", 9, 20) }, "11"},
 		"others in between": {func(h *host) {
 			many(h, first, "=1", 0, 5)
 			many(h, elsewhere, "=1", 50, 51)
