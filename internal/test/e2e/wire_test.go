@@ -128,7 +128,7 @@ func testFraming(t *testing.T) {
 }
 
 func testUnknownVerbs(t *testing.T) {
-	verbs := []int{1, 2, 3, 5, 6, 7, 9, 10, 14, 16, 20, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 99}
+	verbs := []int{1, 2, 3, 5, 6, 7, 9, 10, 14, 16, 20, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 99}
 	numbers := []int{1 << 20, 1<<31 - 1, -1, -99, -1 << 31}
 	for n := range 129 {
 		if !slices.Contains(verbs, n) {
