@@ -35,6 +35,8 @@ type opening struct {
 	rev   int64
 	done  func(int64, error)
 	since time.Duration
+
+	hasTicket bool // another node may tell the client that the session is open, so only its ttl may end it
 }
 
 // lifted is what this node knows of a limit that was lifted.
@@ -101,13 +103,13 @@ func (k *Keeper) requestLimit(ttl time.Duration, guard int64) {
 }
 
 // onceUnlimited returns done for the creation of a long session. It lets the client wait while there is a limit.
-func (k *Keeper) onceUnlimited(id string, done func(int64, error)) func(int64, error) {
+func (k *Keeper) onceUnlimited(by *store.Envelope, id string, done func(int64, error)) func(int64, error) {
 	return func(rev int64, err error) {
 		if err != nil || !k.IsLimited() {
 			done(rev, err)
 			return
 		}
-		k.limit.openings = append(k.limit.openings, opening{id, rev, done, k.now})
+		k.limit.openings = append(k.limit.openings, opening{id, rev, done, k.now, by != nil && by.Ticket.Seq > 0})
 		k.LiftLimit()
 	}
 }
@@ -121,7 +123,9 @@ func (k *Keeper) answerOpenings(limited bool) {
 		case !limited:
 			o.done(o.rev, nil)
 		case k.now-o.since >= renewPatience:
-			k.End(o.id, func(error) {})
+			if !o.hasTicket {
+				k.End(o.id, func(error) {})
+			}
 			o.done(0, errLimited)
 		default:
 			k.limit.openings = append(k.limit.openings, o)

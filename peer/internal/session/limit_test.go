@@ -64,6 +64,18 @@ func TestLongSessionLiftsLimit(t *testing.T) {
 	assert.Equal(t, nil, err)
 }
 
+// Another node may have told the client from its receipts that the session is open. So the client may hold a lock.
+func TestRefusedOpeningWithATicketKeepsItsSession(t *testing.T) {
+	c := limited(t)
+	c.behind = true
+	var refusal error
+	by := &store.Envelope{Author: store.Author{Client: 1}, Ticket: store.Ticket{Seq: 1, Since: c.store.Snapshot().Rev()}}
+	c.keepers["B"].OpenAs(by, "S", ctl.Session{TTL: long}, func(_ int64, err error) { refusal = err })
+	c.pass(renewPatience+2*retryInterval, "A", "B", "C")
+	assert.Equal(t, error(errLimited), refusal)
+	assert.T(t, c.has(store.SessionDir+"S"))
+}
+
 // A voter that answers no more does not block long sessions.
 func TestLiftedLimitEnds(t *testing.T) {
 	c := limited(t)
