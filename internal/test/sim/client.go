@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -24,6 +25,7 @@ type client struct {
 	w         *world
 	number    int
 	server    *node
+	tickets   *ticketHolder
 	done      int // operations
 	busy      bool
 	known     map[string]knownFile // as last read or written
@@ -43,11 +45,7 @@ func (c *client) next() {
 	if c.w.now > c.w.loadEnd && c.done > 0 {
 		return
 	}
-	if c.server == nil || c.server.dead || c.server == c.w.victim || c.server.history != c.w.check.current {
-		c.switchServer()
-	}
-	if !c.connected() {
-		c.server = nil
+	if !c.findServer() {
 		c.w.after(100*time.Millisecond, c.next)
 		return
 	}
@@ -69,6 +67,17 @@ func (c *client) next() {
 	default:
 		c.read(path)
 	}
+}
+
+// findServer leaves a server that is of no use any more. It reports whether c has one that can answer.
+func (c *client) findServer() bool {
+	if c.server == nil || c.server.dead || c.server == c.w.victim || c.server.history != c.w.check.current {
+		c.switchServer()
+	}
+	if !c.connected() {
+		c.server = nil
+	}
+	return c.server != nil
 }
 
 func (w *world) randomPath() string { return fmt.Sprint(keyDir, w.rand.IntN(w.plan.keys)) }
@@ -97,16 +106,23 @@ func (w *world) randomServer() *node {
 }
 
 func (c *client) write(kind store.Op, path string, guard int64) {
-	o := c.w.check.newOp(kind, path, guard)
+	o := op{kind: kind, path: path, guard: guard}
 	if guard > store.Missing {
 		o.guardFrom = c.known[path].cluster
 	}
-	m := store.Mutation{Op: kind, Path: path, Guard: guard}
+	c.sendCopy(new(clientWrite), o)
+}
+
+// sendCopy sends the next copy of a write. To all checkers but the oracle, each copy is an operation with its own mark.
+func (c *client) sendCopy(cw *clientWrite, o op) {
+	kind, path := o.kind, o.path
+	o.mark = c.w.check.newOp(kind, path, o.guard).mark
+	m := store.Mutation{Op: kind, Path: path, Guard: o.guard}
 	if kind == store.Set {
 		m.Body = c.w.writeBody(o.mark)
 	}
 	r := &record{client: c.number, op: o}
-	c.start(r, func(done func(answer)) { r.node.propose(m, done) }, func(a answer) {
+	success := func(a answer) {
 		c.w.check.checkAnswer(r, a.event)
 		switch {
 		case r.copies > 1 && !r.outcome.ok: // an earlier copy may have passed
@@ -120,7 +136,47 @@ func (c *client) write(kind store.Op, path string, guard int64) {
 		default:
 			c.remember(path, file{})
 		}
+	}
+	if cw.takesTicket(c.server) {
+		c.sendWithTicket(&request{record: r, success: success}, cw, m)
+		return
+	}
+	c.w.tickets.addWithoutTicket(cw, o.mark)
+	c.start(r, func(done func(answer)) { r.node.propose(m, done) }, success)
+}
+
+func (c *client) sendWithTicket(q *request, cw *clientWrite, m store.Mutation) {
+	c.busy, q.called, q.sent, q.copies = true, c.w.now, c.w.now, 1
+	q.node, q.history = c.server, c.server.history
+	heard := func(a answer) {
+		if refuses(a.err) {
+			c.w.check.noteRefused(q.op)
+		}
+	}
+	c.tickets.send(c.server, cw, q.op.mark, m, heard, func(n *node, a answer) {
+		if !refuses(a.err) {
+			c.w.check.addLatency(q.record)
+		}
+		if n != nil && n != c.server {
+			c.server, c.serverRev, q.toldBy = n, 0, n
+		}
+		if a.err != errVoid {
+			c.finish(q, a)
+			return
+		}
+		q.unknown = true // a forced recovery may adopt it
+		c.w.check.records = append(c.w.check.records, q.record)
+		c.w.after(0, func() { c.repeat(cw, q.op) })
 	})
+}
+
+// repeat sends the copy that follows a void one.
+func (c *client) repeat(cw *clientWrite, o op) {
+	if !c.findServer() {
+		c.w.after(100*time.Millisecond, func() { c.repeat(cw, o) })
+		return
+	}
+	c.sendCopy(cw, o)
 }
 
 // writeBody returns the mark, with padding if the write is a large one.
@@ -271,7 +327,7 @@ func (c *client) finish(q *request, a answer) {
 	}
 	switch {
 	case a.err == nil:
-		r.history = r.node.history // the node may have escaped meanwhile
+		r.history = cmp.Or(r.toldBy, r.node).history // the node may have escaped meanwhile
 		q.success(a)
 		c.w.check.ended++
 		c.w.check.records = append(c.w.check.records, r)

@@ -36,6 +36,7 @@ func planUnattended(p *plan, r *rand.Rand) {
 
 func planComeback(p *plan, r *rand.Rand) {
 	planUnattended(p, r)
+	p.mayRaise = true
 	p.loss, p.absences, p.killsSources = pick(r, 0, 0, 0.05), oneIn(r, 3), oneIn(r, 3)
 	if oneIn(r, 8) {
 		p.grow(r)

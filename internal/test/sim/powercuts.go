@@ -102,6 +102,7 @@ func (w *world) goOn(n *node, f *codec.Founding) {
 			h.start[e.Path] = modelFile{string(e.Body), e.Rev, e.Changed}
 			if mark := markOf(e.Body); strings.HasPrefix(e.Path, keyDir) && h.writes[mark] == 0 {
 				h.writes[mark] = e.Rev // from a vote of the last members
+				w.tickets.noteFound(mark, point{h, e.Rev})
 			}
 			if strings.HasPrefix(e.Path, "/ctl/") {
 				h.index(e, w.now) // there are members if n has founded the cluster alone
