@@ -37,5 +37,5 @@ func TestNoFrameReachesAnEarlierReleaseAfterTheRaise(t *testing.T) {
 	a.deliver(present, "after")
 	refusal := a.awaitFailure(ErrLevel)
 	assert.T(t, strings.Contains(Remedy(refusal), "1.17.0"), refusal)
-	assert.T(t, !slices.Contains(earlier.received(), "after"))
+	assert.T(t, !slices.ContainsFunc(earlier.received(), func(got string) bool { return strings.HasSuffix(got, " after") }))
 }
