@@ -45,7 +45,9 @@ func (c *checker) operations(h *history) (ops []porcupine.Operation) {
 	claimed := map[int64]bool{}
 	for _, r := range c.records {
 		if r.history == h && !r.unknown && (r.read || r.outcome.rev > h.firstRev) {
-			add(r, r.called, r.returned)
+			told := *r // after a failover, a client may learn the rev of a write that an escape has adopted
+			told.op.guard = h.comparableGuard(r.outcome.rev, r.op.guard)
+			add(&told, r.called, r.returned)
 			claimed[r.outcome.rev] = !r.read
 		}
 	}
