@@ -159,6 +159,15 @@ func TestDeletionJustBeforeTheWriteIsAChange(t *testing.T) {
 	}
 }
 
+// In a directory whose files come and go, a restore would otherwise never get beyond its deletions.
+func TestRestoreGoesOnIfAFileToDeleteHasVanished(t *testing.T) {
+	c := startCluster(t, peer.Config{}, false)
+	c.mustRun("put /d/a old", "backup DIR/backup", "put /d/a new", "put /d/job 1")
+	before := c.state()
+	status, said := c.run("-a " + c.serveWithHook(sync.OnceFunc(func() { c.mustRun("del /d/job -1") })) + " restore -delete DIR/backup /d")
+	assert.Equal(t, []any{0, "-/d/job /d/a=old"}, []any{status, c.changesSince(before)}, said)
+}
+
 func TestUndoOfALargeMoveKeepsEachFileAtOnePlace(t *testing.T) {
 	c := startCluster(t, peer.Config{}, false)
 	const count = 2 * client.MaxChanges

@@ -142,7 +142,7 @@ func TestLoosePlanPassesWithoutTransactions(t *testing.T) {
 		return nil, nil
 	}
 	p := filesOf(1, 2, 1)
-	p.isExact = true
+	p.isExact = isAny
 	_, err := w.write(t.Context(), 3, p.transactions(plan.Batch{}))
 	assert.Equal(t, []any{[]string{"/old/0", "/new/0", "/new/1"}, nil}, []any{written, err})
 }
