@@ -36,7 +36,7 @@ func TestPageContainsItsData(t *testing.T) {
 	b.Lists, b.Path = nil, ""
 	assert.Equal(t, boot{
 		ClusterID: "cluster", Name: "test", Node: nodeID, Addr: "10.0.0.1:8046", Version: "1.2", CommandPrefix: "doozer -a '10.0.0.1:8046'", MaxValue: DefaultMaxValue,
-		SignoutCookie: "doozer-8000-signout=1; Path=/; Max-Age=604800; SameSite=Lax",
+		SignoutCookie: "doozer-8000-signout=; Path=/; Max-Age=604800; SameSite=Lax",
 
 		QueueSuffix: ".line", Rev: 2, Oldest: 1, reader: reader{MayWrite: true, Who: "admin", Rights: "the administrator's secret"},
 	}, b)

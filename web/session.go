@@ -91,15 +91,29 @@ func cookieName(r *http.Request) string {
 	return "doozer-" + port
 }
 
+// These follow [cookieName] in the names of the [signoutCookie], and of the cookie that cancels it.
+const (
+	signoutSuffix     = "-signout"
+	signoutDoneSuffix = "-signout-done"
+)
+
 // signoutCookie returns the cookie that a page sets when its reader signs out. The node may be down then, and a script
-// cannot delete the cookie of the session.
-func signoutCookie(r *http.Request) *http.Cookie {
+// cannot delete the cookie of the session. The id of the page's session tells one sign-out from the next.
+func signoutCookie(r *http.Request, id string) *http.Cookie {
 	return &http.Cookie{
-		Name: cookieName(r) + "-signout", Value: "1", Path: "/", MaxAge: int(sessionLength.Seconds()), SameSite: http.SameSiteLaxMode,
+		Name: cookieName(r) + signoutSuffix, Value: id, Path: "/", MaxAge: int(sessionLength.Seconds()), SameSite: http.SameSiteLaxMode,
 	}
 }
 
-func hasSignoutCookie(r *http.Request) bool { return len(r.CookiesNamed(signoutCookie(r).Name)) > 0 }
+// hasSignoutCookie reports whether the reader has signed out since the last sign-in.
+func hasSignoutCookie(r *http.Request) bool {
+	signout, err := r.Cookie(cookieName(r) + signoutSuffix)
+	if err != nil {
+		return false
+	}
+	done, err := r.Cookie(cookieName(r) + signoutDoneSuffix)
+	return err != nil || done.Value != signout.Value
+}
 
 // setSession sets the session cookie, or deletes it if length is negative. It deletes the [signoutCookie] of the former session.
 func setSession(w http.ResponseWriter, r *http.Request, cookie string, length time.Duration) {
@@ -107,10 +121,17 @@ func setSession(w http.ResponseWriter, r *http.Request, cookie string, length ti
 		Name: cookieName(r), Value: cookie, Path: "/", MaxAge: int(length.Seconds()),
 		HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteLaxMode,
 	})
-	if hasSignoutCookie(r) {
-		obsolete := signoutCookie(r)
-		obsolete.MaxAge = -1
-		http.SetCookie(w, obsolete)
+	signout, err := r.Cookie(cookieName(r) + signoutSuffix)
+	if err != nil {
+		return
+	}
+	obsolete := signoutCookie(r, "")
+	obsolete.MaxAge = -1
+	http.SetCookie(w, obsolete)
+	if length > 0 { // the deletion misses if a proxy changes the paths of cookies, and the new session would end at once
+		done := signoutCookie(r, signout.Value)
+		done.Name = cookieName(r) + signoutDoneSuffix
+		http.SetCookie(w, done)
 	}
 }
 

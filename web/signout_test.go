@@ -71,7 +71,28 @@ func TestSignoutWhileTheNodeWasDownEndsTheSession(t *testing.T) {
 	assert.Equal(t, http.StatusUnauthorized, get(v, "/", "Cookie", session).Code)
 
 	set := request(v, "POST", "/_/signin", "secret=r", "Content-Type", "application/x-www-form-urlencoded", "Cookie", mark).Result().Cookies()
-	assert.T(t, set[1].Name+"=1" == mark && set[1].MaxAge < 0, set)
+	assert.T(t, strings.HasPrefix(mark, set[1].Name+"=") && set[1].MaxAge < 0, set)
+}
+
+// Such a proxy does not see the cookie that a script sets, so the node's deletion of that cookie has another path.
+func TestSignInFollowsSignoutBehindAProxyThatChangesCookiePaths(t *testing.T) {
+	tr := newTree(t, 10)
+	v := viewOf(t, Config{Node: tr, RWSecret: "w", ROSecret: "r", Request: tr.apply})
+	mark := ""
+	for range 3 {
+		var kept []string
+		for _, c := range request(v, "POST", "/_/signin", "secret=r", "Content-Type", "application/x-www-form-urlencoded", "Cookie", mark).Result().Cookies() {
+			if c.MaxAge > 0 {
+				kept = append(kept, c.Name+"="+c.Value+"; ")
+			}
+		}
+		cookies := strings.Join(kept, "")
+		page := get(v, "/", "Cookie", cookies+mark)
+		assert.Equal(t, http.StatusOK, page.Code)
+
+		mark, _, _ = strings.Cut(bootOf(t, page.Body.String()).SignoutCookie, ";")
+		assert.Equal(t, http.StatusUnauthorized, get(v, "/", "Cookie", cookies+mark).Code)
+	}
 }
 
 func TestSignInIgnoresBlanksThatAreNoPartOfTheSecret(t *testing.T) {
