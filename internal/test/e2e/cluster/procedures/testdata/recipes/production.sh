@@ -23,7 +23,7 @@ eventually both connect.1
 eventually both monitor.1
 eventually both upgrade.1
 both feature-levels.1
-printed 'level 3'
+printed 'level 4'
 
 # Only one copy creates the user, and prints its token.
 both users.1
