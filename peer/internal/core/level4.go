@@ -31,7 +31,7 @@ func (c *Core) RaiseToLevel4(done func(error)) {
 			err = blockedRaise(store.Level4Path, e.Err)
 		}
 		if err == nil {
-			c.log.Info("the level of the cluster is raised", "to", store.LevelTickets, "rev", e.Rev)
+			c.logRaise(store.LevelTickets, e.Rev)
 		}
 		done(err)
 	}})
@@ -53,9 +53,12 @@ func (l *level) recordLevel4() {
 		return
 	}
 	l.isRecording4 = true
-	l.core.Submit(Proposal{Mutation: store.RaiseToLevel4().Append(nil), Done: func(_ store.Event, err error) {
+	l.core.Submit(Proposal{Mutation: store.RaiseToLevel4().Append(nil), Done: func(e store.Event, err error) {
 		l.isRecording4 = false
 		l.impliesLevel4 = l.impliesLevel4 && err != nil
+		if err == nil && e.Err == nil {
+			l.core.logRaise(store.LevelTickets, e.Rev)
+		}
 	}})
 }
 
