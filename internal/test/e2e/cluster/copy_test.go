@@ -35,7 +35,7 @@ func TestRestoreOfCtlIsHarmless(t *testing.T) {
 					for file in $(cd copy; ls | %s); do
 						doozer -timeout 5s set ${file//_/\/} -1 <copy/$file >>restored 2>&1 || echo "$file: $?" >>refused
 					done
-					[ "$(sort refused)" = "$(cd copy; ls | grep -E '_(addr|level|level4)$' | sed 's/$/: 2/')" ]
+					[ "$(sort refused)" = "$(cd copy; ls | grep -E '_(addr|level|level4)$' | sed 's/$/: 2/' | sort)" ]
 					[ $(grep -c 'would register a process' restored) = ${all##*[^0-9]} ]
 					for path in /app/x /zoo/y; do [ "$(doozer get $path)" = kept ]; done
 					ids=$(for n in $all; do id $n; done)
