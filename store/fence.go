@@ -32,7 +32,9 @@ func FenceOf(user string) string { return cmp.Or(user, AdminName) }
 func FileName(name string) string {
 	var b strings.Builder
 	for _, c := range []byte(name) {
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' {
+		isLetter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+		isDigit := '0' <= c && c <= '9'
+		if isLetter || isDigit || c == '-' {
 			b.WriteByte(c)
 		} else {
 			fmt.Fprintf(&b, ".%02X", c)

@@ -18,7 +18,7 @@ export const memory = {
   },
 };
 
-// draftsOverReload takes the drafts of one reader to the next page in this tab, which removes them whoever its reader is.
+// draftsOverReload keeps a reader's drafts while this tab reloads. The next page deletes the stored copy, even if it has another reader.
 export const draftsOverReload = {
   put(identity, drafts) {
     try {

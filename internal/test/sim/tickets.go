@@ -306,7 +306,8 @@ func (a *attempt) resultOf(n *node, o backend.Outcome) (result answer, isKnown b
 // snoop lets another user ask for the copy, which has succeeded.
 func (a *attempt) snoop() {
 	servers, of := a.servers(a.writeCopy), a.Copy
-	if of.Fence = store.FenceOf(pick(a.rand, users...)); of.Fence == a.Fence || len(servers) == 0 || !oneIn(a.rand, 4) {
+	of.Fence = store.FenceOf(pick(a.rand, users...))
+	if of.Fence == a.Fence || len(servers) == 0 || !oneIn(a.rand, 4) {
 		return
 	}
 	pick(a.rand, servers...).askOutcome(of, func(o backend.Outcome, _ error) {
@@ -319,7 +320,8 @@ func (a *attempt) snoop() {
 // endAbandoned asks n to void the abandoned copies, all with one question.
 func (h *ticketHolder) endAbandoned(n *node) {
 	copies := slices.DeleteFunc(h.abandoned, func(c *writeCopy) bool { return !c.mayAsk(n) })
-	if h.abandoned = nil; len(copies) == 0 {
+	h.abandoned = nil
+	if len(copies) == 0 {
 		return
 	}
 	of := backend.Copy{Fence: copies[0].Fence, Client: h.id}

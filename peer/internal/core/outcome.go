@@ -173,7 +173,8 @@ func (o *outcomes) mark() {
 		o.marks = o.marks[1:]
 	}
 	rev, n := c.store.Snapshot().Rev(), len(o.marks)
-	if n == 0 || n < maxMarks && rev >= o.marks[n-1].rev+markedRevs {
+	isDue := n == 0 || rev >= o.marks[n-1].rev+markedRevs
+	if isDue && n < maxMarks {
 		o.marks = append(o.marks, receiptMark{rev, c.raw})
 	}
 }

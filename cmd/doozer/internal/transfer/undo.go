@@ -34,7 +34,8 @@ func (t Transfer) Undo(ctx context.Context, cl *client.Client, u Undo, line stri
 		err = planOf(u.changes).checkUnchanged(ctx, cl)
 	}
 	var revs []int64
-	if t.rest = "To put back the others: " + line; err == nil {
+	t.rest = "To put back the others: " + line
+	if err == nil {
 		revs, err = t.commitAll(ctx, cl, u.transactions)
 	}
 	switch known := console.Known(err); {
