@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ha/doozerd/internal/test/need"
 	"github.com/ha/doozerd/internal/test/reaper"
 )
 
@@ -23,13 +24,26 @@ const variable = "DOOZER_TEST_ISOLATED"
 // Run runs test in a second process of the same test binary. The test that calls it must do nothing else.
 func Run(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+	run(t, test, os.Args[0])
+}
+
+// RunInNetwork is Run in a new network namespace, which the test may configure.
+func RunInNetwork(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	need.Namespaces(t, "--net", "--map-root-user")
+	run(t, test, "unshare", "--net", "--map-root-user", os.Args[0])
+}
+
+func run(t *testing.T, test func(*testing.T), program string, args ...string) {
+	t.Helper()
 	if os.Getenv(variable) != "" {
 		test(t)
 		return
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	process := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+regexp.QuoteMeta(t.Name())+"$", "-test.count=1")
+	args = append(args, "-test.run=^"+regexp.QuoteMeta(t.Name())+"$", "-test.count=1")
+	process := exec.CommandContext(ctx, program, args...)
 	process.Env = append(os.Environ(), variable+"=1")
 	out, err := reaper.CombinedOutput(process)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
