@@ -37,6 +37,7 @@ const (
 // membershipFiles are those that clients write to add a voter, and to find or create a cluster by a DzNS.
 var membershipFiles = []*store.Glob{
 	store.MustParseGlob("/ctl/cal/*"), store.MustParseGlob("/ctl/ns/**"), store.MustParseGlob("/ctl/boot/**"),
+	store.MustParseGlob("/ctl/claim/**"),
 }
 
 // A Limiter refuses the writes of clients that add data to a full store. It does so before they are proposed: a decided

@@ -110,7 +110,7 @@ func (b *bootstrap) explain(err error) error {
 func (b *bootstrap) awaitMember(ctx context.Context, c *client.Client, timeout time.Duration) (member string, err error) {
 	expired := time.After(timeout)
 	for {
-		addrs, err := b.registered(ctx, c)
+		addrs, err := b.registeredAddrs(ctx, c)
 		if err != nil {
 			return "", err
 		}
@@ -128,17 +128,6 @@ func (b *bootstrap) awaitMember(ctx context.Context, c *client.Client, timeout t
 		default:
 		}
 	}
-}
-
-// registered returns the addresses that the DzNS has for the cluster.
-func (b *bootstrap) registered(ctx context.Context, c *client.Client) (addrs []string, err error) {
-	for e, err := range c.Walk(ctx, b.votersDir()+"/*", client.Now) {
-		if err != nil {
-			return nil, fmt.Errorf("list the cluster's members: %w", err)
-		}
-		addrs = append(addrs, string(e.Body))
-	}
-	return addrs, nil
 }
 
 // becomeCreator registers this node, and then tries to write its id to the creator's file. If
