@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"syscall"
-	"time"
 )
 
 // Info is what the system says about a process.
@@ -19,13 +18,6 @@ type Info struct {
 	Stopped            bool   // by a signal
 
 	ignored uint64 // bit n-1 stands for signal n
-}
-
-// A usage is what a process has done since its start. What the system does not tell is zero.
-type usage struct {
-	cpu     time.Duration
-	bytes   int64 // read and written
-	isEager bool  // it runs at this moment, or waits for a processor or a disk
 }
 
 // Ignores reports whether a signal has no effect on the process.
