@@ -48,22 +48,30 @@ func (r *reader) ini(text []byte) error {
 	return r.addDocument(root)
 }
 
-// nameWithColon matches a line such as Logging:Level=Debug. Most programs split it at the equals sign, but Python at the colon.
-var nameWithColon = regexp.MustCompile(`^[^\s:="']+(:[^\s:=/"']+)+\s*=`)
+// optionOrURL matches a line whose first equals sign belongs to an option or a URL, and so ends no name.
+var optionOrURL = regexp.MustCompile(`^([^=]*\s)?--?\w|^[^=]*://`)
+
+var nameWithColon = regexp.MustCompile(`^[^:=;#"']*[^\s:="'](:[^\s:=/"'][^:=/"']*)+=`)
+
+// hasColonInName reports whether a line is like Logging:Level=Debug, or Samba's fruit:time machine = yes. Most programs split
+// such a line at the equals sign, but Python at the colon.
+func hasColonInName(content string) bool {
+	return nameWithColon.MatchString(content) && !optionOrURL.MatchString(content)
+}
 
 // endsAtColon matches a line with a colon before any equals sign, comment or quote.
 var endsAtColon = regexp.MustCompile(`^[^=;#"]*:`)
 
 // delimitersOf returns the characters that may end the name in a line.
 func delimitersOf(content string) string {
-	if nameWithColon.MatchString(content) {
+	if hasColonInName(content) {
 		return "="
 	}
 	return "=:"
 }
 
 // endsInPadding matches a line whose only equals signs may be the end of a value in base64.
-var endsInPadding = regexp.MustCompile(`^[^\s=]+==?(\s+[;#].*)?$`)
+var endsInPadding = regexp.MustCompile(`^[^=]*[^\s=]==?(\s+[;#].*)?$`)
 
 // iniColons has the last lines of a file that use a colon in each way, or 0.
 type iniColons struct {
@@ -74,7 +82,7 @@ type iniColons struct {
 // note returns an error if a file has both kinds of lines: then password:abc= may well be a password.
 func (c *iniColons) note(content string, line int) error {
 	switch {
-	case nameWithColon.MatchString(content):
+	case hasColonInName(content):
 		c.inName = line
 		c.hasValue = c.hasValue || !endsInPadding.MatchString(content)
 	case endsAtColon.MatchString(content):
@@ -106,7 +114,7 @@ type iniValue struct {
 var assignment = regexp.MustCompile(`^[^=<>!~]+=([^=]|$)`)
 
 func (v *iniValue) extend(content string, line int) error {
-	isLikeKey := assignment.MatchString(content) || v.node.text != "" && strings.Contains(content, "=")
+	isLikeKey := assignment.MatchString(content) && !optionOrURL.MatchString(content)
 	mayContinue := v.node.kind == quoted && !strings.HasSuffix(v.node.text, `\`)
 	if isLikeKey || isSection(content) || !mayContinue {
 		return errorAt(line, "it may be a key, or continue line %d: indent keys equally, or write the value on one line", v.node.line)
