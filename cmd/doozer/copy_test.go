@@ -45,14 +45,16 @@ type promotion struct {
 	line                    string
 	excluded                string // a directory, or ""
 	deletes, moves, hasPlan bool
+	onlyMissing             bool
 
 	// A rival writes or deletes one file before one of the writes of the command.
-	rivalPath  string
-	afterRival map[string]string // nil if the command has ended earlier
+	rivalPath   string
+	beforeRival map[string]string
+	afterRival  map[string]string // nil if the command has ended earlier
 }
 
 func newPromotion(t *testing.T, seed uint64) *promotion {
-	p := &promotion{testCluster: startCluster(t, peer.Config{}, false), Rand: rand.New(rand.NewPCG(seed, 0))}
+	p := &promotion{testCluster: startCluster(t, peer.Config{History: 5000}, false), Rand: rand.New(rand.NewPCG(seed, 0))}
 	command := []string{"cp", "import", "mv"}[seed%3]
 	p.moves = command == "mv"
 	files := map[string]string{"/s/db/host": "staging", "/s/port": "81"}
@@ -66,23 +68,45 @@ func newPromotion(t *testing.T, seed uint64) *promotion {
 		}
 	}
 	p.setAll(files)
-	p.before = p.state()
 	p.line = command
 	if p.deletes = !p.moves && p.IntN(2) > 0; p.deletes {
 		p.line += " -delete"
 	}
+	if p.onlyMissing = !p.moves && !p.deletes && p.IntN(2) > 0; p.onlyMissing {
+		p.line += " -missing"
+	}
+	if command == "cp" && p.IntN(2) > 0 {
+		p.line += " -from " + p.startSource(files)
+	}
+	p.before = p.state()
 	if !p.moves && p.IntN(2) > 0 {
 		p.excluded = "/db/"
 		p.line += " -exclude db"
 	}
-	if command == "import" {
+	switch {
+	case command == "import":
 		p.mustRun("export -json /s DIR/copy")
 		p.line += " /d DIR/copy"
-	} else {
+	case strings.Contains(p.line, "-from"):
+		p.line += " /d /d"
+	default:
 		p.line += " /s /d"
 	}
-	p.hasPlan = command == "import" || command == "cp" && p.IntN(2) > 0 // without one, an import overwrites its rivals
+	overwritesRivals := command == "import" && !p.onlyMissing
+	p.hasPlan = overwritesRivals || !p.moves && p.IntN(2) > 0
 	return p
+}
+
+// startSource returns the address of another cluster whose /d has the files of /s.
+func (p *promotion) startSource(files map[string]string) string {
+	source, renamed := startCluster(p.t, peer.Config{}, false), map[string]string{}
+	for path, body := range files {
+		if name, isSource := strings.CutPrefix(path, "/s"); isSource {
+			renamed["/d"+name] = body
+		}
+	}
+	source.setAll(renamed)
+	return source.addr
 }
 
 // result returns what the command makes of a state without a rival.
@@ -91,7 +115,9 @@ func (p *promotion) result(state map[string]string) map[string]string {
 	for path, body := range state {
 		side, name := path[:2], path[2:]
 		_, isInSource := state["/s"+name]
+		_, isInTarget := state["/d"+name]
 		switch {
+		case p.onlyMissing && isInTarget:
 		case p.excluded != "" && strings.HasPrefix(name, p.excluded):
 		case side == "/d" && p.deletes && !isInSource:
 			delete(want, path)
@@ -128,7 +154,7 @@ func (p *promotion) rival() func() {
 			_, err = cl.Set(p.t.Context(), p.rivalPath, client.Clobber, []byte("hotfix"))
 		}
 		assert.Equal(p.t, nil, err)
-		p.afterRival = p.state()
+		p.beforeRival, p.afterRival = now, p.state()
 	}
 }
 
@@ -156,12 +182,54 @@ func (p *promotion) checkBesideRival(status int, said string) {
 	}
 }
 
+// checkUndo runs the undo command in the output of the promotion twice, and returns its exit status. The command must take
+// back all changes of the promotion and none of the rival, or else change nothing.
+func (p *promotion) checkUndo(said string) (status int) {
+	now, want := p.state(), maps.Clone(p.before)
+	if p.afterRival != nil {
+		delete(want, p.rivalPath)
+		if body, exists := p.afterRival[p.rivalPath]; exists {
+			want[p.rivalPath] = body
+		}
+	}
+	line := undoIn(said)
+	if line == "" {
+		assert.T(p.t, maps.Equal(want, now), "there is no undo command:", said)
+		return 0
+	}
+	// Only a file that the promotion has changed before a rival can be in the way.
+	isFormer := isSameFile(p.beforeRival, p.before, p.rivalPath) || isSameFile(p.afterRival, p.before, p.rivalPath)
+	isInWay := p.afterRival != nil && !isFormer
+	files := slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(path string) bool { return !strings.HasPrefix(path, "/d/") })
+	if len(files) > 0 && p.IntN(2) > 0 { // another rival comes after the promotion
+		path := files[p.IntN(len(files))]
+		isInWay = isInWay || !isSameFile(now, want, path)
+		p.mustRun("put " + path + " later")
+		now[path], want[path] = "later", "later"
+	}
+	wantStatus := 0
+	if isInWay {
+		want, wantStatus = now, exitMismatch
+	}
+	for range 2 {
+		status, output := p.run(line)
+		assert.Equal(p.t, []any{wantStatus, ""}, []any{status, p.changesSince(want)}, p.line, p.rivalPath, output)
+	}
+	return wantStatus
+}
+
+func isSameFile(a, b map[string]string, path string) bool {
+	_, isInA := a[path]
+	_, isInB := b[path]
+	return isInA == isInB && a[path] == b[path]
+}
+
 func TestPromotionsBesideRivalsFollowAModel(t *testing.T) {
 	t.Parallel()
-	crossed := threshold.Require(t, "several transactions", "rival", "refused", "stopped halfway")
-	seeds := uint64(60)
+	crossed := threshold.Require(t, "several transactions", "rival", "refused", "stopped halfway", "-from", "-missing", "undo beside a rival", "undo refused")
+	seeds := uint64(90)
 	if testing.Short() {
-		seeds = 30
+		seeds = 45
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -175,12 +243,19 @@ func TestPromotionsBesideRivalsFollowAModel(t *testing.T) {
 			crossed.Note("rival", p.afterRival != nil)
 			crossed.Note("refused", status == exitMismatch)
 			crossed.Note("stopped halfway", strings.Contains(said, "files were changed"))
+			crossed.Note("-from", strings.Contains(line, "-from"))
+			crossed.Note("-missing", p.onlyMissing)
 			if p.afterRival == nil {
 				assert.T(t, status == 0 && maps.Equal(p.result(p.before), p.state()), line, said)
-				return
+			} else {
+				p.checkBesideRival(status, said)
 			}
-			p.checkBesideRival(status, said)
-			if !p.moves {
+			if seed%4 > 0 { // the other seeds repeat the command from where it has stopped
+				undone := p.checkUndo(said)
+				crossed.Note("undo beside a rival", undone == 0 && p.afterRival != nil && undoIn(said) != "")
+				crossed.Note("undo refused", undone != 0)
+			}
+			if !p.moves && p.afterRival != nil {
 				want := p.result(p.state())
 				p.mustRun(p.line)
 				assert.T(t, maps.Equal(want, p.state()), "a repetition does not finish", line)

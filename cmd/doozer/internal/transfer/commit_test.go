@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/internal/plan"
 	"github.com/ha/doozerd/store"
 )
@@ -38,6 +39,37 @@ func TestCopyAndMoveAfterUnknownOutcome(t *testing.T) {
 				count := func(glob string) int { return len(slices.Collect(f.Store().Snapshot().All(store.MustParseGlob(glob)))) }
 				assert.Equal(t, []int{row.left, files}, []int{count("/a/*"), count("/b/*")}, isLost)
 			}
+		}
+	}
+}
+
+// Below level 4, the client cannot ask for the rev of a write whose answer was lost.
+func TestReceiptHasAllChangesOrNoRange(t *testing.T) {
+	for _, row := range []struct {
+		changes store.Transaction
+		isKnown bool
+	}{
+		{store.Transaction{{Op: store.Del, Path: "/old", Guard: client.Clobber}, {Op: store.Set, Path: "/new"}}, true},
+		{store.Transaction{{Op: store.Del, Path: "/old", Guard: client.Clobber}}, false},
+	} {
+		f := startForgetful(t)
+		f.Receipt = &Receipt{cluster: "C"}
+		var want past.Tally
+		assert.Equal(t, nil, f.Connect(t.Context(), func(ctx context.Context, cl *client.Client) error {
+			rev, err := cl.Set(ctx, "/old", client.Missing, nil)
+			assert.Equal(t, nil, err)
+			_, err = f.commitAll(ctx, cl, []store.Transaction{row.changes})
+			for e, err := range cl.History(ctx, "/*", rev+1) {
+				assert.Equal(t, nil, err)
+				want.Add(e.Path, e.Rev)
+			}
+			return err
+		}))
+		got, err := f.Receipt.Range()
+		if row.isKnown {
+			assert.Equal(t, []any{want.Range("C"), nil}, []any{got, err})
+		} else {
+			assert.Equal(t, ErrRevsUnknown, err)
 		}
 	}
 }
@@ -124,7 +156,8 @@ func TestUndoAfterUnknownOutcome(t *testing.T) {
 		err := f.Connect(t.Context(), func(ctx context.Context, cl *client.Client) error {
 			u, err := f.PlanUndo(ctx, cl, plan.Undo([]store.Event{{Path: "/a", Rev: 1}, {Path: "/b", Rev: 1}}, nil))
 			assert.Equal(t, nil, err)
-			return f.Undo(ctx, cl, u, "LINE WITH THE REV")
+			_, err = f.Undo(ctx, cl, u, "LINE WITH THE REV")
+			return err
 		})
 		assert.Equal(t, []bool{staysUnknown, staysUnknown}, []bool{err != nil, strings.Contains(f.stderr.String(), "LINE WITH THE REV")}, err)
 	}

@@ -17,7 +17,8 @@ type Undo struct {
 
 // PlanUndo checks and orders the changes of an undo. It warns if the quota allows no safe order.
 func (t Transfer) PlanUndo(ctx context.Context, cl *client.Client, changes []plan.Change) (Undo, error) {
-	if err := checkChanges(ctx, cl, changes); err != nil {
+	p := planOf(changes)
+	if err := p.checkSorted(ctx, cl, false); err != nil {
 		return Undo{}, err
 	}
 	status := statusOf(ctx, cl)
@@ -28,8 +29,9 @@ func (t Transfer) PlanUndo(ctx context.Context, cl *client.Client, changes []pla
 	return Undo{changes, plan.Transactions(changes, status.MaxValue)}, nil
 }
 
-// Undo applies a plan. line is the command that finishes it: without a rev, a repetition would undo the undo.
-func (t Transfer) Undo(ctx context.Context, cl *client.Client, u Undo, line string) (err error) {
+// Undo applies a plan. line is the command that finishes it: without a rev, a repetition would undo the undo. After an
+// error, hasWritten says whether a part of the plan has certainly been applied.
+func (t Transfer) Undo(ctx context.Context, cl *client.Client, u Undo, line string) (hasWritten bool, err error) {
 	if len(u.transactions) > 1 {
 		err = planOf(u.changes).checkUnchanged(ctx, cl)
 	}
@@ -43,7 +45,7 @@ func (t Transfer) Undo(ctx context.Context, cl *client.Client, u Undo, line stri
 	case MayTakeEffect(err):
 		t.Console.Warn("to repeat this undo safely: %s", line)
 	case IsMismatch(err):
-		return console.Explain(err, known.Path, known.Why+". Repeat the command to see the new difference")
+		return false, console.Explain(err, known.Path, known.Why+". Repeat the command to see the new difference")
 	}
-	return err
+	return len(revs) > 0, err
 }
