@@ -99,8 +99,8 @@ var exempt = map[string]string{
 
 // A new block of the manual needs a test with two copies in dash and in bash, or a reason in exempt.
 func TestEveryBlockIsTested(t *testing.T) {
-	// These two scripts run all their blocks in both shells, with functions of their own for the two copies.
-	lines := []string{read(t, "testdata/scripts.bash"), read(t, "testdata/restore-drill.sh")}
+	// These scripts run all their blocks in both shells, with functions of their own for the two copies.
+	lines := []string{read(t, "testdata/scripts.bash"), read(t, "testdata/release.bash"), read(t, "testdata/restore-drill.sh")}
 	scripts, err := filepath.Glob("testdata/recipes/*.sh")
 	assert.Equal(t, nil, err)
 	for _, script := range scripts {
