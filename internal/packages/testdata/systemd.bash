@@ -1,6 +1,6 @@
 # Usage: systemd.bash DIR DEBIAN PACKAGE NEXT
 # Boots three hosts from the root directory DEBIAN, and follows install.md with the PACKAGE. NEXT is a later package.
-units=$PWD/testdata/units.bash
+units=$PWD/testdata/units.bash variables=$PWD/testdata/variables.bash
 . testdata/network.bash
 debian=$2 package=$3 next=$4 init=() machine=()
 
@@ -12,7 +12,7 @@ mount -t tmpfs tmpfs disks
 finish() {
 	local status=$? n
 	for n in 1 2 3; do
-		[ $status = 0 ] || on $n 'journalctl --no-pager -n 30 -u doozerd -u scheduler -u web -u upstream' || :
+		[ $status = 0 ] || on $n 'journalctl --no-pager -n 30 -u doozerd -u scheduler -u web -u upstream -u app -u app-env' || :
 		kill -KILL "${init[n]-}" 2>/dev/null || :
 	done
 	eventually find "$groups" -depth -type d -delete
@@ -130,6 +130,9 @@ on 1 "$as_nobody test ! -r /etc/doozer/key.pem"
 
 echo 'The units of systemd.md work as printed.'
 . "$units"
+
+echo 'The unit of scripts.md restarts one instance at a time, with the same values as doozer run.'
+. "$variables"
 
 echo 'Each host restarts its service.'
 for n in 1 2 3; do

@@ -93,6 +93,7 @@ var exempt = map[string]string{
 	"http.1":              "It is a configuration of nginx.",
 	"uris.1":              "It is a URI.",
 
+	"restart-when-a-variable-changes.1":            "It is a unit. TestServiceUnderSystemd runs it on two hosts.",
 	"a-journal-on-its-own-volume.1":                "It needs systemd. TestServiceUnderSystemd runs two copies in each shell.",
 	"how-do-i-put-the-webview-behind-a-sign-on-.1": "It is a configuration of nginx. faq.sh loads it.",
 }

@@ -2,7 +2,7 @@
 options=-web-edit
 production
 
-refused 'no file of the store matches' why-does-get-of-a-missing-file-exit-.1
+refused 'There is no /app/limit' why-does-get-of-a-missing-file-exit-.1
 doozer put /app/limit 100
 both why-does-get-of-a-missing-file-exit-.1
 printed '^100$'
