@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/cmd/doozer/internal/shell"
+	"github.com/ha/doozerd/cmd/doozer/internal/stale"
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/test/readfault"
 	"github.com/ha/doozerd/peer"
@@ -83,6 +84,33 @@ func TestServiceGetsAFileDuringAnOutage(t *testing.T) {
 		info, err := os.Stat(filepath.Join(c.dir, name))
 		assert.T(t, err == nil && info.Mode().Perm() == 0o644, name, info, err)
 	}
+}
+
+// An image has a default file from after the last change of its source, and from long before the outage.
+func TestServerWithoutAQuorumReplacesAFileFromBeforeItsLastPulse(t *testing.T) {
+	t.Parallel()
+	var lag atomic.Int64
+	lag.Store(int64(time.Hour))
+	c := startCluster(t, peer.Config{Time: func() time.Time { return time.Now().Add(-time.Duration(lag.Load())) }}, false)
+	c.mustRun("put /app/db production")
+	before := c.rev()
+	lag.Store(0)
+	cl := c.dial()
+	c.setAsMember("/ctl/node/"+strings.TrimSpace(c.mustRun("self"))+"/applied", []byte("1"))
+	c.cutOff(c.node)
+	for _, line := range []string{"render -once /app/db DIR/file", "export -format dotenv /app DIR/file"} {
+		for age, want := range map[time.Duration]string{0: "default", 30 * time.Minute: "production"} {
+			c.writeLocal("file", []byte("default"))
+			assert.Equal(t, nil, os.Chtimes(filepath.Join(c.dir, "file"), time.Time{}, time.Now().Add(-age)))
+			c.mustRun(line)
+			assert.T(t, strings.Contains(readfault.Files(t, c.dir)["file"], want), line, age)
+		}
+	}
+
+	// A pulse that the server gets after the sources were read says nothing about them.
+	file := filepath.Join(c.dir, "file")
+	assert.Equal(t, nil, os.Chtimes(file, time.Time{}, time.Now().Add(-30*time.Minute)))
+	assert.T(t, stale.MayRollBack(t.Context(), cl, file, []byte("older"), nil, before))
 }
 
 func TestRenderReplacesAKeptFileWhenAQuorumIsBack(t *testing.T) {

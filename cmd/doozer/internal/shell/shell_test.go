@@ -24,6 +24,10 @@ func TestSplit(t *testing.T) {
 		{`get 'still op`, []string{"get", "still op"}},
 		{`get "still op\`, []string{"get", `still op\`}},
 		{`get '`, []string{"get", ""}},
+		{`$'a\nb\t\'\\ "' $'' x$'\303\274\E\xff\u00fc'y `, []string{"a\nb\t'\\ \"", "", "xü\x1b\xffüy", ""}},
+		{`'$'n "$'n'" \$'\n' pa$$'\n' $ `, []string{"$n", "$'n'", `$\n`, `pa$$\n`, "$", ""}},
+		{`$'a\qb' c `, []string{`a\qb' c `}},
+		{`$'a\000b' c `, []string{`a\000b' c `}},
 	} {
 		assert.Equal(t, c.want, Split(c.line), c.line)
 	}
