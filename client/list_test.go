@@ -129,15 +129,17 @@ func TestStoppedListingLeavesNoActiveRequests(t *testing.T) {
 				switch {
 				case r.GetVerb() == wire.Request_SET:
 					p.send(r, errorResponse(wire.Response_READONLY, ""))
-				case r.GetOffset() == 0:
+				case r.GetOffset() <= 1:
 					p.send(r, entry(r, 100, 0))
 				}
 			}
 		})
 		n.serve("b:1", answering(wire.Request_SET, &wire.Response{Rev: ptr[int64](11)}))
 		c := n.client("a:1", "b:1")
-		for range c.Walk(t.Context(), "/**", 5) {
-			break
+		for file := range c.Walk(t.Context(), "/**", 5) {
+			if file.Path == "1" { // the first request goes alone
+				break
+			}
 		}
 		begun := time.Now()
 		assert.Equal(t, nil, set(client.Clobber)(t.Context(), c))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozerd/internal/sys/socket"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 const (
@@ -34,6 +35,7 @@ type outbox struct {
 	behind    []*watch      // for which the writer reads in turn
 	size      int           // bytes of all responses that are not written
 	excess    int           // the part of size that counts for the memory of the server
+	pages     int           // bytes of the pages that are not written
 	hasWriter bool          // a goroutine has the role of writing
 	broken    bool          // nothing can be written any more
 }
@@ -116,6 +118,7 @@ func (c *conn) releaseUnread() {
 	defer c.mu.Unlock()
 	c.srv.unreadMemory.Release(int64(c.outbox.excess))
 	c.outbox.excess = 0
+	c.releasePages(c.outbox.pages)
 }
 
 // startWriter starts a job that writes, unless a goroutine has the role of writing. The caller holds
@@ -228,6 +231,9 @@ func (c *conn) noteWritten(responses []response) {
 	defer c.mu.Unlock()
 	for i := range responses {
 		c.outbox.size -= responses[i].cost
+		if responses[i].flags&wire.FlagPage != 0 {
+			c.releasePages(len(responses[i].value))
+		}
 		if responses[i].framed {
 			releaseCollected(responses[i].value)
 			responses[i].value = nil

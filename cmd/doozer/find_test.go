@@ -118,14 +118,14 @@ func TestFindModel(t *testing.T) {
 	}
 }
 
-// Large files are not listed with their bodies. What was printed by then is not printed again.
+// Together, these files are far larger than a page.
 func TestFindLargeFiles(t *testing.T) {
 	s := newTestNode(t, peer.Config{})
 	var paths []string
 	for i := range 40 {
 		paths = append(paths, fmt.Sprintf("/dir/%d/a", i), fmt.Sprintf("/dir/%d/b", i))
 	}
-	s.write(paths, make([]byte, maxListedBytes/len(paths)*2))
+	s.write(paths, make([]byte, 100<<10))
 	found, err := s.find("/dir")
 	if want := expectedTree("/dir", paths); err != nil || !slices.Equal(want, found) {
 		t.Fatalf("find: %v\n%v", err, pretty.Diff(want, found))

@@ -66,6 +66,9 @@ func (t Total) Watches() int64 { return int64(t) / 32 }
 // Unread is for the events and responses that wait for the slow clients of one protocol.
 func (t Total) Unread() int64 { return int64(t) / 32 }
 
+// Pages is for the pages of listings that wait for their clients.
+func (t Total) Pages() int64 { return int64(t) / 32 }
+
 // Past is for the files that log, undo and the WebView read from the journal.
 func (t Total) Past() int64 { return int64(t) / 8 }
 

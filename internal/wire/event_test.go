@@ -43,7 +43,7 @@ func TestAppendEvent(t *testing.T) {
 		r.Value = nil
 		want, err := AppendFrameHead([]byte("before"), r, len(value))
 		assert.Equal(t, nil, err)
-		e := Event{r.GetTag(), r.Tag != nil, r.GetFlags(), r.GetRev(), r.GetPath(), r.GetSession(), r.GetTime(), r.GetLogIndex(), r.GetUser(), r.GetAddr(), r.Key, r.GetClient(), r.GetSeq(), value}
+		e := Event{r.GetTag(), r.Tag != nil, r.GetFlags(), r.GetRev(), r.GetPath(), r.GetSession(), r.GetLen(), r.GetTime(), r.GetLogIndex(), r.GetUser(), r.GetAddr(), r.Key, r.GetClient(), r.GetSeq(), value}
 		got := AppendEvent([]byte("before"), &e)
 		assert.Equal(t, string(append(want, value...)), string(got))
 		decoded := Event{Path: "/of/the/event/before", Session: "S"}
