@@ -10,7 +10,8 @@ ExecStart=sh -c 'show >/tmp/app-values; echo $$PORT >>/tmp/app; exec sleep infin
 END
 k=0
 for value in '' "it's" "it's \$5 'and' \\" "'\$'" ' two  words ' $'a\n  # b\\\nc' $'\ttab\e' '"%h" ${HOME} `id`' '#;' 'a\nb\\' 'Zürich 😀'; do
-	printf %s "$value" | doozer add /config/common/V_$((++k)) >/dev/null
+	k=$((k + 1))
+	printf %s "$value" | doozer add /config/common/V_$k >/dev/null
 done
 doozer txn 'put /config/common/PORT 1' 'put /config/prod/web/PORT 80' >/dev/null
 token=$(doozer grant app -read /config -write /lock -write /restarting 2>/dev/null)
@@ -34,7 +35,7 @@ eventually is_idle
 doozer run -env /config/common -env /config/prod/web sh show >values
 grep -q 'V   _   9' values
 on 1 'cat /tmp/app-values' | diff values -
-on 1 'dash -ac ". /etc/app.env; show"' | diff values -
+on 1 'dash -ac ". /etc/app.env; /usr/local/bin/show"' | diff values -
 
 # The second host waits until the first one is healthy. An overridden value restarts nothing.
 for n in 1 2; do on $n 'touch /tmp/unhealthy'; done
