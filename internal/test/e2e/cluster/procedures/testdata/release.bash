@@ -28,11 +28,14 @@ doozer cert certs prod1.example >/dev/null
 cp certs/ca.pem prod-ca.pem
 DOOZER_RWSECRET=$staging_secret DOOZER_ROSECRET=read-$staging_secret doozerd -w false -l 127.0.0.2:8046 2>db1.log &
 pids[1]=$!
-DOOZER_RWSECRET=$prod_secret DOOZER_ROSECRET=read-$prod_secret doozerd -w false -l 127.0.0.3:8046 -journal journal \
-	-tlscert certs/prod1.example/cert.pem -tlskey certs/prod1.example/key.pem -tlsca prod-ca.pem 2>db2.log &
-pids[2]=$!
+start_prod() {
+	DOOZER_RWSECRET=$prod_secret DOOZER_ROSECRET=read-$prod_secret doozerd -w false -l 127.0.0.3:8046 -journal journal \
+		-tlscert certs/prod1.example/cert.pem -tlskey certs/prod1.example/key.pem -tlsca prod-ca.pem 2>>db2.log &
+	pids[2]=$!
+	eventually prod nop
+}
+start_prod
 eventually staging nop
-eventually prod nop
 staging txn 'put /config/'{'port 81','db/host staging','mail/password hush-1','mail/api_key hush-2','flag on'} >/dev/null
 prod txn 'put /config/'{'port 80','db/host prod','mail/password hush-3','mail/api_key hush-4','old 1'} >/dev/null
 export STAGING_TOKEN
@@ -83,9 +86,11 @@ review # a pipeline with nothing to do succeeds, and has nothing to roll back
 prints 0 release
 plan=$(sed -n '$s/.* -plan \([0-9a-f]*\) .*/\1/p' review.txt) exits 127 job "$deployer" roll-back-a-release.1
 
-# The release leaves the history in memory, so only the journal has it.
-for round in $(seq 9); do seq -f "put /other/%g $round" 250 | prod txn >/dev/null; done
-prod put /config/mail/password hush-5 >/dev/null
+# After a restart, only the journal has the release. The cluster has another id, and its files have other revs.
+prod put -sync /config/mail/password hush-5 >/dev/null
+kill "${pids[2]}"
+wait "${pids[2]}"
+start_prod
 prod put /config/flag hotfix >/dev/null
 fixed=$(state)
 prints 1 roll_back
