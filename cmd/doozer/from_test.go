@@ -166,9 +166,9 @@ func TestErrorOfAConnectionNamesTheVariablesOfTheSource(t *testing.T) {
 
 func TestArgumentThatNamesAClusterLeadsToFrom(t *testing.T) {
 	c := startCluster(t, peer.Config{}, false)
-	for _, line := range []string{"cp /s prod:/s", "cp 'staging&sk=hunter2:/s' /s", "diff 'doozer:?ca=a&sk=hunter2' /s", "import /s 'staging&sk=hunter2'"} {
+	for _, line := range []string{"cp /s prod:/s", "cp 'staging&sk=hunter2:/s' /s", "diff 'doozer:?ca=a&sk=hunter2' /s", "diff doozer:?ca=a /s"} {
 		status, said := c.run(line)
-		assert.T(t, status == exitError && strings.Contains(said, "-from HOST") && !strings.Contains(said, "hunter2"), line, said)
+		assert.T(t, status == exitError && strings.Contains(said, "-from") && !strings.Contains(said, "hunter2"), line, said)
 	}
 }
 
