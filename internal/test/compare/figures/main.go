@@ -1,7 +1,7 @@
 // Command figures measures whole clusters, each node on a host of its own, and prints tables in Markdown.
 //
 //	go run ./figures                                  all parts, in about two hours
-//	go run ./figures -only faults,keys                some parts
+//	go run ./figures -only faults,survey              some parts
 //	go run ./figures -o ../../../doc/dev/performance.md  measures the rows of the document, and writes them into it
 //	go run ./figures -profile DIR                     CPU profiles of three nodes under load
 //
@@ -28,7 +28,7 @@ var parts = []report.Part{
 	{Name: "zookeeper", Title: "Clusters: durable writes beside ZooKeeper", Measure: measureZooKeeper},
 	{Name: "etcd", Title: "Clusters: three nodes beside three of etcd", Measure: measureEtcd},
 	{Name: "etcdclients", Title: "Clusters: clients of etcd, at three nodes and at three of etcd", Measure: measureEtcdClients},
-	{Name: "keys", Title: "Clusters: CPU time of three nodes for requests of etcd's client, beside etcd", Measure: measureKeys},
+	{Name: "survey", Title: "Clusters: CPU time of three durable nodes through each interface, beside etcd", Measure: measureSurvey},
 	{Name: "filling", Title: "Clusters: three durable nodes get 500,000 keys, beside etcd", Measure: measureFilling},
 	{Name: "retained", Title: "The history of keys", Measure: measureRetained},
 	{Name: "pauses", Title: "Clusters: the pause of writes when a host dies, beside etcd", Measure: measurePauses},
@@ -64,7 +64,7 @@ var parts = []report.Part{
 	{Name: "masters", Title: "Clusters: time from a fault of a master until the next one runs, beside etcdctl", Measure: measureMasters},
 }
 
-var chosenRows = flag.String("rows", "", "of the parts fleet and failover, measure only the rows that match this regular expression")
+var chosenRows = flag.String("rows", "", "of the parts fleet, failover and survey, measure only the rows that match this regular expression")
 
 // rounds is how often each figure is measured.
 var rounds = 5
@@ -107,6 +107,8 @@ func counted(n int, noun string) string {
 	}
 	return fmt.Sprint(n, " ", noun)
 }
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 // stats are what was measured of a load.
 type stats struct {

@@ -68,7 +68,7 @@ func chart(document string) string {
 			heading = strings.TrimSpace(title)
 		}
 		row := comparisonRow.FindStringSubmatch(line)
-		if row == nil || strings.Contains(heading, "ZooKeeper") { // the legend names etcd
+		if row == nil || strings.Contains(heading, "ZooKeeper") || strings.HasSuffix(line, "`survey` |\n") { // no etcd, and too many rows
 			continue
 		}
 		if heading != drawn {
