@@ -45,7 +45,7 @@ func TestTimeoutOutlastsARestartBeforeTheCommand(t *testing.T) {
 	c.mustRun("put /app/port 80")
 	for line, waits := range map[string]bool{
 		"-timeout 10m get /app/port": true, "-timeout 10m put /flag 1": true, "-timeout 10m render -once /app/port DIR/port": true,
-		"get /app/port": false, "-timeout 10m lock -n /lock true": false, "-timeout 10m lock /lock true": false,
+		"get /app/port": false, "-timeout 10m status": false, "-timeout 10m lock -n /lock true": false, "-timeout 10m lock /lock true": false,
 	} {
 		var dials atomic.Int32
 		call, _ := c.refusingCall(line, func() bool { return dials.Add(1) == 1 })
