@@ -127,8 +127,27 @@ func TestPlanIsBoundToItsSource(t *testing.T) {
 func TestCopyOfAWholeClusterLeavesCtl(t *testing.T) {
 	source, target := startCluster(t, peer.Config{}, false), startCluster(t, peer.Config{}, false)
 	source.mustRun("put /a/b 1", "put -etcd /key 1")
-	target.mustRun("put /old 1", "cp -delete -from "+source.addr+" / /", "diff -from "+source.addr+" / /")
+	target.mustRun("put /old 1")
+	target.mustRun(target.reviewed("cp -delete -from "+source.addr+" / /"), "diff -from "+source.addr+" / /")
 	assert.Equal(t, "", target.changesSince(source.state()))
+}
+
+// The root is what remains of "$EMPTY/".
+func TestCopyWithTheRootLosesNoFileWithoutAReview(t *testing.T) {
+	source, target := startCluster(t, peer.Config{}, false), startCluster(t, peer.Config{}, false)
+	source.mustRun("put /c/password staging")
+	target.mustRun("cp -from "+source.addr+" / /", "put /c/password prod", "put /pay/key 1") // the copy only creates files
+	before := target.state()
+	for _, rest := range []string{"-delete / /", "/ /", "-delete /c/ /", "-delete / /c/"} {
+		status, said := target.run("cp -from " + source.addr + " " + rest)
+		assert.Equal(t, []any{exitError, "", true}, []any{status, target.changesSince(before), strings.Contains(said, "-plan")}, rest, said)
+	}
+
+	var said strings.Builder
+	e := target.env("cp -from "+source.addr+" / /", &said)
+	e.Terminal.Stdin, e.Stdin = true, strings.NewReader("y\n")
+	assert.Equal(t, 0, run(t.Context(), e), &said)
+	assert.Equal(t, "/c/password=staging", target.changesSince(before))
 }
 
 func TestComparisonsNeedAQuorum(t *testing.T) {
