@@ -6,15 +6,11 @@ import (
 	"io"
 	"net/http"
 	"runtime"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozerd/internal/memory"
@@ -27,10 +23,6 @@ const (
 
 	// arrivalTimeout is how long a write of unknown size keeps others waiting.
 	arrivalTimeout = time.Second
-
-	// exchangeKey is the metadata by which a call of the gateway finds its HTTP request.
-	exchangeKey    = "doozerd-exchange"
-	exchangeHeader = "Grpc-Metadata-" + exchangeKey
 )
 
 // An admission limits the memory of the requests and large answers of all connections.
@@ -42,9 +34,6 @@ type admission struct {
 	decoding          *memory.Gate // of large requests with JSON
 
 	encodingEvents, unreadEvents *memory.Gate // see jsonStream
-
-	lastID    atomic.Uint64
-	exchanges sync.Map // of the HTTP requests in progress, by id
 }
 
 // An exchange is an HTTP request in progress.
@@ -52,6 +41,8 @@ type exchange struct {
 	ctx    context.Context
 	stream *jsonStream // set instead of ctx if the call returns a stream of answers
 }
+
+type exchangeKey struct{}
 
 func newAdmission(c *Config) *admission {
 	m := memory.Total(c.Memory)
@@ -85,7 +76,7 @@ func (a *admission) admitWrite(ctx context.Context) (*memory.Pass, error) {
 // admitAnswer waits for room for a large answer: see call.reserveAnswer. conn is nil with JSON.
 func (a *admission) admitAnswer(ctx context.Context, conn *clientConn, size, more int) (*memory.Pass, error) {
 	if conn == nil && a.answers != nil {
-		switch e, ok := a.exchangeOf(ctx); {
+		switch e, ok := exchangeOf(ctx); {
 		case !ok, e.stream != nil: // the messages of the call are small, or its stream reserves for them
 			return nil, nil
 		case int64(size) > a.maxJSONAnswer:
@@ -111,7 +102,7 @@ func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass
 	if conn != nil {
 		pass.OnStall(memory.StallTimeout, conn.cut)
 		conn.keepUntilWritten(pass, size)
-	} else if e, ok := a.exchangeOf(ctx); ok {
+	} else if e, ok := exchangeOf(ctx); ok {
 		pass.OnStall(memory.StallTimeout, memory.Evictor(e.ctx))
 		context.AfterFunc(e.ctx, pass.Release)
 	} else {
@@ -119,31 +110,25 @@ func (a *admission) keepUntilWritten(ctx context.Context, conn *clientConn, pass
 	}
 }
 
-// serveExchange serves a request whose call of the gateway must find e.
-func (a *admission) serveExchange(h http.Handler, w http.ResponseWriter, r *http.Request, e exchange) {
-	id := strconv.FormatUint(a.lastID.Add(1), 10)
-	r.Header.Set(exchangeHeader, id)
-	a.exchanges.Store(id, e)
-	defer a.exchanges.Delete(id)
-	h.ServeHTTP(w, r)
+// serveExchange serves a request whose call must find e.
+func serveExchange(h http.Handler, w http.ResponseWriter, r *http.Request, e exchange) {
+	h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, e)))
 }
 
 // serveStream serves a request that has a stream of answers.
 func (a *admission) serveStream(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	stream := a.newJSONStream(r.Context(), w)
-	a.serveExchange(h, stream, r, exchange{stream: stream})
+	serveExchange(h, stream, r, exchange{stream: stream})
 }
 
-func (a *admission) exchangeOf(ctx context.Context) (exchange, bool) {
-	found, _ := a.exchanges.Load(strings.Join(metadata.ValueFromIncomingContext(ctx, exchangeKey), ""))
-	e, ok := found.(exchange)
+func exchangeOf(ctx context.Context) (exchange, bool) {
+	e, ok := ctx.Value(exchangeKey{}).(exchange)
 	return e, ok
 }
 
 // handler limits the large calls that h serves at once.
 func (a *admission) handler(h http.Handler) http.Handler {
 	return memory.Evictable(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Del(exchangeHeader)
 		if hasRequestStream(r) { // see maxStreamedJSON
 			a.serveStream(h, w, r)
 			return
@@ -159,7 +144,7 @@ func (a *admission) handler(h http.Handler) http.Handler {
 		defer pass.Release()
 		decoding := a.decoding.EnterWithBody(r)
 		defer decoding.Release()
-		a.serveExchange(h, w, r, exchange{ctx: r.Context()})
+		serveExchange(h, w, r, exchange{ctx: r.Context()})
 	}))
 }
 
@@ -185,7 +170,7 @@ func (a *admission) serveOther(h http.Handler, w http.ResponseWriter, r *http.Re
 	defer decoding.Release()
 	switch r.URL.Path {
 	case "/v3/lease/leases", "/v3/lease/timetolive", "/v3/election/leader": // their answers can be large
-		a.serveExchange(h, w, r, exchange{ctx: r.Context()})
+		serveExchange(h, w, r, exchange{ctx: r.Context()})
 	case "/v3/election/observe":
 		a.serveStream(h, w, r)
 	default:

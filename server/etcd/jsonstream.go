@@ -23,7 +23,7 @@ type jsonStream struct {
 	ctx       context.Context // of the HTTP request
 	admission *admission
 
-	unwritten atomic.Int64  // counts the messages that the gRPC handler has sent, and that are not yet written to the client
+	unwritten atomic.Int64  // counts the messages that the handler has sent, and that are not yet written to the client
 	written   chan struct{} // wakes the call
 	encoded   chan func()   // releases the room for encoding the next message, if that is large
 }

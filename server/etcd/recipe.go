@@ -137,7 +137,7 @@ func (s *service) leader(ctx context.Context, r *recipepb.QueueRequest) (*recipe
 	return leading(resp.Header, first), nil
 }
 
-// observe sends each value that a leader proclaims. If send fails, gRPC cancels ctx.
+// observe sends each value that a leader proclaims. If send fails, ctx has ended.
 func (s *service) observe(ctx context.Context, r *recipepb.QueueRequest, send func(any) error) error {
 	r.Value = nil
 	callOf(ctx).pass.Release()

@@ -76,7 +76,7 @@ func (s recipeService) describe() *grpc.ServiceDesc {
 }
 
 // registerRecipeHandlers makes mux forward the JSON requests of both services to conn.
-func registerRecipeHandlers(_ context.Context, mux *runtime.ServeMux, conn *grpc.ClientConn) error {
+func registerRecipeHandlers(mux *runtime.ServeMux, conn *directConn) error {
 	for _, s := range recipeServices {
 		for _, c := range s.calls {
 			handle := func(w http.ResponseWriter, r *http.Request, _ map[string]string) {
@@ -95,7 +95,7 @@ func registerRecipeHandlers(_ context.Context, mux *runtime.ServeMux, conn *grpc
 }
 
 // forward serves one JSON request. If it returns an error, it has written nothing.
-func (c recipeCall) forward(mux *runtime.ServeMux, conn *grpc.ClientConn, method string, w http.ResponseWriter, r *http.Request) error {
+func (c recipeCall) forward(mux *runtime.ServeMux, conn *directConn, method string, w http.ResponseWriter, r *http.Request) error {
 	in, out := runtime.MarshalerForRequest(mux, r)
 	ctx, err := runtime.AnnotateContext(r.Context(), mux, r, method)
 	if err != nil {

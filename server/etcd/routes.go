@@ -45,7 +45,6 @@ func (s *Server) routes(api http.Handler) http.Handler {
 		next := calls
 		if !isGRPC(r) {
 			next = mux
-			defer s.service.shareWatchRoom(r, &conn.watches)()
 		}
 		release, err := s.service.admitCall(conn)
 		switch {
