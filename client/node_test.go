@@ -370,14 +370,14 @@ func TestListingsReadOneRev(t *testing.T) {
 func TestClientWorksAfterStoppedListings(t *testing.T) {
 	n := startNode(t, 10000)
 	c := dial(t, n.listen(""))
-	for i := range 1000 {
+	for i := range 3000 {
 		n.set(fmt.Sprintf("/d/%d", i), "")
 	}
 	for range 50 {
 		seen := 0
 		for _, err := range c.Walk(t.Context(), "/d/*", client.Now) {
 			assert.Equal(t, nil, err)
-			if seen++; seen == 100 {
+			if seen++; seen == 1100 { // in the second page, because the first request goes alone
 				break
 			}
 		}
