@@ -25,6 +25,7 @@ func (s *site) fill(dir string, files int, value string) {
 
 // Each dialog has more content than room, so axe-core also checks that the keyboard can scroll it.
 func TestBrowserAxeOnDialogs(t *testing.T) {
+	need.Slow(t)
 	s := newLockedSite(t)
 	lines := strings.Repeat("line\n", 50)
 	s.set("/long", lines)
@@ -74,6 +75,7 @@ func TestBrowserAxeOnDialogs(t *testing.T) {
 }
 
 func TestBrowserDoubleClickStopsAtADialog(t *testing.T) {
+	need.Slow(t)
 	s := newLockedSite(t)
 	s.fill("/app", 60, "")
 	s.show(nativeLock)

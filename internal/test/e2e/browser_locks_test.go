@@ -35,7 +35,6 @@ const (
 
 func newLockedSite(t *testing.T) *lockedSite {
 	t.Helper()
-	need.Slow(t)
 	s := &lockedSite{etcd: freeAddr(t), held: map[string]int64{}}
 	s.site = newSite(t, Options{Flags: []string{"-web-edit", "-etcd", s.etcd}}, browser.Options{})
 	s.callEtcd("lease/grant", `{"ID":1,"TTL":3600}`)
@@ -77,6 +76,7 @@ func (s *lockedSite) locksStay() {
 }
 
 func TestBrowserButtonsForManyFilesLeaveLocks(t *testing.T) {
+	need.Slow(t)
 	s := newLockedSite(t)
 	s.show(fmt.Sprint("/?rev=", s.former))
 	s.must(s.page.Click("#undo-dir"))
@@ -109,6 +109,7 @@ func TestBrowserButtonsForManyFilesLeaveLocks(t *testing.T) {
 }
 
 func TestBrowserRevertLeavesLocks(t *testing.T) {
+	need.Slow(t)
 	s := newLockedSite(t)
 	reverts := func(path string) int {
 		t.Helper()
@@ -142,6 +143,7 @@ func TestBrowserRevertLeavesLocks(t *testing.T) {
 }
 
 func TestBrowserRevertSaysWhetherAKeyExpires(t *testing.T) {
+	need.Slow(t)
 	s := newLockedSite(t)
 	const flag = "/etcd/kv/flag"
 	revert := func(says string, expires bool) {
@@ -166,6 +168,7 @@ func TestBrowserRevertSaysWhetherAKeyExpires(t *testing.T) {
 }
 
 func TestBrowserEndSessionWaitsForTheHolder(t *testing.T) {
+	need.Slow(t)
 	for name, c := range map[string]struct{ page, button, says string }{
 		"locks-etcd": {"/_/locks", `tr:last-child .end`, "72 min"},
 		"locks":      {"/_/locks", `tr:first-child .end`, "72 s"},
