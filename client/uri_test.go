@@ -34,6 +34,7 @@ func TestParseURI(t *testing.T) {
 		{"doozer:?sk=", client.URI{Secret: ptr("")}},
 		{"doozer:?sk=a%26b+c", client.URI{Secret: ptr("a&b c")}},
 		{"doozer:?sk=a%2541", client.URI{Secret: ptr("a%41")}}, // decoded once
+		{"doozer:?sk=task=1", client.URI{Secret: ptr("task=1")}},
 		{"doozer:?un=me&x=y&cn=n", client.URI{Name: "n"}},
 	} {
 		got, err := client.ParseURI(v.uri)
@@ -54,6 +55,9 @@ func TestInvalidURIs(t *testing.T) {
 		"127.0.0.1:8046":      "invalid uri",
 		"doozer:?ca=%zz":      "invalid uri",
 		"doozer:?ca=a;ca=b":   "invalid uri",
+		"doozer:?sk=%zz":      "invalid uri",
+		"a:1,sk=S":            "invalid uri: sk= must follow &",
+		"doozer:?ca=a:1sk=S":  "invalid uri: sk= must follow &",
 		"doozer:?ca=":         `invalid uri: ca: address "" has no host`,
 		"doozer:?ca=a[":       `invalid uri: ca: address "a[" is neither host nor host:port`,
 		"doozer:?ca=[::1":     `invalid uri: ca: address "[::1" is neither host nor host:port`,

@@ -63,8 +63,9 @@ func TestFunctionsRefuseBadArguments(t *testing.T) {
 	for want, actions := range map[string][]string{
 		"not a number": {
 			`add 1 ""`, `add "ten" 1`, `add 1 "NaN"`, `add 1 "0x10"`, `add 1 "1/2"`, `add 1 true`, `add 1 nil`,
-			`add 1 (parseJSON "null")`, `add 1 "1e999999999"`,
+			`add 1 (parseJSON "null")`, `add 1 "1e"`,
 		},
+		"at most 400 digits": {`add 1 "1e9999"`, `add 1 "1e999999999"`, `add 1 "` + strings.Repeat("1", 401) + `"`},
 		"a file is not text": {`range ls "/s"}}{{.}}{{end`, `join "," (files "/s")`, `range ls "/s"}}{{printf "/%s" .}}{{end`},
 		"a list is not text": {
 			`dirs "/s"`, `split "," "a,b"`, `parseJSON "[1]"`, `join "," (parseJSON "[[1]]")`, `get "/s/none" (ls "/s")`,
