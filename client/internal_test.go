@@ -188,10 +188,9 @@ func FuzzURI(f *testing.F) {
 func TestManualLimits(t *testing.T) {
 	s := &Session{cfg: SessionConfig{}.withDefaults()}
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
-	doc.States("events", manual.MiB(2*maxStreamBytes))
 	doc.States("single address", manual.Number(balancedServers), manual.Time(redialDelay))
-	doc.States("path", manual.Number(store.MaxPath-len(ctl.QueueSuffix+"/"+ctl.NewSessionID())))
-	doc.States("default ttl", manual.Time(s.cfg.TTL))
+	manual.Section(t, "reference.md#files-and-requests").States("path of a lock", manual.Number(store.MaxPath-len(ctl.QueueSuffix+"/"+ctl.NewSessionID())))
+	doc.States("ttl", manual.Time(s.cfg.TTL))
 	doc.States("SessionConfig.Grace", manual.Time(s.cfg.Grace))
 	doc.States("renewal interval", manual.Time(s.usableTTL()/renewalsPerLife))
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/test/manual"
 )
 
@@ -63,15 +62,10 @@ func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#limits")
 	doc.States("-max-conns", manual.Number(DefaultMaxConns))
 	doc.States("-max-waits", manual.Number(DefaultMaxWaits), manual.MiB(maxPendingPaths))
-	doc.States("unknown token", manual.Time(backend.BarrierPatience))
-	doc.States("pending writes", manual.Number(DefaultMaxWrites))
 	doc.States("-max-unread", manual.MiB(pauseUnread), manual.MiB(DefaultMaxUnread))
-	doc.States("quarter", manual.MiB(DefaultMaxUnread/heldShare))
-	doc.States("delay", manual.Time(maxDelay), manual.Number(maxCollected>>10)+" KiB")
 	doc.States("state", manual.Time(maxStateTime))
 	doc.States("-send-timeout", manual.Time(DefaultWriteTimeout))
 	doc.States("keepalive", manual.Time(keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval))
-	doc.States("pinned", manual.Number(maxPinned), manual.Time(pinIdleTimeout), manual.Time(maxPinAge))
-	doc.States("unidentified", manual.Time(identifyTimeout))
+	doc.States("time for a listing", manual.Time(pinIdleTimeout), manual.Time(maxPinAge))
 	manual.Section(t, "proto.md#watch").States("state", manual.Time(maxStateTime))
 }

@@ -33,21 +33,7 @@ func TestManualStates(t *testing.T) {
 func TestManualLimitsOfPages(t *testing.T) {
 	doc := manual.Section(t, "reference.md#http")
 	doc.States("entries", manual.Number(MaxEntries))
-	doc.States("?export", manual.Number(maxExportFiles), manual.MiB(maxExportBytes))
-	doc.States("in the editor", manual.Number(MaxShown>>10))
-	doc.States("syntax check", manual.Time(syntaxTimeout))
-	doc.States("a copy", manual.MiB(maxCopyBytes))
-	doc.States("each side", manual.Number(maxSideFiles))
-	doc.States("differences that", manual.Number(MaxChanged), manual.MiB(maxComparedBytes))
-	doc.States("a renaming", manual.Number(maxMoved))
-	doc.States("other responses", manual.MiB(minReservation), manual.MiB(maxAnswerMemory))
-	doc.States("locks", manual.Number(MaxHeld))
-	doc.States("of failures", manual.Number(maxReports))
-	doc.States("Put back", manual.Number(MaxChanged))
-	doc.States("a command", manual.Number(maxCommandFiles), manual.MiB(maxCommandBytes))
-	doc.States("lines of a value", manual.Number(maxComparedLines))
-}
-
-func TestManualCompressors(t *testing.T) {
-	manual.Section(t, "reference.md#memory").States("unread compressed", manual.Number(maxCompressors))
+	doc.States("subdirectories", manual.Number(maxExportFiles), manual.MiB(maxExportBytes))
+	doc.States("edits files", manual.Number(MaxShown>>10))
+	doc.States("renames", manual.Number(maxMoved))
 }

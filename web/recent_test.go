@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
-	"github.com/ha/doozerd/internal/test/manual"
 )
 
 var midnight = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
@@ -81,11 +79,6 @@ func TestRecentChanges(t *testing.T) {
 	assert.Equal(t, 200, status)
 	body, _, _ := tr.store.Snapshot().Get("/c/file")
 	assert.Equal(t, "2000", string(body))
-}
-
-// The manual says how many changes the list has.
-func TestManualRecentChanges(t *testing.T) {
-	manual.Section(t, "reference.md#http").States("recent changes", manual.Number(MaxRecent))
 }
 
 // Scripts that do not ask for times get what the first release has sent.

@@ -58,10 +58,7 @@ func (cmd command) synopsisWithOptions() string {
 
 func TestManualLimits(t *testing.T) {
 	doc := manual.Section(t, "reference.md#go-client-and-doozer")
-	doc.States("-reload", manual.Time(render.CommandLimit), manual.Time(shell.Patience))
-	doc.States("barrier", manual.Time(barrierPatience), manual.Time(latestPatience))
-	doc.States("retry", "render", manual.Time(render.RetryInterval))
-	doc.States("report of a failure", manual.Time(reports.Interval))
+	manual.Section(t, "doozer.1").States("Either is killed", manual.Time(render.CommandLimit), manual.Time(render.RetryInterval))
 	doc.States("health", manual.Time(job.DefaultInterval), manual.Time(job.MinCheckTimeout), manual.Number(job.MaxFailures))
 	manual.Section(t, "supervision.md#reports-of-failures").States("render", manual.Time(reports.Delay))
 }

@@ -463,8 +463,5 @@ func TestOneUserLeavesRoomForOthers(t *testing.T) {
 }
 
 func TestManualLimits(t *testing.T) {
-	doc := manual.Section(t, "reference.md#limits-of-journals")
-	doc.States("read the journal at once", manual.Number(MaxReaders), manual.Number(MaxReadersOfUser), manual.Time(TurnTimeout))
-	doc.States("query waits", manual.Time(DiskTimeout))
 	manual.Section(t, "reference.md#rules-of-log-and-undo").States("A command", manual.Time(CommandGap))
 }

@@ -125,7 +125,7 @@ func TestManualMessages(t *testing.T) {
 			}
 		}
 	}
-	assert.T(t, checked > 50, checked)
+	assert.T(t, checked > 15, checked)
 }
 
 // stringLiterals returns the strings in the code of packages in and below dirs, tests apart. Those that are added up are

@@ -33,8 +33,8 @@ const (
 	shares = usableMemory/16 + usableMemory/8
 )
 
-// What each client may hold beside the shares, with its connection. The section Memory of doc/reference.md names each
-// kind of answer that holds more than a little.
+// What each client may hold beside the shares, with its connection. The section Memory of doc/reference.md warns
+// of clients that hold more than a little.
 const (
 	little    = 128 << 10
 	part      = 512 << 10 // a part of a watch that catches up, or an ordinary page

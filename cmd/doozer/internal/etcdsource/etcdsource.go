@@ -23,7 +23,7 @@ import (
 	"github.com/ha/doozerd/internal/sys/jsoninput"
 )
 
-// Limits of one request. doc/etcd.md has them.
+// Limits of one request, so that a source that hangs or never ends its answer fails the import.
 const (
 	RequestTimeout = time.Minute
 	MaxAnswer      = 256 << 20 // bytes

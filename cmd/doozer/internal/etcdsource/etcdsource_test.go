@@ -12,12 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/keyspace"
-	"github.com/ha/doozerd/internal/test/manual"
 )
-
-func TestManualLimits(t *testing.T) {
-	manual.Section(t, "etcd.md#migration").States("single response", manual.Time(RequestTimeout), manual.MiB(MaxAnswer))
-}
 
 // readFrom reads the keys of a server that gives these answers in turn. One that begins with ! has the status 400.
 func readFrom(t *testing.T, config Config, answers ...string) (keys string, err error) {

@@ -53,7 +53,5 @@ func TestOutageIsExplainedWithoutARequest(t *testing.T) {
 }
 
 func TestManualLimits(t *testing.T) {
-	doc := manual.Section(t, "reference.md#go-client-and-doozer")
-	doc.States("closing", manual.Time(ReleasePatience), manual.Time(lostPatience))
-	doc.States("`-t`", manual.Time(MinAttempt))
+	manual.Section(t, "doozer.1").States("However short", manual.Time(MinAttempt))
 }

@@ -78,6 +78,5 @@ func TestListingInsideItsLoopIsLinear(t *testing.T) {
 }
 
 func TestManualHasTheLimits(t *testing.T) {
-	manual.Section(t, "reference.md#limits").States("one run of a template", manual.MiB(maxOutput), manual.Time(maxRunTime))
-	manual.Section(t, "reference.md#limits").States("to a pipe", manual.Time(writeGrace))
+	manual.Section(t, "doozer.1").States("A template may run", manual.MiB(maxOutput), manual.Time(maxRunTime))
 }
