@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozerd/internal/test/need"
 )
 
-// A drill is a script of doc/firedrill.md, by its heading, and the cluster in which it is run.
+// A drill is a script of doc/firedrill.md or testdata/drills.md, by its heading, and the cluster in which it is run.
 type drill struct {
 	name  string
 	title string
@@ -196,8 +196,7 @@ func runDrills(t *testing.T, basic bool) {
 func TestDrillPreparationAndCleanUp(t *testing.T) {
 	needHosts(t)
 	t.Parallel()
-	page, _, _ := strings.Cut(readDoc(t, "firedrill.md"), "\n## Two crashes in a row\n")
-	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(page, -1)
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(readDoc(t, "firedrill.md"), -1)
 	assert.Equal(t, 3, len(blocks))
 	prepare, cleanUp, withoutJournals := strings.Replace(blocks[0], ". doc/firedrill.sh", "", 1), blocks[1], blocks[2]
 	c := newCluster(t, Options{Hosts: 1, Founders: 3, Flags: testFlags})
@@ -217,7 +216,7 @@ func TestStepsBetweenDrills(t *testing.T) {
 	needHosts(t)
 	need.Programs(t, "dash", "openssl")
 	t.Parallel()
-	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(readDoc(t, "firedrill.md"), -1)
+	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(drillPages(t), -1)
 	prepare, cleanUp := strings.Replace(blocks[0], ". doc/firedrill.sh", "", 1), blocks[1]
 	for _, shell := range []string{"dash", "bash"} {
 		t.Run(shell, func(t *testing.T) {
@@ -270,9 +269,9 @@ func TestScriptsFail(t *testing.T) {
 	c.sh(t, "! false\ntrue")
 }
 
-// Each drill in the document is run by a test.
+// Each drill in the documents is run by a test.
 func TestDrillsAreTested(t *testing.T) {
-	assert.Equal(t, 2*len(drillScripts(t)), strings.Count(readDoc(t, "firedrill.md"), "```"), "a block is not the one script of a section")
+	assert.Equal(t, 2*len(drillScripts(t)), strings.Count(drillPages(t), "```"), "a block is not the one script of a section")
 	for title := range drillScripts(t) {
 		run := false
 		for _, d := range drills {
@@ -282,11 +281,17 @@ func TestDrillsAreTested(t *testing.T) {
 	}
 }
 
-// drillScripts returns the scripts of the document by their headings.
+// drillPages returns the drills of the manual, followed by the further ones.
+func drillPages(t *testing.T) string {
+	t.Helper()
+	return readDoc(t, "firedrill.md") + contentOf(t, filepath.Join("testdata", "drills.md"))
+}
+
+// drillScripts returns the scripts of the documents by their headings.
 func drillScripts(t *testing.T) map[string]string {
 	t.Helper()
 	scripts := map[string]string{}
-	for _, section := range strings.Split(readDoc(t, "firedrill.md"), "\n## ")[1:] {
+	for _, section := range strings.Split(drillPages(t), "\n## ")[1:] {
 		title, body, _ := strings.Cut(section, "\n")
 		if _, script, ok := strings.Cut(body, "```sh\n"); ok {
 			scripts[title], _, _ = strings.Cut(script, "```")
