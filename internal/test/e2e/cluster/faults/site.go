@@ -1,10 +1,3 @@
-// Package faults lets clusters of real processes fail while applications use them, and checks what these see.
-//
-// A [Site] has the hosts, their disks and the network. A [Fault] is injected there, and healed. A [Workload] starts
-// clients, and returns their [Checks]. A [Scenario] combines them, and [Scenario.Run] is the one loop that plays it. What a
-// fault may cost follows from what has happened to the hosts: see guarantees.go.
-//
-// The package must not know how doozerd works. It uses the programs, the client library and the files of journals.
 package faults
 
 import (
