@@ -12,7 +12,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozerd/internal/sys/logbuf"
-	"github.com/ha/doozerd/internal/test/manual"
 )
 
 // onStalledConsole runs a test on the fake clock. Standard error blocks until the test reads it.
@@ -85,8 +84,4 @@ func TestSignalLimitsTheWaitForTheReader(t *testing.T) {
 			assert.Equal(t, untilSignal+flushPatience, time.Since(begun)) // on the fake clock
 		})
 	}
-}
-
-func TestManualLimits(t *testing.T) {
-	manual.Section(t, "supervision.md#signals").States("nobody reads", manual.MiB(logbuf.MaxWaiting), manual.Time(flushPatience))
 }

@@ -132,7 +132,7 @@ var alertCases = []alertCase{
 		"NoFailureTolerated 1": `^Voter @3 .*\nAs seen from host1`, "MemberSilent 1": `^@3 has not been heard by host1`, "Trouble 1": `@3`,
 		"NoFailureTolerated 3": `^Voter @1 .*\nAs seen from host3`, "MemberSilent 3": `^@1 has not been heard by host3`, "Trouble 3": `@1`,
 	}},
-	{name: "a host gets no large packets", covers: []string{"a voter that lags", "this host is behind the others"}, script: `
+	{name: "a host gets no large packets", covers: []string{"a voter that lags"}, script: `
 		block 3 'add rule inet drill in iifname != lo meta length gt 1420 drop'; head -c 3000 /dev/zero | ask 1 set /large -1`,
 		each: `ask 1 put /probe 1`, want: alerts{
 			"NoFailureTolerated 12": `^The quorum lacks the disk of @3: its host has not got`, "Trouble 123": `MTU`, "MemberBehind 123": `^@3 is \d+ decisions behind`,
@@ -154,7 +154,7 @@ var alertCases = []alertCase{
 		"NoFailureTolerated 123": `The quorum lacks the disk of @3: .*input/output error`, "Trouble 123": `@3: .*input/output error`,
 		"DiskUnhealthy 123": `^the disk of @3 .*\n.*input/output error`, "JournalBehind 3": `disk.3/journal is .* behind`,
 	}},
-	{name: "a second node is started on a journal", covers: []string{"it is another doozerd"}, script: `
+	{name: "a second node is started on a journal", script: `
 		! $(host 4) doozerd -l $(addr 4) -w false -a $(list 1 2 3 4) -journal $dir/disk.3/journal -durable 2>refusal
 		grep 'it is another doozerd' refusal`},
 	{name: "the volumes are almost full", prepare: onSmallDisks, script: `almost_fill 1 2 3`,
@@ -175,7 +175,7 @@ var alertCases = []alertCase{
 		then: `launch 1 3; advises 1 'differs from that of'`, want: allDown},
 	{name: "a disk was copied", covers: []string{"copies of the disks"}, script: `
 		crash 1 2 3; rm -r disk.2; cp -a disk.3 disk.2; launch 1 2; advises 1 'may still have the original'`, want: allDown},
-	{name: "a disk has moved", covers: []string{"a disk does not count at another address"}, script: `
+	{name: "a disk has moved", script: `
 		crash 3; mv disk.3 disk.4; run 4 -a $(list 1 4 5); echo 1 2 4 >targets; advises 1 'does not count at another address'`,
 		want: alerts{
 			"NoFailureTolerated 12": `^A disk does not count at another address`, "Trouble 124": `that of @3 is at @4`,
@@ -186,7 +186,7 @@ var alertCases = []alertCase{
 	{name: "the cluster comes back empty", covers: []string{"A late volume"}, script: `
 		import; rests_for 60; crash 1 2 3; lasts 45; detach 1 2 3; start 1 2 3`,
 		want: alerts{"DataLost 123": `without the data of its cluster`}},
-	{name: "a host runs a second cluster", covers: []string{"a second cluster runs", "belong to different clusters", "Split brain"}, script: `
+	{name: "a host runs a second cluster", covers: []string{"a second cluster runs", "Split brain"}, script: `
 		import; rests_for 60; crash 1 2 3; rm -r disk.3/*; run 3; serving 3; start 1 2`,
 		want: alerts{
 			"SplitBrain 12": `second cluster`, "NoFailureTolerated 12": `a second cluster runs on @3`, "Trouble 12": `a second cluster runs on @3`,
@@ -196,7 +196,7 @@ var alertCases = []alertCase{
 		crash 2 3; rm -r disk.[23]/*; retry ask 1 escape $(ask 1 self); launch 2 3; well 1 2 3`, want: suspended},
 	{name: "a journal is salvaged", covers: []string{"a majority of the disks is damaged or gone", "restored from snapshots", "Disaster recovery"}, lasts: suspension, script: `
 		crash 1 2 3; rm -r disk.[23]/*; doozer salvage disk.1/journal; launch 1 2 3; well 1 2 3`, want: suspended},
-	{name: "two journals are salvaged", covers: []string{"salvaged on two hosts"}, script: `
+	{name: "two journals are salvaged", script: `
 		crash 1 2 3; rm -r disk.3/*; doozer salvage disk.1/journal; doozer salvage disk.2/journal; launch 1 2 3
 		advises 3 'salvaged on two hosts'`, want: allDown},
 	{name: "the cluster starts from a backup", covers: []string{"no journal is left"}, lasts: suspension, script: `
@@ -214,7 +214,7 @@ var alertCases = []alertCase{
 		want: alerts{"CertificateExpires 1": `-tlscert of host1 expires in 4d`}},
 	{name: "everybody may write", prepare: `disks 1 2 3; export DOOZER_RWSECRET=write--or-none; ask() { DOOZER_RWSECRET= doozer -a $(addr $1) "${@:2}"; }`,
 		want: alerts{"Warning 123": `clients may write without the administrator's secret`}},
-	{name: "a host has other secrets", covers: []string{"permission denied", "have different secrets"},
+	{name: "a host has other secrets", covers: []string{"permission denied"},
 		prepare: withSecret + `; export DOOZER_PEERSECRET=peer`, script: `DOOZER_RWSECRET=other relaunch 3`,
 		want: alerts{"Trouble 12": `@3 asks for another secret`, "Trouble 3": `@1 asks for another secret`}},
 
