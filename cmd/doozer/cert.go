@@ -29,7 +29,8 @@ the name of its user as HOST. A certificate is valid for 2 years, and the CA for
 certs/db1
 certs/db2
 certs/db3`,
-		run: issueCertificates,
+		isReporting: true,
+		run:         issueCertificates,
 	}
 }
 

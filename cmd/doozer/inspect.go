@@ -41,7 +41,8 @@ files    12, with 3410 bytes
 $ doozer inspect backup '/config/**'
 /config/app.conf 1199 47
 $ doozer inspect backup /config/app.conf >old.conf`,
-		options: []string{"r", "json"},
+		options:        []string{"r", "json"},
+		takesDirectory: true,
 		run: func(ctx context.Context, c *call) error {
 			return archive.Open(ctx, c.Console, c.args[0], c.rev, func(s *archive.State) error { return c.inspect(s) })
 		},

@@ -31,7 +31,7 @@ func TestManualPage(t *testing.T) {
 	manual.Holds(t, "doozer.1", "programs", manual.Roff(lockHelp))
 
 	var options strings.Builder
-	writeOptions(&options, "", func(*flag.Flag) bool { return true })
+	writeOptions(&options, command{}, func(*flag.Flag) bool { return true })
 	manual.Holds(t, "doozer.1", "options", ".EX\n"+manual.Roff(options.String())+".EE\n")
 
 	_, environment, _ := strings.Cut(usageTail, "Environment:\n")
@@ -47,7 +47,7 @@ var sections = strings.NewReplacer(lockHelp, "See PROGRAMS below.", programHelp,
 // synopsisWithOptions returns how the command is called, such as "ls [-json] [-r REV] [PATH]".
 func (cmd command) synopsisWithOptions() string {
 	words := []string{cmd.name}
-	defaultOptions(env{}).flagsBehind(cmd.name).VisitAll(func(f *flag.Flag) {
+	defaultOptions(env{}).flagsBehind(cmd).VisitAll(func(f *flag.Flag) {
 		if slices.Contains(cmd.options, f.Name) {
 			arg, _ := flag.UnquoteUsage(f)
 			words = append(words, "["+strings.TrimSpace("-"+f.Name+" "+arg)+"]")

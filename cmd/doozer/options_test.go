@@ -38,7 +38,8 @@ func TestURIOfAddress(t *testing.T) {
 // A shell drops an empty variable, so that the next option takes the place of the value.
 func TestNoOptionTakesAnotherAsItsValue(t *testing.T) {
 	for _, command := range []string{"", "undo", "del", "lock", "grant"} {
-		flags := defaultOptions(env{}).flagsBehind(command)
+		cmd, _ := lookup(command)
+		flags := defaultOptions(env{}).flagsBehind(cmd)
 		flags.VisitAll(func(first *flag.Flag) {
 			placeholder, _ := flag.UnquoteUsage(first)
 			flags.VisitAll(func(second *flag.Flag) {
