@@ -21,7 +21,7 @@ const volumeWords = `
 	put_steps() { ask $1 -sync set /steps -1 <$dir/steps; }
 `
 
-// The new node finds the old one, also if that does not know journal.node, as release 1.15.0 does not.
+// The new node finds the old one, and leaves its disk alone.
 func TestHostGoesUpWithAnOverlapAndBackOnOneDirectory(t *testing.T) {
 	t.Parallel()
 	for name, disk := range map[string]string{"durable": "-durable", "journal": ""} {
