@@ -128,15 +128,9 @@ func (e *Engine) replaceVoterSets(sets []*voterSet) {
 // that the change takes effect now and not after a window of writes.
 func (e *Engine) skipToChange(next *voterSet) {
 	e.updatePeers()
-	e.SkipWindow()
-}
-
-// SkipWindow brings forward the first instance after the present window. It is for a decision that takes effect there:
-// each voter calls it when it has applied that decision.
-func (e *Engine) SkipWindow() {
-	next := e.window.applied + e.window.size
-	e.require(next - 1)
-	e.broadcastSkip(e.skipTo(next))
+	first := e.window.applied + e.window.size
+	e.require(first - 1)
+	e.broadcastSkip(e.skipTo(first))
 }
 
 // isMajority reports whether we and the other voters that meet a condition are a majority.

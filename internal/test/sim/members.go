@@ -166,11 +166,10 @@ func (c *checker) checkSuggest(n *node, suggest *consensus.Message) {
 	}
 }
 
-// changesNoMembers reports whether b is a transaction, or raises the level.
+// changesNoMembers reports whether b is a transaction, of files or of keys.
 func changesNoMembers(b []byte) bool {
 	_, err := store.DecodeTransaction(b)
-	_, raises := codec.DecodeRaise(b)
-	return err == nil || raises || store.LevelOf(b) == store.LevelKeys
+	return err == nil || store.LevelOf(b) == store.LevelKeys
 }
 
 // hadRev reports whether the file at path was set at rev.
