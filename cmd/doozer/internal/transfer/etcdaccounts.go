@@ -43,8 +43,8 @@ func (im *etcdImporter) checkCluster(ctx context.Context, cl *client.Client) err
 		return console.Advise(err, "To import a running etcd, use the administrator's secret, DOOZER_RWSECRET, or the token of an administrator.")
 	case err != nil:
 		return err
-	case json.Unmarshal(body, &info) != nil || !info.Administrators: // it would ignore the role root
-		return errors.New("the server knows no administrators: upgrade it first")
+	case json.Unmarshal(body, &info) != nil:
+		return errors.New("the server knows no users: upgrade it first")
 	case statusOf(ctx, cl).Level < store.LevelKeys:
 		return errors.New("the cluster is not at level 3: run doozer upgrade first")
 	case !info.AnonymousReads:
