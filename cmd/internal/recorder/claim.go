@@ -167,7 +167,8 @@ func openLock(name string, flags int) (*os.File, error) {
 }
 
 // checkEarlierRelease returns [segments.ErrLocked] if a node without a claim uses a journal, as before release 1.16.0. Such a
-// node holds the writer's lock while it is a member, and the lock of the mark while it waits for a quorum.
+// node holds the writer's lock while it is a member, and the lock of the mark while it waits for a quorum. A single
+// node has no link that could be refused: without this check, both would serve, and the old one's last writes would be lost.
 func checkEarlierRelease(file string) error {
 	writer, err := openLock(file+segments.LockSuffix, os.O_RDWR)
 	if writer == nil {
