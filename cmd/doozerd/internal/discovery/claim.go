@@ -16,8 +16,7 @@ import (
 
 var (
 	errClaimOpen = errors.New("other hosts have registered the name of this cluster: waiting to see whether they still run")
-	errNameTaken = errors.New("another cluster runs under this name: if this one is a clone, remove -b and DOOZER_BOOT_URI. " +
-		"Otherwise stop the other cluster, and restart this node")
+	errNameTaken = errors.New("another cluster runs under this name: if this one is a clone, remove -b and DOOZER_BOOT_URI")
 )
 
 var memberAddrs = store.MustParseGlob("/ctl/node/*/addr")
@@ -27,8 +26,13 @@ type claim struct {
 	rev   int64     // of the file; 0 before the node has seen one
 	since time.Time // when the node first saw the file
 
-	// isRejected lasts as long as the process. Otherwise a clone would take the name at the next restart of its original.
-	isRejected bool
+	// After a rejection, even a name without addresses needs a claim. Otherwise a clone would take it while its original restarts.
+	wasRejected bool
+}
+
+// hasStood reports whether nobody has rejected the claim in time. rev is that of the file now.
+func (c claim) hasStood(rev int64) bool {
+	return rev != client.Missing && rev == c.rev && time.Since(c.since) >= claimTimeout
 }
 
 // claimName returns nil if this node may register.
@@ -42,23 +46,19 @@ func (r *registrar) claimName(ctx context.Context, c *client.Client) error {
 	switch {
 	case err != nil:
 		return err
-	case r.hasMemberAt(addrs), len(addrs) == 0 && !r.claim.isRejected:
+	case r.hasMemberAt(addrs), len(addrs) == 0 && !r.claim.wasRejected, r.claim.hasStood(rev):
 		r.claim = claim{}
 		return nil
-	case r.claim.rev == 0:
+	case rev == client.Missing || rev != r.claim.rev:
 		if _, rev, err = createFile(ctx, c, r.claimPath(), r.Addr); err != nil {
 			return err
 		}
-		r.claim = claim{rev: rev, since: time.Now()}
-		return errClaimOpen
-	case rev != r.claim.rev:
-		r.claim.isRejected = true
-		return errNameTaken
-	case time.Since(r.claim.since) < relistTimeout:
-		return errClaimOpen
+		r.claim = claim{rev: rev, since: time.Now(), wasRejected: r.claim.rev != 0}
 	}
-	r.claim = claim{}
-	return nil
+	if r.claim.wasRejected {
+		return errNameTaken
+	}
+	return errClaimOpen
 }
 
 // hasMemberAt reports whether one of addrs belongs to a member of this node's cluster.

@@ -57,7 +57,7 @@ func (s *site) register(want string, voters ...*registrar) {
 	assert.Equal(s.t, want, strings.Join(addrs, " "))
 }
 
-func outwait(r *registrar) { r.claim.since = r.claim.since.Add(-relistTimeout) }
+func outwait(r *registrar) { r.claim.since = r.claim.since.Add(-claimTimeout) }
 
 func TestCloneDoesNotTakeTheName(t *testing.T) {
 	s := newSite(t)
@@ -70,6 +70,18 @@ func TestCloneDoesNotTakeTheName(t *testing.T) {
 	production.update(t.Context(), false) // production restarts
 	s.register("", clone)
 	s.register("db1", s.cluster("Q", "db1")[0], clone)
+}
+
+// The clone has got the name while production was down.
+func TestRejectedClusterTakesTheNameWhenTheOtherHasStopped(t *testing.T) {
+	s := newSite(t)
+	clone, production := s.cluster("C", "db4")[0], s.cluster("P", "db1")[0]
+	s.register("db4", clone, production, clone, production)
+	assert.Equal(t, errNameTaken, production.failure)
+
+	clone.update(t.Context(), false)
+	outwait(production)
+	s.register("db1", production)
 }
 
 func TestMovedClusterTakesTheName(t *testing.T) {
