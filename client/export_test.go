@@ -14,3 +14,6 @@ func (c *Client) ForgetDelays() {
 	defer c.looks.mu.Unlock()
 	c.looks.interval, c.current.Load().hang.overdue.roundTrip = 0, 0
 }
+
+// NextSince returns the since that the next copy of a write would get.
+func (c *Client) NextSince() int64 { return c.current.Load().since.Load() }

@@ -109,7 +109,7 @@ func TestOutcomeAnswers(t *testing.T) {
 		return r
 	}
 	for outcome, want := range map[backend.Outcome]*wire.Response{
-		{Rev: 5, IsCertain: true, Now: 9}:      {Tag: ptr[int32](1), Flags: ptr[int32](wire.FlagSet), Rev: ptr[int64](5)},
+		{Rev: 5, IsCertain: true, Now: 9}:      {Tag: ptr[int32](1), Flags: ptr[int32](wire.FlagSet), Rev: ptr[int64](5), Since: ptr[int64](9)},
 		{IsCertain: true, Now: 9}:              {Tag: ptr[int32](1), Rev: ptr[int64](9)},
 		{Now: 9, ReceiptsFor: time.Second}:     tooLate(9, 1000),
 		{Now: 9, ReceiptsFor: 1e4 * time.Hour}: tooLate(9, 1<<31-1),
