@@ -293,7 +293,7 @@ func (a *attempt) resultOf(n *node, o backend.Outcome) (result answer, isKnown b
 		return answer{event: store.Event{Rev: o.Rev, Op: m.Op, Path: m.Path, Body: m.Body}}, true
 	case o.IsCertain:
 		a.w.trace(toldVoid, n.id, a.mark)
-	case age+age/clockMargin < o.ReceiptsFor:
+	case age+age/clockMargin < o.ReceiptsFor && !n.hasClockJumped: // the age of receipts assumes a steady clock: see guarantees.md
 		a.w.trace(toldVoidByAge, n.id, a.mark)
 	default:
 		a.checkUnable(a.writeCopy, n)
