@@ -24,7 +24,7 @@ var memberAddrs = store.MustParseGlob("/ctl/node/*/addr")
 // A claim is what this node knows of its cluster's claim on the name.
 type claim struct {
 	rev   int64     // of the file; 0 before the node has seen one
-	since time.Time // when the node first saw the file
+	since time.Time // when the node first saw the file, or when the DzNS last failed
 
 	// After a rejection, even a name without addresses needs a claim. Otherwise a clone would take it while its original restarts.
 	wasRejected bool
@@ -37,6 +37,11 @@ func (c claim) hasStood(rev int64) bool {
 
 // claimName returns nil if this node may register.
 func (r *registrar) claimName(ctx context.Context, c *client.Client) error {
+	if r.claim.rev != 0 { // a DzNS without a quorum answers reads, but lets nobody reject the claim
+		if err := c.Nop(ctx); err != nil {
+			return err
+		}
+	}
 	// A voter of this cluster registers before it deletes the claim, so the claim must be read first.
 	_, rev, err := c.Get(ctx, r.claimPath(), client.Now)
 	if err != nil {

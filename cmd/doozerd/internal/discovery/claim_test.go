@@ -1,9 +1,11 @@
 package discovery
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -82,6 +84,23 @@ func TestRejectedClusterTakesTheNameWhenTheOtherHasStopped(t *testing.T) {
 	clone.update(t.Context(), false)
 	outwait(production)
 	s.register("db1", production)
+}
+
+// While the DzNS has no quorum, it still shows the claim, but production cannot reject it.
+func TestCloneDoesNotTakeTheNameAfterAnOutageOfTheDzNS(t *testing.T) {
+	dzns := testnode.StartTrio(t)
+	s := &site{t: t, dzns: dzns.Nodes[2], addr: dzns.Addrs[2]}
+	production, clone := s.cluster("P", "db1")[0], s.cluster("C", "db4")[0]
+	s.register("db1", production, clone, production, clone)
+
+	clone.claim.since = clone.claim.since.Add(-claimTimeout / 2)
+	dzns.Nodes[0].Close()
+	dzns.Nodes[1].Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	clone.update(ctx, true)
+	clone.claim.since = clone.claim.since.Add(-claimTimeout / 2)
+	assert.T(t, !clone.claim.hasStood(clone.claim.rev), clone.failure)
 }
 
 func TestMovedClusterTakesTheName(t *testing.T) {
