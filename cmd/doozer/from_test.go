@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/tls"
 	"fmt"
+	"net"
 	"regexp"
 	"strings"
 	"testing"
@@ -206,4 +207,16 @@ func TestQuietDiffPrintsNoValue(t *testing.T) {
 	assert.Equal(t, []any{exitMismatch, "del /a/old\nset /b/port\n"}, []any{status, said})
 	status, said = c.run("diff -q -json /a /b")
 	assert.Equal(t, []any{exitError, false}, []any{status, strings.Contains(said, "80")}, said)
+}
+
+func TestTimeoutOfTheSourceIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	target := startCluster(t, peer.Config{}, false)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer silent.Close()
+	for _, command := range []string{"diff", "cp"} {
+		status, said := target.run(command + " -timeout 1s -from " + silent.Addr().String() + " /a /a")
+		assert.Equal(t, []any{exitError, 1}, []any{status, strings.Count(said, "gave up after 1s")}, said)
+	}
 }
