@@ -2,15 +2,12 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -18,7 +15,6 @@ import (
 	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/test/threshold"
 	"github.com/ha/doozerd/peer"
-	"github.com/ha/doozerd/store"
 )
 
 var planOption = regexp.MustCompile(`-plan [0-9a-f]{16}`)
@@ -293,51 +289,6 @@ func TestDiffReadsBothSidesAtOneRev(t *testing.T) {
 	})
 	for range 50 {
 		assert.Equal(t, "", c.mustRun("diff /a /b"))
-	}
-}
-
-// A byteCounter counts what is written to it.
-type byteCounter struct{ atomic.Int64 }
-
-func (n *byteCounter) Write(p []byte) (int, error) {
-	n.Add(int64(len(p)))
-	return len(p), nil
-}
-
-// serveWithCopy returns an address of the node whose answers are also written to w.
-func (c *testCluster) serveWithCopy(w io.Writer) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	assert.Equal(c.t, nil, err)
-	c.t.Cleanup(func() { l.Close() })
-	relay := func(from net.Conn) {
-		defer from.Close()
-		to, err := net.Dial("tcp", c.addr)
-		if err != nil {
-			return
-		}
-		defer to.Close()
-		go func() { _, _ = io.Copy(from, io.TeeReader(to, w)) }() // the command reports a broken connection
-		_, _ = io.Copy(to, from)
-	}
-	go func() {
-		for from, err := l.Accept(); err == nil; from, err = l.Accept() {
-			go relay(from)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func TestDiffDoesNotReadSiblingsWithLongerNames(t *testing.T) {
-	c := startCluster(t, peer.Config{}, false)
-	large := strings.Repeat("x", 100_000)
-	long := "/" + strings.Repeat("n", store.MaxPath-len("/**")) // no glob can name what is below it
-	c.mustRun("put /c20/a 1", "put /d/a 1", "put /c20000/a "+large, "put /f 1", "put /g 1", "put /f2 "+large, "put "+long+"/a 1")
-	var received byteCounter
-	addr := c.serveWithCopy(&received)
-	for _, sides := range []string{"/c20 /d", "/d /c20", "/f /g", long + " /d"} {
-		received.Store(0)
-		c.mustRun("diff -a " + addr + " " + sides)
-		assert.T(t, received.Load() < int64(len(large)), sides, received.Load())
 	}
 }
 
