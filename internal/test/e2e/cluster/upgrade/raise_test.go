@@ -28,8 +28,6 @@ func TestRaiseToLevel4EndsTheWayBack(t *testing.T) {
 				t.Helper()
 				sh(t, c, fmt.Sprintf(`
 					old=%s new=%s
-					is_at() { ask $1 status -json | grep '"level":'$2 >/dev/null; }
-					reminds() { ask $1 status | grep 'run doozer upgrade' >/dev/null; }
 					fails() { ! "$@"; }
 					`, filepath.Dir(last.Doozerd), filepath.Dir(present.Doozerd))+script)
 			}
