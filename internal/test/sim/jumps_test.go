@@ -31,3 +31,8 @@ func TestSalvageBesideTheFormerRecord(t *testing.T) {
 	need.Slow(t)
 	runDrill(t, "salvage", 6, "a salvage beside 3 empty disks")
 }
+
+// A write is under way when the majority is lost, and the escape makes its change from a vote. Its client then learns of the success.
+func TestOutcomeOfAWriteThatAnEscapeHasAdopted(t *testing.T) {
+	assert.Equal(t, nil, Run(380237084, nil).Err)
+}

@@ -52,8 +52,7 @@ func (l *epochLog) origin() point {
 	return point{l.parent.log, l.parent.rev}
 }
 
-// isAdopted is false, because the log of a forced recovery begins after such changes.
-func (l *epochLog) isAdopted(int64) bool { return false }
+func (l *epochLog) isAdopted(rev int64) bool { return rev <= l.first }
 
 // includes reports whether the data at p has come about by way of other.
 func (p point) includes(other point) bool {
