@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -34,5 +35,8 @@ func TestSalvageBesideTheFormerRecord(t *testing.T) {
 
 // A write is under way when the majority is lost, and the escape makes its change from a vote. Its client then learns of the success.
 func TestOutcomeOfAWriteThatAnEscapeHasAdopted(t *testing.T) {
-	assert.Equal(t, nil, Run(380237084, nil).Err)
+	var trace strings.Builder
+	assert.Equal(t, nil, Run(380237084, &trace).Err)
+	_, afterEscape, _ := strings.Cut(trace.String(), "the operator has let host3:1 escape")
+	assert.T(t, strings.Contains(afterEscape, "i2 tells that v2 has succeeded"), "the seed no longer has this course")
 }
