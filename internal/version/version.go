@@ -8,7 +8,7 @@ import (
 )
 
 // Version is digits first, as clients that parse it expect.
-const Version = "1.17.0"
+const Version = "1.18.0"
 
 // stamped is the commit that the Makefile gives to the linker.
 var stamped string
