@@ -23,6 +23,10 @@ type Info struct {
 // Ignores reports whether a signal has no effect on the process.
 func (p Info) Ignores(s syscall.Signal) bool { return p.ignored&(1<<(s-1)) != 0 }
 
+// IsSleep reports whether the process runs sleep(1), and so has no work to lose. A shell that waits for the sleep is a
+// process of its own.
+func (p Info) IsSleep() bool { return p.Name == "sleep" }
+
 // HasEnded reports whether a process has ended that has this id and was started at this time; 0 means any time. The
 // system may hide the processes of other users, and then only says whether the id is in use.
 func HasEnded(pid int, started uint64) bool {
