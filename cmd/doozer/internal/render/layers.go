@@ -74,7 +74,8 @@ func (l Layers) readable(scope *access.Scope) Layers {
 	return slices.DeleteFunc(slices.Clone(l), func(dir string) bool { return !reads(dir) })
 }
 
-// walk leaves out the files of sessions and leases, as export does: a lock must not restart a service.
+// walk leaves out a file of a session or a lease unless it has the name of a variable. So deploy.lock and its queue restart no
+// service, and no earlier layer stands in for the address that a master holds.
 func (l Layers) walk(ctx context.Context, cl *client.Client) (files sources, rev int64, err error) {
 	rev, err = cl.Rev(ctx)
 	if err != nil {
@@ -85,7 +86,9 @@ func (l Layers) walk(ctx context.Context, cl *client.Client) (files sources, rev
 			if err != nil {
 				return nil, 0, console.WithPath(dir, err)
 			}
-			if file.Session == "" && !file.Key.HasLease() {
+			name, _ := paths.Below(dir, file.Path)
+			isHeld := file.Session != "" || file.Key.HasLease()
+			if !isHeld || foreign.WhyNoVariable(name) == "" {
 				files = append(files, file)
 			}
 		}
@@ -107,7 +110,7 @@ func (l Layers) merge(files sources, scope *access.Scope, format variableFormat)
 			name, isBelow := paths.Below(dir, file.Path)
 			exists = exists || isBelow
 			switch subdirectory, _, isDeeper := strings.Cut(name, "/"); {
-			case !isBelow:
+			case !isBelow, foreign.IsHidden(name):
 			case isDeeper:
 				problems.Add(paths.Join(dir, subdirectory), "it is a directory, and no variable")
 			default:
@@ -115,7 +118,7 @@ func (l Layers) merge(files sources, scope *access.Scope, format variableFormat)
 			}
 		}
 		if !exists {
-			problems.Add(dir, "there is no such directory")
+			problems.Add(dir, "there is no such directory. To keep one without variables, give it a file .keep")
 		}
 	}
 	var texts []string
@@ -127,6 +130,7 @@ func (l Layers) merge(files sources, scope *access.Scope, format variableFormat)
 		problems.Add(winners[name].Path, why)
 		texts = append(texts, text)
 	}
+	problems = append(problems, execLimits().check(winners)...)
 	slices.Sort(problems)
 	if err := slices.Compact(problems).Err("the variables are not complete"); err != nil {
 		return nil, err
