@@ -274,7 +274,8 @@ func (p *dotenvParser) reference(value *strings.Builder) error {
 		p.doubt("gets the value of " + excerpt(name) + " from above. To keep the text, put it in single quotes")
 		value.Write(p.Files[i].Body)
 	case name != "" && (hasBraces || isVariableName(name)):
-		return errorAt(p.line, "%s is not set above, and import never reads the environment: write its value, or put the text in single quotes", excerpt(written))
+		return errorAt(p.line, "%s has a variable that is not set above, and import never reads the environment: "+
+			"write its value, or put the text in single quotes", excerpt(p.name))
 	default:
 		if strings.HasPrefix(p.rest, "$$") && !strings.HasPrefix(p.rest, "$${") {
 			written = "$$"

@@ -48,15 +48,24 @@ func (r *reader) ini(text []byte) error {
 	return r.addDocument(root)
 }
 
-// optionOrURL matches a line whose first equals sign belongs to an option or a URL, and so ends no name.
-var optionOrURL = regexp.MustCompile(`^([^=]*\s)?--?\w|^[^=]*://`)
+// nameWord is a word of a name in the INI files of any program, such as max-size, Name[de], fruit:model or Samba's *.
+const nameWord = `([\pL\pN_.:@+,~%*/\\][\pL\pN_.:@+,~%*/\\-]*(\[[^]]*\])*|-)`
+
+var iniName = regexp.MustCompile(`^("[^"]*"|` + nameWord + `(\s+` + nameWord + `)*)\s*$`)
+
+// mayAssign reports whether a line has an equals sign, with a left side that could be a name. That of an option, a URL, a
+// template or a test of sh could not.
+func mayAssign(content string) bool {
+	left, _, hasSign := strings.Cut(content, "=")
+	return hasSign && iniName.MatchString(left) && !strings.Contains(left, "://")
+}
 
 var nameWithColon = regexp.MustCompile(`^[^:=;#"']*[^\s:="'](:[^\s:=/"'][^:=/"']*)+=`)
 
 // hasColonInName reports whether a line is like Logging:Level=Debug, or Samba's fruit:time machine = yes. Most programs split
 // such a line at the equals sign, but Python at the colon.
 func hasColonInName(content string) bool {
-	return nameWithColon.MatchString(content) && !optionOrURL.MatchString(content)
+	return nameWithColon.MatchString(content) && mayAssign(content)
 }
 
 // endsAtColon matches a line with a colon before any equals sign, comment or quote.
@@ -110,11 +119,10 @@ type iniValue struct {
 	more   []string
 }
 
-// assignment matches a line such as host = db, but no requirement such as a>=1 or a==1.
-var assignment = regexp.MustCompile(`^[^=<>!~]+=([^=]|$)`)
-
 func (v *iniValue) extend(content string, line int) error {
-	isLikeKey := assignment.MatchString(content) && !optionOrURL.MatchString(content)
+	left, right, _ := strings.Cut(content, "=")
+	isRequirement := strings.HasSuffix(left, "~") || strings.HasPrefix(right, "=") // such as a~=1 or a==1
+	isLikeKey := mayAssign(content) && !isRequirement
 	mayContinue := v.node.kind == quoted && !strings.HasSuffix(v.node.text, `\`)
 	if isLikeKey || isSection(content) || !mayContinue {
 		return errorAt(line, "it may be a key, or continue line %d: indent keys equally, or write the value on one line", v.node.line)
