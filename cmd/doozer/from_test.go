@@ -220,3 +220,24 @@ func TestTimeoutOfTheSourceIsReportedOnce(t *testing.T) {
 		assert.Equal(t, []any{exitError, 1}, []any{status, strings.Count(said, "gave up after 1s")}, said)
 	}
 }
+
+func TestCopyLetsNobodyReadProtectedData(t *testing.T) {
+	source, target := startCluster(t, peer.Config{}, true), startCluster(t, peer.Config{}, false)
+	source.mustRun("put /c hunter2")
+	target.mustRun("put /d 1")
+	before, variables := target.state(), source.sourceVariables(clusterSecret)
+	withSecrets := func(c *testCluster, read string) string {
+		return c.serveAgain(server.Config{Node: c.node, Desk: peer.Desk{Node: c.node}, RWSecret: clusterSecret, ROSecret: read}) + "&sk=" + clusterSecret
+	}
+	for _, options := range []string{"", "-n", "-a '" + withSecrets(target, "") + "'"} {
+		status, said := target.runWith("cp "+options+" -from "+source.addr+" /c /c", variables...)
+		assert.Equal(t, []any{exitError, true, ""}, []any{status, strings.Contains(said, "anybody may read"), target.changesSince(before)}, said)
+	}
+	status, said := target.runWith("diff -q -from "+source.addr+" /c /d", variables...)
+	assert.Equal(t, exitMismatch, status, said)
+
+	// A secret that is only needed for writing protects no data.
+	target.mustRun("cp -from '" + withSecrets(source, "") + "' /c /open")
+	status, said = target.runWith("cp -a '"+withSecrets(target, "reader")+"' -from "+source.addr+" /c /c", variables...)
+	assert.Equal(t, []any{0, "/c=hunter2 /open=hunter2"}, []any{status, target.changesSince(before)}, said)
+}
