@@ -252,3 +252,27 @@ func TestTouchOfAKeyAtANewNode(t *testing.T) {
 	c := &testCluster{t: t, node: node, addr: addr}
 	c.mustRun("put /etcd/kv/a 1", "touch /etcd/kv/a")
 }
+
+// Several hosts add the same defaults when they start.
+func TestCopyOfMissingFilesLeavesThoseOfARival(t *testing.T) {
+	c := startCluster(t, peer.Config{}, false)
+	defaults := map[string]string{}
+	for i := range 3 * client.MaxChanges {
+		defaults[fmt.Sprintf("/s/%03d", i)] = "default"
+	}
+	c.setAll(defaults)
+	rival, writes := c.dial(), 0
+	c.addr = c.serveWithHook(func() {
+		if writes++; writes == 2 { // after the first transaction
+			_, err := rival.Set(t.Context(), "/d/300", client.Missing, []byte("own"))
+			assert.Equal(t, nil, err)
+		}
+	})
+	said := c.mustRun("cp -missing /s /d")
+	assert.T(t, strings.HasPrefix(said, fmt.Sprintf("%d files written.\nTo take back", len(defaults)-1)), said)
+	state := c.state()
+	assert.Equal(t, []string{"default", "own", "default"}, []string{state["/d/299"], state["/d/300"], state["/d/767"]})
+
+	c.mustRun("undo /d " + strings.TrimSpace(said[strings.LastIndexByte(said, ' '):]))
+	assert.Equal(t, "300\n", c.mustRun("ls /d"))
+}

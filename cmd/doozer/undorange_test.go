@@ -157,15 +157,14 @@ func TestEmptyPlanOfAnImportHasAnID(t *testing.T) {
 }
 
 func TestMissingChangesNoFileThatExistsOrAppears(t *testing.T) {
-	for line, want := range map[string]int{"cp -missing /s /d": exitMismatch, "import -missing /d DIR/copy": 0} {
+	for _, line := range []string{"cp -missing /s /d", "import -missing /d DIR/copy"} {
 		c := startCluster(t, peer.Config{}, false)
 		c.mustRun("txn 'put /s/tuned 1' 'put /s/empty 1' 'put /s/late 1' 'put /s/new 1' 'put /d/tuned 2' 'put /d/own 2'", "put /d/empty ''", "export -json /s DIR/copy")
 		before := c.state()
 		status, said := c.run(line + " -delete")
 		assert.Equal(t, []any{exitError, ""}, []any{status, c.changesSince(before)}, said)
 		status, said = c.run("-a " + c.serveWithHook(sync.OnceFunc(func() { c.mustRun("put /d/late 2") })) + " " + line)
-		assert.Equal(t, want, status, line, said)
-		c.mustRun(line)
+		assert.Equal(t, 0, status, line, said)
 		assert.Equal(t, "/d/late=2 /d/new=1", c.changesSince(before), line)
 	}
 }
