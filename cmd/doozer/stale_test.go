@@ -155,3 +155,25 @@ func TestBackupWithoutAQuorumHasTheTimeOfItsState(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, past.UnixMilli(), info.ModTime().UnixMilli())
 }
+
+func TestVerdictNeedsAQuorum(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, peer.Config{}, false)
+	c.mustRun("put /a/K 1", "put /b/K 1")
+	c.writeLocal("a.env", []byte("K=1"))
+	isCutOff := c.cutOff(c.node)
+	verdicts := map[string]int{"get -e /missing": exitMismatch, "cp -n /a /b": 0, "import -n /a DIR/a.env": 0}
+	for line := range verdicts {
+		status, said := c.run("-timeout 1s " + line)
+		assert.Equal(t, exitError, status, line, said)
+	}
+	c.mustRun("get -e /a/K", "get /missing") // a service can still start
+	status, said := c.run("get -e -stale /missing")
+	assert.Equal(t, exitMismatch, status, said)
+
+	isCutOff.Store(false)
+	for line, want := range verdicts {
+		status, said := c.run(line)
+		assert.Equal(t, want, status, line, said)
+	}
+}
