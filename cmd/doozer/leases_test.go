@@ -93,3 +93,17 @@ func TestExportWarnsOfLeasedKeysThatMayBeData(t *testing.T) {
 	said = r.mustRun("export -format json /etcd/kv DIR/copy.json")
 	assert.T(t, strings.Contains(said, "keys with a lease are left out: 2, such as /etcd/kv/leader."), said)
 }
+
+func TestExportOfAUserSendsNoMailForLeases(t *testing.T) {
+	r := newLeaseRig(t)
+	inCron := func() string {
+		var said strings.Builder
+		e := r.env("export -format json /etcd/kv DIR/copy.json", &said)
+		e.Terminal.Stderr = false
+		assert.Equal(t, 0, run(t.Context(), e), &said)
+		return said.String()
+	}
+	assert.T(t, strings.Contains(inCron(), "keys with a lease are left out"))
+	r.becomeUser(func() {})
+	assert.Equal(t, "", inCron())
+}
