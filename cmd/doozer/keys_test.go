@@ -51,7 +51,7 @@ func TestUndoBySecondNameOfAKeyPlansTheOldValue(t *testing.T) {
 	c := startCluster(t, peer.Config{KeepLevel: true}, false)
 	c.mustRun("put /etcd/kv/k old")
 	rev := c.rev()
-	said := c.mustRun("txn 'del /etcd/kv/k -1' 'put /etcd/kv/k% new'", fmt.Sprint("undo -n /etcd/kv/k% ", rev))
+	said := c.mustRun("txn 'del /etcd/kv/k -1' 'put /etcd/kv/k% new'", fmt.Sprint("undo -n -diff /etcd/kv/k% ", rev))
 	assert.T(t, strings.HasSuffix(said, "set /etcd/kv/k%\n    -new\n    +old\n"), said)
 }
 

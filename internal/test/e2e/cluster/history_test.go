@@ -198,6 +198,6 @@ func TestLogAndUndoAfterADiskWasReplaced(t *testing.T) {
 		! ask 3 undo -n /team
 		for try in $(seq 10); do
 			[ $(doozer -a `+c.Addr(3)+`,`+c.Addr(1)+` log /team 2>&1 | grep -c .) = 2 ]
-			[[ $(doozer -a `+c.Addr(3)+`,`+c.Addr(1)+` undo -n /team) == *+old ]]
+			[[ $(doozer -a `+c.Addr(3)+`,`+c.Addr(1)+` undo -n -diff /team) == *+old ]]
 		done`)
 }
