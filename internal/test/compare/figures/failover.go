@@ -67,6 +67,7 @@ var minorityFaults = []writeFault{
 var (
 	twoFrozen     = writeFault{Fault: silence(faults.Frozen(faults.Minority), "two hosts are frozen").Fault}
 	allCrash      = writeFault{Fault: faults.Killed(faults.All).Named("all are killed and restarted"), isOutage: true}
+	allStop       = writeFault{Fault: faults.Stopped(faults.All).Named("all get SIGTERM and are restarted"), isOutage: true}
 	singleFrozen  = writeFault{Fault: silence(faults.Frozen(faults.One), "it is frozen").Fault}
 	singleCrashes = writeFault{Fault: allCrash.Named("it is killed and restarted"), isOutage: true}
 )
@@ -79,7 +80,7 @@ type failoverSetUp struct {
 }
 
 var failoverSetUps = []failoverSetUp{
-	{"durable", faults.Spec{Size: 3}, append(slices.Clip(minorityFaults), allCrash)},
+	{"durable", faults.Spec{Size: 3}, append(slices.Clip(minorityFaults), allCrash, allStop)},
 	{"in memory", faults.Spec{Size: 3, Storage: faults.Memory}, minorityFaults},
 	{"five hosts", faults.Spec{Size: 5}, append(slices.Clip(minorityFaults), twoFrozen)},
 	{"a user with TLS", faults.Spec{Size: 3, TLS: true, Secrets: true}, minorityFaults},
