@@ -2,17 +2,13 @@ package peer
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozerd/consensus"
 	"github.com/ha/doozerd/internal/backend"
-	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/membership"
-	"github.com/ha/doozerd/peer/link"
 	"github.com/ha/doozerd/store"
 )
 
@@ -149,58 +145,8 @@ func TestClientsChangeNeitherFencesNorTheLevel(t *testing.T) {
 	assert.T(t, backend.IsForbidden(membership.CheckClientWrite(tree, setting("/ctl/fence", ""))))
 }
 
-func hasUpgradeAdvice(c *core.Core) bool {
-	return slices.ContainsFunc(c.Status().Advice, func(text string) bool { return strings.Contains(text, "doozer upgrade") })
-}
-
-func TestOnlyTheOperatorRaisesAnOldClusterToLevel4(t *testing.T) {
-	earlier := "C"
-	r := newRig(t)
-	r.tune = func(c *Config) { c.lacksTickets = func(id string) bool { return id == earlier } }
-	r.settle(3, 3)
-	a := r.cores["A"]
-	raise := func() (err error) {
-		isAnswered := false
-		a.RaiseToLevel4(func(failure error) { err, isAnswered = failure, true })
-		r.until("an answer to the raise", time.Second, func() bool { return isAnswered })
-		return err
-	}
-	err := raise()
-	assert.T(t, backend.IsForbidden(err) && strings.Contains(err.Error(), "10.0.0.3:1"), err)
-	assert.Equal(t, []any{store.LevelKeys, false}, []any{a.Status().Level, hasUpgradeAdvice(a)})
-
-	earlier = ""
-	r.run(5 * time.Second)
-	assert.Equal(t, []any{store.LevelKeys, true}, []any{a.Status().Level, hasUpgradeAdvice(a)})
-	assert.Equal(t, nil, raise())
-	assert.Equal(t, []any{store.LevelTickets, false}, []any{a.Status().Level, hasUpgradeAdvice(a)})
-}
-
 func TestNewClusterBeginsAtLevel4(t *testing.T) {
 	for id, c := range founded(t, 3, 3).cores {
 		assert.Equal(t, store.LevelTickets, c.Store().Snapshot().Level(), id)
 	}
-}
-
-// A member that lags has such a mutation before it has applied the raise.
-func TestGateClosesForAMutationWithATicket(t *testing.T) {
-	plain := consensus.Batch{Mutations: [][]byte{setting("/a", "").Append(nil)}}
-	ticketed := consensus.Batch{Mutations: [][]byte{store.MoveFence("u", 1)}}
-	for i, m := range []consensus.Message{
-		{Batch: plain},
-		{Batch: ticketed},
-		{Batches: []consensus.Batch{plain, ticketed}},
-		{Votes: []consensus.Vote{{Batch: ticketed}}},
-	} {
-		var g ticketGate
-		g.received(&m)
-		assert.Equal(t, i > 0, g.isClosed.Load(), i)
-	}
-}
-
-func TestGateKnowsEarlierReleases(t *testing.T) {
-	var g ticketGate
-	g.met(link.Remote{ID: "old", Version: link.TicketVersion - 1})
-	g.met(link.Remote{ID: "new", Version: link.TicketVersion})
-	assert.Equal(t, []bool{true, false}, []bool{g.lacksTickets("old"), g.lacksTickets("new")})
 }

@@ -136,7 +136,7 @@ func TestPeersConnectThroughServersWithTLS(t *testing.T) {
 	cert, pool := certificate(t)
 	a, b := startLinkedServer(t, "A", cert, pool), startLinkedServer(t, "B", cert, pool)
 	a.Want([]link.Peer{{ID: "B", Addr: b.addr}})
-	assert.Equal(t, link.Remote{ID: "B", Addr: b.addr, Cluster: "K", Version: link.TicketVersion}, <-a.met)
+	assert.Equal(t, link.Remote{ID: "B", Addr: b.addr, Cluster: "K"}, <-a.met)
 	a.Send(link.Peer{ID: "B", Addr: b.addr}, []byte("hello"))
 	assert.Equal(t, "hello", <-b.got)
 }

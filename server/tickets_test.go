@@ -92,7 +92,7 @@ func TestCopyNeedsTheRightFenceAndAPastRev(t *testing.T) {
 func TestClientLearnsOfTheRaiseByItsNextWrite(t *testing.T) {
 	n, c := newTicketRig(t, false)
 	assert.Equal(t, int64(2), c.call(setOf("/a")).GetRev())
-	assert.Equal(t, uint64(0), n.store.Last().Author.Client) // a member of 1.16.0 could not apply an id
+	assert.Equal(t, uint64(0), n.store.Last().Author.Client) // journals below level 4 have no ids
 
 	n.isRaised.Store(true)
 	c.roundTrip(setOf("/a"), voidAt(2, "admin"))

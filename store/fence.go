@@ -82,7 +82,7 @@ type fenceCheck struct {
 
 // isVoid reports whether a mutation is void if it is applied after a rev.
 func (c *fenceCheck) isVoid(mutation []byte, rev int64) bool {
-	if !NeedsTickets(mutation) {
+	if !hasTicketEnvelope(mutation) {
 		return false
 	}
 	o := open(mutation)

@@ -163,5 +163,5 @@ func TestReplayKeepsReceiptsUnlessATicketIsUnknown(t *testing.T) {
 func TestOnlyAnIDOrATicketNeedsLevel4(t *testing.T) {
 	plain := Envelope{Author: Author{User: "u", Addr: "a"}, Permit: Permit{Path: "/p", Stamp: "s"}}
 	assert.Equal(t, "\x03\x01u\x01a\x02/p\x01s", string(plain.Append(nil)))
-	assert.Equal(t, []bool{false, true, true}, []bool{NeedsTickets(plain.Append(nil)), NeedsTickets(MoveFence("u", 1)), NeedsTickets(copyOf("u", Ticket{}, "/a", Clobber))})
+	assert.Equal(t, []bool{false, true, true}, []bool{hasTicketEnvelope(plain.Append(nil)), hasTicketEnvelope(MoveFence("u", 1)), hasTicketEnvelope(copyOf("u", Ticket{}, "/a", Clobber))})
 }

@@ -66,6 +66,7 @@ func (s *Snapshot) Level() int {
 	return LevelKeys
 }
 
-// NeedsTickets reports whether an encoded mutation has an envelope of [LevelTickets]. A store applies it at any level,
-// so it must never reach a process of an earlier release.
-func NeedsTickets(mutation []byte) bool { return len(mutation) > 0 && mutation[0] == ticketVersion }
+// hasTicketEnvelope reports whether an encoded mutation has an envelope of [LevelTickets]. A store applies it at any level.
+func hasTicketEnvelope(mutation []byte) bool {
+	return len(mutation) > 0 && mutation[0] == ticketVersion
+}

@@ -1,5 +1,5 @@
 // Package version identifies the build: the release that doozerd, doozer and /ctl/node/ID/version report, and the commit.
-// It must not decide anything: members compare the versions of their protocols, never this number.
+// It must not decide who gets a link: for that, members compare the versions of their protocols.
 package version
 
 import (

@@ -54,7 +54,7 @@ func TestRefusals(t *testing.T) {
 			r := dialer.refusal(Peer{"", answerer.addr()}, tt.want)
 			assert.Equal(t, tt.want == ErrCluster || tt.want == ErrBusy, r.Proven)
 			if r.Proven {
-				assert.Equal(t, Remote{ID: "B", Addr: answerer.addr(), Cluster: answerer.config.Cluster(), Version: maxVersion}, r.Other)
+				assert.Equal(t, Remote{ID: "B", Addr: answerer.addr(), Cluster: answerer.config.Cluster()}, r.Other)
 			}
 			assert.Equal(t, tt.detail, r.Detail)
 			answerer.awaitLog(tt.log)

@@ -69,6 +69,13 @@ func (t *Tracker) lists() (*ctl.Quorum, int64) {
 	return &t.byAddress.Quorum, rev
 }
 
+// ListedHosts returns the addresses of the disks that count in any mode, or are about to.
+func (t *Tracker) ListedHosts() []string {
+	lists, _ := t.lists()
+	hosts := lists.Hosts()
+	return slices.Concat(hosts.Current, hosts.Next)
+}
+
 // RecordOf returns the record in a tree, and the rev of its file.
 func RecordOf(tree *store.Snapshot) (ctl.Quorum, int64) {
 	body, rev, _ := tree.Get(ctl.QuorumPath)

@@ -153,15 +153,6 @@ func (c *Controller) Found(f *codec.Founding) { c.founding = f }
 // Founding returns the argument of Found until the first files of the cluster are written, and nil afterwards.
 func (c *Controller) Founding() *codec.Founding { return c.founding }
 
-// Registered returns the ids of the members.
-func (c *Controller) Registered() []string {
-	var ids []string
-	for _, m := range c.roster.members {
-		ids = append(ids, m.id)
-	}
-	return ids
-}
-
 // HadOthers reports whether another process has ever been a member, or has begun to join here.
 func (c *Controller) HadOthers() bool { return c.hadOthers }
 

@@ -20,6 +20,37 @@ func (c *Controller) Hosts() []codec.Voter {
 	return hosts
 }
 
+// HostsWithout returns the sorted addresses at which this voter hears no member of a wanted release. It looks at the
+// addresses of all members, and at the expected ones, which may be other names of those.
+func (c *Controller) HostsWithout(isWanted func(release string) bool, expected []string) (lacking []string) {
+	v := &view{tree: c.store.Snapshot(), voters: c.engine.Voters()}
+	for _, m := range c.roster.members {
+		if !c.hasLiveLink(v, m.id) || !isWanted(bodyOf(v.tree, nodePath(m.id, versionFile))) {
+			lacking = append(lacking, m.addr)
+		}
+	}
+	for _, addr := range expected {
+		isThere := func(m member) bool { return m.addr == addr || m.id == c.idAtAddr[addr] }
+		if !slices.ContainsFunc(c.roster.members, isThere) {
+			lacking = append(lacking, addr)
+		}
+	}
+	slices.Sort(lacking)
+	return slices.Compact(lacking)
+}
+
+// hasLiveLink reports whether this voter knows that a member runs. An observer sends only to one voter, which reports that.
+func (c *Controller) hasLiveLink(v *view, id string) bool {
+	switch {
+	case id == c.config.ID:
+		return true
+	case slices.Contains(v.voters, id):
+		return c.isSending(id)
+	}
+	at, isKnown := c.silence.lastHeard[id]
+	return isKnown && c.now-at < c.unreportedLimit() && !c.isReplaced(v, id)
+}
+
 // SlotHosts returns the addresses of the members in the slots.
 func (c *Controller) SlotHosts() (addrs []string) {
 	if c.founding != nil {
