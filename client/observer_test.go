@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -101,4 +102,41 @@ func TestCloseWhileObserverIsDrained(t *testing.T) {
 			}
 		})
 	}
+}
+
+// restarting is the refusal of a voter that stops or starts.
+func restarting() *wire.Response {
+	r := errorResponse(wire.Response_READONLY, "")
+	r.Flags = new(wire.FlagRestarting)
+	return r
+}
+
+// Behind a load balancer, a new client meets a stopping voter, then observers, and at last a voter.
+func TestRestartingVoterIsNoReasonToGiveUp(t *testing.T) {
+	for verb, send := range map[wire.Request_Verb]call{wire.Request_SET: set(client.Clobber), wire.Request_NOP: repeatable[wire.Request_NOP]} {
+		runOnNetwork(t, verb.String(), func(t *testing.T, n *network) {
+			n.serve("a:1", answering(verb, restarting()))
+			n.serve("a:1", slices.Repeat([]func(*remote){answering(verb, errorResponse(wire.Response_READONLY, ""))}, 10)...)
+			n.serve("a:1", answering(verb, &wire.Response{Rev: ptr[int64](11)}))
+			assert.Equal(t, nil, send(t.Context(), n.client("a:1")))
+		})
+	}
+}
+
+func TestQuestionForAnOutcomeAwaitsARestartingVoter(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.serve("a:1", func(p *remote) { offerTickets(p, 10); p.want(wire.Request_SET) })
+		n.serve("a:1", slices.Repeat([]func(*remote){answering(wire.Request_OUTCOME, restarting())}, 10)...)
+		n.serve("a:1", answering(wire.Request_OUTCOME, &wire.Response{Rev: ptr[int64](11), Flags: new(wire.FlagSet)}))
+		assert.Equal(t, nil, set(client.Clobber)(t.Context(), n.client("a:1")))
+	})
+}
+
+func TestWaitForARestartingVoterEnds(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.serve("a:1", slices.Repeat([]func(*remote){answering(wire.Request_SET, restarting())}, 200)...)
+		wantErr(t, set(client.Clobber)(t.Context(), n.client("a:1")), client.ErrReadOnly)
+		last := n.dials[len(n.dials)-1].at // by the fake clock
+		assert.T(t, last >= client.DefaultRetryFor && last < client.DefaultRetryFor+time.Second, last)
+	})
 }

@@ -250,6 +250,9 @@ func (c *Client) backoff(failures int) time.Duration {
 	return d/2 + time.Duration(c.random()*float64(d/2))
 }
 
+// pauseInRestart returns the delay before the next attempt to reach a server that may be back at any moment.
+func (c *Client) pauseInRestart() time.Duration { return restartPause/2 + c.randomTime(restartPause/2) }
+
 // sleep returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if d == 0 {

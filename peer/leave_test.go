@@ -30,6 +30,24 @@ func TestLeavingVoterHandsOver(t *testing.T) {
 	assert.Equal(t, 0, len(filesOf(r.cores["A"].Store().Snapshot(), "B")))
 }
 
+// Clients wait for a voter's host, and give up at an observer.
+func TestHostOfAVoterIsKnownDuringItsRestart(t *testing.T) {
+	r := founded(t, 3, 3)
+	r.observe("D", "10.0.0.4:1", "A")
+	isVoterHost := func(id string) bool { return r.cores[id].Members().IsVoterHost() }
+	assert.Equal(t, []bool{true, false}, []bool{isVoterHost("B"), isVoterHost("D")})
+	r.cores["D"].Leave()
+	r.cores["B"].Leave()
+	r.until("B has no vote", 5*time.Second, func() bool { return r.cores["B"].Left() && !r.cores["B"].Writable() })
+	assert.Equal(t, []bool{true, false}, []bool{isVoterHost("B"), isVoterHost("D")})
+
+	addr := r.cores["B"].Config().Addr
+	r.kill("B", "D")
+	r.join("E", addr, "A")
+	r.until("E has joined", 5*time.Second, r.cores["E"].Joined)
+	assert.Equal(t, []bool{false, true}, []bool{r.cores["E"].Writable(), isVoterHost("E")})
+}
+
 // B may be the only voter that has accepted a chosen batch. It hears only A of its successors, which is no majority.
 func TestLeavingVoterStaysUntilItsSuccessorsHaveApplied(t *testing.T) {
 	r := founded(t, 3, 3)

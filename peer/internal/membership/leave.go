@@ -14,6 +14,7 @@ import (
 type leaving struct {
 	on                  bool
 	done                bool
+	wasVoterHost        bool          // when the node was asked to stop
 	askedAtRaw          time.Duration // when the node was asked to stop, in real time, as process supervisors count it
 	askedAt             time.Duration // the same on the clock that measures silence
 	joiningAt           time.Duration // when a joining process last asked this node for something, in real time
@@ -29,6 +30,7 @@ type leaving struct {
 // learn when it may stop.
 func (c *Controller) Leave() {
 	if !c.leaving.on {
+		c.leaving.wasVoterHost = c.IsVoterHost()
 		c.leaving.on, c.leaving.askedAtRaw, c.leaving.askedAt, c.leaving.heardAt = true, c.raw, c.now, map[string]time.Duration{}
 	}
 	if c.engine != nil {

@@ -65,6 +65,21 @@ func (c *Controller) takeSlot(v *view) {
 	c.Request(store.Mutation{Op: store.Set, Path: l.path, Guard: l.rev, Body: []byte(c.config.ID)})
 }
 
+// IsVoterHost reports whether this process is a voter, was one when it began to leave, or has a slot that waits for it: a
+// free one, or that of the last process at its address.
+func (c *Controller) IsVoterHost() bool {
+	if c.leaving.on {
+		return c.leaving.wasVoterHost
+	}
+	isOwn := func(m member) bool {
+		_, hasSlot := c.roster.slotOf(m.id)
+		return hasSlot && m.addr == c.config.Addr
+	}
+	hasRoom := len(c.roster.free()) > 0 && len(c.roster.voters) < consensus.MaxVoters
+	mayVote := c.config.MayVote() && !IsRemoved(c.store.Snapshot(), c.config.ID)
+	return c.isWritable() || mayVote && (hasRoom || slices.ContainsFunc(c.roster.members, isOwn))
+}
+
 // Seat registers the processes on the listed disk hosts, and gives them the free slots of a new epoch. ids has them by address.
 // All of that is one batch: slot by slot, the voters would for a moment be too few to spare a host that the disks can spare.
 func (c *Controller) Seat(ids map[string]string) {
