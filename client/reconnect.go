@@ -95,6 +95,7 @@ func (c *Client) closeOld(r *reconnect) {
 		c.failures = 0
 		return
 	}
+	c.lostAt = time.Now()
 	switch {
 	case r.hangs:
 		r.old.retire(true)
@@ -158,8 +159,11 @@ func (c *Client) findServer(r *reconnect) {
 	c.outage.begin()
 	for {
 		pause := c.backoff(c.failures)
-		if c.isOverloaded {
+		switch {
+		case c.isOverloaded:
 			pause = c.randomTime(min(c.cfg.MaxBackoff, limit/2))
+		case pause > restartPause && r.err != nil && c.expectsRestart(r.err):
+			pause = c.pauseInRestart()
 		}
 		if !sleep(ctx, pause) {
 			break
@@ -191,6 +195,12 @@ func (c *Client) findServer(r *reconnect) {
 	if r.err == nil {
 		r.err = fmt.Errorf("no server found within %v: %w", c.cfg.RetryFor, r.cause(ctx))
 	}
+}
+
+// expectsRestart reports whether the servers that have failed with err may be back at any moment. A host that refuses
+// or closes a connection has next to no work with it.
+func (c *Client) expectsRestart(err error) bool {
+	return time.Since(c.lostAt) < restartTime && !hasSilentHost(err) && c.cfg.MinBackoff < restartPause
 }
 
 // cause says why a reconnect failed that did not complete a single round.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -59,7 +60,8 @@ func TestBackoffStaysLimited(t *testing.T) {
 		cfg.MaxBackoff, cfg.RetryFor = time.Hour, 7*24*time.Hour
 		_, err := n.dial(cfg).Self(t.Context())
 		assert.Equal(t, "a:1: connection refused", err.Error())
-		assert.T(t, len(n.dials) > 7*24 && len(n.dials) < 8*24, len(n.dials))
+		later := slices.DeleteFunc(n.dials, func(d dialAttempt) bool { return d.at < client.DefaultRetryFor }) // no restart takes so long
+		assert.T(t, len(later) >= 7*24 && len(later) < 8*24, len(later))
 	})
 }
 
@@ -90,8 +92,8 @@ func TestReconnectIsShared(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		// One is that of Dial. The others follow after delays of 20, 40, 80, 160 and 320 ms.
-		assert.Equal(t, 6, len(n.dialedAddrs()))
+		// One is that of Dial. The others follow after delays of 20, 40, 80, 160 and three times 200 ms.
+		assert.Equal(t, 8, len(n.dialedAddrs()))
 	})
 }
 
@@ -166,4 +168,22 @@ func TestRestartedServerIsFound(t *testing.T) {
 		assert.Equal(t, int64(5), ev.Rev)
 		assert.Equal(t, 4, dials)
 	})
+}
+
+// A refused connection costs a server nothing, so the client need not back off during a restart.
+func TestClientIsBackSoonAfterARestart(t *testing.T) {
+	for down := time.Second; down < client.DefaultRetryFor; down += 700 * time.Millisecond {
+		onNetwork(t, func(t *testing.T, n *network) {
+			n.serve("a:1", closeAfter(wire.Request_SELF))
+			c := n.client("a:1")
+			time.AfterFunc(down, func() {
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				n.serve("a:1", answering(wire.Request_SELF, &wire.Response{Value: []byte("x")}))
+			})
+			wantServer(t, c, "x")
+			late := n.dials[len(n.dials)-1].at - down // by the fake clock
+			assert.T(t, late <= 200*time.Millisecond, down, late)
+		})
+	}
 }
