@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"github.com/ha/doozerd/internal/monitor"
+)
 
 // SetClock replaces the clock by which the client judges its sessions.
 func (c *Client) SetClock(now func() time.Duration) { c.now = now }
@@ -10,10 +14,11 @@ func (c *Client) ServerAddr() string { return c.current.Load().endpoint.addr }
 
 // ForgetDelays makes the client as impatient as one whose handshake was fast.
 func (c *Client) ForgetDelays() {
-	c.looks.mu.Lock()
-	defer c.looks.mu.Unlock()
-	c.looks.interval, c.current.Load().hang.overdue.roundTrip = 0, 0
+	cn := c.current.Load()
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	cn.monitor.Use(new(monitor.Pace), 0)
 }
 
 // NextSince returns the since that the next copy of a write would get.
-func (c *Client) NextSince() int64 { return c.current.Load().since.Load() }
+func (c *Client) NextSince() int64 { return c.current.Load().tickets.Since() }

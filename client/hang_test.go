@@ -178,7 +178,7 @@ func TestLongHeartbeatCountsForWaits(t *testing.T) {
 		cfg := n.config("a:1", "b:1")
 		cfg.Heartbeat = time.Minute
 		assert.Equal(t, nil, wait(2)(t.Context(), n.dial(cfg)))
-		assert.Equal(t, 2*time.Minute+time.Second, n.dials[1].at)
+		assert.Equal(t, 2*time.Minute+time.Second/2, n.dials[1].at)
 	})
 }
 

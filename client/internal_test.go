@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -95,7 +94,7 @@ func TestConnectionFoundAfterCloseIsClosed(t *testing.T) {
 	c := newClient(Config{Addrs: []string{"a:1"}}.withDefaults())
 	c.Close()
 	here, _ := net.Pipe()
-	s := &reconnect{cn: newConn(endpoint{name: "a:1"}, here, DefaultHeartbeat, c.noteRev), done: make(chan struct{})}
+	s := &reconnect{cn: newConn(c, endpoint{name: "a:1"}, here), done: make(chan struct{})}
 	found := s.cn
 	c.publish(s)
 	<-s.done
@@ -145,7 +144,7 @@ func FuzzResponses(f *testing.F) {
 	f.Add([]byte{3, 0, 0, 0}, []byte{8, 1})
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		here, there := net.Pipe()
-		cn := newConn(endpoint{name: "fuzz"}, here, time.Hour, func(int64) {})
+		cn := patientConn(here)
 		var calls []*call
 		for range 2 {
 			cl, err := cn.start(bareRequest(wire.Request_REV), false)
@@ -208,7 +207,7 @@ func TestLockIsLostAtOnceWithItsSession(t *testing.T) {
 // With thousands of events a second, memory for each of them would cost more than the rest. Only its path needs some.
 func TestMemoryForAnEventOfABlock(t *testing.T) {
 	cl := &call{tag: 1, stream: newStream(true)}
-	cn := &conn{watching: cl, noteRev: func(int64) {}}
+	cn := &conn{watching: cl, c: new(Client)}
 	frame := wire.AppendEvent(nil, &wire.Event{Tag: 1, Tagged: true, Flags: FlagSet, Rev: 7, Path: "/config/app", Time: 1, Value: make([]byte, 128)})
 	const count = 1000
 	perBlock := testing.AllocsPerRun(10, func() {
@@ -225,7 +224,7 @@ func TestMemoryForAnEventOfABlock(t *testing.T) {
 // after it must not reach the program either.
 func TestNoEventIsMissingAfterAFailure(t *testing.T) {
 	here, _ := net.Pipe()
-	cn := &conn{nc: here, broken: make(chan struct{}), noteRev: func(int64) {}}
+	cn := patientConn(here)
 	cl := newCall(cn)
 	cl.tag, cl.sent, cl.stream = 1, true, newStream(true)
 	cn.calls, cn.active, cn.watching = map[int32]*call{1: cl}, 1, cl

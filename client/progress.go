@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ha/doozerd/internal/monitor"
 	"github.com/ha/doozerd/internal/wire"
 )
 
@@ -40,8 +41,8 @@ func (op *operation) await(ctx context.Context) (*wire.Response, error) {
 // CANCEL. If that is cancelled, no event up to the server's rev matches.
 func (op *operation) advance(ctx context.Context) {
 	cn := op.call.cn
-	revCall, err := cn.start(bareRequest(wire.Request_REV), false)
-	if err != nil {
+	revCall := partOfWait(cn)
+	if cn.send([]*call{revCall}, []*wire.Request{bareRequest(wire.Request_REV)}) != nil {
 		return // the connection has broken, and await sees that too
 	}
 	newest := op.waitMeanwhile(ctx, revCall)
@@ -61,6 +62,21 @@ func (op *operation) advance(ctx context.Context) {
 		next := newest.GetRev() + 1
 		op.req.Rev = &next
 	}
+}
+
+// partOfWait returns a call that makes the monitor no less patient than the WAIT does.
+func partOfWait(cn *conn) *call {
+	cl := newCall(cn)
+	cl.kind = monitor.Wait
+	return cl
+}
+
+// probeHistory sends a WAIT together with its CANCEL. The response is the first matching event in
+// the server's history, or DetailCancelled if there is none. The server holds at most one such
+// WAIT, because no other request comes between the two.
+func (cn *conn) probeHistory(r *wire.Request) (*call, error) {
+	wait := partOfWait(cn)
+	return wait, cn.send([]*call{wait, partOfWait(cn)}, []*wire.Request{r, cancelOf(wait)})
 }
 
 // waitMeanwhile returns the response to cl, or nil if op is complete first. If both are, it returns

@@ -70,6 +70,7 @@ func (c *Client) leave(r *reconnect) bool {
 	if c.closed || !c.current.CompareAndSwap(r.old, nil) {
 		return false
 	}
+	r.old.endUse()
 	c.startReconnect(r)
 	return true
 }
@@ -114,7 +115,7 @@ func (c *Client) closeOld(r *reconnect) {
 	c.failures = c.failuresAfter(r)
 }
 
-// closeLate closes a connection that the client has left, when its writes are answered. The hangCheck limits that if the
+// closeLate closes a connection that the client has left, when its writes are answered. The monitor limits that if the
 // server is silent. One without a quorum would hold them until its write timeout.
 func (c *Client) closeLate(cn *conn) {
 	ctx, cancel := c.ctx, func() {}
@@ -242,7 +243,7 @@ func (c *Client) beginToUse(cn *conn) {
 	if cn.works() {
 		c.outage.end()
 	} else {
-		c.startSearch(cn, true)
+		c.review(cn, true)
 	}
 	c.followMembers(cn)
 }

@@ -9,23 +9,16 @@ import (
 // maxBatch is how many bytes of small frames share one write.
 const maxBatch = 64 << 10
 
-// write sends queued requests and checks that the server is alive, until the connection breaks.
+// write sends queued requests until the connection breaks.
 func (cn *conn) write() {
-	beat := time.NewTicker(cn.heartbeat)
-	defer beat.Stop()
-	liveness := livenessCheck{cn: cn}
 	for {
-		var err error
 		select {
 		case <-cn.queued:
-			err = cn.flush()
-		case <-beat.C:
-			err = liveness.check()
+			if err := cn.flush(); err != nil {
+				cn.fail(err)
+				return
+			}
 		case <-cn.broken:
-			return
-		}
-		if err != nil {
-			cn.fail(err)
 			return
 		}
 	}
@@ -34,7 +27,7 @@ func (cn *conn) write() {
 // writeAtOnce writes the only call of a connection without waking the writer. It does not wait. It returns
 // false if the frame, or the rest of it, is left to the writer. The caller holds cn.mu.
 func (cn *conn) writeAtOnce(cl *call) bool {
-	if cn.direct == nil || cl.isLarge {
+	if cn.direct == nil || len(cl.frame) > maxBatch {
 		return false
 	}
 	n := cn.direct.Write(cl.frame)
@@ -92,7 +85,7 @@ func (cn *conn) pop() []byte {
 // writeAll allows two heartbeats for each maxBatch bytes.
 func (cn *conn) writeAll(b []byte) error {
 	for chunk := range slices.Chunk(b, maxBatch) {
-		if err := cn.nc.SetWriteDeadline(time.Now().Add(2 * cn.heartbeat)); err != nil {
+		if err := cn.nc.SetWriteDeadline(time.Now().Add(2 * cn.c.cfg.Heartbeat)); err != nil {
 			return err
 		}
 		if _, err := cn.nc.Write(chunk); err != nil {
@@ -100,36 +93,4 @@ func (cn *conn) writeAll(b []byte) error {
 		}
 	}
 	return nil
-}
-
-// A livenessCheck distinguishes a server that takes long to answer, a WAIT for example, from one
-// that has died or stopped without closing its connection.
-type livenessCheck struct {
-	cn        *conn
-	lastReads uint64 // conn.reads at the last check
-	probed    bool   // the last check sent a request
-}
-
-// check runs at each heartbeat. If the server owes a response and has sent nothing since the last
-// check, the client asks for its rev. If it has still sent nothing at the next check, check returns
-// an error.
-func (l *livenessCheck) check() error {
-	reads := l.cn.reads.Load()
-	silent := reads == l.lastReads && l.cn.awaitsResponse()
-	l.lastReads = reads
-	if silent && l.probed {
-		return errNotResponding
-	}
-	if l.probed = silent; silent {
-		l.cn.sendAndForget(conditionRequest())
-		l.cn.hang.start()
-	}
-	return nil
-}
-
-// awaitsResponse reports whether any request has no response yet.
-func (cn *conn) awaitsResponse() bool {
-	cn.mu.Lock()
-	defer cn.mu.Unlock()
-	return len(cn.calls) > 0
 }

@@ -33,6 +33,11 @@ func narrowSockets(t *testing.T) (here, there net.Conn) {
 	return here, there
 }
 
+// patientConn returns a connection that sends no probes.
+func patientConn(nc net.Conn) *conn {
+	return newConn(newClient(Config{Addrs: []string{"a:1"}, Heartbeat: time.Hour}.withDefaults()), endpoint{name: "a:1"}, nc)
+}
+
 // expectValue reads a request, which must have this value. It returns a server for the next ones.
 func expectValue(t *testing.T, there net.Conn, value []byte) *server {
 	t.Helper()
@@ -48,7 +53,7 @@ func expectValue(t *testing.T, there net.Conn, value []byte) *server {
 // A caller returns before the socket has taken its request.
 func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 	here, there := narrowSockets(t)
-	cn := newConn(endpoint{name: "a:1"}, here, time.Hour, func(int64) {})
+	cn := patientConn(here)
 	defer cn.close(ErrClosed)
 
 	value := bytes.Repeat([]byte("0123456789abcdef"), 1<<14) // more than the sockets of both sides keep
@@ -69,13 +74,13 @@ func TestCallerDoesNotWaitForTheSocket(t *testing.T) {
 	s.answer(wire.Request_REV, 2)
 	<-third.done
 	assert.Equal(t, int64(2), third.resp.GetRev())
-	assert.T(t, !first.abandoned && cn.awaitsResponse())
+	assert.T(t, !first.abandoned && cn.hasLargeRequest())
 }
 
 // A caller writes a single request itself. What the socket does not take at once goes out before the next request.
 func TestRestOfADirectWriteIsLeftToTheWriter(t *testing.T) {
 	here, there := narrowSockets(t)
-	cn := newConn(endpoint{name: "a:1"}, socket.Direct(here), time.Hour, func(int64) {})
+	cn := patientConn(socket.Direct(here))
 	defer cn.close(ErrClosed)
 
 	set := requestAt(wire.Request_SET, "/a", Clobber)

@@ -1,31 +1,32 @@
 package sim
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/ha/doozerd/consensus"
+	"github.com/ha/doozerd/internal/ticket"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
 
 const (
-	clientTimeout    = 2 * time.Second       // after which a client gives up on a node
+	clientTimeout    = 2 * time.Second       // after which a program gives up a read
 	retryDelay       = 10 * time.Millisecond // before a client asks another node
 	retryLimit       = 3 * clientTimeout     // after which a client gives up on an operation
 	enoughOperations = 2500                  // of all clients; more of the same takes long and finds nothing, so the clients pause for longer then
 	largeShare       = 8                     // one write in largeShare is large, in runs that have large values
 )
 
-// client does one operation after the other. In most runs it behaves like package client: it repeats the same
-// operations, and after it has changed servers it waits until the new one has applied all revs that the client knows of.
+// client does one operation after the other. In most runs it repeats what is harmless, and after it has changed
+// servers it waits until the new one has applied all revs that the client knows of.
 type client struct {
 	w         *world
 	number    int
 	server    *node
-	tickets   *ticketHolder
+	caller    *caller
 	done      int // operations
 	busy      bool
 	known     map[string]knownFile // as last read or written
@@ -132,42 +133,17 @@ func (c *client) sendCopy(cw *clientWrite, o op) {
 			delete(c.known, path)
 		case kind == store.Set:
 			c.noteRev(r.outcome.rev)
-			c.remember(path, file{o.mark, r.outcome.rev})
+			c.remember(path, file{o.mark, r.outcome.rev}, r.history)
 		default:
-			c.remember(path, file{})
+			c.remember(path, file{}, r.history)
 		}
 	}
-	if cw.takesTicket(c.server) {
-		c.sendWithTicket(&request{record: r, success: success}, cw, m)
-		return
-	}
-	c.w.tickets.addWithoutTicket(cw, o.mark)
-	c.start(r, func(done func(answer)) { r.node.propose(m, done) }, success)
-}
-
-func (c *client) sendWithTicket(q *request, cw *clientWrite, m store.Mutation) {
-	c.busy, q.called, q.sent, q.copies = true, c.w.now, c.w.now, 1
-	q.node, q.history = c.server, c.server.history
 	heard := func(a answer) {
-		if refuses(a.err) {
-			c.w.check.noteRefused(q.op)
+		if refuses(a.err) && r.copies == 1 {
+			c.w.check.noteRefused(o)
 		}
 	}
-	c.tickets.send(c.server, cw, q.op.mark, m, heard, func(n *node, a answer) {
-		if !refuses(a.err) {
-			c.w.check.addLatency(q.record)
-		}
-		if n != nil && n != c.server {
-			c.server, c.serverRev, q.toldBy = n, 0, n
-		}
-		if a.err != errVoid {
-			c.finish(q, a)
-			return
-		}
-		q.unknown = true // a forced recovery may adopt it
-		c.w.check.records = append(c.w.check.records, q.record)
-		c.w.after(0, func() { c.repeat(cw, q.op) })
-	})
+	c.start(&request{r, cw, func(done func(answer)) { c.caller.send(r.node, cw, o.mark, m, heard, done) }, success})
 }
 
 // repeat sends the copy that follows a void one.
@@ -192,17 +168,17 @@ func (w *world) writeBody(mark string) []byte {
 // readBehindBarrier sends a NOP, then a GET. checkLinearizable judges what it reads.
 func (c *client) readBehindBarrier(path string) {
 	r := &record{client: c.number, read: true, op: op{path: path}}
-	c.start(r, func(done func(answer)) { r.node.barrier(done) }, func(answer) {
+	c.start(&request{r, nil, func(done func(answer)) { c.caller.barrier(r.node, done) }, func(answer) {
 		c.newestRev = max(c.newestRev, r.node.tree().Rev()) // package client asks for the rev
 		r.seen = c.readFile(r.node, path)
-		c.remember(path, r.seen)
-	})
+		c.remember(path, r.seen, r.history)
+	}})
 }
 
 // read sends a GET alone, which may be behind.
 func (c *client) read(path string) {
 	c.checkServerRev()
-	c.remember(path, c.readFile(c.server, path))
+	c.remember(path, c.readFile(c.server, path), c.server.history)
 	c.pause()
 }
 
@@ -240,54 +216,53 @@ func (c *client) checkServerRev() {
 	c.serverRev = rev
 }
 
-func (c *client) remember(path string, f file) {
+func (c *client) remember(path string, f file, h *history) {
 	if c.known == nil {
 		c.known = map[string]knownFile{}
 	}
-	c.known[path] = knownFile{f, c.server.history.cluster}
+	c.known[path] = knownFile{f, h.cluster}
 }
 
 // request is an operation that has not ended.
 type request struct {
 	*record
+	write   *clientWrite            // nil for a read
 	send    func(done func(answer)) // to record.node
 	success func(answer)
 }
 
-func (c *client) start(r *record, send func(func(answer)), success func(answer)) {
-	c.busy, r.called = true, c.w.now
-	c.send(&request{r, send, success})
+func (c *client) start(q *request) {
+	c.busy, q.called = true, c.w.now
+	c.send(q)
 }
 
-// send sends q to the server, and waits for the answer or the timeout.
+// send sends q to the server.
 func (c *client) send(q *request) {
 	q.node, q.history = c.server, c.server.history
 	q.copies, q.sent = q.copies+1, c.w.now
-	over := false
-	end := func(a answer) {
-		if over {
-			c.lateAnswer(q.record, a)
-			return
-		}
-		over = true
+	q.send(func(a answer) {
 		if !refuses(a.err) {
 			c.w.check.addLatency(q.record)
 		}
-		if c.retries(q, a.err) {
-			c.w.after(retryDelay, func() { c.retry(q, a) })
-			return
+		if a.node != nil && a.node != c.server { // it has told the outcome
+			c.server, c.serverRev = a.node, 0
 		}
-		c.finish(q, a)
-	}
-	c.w.after(clientTimeout, func() { end(answer{err: errTimeout}) })
-	q.send(end)
+		switch {
+		case a.err == errVoid:
+			q.unknown = true // a forced recovery may adopt it
+			c.w.check.records = append(c.w.check.records, q.record)
+			c.w.after(0, func() { c.repeat(q.write, q.op) })
+		case c.retries(q, a.err):
+			c.w.after(retryDelay, func() { c.retry(q, a) })
+		default:
+			c.finish(q, a)
+		}
+	})
 }
 
-// retries reports whether q is sent again: if it was not answered, or if an observer refused the second copy. A second
-// copy must be harmless, whatever became of the first. That is true of reads, and of deletes with a guard that the
-// client has seen.
+// retries reports whether q is sent again: if it was not answered, or if an observer refused the second copy.
 func (c *client) retries(q *request, err error) bool {
-	harmless := q.read || q.op.kind == store.Del && q.op.guard >= store.Missing
+	harmless := q.read || q.op.kind == store.Del && !q.write.HasTicket() && ticket.IsRepeatable(wire.Request_DEL, q.op.guard, c.newestRev)
 	lost := errors.Is(err, errTimeout) || errors.Is(err, errGone)
 	return c.w.plan.retries && harmless && (lost || q.copies > 1 && errors.Is(err, peer.ErrReadOnly))
 }
@@ -302,13 +277,6 @@ func (c *client) retry(q *request, a answer) {
 		c.w.after(100*time.Millisecond, func() { c.retry(q, a) })
 	default:
 		c.send(q)
-	}
-}
-
-// lateAnswer takes in an answer after the timeout, because a refusal must be true then, too.
-func (c *client) lateAnswer(r *record, a answer) {
-	if !r.read && refuses(a.err) && r.unknown {
-		c.w.check.noteRefused(r.op)
 	}
 }
 
@@ -327,7 +295,7 @@ func (c *client) finish(q *request, a answer) {
 	}
 	switch {
 	case a.err == nil:
-		r.history = cmp.Or(r.toldBy, r.node).history // the node may have escaped meanwhile
+		r.history = a.history // the node may have escaped meanwhile
 		q.success(a)
 		c.w.check.ended++
 		c.w.check.records = append(c.w.check.records, r)

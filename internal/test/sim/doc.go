@@ -25,11 +25,11 @@
 //   - No member loses its slot or its registration without a reason.
 //   - At the end each operation has ended, and the living members are registered and vote.
 //
-// At level 4, clients give each copy of a write a ticket. After a lost answer, they ask any node for the outcome, and
-// send the next copy only after "void". In the seeds of "-only failovers", their connections also break without a fault
-// of a node, and copies arrive up to 10 seconds late. The oracle in ticketoracle.go knows the changes, and nothing of
-// receipts:
+// The clients run packages monitor and ticket, as package client does. In the seeds of "-only failovers", they also give
+// up writes and are stopped, their connections break without a fault of a node, and copies arrive up to 10 seconds late.
+// The oracle in ticketoracle.go knows the changes, and nothing of receipts:
 //
+//   - No write with a ticket takes effect after a later, acknowledged one of the same client.
 //   - Each write has at most one change. A reported rev is true, and a void copy never takes effect. The exception is a
 //     forced recovery that loses the move of the fence, and adopts a vote for the copy.
 //   - A node may be unable to tell only if it is behind the client or below level 4, after a forced recovery, or if its

@@ -1,12 +1,15 @@
 package sim
 
 import (
-	"strings"
+	"math"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/store"
 )
 
 // Most shutdowns keep everything. The others end with a revision jump, for each of the reasons.
@@ -35,8 +38,33 @@ func TestSalvageBesideTheFormerRecord(t *testing.T) {
 
 // A write is under way when the majority is lost, and the escape makes its change from a vote. Its client then learns of the success.
 func TestOutcomeOfAWriteThatAnEscapeHasAdopted(t *testing.T) {
-	var trace strings.Builder
-	assert.Equal(t, nil, Run(380237084, &trace).Err)
-	_, afterEscape, _ := strings.Cut(trace.String(), "the operator has let host3:1 escape")
-	assert.T(t, strings.Contains(afterEscape, "i2 tells that v2 has succeeded"), "the seed no longer has this course")
+	runStory(t, func(d *epochs, survivor, _ *host) {
+		d.w.plan.mishaps, d.idleUntil = 0, math.MaxInt64
+		d.w.run(d.w.now+resumeWithin, func() bool { return len(votersOf(d.w.alive())) == len(d.hosts) })
+		d.w.runFor(time.Second)
+		c, cw := d.w.newCaller(), new(clientWrite)
+		for _, h := range d.hosts[1:] {
+			h.process.pause()
+		}
+		m := store.Mutation{Op: store.Set, Path: keyDir + "adopted", Guard: store.Clobber, Body: []byte("adopted")}
+		c.send(survivor.process.node, cw, "adopted", m, func(answer) {}, func(answer) {})
+		c.stopped = math.MaxInt64 // it notices nothing
+		o := &slowOperator{epochs: d}
+		o.destroyDisks(d.hosts[1:]...)
+		o.escapeAt(survivor.process)
+		d.idleUntil = 0
+		for _, h := range d.hosts[1:] {
+			h.off = false
+			d.start(h)
+		}
+		d.awaitWrite("writes do not resume")
+		move := backend.Copy{Fence: cw.Copy.Fence, Ticket: store.Ticket{Since: survivor.process.view().Snapshot().Rev()}}
+		survivor.process.askOutcome(move, func(backend.Outcome, error) {}) // a node looks for receipts up to the last move
+		d.w.runFor(time.Second)
+
+		asker := d.w.newCaller()
+		asker.id = c.id
+		told := askFor(asker, cw)
+		assert.T(t, told.err == nil && epochOf(told.event.Rev) > epochOf(cw.Copy.Since), told.err, told.event.Rev)
+	})
 }

@@ -6,22 +6,52 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/ticket"
 	"github.com/ha/doozerd/store"
 )
 
 // The oracle judges the copies of writes, and what nodes claim about them. It knows the changes that any node has applied,
 // and from which data each cluster or epoch has begun. It knows nothing of receipts.
 type oracle struct {
-	w      *world
-	rand   *rand.Rand // of the ticket holders, so that their choices do not change the faults
-	writes []*clientWrite
-	byMark map[string]*writeCopy
-	moved  map[string]int64 // the highest rev at which each fence has moved, by its name
+	w       *world
+	rand    *rand.Rand // of the callers, so that their choices do not change the faults
+	writes  []*clientWrite
+	byMark  map[string]*writeCopy
+	moments int              // orders the beginnings and ends of writes
+	moved   map[string]int64 // the highest rev at which each fence has moved, by its name
 }
 
 func newOracle(w *world) *oracle {
 	return &oracle{w: w, rand: rand.New(rand.NewPCG(w.seed, 3)), byMark: map[string]*writeCopy{}, moved: map[string]int64{}}
+}
+
+func (o *oracle) nextMoment() int {
+	o.moments++
+	return o.moments
+}
+
+// A clientWrite is what a program has asked for once.
+type clientWrite struct {
+	ticket.Write
+	caller       *caller
+	copies       []*writeCopy
+	began, ended int // moments; 0 until then
+	result       answer
+}
+
+// A writeCopy is one attempt to make a write.
+type writeCopy struct {
+	backend.Copy
+	mark     string // unique in a run. The copy has it as the address of its author
+	mutation store.Mutation
+	sent     time.Duration
+	history  *history // of its node then; nil in drills with real journals
+
+	changes []point
+	claims  []claim
 }
 
 // A branch is a cluster or an epoch.
@@ -94,19 +124,15 @@ func (c *writeCopy) isCalledVoid() bool {
 	return slices.ContainsFunc(c.claims, func(said claim) bool { return said.kind == isVoid })
 }
 
-// add takes the next copy of a write, with or without a ticket.
+// add takes the next copy of a write. One without a ticket counts only after void ones, and only a set shows its mark then.
 func (o *oracle) add(cw *clientWrite, c *writeCopy) {
 	if len(cw.copies) == 0 {
+		if c.Seq == 0 {
+			return
+		}
 		o.writes = append(o.writes, cw)
 	}
 	cw.copies, o.byMark[c.mark] = append(cw.copies, c), c
-}
-
-// addWithoutTicket takes a copy that follows void ones. Only a set shows its mark then.
-func (o *oracle) addWithoutTicket(cw *clientWrite, mark string) {
-	if len(cw.copies) > 0 {
-		o.add(cw, &writeCopy{mark: mark})
-	}
 }
 
 // noteApplied takes an event when the first node of a branch applies it.
@@ -148,11 +174,6 @@ func (o *oracle) noteVoid(c *writeCopy, n *node) {
 	c.claim(isVoid, n, 0)
 }
 
-func (o *oracle) noteEnded(c *writeCopy, n *node) {
-	o.w.trace(abandonedEnded, n.id, c.mark)
-	c.claim(hasEnded, n, 0)
-}
-
 // noteFenced takes a copy that has failed as void. Only the user's own fence or a recovery may cause that.
 func (o *oracle) noteFenced(c *writeCopy, n *node) {
 	if len(c.claims) == 0 {
@@ -186,7 +207,7 @@ func (o *oracle) mustKnowAllAfter(rev int64, n *node) bool {
 	return err == nil
 }
 
-// check checks that each claim is true, and that each write has at most one change.
+// check checks that each claim is true, and that each write has at most one change, in order.
 func (o *oracle) check() {
 	for _, cw := range o.writes {
 		var changes []point
@@ -198,11 +219,31 @@ func (o *oracle) check() {
 			}
 			changes = append(changes, slices.DeleteFunc(slices.Clone(c.changes), c.isRevivedAt)...)
 		}
+		o.checkOrder(cw)
 		for k, a := range changes {
 			for _, b := range changes[:k] {
 				if a.includes(b) || b.includes(a) {
 					o.w.fail("the write %s has changes at rev %d and at rev %d", cw.copies[0].mark, b.rev, a.rev)
 				}
+			}
+		}
+	}
+}
+
+// checkOrder checks that a write that has failed takes no effect after a later, acknowledged one of its client.
+func (o *oracle) checkOrder(failed *clientWrite) {
+	early := failed.copies[len(failed.copies)-1]
+	if failed.result.err == nil || early.Seq == 0 {
+		return
+	}
+	for _, later := range o.writes {
+		if later.caller != failed.caller || later.began < failed.ended || later.result.err != nil {
+			continue
+		}
+		for _, acknowledged := range later.copies[len(later.copies)-1].changes {
+			passes := func(p point) bool { return p.includes(acknowledged) }
+			if acknowledged.rev == later.result.event.Rev && slices.ContainsFunc(early.changes, passes) {
+				o.w.fail("%s takes effect after %s, which its client has written later", early.mark, later.copies[0].mark)
 			}
 		}
 	}

@@ -1,23 +1,27 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/ha/doozerd/internal/backend"
+	"github.com/ha/doozerd/internal/monitor"
+	"github.com/ha/doozerd/internal/ticket"
+	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer"
 	"github.com/ha/doozerd/store"
 )
 
-// At level 4, clients give each copy of a write a ticket, and fail over as package client does. This file stands in for
-// packages client and server. The oracle in ticketoracle.go judges all that the nodes answer.
+// Packages ticket and monitor decide what the clients send after a fault. This file carries their requests, and shows the
+// answers to the oracle in ticketoracle.go.
 
 const (
-	maxVoided     = 4                // copies of one write; the next one has no ticket
 	longestWay    = 10 * time.Second // of a copy on the way to its node
 	longestOutage = 30 * time.Second // that a client of a journaled cluster waits for an outcome
+	longestStop   = 3 * time.Second  // of a client's process
 	clockMargin   = 8                // a node's clock may be fast by one part in clockMargin
 )
 
@@ -31,7 +35,9 @@ const (
 	bystanderVoided  = "%s is void, because its fence has moved"
 	lateCopy         = "%s reaches its node after it was called void"
 	lateAfterJump    = "%s reaches its node after a recovery"
-	abandonedEnded   = "%s ends the abandoned copy %s"
+	givenUpEnded     = "%s ends the given-up copy %s"
+	suspected        = "a client suspects %s"
+	askedRev         = "a client asks %s for the rev after a pause"
 	raisedAmidFaults = "%s has raised the cluster to level 4"
 )
 
@@ -82,102 +88,153 @@ func (w *world) raise(level int) {
 	})
 }
 
-// A ticketHolder is the part of a client that sends copies, and asks for their outcome.
-type ticketHolder struct {
+// A caller is the part of a client that talks to nodes.
+type caller struct {
 	*oracle
-	user      string
-	id        uint64
-	seq       int32
-	since     int64
-	isIdle    bool         // it learns a newer rev only from the answer "void"
-	abandoned []*writeCopy // that may still be alive
+	user        string
+	id          uint64
+	pace        monitor.Pace
+	root        *history // of its cluster; nil in drills with real journals
+	book        *ticket.Book
+	connections map[*node]*connection
+	stopped     time.Duration // until then
+	givenUp     []*writeCopy  // that no node has ended yet
 }
 
 var users = []string{"", store.AdminName, "alice", "alice", "bob.smith"}
 
-func (w *world) newTicketHolder() *ticketHolder {
+func (w *world) newCaller() *caller {
 	r := w.tickets.rand
-	return &ticketHolder{oracle: w.tickets, user: pick(r, users...), id: r.Uint64() | 1, isIdle: oneIn(r, 3)}
+	return &caller{oracle: w.tickets, user: pick(r, users...), id: r.Uint64() | 1, book: new(ticket.Book), connections: map[*node]*connection{}}
 }
 
-// A clientWrite is what a program has asked for once.
-type clientWrite struct{ copies []*writeCopy }
+// after calls do after a time, or as soon as the client runs again.
+func (c *caller) after(d time.Duration, do func()) { c.w.after(d, func() { c.whenRunning(do) }) }
 
-// takesTicket reports whether the next copy gets a ticket at n.
-func (cw *clientWrite) takesTicket(n *node) bool {
-	return len(cw.copies) < maxVoided && n.joined() && n.serves() && n.core.HasLevel4()
+func (c *caller) whenRunning(do func()) {
+	if c.w.now < c.stopped {
+		c.after(c.stopped-c.w.now, do)
+	} else {
+		do()
+	}
 }
 
-// A writeCopy is one attempt to make a write.
-type writeCopy struct {
-	backend.Copy
-	mark     string // unique in a run. The copy has it as the address of its author
-	mutation store.Mutation
-	sent     time.Duration
-	history  *history // of its node then; nil in drills with real journals
+// hasMishap draws a fault that no node causes. share is relative to those of the connections.
+func (c *caller) hasMishap(share float64) bool {
+	return (c.w.epochs != nil || c.w.now < c.w.loadEnd) && chance(c.rand, share*c.w.plan.mishaps)
+}
 
-	changes []point
-	claims  []claim
+// barrier sends a NOP to n.
+func (c *caller) barrier(n *node, done func(answer)) {
+	a := &attempt{caller: c, done: done}
+	c.after(clientTimeout, func() { a.finish(answer{err: errTimeout}) })
+	c.connect(n).start(&call{verb: wire.Request_NOP, kind: monitor.Prompt, done: a.finish}, n.barrier)
 }
 
 // An attempt is a copy whose client waits.
 type attempt struct {
-	*ticketHolder
+	*caller
 	*writeCopy
-	heard    func(answer)        // gets the node's own answer unless the copy is void, also if the client never does
-	done     func(*node, answer) // gets the result once, and the node that has told it
-	isAsking bool                // the client has stopped waiting for the node's own answer
-	isOver   bool
+	write  *clientWrite
+	heard  func(answer) // gets the node's own answer unless the copy is void, also if the client never does
+	done   func(answer) // gets the result once
+	call   *call        // nil until the copy is sent
+	isOver bool
+
+	isAsking bool
 	unable   []*node // that cannot tell the outcome
 }
 
 var errVoid = errors.New("the copy is void")
 
 // send sends the next copy of a write to n. The error of the result is errVoid if another copy may follow.
-func (h *ticketHolder) send(n *node, cw *clientWrite, mark string, m store.Mutation, heard func(answer), done func(*node, answer)) {
-	h.endAbandoned(n)
-	if h.seq++; !h.isIdle || h.since == 0 {
-		h.since = n.view().Snapshot().Rev()
+func (c *caller) send(n *node, cw *clientWrite, mark string, m store.Mutation, heard, done func(answer)) {
+	a := &attempt{caller: c, writeCopy: &writeCopy{mark: mark, mutation: m, history: n.history}, write: cw, heard: heard, done: done}
+	if cw.caller == nil {
+		cw.caller, cw.began = c, c.nextMoment()
 	}
-	c := &writeCopy{mark: mark, mutation: m, sent: h.w.now, history: n.history}
-	c.Copy = backend.Copy{Fence: store.FenceOf(h.user), Client: h.id, Ticket: store.Ticket{Seq: h.seq, Since: h.since}}
-	h.add(cw, c)
-	a := &attempt{ticketHolder: h, writeCopy: c, heard: heard, done: done}
-	if !h.hasMishap() {
-		h.w.after(clientTimeout, func() { a.answered(n, answer{err: errTimeout}) })
-		a.arrive(n)
+	patience := retryLimit
+	if c.hasMishap(0.25) {
+		patience = between(c.rand, 0, pick(c.rand, time.Millisecond, 100*time.Millisecond, time.Second))
+	} else if c.w.epochs != nil {
+		patience = longestOutage
+	}
+	c.after(patience, a.giveUp)
+	a.prepare(c.connect(n))
+}
+
+// prepare sends the requests that must precede the copy, and then the copy.
+func (a *attempt) prepare(cn *connection) {
+	goOnIf := func(mayGoOn bool) {
+		if !mayGoOn {
+			a.giveUp()
+		} else if !a.isOver {
+			a.after(0, func() { a.prepare(cn) })
+		}
+	}
+	if a.isOver || cn.node.history != a.history {
+		a.giveUp()
 		return
 	}
-	a.isAsking = true
-	h.w.after(between(h.rand, 0, pick(h.rand, time.Millisecond, 100*time.Millisecond, time.Second)), func() {
-		if oneIn(h.rand, 6) {
-			a.abandon()
-		} else {
-			a.ask()
+	switch step, t := a.write.Next(a.w.now, &cn.tickets, a.mutation.Path); step {
+	case ticket.EndGivenUp:
+		a.ask(cn, t, func(o backend.Outcome) { a.noteEnd(cn.node, t, o) }, func(told answer) {
+			goOnIf(cn.tickets.Book.NoteEnd(t, cn.tickets.Fence(), told.resp))
+		})
+	case ticket.AskRev:
+		a.w.trace(askedRev, cn.node.id)
+		cn.askRev(monitor.Prompt, false, func(told answer) { goOnIf(told.resp != nil) })
+	default:
+		a.sendCopy(cn, t)
+	}
+}
+
+func (a *attempt) copyOf(t ticket.Ticket) backend.Copy {
+	return backend.Copy{Fence: t.Fence, Client: a.id, Ticket: store.Ticket{Seq: t.Seq, Since: t.Since}}
+}
+
+func (a *attempt) sendCopy(cn *connection, t ticket.Ticket) {
+	a.Copy, a.sent = a.copyOf(t), a.w.now
+	a.call = &call{verb: wire.Request_SET, kind: monitor.Prompt, left: a.beginToAsk, done: func(told answer) {
+		switch {
+		case a.isOver:
+			cn.tickets.Book.NoteLateAnswer(t, told.resp)
+		case a.write.NoteAnswer(told.resp) == ticket.Open && t.Seq != 0:
+			a.beginToAsk()
+		default:
+			a.finish(told)
+		}
+	}}
+	a.add(a.write, a.writeCopy)
+	cn.start(a.call, func(respond func(answer)) {
+		if t.Seq == 0 || !a.hasMishap(1) {
+			a.arrive(cn, respond)
+			return
+		}
+		a.w.after(between(a.rand, 0, pick(a.rand, 0, 0, 100*time.Millisecond, time.Second, longestWay)), func() { a.arrive(cn, respond) })
+		if oneIn(a.rand, 8) {
+			a.stopped = a.w.now + between(a.rand, 0, longestStop)
+		}
+		if cn.isCut = !oneIn(a.rand, 4); cn.isCut && oneIn(a.rand, 2) { // otherwise later requests pass the copy
+			a.after(between(a.rand, 0, pick(a.rand, time.Millisecond, 100*time.Millisecond)), cn.close)
 		}
 	})
-	h.w.after(between(h.rand, 0, pick(h.rand, 0, 0, 100*time.Millisecond, time.Second, longestWay)), func() { a.arrive(n) })
 }
 
-// hasMishap reports whether the connection of the next copy breaks: the answer is lost, and the copy may be late.
-func (h *ticketHolder) hasMishap() bool {
-	return (h.w.epochs != nil || h.w.now < h.w.loadEnd) && chance(h.rand, h.w.plan.mishaps)
-}
-
-// arrive does what the server of n does with the copy.
-func (a *attempt) arrive(n *node) {
+// arrive does what a server does with the copy.
+func (a *attempt) arrive(cn *connection, respond func(answer)) {
+	n, present := cn.node, cn.greeting()
 	if n.dead {
 		return
 	}
-	rev := n.view().Snapshot().Rev()
-	if a.Since > rev {
-		a.answered(n, answer{err: errVoid})
+	if a.Since > present.GetRev() || a.Fence != present.GetFence() {
+		n.turn(func() { respond(answer{err: errVoid}) })
 		return
 	}
 	if a.isCalledVoid() {
 		a.w.trace(lateCopy, a.mark)
 	}
-	if a.w.now > a.sent && epochOf(rev) > epochOf(a.Since) {
+	if a.w.now > a.sent && epochOf(present.GetRev()) > epochOf(a.Since) {
 		a.w.trace(lateAfterJump, a.mark)
 	}
 	n.proposeBytes(a.encode(), func(result answer) {
@@ -187,120 +244,149 @@ func (a *attempt) arrive(n *node) {
 		} else {
 			a.heard(result)
 		}
-		a.answered(n, result)
+		respond(result)
 	})
 }
 
 // encode makes some copies the last change of a transaction.
 func (a *attempt) encode() []byte {
 	m, by := a.mutation, store.Envelope{Author: store.Author{User: a.user, Addr: a.mark, Client: a.id}, Ticket: a.Ticket}
-	if m.Op != store.Set || !oneIn(a.rand, 8) {
+	switch {
+	case a.Seq == 0:
+		return m.Append(nil)
+	case m.Op != store.Set || !oneIn(a.rand, 8):
 		return m.Append(by.Append(nil))
 	}
 	return store.Transaction{
 		{Op: store.Set, Path: "/beside", Guard: store.Clobber},
-		{Op: m.Op, Path: m.Path, Guard: m.Guard, Body: m.Body},
+		{Op: m.Op, Path: m.Path, Guard: m.Guard, Body: m.Body, Session: m.Session},
 	}.Append(by.Append(nil))
 }
 
-// answered takes the answer of the node that has got the copy.
-func (a *attempt) answered(n *node, result answer) {
-	switch {
-	case a.isAsking || a.isOver:
-	case errors.Is(result.err, peer.ErrOutcomeUnknown), errors.Is(result.err, errGone), errors.Is(result.err, errTimeout):
-		a.isAsking = true
-		a.w.after(retryDelay, a.ask)
-	default:
-		a.finish(n, result)
-	}
-}
-
-func (a *attempt) finish(n *node, result answer) {
-	if result.err == errVoid {
-		a.since = n.view().Snapshot().Rev()
+func (a *attempt) finish(result answer) {
+	if a.isOver {
+		return
 	}
 	a.isOver = true
-	a.done(n, result)
+	if a.write != nil && result.err != errVoid {
+		a.write.ended, a.write.result = a.nextMoment(), result
+	}
+	a.done(result)
 }
 
-func (a *attempt) abandon() {
-	a.abandoned = append(a.abandoned, a.writeCopy)
-	a.finish(nil, answer{err: errTimeout})
+// giveUp is called when the program's patience ends.
+func (a *attempt) giveUp() {
+	switch {
+	case a.isOver:
+	case a.call == nil:
+		a.finish(answer{err: peer.ErrNoMajority}) // nothing was sent
+	default:
+		if a.call.kind = monitor.Ordinary; a.Seq != 0 {
+			a.write.GiveUp()
+			a.givenUp = append(a.givenUp, a.writeCopy)
+		}
+		a.finish(answer{err: errTimeout})
+	}
 }
 
 // servers returns the nodes that may be asked about c. A client notices a cluster that has begun without data.
-func (h *ticketHolder) servers(c *writeCopy) []*node {
-	return slices.DeleteFunc(h.w.healthy(), func(n *node) bool { return !c.mayAsk(n) })
+func (c *caller) servers(of *writeCopy) []*node {
+	return slices.DeleteFunc(c.w.healthy(), func(n *node) bool { return !of.mayAsk(n) })
 }
 
 func (c *writeCopy) mayAsk(n *node) bool {
 	return n.joined() && n.serves() && (c.history == nil || n.history.root() == c.history.root())
 }
 
-// ask asks one node after the other for the outcome, observers included.
-func (a *attempt) ask() {
-	limit := retryLimit
-	if a.w.epochs != nil {
-		limit = longestOutage
-	}
-	servers := slices.DeleteFunc(a.servers(a.writeCopy), func(n *node) bool { return slices.Contains(a.unable, n) })
-	switch {
-	case len(a.unable) > 0 && !slices.ContainsFunc(servers, (*node).writable):
-		a.w.trace(nobodyCanTell, a.mark)
-		a.abandon()
-	case a.w.now-a.sent > limit:
-		a.abandon()
-	case len(servers) == 0:
-		a.w.after(lookEvery, a.ask)
-	default:
-		a.askAt(pick(a.rand, servers...))
+func (a *attempt) beginToAsk() {
+	if a.Seq != 0 && !a.isAsking {
+		a.isAsking = true
+		a.askAnother()
 	}
 }
 
-func (a *attempt) askAt(n *node) {
-	isWaiting := true
-	askAnother := func() {
-		if isWaiting {
-			isWaiting = false
-			a.w.after(between(a.rand, retryDelay, lookEvery), a.ask)
-		}
+// askAnother asks one node after the other for the outcome, observers included.
+func (a *attempt) askAnother() {
+	servers := slices.DeleteFunc(a.servers(a.writeCopy), func(n *node) bool { return slices.Contains(a.unable, n) })
+	switch {
+	case a.isOver:
+	case len(a.unable) > 0 && !slices.ContainsFunc(servers, (*node).writable):
+		a.w.trace(nobodyCanTell, a.mark)
+		a.giveUp()
+	case len(servers) == 0:
+		a.after(lookEvery, a.askAnother)
+	default:
+		n := pick(a.rand, servers...)
+		a.ask(a.connect(n), a.write.Copy, func(o backend.Outcome) { a.noteOutcome(n, o) }, a.takeOutcome)
 	}
-	a.w.after(clientTimeout, askAnother)
-	n.askOutcome(a.Copy, func(o backend.Outcome, err error) {
-		if err != nil || !a.mayAsk(n) {
-			askAnother()
-			return
-		}
-		result, isKnown := a.resultOf(n, o)
-		switch {
-		case !isKnown:
-			a.unable = append(a.unable, n)
-			askAnother()
-		case isWaiting:
-			isWaiting = false
-			a.finish(n, result)
-		}
+}
+
+func (a *attempt) takeOutcome(told answer) {
+	if a.isOver {
+		return
+	}
+	switch m := a.mutation; a.write.NoteOutcome(told.resp) {
+	case ticket.Known:
+		told.event = store.Event{Rev: told.resp.GetRev(), Op: m.Op, Path: m.Path, Body: m.Body}
+		a.finish(told)
+	case ticket.Void:
+		told.err = errVoid
+		a.finish(told)
+	default:
+		a.after(between(a.rand, retryDelay, lookEvery), a.askAnother)
+	}
+}
+
+// ask sends an OUTCOME. note gets what the node says, also if the client never does.
+func (a *attempt) ask(cn *connection, t ticket.Ticket, note func(backend.Outcome), done func(answer)) {
+	cn.start(&call{verb: wire.Request_OUTCOME, kind: monitor.Prompt, done: done}, func(respond func(answer)) {
+		cn.node.askOutcome(a.copyOf(t), func(o backend.Outcome, err error) {
+			resp := &wire.Response{Rev: &o.Now}
+			switch {
+			case err != nil || !a.mayAsk(cn.node):
+				respond(answer{err: cmp.Or(err, errGone)})
+				return
+			case o.Rev > 0:
+				resp = &wire.Response{Flags: new(wire.FlagSet), Rev: &o.Rev, Since: &o.Now}
+			case !o.IsCertain:
+				resp.ErrCode = wire.Response_TOO_LATE.Enum()
+			}
+			note(o)
+			respond(answer{resp: resp})
+		})
 	})
 }
 
-// resultOf returns the answer that the copy would have got, and tells the oracle what n claims.
-func (a *attempt) resultOf(n *node, o backend.Outcome) (result answer, isKnown bool) {
-	age, m := a.w.now-a.sent, a.mutation
-	switch {
+// noteOutcome tells the oracle what n claims about the copy.
+func (a *attempt) noteOutcome(n *node, o backend.Outcome) {
+	switch age := a.w.now - a.sent; {
 	case o.Rev > 0:
 		a.noteSuccess(a.writeCopy, n, o.Rev)
 		a.w.after(0, a.snoop)
-		return answer{event: store.Event{Rev: o.Rev, Op: m.Op, Path: m.Path, Body: m.Body}}, true
+		return
 	case o.IsCertain:
 		a.w.trace(toldVoid, n.id, a.mark)
-	case age+age/clockMargin < o.ReceiptsFor && !n.hasClockJumped: // the age of receipts assumes a steady clock: see guarantees.md
+		a.noteVoid(a.writeCopy, n)
+		return
+	case age+age/clockMargin < o.ReceiptsFor && !n.hasClockJumped: // proto.md lets a client that trusts the clocks rely on that
 		a.w.trace(toldVoidByAge, n.id, a.mark)
+		a.noteVoid(a.writeCopy, n)
 	default:
 		a.checkUnable(a.writeCopy, n)
-		return answer{}, false
 	}
-	a.noteVoid(a.writeCopy, n)
-	return answer{err: errVoid}, true
+	a.unable = append(a.unable, n)
+}
+
+// noteEnd tells the oracle which given-up copies n claims to have ended.
+func (c *caller) noteEnd(n *node, question ticket.Ticket, o backend.Outcome) {
+	c.givenUp = slices.DeleteFunc(c.givenUp, func(of *writeCopy) bool {
+		isEnded := o.IsCertain && of.Since <= question.Since && of.mayAsk(n)
+		if isEnded {
+			c.w.trace(givenUpEnded, n.id, of.mark)
+			of.claim(hasEnded, n, 0)
+		}
+		return isEnded
+	})
 }
 
 // snoop lets another user ask for the copy, which has succeeded.
@@ -317,26 +403,6 @@ func (a *attempt) snoop() {
 	})
 }
 
-// endAbandoned asks n to void the abandoned copies, all with one question.
-func (h *ticketHolder) endAbandoned(n *node) {
-	copies := slices.DeleteFunc(h.abandoned, func(c *writeCopy) bool { return !c.mayAsk(n) })
-	h.abandoned = nil
-	if len(copies) == 0 {
-		return
-	}
-	of := backend.Copy{Fence: copies[0].Fence, Client: h.id}
-	for _, c := range copies {
-		of.Since = max(of.Since, c.Since)
-	}
-	n.askOutcome(of, func(o backend.Outcome, err error) {
-		for _, c := range copies {
-			if err == nil && o.IsCertain && c.mayAsk(n) {
-				h.noteEnded(c, n)
-			}
-		}
-	})
-}
-
 // askOutcome asks n what has become of a copy. It calls done with the answer, if there is one.
 func (n *node) askOutcome(of backend.Copy, done func(backend.Outcome, error)) {
 	n.turn(func() {
@@ -344,7 +410,7 @@ func (n *node) askOutcome(of backend.Copy, done func(backend.Outcome, error)) {
 		tag := n.expect(func(a answer) { done(outcome, a.err) })
 		n.stepper.Outcome(of, func(o backend.Outcome, err error) {
 			outcome = o
-			n.answer(tag, answer{store.Event{Rev: o.Rev}, err})
+			n.answer(tag, answer{event: store.Event{Rev: o.Rev}, err: err})
 		})
 	})
 }

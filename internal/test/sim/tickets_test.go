@@ -15,7 +15,7 @@ import (
 // The oracle gets each kind of answer to judge.
 func TestClientsFailOver(t *testing.T) {
 	need.Slow(t)
-	always := []string{toldSuccess, toldVoid, bystanderVoided, lateCopy, abandonedEnded}
+	always := []string{toldSuccess, toldVoid, bystanderVoided, lateCopy, givenUpEnded, suspected, askedRev}
 	for drill, events := range map[string][]string{"epochs": {toldAfterRestart, lateAfterJump}, "random": nil, "comeback": {nobodyCanTell}} {
 		failsOver := func(w *world) bool { return w.scenario.name == drill && w.plan.mishaps >= 0.1 }
 		runSeeds(t, seedsWhere(failsOver), 4, append(events, always...)...)
@@ -23,29 +23,29 @@ func TestClientsFailOver(t *testing.T) {
 	}
 }
 
-// loseAnswer lets a client write at n, and returns the copy and its rev. The client does not get the answer.
-func loseAnswer(t *testing.T, h *ticketHolder, n *node) (c *writeCopy, rev int64) {
+// loseAnswer lets a client write at n, and returns the write and its rev. The client does not get the answer.
+func loseAnswer(t *testing.T, c *caller, n *node) (cw *clientWrite, rev int64) {
 	const mark = "lost"
-	result := answer{err: errTimeout}
+	cw, result := new(clientWrite), answer{err: errTimeout}
 	m := store.Mutation{Op: store.Set, Path: keyDir + mark, Guard: store.Clobber, Body: []byte(mark)}
-	h.send(n, new(clientWrite), mark, m, func(answer) {}, func(_ *node, a answer) { result = a })
-	h.w.run(h.w.now+resumeWithin, func() bool { return result.err == nil })
+	c.send(n, cw, mark, m, func(answer) {}, func(a answer) { result = a })
+	c.w.run(c.w.now+resumeWithin, func() bool { return result.err == nil })
 	assert.Equal(t, nil, result.err)
-	return h.byMark[mark], result.event.Rev
+	return cw, result.event.Rev
 }
 
-// askFor lets a client ask for the outcome of a copy.
-func askFor(h *ticketHolder, c *writeCopy) (result answer) {
-	a := &attempt{ticketHolder: h, writeCopy: c, isAsking: true, done: func(_ *node, told answer) { result = told }}
-	a.ask()
-	h.w.run(h.w.now+resumeWithin, func() bool { return a.isOver })
+// askFor lets a client ask for the outcome of a write.
+func askFor(c *caller, cw *clientWrite) (result answer) {
+	a := &attempt{caller: c, write: cw, writeCopy: cw.copies[0], call: new(call), done: func(told answer) { result = told }}
+	a.beginToAsk()
+	c.w.run(c.w.now+resumeWithin, func() bool { return a.isOver })
 	return result
 }
 
 func TestDurableClusterTellsTheOutcomeAfterACrashOfAllNodes(t *testing.T) {
 	runStory(t, func(d *epochs, _, _ *host) {
 		d.w.plan.mishaps = 0
-		h := d.w.newTicketHolder()
+		h := d.w.newCaller()
 		c, rev := loseAnswer(t, h, votersOf(d.w.alive())[0])
 		d.restartNow(d.hosts)
 		told := askFor(h, c)
@@ -65,19 +65,20 @@ func levelFourWorld(voters int) *world {
 
 func TestEscapeHidesOutcomesAndVoidsLateCopies(t *testing.T) {
 	w := levelFourWorld(3)
-	h, survivor := w.newTicketHolder(), w.nodes[0]
-	c, _ := loseAnswer(t, h, survivor)
+	h, survivor := w.newCaller(), w.nodes[0]
+	cw, _ := loseAnswer(t, h, survivor)
+	c := cw.copies[0]
 	w.nodes[1].kill()
 	w.nodes[2].kill()
 	w.when(escapeEvery, func() bool { return w.letEscape(survivor) }, func() {})
 	w.run(w.now+resumeWithin, func() bool { return w.escapes > 0 })
-	askFor(h, c)
+	askFor(h, cw)
 	assert.Equal(t, 1, w.traced[nobodyCanTell])
 
 	var result answer
 	late := &writeCopy{Copy: c.Copy, mark: "late", mutation: store.Mutation{Op: store.Del, Path: c.mutation.Path, Guard: store.Clobber}}
 	late.Seq++
-	(&attempt{ticketHolder: h, writeCopy: late, heard: func(answer) {}, done: func(_ *node, a answer) { result = a }}).arrive(survivor)
+	(&attempt{caller: h, writeCopy: late, heard: func(answer) {}}).arrive(h.connect(survivor), func(a answer) { result = a })
 	w.runFor(time.Second)
 	assert.Equal(t, []error{errVoid, nil}, []error{result.err, w.failure})
 }
@@ -119,6 +120,7 @@ func TestOracleAllowsOnlyTheLossOfAForcedRecovery(t *testing.T) {
 		in := map[int64]*history{0: lost, 1: {parent: lost, fork: fork, adoptedRev: jump + 1}}
 		cw := new(clientWrite)
 		w.tickets.add(cw, &writeCopy{
+			Copy:    backend.Copy{Ticket: store.Ticket{Seq: 1}},
 			mark:    "void",
 			claims:  []claim{{kind: isVoid, node: &node{}, history: lost, shown: c.voidAt}},
 			changes: []point{{in[epochOf(c.changeAt)], c.changeAt}},
