@@ -80,7 +80,9 @@ type listing struct {
 	isBare bool // no values are needed
 
 	offset    int          // of the next entry for the program
-	limit     int          // entries of a page
+	nextPage  int          // the offset of the next page to request
+	limit     int          // entries of that page
+	ceiling   int          // of limit: the server has cut a larger page
 	requested []*operation // the pages from offset on
 	window    int          // how many pages to request ahead
 	largest   int          // bytes of the largest response so far
@@ -93,32 +95,43 @@ func (l *listing) run(ctx context.Context, yield func(*wire.Event) bool) (err er
 			return err
 		}
 	}
-	l.limit, l.window = maxPage, 1
+	l.limit, l.ceiling, l.window = maxPage, maxPage, 1
 	defer l.abandon()
 	for {
-		resp, err := l.next(ctx)
+		resp, asked, err := l.next(ctx)
 		if errors.Is(err, ErrRange) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		count, hasMore, err := l.yieldPage(ctx, resp, yield)
+		received := time.Now()
+		count, hasMore, err := l.yieldPage(ctx, resp, received, yield)
 		if err != nil || !hasMore {
 			return err
 		}
 		l.offset += count
-		if count != l.limit {
-			// The values are large, the program is slow, or the server knows no pages. The pages ahead begin at the wrong
-			// offsets now. The limit never grows again, so a listing wastes its window ten times at most.
-			l.abandon()
-			l.limit = max(min(count, l.limit)/2, 1)
+		l.adjustLimit(count, asked, time.Since(received))
+	}
+}
+
+// adjustLimit is called when the program has taken count entries of a page that should have had asked.
+func (l *listing) adjustLimit(count, asked int, took time.Duration) {
+	if count == asked {
+		if took < maxPageTime/4 {
+			l.limit = min(max(l.limit, 2*count), l.ceiling)
 		}
+		return
+	}
+	l.abandon() // the pages ahead begin at the wrong offsets
+	l.limit = max(min(count, asked)/2, 1)
+	if took <= maxPageTime { // the values are large, or the server knows no pages. That wastes the window ten times at most
+		l.ceiling = l.limit
 	}
 }
 
 // yieldPage yields entries of a response, and returns their number. It also reports whether the listing goes on.
-func (l *listing) yieldPage(ctx context.Context, resp *wire.Response, yield func(*wire.Event) bool) (count int, hasMore bool, err error) {
+func (l *listing) yieldPage(ctx context.Context, resp *wire.Response, received time.Time, yield func(*wire.Event) bool) (count int, hasMore bool, err error) {
 	var e wire.Event
 	if resp.GetFlags()&wire.FlagPage == 0 {
 		e = wire.Event{
@@ -128,7 +141,7 @@ func (l *listing) yieldPage(ctx context.Context, resp *wire.Response, yield func
 		return 1, yield(&e), nil
 	}
 	hasMore = resp.GetFlags()&wire.FlagMore != 0
-	frames, received, began := resp.Value, time.Now(), l.c.generationOf(ctx)
+	frames, began := resp.Value, l.c.generationOf(ctx)
 	for {
 		var ok bool
 		if frames, ok = e.Cut(frames); !ok {
@@ -149,20 +162,21 @@ func (l *listing) yieldPage(ctx context.Context, resp *wire.Response, yield func
 	}
 }
 
-// next returns the next page and requests those after it.
-func (l *listing) next(ctx context.Context) (*wire.Response, error) {
+// next returns the next page and the number of entries that were asked for. It requests the pages after that one.
+func (l *listing) next(ctx context.Context) (resp *wire.Response, asked int, err error) {
 	for len(l.requested) < l.window {
-		op, err := l.c.begin(ctx, l.request(l.offset+len(l.requested)*l.limit))
+		op, err := l.c.begin(ctx, l.request(l.nextPage))
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
+		l.nextPage += l.limit
 		l.requested = append(l.requested, op)
 	}
 	op := l.requested[0]
 	l.requested = l.requested[1:]
-	resp, err := l.c.finish(ctx, op)
+	resp, err = l.c.finish(ctx, op)
 	l.adjustWindow(resp)
-	return resp, err
+	return resp, int(op.req.GetLimit()), err
 }
 
 // request returns the request for the page at an offset.
@@ -189,5 +203,5 @@ func (l *listing) abandon() {
 	for _, op := range l.requested {
 		op.call.cn.abandon(op.call)
 	}
-	l.requested = nil
+	l.requested, l.nextPage = nil, l.offset
 }

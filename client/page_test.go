@@ -165,6 +165,21 @@ func TestSlowProgramKeepsRequesting(t *testing.T) {
 	})
 }
 
+func TestPagesGrowAgainAfterAPause(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		var asked []time.Time
+		servePages(n, 30000, &asked)
+		count := 0
+		for name, err := range n.client("a:1").Getdir(t.Context(), "/", 10) {
+			assert.Equal(t, []any{fmt.Sprint(count), nil}, []any{name, err})
+			if count++; count == 1 {
+				time.Sleep(time.Second) // on the fake clock
+			}
+		}
+		assert.T(t, count == 30000 && len(asked) < 2000, count, len(asked))
+	})
+}
+
 func TestMalformedPageEndsTheListing(t *testing.T) {
 	for _, frames := range []string{"", "\x00", "\x00\x00\x00\x09ab", "\x00\x00\x00\x01\xff"} {
 		onNetwork(t, func(t *testing.T, n *network) {
