@@ -47,4 +47,6 @@ func TestHostOrNetworkThatIsDownMayReturn(t *testing.T) {
 		cause, _ := outageCause(&net.OpError{Op: "dial", Err: os.NewSyscallError("connect", errno)})
 		assert.Equal(t, mayPass, cause != nil, errno)
 	}
+	cause, _ := outageCause(&os.PathError{Op: "open", Path: "key.pem", Err: syscall.EACCES})
+	assert.Equal(t, nil, cause)
 }
