@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -140,4 +141,20 @@ func count(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return err
+}
+
+// The client must take the waiver off each grant, because the server ends the session after the short ttl.
+func TestShortSessionReliesOnlyOnItsTTL(t *testing.T) {
+	const ttl = 2500 * time.Millisecond
+	c := dial(t, startNode(t, 0).listen(""))
+	s, err := c.OpenSession(t.Context(), client.SessionConfig{TTL: ttl})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, ttl, awaitSessions(t, c, 1)[0].TTL)
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for before, isRenewed := ttl, false; !isRenewed && s.Context().Err() == nil; <-tick.C {
+		left := s.Remaining()
+		assert.T(t, left <= ttl, left)
+		before, isRenewed = left, left > before
+	}
 }

@@ -184,7 +184,7 @@ func (x *PeerAssemble_Kind) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use PeerAssemble_Kind.Descriptor instead.
 func (PeerAssemble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{8, 0}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{9, 0}
 }
 
 // PeerNote is what members say to each other beside consensus. Ids in it stand
@@ -220,7 +220,10 @@ type PeerNote struct {
 	Parts   *uint64 `protobuf:"varint,25,opt,name=parts" json:"parts,omitempty"`
 	// FETCH: the sender has all changes up to this rev, so the later ones would do. PART without a part: they are being
 	// collected.
-	After         *uint64 `protobuf:"varint,26,opt,name=after" json:"after,omitempty"`
+	After *uint64 `protobuf:"varint,26,opt,name=after" json:"after,omitempty"`
+	// RENEWED: the timers of a session leader that was replaced, for its successor. 1.17.0 ignores them.
+	Term          *uint64      `protobuf:"varint,27,opt,name=term" json:"term,omitempty"` // the rev of /ctl/keeper that named the sender
+	Timers        []*PeerTimer `protobuf:"bytes,28,rep,name=timers" json:"timers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -430,6 +433,89 @@ func (x *PeerNote) GetAfter() uint64 {
 	return 0
 }
 
+func (x *PeerNote) GetTerm() uint64 {
+	if x != nil && x.Term != nil {
+		return *x.Term
+	}
+	return 0
+}
+
+func (x *PeerNote) GetTimers() []*PeerTimer {
+	if x != nil {
+		return x.Timers
+	}
+	return nil
+}
+
+// PeerTimer is the expiry timer of a session or a lease.
+type PeerTimer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Session       *string                `protobuf:"bytes,1,opt,name=session" json:"session,omitempty"`
+	Lease         *uint64                `protobuf:"varint,2,opt,name=lease" json:"lease,omitempty"` // in place of a session
+	Rev           *uint64                `protobuf:"varint,3,opt,name=rev" json:"rev,omitempty"`     // of the file
+	Age           *uint64                `protobuf:"varint,4,opt,name=age" json:"age,omitempty"`     // for how many milliseconds the timer has run
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerTimer) Reset() {
+	*x = PeerTimer{}
+	mi := &file_internal_wire_note_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerTimer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerTimer) ProtoMessage() {}
+
+func (x *PeerTimer) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_wire_note_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerTimer.ProtoReflect.Descriptor instead.
+func (*PeerTimer) Descriptor() ([]byte, []int) {
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PeerTimer) GetSession() string {
+	if x != nil && x.Session != nil {
+		return *x.Session
+	}
+	return ""
+}
+
+func (x *PeerTimer) GetLease() uint64 {
+	if x != nil && x.Lease != nil {
+		return *x.Lease
+	}
+	return 0
+}
+
+func (x *PeerTimer) GetRev() uint64 {
+	if x != nil && x.Rev != nil {
+		return *x.Rev
+	}
+	return 0
+}
+
+func (x *PeerTimer) GetAge() uint64 {
+	if x != nil && x.Age != nil {
+		return *x.Age
+	}
+	return 0
+}
+
 // PeerRenewal is a client's request to renew its session, or the answer of the session leader. Zero values are absent.
 type PeerRenewal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -445,7 +531,7 @@ type PeerRenewal struct {
 
 func (x *PeerRenewal) Reset() {
 	*x = PeerRenewal{}
-	mi := &file_internal_wire_note_proto_msgTypes[1]
+	mi := &file_internal_wire_note_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -457,7 +543,7 @@ func (x *PeerRenewal) String() string {
 func (*PeerRenewal) ProtoMessage() {}
 
 func (x *PeerRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[1]
+	mi := &file_internal_wire_note_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -470,7 +556,7 @@ func (x *PeerRenewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRenewal.ProtoReflect.Descriptor instead.
 func (*PeerRenewal) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{1}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PeerRenewal) GetNumber() uint64 {
@@ -538,7 +624,7 @@ type PeerJournalReport struct {
 
 func (x *PeerJournalReport) Reset() {
 	*x = PeerJournalReport{}
-	mi := &file_internal_wire_note_proto_msgTypes[2]
+	mi := &file_internal_wire_note_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +636,7 @@ func (x *PeerJournalReport) String() string {
 func (*PeerJournalReport) ProtoMessage() {}
 
 func (x *PeerJournalReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[2]
+	mi := &file_internal_wire_note_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +649,7 @@ func (x *PeerJournalReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJournalReport.ProtoReflect.Descriptor instead.
 func (*PeerJournalReport) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{2}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PeerJournalReport) GetName() string {
@@ -676,7 +762,7 @@ type PeerVotes struct {
 
 func (x *PeerVotes) Reset() {
 	*x = PeerVotes{}
-	mi := &file_internal_wire_note_proto_msgTypes[3]
+	mi := &file_internal_wire_note_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +774,7 @@ func (x *PeerVotes) String() string {
 func (*PeerVotes) ProtoMessage() {}
 
 func (x *PeerVotes) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[3]
+	mi := &file_internal_wire_note_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +787,7 @@ func (x *PeerVotes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerVotes.ProtoReflect.Descriptor instead.
 func (*PeerVotes) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{3}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PeerVotes) GetCluster() string {
@@ -790,7 +876,7 @@ type PeerPart struct {
 
 func (x *PeerPart) Reset() {
 	*x = PeerPart{}
-	mi := &file_internal_wire_note_proto_msgTypes[4]
+	mi := &file_internal_wire_note_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +888,7 @@ func (x *PeerPart) String() string {
 func (*PeerPart) ProtoMessage() {}
 
 func (x *PeerPart) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[4]
+	mi := &file_internal_wire_note_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +901,7 @@ func (x *PeerPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPart.ProtoReflect.Descriptor instead.
 func (*PeerPart) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{4}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerPart) GetInstance() uint64 {
@@ -929,7 +1015,7 @@ type PeerUndo struct {
 
 func (x *PeerUndo) Reset() {
 	*x = PeerUndo{}
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1027,7 @@ func (x *PeerUndo) String() string {
 func (*PeerUndo) ProtoMessage() {}
 
 func (x *PeerUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[5]
+	mi := &file_internal_wire_note_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1040,7 @@ func (x *PeerUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerUndo.ProtoReflect.Descriptor instead.
 func (*PeerUndo) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{5}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerUndo) GetChange() *PeerFile {
@@ -996,7 +1082,7 @@ type PeerEra struct {
 
 func (x *PeerEra) Reset() {
 	*x = PeerEra{}
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1094,7 @@ func (x *PeerEra) String() string {
 func (*PeerEra) ProtoMessage() {}
 
 func (x *PeerEra) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[6]
+	mi := &file_internal_wire_note_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1107,7 @@ func (x *PeerEra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEra.ProtoReflect.Descriptor instead.
 func (*PeerEra) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{6}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerEra) GetFrom() uint64 {
@@ -1060,7 +1146,7 @@ type PeerFile struct {
 
 func (x *PeerFile) Reset() {
 	*x = PeerFile{}
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1158,7 @@ func (x *PeerFile) String() string {
 func (*PeerFile) ProtoMessage() {}
 
 func (x *PeerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[7]
+	mi := &file_internal_wire_note_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1171,7 @@ func (x *PeerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFile.ProtoReflect.Descriptor instead.
 func (*PeerFile) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{7}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerFile) GetPath() string {
@@ -1179,7 +1265,7 @@ type PeerAssemble struct {
 
 func (x *PeerAssemble) Reset() {
 	*x = PeerAssemble{}
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1277,7 @@ func (x *PeerAssemble) String() string {
 func (*PeerAssemble) ProtoMessage() {}
 
 func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[8]
+	mi := &file_internal_wire_note_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1290,7 @@ func (x *PeerAssemble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAssemble.ProtoReflect.Descriptor instead.
 func (*PeerAssemble) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{8}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PeerAssemble) GetKind() PeerAssemble_Kind {
@@ -1316,7 +1402,7 @@ type PeerJournal struct {
 
 func (x *PeerJournal) Reset() {
 	*x = PeerJournal{}
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1328,7 +1414,7 @@ func (x *PeerJournal) String() string {
 func (*PeerJournal) ProtoMessage() {}
 
 func (x *PeerJournal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[9]
+	mi := &file_internal_wire_note_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1341,7 +1427,7 @@ func (x *PeerJournal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerJournal.ProtoReflect.Descriptor instead.
 func (*PeerJournal) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{9}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PeerJournal) GetCluster() string {
@@ -1467,7 +1553,7 @@ type PeerFounding struct {
 
 func (x *PeerFounding) Reset() {
 	*x = PeerFounding{}
-	mi := &file_internal_wire_note_proto_msgTypes[10]
+	mi := &file_internal_wire_note_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1565,7 @@ func (x *PeerFounding) String() string {
 func (*PeerFounding) ProtoMessage() {}
 
 func (x *PeerFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[10]
+	mi := &file_internal_wire_note_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1578,7 @@ func (x *PeerFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerFounding.ProtoReflect.Descriptor instead.
 func (*PeerFounding) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{10}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerFounding) GetCluster() string {
@@ -1555,7 +1641,7 @@ type PeerVoter struct {
 
 func (x *PeerVoter) Reset() {
 	*x = PeerVoter{}
-	mi := &file_internal_wire_note_proto_msgTypes[11]
+	mi := &file_internal_wire_note_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1653,7 @@ func (x *PeerVoter) String() string {
 func (*PeerVoter) ProtoMessage() {}
 
 func (x *PeerVoter) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[11]
+	mi := &file_internal_wire_note_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1666,7 @@ func (x *PeerVoter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerVoter.ProtoReflect.Descriptor instead.
 func (*PeerVoter) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{11}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerVoter) GetId() string {
@@ -1624,7 +1710,7 @@ type PeerEpoch struct {
 
 func (x *PeerEpoch) Reset() {
 	*x = PeerEpoch{}
-	mi := &file_internal_wire_note_proto_msgTypes[12]
+	mi := &file_internal_wire_note_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1636,7 +1722,7 @@ func (x *PeerEpoch) String() string {
 func (*PeerEpoch) ProtoMessage() {}
 
 func (x *PeerEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_wire_note_proto_msgTypes[12]
+	mi := &file_internal_wire_note_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1649,7 +1735,7 @@ func (x *PeerEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEpoch.ProtoReflect.Descriptor instead.
 func (*PeerEpoch) Descriptor() ([]byte, []int) {
-	return file_internal_wire_note_proto_rawDescGZIP(), []int{12}
+	return file_internal_wire_note_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PeerEpoch) GetNumber() uint64 {
@@ -1768,7 +1854,7 @@ var File_internal_wire_note_proto protoreflect.FileDescriptor
 
 const file_internal_wire_note_proto_rawDesc = "" +
 	"\n" +
-	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\xdb\a\n" +
+	"\x18internal/wire/note.proto\x12\vdoozer.peer\"\x9f\b\n" +
 	"\bPeerNote\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.doozer.peer.PeerNote.KindR\x04kind\x12\x1c\n" +
 	"\tmutations\x18\x02 \x03(\fR\tmutations\x12\x16\n" +
@@ -1796,7 +1882,9 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05epoch\x18\x17 \x01(\v2\x16.doozer.peer.PeerEpochR\x05epoch\x12\x18\n" +
 	"\aattempt\x18\x18 \x01(\x04R\aattempt\x12\x14\n" +
 	"\x05parts\x18\x19 \x01(\x04R\x05parts\x12\x14\n" +
-	"\x05after\x18\x1a \x01(\x04R\x05after\"\xb3\x01\n" +
+	"\x05after\x18\x1a \x01(\x04R\x05after\x12\x12\n" +
+	"\x04term\x18\x1b \x01(\x04R\x04term\x12.\n" +
+	"\x06timers\x18\x1c \x03(\v2\x16.doozer.peer.PeerTimerR\x06timers\"\xb3\x01\n" +
 	"\x04Kind\x12\v\n" +
 	"\aFORWARD\x10\x01\x12\n" +
 	"\n" +
@@ -1814,7 +1902,12 @@ const file_internal_wire_note_proto_rawDesc = "" +
 	"\x05EPOCH\x10\f\x12\v\n" +
 	"\aBARRIER\x10\r\x12\n" +
 	"\n" +
-	"\x06PASSED\x10\x0eJ\x04\b\x0e\x10\x0f\"\x93\x01\n" +
+	"\x06PASSED\x10\x0eJ\x04\b\x0e\x10\x0f\"_\n" +
+	"\tPeerTimer\x12\x18\n" +
+	"\asession\x18\x01 \x01(\tR\asession\x12\x14\n" +
+	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x10\n" +
+	"\x03rev\x18\x03 \x01(\x04R\x03rev\x12\x10\n" +
+	"\x03age\x18\x04 \x01(\x04R\x03age\"\x93\x01\n" +
 	"\vPeerRenewal\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
@@ -1972,47 +2065,49 @@ func file_internal_wire_note_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_wire_note_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_internal_wire_note_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_internal_wire_note_proto_goTypes = []any{
 	(PeerNote_Kind)(0),        // 0: doozer.peer.PeerNote.Kind
 	(PeerAssemble_Kind)(0),    // 1: doozer.peer.PeerAssemble.Kind
 	(*PeerNote)(nil),          // 2: doozer.peer.PeerNote
-	(*PeerRenewal)(nil),       // 3: doozer.peer.PeerRenewal
-	(*PeerJournalReport)(nil), // 4: doozer.peer.PeerJournalReport
-	(*PeerVotes)(nil),         // 5: doozer.peer.PeerVotes
-	(*PeerPart)(nil),          // 6: doozer.peer.PeerPart
-	(*PeerUndo)(nil),          // 7: doozer.peer.PeerUndo
-	(*PeerEra)(nil),           // 8: doozer.peer.PeerEra
-	(*PeerFile)(nil),          // 9: doozer.peer.PeerFile
-	(*PeerAssemble)(nil),      // 10: doozer.peer.PeerAssemble
-	(*PeerJournal)(nil),       // 11: doozer.peer.PeerJournal
-	(*PeerFounding)(nil),      // 12: doozer.peer.PeerFounding
-	(*PeerVoter)(nil),         // 13: doozer.peer.PeerVoter
-	(*PeerEpoch)(nil),         // 14: doozer.peer.PeerEpoch
+	(*PeerTimer)(nil),         // 3: doozer.peer.PeerTimer
+	(*PeerRenewal)(nil),       // 4: doozer.peer.PeerRenewal
+	(*PeerJournalReport)(nil), // 5: doozer.peer.PeerJournalReport
+	(*PeerVotes)(nil),         // 6: doozer.peer.PeerVotes
+	(*PeerPart)(nil),          // 7: doozer.peer.PeerPart
+	(*PeerUndo)(nil),          // 8: doozer.peer.PeerUndo
+	(*PeerEra)(nil),           // 9: doozer.peer.PeerEra
+	(*PeerFile)(nil),          // 10: doozer.peer.PeerFile
+	(*PeerAssemble)(nil),      // 11: doozer.peer.PeerAssemble
+	(*PeerJournal)(nil),       // 12: doozer.peer.PeerJournal
+	(*PeerFounding)(nil),      // 13: doozer.peer.PeerFounding
+	(*PeerVoter)(nil),         // 14: doozer.peer.PeerVoter
+	(*PeerEpoch)(nil),         // 15: doozer.peer.PeerEpoch
 }
 var file_internal_wire_note_proto_depIdxs = []int32{
 	0,  // 0: doozer.peer.PeerNote.kind:type_name -> doozer.peer.PeerNote.Kind
-	6,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
-	10, // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
-	3,  // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
-	5,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
-	4,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
-	14, // 6: doozer.peer.PeerNote.epoch:type_name -> doozer.peer.PeerEpoch
-	8,  // 7: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
-	9,  // 8: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
-	7,  // 9: doozer.peer.PeerPart.undo:type_name -> doozer.peer.PeerUndo
-	9,  // 10: doozer.peer.PeerUndo.change:type_name -> doozer.peer.PeerFile
-	9,  // 11: doozer.peer.PeerUndo.before:type_name -> doozer.peer.PeerFile
-	1,  // 12: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
-	12, // 13: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
-	11, // 14: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
-	13, // 15: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
-	11, // 16: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	7,  // 1: doozer.peer.PeerNote.part:type_name -> doozer.peer.PeerPart
+	11, // 2: doozer.peer.PeerNote.assemble:type_name -> doozer.peer.PeerAssemble
+	4,  // 3: doozer.peer.PeerNote.renewals:type_name -> doozer.peer.PeerRenewal
+	6,  // 4: doozer.peer.PeerNote.votes:type_name -> doozer.peer.PeerVotes
+	5,  // 5: doozer.peer.PeerNote.reports:type_name -> doozer.peer.PeerJournalReport
+	15, // 6: doozer.peer.PeerNote.epoch:type_name -> doozer.peer.PeerEpoch
+	3,  // 7: doozer.peer.PeerNote.timers:type_name -> doozer.peer.PeerTimer
+	9,  // 8: doozer.peer.PeerPart.eras:type_name -> doozer.peer.PeerEra
+	10, // 9: doozer.peer.PeerPart.content:type_name -> doozer.peer.PeerFile
+	8,  // 10: doozer.peer.PeerPart.undo:type_name -> doozer.peer.PeerUndo
+	10, // 11: doozer.peer.PeerUndo.change:type_name -> doozer.peer.PeerFile
+	10, // 12: doozer.peer.PeerUndo.before:type_name -> doozer.peer.PeerFile
+	1,  // 13: doozer.peer.PeerAssemble.kind:type_name -> doozer.peer.PeerAssemble.Kind
+	13, // 14: doozer.peer.PeerAssemble.value:type_name -> doozer.peer.PeerFounding
+	12, // 15: doozer.peer.PeerAssemble.journal:type_name -> doozer.peer.PeerJournal
+	14, // 16: doozer.peer.PeerFounding.voters:type_name -> doozer.peer.PeerVoter
+	12, // 17: doozer.peer.PeerFounding.journal:type_name -> doozer.peer.PeerJournal
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_internal_wire_note_proto_init() }
@@ -2026,7 +2121,7 @@ func file_internal_wire_note_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_wire_note_proto_rawDesc), len(file_internal_wire_note_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -58,7 +58,7 @@ const (
 	// MaxPeerIDs is how many ids a note may name in one list, and how many reports of journals it may hold.
 	MaxPeerIDs = 1024
 
-	// MaxPeerRenewals is how many renewals of sessions a note may hold.
+	// MaxPeerRenewals is how many renewals or timers of sessions a note may hold.
 	MaxPeerRenewals = 1024
 
 	// MaxPeerPath is the longest path of a file of a snapshot, and the longest
@@ -192,6 +192,7 @@ var (
 		19: {name: "host", times: 1, bytes: MaxPeerAddr},
 		20: {name: "disk", times: 1, bytes: MaxPeerID},
 		23: {name: "epoch", times: 1, bytes: MaxPeerFrame, parts: peerEpochParts},
+		28: {name: "timers", times: MaxPeerRenewals, bytes: MaxPeerFrame, parts: []part{1: {name: "session", times: 1, bytes: MaxPeerID}}},
 	}
 	peerEpochParts = []part{
 		2:  {name: "disk", times: 1, bytes: MaxPeerID},
@@ -265,7 +266,7 @@ var (
 )
 
 // maxPartNumber is the highest field number of a part.
-const maxPartNumber = 23
+const maxPartNumber = 28
 
 // checkPeerLimits walks through an encoded PeerFrame and holds it to the limits,
 // without allocating anything.

@@ -22,6 +22,7 @@ type Note struct {
 	Part      *Part     // PartOf; nil if the note only counts the parts that were sent
 	Assemble  *Assemble // Assembling
 	Renewals  []Renewal // Renew, Renewed
+	Handover  Handover  // Renewed
 	Votes     *Votes    // VotesOf
 
 	Sequence flow.Sequence // FetchPart, PartOf
@@ -65,7 +66,7 @@ const (
 	Assembling
 	// Renew asks the session leader to renew some sessions.
 	Renew
-	// Renewed answers Renew.
+	// Renewed answers Renew, or has a handover.
 	Renewed
 	// VotesOf asks a member of a lost cluster what it knows of the log, or answers that.
 	VotesOf
@@ -193,6 +194,20 @@ type Renewal struct {
 	Peek  bool  // Renew: only tell the time left of the lease
 }
 
+// A Handover has timers of a session leader that was replaced. It is for the successor.
+type Handover struct {
+	Term   int64 // the rev of the file that named the sender
+	Timers []Timer
+}
+
+// A Timer is the expiry timer of a session or a lease.
+type Timer struct {
+	Session string
+	Lease   int64         // in place of a session
+	Rev     int64         // of the file
+	Age     time.Duration // for how long the timer has run
+}
+
 // An Assemble is a message of an assembly, the Paxos instance by which processes found a cluster. See package
 // bootstrap.
 type Assemble struct {
@@ -245,7 +260,7 @@ func (k AssembleKind) String() string {
 // Limits of notes.
 const (
 	MaxForward    = 16                   // mutations in a Forward
-	MaxRenewals   = wire.MaxPeerRenewals // renewals in a Renew or Renewed
+	MaxRenewals   = wire.MaxPeerRenewals // renewals in a Renew or Renewed, and timers in a handover
 	MaxPartBytes  = 1 << 19              // bytes of paths and bodies in a Part, unless one file is larger
 	MaxDifference = 256 << 20            // bytes of a difference
 	MaxPartFiles  = 4096                 // files in a Part

@@ -73,6 +73,7 @@ func aNoteOfEach() []Note {
 		}},
 		Note{Kind: Barrier, Confirmation: Confirmation{Round: 7}},
 		Note{Kind: Passed, Confirmation: Confirmation{Round: 7, Committed: 9}},
+		Note{Kind: Renewed, Handover: Handover{Term: 7, Timers: []Timer{{Session: "S", Rev: 5, Age: time.Second}, {Lease: -3, Rev: 6, Age: time.Hour}}}},
 	)
 	for k := range notes {
 		notes[k].From, notes[k].To = testLink.From, testLink.To
@@ -191,6 +192,9 @@ func TestGoldenNotes(t *testing.T) {
 func TestMalformedNotesAreRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*Note){
 		"kind":               func(n *Note) { n.Kind = noteKinds },
+		"timer of no term":   func(n *Note) { n.Handover = Handover{Timers: []Timer{{Rev: 1}}} },
+		"timer of no file":   func(n *Note) { n.Handover = Handover{Term: 1, Timers: []Timer{{}}} },
+		"age of a timer":     func(n *Note) { n.Handover = Handover{Term: 1, Timers: []Timer{{Rev: 1, Age: -1}}} },
 		"no kind":            func(n *Note) { n.Kind = 0 },
 		"mutations":          func(n *Note) { n.Mutations = make([][]byte, MaxForward+1) },
 		"empty id":           func(n *Note) { n.Silent = []string{""} },

@@ -40,8 +40,8 @@ func withoutOutdatedClones(hosts []*host) []*host {
 
 // checkRenewal checks that the epoch of a renewal cannot be passed over. Another journal may have the end of the session.
 // A later epoch ends the session after its ttl and a margin.
-func (d *epochs) checkRenewal(p *process, until time.Duration) {
-	d.checkCurrent("a renewal", p, until-lockTTL*6/5)
+func (d *epochs) checkRenewal(p *process, until, ttl time.Duration) {
+	d.checkCurrent("a renewal", p, until-min(ttl, lockTTL)*6/5)
 	l := p.logs[epochOf(p.applied)]
 	d.checkStored("a renewal", position{l, l.first})
 }

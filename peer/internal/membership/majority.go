@@ -100,6 +100,9 @@ func (c *Controller) IsDistant(id string) bool {
 	return isKnown && c.engine.MajorityRoundTrip(id) > distantFactor*max(own, c.config.FillDelay)
 }
 
+// HasClosedLink reports whether the remote kernel has closed the link to a member, whose process has therefore probably ended.
+func (c *Controller) HasClosedLink(id string) bool { return c.isGone(id) }
+
 // maxBacklog is how many bytes a voter may lack without lagging. At 10 Mbit/s, they take 0.4 seconds.
 const maxBacklog = 512 << 10
 

@@ -2,6 +2,7 @@ package session
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/ha/doozerd/internal/backend"
 	"github.com/ha/doozerd/internal/ctl"
@@ -17,6 +18,10 @@ var (
 	errWaiting    = backend.ForbiddenError(fmt.Sprintf("too many renewals wait: the limit is %d", MaxRenewals))
 	errLimited    = backend.ForbiddenError(fmt.Sprintf(ctl.SessionsSuspended+" for up to %v if their ttl is above %v: not all voters have applied yet that there are longer ones", Settled, ctl.DefaultTTL))
 )
+
+func errTooShort(ttl, shortest, fill time.Duration) error {
+	return backend.ForbiddenError(fmt.Sprintf("a ttl of %v is too short for servers with -fill %v: use at least %v", ttl, fill.Seconds(), shortest))
+}
 
 // errSuspended returns why no session can be opened while sessions are suspended.
 func errSuspended(tree *store.Snapshot) error {

@@ -34,6 +34,7 @@ func newCluster(t *testing.T, ids ...string) *cluster {
 			ID: id, Store: c.store, Logger: slog.New(slog.DiscardHandler),
 			Clock:       func() time.Duration { return c.clock },
 			Voters:      func() []string { return c.heard },
+			LinkTo:      func(string) Link { return Link{} },
 			PulseOf:     func(string) int64 { return 0 },
 			HasSessions: func() bool { return true },
 
@@ -81,6 +82,12 @@ func (c *cluster) decide() {
 		c.mail = nil
 		for _, k := range c.keepers {
 			k.Flush()
+		}
+	}
+	for _, k := range c.keepers {
+		if len(k.starts) > 0 { // the loop begins the next turn at once
+			k.dateLastTurn()
+			k.starts = nil
 		}
 	}
 }

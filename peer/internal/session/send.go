@@ -34,10 +34,10 @@ func (k *Keeper) sendRequests() {
 	if id, _ := k.keeper(); id != "" {
 		k.sent = append(k.sent, k.requests...)
 		if id != k.config.ID {
-			k.send(codec.Renew, id, len(k.requests))
+			k.send(codec.Renew, id, k.lastSent(len(k.requests)))
 		}
 		if via := k.nextRelay(id); via != "" {
-			k.send(codec.Renew, via, len(k.requests))
+			k.send(codec.Renew, via, k.lastSent(len(k.requests)))
 		}
 	}
 	k.requests = emptied(k.requests)
@@ -49,16 +49,17 @@ func (k *Keeper) sendAnswers() {
 	for n, a := range k.answers {
 		k.sent = append(k.sent, a.Renewal)
 		if next := n + 1; next == len(k.answers) || k.answers[next].to != a.to {
-			k.send(codec.Renewed, a.to, next-first)
+			k.send(codec.Renewed, a.to, k.lastSent(next-first))
 			first = next
 		}
 	}
 	k.answers = emptied(k.answers)
 }
 
-// send sends the last count renewals of k.sent.
-func (k *Keeper) send(kind codec.NoteKind, to string, count int) {
-	for part := range slices.Chunk(k.sent[len(k.sent)-count:], codec.MaxRenewals) {
+func (k *Keeper) lastSent(count int) []codec.Renewal { return k.sent[len(k.sent)-count:] }
+
+func (k *Keeper) send(kind codec.NoteKind, to string, renewals []codec.Renewal) {
+	for part := range slices.Chunk(renewals, codec.MaxRenewals) {
 		k.config.Send(codec.Note{Kind: kind, To: to, Renewals: part})
 	}
 }
