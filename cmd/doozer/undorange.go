@@ -16,8 +16,8 @@ import (
 // This file prints the undo command for one cp, mv or import, and reads the range in that command.
 
 // offerUndo ends a command with the line that takes back what it has changed in a path, also if it has failed halfway.
-func (c *call) offerUndo(path string, receipt *transfer.Receipt) {
-	switch changes, err := receipt.Range(); {
+func (c *call) offerUndo(path string, made *transfer.ChangeSet) {
+	switch changes, err := made.Range(); {
 	case err != nil:
 		c.Warn("%v. To undo them, look them up with log -who", err)
 	case changes != past.Range{}:

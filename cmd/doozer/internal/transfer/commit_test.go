@@ -44,7 +44,7 @@ func TestCopyAndMoveAfterUnknownOutcome(t *testing.T) {
 }
 
 // Below level 4, the client cannot ask for the rev of a write whose answer was lost.
-func TestReceiptHasAllChangesOrNoRange(t *testing.T) {
+func TestChangeSetHasAllChangesOrNoRange(t *testing.T) {
 	for _, row := range []struct {
 		changes store.Transaction
 		isKnown bool
@@ -53,7 +53,7 @@ func TestReceiptHasAllChangesOrNoRange(t *testing.T) {
 		{store.Transaction{{Op: store.Del, Path: "/old", Guard: client.Clobber}}, false},
 	} {
 		f := startForgetful(t)
-		f.Receipt = &Receipt{cluster: "C"}
+		f.ChangeSet = &ChangeSet{cluster: "C"}
 		var want past.Tally
 		assert.Equal(t, nil, f.Connect(t.Context(), func(ctx context.Context, cl *client.Client) error {
 			rev, err := cl.Set(ctx, "/old", client.Missing, nil)
@@ -65,7 +65,7 @@ func TestReceiptHasAllChangesOrNoRange(t *testing.T) {
 			}
 			return err
 		}))
-		got, err := f.Receipt.Range()
+		got, err := f.ChangeSet.Range()
 		if row.isKnown {
 			assert.Equal(t, []any{want.Range("C"), nil}, []any{got, err})
 		} else {

@@ -11,10 +11,10 @@ import (
 	"github.com/ha/doozerd/store"
 )
 
-// A Receipt collects the changes that a command makes, so that an undo can name exactly these. All methods accept nil.
+// A ChangeSet collects the changes that a command makes, so that an undo can name exactly these. All methods accept nil.
 //
 // Invariant: its range has all changes of the command. Otherwise it has no range.
-type Receipt struct {
+type ChangeSet struct {
 	mu           sync.Mutex
 	cluster      string
 	tally        past.Tally
@@ -26,48 +26,48 @@ type Receipt struct {
 var ErrRevsUnknown = errors.New("the revs of these changes are not known")
 
 // Range returns the changes of the command. It is the zero Range if there are none, or if no range can name them.
-func (r *Receipt) Range() (past.Range, error) {
+func (s *ChangeSet) Range() (past.Range, error) {
 	switch {
-	case r == nil || r.cluster == "" || r.hasKeys:
+	case s == nil || s.cluster == "" || s.hasKeys:
 		return past.Range{}, nil
-	case r.isIncomplete:
+	case s.isIncomplete:
 		return past.Range{}, ErrRevsUnknown
-	case r.tally.IsEmpty():
+	case s.tally.IsEmpty():
 		return past.Range{}, nil
 	}
-	return r.tally.Range(r.cluster), nil
+	return s.tally.Range(s.cluster), nil
 }
 
 // begin comes before the first write. After an interruption or an outage, the server could not be asked.
-func (r *Receipt) begin(ctx context.Context, cl *client.Client) (err error) {
-	if r != nil {
-		r.cluster, err = ClusterID(ctx, cl)
+func (s *ChangeSet) begin(ctx context.Context, cl *client.Client) (err error) {
+	if s != nil {
+		s.cluster, err = ClusterID(ctx, cl)
 	}
 	return err
 }
 
 // note takes the result of a transaction. revs is nil for keys, and has zeros where revs are not known.
-func (r *Receipt) note(changes store.Transaction, revs []int64, err error) {
-	if r == nil || err != nil && !MayTakeEffect(err) {
+func (s *ChangeSet) note(changes store.Transaction, revs []int64, err error) {
+	if s == nil || err != nil && !MayTakeEffect(err) {
 		return
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	rev := revBefore(changes, revs)
 	switch {
 	case len(changes) == 0: // it has only moved the revision of etcd's keys
 		return
 	case err == nil && revs == nil:
-		r.hasKeys = true
+		s.hasKeys = true
 		return
 	case err != nil || rev == 0:
-		r.isIncomplete = true
+		s.isIncomplete = true
 		return
 	}
 	for _, c := range changes {
 		if c.Op != store.Check {
 			rev++
-			r.tally.Add(c.Path, rev)
+			s.tally.Add(c.Path, rev)
 		}
 	}
 }
