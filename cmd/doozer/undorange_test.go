@@ -83,8 +83,8 @@ func TestRangeIsRefusedWhereItHasOtherChanges(t *testing.T) {
 		status, said := at.run(line)
 		assert.Equal(t, []any{exitError, "", true}, []any{status, at.changesSince(before), strings.Contains(said, "nothing was changed")}, line, said)
 	}
-	unsealed, _, _ := strings.Cut(back, "@")
-	status, said := c.run(unsealed)
+	bare, _, _ := strings.Cut(back, "@")
+	status, said := c.run(bare)
 	assert.Equal(t, exitBadCall, status, said)
 }
 
