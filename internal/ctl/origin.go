@@ -12,7 +12,7 @@ import (
 const OriginPath = "/ctl/origin"
 
 // IdentityPath has two ids after a clean shutdown without a disk quorum: that of the cluster, and the one that clients
-// have seen before and still see. It is void in any other cluster.
+// have seen before and still see. It does not apply to any other cluster.
 const IdentityPath = "/ctl/identity"
 
 // maxAncestors is how many ancestors the file names. A host can be off while its cluster is lost and recovered again and again. With a

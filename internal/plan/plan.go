@@ -30,7 +30,7 @@ type Change struct {
 func Undo(past, now []store.Event) (changes []Change) {
 	pairs := pairFiles(past, now)
 	for _, c := range pairs {
-		if !c.isExempt() && !c.isVoid() {
+		if !c.isExempt() && !c.changesNothing() {
 			changes = append(changes, *c)
 		}
 	}
@@ -45,7 +45,7 @@ func Undo(past, now []store.Event) (changes []Change) {
 // LeftOut returns the changes that [Undo] omits because their files belong to sessions or leases. The result is [Sorted].
 func LeftOut(past, now []store.Event) (omitted []Change) {
 	for _, c := range pairFiles(past, now) {
-		if c.isExempt() && !IsExempt(c.Path) && !c.isVoid() {
+		if c.isExempt() && !IsExempt(c.Path) && !c.changesNothing() {
 			omitted = append(omitted, *c)
 		}
 	}
@@ -101,7 +101,7 @@ func IsBound(file *store.Event) bool {
 	return file != nil && (file.Session != "" || file.Key.HasLease())
 }
 
-func (c Change) isVoid() bool {
+func (c Change) changesNothing() bool {
 	return c.Now != nil && c.Want != nil && bytes.Equal(c.Now.Body, c.Want.Body)
 }
 

@@ -116,7 +116,7 @@ func OpenReader(name string) (*Reader, error) {
 	return &Reader{file: f}, nil
 }
 
-// Err returns the error of the read that has failed, or nil. After an error, any verdict on the content is void.
+// Err returns the error of the read that has failed, or nil. After an error, any verdict on the content is invalid.
 func (r *Reader) Err() error {
 	if err := r.failed.Load(); err != nil {
 		return *err
