@@ -92,8 +92,8 @@ func TestMemberThatLeavesALostClusterKeepsNoQuestion(t *testing.T) {
 		n.kill()
 		w.restart(n)
 	}
-	w.run(w.now+resumeWithin, survivor.core.IsFenced) // it waits for the votes of the other survivor
-	assert.T(t, survivor.core != nil && survivor.core.IsFenced())
+	w.run(w.now+resumeWithin, survivor.core.Abstains) // it waits for the votes of the other survivor
+	assert.T(t, survivor.core != nil && survivor.core.Abstains())
 
 	var errs []error
 	of := backend.Copy{Fence: store.AdminName, Client: 1, Ticket: store.Ticket{Seq: 1, Since: survivor.tree().Rev()}}

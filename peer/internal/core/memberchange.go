@@ -19,7 +19,7 @@ func (c *Core) ChangeMembers(ch membership.Change) error {
 	if err := validateChange(ch); err != nil {
 		return err
 	}
-	if !c.Joined() || c.IsFenced() {
+	if !c.Joined() || c.Abstains() {
 		return membership.Pending("the cluster to recover")
 	}
 	if c.Writable() {

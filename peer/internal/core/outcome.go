@@ -40,7 +40,7 @@ func (c *Core) Outcome(of backend.Copy, done func(backend.Outcome, error)) {
 	switch {
 	case !c.Joined():
 		done(backend.Outcome{}, ErrReadOnly)
-	case c.IsFenced(): // this Core may get no further tick, so no question may wait
+	case c.Abstains(): // this Core may get no further tick, so no question may wait
 		done(backend.Outcome{}, ErrNoMajority)
 	case !c.HasLevel4() || of.Since > c.committed().Rev(): // no move might be after a rev of the future
 		done(backend.Outcome{Now: c.committed().Rev()}, nil)

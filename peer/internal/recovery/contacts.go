@@ -21,7 +21,7 @@ type contact struct {
 	elsewhere    bool          // it is a member of another cluster
 	awaitUntil   time.Duration // until then, it may say that its cluster succeeds this one; 0 if it has answered
 	hasLeft      bool          // it has left this cluster for good
-	fencedAt     time.Duration // when it first said so, or asked for votes; 0 if it has done neither
+	abstainedAt  time.Duration // when it first said so, or asked for votes; 0 if it has done neither
 	isLeaving    bool          // it was asked to stop
 	unregistered bool          // a member is there that the data of this node does not name: it may be a later voter
 }
@@ -48,9 +48,9 @@ func (k *contact) isGone(id string, now time.Duration) bool {
 	return left || HasEnded(id, k.id, k.isVacant(now))
 }
 
-func (k *contact) noteFenced(now time.Duration) {
-	if k.answeredAt = now; k.fencedAt == 0 {
-		k.fencedAt = now
+func (k *contact) noteAbstaining(now time.Duration) {
+	if k.answeredAt = now; k.abstainedAt == 0 {
+		k.abstainedAt = now
 	}
 }
 
@@ -134,9 +134,9 @@ func (m *Machine) anyAnswers(is func(*contact) bool) bool {
 	return false
 }
 
-// OthersRecover reports whether another member was fenced a moment ago, and is about to found the next cluster.
+// OthersRecover reports whether another member began to abstain a moment ago, and is about to found the next cluster.
 func (m *Machine) OthersRecover() bool {
-	return m.anyAnswers(func(k *contact) bool { return k.fencedAt > 0 && m.view.Now()-k.fencedAt < foundsWithin })
+	return m.anyAnswers(func(k *contact) bool { return k.abstainedAt > 0 && m.view.Now()-k.abstainedAt < foundsWithin })
 }
 
 // SeesOtherCluster reports whether this node searches, and knows a member of another cluster. That one may

@@ -74,7 +74,7 @@ func (m *Machine) record(g Message) {
 	switch {
 	case g.Left == cluster:
 		k.hasLeft = true
-		k.noteFenced(now)
+		k.noteAbstaining(now)
 		m.takeClaim(g.Claim())
 	case g.Left != "" && g.Succeeds(cluster):
 		k.elsewhere = true // it has left a later cluster, and no longer knows how it has voted here
@@ -103,7 +103,7 @@ func (m *Machine) answer(g Message) {
 	if !g.InMemory() {
 		m.do(Action{Kind: NoteJoiner})
 	}
-	if m.Enabled() && (m.phase.IsFenced() || !m.hasQuorum()) {
+	if m.Enabled() && (m.phase.Abstains() || !m.hasQuorum()) {
 		m.tellQuorum(g.From, codec.AssembleGreeted)
 		return
 	}

@@ -55,9 +55,9 @@ func (m *Machine) mayFound(founders []string) bool {
 	return slices.Contains(founders, m.config.Addr) && len(founders) <= codec.MaxAssembly
 }
 
-// mayFence reports whether a member of a lost cluster may stop voting for good. An unreachable host may be the last
+// mayAbstain reports whether a member of a lost cluster may stop voting for good. An unreachable host may be the last
 // voter of a cluster that has changed its voters and continues, so the member waits for it unless it is complete.
-func (m *Machine) mayFence(founders []string) bool {
+func (m *Machine) mayAbstain(founders []string) bool {
 	if m.anyAnswers(m.objects) || m.survivorIsAhead() {
 		return false
 	}
@@ -74,7 +74,7 @@ func (m *Machine) objects(k *contact) bool {
 	return k.hasQuorum || newer || m.view.Now() < k.awaitUntil
 }
 
-// survivorIsAhead reports whether another member has applied more. That one is fenced first.
+// survivorIsAhead reports whether another member has applied more. That one abstains first.
 func (m *Machine) survivorIsAhead() bool {
 	e := m.view.Engine()
 	for p := range e.Peers() {

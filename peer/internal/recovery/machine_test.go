@@ -102,7 +102,7 @@ func summary(actions []Action) string {
 	for _, a := range actions {
 		switch {
 		case a.Kind != Send:
-			words = append(words, [...]string{Fence: "fence", NoteJoiner: "joiner", LogSuperseded: "superseded", LogError: "error"}[a.Kind])
+			words = append(words, [...]string{Abstain: "abstain", NoteJoiner: "joiner", LogSuperseded: "superseded", LogError: "error"}[a.Kind])
 		case a.Note.Assemble != nil:
 			words = append(words, fmt.Sprint(a.Note.Assemble.Kind, " ", a.Note.To))
 		default:
@@ -126,9 +126,9 @@ func TestPhasesOfALostCluster(t *testing.T) {
 	n.restart("cde")
 	step(Lost, "") // B is unreachable
 	n.hear("B", "b", stranded)
-	step(Fenced, "fence, votes B")
+	step(Abstaining, "abstain, votes B")
 	n.quorum = true
-	step(Fenced, "") // there is no way back
+	step(Abstaining, "") // there is no way back
 	n.TakeVotes("B", &codec.Votes{Cluster: ours, Messages: []byte{}})
 	step(Done, "")
 }
@@ -144,8 +144,8 @@ func TestQuorumReturns(t *testing.T) {
 	assert.Equal(t, hostsOf("abc"), n.Founders())
 }
 
-// Each guard of fencing counts. Without a change, B to E have exited, and other processes run in their places.
-func TestGuardsOfFencing(t *testing.T) {
+// Each guard of abstaining counts. Without a change, B to E have exited, and other processes run in their places.
+func TestGuardsOfAbstaining(t *testing.T) {
 	vacate := func(n *node, hosts string) {
 		for _, addr := range hostsOf(hosts) {
 			n.Refused(addr)
@@ -199,16 +199,16 @@ func TestGuardsOfFencing(t *testing.T) {
 	}
 }
 
-func TestQuestionForVotesFencesAVoterWithoutQuorum(t *testing.T) {
+func TestQuestionForVotesMakesAVoterWithoutQuorumAbstain(t *testing.T) {
 	n := newNode("ABC")
 	n.Met("b", "B")
 	assert.Equal(t, "", summary(n.TakeVotes("B", question)))
 	n.quorum = false
-	assert.Equal(t, "fence, votes B", summary(n.TakeVotes("B", question)))
+	assert.Equal(t, "abstain, votes B", summary(n.TakeVotes("B", question)))
 	assert.Equal(t, Asked, n.Phase())
 	assert.Equal(t, "votes B", summary(n.TakeVotes("B", question)))
 	n.Tick()
-	assert.Equal(t, Fenced, n.Phase())
+	assert.Equal(t, Abstaining, n.Phase())
 
 	observer := newNode("BC")
 	assert.Equal(t, "votes B", summary(observer.TakeVotes("B", question)))
@@ -223,7 +223,7 @@ func TestVotesTravelInParts(t *testing.T) {
 	}
 	a.loseQuorum()
 	a.hear("B", "b", stranded)
-	a.fence()
+	a.abstain()
 	parts := 0
 	for asks := a.Tick(); asks != nil; parts++ {
 		answers := b.TakeVotes("A", question)
@@ -238,11 +238,11 @@ func TestVotesTravelInParts(t *testing.T) {
 
 // A survivor without which nothing can have been decided needs no votes of unreachable ones.
 func TestVotesOfUnreachableSurvivors(t *testing.T) {
-	for voters, phase := range map[string]Phase{"A": Done, "AB": Done, "ABC": Fenced} {
+	for voters, phase := range map[string]Phase{"A": Done, "AB": Done, "ABC": Abstaining} {
 		n := newNode(voters)
 		n.Met("b", "B")
 		n.loseQuorum()
-		n.fence()
+		n.abstain()
 		n.Tick()
 		assert.Equal(t, phase, n.Phase(), voters)
 	}
@@ -267,8 +267,8 @@ func TestSuccessor(t *testing.T) {
 		n := newNode("ABC")
 		n.quorum, n.lacksDisks = row.voters, !row.disks
 		n.Tick()
-		fenced := strings.Contains(summary(n.hear("X", "b", row.message)), "fence")
-		assert.Equal(t, []any{row.phase, row.joins, row.phase.IsFenced()}, []any{n.Phase(), n.Successor().ID, fenced}, row.what)
+		abstains := strings.Contains(summary(n.hear("X", "b", row.message)), "abstain")
+		assert.Equal(t, []any{row.phase, row.joins, row.phase.Abstains()}, []any{n.Phase(), n.Successor().ID, abstains}, row.what)
 	}
 }
 
@@ -278,7 +278,7 @@ func TestClusterWithoutDisksSeeksALaterEpoch(t *testing.T) {
 	n.MetElsewhere("b", "X")
 	assert.Equal(t, "Greet X", summary(n.Tick()))
 	n.promised = true
-	assert.Equal(t, "superseded, fence", summary(n.Tick()))
+	assert.Equal(t, "superseded, abstain", summary(n.Tick()))
 	assert.T(t, n.Phase().MayLeave())
 }
 

@@ -25,7 +25,7 @@ func (m *Machine) Adopted() (votes [][]consensus.Message) {
 	return votes
 }
 
-// Complete reports whether this node is fenced, and nothing can have been decided without it.
+// Complete reports whether this node abstains, and nothing can have been decided without it.
 func (m *Machine) Complete() bool { return m.complete }
 
 // collectVotes asks the other survivors how they have voted, one after the other, until all have answered or exited. A
@@ -95,22 +95,22 @@ func (m *Machine) adopt(from string, v *codec.Votes) {
 }
 
 // answerVotes sends a part of the votes of this node, unless it is a voter with a quorum. The member that asks is
-// fenced, because the cluster is lost. So a voter fences itself, too, even if it does not know which voters have exited.
+// abstaining, because the cluster is lost. So a voter abstains, too, even if it does not know which voters have exited.
 func (m *Machine) answerVotes(to string, question *codec.Votes) {
 	for _, k := range m.contacts {
 		if k.id == to {
-			k.noteFenced(m.view.Now())
+			k.noteAbstaining(m.view.Now())
 		}
 	}
 	e, cluster := m.view.Engine(), m.view.Cluster()
-	if !m.phase.IsFenced() && e.Writable() {
+	if !m.phase.Abstains() && e.Writable() {
 		if m.hasQuorum() {
 			return
 		}
-		m.fence()
+		m.abstain()
 	}
 	votes := m.votes
-	if !m.phase.IsFenced() { // an observer
+	if !m.phase.Abstains() { // an observer
 		votes, _ = e.Votes(question.Above)
 	}
 	answer := &codec.Votes{Cluster: cluster, Above: question.Above, Offset: min(question.Offset, len(votes)), Total: len(votes)}
