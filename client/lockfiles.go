@@ -303,6 +303,6 @@ func (s *Session) held(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	// The next read must not show an older state, even if another server answers.
-	_, err = s.c.Rev(ctx)
+	_, err = s.c.rev(ctx)
 	return heldFiles(resp), err
 }

@@ -32,7 +32,7 @@ func (c *Client) prepareCopy(ctx context.Context, cn *conn, op *operation) (isRe
 		op.write.Copy.AddTo(op.req)
 		return true, nil
 	case step == ticket.AskRev:
-		_, err = c.Rev(withGeneration(ctx, op.generation))
+		_, err = c.rev(withGeneration(ctx, op.generation))
 	case !op.hasAwaitedGivenUp: // their answers would save a move of the fence, which costs other writers a round trip
 		op.hasAwaitedGivenUp = true
 		cn.awaitGivenUp(ctx)

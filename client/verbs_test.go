@@ -46,7 +46,7 @@ func TestVerbs(t *testing.T) {
 			&wire.Response{}, results(nil)},
 		{"Rev",
 			func(ctx context.Context, c *client.Client) []any { return results(c.Rev(ctx)) },
-			&wire.Request{Verb: wire.Request_REV.Enum()},
+			&wire.Request{Verb: wire.Request_REV.Enum(), Keep: new(true)},
 			&wire.Response{Rev: ptr[int64](3)}, results(int64(3), nil)},
 		{"Wait",
 			func(ctx context.Context, c *client.Client) []any {

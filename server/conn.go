@@ -50,6 +50,12 @@ type conn struct {
 
 	caller atomic.Pointer[access.Caller] // nil before the first request; changed only by the reader
 
+	// keptRevs has the trees of the revs that the client has asked for in order to read at them. An import can push a rev out
+	// of the history within one round trip.
+	keptRevs pinnedSnapshots
+
+	replaying chan struct{} // has an element while a watch replays the journal
+
 	// Used only by the reader.
 	in            *wire.Reader
 	decoder       wire.RequestDecoder
@@ -104,6 +110,8 @@ func (s *Server) newConn(nc net.Conn) *conn {
 		in:        wire.NewReader(nc, s.config.MaxValue+wire.FrameSlack),
 		pending:   pendingRequests{memory: &s.waitMemory},
 		unblocked: make(chan struct{}, 1),
+		replaying: make(chan struct{}, 1),
+		keptRevs:  pinnedSnapshots{store: s.node.Store()},
 		tryWriter: socket.NewTryWriter(nc),
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
@@ -129,6 +137,7 @@ func (c *conn) serve() {
 	c.shutdown(time.Now().Add(c.config().WriteTimeout))
 	c.forgetCaller()
 	c.dropPending()
+	c.keptRevs.unpinAll()
 	c.flushAll()
 	c.releaseUnread()
 	c.close()

@@ -50,6 +50,39 @@ func (p *pinnedSnapshots) at(rev int64, lists bool) (*store.Snapshot, error) {
 	return s, err
 }
 
+// keep pins the newest snapshot for reads that have not begun yet.
+func (p *pinnedSnapshots) keep(s *store.Snapshot) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if pin := p.find(s.Rev()); pin != nil {
+		pin.pinnedAt, pin.lastRead = time.Now(), time.Now()
+	} else {
+		p.pin(s)
+	}
+}
+
+// kept returns the pinned snapshot of rev, or nil.
+func (p *pinnedSnapshots) kept(rev int64) *store.Snapshot {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	pin := p.find(rev)
+	if pin == nil {
+		return nil
+	}
+	pin.lastRead = time.Now()
+	s, _ := pin.hold.Snapshot() // nil if the store has revoked it
+	return s
+}
+
+func (p *pinnedSnapshots) unpinAll() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, pin := range p.pins {
+		pin.hold.Release()
+	}
+	p.pins = nil
+}
+
 func (p *pinnedSnapshots) find(rev int64) *pinnedSnapshot {
 	for _, pin := range p.pins {
 		if pin.rev == rev {

@@ -2,6 +2,8 @@ package server
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -43,6 +45,8 @@ const (
 //     in history, then the events that deliver holds meanwhile. So a large state or a long history
 //     is never in memory at once.
 //
+// If the history is too short for a watch that is behind, a [replay] may take the writer's place for a while.
+//
 // If the client allows a delay, deliver first collects events for that time.
 type watch struct {
 	conn    *conn
@@ -59,8 +63,9 @@ type watch struct {
 	wantsTime bool      // of the files
 	next, to  int64     // the revs to read from history
 
-	delay  time.Duration // 0: each event is sent at once
-	extras extras
+	delay        time.Duration // 0: each event is sent at once
+	extras       extras
+	wantsJournal bool
 
 	// Guarded by conn.mu.
 	collected   []byte // frames of events that are sent together
@@ -72,12 +77,15 @@ type watch struct {
 	missed      int64 // the first rev that was not held, because the limit was reached; 0 if there is none
 	late        bool  // the store has ended the watch after the held events
 	sent        int64 // up to this rev, all that the client wants is written, queued or held, or will be read
+
+	replayed  *replayedPart      // nil if none waits for the writer
+	endReplay context.CancelFunc // nil before the first replay
 }
 
 // startWatch responds with the files that match, unless r has a rev, and with all later events.
 func startWatch(c *conn, r *request) error {
 	glob := visibility.Restrict(r.glob, func(path string) bool { return c.rights().SeesAll(path) })
-	w := &watch{conn: c, tree: c.storeFor(r), glob: glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras}
+	w := &watch{conn: c, tree: c.storeFor(r), glob: glob, rights: r.rights, wantsTime: r.wantsTime, delay: min(r.delay, maxDelay), extras: r.extras, wantsJournal: r.wantsJournal}
 	from, hasRev := max(r.rev, 1), r.hasRev
 	c.startPending(r, func(p *pendingRequest) (canceller, error) {
 		w.request = p
@@ -277,6 +285,9 @@ func (w *watch) hold(shared *sharedEvents) {
 // nextPart returns the next responses of a watch that is behind. Only the writer calls it.
 func (w *watch) nextPart() *responseList {
 	part := responseLists.Get().(*responseList)
+	if w.takeReplayed(part) {
+		return part
+	}
 	err := w.read(part)
 	c := w.conn
 	c.mu.Lock()
@@ -288,6 +299,9 @@ func (w *watch) nextPart() *responseList {
 	case !w.request.listed: // nothing may follow the error that has ended the watch
 		clear(part.responses)
 		part.responses = part.responses[:0]
+		return part
+	case errors.Is(err, store.ErrTooLate) && w.mayReplay():
+		w.beginReplay()
 		return part
 	case err != nil:
 		w.fail(errorOf(err))
@@ -407,6 +421,9 @@ func (w *watch) end() {
 		w.release(shared)
 	}
 	w.held = nil
+	if w.endReplay != nil {
+		w.endReplay()
+	}
 	if w.state != nil {
 		w.state.Release()
 	}

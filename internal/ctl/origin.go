@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ha/doozerd/store"
 )
 
 // OriginPath names the clusters whose data a cluster has taken over, after an escape from a lost majority or a recovery
@@ -130,4 +132,13 @@ func (a Ancestors) Includes(cluster string, rev int64) bool {
 		}
 	}
 	return false
+}
+
+// FirstKeptEpoch returns the epoch from which on a cluster has lost nothing, so that its revs are still valid. A recovery that
+// may have lost something gives each file a new rev, and nobody else rewrites the file of the level.
+func FirstKeptEpoch(tree *store.Snapshot) int64 {
+	if rev, _ := tree.Stat(store.LevelPath); rev > 0 {
+		return rev / store.JumpSize
+	}
+	return tree.Rev() / store.JumpSize
 }

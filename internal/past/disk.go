@@ -37,6 +37,8 @@ type limits struct {
 	bytes    atomic.Int64
 	hanging  atomic.Int32 // calls that have timed out, and not returned
 
+	watchTurn chan struct{} // has an element during [Reader.Missed]
+
 	mu      sync.Mutex
 	readers int
 	ofUser  map[string]int

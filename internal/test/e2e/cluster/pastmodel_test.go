@@ -30,6 +30,7 @@ type pastModel struct {
 	r       *rand.Rand
 	crossed threshold.Record
 	history int
+	hosts   int
 	host    int // gets the next request
 	states  []pastState
 }
@@ -52,14 +53,14 @@ func TestPastIsExactThroughAllPorts(t *testing.T) {
 		hasNeighbour   bool
 	}{{1, 50, false}, {1, 300, true}, {3, 300, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			m := &pastModel{t: t, r: rand.New(rand.NewPCG(uint64(seed), 1)), crossed: crossed, history: c.history, host: 1}
+			m := &pastModel{t: t, r: rand.New(rand.NewPCG(uint64(seed), 1)), crossed: crossed, history: c.history, hosts: c.hosts, host: 1}
 			m.Cluster = newCluster(t, Options{Hosts: c.hosts, Flags: fmt.Sprint("-hist ", c.history), Env: []string{"durable=yes"}})
 			m.sh(t, EtcdFunctions+`serve $(seq $founders)`)
 			m.note(map[string]string{})
 			for range 30 {
 				m.host = 1 + m.r.IntN(c.hosts)
 				m.step()
-				for _, check := range []func(){m.checkLog, m.checkReads, m.checkUndo} {
+				for _, check := range []func(){m.checkLog, m.checkReads, m.checkWatch, m.checkUndo} {
 					m.host = 1 + m.r.IntN(c.hosts)
 					m.beside(c.hasNeighbour, check)
 				}

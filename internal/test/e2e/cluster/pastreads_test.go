@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/client"
 	"github.com/ha/doozerd/internal/journal"
 	"github.com/ha/doozerd/internal/journal/segments"
+	"github.com/ha/doozerd/internal/test/e2e"
 )
 
 // This file has the questions of a pastModel. Each answer must be exact. A node may refuse only what its journal lacks.
@@ -158,4 +161,33 @@ func (m *pastModel) checkUndo() {
 		maps.Copy(files, withPrefix(then.files, prefix))
 	}
 	m.note(files)
+}
+
+// checkWatch applies the events after an earlier state to that state.
+func (m *pastModel) checkWatch() {
+	state := m.earlierState()
+	var addrs []string
+	for host := range m.hosts {
+		addrs = append(addrs, m.Addr(1+host))
+	}
+	ctx, cancel := context.WithTimeout(m.t.Context(), e2e.Patience)
+	defer cancel()
+	c, err := client.DialConfig(ctx, client.Config{Addrs: addrs, DialTimeout: e2e.Patience})
+	assert.Equal(m.t, nil, err)
+	defer c.Close()
+	end, err := c.Set(ctx, "/watched", client.Clobber, nil)
+	assert.Equal(m.t, nil, err)
+	files := maps.Clone(state.files)
+	for ev, err := range c.Resume(ctx, "/**", state.rev+1) {
+		assert.Equal(m.t, nil, err)
+		if files[ev.Path] = string(ev.Body); ev.IsDel() {
+			delete(files, ev.Path)
+		}
+		if ev.Rev == end {
+			break
+		}
+	}
+	for _, prefix := range []string{modelFiles, modelKeys} {
+		m.same("a resumed watch", withPrefix(m.present(), prefix), withPrefix(files, prefix))
+	}
 }
