@@ -104,6 +104,9 @@ func (w *world) goOn(n *node, f *codec.Founding) {
 				h.writes[mark] = e.Rev // from a vote of the last members
 				w.tickets.noteFound(mark, point{h, e.Rev})
 			}
+			if e.Path == lockPath {
+				w.tickets.noteFound(markOf(e.Body), point{h, e.Rev})
+			}
 			if strings.HasPrefix(e.Path, "/ctl/") {
 				h.index(e, w.now) // there are members if n has founded the cluster alone
 			}

@@ -141,7 +141,7 @@ func (o *oracle) noteApplied(b branch, e *store.Event) {
 	if strings.HasPrefix(e.Path, store.FenceDir) {
 		o.moved[user] = max(o.moved[user], e.Rev)
 	}
-	if e.Err != nil || !strings.HasPrefix(e.Path, keyDir) {
+	if e.Err != nil || !strings.HasPrefix(e.Path, keyDir) && e.Path != lockPath {
 		return
 	}
 	if e.Op == store.Set {
