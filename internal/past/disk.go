@@ -38,6 +38,7 @@ type limits struct {
 	hanging  atomic.Int32 // calls that have timed out, and not returned
 
 	watchTurn chan struct{} // has an element during [Reader.Missed]
+	stalledAt int64         // the journal's last rev when a watch waited for more in vain, or -1; guarded by watchTurn
 
 	mu      sync.Mutex
 	readers int

@@ -42,6 +42,7 @@ func (r *Reader) replayFor(ctx context.Context, f Filter, w *watcher) error {
 	if err != nil {
 		return err
 	}
+	q.hasWatchTurn = true
 	h := q.history
 	if w.upTo >= max(h.Edge.Rev, h.CtlEdge.Rev) || w.upTo/store.JumpSize < ctl.FirstKeptEpoch(h.Tree) {
 		return ErrGap

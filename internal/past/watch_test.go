@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -113,4 +115,34 @@ func TestMissedChangesAreThoseOfALiveWatch(t *testing.T) {
 			}
 		}
 	}
+}
+
+// On a full disk, the journal never catches up. Watches take turns, so their waits would add up.
+func TestOnlyOneWatchWaitsForAStalledJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t, 2)
+		h.write("", "/a=stored")
+		stall := func() (after int64) {
+			after = h.store.Snapshot().Rev()
+			h.stop()
+			for i := range 5 {
+				h.write("", fmt.Sprint("/a=", i))
+			}
+			return after
+		}
+		config := h.config()
+		config.MayLag = true
+		r := New(config)
+		waits := func(after int64) bool {
+			began := time.Now()
+			_, err := r.Missed(t.Context(), store.MustParseGlob("/a"), nil, after, func([]store.Event) error { return nil })
+			assert.Equal(t, ErrGap, err)
+			return time.Now().After(began)
+		}
+		for range 2 {
+			after := stall()
+			assert.Equal(t, []bool{true, false, false}, []bool{waits(after), waits(after), waits(after)})
+			h.rotate()
+		}
+	})
 }
