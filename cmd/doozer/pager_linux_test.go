@@ -12,17 +12,34 @@ import (
 	"github.com/ha/doozerd/peer"
 )
 
-// The paths of these files fit into a pipe, so writing them succeeds whatever the pager does.
-func TestQuittingAPagerStopsALongUndo(t *testing.T) {
-	c := startCluster(t, peer.Config{}, false)
+// importMany returns a cluster with 1,001 files in /app, and the command that deletes all but one. Their paths fit into a pipe.
+func importMany(t *testing.T, valueSize int) (c *testCluster, undo string) {
+	c = startCluster(t, peer.Config{}, false)
 	c.mustRun("put /app/old 1")
-	rev := c.rev()
+	undo = fmt.Sprint("undo /app ", c.rev())
 	var variables strings.Builder
 	for i := range 1000 {
-		fmt.Fprintf(&variables, "A_VARIABLE_WITH_A_LONG_NAME_%d=1\n", i)
+		fmt.Fprintf(&variables, "A_VARIABLE_WITH_A_LONG_NAME_%d=%s\n", i, strings.Repeat("v", valueSize))
 	}
 	c.writeLocal("new.env", []byte(variables.String()))
 	c.mustRun("import -format dotenv /app DIR/new.env")
+	return c, undo
+}
+
+func TestShortUndoDoesNotWaitForItsReader(t *testing.T) {
+	c, undo := importMany(t, 1)
+	in, out, err := os.Pipe()
+	assert.Equal(t, nil, err)
+	defer in.Close()
+	defer out.Close()
+	e := c.env(undo, io.Discard)
+	e.Stdout = out
+	run(t.Context(), e)
+	assert.Equal(t, "old\n", c.mustRun("ls /app"))
+}
+
+func TestQuittingAPagerStopsALongUndo(t *testing.T) {
+	c, undo := importMany(t, 50)
 	for _, pager := range []struct{ reads, files int64 }{{1000, 1001}, {1 << 20, 1}} {
 		in, out, err := os.Pipe()
 		assert.Equal(t, nil, err)
@@ -30,7 +47,7 @@ func TestQuittingAPagerStopsALongUndo(t *testing.T) {
 			io.CopyN(io.Discard, in, pager.reads)
 			in.Close()
 		}()
-		e := c.env(fmt.Sprint("undo /app ", rev), io.Discard)
+		e := c.env(undo, io.Discard)
 		e.Stdout = out
 		run(t.Context(), e)
 		out.Close()
