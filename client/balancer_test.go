@@ -129,3 +129,15 @@ func TestErrorsOfSessionsNameTheQuorum(t *testing.T) {
 		}
 	})
 }
+
+// The balancer led the only spare connection to the silent server, too, and a session of 1 s had no time for another.
+func TestShortSessionBehindBalancerSurvivesSilentServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connectByBalancer("a:1", "a:1", "a:1", "a:1", "b:1")
+		s, err := c.OpenSession(t.Context(), client.SessionConfig{TTL: time.Second})
+		assert.Equal(t, nil, err)
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{ignored: addr == "a:1"} })
+		time.Sleep(10 * time.Second)
+		assert.Equal(t, nil, context.Cause(s.Context()))
+	})
+}

@@ -18,6 +18,7 @@ type hedgedRequest struct {
 	request    func() *wire.Request // makes the request for one server
 	check      func(reply) error    // returns what is wrong with a reply, or nil
 	isRepeated bool                 // a server that did not give a good answer is asked again
+	moreLanes  int                  // further connections that a single address gets, one soon after the other
 	unused     func(reply)          // takes the replies that come after the result is known; nil: nothing waits for them
 }
 
@@ -66,7 +67,7 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	queue := voterQueue{next: append([]endpoint{ownServer}, c.servers.besides(c.current.Load())...), isRepeated: q.isRepeated}
+	queue := voterQueue{next: append([]endpoint{ownServer}, c.hedgeTargets(q.moreLanes)...), isRepeated: q.isRepeated}
 	answers := make(chan reply)
 	next, pause := time.NewTimer(0), q.delay
 	defer next.Stop()
@@ -80,7 +81,7 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, 
 				} else if !c.background(func() { c.askToTheEnd(ctx, s, q, answers) }) {
 					return ownServer, ErrClosed
 				}
-				if queue.hasAskedAll { // a silent server must not hold up the next round
+				if queue.hasAskedAll || queue.next[0].lane > 0 { // a silent server must not hold up the next round, or lane
 					pause = q.pause / roundsPerPause
 				}
 				next.Reset(pause)
@@ -90,6 +91,7 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, 
 			asked--
 			fault := q.check(a)
 			if fault == nil || a.isFinal(fault) {
+				a.endpoint.lane = 0
 				return a.endpoint, fault
 			}
 			if err == nil {
@@ -108,6 +110,19 @@ func (c *Client) raceServers(ctx context.Context, q hedgedRequest) (_ endpoint, 
 		}
 	}
 	return ownServer, c.rootCause(err)
+}
+
+// hedgeTargets returns whom a hedged request asks after the client's server. Each lane to a single address may lead to another server.
+func (c *Client) hedgeTargets(moreLanes int) []endpoint {
+	targets := c.servers.besides(c.current.Load())
+	if c.servers.count() != 1 || len(targets) != 1 {
+		return targets
+	}
+	for next := targets[0]; next.lane < moreLanes; {
+		next.lane++
+		targets = append(targets, next)
+	}
+	return targets
 }
 
 // deliver sends an answer. It returns false if ctx ends, because nobody waits for the answer any more.

@@ -22,6 +22,7 @@
 //   - All nodes have the same history. It is linearizable, and no client reads backwards.
 //   - Each acknowledged write is in it, once. A refused write is not.
 //   - A watch misses, repeats and reorders nothing.
+//   - No two clients have one lock, and no session expires while its client relies on it.
 //   - No member loses its slot or its registration without a reason.
 //   - At the end each operation has ended, and the living members are registered and vote.
 //
