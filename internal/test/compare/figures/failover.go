@@ -21,7 +21,7 @@ import (
 // This file checks what becomes of writes while their node fails. The clients and their judge are in ../writers.
 
 var (
-	failoverAlone  = flag.Bool("alone", false, "in the part failover, measure neither etcd nor the baseline")
+	failoverAlone  = flag.Bool("alone", false, "in the parts failover and ttls, measure neither etcd nor the baseline")
 	failoverTrials = flag.Int("trials", 1, "in the part failover, how often each fault happens, each time to the next host")
 )
 

@@ -62,9 +62,10 @@ var parts = []report.Part{
 	{Name: "lines", Title: "Clusters: an empty host joins over a slow line", Measure: measureLines},
 	{Name: "holders", Title: "Clusters: a program has a lock, and another one waits", Measure: measureHolders},
 	{Name: "masters", Title: "Clusters: time from a fault of a master until the next one runs, beside etcdctl", Measure: measureMasters},
+	{Name: "ttls", Title: "Clusters: masters with a short ttl while nodes fail, beside etcd", Measure: measureTTLs},
 }
 
-var chosenRows = flag.String("rows", "", "of the parts fleet, failover and survey, measure only the rows that match this regular expression")
+var chosenRows = flag.String("rows", "", "of the parts fleet, failover, survey and ttls, measure only the rows that match this regular expression")
 
 // rounds is how often each figure is measured.
 var rounds = 5

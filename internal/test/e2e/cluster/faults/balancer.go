@@ -31,6 +31,9 @@ func (s *Site) startBalancer() (err error) {
 	return nil
 }
 
+// BalancerAddr returns the address of the load balancer of [Spec.Balancer].
+func (s *Site) BalancerAddr() string { return s.balancer.Addr().String() }
+
 func (s *Site) forward(front net.Conn, turn int) {
 	defer front.Close()
 	s.mu.Lock()

@@ -134,7 +134,7 @@ func (s *Site) certify() error {
 // programVariables returns how programs reach the cluster otherwise than the commands of the operator do.
 func (s *Site) programVariables() (variables []string) {
 	if s.Balancer {
-		variables = append(variables, "DOOZER_URI="+uriOf(s.Token, s.balancer.Addr().String()))
+		variables = append(variables, "DOOZER_URI="+uriOf(s.Token, s.BalancerAddr()))
 	}
 	if s.TLS {
 		dir := filepath.Dir(s.Cluster.Authority())
