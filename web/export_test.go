@@ -57,3 +57,15 @@ func TestExportLimitCountsEscapes(t *testing.T) {
 		assert.Equal(t, http.StatusUnprocessableEntity, get(v, filesRoute+"b?export").Code, text)
 	}
 }
+
+func TestLargeDownloadSuggestsOnlyACommandThatKnowsTheRev(t *testing.T) {
+	tr := newTree(t, 10, "/large/a", strings.Repeat("x", maxExportBytes))
+	v := viewOf(t, Config{Node: tr})
+	old := tr.store.Snapshot()
+	contains(t, get(v, filesRoute+"large?export&download").Body.String(), " export -json /large\n")
+	contains(t, get(v, filesRoute+"large?export&download&rev=1").Body.String(), " export -json -r 1 /large\n")
+	for v.history.HasFiles(old.Rev()) {
+		tr.set("/other", "")
+	}
+	contains(t, v.tooLargeToDownload(old, "/large", true).Error(), "download its subdirectories")
+}

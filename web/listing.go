@@ -43,6 +43,7 @@ type row struct {
 	Size   int    `json:"s,omitempty"` // of a file: length of the body
 	Bound  string `json:"b,omitempty"` // of a file: the session to which it is bound
 	Masked bool   `json:"m,omitempty"` // of a file: the value looks like a secret, so there is no preview
+	Line   int    `json:"l,omitempty"` // of a hit in a value of several lines: the line that the preview shows
 	preview
 
 	Changed int64  `json:"w,omitempty"` // of a file: when it was set, in milliseconds since 1970

@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"iter"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ha/doozerd/internal/access"
 	"github.com/ha/doozerd/internal/keyspace/etcdfile"
 	"github.com/ha/doozerd/internal/memory"
+	"github.com/ha/doozerd/internal/secrets"
 	"github.com/ha/doozerd/store"
 )
 
@@ -44,7 +48,8 @@ func (s *searchResult) isOnlyMeasured() bool { return s.measures && s.memory >= 
 
 // find answers with the files that match a glob, or with what matches a text (see [words]), also in values if the parameter values is
 // given. The name in a row is the whole path. With keys, a glob also matches etcd keys, and their metadata is left out. With ctllast,
-// the files in /ctl come after all others, so they cannot crowd those out.
+// the files in /ctl come after all others, so they cannot crowd those out. The parameter paths is a glob whose files come before
+// those of a text. A text in values may be anything, so paths is ignored if it is no glob.
 func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()
 	text := args.Get("text")
@@ -52,10 +57,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 	if text != "" {
 		glob = cmp.Or(glob, "/**")
 	}
-	g, err := store.ParseGlob(glob)
-	if err != nil && args.Has("keys") {
-		g, err = store.ParseGlob(escapedForGlob(glob))
-	}
+	g, err := globOf(glob, args.Has("keys"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -73,23 +75,7 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusGone)
 		return
 	}
-	inHistory := snap.Rev() >= v.history.oldestRev()
-	files := func(yield func(store.Event) bool) {
-		for e := range snap.All(g) {
-			if args.Has("keys") && isHiddenIn(parent(g.Prefix()), e.Path) {
-				continue
-			}
-			if (inHistory || !store.IsInCtl(e.Path)) && !yield(e) { // /ctl is not as it was at this rev
-				return
-			}
-		}
-		if args.Has("keys") && text == "" {
-			keysMatching(snap, g)(yield)
-		}
-	}
-	if args.Has("ctllast") {
-		files = withCtlLast(files, snap, g)
-	}
+	files := v.filesToSearch(snap, g, args, text == "")
 	if text == "" {
 		v.sendFound(w, r, searchResult{Rev: snap.Rev(), Glob: glob}, 0, func(add func(*row) bool) {
 			files(func(e store.Event) bool { return add(rowOf(e)) })
@@ -102,9 +88,49 @@ func (v *View) find(w http.ResponseWriter, r *http.Request) {
 			largest = max(largest, len(e.Body))
 		}
 	}
+	paths, _ := globOf(args.Get("paths"), args.Has("keys"))
 	v.sendFound(w, r, searchResult{Rev: snap.Rev(), Text: text}, foldingCopies*largest, func(add func(*row) bool) {
-		wordsOf(text).find(snap, files, args.Has("values"), add)
+		isListed := map[string]bool{} // has at most MaxFound paths
+		if paths != nil {
+			for e := range v.filesToSearch(snap, paths, args, true) {
+				if !add(rowOf(e)) {
+					return
+				}
+				isListed[e.Path] = true
+			}
+		}
+		wordsOf(text).find(snap, files, args.Has("values"), func(r *row) bool { return isListed[r.Name] || add(r) })
 	})
+}
+
+func globOf(pattern string, mayBeKey bool) (*store.Glob, error) {
+	g, err := store.ParseGlob(pattern)
+	if err != nil && mayBeKey {
+		return store.ParseGlob(escapedForGlob(pattern))
+	}
+	return g, err
+}
+
+// filesToSearch returns the files that match g, by the parameters keys and ctllast. With asKeys, g may also match the names of keys.
+func (v *View) filesToSearch(snap *store.Snapshot, g *store.Glob, args url.Values, asKeys bool) iter.Seq[store.Event] {
+	inHistory := snap.Rev() >= v.history.oldestRev()
+	files := func(yield func(store.Event) bool) {
+		for e := range snap.All(g) {
+			if args.Has("keys") && isHiddenIn(parent(g.Prefix()), e.Path) {
+				continue
+			}
+			if (inHistory || !store.IsInCtl(e.Path)) && !yield(e) { // /ctl is not as it was at this rev
+				return
+			}
+		}
+		if args.Has("keys") && asKeys {
+			keysMatching(snap, g)(yield)
+		}
+	}
+	if args.Has("ctllast") {
+		return withCtlLast(files, snap, g)
+	}
+	return files
 }
 
 var ctlFiles = store.MustParseGlob("/ctl/**")
@@ -192,14 +218,57 @@ func (w words) find(snap *store.Snapshot, files func(func(store.Event) bool), va
 		if key, ok := etcdfile.KeyAt(e.Path); ok {
 			missing = missing.without(key)
 		}
-		matches := len(missing) == 0 && !inMatch
-		if values && !matches && isText(e.Body) {
-			matches = len(missing) > 0 && len(missing.without(string(e.Body))) == 0 || inMatch && len(w.without(string(e.Body))) == 0
+		if inMatch {
+			missing = w
 		}
-		if matches && !add(rowOf(e)) {
+		var found *row
+		switch {
+		case len(missing) == 0 && !inMatch:
+			found = rowOf(e)
+		case values && len(missing) > 0 && isText(e.Body) && len(missing.without(string(e.Body))) == 0:
+			found = rowOfHit(e, slices.MaxFunc(missing, func(a, b string) int { return len(a) - len(b) }))
+		}
+		if found != nil && !add(found) {
 			return
 		}
 	}
+}
+
+// hitContext is how many characters of a long line come before a hit.
+const hitContext = 20
+
+// rowOfHit returns a row whose preview is the first line that has a word, without its secrets.
+func rowOfHit(e store.Event, word string) *row {
+	r := rowOf(e)
+	if r.Masked {
+		return r
+	}
+	body, end, number := string(e.Body), 0, 0
+	for line := range strings.Lines(body) {
+		number++
+		if strings.Contains(folded(line), word) {
+			end += len(strings.TrimSuffix(line, "\n"))
+			break
+		}
+		end += len(line)
+	}
+	if strings.Contains(strings.TrimSpace(body), "\n") {
+		r.Line = number
+	}
+	known := body[:min(len(body), end+lookAhead)]
+	redacted, _ := secrets.Redact(known, end, len(known) < len(body))
+	line := redacted[strings.LastIndexByte(redacted, '\n')+1:]
+	if before, _, isShown := strings.Cut(folded(line), word); isShown { // folding keeps the number of characters, not of bytes
+		if skipped := utf8.RuneCountInString(before) - hitContext; skipped > hitContext {
+			for range skipped {
+				_, size := utf8.DecodeRuneInString(line)
+				line = line[size:]
+			}
+			line = "…" + line
+		}
+	}
+	r.preview = preview{Text: string(trimPartialRune([]byte(line[:min(len(line), MaxPreview)]))), Cut: len(line) > MaxPreview}
+	return r
 }
 
 // newDir returns the first directory on the way to dir that matches, unless the way to last has it, too.

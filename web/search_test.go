@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/secrets"
 )
 
 func TestSearchForWords(t *testing.T) {
@@ -68,5 +70,26 @@ func TestHitsInCtlCrowdOutNoOthers(t *testing.T) {
 		found := getJSON[searchResult](t, v, search+"&ctllast=1")
 		assert.Equal(t, []any{"/web/app", "/ctl/node/0/applied", true}, []any{found.Files[0].Name, found.Files[1].Name, found.More})
 		assert.Equal(t, "/ctl/node/0/applied", getJSON[searchResult](t, v, search).Files[0].Name)
+	}
+}
+
+func TestSearchInValuesShowsTheLineOfAHit(t *testing.T) {
+	tr := newTree(t, 100, "/app/conf", "a = 1\nlog = /var/log/a.log\ncron = */5 * * * *\nurl = pg://u:hunter2@db/api?ssl=on\n",
+		"/app/long", strings.Repeat("İ", 500)+" needle", "/app/password", "a\nhunter3", "/var/log/a.log", "")
+	v := viewOf(t, Config{Node: tr})
+	for _, c := range []struct{ text, paths, want string }{
+		{"/var/log/a.log", "/var/log/a.log**", "/var/log/a.log:0:|/app/conf:2:log = /var/log/a.log"},
+		{"*/5 * * * *", "/***/5 * * * ***", "/app/conf:3:cron = */5 * * * *"},
+		{"api?ssl", "/**api?ssl**", "/app/conf:4:url = pg://u:" + secrets.Dots + "@db/api?ssl=on"},
+		{"hunter", "", "/app/conf:4:url = pg://u:" + secrets.Dots + "@db/api?ssl=on|/app/password:0:"},
+		{"/var/*/a.log", "/var/*/a.log", "/var/log/a.log:0:"},
+		{"needle", "", "/app/long:0:…" + strings.Repeat("İ", hitContext-1) + " needle"},
+	} {
+		var found []string
+		query := url.Values{"text": {c.text}, "paths": {c.paths}, "values": {"1"}, "keys": {"1"}}
+		for _, row := range getJSON[searchResult](t, v, "/_/find?"+query.Encode()).Files {
+			found = append(found, fmt.Sprintf("%s:%d:%s", row.Name, row.Line, row.Text))
+		}
+		assert.Equal(t, c.want, strings.Join(found, "|"), c.text)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozerd/internal/past"
 )
 
 func postUndo(v *View, path string, from int64, plan string) int {
@@ -69,6 +71,34 @@ func TestUndoCommandNamesTheEndOfATransaction(t *testing.T) {
 	v := viewOf(t, Config{Node: tr})
 	tr.transact("/c/a", "/c/b")
 	tr.set("/c/b", "later")
-	contains(t, getJSON[undoPreview](t, v, "/_/undo?shell&path=/c&rev=2").Command, " undo /c/b 3")
+	contains(t, getJSON[undoPreview](t, v, "/_/undo?path=/c&rev=2").Command, " undo /c 3")
 	contains(t, getJSON[undoPreview](t, v, "/_/undo?path=/c/b&rev=2").Command, " undo /c/b 3")
+}
+
+func TestUndoCanKeepWhatHasChangedAgain(t *testing.T) {
+	tr := newTree(t, 100, "/ctl/name", "test", "/app/limit", "old", "/app/password", "leaked")
+	v := viewOf(t, Config{Node: tr, Writer: tr})
+	setAll(tr, "deploy:1", "/app/limit=new", "/app/password=released")
+	_, id := newestCommand(t, v, "/app")
+	setAll(tr, "person:1", "/app/password=rotated")
+	for _, want := range []int{http.StatusOK, http.StatusConflict} {
+		p := getJSON[undoPreview](t, v, "/_/undo?path=/app&command="+id)
+		status, _ := postEdit(t, v, fmt.Sprintf(`{"op":"undo","path":"/app","command":%q,"plan":%q,"keepLater":true}`, id, p.Plan))
+		assert.Equal(t, want, status)
+		assert.Equal(t, "old rotated", get(v, filesRoute+"app/limit").Body.String()+" "+get(v, filesRoute+"app/password").Body.String())
+	}
+}
+
+func TestCommandThatIsTooLargeForThePageGetsItsRange(t *testing.T) {
+	tr := newTree(t, 2*maxCommandFiles, "/ctl/name", "test")
+	v := viewOf(t, Config{Node: tr})
+	var want past.Tally
+	for i := range maxCommandFiles + 1 {
+		path := fmt.Sprint("/zones/", i)
+		setAll(tr, "import:1", path+"=1")
+		want.Add(path, tr.rev())
+	}
+	_, id := newestCommand(t, v, "/zones")
+	setAll(tr, "person:1", "/zones/later=1")
+	contains(t, get(v, "/_/undo?path=/zones&command="+id).Body.String(), fmt.Sprintln(" undo /zones", want.Range(v.config.ClusterID())))
 }

@@ -95,17 +95,22 @@ export const spelled = (text) => text.replace(invisible, nameOf);
 export const spelledLine = (text) => text.replace(invisible, (c, at) =>
   c === "\r" || /[\u200c\u200d\ufe0f]/.test(c) && text[at - 1] > "\u024f" ? c : nameOf(c));
 
+// piecesOf splits a text t at the masks of its redacted form p. Each piece is {text}, and a mask also has the secret behind it.
+export function piecesOf({t, p}) {
+  const [first, ...others] = p.split(dots);
+  let at = first.length;
+  return [{text: first}, ...others.flatMap((text, i) => {
+    const end = i === others.length - 1 ? t.length - text.length : t.indexOf(text, at + 1), secret = t.slice(at, end);
+    at = end + text.length;
+    return [{text: dots, secret}, {text}];
+  })];
+}
+
 // wordsOf splits a line into {key, text}. In a masked line, the key of each mask is the secret behind it.
 function wordsOf({t, p}, isMasked) {
   const split = (text) => (text.match(/[\p{L}\p{N}_.-]+|[^]/gu) ?? []).map((word) => ({key: word, text: word}));
   if (!isMasked || !p) return split(t);
-  const [first, ...others] = p.split(dots);
-  let at = first.length;
-  return split(first).concat(others.flatMap((text, i) => {
-    const end = i === others.length - 1 ? t.length - text.length : t.indexOf(text, at + 1), key = t.slice(at, end);
-    at = end + text.length;
-    return [{key, text: dots}, ...split(text)];
-  }));
+  return piecesOf({t, p}).flatMap(({text, secret}) => secret === undefined ? split(text) : [{key: secret, text}]);
 }
 
 // marked returns the parts of each line of a diff, as {text, isMarked}. Where one line replaces another, it marks the

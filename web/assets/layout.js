@@ -98,7 +98,7 @@ export class Layout {
     this.copyButton.hidden = !isOrdinary || !boot.edit || !boot.mayWrite; // the copy may go to another directory
     this.dirTools.hidden = !isOrdinary || !boot.edit || !mayWrite(boot, view.root);
     this.download.hidden = isKey(view.root) || isInCtl(view.root);
-    this.download.href = urlOf("/_/files/") + "?" + new URLSearchParams({path: view.root, export: 1, ...view.rev !== null && {rev: view.rev}});
+    this.download.href = urlOf("/_/files/") + "?" + new URLSearchParams({path: view.root, export: 1, download: 1, ...view.rev !== null && {rev: view.rev}});
     const parts = [this.crumb("/", "/")];
     let path = "";
     for (const name of namesBelow("/", view.root)) {

@@ -29,6 +29,9 @@ export const nameOf = (path) => path.slice(nameAt(path));
 export const join = (dir, name) => stemOf(dir) + name;
 export const isBelow = (path, dir) => path.startsWith(stemOf(dir)) && !(dir.endsWith("*") && (path === dir || path === stemOf(dir)));
 
+// withoutFinalSlash returns the path of a directory as the store names it. The final slash of a key is a part of that key.
+export const withoutFinalSlash = (path) => path.replace(/^(?!\/etcd\/kv\/.)(.+)\/$/, "$1");
+
 export const isInCtl = (path) => /^\/ctl(\/|$)/.test(path);
 
 // namesBelow returns the names that lead from a directory to a path below it.

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -81,4 +82,40 @@ func TestBrowserAMemberDies(t *testing.T) {
 	s.wait(fmt.Sprintf(`document.querySelector(".command code").textContent === "doozer -a 'doozer:?ca=%s' escape %s"`, s.node.Addr, s.node.ID))
 	s.page.Close()
 	s.must(s.node.Kill()) // otherwise it waits for another host, because it has the only copy of the data
+}
+
+func TestBrowserClusterAppearsAfterAnOutage(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	node := strings.TrimSuffix(strings.TrimPrefix(s.node.Web, "http://"), "/")
+	p, err := NewProxy(node)
+	s.must(err)
+	t.Cleanup(p.Close)
+	s.page = s.open("http://"+p.Addr, browser.Options{})
+	s.show("/")
+	p.Cut()
+	s.wait(`document.querySelector("#state.lost")`)
+	s.must(s.page.Click(`.tab[data-page="cluster"]`))
+	s.says("#note", "cannot be loaded")
+	p.Join(node)
+	s.says(".health h2", "All is well")
+	expected(t, s.page)
+}
+
+// A headless browser hides no tab, so the test sends only the event.
+func TestBrowserClusterKeepsASelectionOverALookAtAnotherTab(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.must(s.page.BeforeScripts(`const fetched = fetch;
+		window.fetch = async (url, ...rest) => {
+			const answer = await fetched(url, ...rest);
+			if (!url.startsWith("/_/status")) return answer;
+			return Response.json({...await answer.json(), problems: [{text: "A host is gone", steps: [{text: "Remove it:", command: "doozer member remove db3"}]}]});
+		}`))
+	s.show("/_/cluster")
+	s.says(".health.ill code", "remove")
+	s.script(`getSelection().selectAllChildren(document.querySelector(".health code"));
+		document.dispatchEvent(new Event("visibilitychange"))`)
+	s.says(".health.ill code", "remove")
+	assert.Equal(t, "doozer member remove db3", eval[string](s, "getSelection().toString()"))
 }

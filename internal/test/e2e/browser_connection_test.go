@@ -196,3 +196,16 @@ func TestBrowserBackgroundTabsTakeNoConnection(t *testing.T) {
 	s.says(".panel", "meanwhile")
 	s.arrived()
 }
+
+// The script does what Firefox does while it blocks cookies. Package webdriver tests Firefox itself, where it is installed.
+func TestBrowserWorksWithoutCookies(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.must(s.page.BeforeScripts(`function refuse() { throw new DOMException("The operation is insecure.", "SecurityError"); }
+		window.BroadcastChannel = refuse;
+		for (const name of ["localStorage", "sessionStorage"]) Object.defineProperty(window, name, {get: refuse})`))
+	s.set("/a", "first")
+	s.show("/a")
+	s.set("/a", "second")
+	s.says(".panel .body", "second")
+}

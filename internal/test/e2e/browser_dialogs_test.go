@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -44,6 +46,7 @@ func TestBrowserAxeOnDialogs(t *testing.T) {
 			t.Helper()
 			s.wait(`document.querySelector("dialog[open]")`)
 			areas := eval[[]int](s.site, `[...document.querySelectorAll("dialog *")].filter((e) => e.scrollHeight > e.clientHeight && getComputedStyle(e).overflowY === "auto")
+				.filter((e) => !e.querySelector("input")) // the keyboard scrolls a list of checkboxes through them
 				.map((e) => Number(e.getAttribute("tabindex") ?? -1))`)
 			assert.Equal(t, scrolls, fmt.Sprint(areas) == "[0]", name, size, areas)
 			s.inspect(name + "-" + size)
@@ -144,13 +147,20 @@ func TestBrowserEndSelectsTheLastRow(t *testing.T) {
 	s.says(".panel h2", "f0999")
 }
 
-// download clicks on the link for a directory, and returns the name and the content of the file that the browser would save.
+// download is downloadAsIs with the content in one line.
 func (s *site) download() string {
+	s.t.Helper()
+	name, content, _ := strings.Cut(s.downloadAsIs(), " ")
+	return name + " " + inOneLine(s.t, content)
+}
+
+// downloadAsIs clicks on the link for a directory, and returns the name and the content of the file that the browser would save.
+func (s *site) downloadAsIs() string {
 	s.t.Helper()
 	s.script(`window.saved = null;
 		const create = URL.createObjectURL;
 		URL.createObjectURL = (blob) => create(window.blob = blob);
-		HTMLAnchorElement.prototype.click = async function () { saved = this.download + " " + JSON.stringify(JSON.parse(await blob.text())); }`)
+		HTMLAnchorElement.prototype.click = async function () { saved = this.download + " " + await blob.text(); }`)
 	s.must(s.page.Click("#download-dir"))
 	s.wait("saved")
 	return eval[string](s, "saved")
@@ -171,8 +181,36 @@ func TestBrowserDownloadsWhatTheReaderMayRead(t *testing.T) {
 
 	s.run("write", "put", "/app/billing/key", "\xff")
 	s.show("/app")
-	s.must(s.page.Click("#download-dir"))
-	s.says("dialog", "/app/billing/key")
-	s.says("dialog .command", "export -json /app")
-	s.mayHaveStatus(422)
+	assert.Equal(t, "app.json "+inOneLine(t, s.run(token, "export", "-json", "/app")), s.download())
+}
+
+// inOneLine returns lines of JSON in the form of [site.download].
+func inOneLine(t *testing.T, lines string) string {
+	var values []string
+	for d := json.NewDecoder(strings.NewReader(lines)); d.More(); {
+		var value any
+		assert.Equal(t, nil, d.Decode(&value))
+		text, _ := json.Marshal(value) // cannot fail for decoded values
+		values = append(values, string(text))
+	}
+	return strings.Join(values, " ")
+}
+
+// Nested JSON cannot hold a binary file, and doozer export cannot read a rev that only the journal has.
+func TestBrowserDownloadsFromTheJournal(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{Flags: []string{"-hist", "10", "-durable", "-journal", filepath.Join(t.TempDir(), "journal")}}, browser.Options{})
+	s.set("/app/logo", "\xff\xfe")
+	s.set("/app/empty", "")
+	rev := fmt.Sprint(s.set("/app/mode", "former"))
+	s.set("/app/mode", "present")
+	s.churn(200)
+	assert.NotEqual(t, nil, doozer(t, s.node, "export", "-json", "-r", rev, "/app").Run())
+	s.show("/app?rev=" + rev)
+	_, saved, _ := strings.Cut(s.downloadAsIs(), " ")
+	restore := doozer(t, s.node, "import", "/restored", "-")
+	restore.Stdin = strings.NewReader(saved)
+	out, err := restore.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	assert.Equal(t, "\xff\xfe  former", s.values("/restored", "logo empty mode"))
 }

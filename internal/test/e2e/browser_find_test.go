@@ -125,3 +125,17 @@ func TestBrowserNarrowSearchShowsItsHits(t *testing.T) {
 	s.script(`history.back()`)
 	s.wait(`document.querySelector(".panel:not([hidden]) textarea")?.value === "draft"`)
 }
+
+func TestBrowserFindsPathsAndWildcardsInValues(t *testing.T) {
+	need.Slow(t)
+	s := newSite(t, Options{}, browser.Options{})
+	s.set("/app/conf", "port = 80\nlog = /var/log/api.log\ncron = */5 * * * *\n")
+	s.show("/?find=/var/log")
+	s.says(".found-title", "0 results")
+	s.must(s.page.Click("#values"))
+	s.says(".found .value", "line 2: log = /var/log/api.log")
+	s.show("/?values=1&find=*/5+*")
+	s.says(".found .value", "line 3: cron = */5 * * * *")
+	s.show("/?values=1&find=/app/c*f")
+	s.says(".found a", "/app/conf")
+}

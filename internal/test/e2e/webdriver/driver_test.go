@@ -38,7 +38,7 @@ type browser struct {
 }
 
 // startBrowser runs a driver and its browser on a display of their own, for the length of a test.
-func startBrowser(t *testing.T, program string, args ...string) *browser {
+func startBrowser(t *testing.T, capabilities object, program string, args ...string) *browser {
 	home, err := os.MkdirTemp("", "webdriver") // t.TempDir fails if a dying process of the browser still writes
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(home) })
@@ -55,8 +55,8 @@ func startBrowser(t *testing.T, program string, args ...string) *browser {
 	b := &browser{url: "http://" + addr, home: home}
 	eventually(t, program+" to answer", func() error { return b.send("GET", "/status", nil, nil) })
 	var session struct{ SessionID string }
-	timeouts := object{"script": e2e.Patience.Milliseconds()}
-	must(t, b.send("POST", "/session", object{"capabilities": object{"alwaysMatch": object{"timeouts": timeouts}}}, &session))
+	capabilities["timeouts"] = object{"script": e2e.Patience.Milliseconds()}
+	must(t, b.send("POST", "/session", object{"capabilities": object{"alwaysMatch": capabilities}}, &session))
 	b.url += "/session/" + session.SessionID
 	return b
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozerd/internal/test/e2e"
+	"github.com/ha/doozerd/internal/test/e2e/routes"
 	"github.com/ha/doozerd/internal/test/need"
 )
 
@@ -33,6 +34,20 @@ func TestEngines(t *testing.T) {
 		return
 	}
 	t.Run("Firefox", func(t *testing.T) { runStories(t, "geckodriver", "--websocket-port=0") })
+	t.Run("Firefox without cookies", func(t *testing.T) {
+		blocked := object{"moz:firefoxOptions": object{"prefs": object{"network.cookie.cookieBehavior": 2}}}
+		s := &site{t: t, browser: startBrowser(t, blocked, "geckodriver", "--websocket-port=0")}
+		liveTree(s)
+		routes.Run(t, bins, func(string) routes.Page { return s.browser })
+	})
+}
+
+// Go and IsTrue make a browser a [routes.Page].
+func (b *browser) Go(url string) error { return b.send("POST", "/url", object{"url": url}, nil) }
+
+func (b *browser) IsTrue(expression string) (is bool, err error) {
+	err = b.send("POST", "/execute/sync", object{"script": "return Boolean(" + expression + ")", "args": []any{}}, &is)
+	return is, err
 }
 
 // runStories runs all stories in one browser, each with a node of its own.
@@ -43,7 +58,7 @@ func runStories(t *testing.T, driver string, args ...string) {
 			need.Missing(t, "the program "+program+", which .ci/install slow installs")
 		}
 	}
-	b := startBrowser(t, driver, args...)
+	b := startBrowser(t, object{}, driver, args...)
 	for _, story := range stories {
 		t.Run(story.name, func(t *testing.T) { story.run(&site{t: t, browser: b}) })
 	}
