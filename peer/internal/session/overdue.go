@@ -35,7 +35,8 @@ func (k *Keeper) checkOverdue() {
 	k.isChecking = true
 	k.config.Barrier(func(err error) {
 		k.isChecking = false
-		if err == nil && !k.isTermYoung() && k.hasOverdue() {
+		isOutage := len(k.config.Voters()) == 0 // a barrier may pass before the end of an outage is known
+		if err == nil && !isOutage && !k.isTermYoung() && k.hasOverdue() {
 			k.proposeTakeover()
 		}
 	})
@@ -72,12 +73,12 @@ func (k *Keeper) hasOverdue() bool {
 	return false
 }
 
-// overdue yields the renewals of this node's clients that cannot wait for the leader any more. During a suspension there are none:
-// no leader would renew them, and a takeover would restart the suspension.
+// overdue yields the renewals of this node's clients that cannot wait for the leader any more. There are none while a takeover would
+// restart timers: during a suspension, and from an outage until the leader's next batch.
 func (k *Keeper) overdue() iter.Seq2[uint64, *renewal] {
 	return func(yield func(uint64, *renewal) bool) {
 		leader, _ := k.keeper()
-		if leader == k.config.ID || k.currentFiles().suspended || k.stillWrites() || !k.config.HasSessions() {
+		if leader == k.config.ID || k.currentFiles().suspended || k.term.hadOutage || k.stillWrites() || !k.config.HasSessions() {
 			return
 		}
 		link := k.config.LinkTo(leader)

@@ -44,6 +44,7 @@ func TestOverdueRenewalReplacesTheLeader(t *testing.T) {
 		"a leader that is silent": {time.Second, withLink(Link{Owed: 100 * time.Millisecond}), checkInterval},
 		"no leader":               {time.Second, func(c *cluster) { c.set(store.KeeperPath, "") }, checkInterval},
 		"a suspension":            {time.Second, func(c *cluster) { c.set(store.SuspendedPath, ctl.AfterEscape) }, never},
+		"an outage that no scan has seen": {time.Second, func(c *cluster) { c.heard = nil }, never},
 		"no quorum": {time.Second, func(c *cluster) {
 			c.keepers["B"].config.Barrier = func(done func(error)) { done(errors.New("no majority")) }
 		}, never},
@@ -83,6 +84,18 @@ func TestAnswerDuringTheBarrierKeepsTheLeader(t *testing.T) {
 	b.answered(codec.Renewal{Number: 1, Left: 3 * time.Second})
 	pass(nil)
 	assert.Equal(t, "A", c.leaderAfter(checkInterval))
+}
+
+// After each outage, the barrier of a voter came before the answer of the leader. The successor ignored the handover because of the
+// outage, so repeated outages kept a dead session for ever.
+func TestOutageMakesNoRenewalOverdue(t *testing.T) {
+	c := newLoggedCluster(t)
+	c.openWith("T", time.Second)
+	c.loseQuorumAt("B", scanInterval)
+	c.keepers["B"].Renew("T", func(time.Duration, error) {})
+	assert.Equal(t, "A", c.leaderAfter(scanInterval))
+	c.batchOf("A")
+	assert.Equal(t, "B", c.leaderAfter(checkInterval))
 }
 
 func TestWaitingRenewalGoesToANewLeaderAtOnce(t *testing.T) {
