@@ -44,7 +44,9 @@ func TestOverdueRenewalReplacesTheLeader(t *testing.T) {
 		"a leader that is silent": {time.Second, withLink(Link{Owed: 100 * time.Millisecond}), checkInterval},
 		"no leader":               {time.Second, func(c *cluster) { c.set(store.KeeperPath, "") }, checkInterval},
 		"a suspension":            {time.Second, func(c *cluster) { c.set(store.SuspendedPath, ctl.AfterEscape) }, never},
-		"an outage that no scan has seen": {time.Second, func(c *cluster) { c.heard = nil }, never},
+		"an outage that no scan has seen": {time.Second, func(c *cluster) {
+			c.keepers["B"].config.Barrier = func(done func(error)) { c.heard = nil; done(nil) }
+		}, never},
 		"no quorum": {time.Second, func(c *cluster) {
 			c.keepers["B"].config.Barrier = func(done func(error)) { done(errors.New("no majority")) }
 		}, never},
