@@ -3,6 +3,7 @@ package foreign
 import (
 	"regexp"
 	"strings"
+	"sync"
 
 	"gopkg.in/ini.v1"
 )
@@ -51,13 +52,15 @@ func (r *reader) ini(text []byte) error {
 // nameWord is a word of a name in the INI files of any program, such as max-size, Name[de], fruit:model or Samba's *.
 const nameWord = `([\pL\pN_.:@+,~%*/\\][\pL\pN_.:@+,~%*/\\-]*(\[[^]]*\])*|-)`
 
-var iniName = regexp.MustCompile(`^("[^"]*"|` + nameWord + `(\s+` + nameWord + `)*)\s*$`)
+var iniName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^("[^"]*"|` + nameWord + `(\s+` + nameWord + `)*)\s*$`)
+})
 
 // mayAssign reports whether a line has an equals sign, with a left side that could be a name. That of an option, a URL, a
 // template or a test of sh could not.
 func mayAssign(content string) bool {
 	left, _, hasSign := strings.Cut(content, "=")
-	return hasSign && iniName.MatchString(left) && !strings.Contains(left, "://")
+	return hasSign && iniName().MatchString(left) && !strings.Contains(left, "://")
 }
 
 var nameWithColon = regexp.MustCompile(`^[^:=;#"']*[^\s:="'](:[^\s:=/"'][^:=/"']*)+=`)
