@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
 )
+
+const handshakeMessages = 4 // a round trip for TCP, and one for the greeting
 
 // A connection stands in for the sockets of packages client and server. The monitor of package client watches it.
 type connection struct {
@@ -106,7 +109,7 @@ func (cn *connection) askRev(kind monitor.Kind, isOverdue bool, done func(answer
 			done(a)
 		}
 		if !works {
-			cn.leaveFor(isWorking)
+			cn.leaveFor(isWorking, func() bool { return !isWorking(n) || n.joined() && n.core.MissesQuorum() })
 		}
 	}}, func(respond func(answer)) {
 		n.turn(func() {
@@ -145,19 +148,32 @@ func (cn *connection) step() {
 		cn.askRev(0, verdict.Action == monitor.ProbeOverdue, nil)
 	case verdict.IsSuspect:
 		cn.w.trace(suspected, cn.node.id)
-		cn.leaveFor(func(n *node) bool { return !n.paused })
+		received := cn.received
+		cn.leaveFor(func(n *node) bool { return !n.paused }, func() bool { return cn.received == received })
 	}
 }
 
-// leaveFor leaves the connection if a node is better.
-func (cn *connection) leaveFor(isBetter func(*node) bool) {
+// leaveFor leaves the connection if a node is better. Like package client, it first shakes hands with that node, which
+// takes time if the node is slow, and then leaves only if the reason still holds.
+func (cn *connection) leaveFor(isBetter func(*node) bool, reasonHolds func() bool) {
 	if cn.connections[cn.node] != cn {
 		return
 	}
 	cn.pace.BeginRest(cn.w.now)
-	if slices.ContainsFunc(cn.w.healthy(), func(n *node) bool { return n.serves() && isBetter(n) }) {
-		cn.endCalls(errTimeout)
+	better := slices.DeleteFunc(cn.w.healthy(), func(n *node) bool { return !n.serves() || !isBetter(n) })
+	if len(better) == 0 {
+		return
 	}
+	delay := slices.MinFunc(better, func(a, b *node) int { return cmp.Compare(a.slow, b.slow) }).slow
+	if delay == 0 {
+		cn.endCalls(errTimeout)
+		return
+	}
+	cn.after(handshakeMessages*delay, func() {
+		if cn.connections[cn.node] == cn && reasonHolds() {
+			cn.endCalls(errTimeout)
+		}
+	})
 }
 
 func (cn *connection) close() { cn.endCalls(errGone) }
