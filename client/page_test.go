@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -119,12 +120,13 @@ func comparePages(t *testing.T, random *rand.Rand) {
 	}
 }
 
-// servePages answers listings of so many entries with full pages, and notes when each request has come.
-func servePages(n *network, entries int, asked *[]time.Time) {
+// servePages answers listings of so many entries with full pages. The result returns the time of each request.
+func servePages(n *network, entries int) (requests func() []time.Time) {
+	var asked []time.Time
 	n.serve("a:1", func(p *remote) {
 		p.handshake(10)
 		for r := p.next(); r != nil; r = p.next() {
-			*asked = append(*asked, time.Now())
+			asked = append(asked, time.Now())
 			end, flags := int(r.GetOffset()+r.GetLimit()), wire.FlagPage|wire.FlagMore
 			if end >= entries {
 				end, flags = entries, wire.FlagPage
@@ -136,22 +138,24 @@ func servePages(n *network, entries int, asked *[]time.Time) {
 			p.send(r, &wire.Response{Flags: &flags, Value: frames})
 		}
 	})
+	return func() []time.Time {
+		synctest.Wait() // requests for pages beyond the end may still be on their way
+		return asked
+	}
 }
 
 func TestSmallListingTakesOneRequest(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		var asked []time.Time
-		servePages(n, 1000, &asked)
+		requests := servePages(n, 1000)
 		names, failure := collected(n.client("a:1").Getdir(t.Context(), "/", 10))
-		assert.Equal(t, []any{1000, "", 1}, []any{len(names), failure, len(asked)})
+		assert.Equal(t, []any{1000, "", 1}, []any{len(names), failure, len(requests())})
 	})
 }
 
 // A server keeps the rev of a listing only while requests come.
 func TestSlowProgramKeepsRequesting(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		var asked []time.Time
-		servePages(n, 3000, &asked)
+		requests := servePages(n, 3000)
 		count := 0
 		for name, err := range n.client("a:1").Getdir(t.Context(), "/", 10) {
 			assert.Equal(t, []any{fmt.Sprint(count), nil}, []any{name, err})
@@ -159,6 +163,7 @@ func TestSlowProgramKeepsRequesting(t *testing.T) {
 			time.Sleep(20 * time.Millisecond) // the program's work, on the fake clock
 		}
 		assert.Equal(t, 3000, count)
+		asked := requests()
 		for i := 1; i < len(asked); i++ {
 			assert.T(t, asked[i].Sub(asked[i-1]) < time.Second, i)
 		}
@@ -167,8 +172,7 @@ func TestSlowProgramKeepsRequesting(t *testing.T) {
 
 func TestPagesGrowAgainAfterAPause(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
-		var asked []time.Time
-		servePages(n, 30000, &asked)
+		requests := servePages(n, 30000)
 		count := 0
 		for name, err := range n.client("a:1").Getdir(t.Context(), "/", 10) {
 			assert.Equal(t, []any{fmt.Sprint(count), nil}, []any{name, err})
@@ -176,7 +180,7 @@ func TestPagesGrowAgainAfterAPause(t *testing.T) {
 				time.Sleep(time.Second) // on the fake clock
 			}
 		}
-		assert.T(t, count == 30000 && len(asked) < 2000, count, len(asked))
+		assert.T(t, count == 30000 && len(requests()) < 2000, count, len(requests()))
 	})
 }
 
