@@ -89,6 +89,19 @@ func TestIdleWatchBehindBalancerLeavesServerWithoutQuorum(t *testing.T) {
 	})
 }
 
+// The balancer led the search to the silent server, and the watch waited for another second.
+func TestWatchBehindBalancerLeavesSilentServerAtOnce(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connectByBalancer("a:1", "a:1", "b:1")
+		cl.wg.Go(func() { c.Watch(t.Context(), "/a", client.Now)(func(client.Event, error) bool { return false }) })
+		synctest.Wait()
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{ignored: addr == "a:1"} })
+		time.Sleep(1500 * time.Millisecond)
+		watches := cl.requests(wire.Request_WATCH)
+		assert.Equal(t, "b:1", watches[len(watches)-1].addr)
+	})
+}
+
 func TestWriteBehindBalancerLeavesObserver(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
 		cl.decide(func(addr string, r *wire.Request) fate {

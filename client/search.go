@@ -90,7 +90,8 @@ func (c *Client) review(cn *conn, justChosen bool) *search {
 	c.pace.BeginRest(c.elapsed())
 	c.wg.Go(func() {
 		c.search(ctx, cn, s)
-		if c.review(cn, false); c.current.Load() == cn && cn.reasonToLeave() == noReason {
+		c.review(cn, false)
+		if c.current.Load() == cn && cn.reasonToLeave() == noReason {
 			c.outage.end()
 		}
 	})
@@ -128,6 +129,7 @@ func (c *Client) moveToBetter(ctx context.Context, cn *conn, s *search) {
 	if s.reason == isSilent {
 		c.servers.tried(cn.endpoint)
 		c.prepareForRequests(round)
+		round.twice = true
 	}
 	a, err := c.choose(ctx, round)
 	if err != nil {
@@ -137,8 +139,11 @@ func (c *Client) moveToBetter(ctx context.Context, cn *conn, s *search) {
 	if s.reason == isFaulty { // the old server may still deliver a newer rev than the handshake has waited for
 		a.cn.close(errReplaced)
 		r.found = attempt{}
+		if a.condition != health.Working {
+			return
+		}
 		mayBeSame := a.endpoint.addr == cn.endpoint.addr // and it may have recovered
-		if a.condition != health.Working || mayBeSame && !cn.askCondition(ctx) {
+		if mayBeSame && !cn.askCondition(ctx) {
 			return
 		}
 	}
