@@ -315,7 +315,18 @@ func (c *client) finish(q *request, a answer) {
 	if c.w.now > c.w.loadEnd && a.err != nil {
 		c.done = 0 // its last operation must succeed
 	}
+	if n := c.caller.laggingVoter(); n != nil && a.err == errTimeout {
+		c.writeAt(n)
+		return
+	}
 	c.pause()
+}
+
+// writeAt writes at a node that cannot yet end the copy which the client has just given up.
+func (c *client) writeAt(n *node) {
+	c.w.trace(writesAtLagging, c.number, n.id)
+	c.server, c.serverRev = n, 0
+	c.write(store.Set, c.w.randomPath(), store.Clobber)
 }
 
 // pause waits before the next operation.

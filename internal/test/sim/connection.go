@@ -77,7 +77,8 @@ func (cn *connection) responseTo(a answer) *wire.Response {
 
 // start sends a request. serve does what the server does with it.
 func (cn *connection) start(cl *call, serve func(respond func(answer))) {
-	if cl.kind |= monitor.Ordinary; cn.tickets.Fence() == "" {
+	cl.kind |= monitor.Ordinary
+	if cn.tickets.Fence() == "" {
 		cl.kind &^= monitor.Prompt
 	}
 	cl.begun, cn.calls = cn.w.now, append(cn.calls, cl)

@@ -48,7 +48,8 @@ type writeCopy struct {
 	mark     string // unique in a run. The copy has it as the address of its author
 	mutation store.Mutation
 	sent     time.Duration
-	history  *history // of its node then; nil in drills with real journals
+	arrives  time.Duration // at its node, if the way is long
+	history  *history      // of its node then; nil in drills with real journals
 
 	changes []point
 	claims  []claim

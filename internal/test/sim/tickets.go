@@ -36,6 +36,7 @@ const (
 	lateCopy         = "%s reaches its node after it was called void"
 	lateAfterJump    = "%s reaches its node after a recovery"
 	givenUpEnded     = "%s ends the given-up copy %s"
+	writesAtLagging  = "client %d writes at %s, which lags behind a given-up copy"
 	suspected        = "a client suspects %s"
 	askedRev         = "a client asks %s for the rev after a pause"
 	raisedAmidFaults = "%s has raised the cluster to level 4"
@@ -211,11 +212,14 @@ func (a *attempt) sendCopy(cn *connection, t ticket.Ticket) {
 			a.arrive(cn, respond)
 			return
 		}
-		a.w.after(between(a.rand, 0, pick(a.rand, 0, 0, 100*time.Millisecond, time.Second, longestWay)), func() { a.arrive(cn, respond) })
+		way := between(a.rand, 0, pick(a.rand, 0, 0, 100*time.Millisecond, time.Second, longestWay))
+		a.arrives = a.w.now + way
+		a.w.after(way, func() { a.arrive(cn, respond) })
 		if oneIn(a.rand, 8) {
 			a.stopped = a.w.now + between(a.rand, 0, longestStop)
 		}
-		if cn.isCut = !oneIn(a.rand, 4); cn.isCut && oneIn(a.rand, 2) { // otherwise later requests pass the copy
+		cn.isCut = !oneIn(a.rand, 4) // otherwise later requests pass the copy
+		if cn.isCut && oneIn(a.rand, 2) {
 			a.after(between(a.rand, 0, pick(a.rand, time.Millisecond, 100*time.Millisecond)), cn.close)
 		}
 	})
@@ -281,7 +285,8 @@ func (a *attempt) giveUp() {
 	case a.call == nil:
 		a.finish(answer{err: peer.ErrNoMajority}) // nothing was sent
 	default:
-		if a.call.kind = monitor.Ordinary; a.Seq != 0 {
+		a.call.kind = monitor.Ordinary
+		if a.Seq != 0 {
 			a.write.GiveUp()
 			a.givenUp = append(a.givenUp, a.writeCopy)
 		}
@@ -292,6 +297,18 @@ func (a *attempt) giveUp() {
 // servers returns the nodes that may be asked about c. A client notices a cluster that has begun without data.
 func (c *caller) servers(of *writeCopy) []*node {
 	return slices.DeleteFunc(c.w.healthy(), func(n *node) bool { return !of.mayAsk(n) })
+}
+
+// laggingVoter returns a voter that has not reached the since of a given-up copy which is still on its way, or nil.
+func (c *caller) laggingVoter() *node {
+	for _, of := range c.givenUp {
+		for _, n := range votersOf(c.servers(of)) {
+			if c.w.now < of.arrives && n.history == of.history && n.view().Snapshot().Rev() < of.Since {
+				return n
+			}
+		}
+	}
+	return nil
 }
 
 func (c *writeCopy) mayAsk(n *node) bool {
