@@ -12,7 +12,7 @@ const timerSlack = time.Millisecond
 
 // setTimerSlack applies to all threads, and new ones inherit the value. It fails in a build with cgo, which only costs CPU time.
 func setTimerSlack() {
-	if !canQueueSignal() { // AllThreadsSyscall would wait for ever for its signal to each thread
+	if !canQueueSignal() { // AllThreadsSyscall would wait forever for its signal to each thread
 		return
 	}
 	_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(timerSlack.Nanoseconds()), 0)

@@ -49,7 +49,8 @@ func (k *contact) isGone(id string, now time.Duration) bool {
 }
 
 func (k *contact) noteAbstaining(now time.Duration) {
-	if k.answeredAt = now; k.abstainedAt == 0 {
+	k.answeredAt = now
+	if k.abstainedAt == 0 {
 		k.abstainedAt = now
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A leader that is replaced sends its timers to its successor. Otherwise, frequent takeovers would keep the lock of a dead client
-// for ever. A handover that is lost or late only delays an expiry.
+// forever. A handover that is lost or late only delays an expiry.
 
 // handOver sends the timers of a leader that grants nothing any more.
 func (k *Keeper) handOver(c *lessor, successor string) {
@@ -68,7 +68,8 @@ func (k *Keeper) inherit(tree *store.Snapshot) {
 			k.inheritLease(c, timer)
 		}
 	}
-	if k.handed.Timers = k.handed.Timers[count:]; len(k.handed.Timers) > 0 {
+	k.handed.Timers = k.handed.Timers[count:]
+	if len(k.handed.Timers) > 0 {
 		k.scanSoon()
 	} else {
 		k.handed.Timers = nil

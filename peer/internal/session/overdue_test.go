@@ -89,7 +89,7 @@ func TestAnswerDuringTheBarrierKeepsTheLeader(t *testing.T) {
 }
 
 // After each outage, the barrier of a voter came before the answer of the leader. The successor ignored the handover because of the
-// outage, so repeated outages kept a dead session for ever.
+// outage, so repeated outages kept a dead session forever.
 func TestOutageMakesNoRenewalOverdue(t *testing.T) {
 	c := newLoggedCluster(t)
 	c.openWith("T", time.Second)

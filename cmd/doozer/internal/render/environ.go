@@ -22,7 +22,8 @@ func (l environLimits) check(variables map[string]source) (problems console.Prob
 		if size > l.each {
 			problems.Add(v.Path, fmt.Sprintf("no program can start with a variable of more than %s", memory.Format(int64(l.each))))
 		}
-		if size > largestSize || size == largestSize && v.Path < largest { // render repeats a message that changes
+		winsTie := size == largestSize && v.Path < largest // the message must be stable, or render repeats it
+		if size > largestSize || winsTie {
 			largest, largestSize = v.Path, size
 		}
 		sum += size + pointerSize

@@ -13,7 +13,11 @@ const attempts = 3
 // Present calls read again while it fails with TOO_LATE, and mayRepeat agrees. mayRepeat may be nil.
 func Present(read func() error, mayRepeat func() bool) (err error) {
 	for range attempts {
-		if err = read(); !errors.Is(err, client.ErrTooLate) || mayRepeat != nil && !mayRepeat() {
+		err = read()
+		if !errors.Is(err, client.ErrTooLate) {
+			break
+		}
+		if mayRepeat != nil && !mayRepeat() {
 			break
 		}
 	}

@@ -48,7 +48,8 @@ func (s *ChangeSet) begin(ctx context.Context, cl *client.Client) (err error) {
 
 // note takes the result of a transaction. revs is nil for keys, and has zeros where revs are not known.
 func (s *ChangeSet) note(changes store.Transaction, revs []int64, err error) {
-	if s == nil || err != nil && !MayTakeEffect(err) {
+	isRefused := err != nil && !MayTakeEffect(err)
+	if s == nil || isRefused {
 		return
 	}
 	s.mu.Lock()

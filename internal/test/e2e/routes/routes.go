@@ -74,7 +74,7 @@ type step struct {
 	take func()
 }
 
-// walk takes the steps, and those that each route has, in a random order.
+// walk adds the steps that all routes share, and takes all steps in a random order.
 func (r *route) walk(steps ...step) {
 	steps = append(steps, step{"a tab and Back", r.tabAndBack})
 	if r.hasRestart {
