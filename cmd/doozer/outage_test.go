@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/cmd/doozer/internal/job"
 	"github.com/ha/doozerd/internal/test/testnode"
 	"github.com/ha/doozerd/peer"
 )
@@ -33,11 +35,41 @@ func TestJobWaitsForSlowServers(t *testing.T) {
 				return new(net.Dialer).DialContext(ctx, network, addr)
 			}
 		}
-		cl, err := c.dialForJob(t.Context())
+		cl, err := c.dialForJob(t.Context(), time.Now())
 		assert.Equal(t, connects, err == nil, keep, err)
 		if connects {
 			cl.Close()
 		}
+	}
+}
+
+// Only hosts that all refuse the connection suggest a wrong address, and -t says that the address is right.
+func TestHoldStartsWithoutServersUnlessNobodyListens(t *testing.T) {
+	for _, row := range []struct {
+		first, second syscall.Errno
+		waitTimeout   time.Duration
+		starts        bool
+	}{
+		{syscall.ECONNREFUSED, syscall.ECONNREFUSED, 0, false},
+		{syscall.ECONNREFUSED, syscall.ECONNREFUSED, time.Hour, true},
+		{syscall.ECONNREFUSED, syscall.EHOSTUNREACH, 0, true},
+		{syscall.ENETUNREACH, syscall.ENETUNREACH, 0, true},
+	} {
+		c := &call{command: holdCommand(), options: &options{uri: "127.0.0.2:1,127.0.0.3:1", waitTimeout: row.waitTimeout}}
+		c.Stderr = io.Discard
+		c.tlsFiles = new(tlsFiles)
+		c.runsLong(unavailable)
+		errnos := map[string]syscall.Errno{"127.0.0.2:1": row.first, "127.0.0.3:1": row.second}
+		c.dialConfig.DialFunc = func(_ context.Context, _, addr string) (net.Conn, error) {
+			return nil, &net.OpError{Op: "dial", Err: errnos[addr]}
+		}
+		patience := time.Hour
+		if row.starts {
+			patience = 200 * time.Millisecond
+		}
+		_, err := c.dialForJob(t.Context(), time.Now().Add(patience-job.StartPatience))
+		assert.Equal(t, row.starts, err == nil, row, err)
+		assert.Equal(t, !row.starts, errors.Is(err, syscall.ECONNREFUSED), row, err)
 	}
 }
 
