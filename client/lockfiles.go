@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ha/doozerd/internal/cause"
 	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/store"
@@ -220,7 +221,9 @@ func (f *ownFile) find(ctx context.Context, body []byte) (rev int64, err error) 
 // remove deletes the file with this rev.
 func (f *ownFile) remove(ctx context.Context, rev int64) error {
 	f.removed, f.left = max(f.removed, rev), true
-	_, err := f.s.do(ctx, requestAt(wire.Request_DEL, f.path, rev))
+	r := requestAt(wire.Request_DEL, f.path, rev)
+	r.Value = []byte(cause.Released)
+	_, err := f.s.do(ctx, r)
 	if errors.Is(err, errLeftCluster) {
 		return nil // the file is gone with its cluster
 	}

@@ -181,6 +181,7 @@ func TestResumedWatchEqualsALiveOne(t *testing.T) {
 				assert.Equal(t, nil, err)
 				for _, e := range block {
 					e.Body, e.LogIndex, e.User, e.Addr, e.Client, e.Seq = slices.Clone(e.Body), 0, "", "", 0, 0
+					e.Cause = client.Cause{}
 					if live = append(live, e); e.Path == "/app/begin" {
 						close(hasBegun)
 					} else if e.Path == "/app/end" {

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozerd/internal/wire"
 	"github.com/ha/doozerd/peer/internal/core"
 	"github.com/ha/doozerd/peer/internal/quota"
+	"github.com/ha/doozerd/peer/internal/session"
 	"github.com/ha/doozerd/store"
 )
 
@@ -19,6 +20,8 @@ import (
 // Propose, but done also gets the error of a transaction that has failed. by may be nil. It is for the servers in this
 // module.
 func (n *Node) ProposeKeys(ctx context.Context, by *store.Envelope, t *keyspace.Txn, done func(*keyspace.Result, error)) error {
+	t.ForgetBreakers()
+	by = session.ExplainKeys(n.store.Snapshot(), by, t)
 	p := core.Proposal{Mutation: t.Append(by.Append(nil)), Done: func(e store.Event, err error) {
 		if err != nil {
 			done(nil, err)

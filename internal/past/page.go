@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozerd/internal/keyspace"
 	"github.com/ha/doozerd/store"
 )
 
@@ -32,8 +31,7 @@ type Summary struct {
 type Sample struct {
 	Path          string
 	Before, After []byte
-	IsKnown       bool   // no value is nil because it is long
-	Ended         string // the file of the session or lease to which a deleted file was bound
+	IsKnown       bool // no value is nil because it is long
 }
 
 // A PageQuery selects commands. Zero values do not limit it, except that of Limit.
@@ -253,13 +251,6 @@ func sampleOf(c *Change) Sample {
 		s.Before = before.Body
 		s.After = c.Body
 		s.IsKnown = true
-	}
-	switch {
-	case c.Op != store.Del:
-	case before.Key.HasLease():
-		s.Ended = keyspace.LeasePath(before.Key.Lease)
-	case before.Session != "":
-		s.Ended = store.SessionDir + before.Session
 	}
 	return s
 }

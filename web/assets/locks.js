@@ -75,7 +75,7 @@ const failures = ({failing, isOfMany}) => failing.length === 0 ? "none" : el("di
 const tally = (dir, up, all) => (labelOf(dir) || "/") + ": " + number(up) + " of " + number(all);
 
 // vacancies has one row for each service or master without an instance.
-function vacancies(rows, hasUsers) {
+function vacancies(rows, hasUsers, pastLink) {
   const groups = largestFirst(groupBy(rows.flatMap((row) => row.failing).filter((r) => r.vacant), (r) => r.vacant));
   const state = (same) => same[0].command === "elect" ? "no master" : tally(same[0].vacant, 0, new Set(same.map((r) => r.path)).size);
   return groups.length > 0 && section("vacant", "Without an instance", groups.length, table([
@@ -83,6 +83,7 @@ function vacancies(rows, hasUsers) {
     ["State", (same) => el("b", {}, state(same)), "holder"],
     hasUsers && ["User", ([r]) => r.user || "–", "user"],
     ["Failures", (failing) => failures({failing, isOfMany: true}), "holder"],
+    groups.some(([r]) => r.command === "elect") && ["History", ([r]) => r.command === "elect" ? pastLink(r.vacant) : "–", "terms"],
   ].filter(Boolean), groups, ([r]) => r.vacant));
 }
 
@@ -98,8 +99,8 @@ function renders(reports, hasUsers) {
 }
 
 export class LocksPage {
-  constructor(element, boot, stream, onOpen) {
-    Object.assign(this, {element, boot, stream, onOpen});
+  constructor(element, boot, stream, {onOpen, onPast}) {
+    Object.assign(this, {element, boot, stream, onOpen, onPast});
     this.poll = new Poll("/_/held", () => this.draw());
   }
 
@@ -116,7 +117,7 @@ export class LocksPage {
       return !vacant.some((h) => h.kind === kind) && section(kind, title, 0, el("p", {class: "none"}, "None. To make one: ", el("code", {}, command)));
     });
     const cut = (shown) => el("p", {class: "cut"}, "Only the first " + shown + " are shown. doozer sessions lists all.");
-    renew(this.element, vacancies(vacant, hasUsers), renders(reports.all.filter(isRender), hasUsers), ...sections,
+    renew(this.element, vacancies(vacant, hasUsers, (path) => this.pastLink(path)), renders(reports.all.filter(isRender), hasUsers), ...sections,
       more && cut(number(all.length)), reports.count > reports.all.length && cut(number(reports.all.length) + " failures"));
   }
 
@@ -138,10 +139,13 @@ export class LocksPage {
       ["Holder", (h) => kind === "service" && fails(h) ? el("div", {}, h.holder && holder(h), failures(h)) : holder(h), "holder"],
       ["Address", (h) => h.holder?.addr || "–", "id"],
       ["Age", (h) => ageOf(h.since), "num"],
+      kind !== "service" && ["History", (h) => this.pastLink(h.file.n), "terms"],
       kind !== "service" && ["Waiters", (h) => this.waiters(h), "waiters"],
       kind !== "service" && hasFailures && ["Failing candidates", failures, "holder"],
     ].filter(Boolean);
   }
+
+  pastLink(path) { return el("a", {href: hrefOf(path, null, {versions: 1}), onclick: inPage(() => this.onPast(path))}, "Past holders"); }
 
   endButton(session) {
     const onclick = () => endSession(sessionPath(session), this.boot.name);

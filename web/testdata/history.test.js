@@ -1,6 +1,7 @@
 import test from "node:test";
 import assert from "node:assert/strict";
 import {dayOf, fieldsOf, otherViews, timeIn, zoned} from "./assets/history.js";
+import {termOf} from "./assets/versions.js";
 
 test("days end at the local midnight", () => {
   const now = new Date(2026, 0, 1, 0, 0, 1);
@@ -43,3 +44,13 @@ test("a date means that local day, even one of 25 hours", () => inZone("America/
   assert.deepEqual([zoned(since), zoned(until)], ["2026-11-01T00:00-04:00", "2026-11-02T00:00-05:00"]);
   assert.deepEqual([fieldsOf(since, false), fieldsOf(until, true)], [["2026-11-01", ""], ["2026-11-01", ""]]);
 }));
+
+test("a term lasts from the creation of a lock to its end", () => {
+  const at = (second, version) => ({time: "2026-01-01T00:00:0" + second + "Z", ...version});
+  const [held, del] = [{held: true}, {del: true}];
+  assert.equal(termOf([at(9, del), at(7, held), at(5, held), at(3, del), at(1, held)]), 4000);
+  assert.equal(termOf([at(9, del), at(7, held)]), 2000);
+  assert.equal(termOf([at(9, del), at(7, {})]), null);
+  assert.equal(termOf([at(9, del)]), null);
+  assert.equal(termOf([at(9, held), at(7, held)]), null);
+});

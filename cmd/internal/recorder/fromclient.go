@@ -102,7 +102,7 @@ func (s clientSource) Changes(ctx context.Context, rev int64, wanted bool) iter.
 
 func eventOf(ev *client.Event) store.Event {
 	e := store.Event{Rev: ev.Rev, Op: store.Set, More: ev.More, Path: ev.Path, Body: ev.Body, Session: ev.Session, Time: ev.Time, LogIndex: ev.LogIndex, Key: ev.Key}
-	e.Author, e.Seq = store.NewAuthor(ev.User, ev.Addr, ev.Client), ev.Seq
+	e.Author, e.Seq = store.AuthorOf(store.Author{User: ev.User, Addr: ev.Addr, Client: ev.Client, Cause: ev.Cause}), ev.Seq
 	if ev.IsDel() {
 		e.Op = store.Del
 	}

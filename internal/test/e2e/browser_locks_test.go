@@ -11,8 +11,10 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozerd/client"
+	"github.com/ha/doozerd/internal/cause"
 	"github.com/ha/doozerd/internal/test/e2e/browser"
 	"github.com/ha/doozerd/internal/test/need"
+	"github.com/ha/doozerd/internal/wire"
 )
 
 // These tests try each protection of locks by its button, because a button may send another request than the one that
@@ -187,4 +189,40 @@ func TestBrowserEndSessionWaitsForTheHolder(t *testing.T) {
 			s.locksStay()
 		})
 	}
+}
+
+func TestBrowserShowsPastHolders(t *testing.T) {
+	need.Slow(t)
+	ctx := t.Context()
+	s := newLockedSite(t)
+	c := clientWith(t, s.node, "")
+	standby, err := c.OpenSession(ctx, client.SessionConfig{TTL: time.Minute, Owner: "db2"})
+	s.must(err)
+	elected := make(chan error, 1)
+	go func() {
+		_, err := standby.Elect(ctx, nativeLock, []byte("db2"))
+		elected <- err
+	}()
+	_, err = c.Wait(ctx, nativeLock+".line/*", 1)
+	s.must(err)
+	s.must(s.session.Close(wire.WithClaim(ctx, cause.Numbered(cause.Exited, 37))))
+	s.must(<-elected)
+	const why = "the program exited with status 37"
+
+	s.must(s.page.Go("/_/locks"))
+	const link = `[data-key="` + nativeLock + `"] .terms a`
+	s.says(link, "Past holders")
+	href := eval[string](s.site, `document.querySelector('`+link+`').getAttribute("href")`)
+	s.must(s.page.Click(link))
+	s.says(".versions", why)
+	s.says(".versions", "after ")
+	s.show(href)
+	s.says(".versions", why)
+
+	s.show("/app?history=1")
+	s.says(".history-foot", "Locks and services are hidden.")
+	s.must(s.page.Click("#show-locks"))
+	s.says(".commits", why)
+	s.says(".commit", "created "+nativeLock)
+	assert.T(t, !eval[bool](s.site, `Boolean(document.querySelector(".commit").querySelector("del"))`), "the new master is struck out")
 }

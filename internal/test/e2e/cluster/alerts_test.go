@@ -220,9 +220,10 @@ var alertCases = []alertCase{
 
 	// Faults that take too long to cause, or that need a bug.
 	{name: "decisions conflict, writes are slow, and more", hosts: 1, script: `ask 1 put /probe 1`,
-		grows: `conflicts_total|log_dropped_total|failure_report|member_lag|write_seconds_bucket.*le="(10|\+Inf)"`, lasts: 20 * time.Minute, want: alerts{
+		grows: `conflicts_total|log_dropped_total|failure_report|lock_ends_total|member_lag|write_seconds_bucket.*le="(10|\+Inf)"`, lasts: 20 * time.Minute, want: alerts{
 			"Conflict 1": `two different decisions`, "LogDropped 1": `cannot write its log`, "WritesSlow 1": `write latency at host1`,
 			"ClientsFailing": `checks, registrations or renders fail`, "MemberBehind 1": `decisions behind`,
+			"MasterKeepsFailing": `keep failing`,
 		}},
 }
 
