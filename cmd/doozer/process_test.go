@@ -68,14 +68,19 @@ func processOf(ts *testscript.TestScript, name string) *process {
 	return p
 }
 
+// termLine matches what elect says about its term. Such a line has no fixed place among those of the program, so the
+// commands that compare all output skip it. causes.txtar checks these lines.
+var termLine = regexp.MustCompile(`(?m)^doozer: (no longer )?elected for .*\n`)
+
 // lineCommand waits for the next lines of a process. A pattern that begins with ? is for a line that may be missing,
 // because it depends on how long something takes. Another pattern must follow.
 func lineCommand(ts *testscript.TestScript, args []string) {
 	line, isUsed := "", true
 	for _, pattern := range args[1:] {
-		if isUsed {
+		for needsLine := isUsed; needsLine; {
 			read, err := processOf(ts, args[0]).patientLines().ReadString('\n')
 			ts.Check(err)
+			needsLine = termLine.MatchString(read)
 			line = strings.TrimRight(read, "\r\n")
 		}
 		pattern, isOptional := strings.CutPrefix(pattern, "?")
@@ -115,7 +120,7 @@ func endedCommand(ts *testscript.TestScript, args []string) {
 	rest, err := io.ReadAll(p.patientLines())
 	ts.Check(err)
 	checkStatus(ts, args[1], p.cmd.Wait())
-	if len(rest) > 0 {
+	if len(termLine.ReplaceAll(rest, nil)) > 0 {
 		ts.Fatalf("%s wrote more: %q", args[0], rest)
 	}
 }

@@ -196,7 +196,7 @@ func matchLines(ts *testscript.TestScript, output, pattern string) {
 	if pattern != "" {
 		pattern = "(?:" + pattern + `)\n`
 	}
-	if !regexp.MustCompile(`(?m)\A` + pattern + `\z`).MatchString(ts.ReadFile(output)) {
+	if !regexp.MustCompile(`(?m)\A` + pattern + `\z`).MatchString(termLine.ReplaceAllString(ts.ReadFile(output), "")) {
 		ts.Fatalf("%s does not match %s", output, pattern)
 	}
 }

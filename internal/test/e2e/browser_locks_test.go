@@ -223,6 +223,6 @@ func TestBrowserShowsPastHolders(t *testing.T) {
 	s.says(".history-foot", "Locks and services are hidden.")
 	s.must(s.page.Click("#show-locks"))
 	s.says(".commits", why)
-	s.says(".commit", "created "+nativeLock)
+	s.says(".commit", "Created "+nativeLock)
 	assert.T(t, !eval[bool](s.site, `Boolean(document.querySelector(".commit").querySelector("del"))`), "the new master is struck out")
 }

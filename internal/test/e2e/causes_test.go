@@ -69,7 +69,9 @@ func TestCausesOfGoSessions(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	flags := []string{"-journal", filepath.Join(t.TempDir(), "journal"), "-durable", "-w", "127.0.0.1:0", "-l", alone}
-	n := start(t, flags...)
+	n, err := bins.Start(Options{Flags: flags})
+	assert.Equal(t, nil, err)
+	defer n.Kill() // unless it has been stopped
 	c := clientWith(t, n, "")
 
 	_, l := lockAt(t, c, "/lock/unlocked")
@@ -90,7 +92,7 @@ func TestCausesOfGoSessions(t *testing.T) {
 
 	// A client that does not ask for causes, as that of 1.17.0, gets the plain address.
 	conn := dial(t, n.Addr)
-	const watch = "tag=1 verb=WATCH path=/lock/closed rev=1 #36:varint=1"
+	const watch = "WATCH tag=1 path=/lock/closed rev=1 #36:varint=1"
 	assert.T(t, strings.Contains(call(t, conn, watch), "flags=4"))
 	deletion, err := conn.RecvBytes()
 	assert.Equal(t, nil, err)

@@ -127,8 +127,9 @@ func (r *reader) await(command, shown string, look func() string) {
 }
 
 var (
-	// remark matches what a shell says of a killed job, and what a watcher says of an outage.
-	remark = regexp.MustCompile(`(?m)^(.*(Killed|Terminated)|doozer: the cluster ).*\n`)
+	// remark matches what a shell says of a killed job, what a watcher says of an outage, and what elect says
+	// in the background.
+	remark = regexp.MustCompile(`(?m)^(.*(Killed|Terminated)|doozer: (the cluster|(no longer )?elected for) ).*\n`)
 
 	// varying matches ids, numbers, the name of the machine, and what differs in the row of the node that has answered.
 	varying = regexp.MustCompile(`[A-Z2-7]{16,}|sleep on \S+|[0-9][0-9.]*(ms|µs|s)?( ago)?|-`)
