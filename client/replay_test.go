@@ -38,6 +38,8 @@ type journaledHost struct {
 	mu       sync.Mutex
 	segments []string
 	w        *journal.Writer // nil while the journal misses changes
+
+	onPass func() // if not nil, is called when a replay begins to read the journal
 }
 
 func (h *journaledHost) Past() *past.Reader { return h.reader }
@@ -47,6 +49,9 @@ func startJournaled(t *testing.T, n *node) *journaledHost {
 	h.segments = []string{file}
 	h.rotate()
 	h.reader = past.New(past.Config{History: past.InStore(n.Store(), nil), Journal: file, IsOwn: true, Segments: func(string) ([]string, error) {
+		if h.onPass != nil {
+			h.onPass()
+		}
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		return slices.Clone(h.segments), nil
@@ -232,6 +237,26 @@ func TestGapInAllJournalsEndsAWatch(t *testing.T) {
 	got, err := eventsUpTo(dialJournaled(t, ticketSecret, immortal, h).Watch(t.Context(), "/app/*", first))
 	wantErr(t, err, client.ErrTooLate)
 	assert.Equal(t, []any{1, first}, []any{len(got), got[0].Rev})
+}
+
+// The history moves on during each replay. A watch that registered only afterwards would replay forever.
+func TestResumedWatchGoesLiveOnABusyNode(t *testing.T) {
+	n := startNode(t, shortHistory)
+	h := startJournaled(t, n)
+	want := []int64{n.set("/app/a", "")}
+	pushOut(n)
+	var passes atomic.Int32
+	live := make(chan int64, 1)
+	h.onPass = func() {
+		if passes.Add(1) == 1 {
+			live <- n.set("/app/end", "")
+		}
+		pushOut(n)
+	}
+	got, err := eventsUpTo(dialJournaled(t, ticketSecret, immortal, h).Watch(t.Context(), "/app/*", want[0]))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, append(want, <-live), []int64{got[0].Rev, got[1].Rev})
+	assert.Equal(t, int32(1), passes.Load())
 }
 
 // setLarge makes changes of more bytes than a client and its server keep for a watch.

@@ -5,13 +5,15 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozerd/internal/past"
 	"github.com/ha/doozerd/store"
 )
 
 // This file continues a watch from the node's journal, if its client asks for that. A goroutine reads the journal, and hands
-// one part at a time to the connection's writer. Then the watch registers again, and reads the rest from history.
+// one part at a time to the connection's writer. The watch stays registered and holds its live events meanwhile, so the
+// changes of other files cannot leave it behind again, however long the replay takes.
 
-// A replay belongs to a watch that has left the store, and is not among those for which the writer reads.
+// A replay belongs to a watch that is behind, but is not among those for which the writer reads.
 type replay struct {
 	*watch
 	ctx context.Context
@@ -32,20 +34,18 @@ var errSlowReader = errors.New("the client does not read the replayed events")
 
 // mayReplay reports whether the journal may have what the history lacks.
 func (w *watch) mayReplay() bool {
-	past := w.conn.node.Past()
-	return w.wantsJournal && !w.inState && !w.isOfJournal() && past != nil && past.HasJournal()
+	reader := w.conn.node.Past()
+	return w.wantsJournal && !w.inState && !w.isOfJournal() && reader != nil && reader.HasJournal()
 }
 
-// beginReplay replays the changes from w.next on. The caller holds conn.mu.
+// beginReplay replays the changes from w.next to w.to. The caller holds conn.mu.
 func (w *watch) beginReplay() {
-	w.end()
-	w.missed = w.next // deliver may still be running
 	r := &replay{watch: w}
 	r.ctx, w.endReplay = context.WithCancel(w.conn.ctx)
-	go r.run(w.next - 1) // the connection does not wait for it, because the disk may hang
+	go r.run(w.next-1, w.to) // the connection does not wait for it, because the disk may hang
 }
 
-func (r *replay) run(after int64) {
+func (r *replay) run(after, to int64) {
 	c := r.conn
 	select { // so a connection has one part in memory, and one place in the node's queue
 	case c.replaying <- struct{}{}:
@@ -54,7 +54,7 @@ func (r *replay) run(after int64) {
 		return
 	}
 	allows := func(path string) bool { return c.rights().SeesAll(path) }
-	upTo, err := c.node.Past().For(c.rights().User()).Missed(r.ctx, r.glob, allows, after, r.add)
+	upTo, err := c.node.Past().Missed(r.ctx, past.Watch{Glob: r.glob, Allows: allows, After: after, UpTo: to, Visit: r.add})
 	if r.awaitWriter(nil) != nil {
 		return
 	}
@@ -69,25 +69,35 @@ func (r *replay) run(after int64) {
 	switch {
 	case !r.request.listed, r.ctx.Err() != nil:
 	case err == nil, errors.Is(err, errSlowReader):
-		r.endReplay()
-		r.late = false
-		r.register(upTo + 1)
-		r.fallBehind()
+		r.goOn(upTo + 1)
 	default:
 		r.fail(errorOf(store.ErrTooLate))
 	}
 }
 
-// add takes a transaction. The replay ends if the client is slow, because other watches wait for the journal.
-func (r *replay) add(events []store.Event) error {
+// goOn gives the watch back to the writer. The caller holds conn.mu.
+func (r *replay) goOn(next int64) {
+	r.endReplay()
+	r.next = next
+	if r.late { // a snapshot has replaced the history, but the journal may have those changes, too
+		r.end()
+		r.late = false
+		r.register(next)
+	}
+	r.fallBehind()
+}
+
+// add takes a transaction. The first one leaves at once, because doozer wait needs no more. The replay ends if the client is
+// slow, because other watches wait for the journal.
+func (r *replay) add(events []store.Event, deadline time.Time) error {
 	r.events = append(r.events, events...)
 	for i := range events {
 		r.size += responseOverhead + len(events[i].Path) + len(events[i].Body)
 	}
-	if r.size < partSize {
+	if r.taken != nil && r.size < partSize {
 		return nil
 	}
-	if err := r.awaitWriter(time.After(replayPatience)); err != nil {
+	if err := r.awaitWriter(time.After(time.Until(deadline))); err != nil {
 		return err
 	}
 	r.handOver(0)
@@ -98,6 +108,11 @@ func (r *replay) add(events []store.Event) error {
 func (r *replay) awaitWriter(timeout <-chan time.Time) error {
 	if r.taken == nil {
 		return r.ctx.Err()
+	}
+	select {
+	case <-r.taken: // counts even if the timeout is over
+		return nil
+	default:
 	}
 	select {
 	case <-r.taken:

@@ -17,7 +17,7 @@ import (
 //	may be a member, MaxConns are open     an unidentified connection   identifyTimeout
 //	does not continue a listing            a pinned snapshot            pinIdleTimeout
 //	does not finish a listing              a pinned snapshot            maxPinAge
-//	reads replayed events slowly           the turn to read the journal replayPatience
+//	reads replayed events slowly           the turn to read the journal the deadline of past.Watch
 //	reads the state of a watch slowly      a snapshot                   maxStateTime
 const (
 	unacknowledged  = time.Minute
@@ -26,8 +26,6 @@ const (
 	closeTimeout    = 2 * time.Second
 
 	lookAheadDelay = 100 * time.Millisecond // a request waits for so long before renewals pass it
-
-	replayPatience = time.Second
 
 	pinIdleTimeout   = 10 * time.Second
 	maxPinAge        = 10 * time.Minute

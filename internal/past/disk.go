@@ -37,9 +37,6 @@ type limits struct {
 	bytes    atomic.Int64
 	hanging  atomic.Int32 // calls that have timed out, and not returned
 
-	watchTurn chan struct{} // has an element during [Reader.Missed]
-	stalledAt int64         // the journal's last rev when a watch waited for more in vain, or -1; guarded by watchTurn
-
 	mu      sync.Mutex
 	readers int
 	ofUser  map[string]int

@@ -5,92 +5,109 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
-// This file replays the changes that a watch has missed.
+// This file has the watches that wait for the changes which they have missed. A [pass] serves them.
 
 // ErrGap means that a change may be missing in the journal, or that a revision jump has followed the rev.
 var ErrGap = errors.New("the journal does not have all changes")
 
-// Missed calls visit with the changes after a rev that match the glob and are allowed, as a watch would have got them: one
-// transaction at a time, and with More set on all but the last. It omits pulses, as journals do. It returns the rev up to
-// which visit has got everything, even with an error. The rev must have left the history, and the error is ErrGap otherwise.
+// A Watch asks for the changes after a rev, and up to another.
+type Watch struct {
+	Glob   *store.Glob
+	Allows func(path string) bool // nil allows all
+	After  int64                  // must have left the history; the error is ErrGap otherwise
+	UpTo   int64                  // a rev that the store has had
+
+	// Visit gets one transaction at a time, with More set on all events but the last. It must not keep the slice.
+	// Other watches wait for it, so it must return by the deadline, if necessary with an error.
+	Visit func(events []store.Event, deadline time.Time) error
+}
+
+// Missed passes on the changes that a watch would have got. It omits pulses, as journals do. It returns the rev up to
+// which Visit has got everything, even with an error.
 //
-// Watches take turns, in the order of their calls. So a fleet that resumes at once takes one processor, and one of the places
-// of [MaxReaders].
-func (r *Reader) Missed(ctx context.Context, glob *store.Glob, allows func(path string) bool, after int64, visit func([]store.Event) error) (upTo int64, err error) {
+// One pass over the journal runs at a time, and serves the watches that have waited for it. So a fleet that resumes at
+// once costs about as much as two watches.
+func (r *Reader) Missed(ctx context.Context, watch Watch) (upTo int64, err error) {
+	w := &watcher{Watch: watch, ctx: ctx, reached: watch.After, result: make(chan error, 1)}
+	hasCtl := w.Glob.MayMatchCtl()
+	queue := r.passes.queues[hasCtl]
 	select {
-	case r.limits.watchTurn <- struct{}{}:
-		defer func() { <-r.limits.watchTurn }()
+	case queue <- w:
+	case r.passes.turn <- struct{}{}:
+		go func() { // the pass may outlast w
+			defer func() { <-r.passes.turn }()
+			r.runPass(gather(w, queue), hasCtl)
+		}()
 	case <-ctx.Done():
-		return after, ctx.Err()
+		return w.After, ctx.Err()
 	}
-	f := Filter{Glob: glob, HasCtl: glob.MayMatchCtl(), allows: allows}
-	f.has = func(path string) bool { return glob.Match(path) && !store.IsPulse(path) }
-	w := &watcher{upTo: after, visit: visit, hasCtl: f.HasCtl}
-	for err = errBusy; errors.Is(err, errBusy); { // unlike a person, a watch can wait
-		err = r.replayFor(ctx, f, w)
+	err = <-w.result
+	if w.reached >= w.UpTo {
+		return w.UpTo, nil
 	}
-	return w.upTo, err
+	return w.reached, err
 }
 
-func (r *Reader) replayFor(ctx context.Context, f Filter, w *watcher) error {
-	q, err := r.askAbout(ctx, f, false)
-	defer q.close()
-	if err != nil {
-		return err
+// gather returns the watchers of a pass: the first one, and those that have waited longest.
+func gather(first *watcher, queue <-chan *watcher) []*watcher {
+	watchers := []*watcher{first}
+	for len(watchers) < maxWatchesOfPass {
+		select {
+		case w := <-queue:
+			watchers = append(watchers, w)
+		default:
+			return watchers
+		}
 	}
-	q.hasWatchTurn = true
-	h := q.history
-	if w.upTo >= max(h.Edge.Rev, h.CtlEdge.Rev) || w.upTo/store.JumpSize < ctl.FirstKeptEpoch(h.Tree) {
-		return ErrGap
-	}
-	err = q.widen(time.Time{}, func(segments int, isAll bool) error {
-		w.isAll = isAll
-		_, err := q.replay(segments, w)
-		return err
-	})
-	if err == nil {
-		w.upTo = h.Rev
-	}
-	return err
+	return watchers
 }
 
-// A watcher passes on the changes after a rev, and ends a replay at the first gap.
+// A watcher is a Watch that is being served. An error of its methods ends it.
 type watcher struct {
-	upTo     int64
-	visit    func([]store.Event) error
-	hasCtl   bool
-	isAll    bool // the replay begins with the oldest segment
-	hasBegun bool
+	Watch
+	ctx     context.Context
+	reached int64 // Visit has got everything up to here
+	result  chan error
 }
 
-func (w *watcher) edge(e Edge, _ time.Time) error {
-	switch {
-	case e.Rev <= w.upTo, e.IsBeginning() && !w.hasCtl:
-		w.hasBegun = true
+func (w *watcher) has(path string) bool {
+	return w.Glob.Match(path) && (w.Allows == nil || w.Allows(path))
+}
+
+// lacksChangesBefore reports whether w wants changes that an edge leaves out.
+func (w *watcher) lacksChangesBefore(e Edge) bool {
+	isBeginning := e.IsBeginning() && !w.Glob.MayMatchCtl()
+	return e.Rev > w.reached && !isBeginning
+}
+
+func (w *watcher) edge(e Edge) error {
+	if !w.lacksChangesBefore(e) {
 		return nil
-	case w.hasBegun:
-		w.upTo = max(w.upTo, e.After) // another node may have the rest
-	case !w.isAll:
-		return errEarlier
 	}
+	w.reached = max(w.reached, e.After) // another node may have the rest
 	return ErrGap
 }
 
-func (w *watcher) transaction(_ int64, _ time.Time, changes []Change) error {
-	var events []store.Event
-	for i, c := range changes {
-		if c.Rev > w.upTo {
-			c.More = i < len(changes)-1
+// transaction passes on w's part of a transaction. It may use the memory of scratch, which has room for all changes.
+func (w *watcher) transaction(first int64, changes []Change, scratch []store.Event, deadline time.Time) error {
+	if first > w.UpTo {
+		w.reached = w.UpTo
+		return errDone
+	}
+	events := scratch[:0]
+	for i := range changes {
+		if c := &changes[i]; c.Rev > w.reached && w.has(c.Path) {
 			events = append(events, c.Event)
+			events[len(events)-1].More = true
 		}
 	}
 	if len(events) == 0 {
-		return nil
+		return w.ctx.Err()
 	}
-	w.upTo = events[len(events)-1].Rev
-	return w.visit(events)
+	last := &events[len(events)-1]
+	last.More, w.reached = false, last.Rev
+	return w.Visit(events, deadline)
 }

@@ -34,6 +34,20 @@ func eventText(e store.Event) string {
 	return fmt.Sprint(e.Rev, e.Op, e.Path, string(e.Body), e.More, e.Session, e.Changed)
 }
 
+func collect(got *[]string) func([]store.Event, time.Time) error {
+	return func(events []store.Event, _ time.Time) error {
+		for _, e := range events {
+			*got = append(*got, eventText(e))
+		}
+		return nil
+	}
+}
+
+// watch returns a Watch up to the present.
+func (h *host) watch(glob string, after int64, got *[]string) Watch {
+	return Watch{Glob: store.MustParseGlob(glob), After: after, UpTo: h.store.Snapshot().Rev(), Visit: collect(got)}
+}
+
 // A liveWatch has all that a watch without a pause has got.
 type liveWatch struct {
 	glob   *store.Glob
@@ -97,12 +111,7 @@ func TestMissedChangesAreThoseOfALiveWatch(t *testing.T) {
 				continue // the history is enough
 			}
 			var got []string
-			upTo, err := r.Missed(t.Context(), live.glob, nil, after, func(events []store.Event) error {
-				for _, e := range events {
-					got = append(got, eventText(e))
-				}
-				return nil
-			})
+			upTo, err := r.Missed(t.Context(), Watch{Glob: live.glob, After: after, UpTo: present, Visit: collect(&got)})
 			assert.Equal(t, live.between(after, upTo), got, seed, after)
 			crossed.Note("gap", err != nil)
 			crossed.Note("epoch", err == nil && after/store.JumpSize < present/store.JumpSize)
@@ -135,7 +144,7 @@ func TestOnlyOneWatchWaitsForAStalledJournal(t *testing.T) {
 		r := New(config)
 		waits := func(after int64) bool {
 			began := time.Now()
-			_, err := r.Missed(t.Context(), store.MustParseGlob("/a"), nil, after, func([]store.Event) error { return nil })
+			_, err := r.Missed(t.Context(), h.watch("/a", after, new([]string)))
 			assert.Equal(t, ErrGap, err)
 			return time.Now().After(began)
 		}
