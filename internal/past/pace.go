@@ -17,24 +17,34 @@ const (
 
 	// maxRest limits the rest after a wait for the disk or a client, which looks like work.
 	maxRest = 100 * time.Millisecond
+
+	// minSpeed is how many revs a pass covers for each new one before it may rest. So a watch that wants all the new
+	// changes, too, catches up.
+	minSpeed = 2
 )
 
 // A pacer belongs to one pass.
 type pacer struct {
-	rev     func() int64 // nil if the replay never rests
-	seenRev int64
-	began   time.Time // the current slice
+	rev   func() int64 // nil if the replay never rests
+	began time.Time    // the current slice
+
+	seenRev int64 // the node's, at the end of the last slice
+	reached int64 // the pass's, at that time
+	owed    int64 // revs that the pass lacks for minSpeed
 }
 
 func newPacer(rev func() int64) pacer {
 	if rev == nil {
 		return pacer{}
 	}
-	return pacer{rev, rev(), time.Now()}
+	return pacer{rev: rev, began: time.Now(), seenRev: rev()}
 }
 
+// inSnapshot is the rev of a pass that reads the files of a segment, where it covers no revs.
+const inSnapshot = -1
+
 // rest pauses at the end of a slice, according to the changes since the end of the slice before.
-func (p *pacer) rest() {
+func (p *pacer) rest(reached int64) {
 	if p.rev == nil {
 		return
 	}
@@ -43,9 +53,14 @@ func (p *pacer) rest() {
 		return
 	}
 	rev := p.rev()
-	changes := min(rev-p.seenRev, int64(maxRest/restPerChange))
-	if changes > 0 {
-		<-time.After(min(time.Duration(changes)*restPerChange, restPerWork*worked))
+	changes := rev - p.seenRev
+	if reached != inSnapshot {
+		p.owed = max(p.owed+minSpeed*changes-(reached-p.reached), 0)
+		p.reached = reached
+	}
+	if changes > 0 && p.owed == 0 {
+		forChanges := time.Duration(min(changes, int64(maxRest/restPerChange))) * restPerChange
+		<-time.After(min(forChanges, restPerWork*worked))
 	}
 	p.seenRev, p.began = rev, time.Now()
 }

@@ -171,15 +171,19 @@ func TestMarkOfAnotherFileIsIgnored(t *testing.T) {
 	assert.Equal(t, []any{1, nil}, []any{len(got), err})
 }
 
-// In the bubble, only the visits and the rests take time.
-func TestPassRestsOnlyBesideWrites(t *testing.T) {
-	for _, changesPerLook := range []int64{0, 1, store.JumpSize} {
+// In the bubble, only the visits and the rests take time. Each slice covers four revs.
+func TestPassRestsBesideWritesUnlessItFallsBehind(t *testing.T) {
+	for changesPerSlice, mayRest := range map[int64]bool{0: false, 1: true, 4: false} {
 		synctest.Test(t, func(t *testing.T) {
 			h := newHost(t, 2)
-			watch := h.watch("/a", h.writeMany("/a", 20, 1), nil)
+			after := h.store.Snapshot().Rev()
+			for range 20 {
+				h.write("", "/a/1=", "/a/2=", "/a/3=", "/a/4=")
+			}
+			watch := h.watch("/a/*", after, nil)
 			config, rev := h.config(), int64(0)
 			config.Rev = func() int64 {
-				rev += changesPerLook
+				rev += changesPerSlice
 				return rev
 			}
 			var visited time.Time
@@ -192,7 +196,7 @@ func TestPassRestsOnlyBesideWrites(t *testing.T) {
 				return nil
 			}
 			upTo, err := New(config).Missed(t.Context(), watch)
-			assert.Equal(t, []any{watch.UpTo, nil, changesPerLook > 0}, []any{upTo, err, rests > 0}, changesPerLook)
+			assert.Equal(t, []any{watch.UpTo, nil, mayRest}, []any{upTo, err, rests > 0}, changesPerSlice)
 		})
 	}
 }
