@@ -102,6 +102,18 @@ func TestWatchBehindBalancerLeavesSilentServerAtOnce(t *testing.T) {
 	})
 }
 
+// The search had found b. The connection that replaced the client's own then led to a silent server, and cost a second.
+func TestClientBehindBalancerMovesPastSilentServer(t *testing.T) {
+	onCluster(t, func(t *testing.T, cl *cluster) {
+		c := cl.connectByBalancer("a:1", "b:1", "c:1", "b:1")
+		cl.impair(health.NoQuorum, "a:1")
+		cl.decide(func(addr string, _ *wire.Request) fate { return fate{ignored: addr == "c:1"} })
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		assert.Equal(t, nil, set(client.Clobber)(ctx, c))
+	})
+}
+
 func TestWriteBehindBalancerLeavesObserver(t *testing.T) {
 	onCluster(t, func(t *testing.T, cl *cluster) {
 		cl.decide(func(addr string, r *wire.Request) fate {

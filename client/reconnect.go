@@ -23,6 +23,9 @@ type reconnect struct {
 	err  error
 }
 
+// avoidsOld reports whether the old server still accepts connections, and would be slow to show that it is of no use.
+func (r *reconnect) avoidsOld() bool { return r.hangs || r.first != endpoint{} }
+
 // connection returns the current connection, or waits for a new one. It may break at any time.
 func (c *Client) connection(ctx context.Context) (*conn, error) {
 	if cn := c.current.Load(); cn != nil {
@@ -169,7 +172,7 @@ func (c *Client) findServer(r *reconnect) {
 		if !sleep(ctx, pause) {
 			break
 		}
-		round := choice{first: r.first, oneByOne: c.isOverloaded}
+		round := choice{first: r.first, oneByOne: c.isOverloaded, twice: r.avoidsOld() && r.err == nil}
 		if r.drain {
 			round.refuser = r.old.endpoint
 		}

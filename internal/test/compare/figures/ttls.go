@@ -347,7 +347,11 @@ func (t *ttlTrial) inject(order []int) error {
 			t.tally.seen = append(t.tally.seen, l.of(c.path).orNow().Sub(died).Seconds())
 		}
 		if next := t.standbys[c]; next != nil {
-			t.tally.next = append(t.tally.next, next.began.orNow().Sub(died).Seconds())
+			took := next.began.orNow().Sub(died).Seconds()
+			t.tally.next = append(t.tally.next, took)
+			if took > maxNextMaster && t.tally.ttl == ctl.ShortestTTL {
+				fmt.Printf("%s %v, the leader too: %v. After %.2f s: %v\n", t.fault.Name, order[:len(order)/2], t.hitsLeader, took, next)
+			}
 			if next.began.has() && c.ended.orNow().After(next.began.orNow()) {
 				t.tally.overlaps++
 			}
