@@ -53,6 +53,20 @@ func TestDurableClusterTellsTheOutcomeAfterACrashOfAllNodes(t *testing.T) {
 	})
 }
 
+// A client asked for an outcome from within the answer to its write. The node then left its cluster in the middle of a tick, and
+// kept telling others that it was a member.
+func TestNodeTakesNoRequestWithinATurn(t *testing.T) {
+	w := levelFourWorld(3)
+	n := w.alive()[0]
+	var order []string
+	n.turn(func() {
+		n.turn(func() { order = append(order, "next") })
+		order = append(order, "first")
+	})
+	w.runFor(time.Millisecond)
+	assert.Equal(t, []string{"first", "next"}, order)
+}
+
 // levelFourWorld returns a new cluster without clients.
 func levelFourWorld(voters int) *world {
 	w := newWorld(first(1, seedsOf("calm"))[0], nil)
