@@ -55,6 +55,27 @@ func TestLeaderHandsItsTimersOver(t *testing.T) {
 	}
 }
 
+// The others noticed only at their next scan that the leader had given up its slot. By then it had exited, or had taken its own lack of
+// a vote for an outage.
+func TestLeaderThatGivesUpItsSlotHandsItsTimersOver(t *testing.T) {
+	for phase := time.Duration(0); phase < scanInterval; phase += step {
+		c := newLoggedCluster(t)
+		c.pass(8*time.Second+phase, voters...)
+		c.batchOf("A")
+		c.heard = voters[1:]
+		c.keepers["A"].config.Voters = func() []string { return nil }
+		for _, k := range c.keepers {
+			k.VotersChanged(c.heard)
+		}
+		c.pass(step, voters...)
+		leader, _ := c.keepers["B"].keeper()
+		assert.Equal(t, "B", leader, phase)
+		c.batchOf("B")
+		c.decide()
+		assert.Equal(t, 4*time.Second, c.lasts("B", sessionS), phase)
+	}
+}
+
 // The successor lags. It gets the handover, and then a snapshot in which it has become the leader twice.
 func TestHandoverIsIgnoredAfterASnapshot(t *testing.T) {
 	c := newLoggedCluster(t)
