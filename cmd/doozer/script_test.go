@@ -42,7 +42,8 @@ func TestMain(m *testing.M) {
 	if programs[filepath.Base(os.Args[0])] == nil {
 		reaper.Supervise()
 	} else {
-		reports.Delay = time.Hour // otherwise the revs and the sessions in a script would depend on timing
+		reports.Delay = time.Hour       // otherwise the revs and the sessions in a script would depend on timing
+		handshakePatience = time.Minute // otherwise the hint about TLS would
 	}
 	if os.Getenv("INVOCATION_ID") == "1" { // a script plays systemd, maybe on a busy machine
 		leased.SameTerm = 2 * time.Second
