@@ -153,5 +153,5 @@ func TestNoClientBlamesAnother(t *testing.T) {
 	restore(ctx, keyspace.Op{Kind: keyspace.Revoke, Lease: 1})
 
 	causes := causesAfter(t, c, "/**", 0)
-	assert.Equal(t, []string{"", "released", "broken"}, []string{causes["/del"], causes["/end"], causes["/etcd/kv/k"]})
+	assert.Equal(t, []string{"", "", "broken"}, []string{causes["/del"], causes["/end"], causes["/etcd/kv/k"]})
 }

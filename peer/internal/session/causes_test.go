@@ -47,6 +47,17 @@ func withLock(t *testing.T) (*cluster, int64) {
 
 func (c *cluster) succeeds(err error) { assert.Equal(c.t, nil, err) }
 
+// A doozer of 1.17.0 sends such an END however its program has ended.
+func TestEndWithoutAClaimHasNoCause(t *testing.T) {
+	c, _ := withLock(t)
+	author := c.endOf("/lock")
+	c.keepers["B"].EndAs(sentBy("bob"), "S", c.succeeds)
+	c.decide()
+	assert.Equal(t, "bob", author.User)
+	assert.Equal(t, cause.Cause{}, author.Cause)
+	assert.Equal(t, 0, len(c.store.Ends()))
+}
+
 func TestCausesOfSessions(t *testing.T) {
 	end := func(c *cluster) { c.keepers["B"].EndAs(sentBy("bob").WithCause(crashed), "S", c.succeeds) }
 	markAs := func(c *cluster, user string) {
@@ -58,7 +69,6 @@ func TestCausesOfSessions(t *testing.T) {
 		want cause.Cause
 	}{
 		"expiry":      {func(*cluster) {}, cause.Cause{Kind: cause.Expired, Detail: "12s"}},
-		"plain end":   {func(c *cluster) { c.keepers["B"].End("S", c.succeeds) }, released},
 		"claimed end": {end, crashed},
 		"mark":        {func(c *cluster) { markAs(c, "alice") }, brokenByAlice},
 		"anonymous":   {func(c *cluster) { markAs(c, "") }, cause.Cause{Kind: cause.Broken, Detail: "10.0.0.7"}},
@@ -67,8 +77,10 @@ func TestCausesOfSessions(t *testing.T) {
 			c.keepers["A"].MarkAs(sentBy("alice"), "S", c.succeeds)
 			end(c)
 		}, brokenByAlice},
-		"suspension":          {func(c *cluster) { c.set(store.SuspendedPath, "") }, lostInEscape},
-		"end in a suspension": {func(c *cluster) { c.set(store.SuspendedPath, ""); end(c) }, lostInEscape},
+		"mark, end without a claim":       {func(c *cluster) { markAs(c, "alice"); c.keepers["B"].End("S", c.succeeds) }, brokenByAlice},
+		"suspension, end without a claim": {func(c *cluster) { c.set(store.SuspendedPath, ""); c.keepers["B"].End("S", c.succeeds) }, lostInEscape},
+		"suspension":                      {func(c *cluster) { c.set(store.SuspendedPath, "") }, lostInEscape},
+		"end in a suspension":             {func(c *cluster) { c.set(store.SuspendedPath, ""); end(c) }, lostInEscape},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _ := withLock(t)
