@@ -18,6 +18,9 @@ eventually has_standbys 1
 fails once move-the-master-to-a-chosen-host.1
 doozer sessions -json | fails grep '"marked":true'
 
+# The shell into which an operator has pasted the block stays open.
+once move-the-master-to-a-chosen-host.1 '1s/^/set +e; /; $s/$/\necho open/' | grep -x open
+
 candidate 8
 eventually has_standbys 2
 once move-the-master-to-a-chosen-host.1
