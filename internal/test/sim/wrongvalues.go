@@ -121,7 +121,8 @@ func (p *process) hasWrongValue(tree *store.Snapshot) bool {
 // A mismatchDetector fails a run in which hosts differ without a planted value. They may get over that, which would hide a bug.
 type mismatchDetector struct {
 	slog.Handler
-	w *world
+	w  *world
+	id string // of the node that logs
 }
 
 func (d mismatchDetector) Enabled(ctx context.Context, level slog.Level) bool {
@@ -131,9 +132,21 @@ func (d mismatchDetector) Enabled(ctx context.Context, level slog.Level) bool {
 func (d mismatchDetector) Handle(ctx context.Context, r slog.Record) error {
 	if strings.HasPrefix(r.Message, "the data of this host differs") {
 		d.w.traced["a mismatch"]++
-		if d.w.wrongHost == nil {
+		if d.w.wrongHost == nil && !d.isCloneAtOriginal(r) {
 			d.w.fail("a host has other data than its cluster")
 		}
 	}
 	return d.Handler.Handle(ctx, r)
+}
+
+// isCloneAtOriginal reports whether a clone says that it differs from a host of the original cluster, as it does once the clones have
+// begun an epoch of their own.
+func (d mismatchDetector) isCloneAtOriginal(r slog.Record) (is bool) {
+	isClone := func(n *node) bool { return n.process != nil && n.process.isCopy() }
+	for attr := range r.Attrs {
+		if attr.Key == "id" {
+			is = isClone(d.w.byID[d.id]) && !isClone(d.w.byID[attr.Value.String()])
+		}
+	}
+	return is
 }
