@@ -51,7 +51,7 @@ func (r *Reader) Missed(ctx context.Context, watch Watch) (upTo int64, err error
 	return w.reached, err
 }
 
-// gather returns the watchers of a pass: the first one, and those that have waited longest.
+// gather takes watchers from the head of the queue until the pass is full. It never waits, so a lone watch begins at once.
 func gather(first *watcher, queue <-chan *watcher) []*watcher {
 	watchers := []*watcher{first}
 	for len(watchers) < maxWatchesOfPass {
