@@ -33,10 +33,10 @@ func endsWithin(snap *store.Snapshot, p string) time.Duration {
 	if !isOfHolder(p) || f.Rev <= store.Missing || isLeaseOfData(snap, p) {
 		return 0
 	}
-	ttl := ctl.ParseSession(f.Body).TTL
 	if lease, ok := keyspace.ParseLease(p, f.Body); ok {
-		ttl = time.Duration(min(lease.TTL, maxShownTTL)) * time.Second
+		return time.Duration(min(lease.TTL, maxShownTTL))*time.Second + lease.Margin()
 	}
+	ttl := ctl.ParseSession(f.Body).TTL
 	return ttl + ttl/5
 }
 

@@ -200,13 +200,21 @@ func sendAsPage(t *testing.T, v *View, op, fields string) (int, editAnswer) {
 	return postEdit(t, v, fmt.Sprintf(`{"op":%q,%s}`, op, fields))
 }
 
+// The margin of a lease is not always a fifth of its ttl, so the page promised an end too early.
+func TestShortLeaseIsShownWithItsWholeMargin(t *testing.T) {
+	tr, _ := treeWithLocks(t)
+	tr.grant(dataLease, 3)
+	v := viewOf(t, Config{Node: tr, Writer: tr})
+	assert.Equal(t, int64(4100), getJSON[fileView](t, v, "/_/file?sessions=1&path="+keyspace.LeasePath(dataLease)).EndsWithin)
+}
+
 func TestOnlyALeaseOfDataEndsAtOnce(t *testing.T) {
 	tr, _ := treeWithLocks(t)
 	tr.grant(dataLease, 86400)
 	tr.putKey("flag", "on", dataLease)
 	v := viewOf(t, Config{Node: tr, Writer: tr})
 	for path, want := range map[string]time.Duration{
-		store.SessionDir + "S": 12 * time.Second, keyspace.LeasePath(longLease): 72 * time.Minute, keyspace.LeasePath(dataLease): 0,
+		store.SessionDir + "S": 12 * time.Second, keyspace.LeasePath(longLease): 3612 * time.Second, keyspace.LeasePath(dataLease): 0,
 	} {
 		assert.Equal(t, want.Milliseconds(), getJSON[fileView](t, v, "/_/file?sessions=1&path="+path).EndsWithin, path)
 	}

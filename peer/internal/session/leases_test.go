@@ -64,7 +64,7 @@ func (c *cluster) withheld() func() {
 }
 
 func TestLeaseLivesWhileRenewedWithoutWrites(t *testing.T) {
-	for ttl, lasts := range map[int64]time.Duration{30: 36 * time.Second, 3600: time.Hour + maxLeaseMargin} {
+	for ttl, lasts := range map[int64]time.Duration{30: 36 * time.Second, 3600: time.Hour + keyspace.MaxMargin} {
 		c := withLeases(t, ttl)
 		rev := c.store.Snapshot().Rev()
 		for range 20 {
@@ -97,7 +97,7 @@ func TestNextLeaderContinuesFromTheCheckpoint(t *testing.T) {
 	c := withLeases(t, 900)
 	c.pass(11*time.Minute, "A", "B")
 	c.heard = []string{"B"}
-	c.expiresIn(900, 5*time.Minute+maxLeaseMargin)
+	c.expiresIn(900, 5*time.Minute+keyspace.MaxMargin)
 }
 
 func TestRenewalVoidsACheckpoint(t *testing.T) {
@@ -108,7 +108,7 @@ func TestRenewalVoidsACheckpoint(t *testing.T) {
 	c.store.DeferCommits(false)
 	assert.Equal(t, "15m0s", c.renewLease(900))
 	c.heard = []string{"B"}
-	c.expiresIn(900, 15*time.Minute+maxLeaseMargin)
+	c.expiresIn(900, 15*time.Minute+keyspace.MaxMargin)
 }
 
 func TestRenewalVoidsACheckpointThatIsDecidedLate(t *testing.T) {
@@ -119,7 +119,7 @@ func TestRenewalVoidsACheckpointThatIsDecidedLate(t *testing.T) {
 	assert.Equal(t, "15m0s", c.renewLease(900))
 	checkpoint()
 	c.heard = []string{"B"}
-	c.expiresIn(900, 15*time.Minute+maxLeaseMargin)
+	c.expiresIn(900, 15*time.Minute+keyspace.MaxMargin)
 }
 
 func TestProposedEndOfALeaseStopsRenewalsAndFailsUnderAnotherLeader(t *testing.T) {
@@ -169,7 +169,7 @@ func TestLeasesStandStillWithoutAQuorum(t *testing.T) {
 	c.pass(10*time.Minute, "A", "B")
 	c.heard = []string{"A", "B"}
 	c.expiresIn(30, 36*time.Second)
-	c.expiresIn(200, (200-20-38)*time.Second+maxLeaseMargin)
+	c.expiresIn(200, (200-20-38)*time.Second+keyspace.MaxMargin)
 }
 
 func TestSuspensionEndsOnlyShortLeases(t *testing.T) {
@@ -199,7 +199,7 @@ func TestManyCheckpointsDoNotDelayAnExpiry(t *testing.T) {
 	for id := range int64(40 * maxLeaseWrites) {
 		c.grant(1000+id, 900)
 	}
-	c.expiresIn(289, 289*time.Second+maxLeaseMargin)
+	c.expiresIn(289, 289*time.Second+keyspace.MaxMargin)
 	c.pass(2*seconds(checkpointSpread), "A", "B")
 	for l := range c.store.Snapshot().Keys().Leases() {
 		assert.T(t, l.Left > 0, l)
@@ -207,7 +207,7 @@ func TestManyCheckpointsDoNotDelayAnExpiry(t *testing.T) {
 }
 
 func TestManualOnLeases(t *testing.T) {
-	manual.Section(t, "etcd.md").States("expire", manual.Time(maxLeaseMargin), manual.Time(checkpointInterval))
+	manual.Section(t, "etcd.md").States("expire", manual.Time(keyspace.MaxMargin), manual.Time(checkpointInterval))
 }
 
 // Each renewal failed after renewPatience, and the late answer was dropped. So a slow cluster ended every lease.
