@@ -34,14 +34,11 @@ func endsWithin(snap *store.Snapshot, p string) time.Duration {
 		return 0
 	}
 	if lease, ok := keyspace.ParseLease(p, f.Body); ok {
-		return time.Duration(min(lease.TTL, maxShownTTL))*time.Second + lease.Margin()
+		return time.Duration(lease.TTL)*time.Second + lease.Margin()
 	}
 	ttl := ctl.ParseSession(f.Body).TTL
 	return ttl + ttl/5
 }
-
-// maxShownTTL keeps the result of endsWithin in the range of a Duration. It is 100 years, in seconds.
-const maxShownTTL = 100 * 365 * 24 * 60 * 60
 
 // isLeaseOfData reports whether p is the file of a long lease without a key of a running program.
 func isLeaseOfData(snap *store.Snapshot, p string) bool {

@@ -33,10 +33,10 @@ export const timeOf = (text) => /T\d\d:\d\d:/.test(text) ? moment(new Date(text)
 export const localTime = (date) => new Date(date - 60000 * date.getTimezoneOffset()).toISOString().slice(0, 19);
 
 // age returns a number of milliseconds in its largest unit.
-export function age(milliseconds) {
+export function age(milliseconds, round = Math.floor) {
   const seconds = Math.max(0, milliseconds / 1000);
   const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
-  return Math.floor(seconds / size) + " " + unit;
+  return round(seconds / size) + " " + unit;
 }
 
 // commandLine returns words as a shell needs them. A path of the store needs no quotes, but a typed text may.

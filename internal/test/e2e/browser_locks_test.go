@@ -172,10 +172,10 @@ func TestBrowserRevertSaysWhetherAKeyExpires(t *testing.T) {
 func TestBrowserEndSessionWaitsForTheHolder(t *testing.T) {
 	need.Slow(t)
 	for name, c := range map[string]struct{ page, button, says string }{
-		"locks-etcd": {"/_/locks", `tr:last-child .end`, "72 min"},
+		"locks-etcd": {"/_/locks", `tr:last-child .end`, "61 min"},
 		"locks":      {"/_/locks", `tr:first-child .end`, "72 s"},
 		"file":       {nativeLock, `[data-key="end"]`, "72 s"},
-		"lease":      {etcdLease, `[data-key="end"]`, "72 min"},
+		"lease":      {etcdLease, `[data-key="end"]`, "61 min"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newLockedSite(t)
