@@ -119,7 +119,8 @@ func TestRestartsOfGrownCluster(t *testing.T) {
 		"the first host is killed": `
 			kill -9 $(pid 1)
 			ended 1
-			run 1`,
+			run 1
+			voting 1 # at first, it serves the data of the others as an observer`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
