@@ -127,3 +127,15 @@ func TestSourceSendsOnlyWhileAHostFetches(t *testing.T) {
 	r.run(2*transfer.FetchKeepAlive + rigTurn)
 	assert.T(t, !source.IsSending())
 }
+
+// Members without a majority ask each other for a newer snapshot without end. That kept an epoch alive that could not start, although
+// a quorum of the disks could have begun the next one.
+func TestSourceSendsNothingToAMemberThatHasEverything(t *testing.T) {
+	r := founded(t, 1, 1)
+	a := r.cores["A"]
+	r.until("A has decided two instances", time.Minute, func() bool { return a.Engine().LastApplied() >= 2 })
+	requestParts(a, "B", codec.Fetch{Above: a.Engine().LastApplied()})
+	assert.T(t, !a.Source().IsSending())
+	requestParts(a, "B", codec.Fetch{Above: a.Engine().LastApplied() - 1})
+	assert.T(t, a.Source().IsSending())
+}
