@@ -215,8 +215,9 @@ func TestQuestionForVotesMakesAVoterWithoutQuorumAbstain(t *testing.T) {
 	assert.Equal(t, Serving, observer.Phase())
 }
 
-func TestVotesTravelInParts(t *testing.T) {
-	a, b := newNode("ABC"), newNode("ABC")
+// askerAndSurvivor returns A, which abstains, and B, whose votes take two parts.
+func askerAndSurvivor(voters string) (a, b *node) {
+	a, b = newNode("ABC"), newNode(voters)
 	b.config.ID, b.quorum = "B", false
 	for i := range uint64(MaxVotesInPart + 1) {
 		b.votes = append(b.votes, consensus.Message{Kind: consensus.Decided, From: "B", Owner: "B", Range: consensus.Range{Lo: i + 1, Hi: i + 2}})
@@ -224,6 +225,11 @@ func TestVotesTravelInParts(t *testing.T) {
 	a.loseQuorum()
 	a.hear("B", "b", stranded)
 	a.abstain()
+	return a, b
+}
+
+func TestVotesTravelInParts(t *testing.T) {
+	a, b := askerAndSurvivor("ABC")
 	parts := 0
 	for asks := a.Tick(); asks != nil; parts++ {
 		answers := b.TakeVotes("A", question)
@@ -234,6 +240,20 @@ func TestVotesTravelInParts(t *testing.T) {
 	}
 	assert.Equal(t, 2, parts)
 	assert.Equal(t, len(b.votes), len(a.Adopted()[0]))
+}
+
+// An observer does not abstain. When it applies decisions, many of its messages become one. An answer from that shorter
+// list would never have the offset that the asker waits for.
+func TestObserverThatCatchesUpFinishesItsReport(t *testing.T) {
+	a, observer := askerAndSurvivor("CD")
+	reported := len(observer.votes)
+	a.Tick()
+	asks := a.TakeVotes("B", observer.TakeVotes("A", question)[0].Note.Votes)
+	observer.votes = observer.votes[:1]
+	a.TakeVotes("B", observer.TakeVotes("A", asks[0].Note.Votes)[0].Note.Votes)
+	a.Tick()
+	assert.Equal(t, Done, a.Phase())
+	assert.Equal(t, reported, len(a.Adopted()[0]))
 }
 
 // A survivor without which nothing can have been decided needs no votes of unreachable ones.

@@ -102,17 +102,13 @@ func (m *Machine) answerVotes(to string, question *codec.Votes) {
 			k.noteAbstaining(m.view.Now())
 		}
 	}
-	e, cluster := m.view.Engine(), m.view.Cluster()
-	if !m.phase.Abstains() && e.Writable() {
+	if !m.phase.Abstains() && m.view.Engine().Writable() {
 		if m.hasQuorum() {
 			return
 		}
 		m.abstain()
 	}
-	votes := m.votes
-	if !m.phase.Abstains() { // an observer
-		votes, _ = e.Votes(question.Above)
-	}
+	votes, cluster := m.reportFor(to, question.Above), m.view.Cluster()
 	answer := &codec.Votes{Cluster: cluster, Above: question.Above, Offset: min(question.Offset, len(votes)), Total: len(votes)}
 	encoder, err := codec.NewEncoder(codec.Link{Cluster: cluster, From: m.config.ID, To: to})
 	if err != nil {
@@ -126,6 +122,23 @@ func (m *Machine) answerVotes(to string, question *codec.Votes) {
 		answer.Messages = []byte{}
 	}
 	m.send(codec.Note{Kind: codec.VotesOf, To: to, Votes: answer})
+}
+
+// reportFor returns the votes that one survivor gets. All parts must be of the same list, but an observer keeps
+// learning decisions, so the first question fixes the list. Listing a whole window for each repeated question would
+// also keep a slow observer from ever catching up with the questions.
+func (m *Machine) reportFor(id string, above uint64) []consensus.Message {
+	if votes, isFixed := m.reports[id]; isFixed {
+		return votes
+	}
+	if m.phase.Abstains() {
+		return m.votes
+	}
+	if m.reports == nil || len(m.reports) >= maxReports {
+		m.reports = map[string][]consensus.Message{}
+	}
+	m.reports[id], _ = m.view.Engine().Votes(above)
+	return m.reports[id]
 }
 
 // partOfVotes returns the first messages, as many as fit into a note.
