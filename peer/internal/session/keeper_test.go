@@ -274,7 +274,7 @@ func TestFormerKeeperEndsNothing(t *testing.T) {
 	assert.Equal(t, 1, len(c.queue)) // the end
 	late := c.queue
 	c.queue, c.heard = nil, []string{"B"}
-	c.pass(time.Second, "B")
+	c.pass(2*time.Second, "B")
 	assert.Equal(t, "10s", c.renew("B", "S"))
 	c.queue = late
 	c.decide()

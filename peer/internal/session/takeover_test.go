@@ -1,11 +1,13 @@
 package session
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozerd/internal/ctl"
 	"github.com/ha/doozerd/store"
 )
 
@@ -113,6 +115,43 @@ func TestLaggingKeeperRenewsThroughItsSuccessor(t *testing.T) {
 		former.Flush()
 	}
 	assert.T(t, granted > 9*time.Second, granted)
+}
+
+// Seed 454219564: the leader crashed while all links were full, so the takeover took seconds. Its successor then waited as
+// long again for a barrier, and doozer began to end its program.
+func TestSlowTakeoverGrantsWithoutAnotherBarrier(t *testing.T) {
+	for name, test := range map[string]struct {
+		ttl, takes, later time.Duration
+		granted           string
+	}{
+		"slow":            {ctl.DefaultTTL, 2 * time.Second, 0, "8s"},
+		"too slow":        {ctl.DefaultTTL, 4 * time.Second, 0, "none"},
+		"a later renewal": {ctl.DefaultTTL, time.Second, 1100 * time.Millisecond, "none"},
+		"a short ttl":     {6 * time.Second, time.Second, 0, "none"},
+	} {
+		c := newClusterLedBy(t, "C")
+		b := c.keepers["B"]
+		b.Open("T", ctl.Session{TTL: test.ttl}, func(_ int64, err error) { assert.Equal(t, nil, err) })
+		c.decide()
+		b.proposeTakeover()
+		b.config.Barrier = func(func(error)) {} // further ones take long
+		c.clock += test.takes
+		c.decide()
+		c.clock += test.later
+		assert.Equal(t, test.granted, c.renew("B", "T"), name)
+	}
+}
+
+// In a durable cluster, a barrier fails if no quorum of the disks confirms the epoch.
+func TestFailedBarrierOfATakeoverIsNoContact(t *testing.T) {
+	c := newClusterLedBy(t, "C")
+	b := c.keepers["B"]
+	b.config.Barrier = func(done func(error)) { c.queue = append(c.queue, func() { done(errors.New("not confirmed")) }) }
+	b.proposeTakeover()
+	c.decide()
+	leader, _ := b.keeper()
+	assert.Equal(t, "B", leader)
+	assert.Equal(t, "none", c.renew("B", "S"))
 }
 
 // The leader C was killed just after an import. A lagged, but its takeover came before that of B. In a durable cluster, the answer
