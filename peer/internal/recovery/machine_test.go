@@ -242,7 +242,7 @@ func TestVotesTravelInParts(t *testing.T) {
 	assert.Equal(t, len(b.votes), len(a.Adopted()[0]))
 }
 
-// An observer does not abstain. When it applies decisions, many of its messages become one. An answer from that shorter
+// An observer keeps learning while it reports. When it applies decisions, many of its messages become one. An answer from that shorter
 // list would never have the offset that the asker waits for.
 func TestObserverThatCatchesUpFinishesItsReport(t *testing.T) {
 	a, observer := askerAndSurvivor("CD")

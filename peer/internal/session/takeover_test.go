@@ -139,6 +139,7 @@ func TestSlowTakeoverGrantsWithoutAnotherBarrier(t *testing.T) {
 		c.decide()
 		c.clock += test.later
 		assert.Equal(t, test.granted, c.renew("B", "T"), name)
+		assert.Equal(t, "none", c.renew("B", "T"), name, "a second short grant would add no time")
 	}
 }
 
